@@ -89,7 +89,7 @@ func (x *exchange) run(msg message) (*response, error) {
 	}
 
 	x.body = head.Body
-	resp := &response{status: head.StatusCode, header: head.Header, next: head.Header.Get("X-Quorlite-Next")}
+	resp := &response{status: head.StatusCode, header: head.Header, next: head.Header.Get(nextStepHeader)}
 	if msg.stream != nil && resp.hasResults() {
 		resp.isStreamed = true
 		return resp, msg.stream(x)

@@ -76,6 +76,19 @@ func (c *Client) failOverIfUnhealthy(target healthTarget) {
 	})
 }
 
+// failBackIfHealthy returns to a listed node after it has recovered. It checks the node in the background.
+func (c *Client) failBackIfHealthy(route Route) {
+	for _, n := range c.nodes.claimFailback(route) {
+		c.startTask(func() {
+			// Only a node's response counts. Another server at that address would reject all requests.
+			head, err := c.probe(healthTarget{node: n, timeout: nodeTimeoutFirst}, message{path: "/readyz"})
+			if err == nil && head.StatusCode < http.StatusInternalServerError && head.Header.Get(nextStepHeader) != "" {
+				c.nodes.failBackTo(n)
+			}
+		})
+	}
+}
+
 // checkHealth joins or starts a health check, and waits for its result. If ctx ends first, the node counts as healthy.
 func (c *Client) checkHealth(ctx context.Context, target healthTarget) health {
 	c.mu.Lock()

@@ -29,6 +29,8 @@ const (
 type fakeCluster struct {
 	servers [serverCount]*httptest.Server
 	leader  atomic.Int64
+	// isReplicaCutOff makes the read replica respond like a node without a leader.
+	isReplicaCutOff atomic.Bool
 	// hasCredentials records which servers have received an Authorization header.
 	hasCredentials [serverCount]atomic.Bool
 
@@ -64,6 +66,9 @@ func (f *fakeCluster) respond(w http.ResponseWriter, r *http.Request, server int
 		w.Header().Set("X-Quorlite-Leader", f.advertisedURL(leader))
 	}
 	switch path := strings.TrimPrefix(r.URL.Path, "/prefix"); {
+	case server == readReplica && f.isReplicaCutOff.Load():
+		w.Header().Set("X-Quorlite-Next", "retry")
+		w.WriteHeader(http.StatusServiceUnavailable)
 	case path == "/version" || path == "/readyz":
 		fmt.Fprint(w, "Quorlite fake")
 	case path == "/sql":
@@ -182,6 +187,37 @@ func TestWorkReturnsToTheListedNodeIfTheLeaderFails(t *testing.T) {
 	wantServer(t, client, Route{}, voterC)
 	f.servers[voterC].Close()
 	wantServer(t, client, Route{}, voterA)
+}
+
+func TestRequestsReturnToARecoveredListedNode(t *testing.T) {
+	for _, test := range []struct {
+		listed      []int
+		isLocalRead bool
+	}{
+		{[]int{readReplica}, false},
+		{[]int{readReplica}, true},
+		{[]int{readReplica, voterA}, true},
+	} {
+		f := startFakeCluster(t, voterC)
+		client := f.connect(t, Config{Discover: true}, test.listed...)
+		isOnReplica := func() bool { return send(t, client, &Route{IsLocalRead: test.isLocalRead}) == readReplica }
+		f.isReplicaCutOff.Store(true)
+		if isOnReplica() || isOnReplica() {
+			t.Fatalf("%+v: the client has not failed over", test)
+		}
+		f.isReplicaCutOff.Store(false)
+		testnode.WaitFor(t, fmt.Sprintf("%+v returns to the read replica", test), isOnReplica)
+	}
+}
+
+func TestRequestsDoNotReturnToAnotherServer(t *testing.T) {
+	other := httptest.NewServer(http.NotFoundHandler())
+	defer other.Close()
+	config := Config{Addresses: []string{other.Listener.Addr().String()}}
+	client := startFakeCluster(t, voterC).connect(t, config, voterA)
+	for range 2 {
+		wantServer(t, client, Route{IsLocalRead: true}, voterA)
+	}
 }
 
 func TestLeaderSearchBacksOff(t *testing.T) {

@@ -13,6 +13,9 @@ import (
 // skipDuration is how long a discovered node is excluded from failover if there seems to be no route to it.
 const skipDuration = 10 * time.Second
 
+// failbackInterval is the time between two checks of the listed nodes that failover has left.
+const failbackInterval = time.Second
+
 var addressPattern = regexp.MustCompile(`^(?:\[([0-9A-Fa-f:.]+)\]|([\w-]{1,63}(?:\.[\w-]{1,63})*\.?))(?::(\d{1,5}))?$`)
 
 // ParseAddress converts the HOST[:PORT] of a URL to HOST:PORT, and reports whether it is valid. The default port is 443
@@ -53,10 +56,11 @@ type voter struct {
 type nodeSet struct {
 	listed []*node
 
-	mu        sync.Mutex
-	selected  *node            // the first listed node, until failover selects another node
-	voters    map[string]*node // by node ID
-	clusterID string
+	mu             sync.Mutex
+	selected       *node            // the first listed node, until failover selects another node
+	voters         map[string]*node // by node ID
+	clusterID      string
+	nextFailbackAt time.Time
 
 	// leader.go maintains these fields.
 	leader         *node // nil unless new work follows the leader
@@ -114,6 +118,38 @@ func (s *nodeSet) selectNextLocked() {
 	now := time.Now()
 	candidates := slices.DeleteFunc(s.allLocked(), func(n *node) bool { return n.skippedUntil.After(now) })
 	s.selected = slices.MinFunc(candidates, func(a, b *node) int { return a.failedAt.Compare(b.failedAt) })
+}
+
+// claimFailback returns the listed nodes whose health the caller should check now, if any.
+//
+// The user has chosen the listed addresses on purpose, so failover to a discovered node is temporary. The order of the
+// list matters only for local reads, e.g. if it starts with a nearby read replica.
+func (s *nodeSet) claimFailback(route Route) []*node {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	if s.selected.isListed && !route.IsLocalRead || now.Before(s.nextFailbackAt) {
+		return nil
+	}
+	s.nextFailbackAt = now.Add(failbackInterval)
+	return s.preferredLocked()
+}
+
+// failBackTo selects a listed node that has passed a health check, unless a better node has been selected meanwhile.
+func (s *nodeSet) failBackTo(n *node) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if slices.Contains(s.preferredLocked(), n) {
+		s.selected = n
+	}
+}
+
+// preferredLocked returns the listed nodes that precede the selected node.
+func (s *nodeSet) preferredLocked() []*node {
+	if i := slices.Index(s.listed, s.selected); i >= 0 {
+		return s.listed[:i]
+	}
+	return s.listed
 }
 
 func (s *nodeSet) allLocked() []*node {

@@ -8,6 +8,8 @@ import (
 	"strings"
 )
 
+const nextStepHeader = "X-Quorlite-Next"
+
 // A step describes how a request continues after an attempt.
 type step struct {
 	isFinal       bool // no further attempt may follow

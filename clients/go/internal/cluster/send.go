@@ -25,6 +25,7 @@ func (c *Client) Send(ctx context.Context, req *Request, retryTimeout time.Durat
 		c.startTask(func() { c.discover(c.lifetime) })
 	}
 	c.searchForLeader()
+	c.failBackIfHealthy(req.Route)
 	retry := newRetrier(retryTimeout)
 	for {
 		n := c.nodes.choose(&req.Route)
