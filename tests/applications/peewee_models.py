@@ -3,9 +3,10 @@
 import datetime
 
 import peewee
-import quorlite
 from playhouse import migrate, reflection
 from workflow import DATABASE_URL, main
+
+import quorlite
 
 BOOKS_PER_AUTHOR = 3
 CREATED_AT = datetime.datetime(2026, 1, 1, 12, 30)
