@@ -12,7 +12,9 @@ import (
 const cleanupRetryTimeout = time.Second
 
 // sendRollback sends ROLLBACK. It returns the next baton, and whether a session can continue from that baton.
-func sendRollback(ctx context.Context, client *cluster.Client, route cluster.Route, baton string) (next string, ok bool) {
+func sendRollback(
+	ctx context.Context, client *cluster.Client, route cluster.Route, baton string,
+) (next string, ok bool) {
 	req := &cluster.Request{
 		Path:  hrana.PipelinePath,
 		Body:  hrana.EncodePipeline(baton, nil, hrana.EncodeStatement("ROLLBACK")),

@@ -202,8 +202,10 @@ func TestRequestsReturnToARecoveredListedNode(t *testing.T) {
 		client := f.connect(t, Config{Discover: true}, test.listed...)
 		isOnReplica := func() bool { return send(t, client, &Route{IsLocalRead: test.isLocalRead}) == readReplica }
 		f.isReplicaCutOff.Store(true)
-		if isOnReplica() || isOnReplica() {
-			t.Fatalf("%+v: the client has not failed over", test)
+		for range 2 {
+			if isOnReplica() {
+				t.Fatalf("%+v: the client has not failed over", test)
+			}
 		}
 		f.isReplicaCutOff.Store(false)
 		testnode.WaitFor(t, fmt.Sprintf("%+v returns to the read replica", test), isOnReplica)
