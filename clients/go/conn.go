@@ -2,6 +2,7 @@ package quorlite
 
 import (
 	"context"
+	"database/sql"
 	"database/sql/driver"
 
 	"quorlite/internal/sqltext"
@@ -65,7 +66,7 @@ func (c *conn) prepare(query string) (*stmt, error) {
 
 func (c *conn) Begin() (driver.Tx, error) { return c.BeginTx(context.Background(), driver.TxOptions{}) }
 
-// BeginTx accepts every isolation level, because all transactions are serializable.
+// BeginTx sends nothing. It accepts every isolation level, because all transactions are serializable.
 //
 // A plain BEGIN would take the write lock only at the first write. A transaction that reads before it writes would then
 // fail whenever another client has changed the same rows, and few applications have a retry loop.
@@ -73,12 +74,15 @@ func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx
 	begin := "BEGIN IMMEDIATE"
 	switch {
 	case options.ReadOnly:
-		begin = "BEGIN READONLY"
+		begin = beginReadOnly
+	case sql.IsolationLevel(options.Isolation) == sql.LevelSnapshot:
+		// As with snapshot isolation, the transaction waits for no other transaction, and its commit can conflict.
+		begin = "BEGIN CONCURRENT"
 	case c.session.config.standIn.DefersWriteLock:
 		begin = "BEGIN DEFERRED"
 	}
-	if _, err := c.ExecContext(ctx, begin, nil); err != nil {
-		return nil, err
+	if err := c.session.begin(ctx, begin); err != nil {
+		return nil, c.session.config.standIn.convertError(err)
 	}
 	return &tx{ctx: ctx, session: c.session}, nil
 }

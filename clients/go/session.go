@@ -1,9 +1,9 @@
 package quorlite
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"io"
 	"time"
 
 	"quorlite/internal/cluster"
@@ -11,15 +11,14 @@ import (
 	"quorlite/internal/sqltext"
 )
 
-// resultBufferBytes is the size up to which a result is received completely before a query returns, so that the query
-// can be resent if its node fails. Programs that were written for a SQLite file often omit rows.Err, and would mistake
-// an interrupted result for a complete one. The server has the same limit for a result inside a transaction.
-const resultBufferBytes = 32 << 20
+const beginReadOnly = "BEGIN READONLY"
 
 type sessionState int
 
 const (
 	idle sessionState = iota
+	// pending means that the application has begun a transaction, whose BEGIN will be sent with its first statement.
+	pending
 	open
 	// aborted means that the transaction can no longer commit, but the application has not ended it yet.
 	aborted
@@ -53,10 +52,18 @@ type session struct {
 	lastInsertID int64
 
 	state sessionState
+	// pendingBegin is the BEGIN statement in the state pending, and otherwise nil.
+	pendingBegin hrana.Statement
+	// beginCtx is the context with which the application has begun the transaction. Only the state pending uses it.
+	beginCtx context.Context
 	// abortErr is the error for statements in the state aborted.
 	abortErr error
+	// isReadOnly is true if BeginTx has begun a read-only transaction.
+	isReadOnly bool
 	// beganWithSavepoint is true if SAVEPOINT began the transaction, so that RELEASE may commit it.
 	beganWithSavepoint bool
+	// route keeps an open transaction on the node where it began, even if new work moves to another node.
+	route cluster.Route
 	// journal is nil unless the transaction can be replayed.
 	journal *journal
 }
@@ -66,7 +73,7 @@ func (s *session) run(ctx context.Context, c call) (rowSource, error) {
 	switch {
 	case s.state == idle && c.kind == sqltext.Query:
 		// Inside a transaction, the server buffers the result anyway, and the journal needs all of it.
-		return s.openStream(ctx, c)
+		return s.streamQuery(ctx, c)
 	case c.kind == sqltext.Commit:
 		return &hrana.Result{}, s.commit(ctx)
 	case s.state != idle && c.kind == sqltext.Rollback:
@@ -74,9 +81,45 @@ func (s *session) run(ctx context.Context, c call) (rowSource, error) {
 		return &hrana.Result{}, nil
 	case s.state == aborted:
 		return nil, s.abortErr
-	default:
-		return s.sendWithReplay(ctx, c)
 	}
+
+	send := s.sendWithReplay
+	if s.state == pending {
+		send = s.sendFirst
+	}
+	result, err := send(ctx, c)
+	if s.state == open && s.isReadOnly && isResultTooLarge(err) && c.kind == sqltext.Query {
+		return s.streamLargeResult(ctx, c)
+	}
+	return result, err
+}
+
+// begin starts a transaction without a request, which saves a round trip. sql is any form of BEGIN.
+func (s *session) begin(ctx context.Context, sql string) error {
+	switch s.state {
+	case idle:
+		s.state, s.pendingBegin, s.beginCtx = pending, hrana.EncodeStatement(sql), ctx
+		s.isReadOnly = sql == beginReadOnly
+		return nil
+	case aborted:
+		return s.abortErr
+	default:
+		return newError(codeError, nil, "cannot start a transaction within a transaction")
+	}
+}
+
+// sendFirst sends the first statement of a transaction. The statement waits for the write lock on behalf of BEGIN, so
+// the context of BEGIN cancels it too.
+func (s *session) sendFirst(ctx context.Context, c call) (*hrana.Result, error) {
+	either, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stop := context.AfterFunc(s.beginCtx, cancel)
+	defer stop()
+	result, err := s.sendWithReplay(either, c)
+	if err == context.Canceled {
+		return nil, cmp.Or(ctx.Err(), s.beginCtx.Err())
+	}
+	return result, err
 }
 
 // commit ends the transaction, unless SQLite keeps it open after an error.
@@ -86,6 +129,8 @@ func (s *session) commit(ctx context.Context) error {
 	case idle:
 		// The server would report the outcome of the last failed COMMIT in the baton, which may be an older baton.
 		err = newError(codeError, nil, "cannot commit - no transaction is active")
+	case pending:
+		s.becomeIdle(s.baton)
 	case open:
 		_, err = s.sendWithReplay(ctx, call{statement: hrana.EncodeStatement("COMMIT"), kind: sqltext.Commit})
 	case aborted:
@@ -99,13 +144,14 @@ func (s *session) commit(ctx context.Context) error {
 
 // rollBack ends any transaction. A transaction cannot commit without a COMMIT, so a failed request is not an error.
 func (s *session) rollBack(ctx context.Context) {
-	if s.state == idle {
+	if s.state == idle || s.state == pending {
+		s.becomeIdle(s.baton)
 		return
 	}
-	baton, ok := sendRollback(ctx, s.client, s.baton)
+	baton, ok := sendRollback(ctx, s.client, s.route, s.baton)
 	if !ok {
 		if ctx.Err() != nil {
-			rollBackInBackground(s.client, s.baton)
+			rollBackInBackground(s.client, s.route, s.baton)
 		}
 		baton = s.idleBaton
 	}
@@ -113,12 +159,13 @@ func (s *session) rollBack(ctx context.Context) {
 }
 
 func (s *session) becomeIdle(baton string) {
-	s.baton, s.idleBaton = baton, baton
-	s.state, s.abortErr, s.beganWithSavepoint, s.journal = idle, nil, false, nil
+	s.baton, s.idleBaton, s.route = baton, baton, cluster.Route{}
+	s.state, s.pendingBegin, s.abortErr, s.journal = idle, nil, nil, nil
+	s.isReadOnly, s.beganWithSavepoint = false, false
 }
 
 func (s *session) abort(err error) {
-	s.state, s.abortErr, s.journal = aborted, err, nil
+	s.state, s.pendingBegin, s.abortErr, s.journal = aborted, nil, err, nil
 }
 
 // mayCommit reports whether c can change the database permanently in the current state.
@@ -129,34 +176,13 @@ func (s *session) mayCommit(c *call) bool {
 	return c.kind == sqltext.Commit || c.kind == sqltext.Release && s.beganWithSavepoint
 }
 
-func (s *session) openStream(ctx context.Context, c call) (rowSource, error) {
-	var cursor *hrana.Cursor
-	var cursorErr error
-	req := &cluster.Request{Path: s.config.cursorPath(), Body: hrana.EncodeCursor(s.baton, c.statement)}
-	req.Stream = func(body io.ReadCloser) error {
-		cursor, cursorErr = hrana.OpenCursor(body, s.config.resultBufferBytes)
-		if errors.Is(cursorErr, hrana.ErrTruncated) || hrana.IsLeaderLost(cursorErr) {
-			return cursorErr
-		}
-		// Any other error is the outcome of the query.
-		return nil
-	}
-	if _, err := s.client.Send(ctx, req, s.config.retryTimeout); err != nil {
-		return nil, newRequestError(ctx, err)
-	}
-	if cursorErr != nil {
-		return nil, newCursorError(ctx, cursorErr)
-	}
-	s.becomeIdle(cursor.Baton())
-	return stream{Cursor: cursor, ctx: ctx}, nil
-}
-
 // send sends c once, apart from the resends of the retry contract, and updates the state.
 func (s *session) send(ctx context.Context, c *call) (*hrana.Result, error) {
 	req := &cluster.Request{
 		Path:         hrana.PipelinePath,
-		Body:         hrana.EncodePipeline(s.baton, c.statement),
+		Body:         hrana.EncodePipeline(s.baton, s.pendingBegin, c.statement),
 		MayCommit:    s.mayCommit(c),
+		Route:        s.route,
 		NodeFailures: c.nodeFailures,
 	}
 	resp, err := sendPipeline(ctx, s.client, req, s.config.retryTimeout)
@@ -170,17 +196,35 @@ func (s *session) send(ctx context.Context, c *call) (*hrana.Result, error) {
 	} else if id := resp.Result.LastInsertID; id != nil {
 		s.lastInsertID = *id
 	}
+	if s.state == pending && resp.IsSkipped && resp.State == hrana.Autocommit {
+		s.handleFailedBegin(err)
+		return nil, err
+	}
 	s.updateState(c, resp, err)
+	if s.state != idle {
+		s.route = req.Route
+	}
 	return resp.Result, err
 }
 
 func newStatementError(c *call, resp *hrana.Response) error {
 	err := newServerError(resp.Err)
+	err.isResultTooLarge = resp.IsResultMissing
 	if resp.IsResultMissing && c.kind != sqltext.Query {
 		err.effect = ErrResultLost
 		err.Message += "; do not run the statement again"
 	}
 	return err
+}
+
+// handleFailedBegin handles a first statement that has not run, because the server has not begun its transaction.
+//
+// The session keeps its baton. An error such as a lock timeout ends the transaction, as it would in a later statement.
+// After any other error, the next statement sends BEGIN again.
+func (s *session) handleFailedBegin(err error) {
+	if errors.Is(err, ErrRetryTransaction) || errors.Is(err, ErrOutcomeUnknown) {
+		s.abort(newAbortedError())
+	}
 }
 
 // updateState applies the response to c. err is the statement's error, if any.
@@ -207,6 +251,8 @@ func (s *session) updateState(c *call, resp *hrana.Response, err error) {
 		s.abort(newRolledBackError(err))
 	case wasIdle:
 		s.state, s.beganWithSavepoint = open, c.kind == sqltext.Savepoint
+	default:
+		s.state, s.pendingBegin = open, nil
 	}
 }
 
@@ -218,12 +264,14 @@ func (s *session) handleMissingResponse(ctx context.Context, c *call, req *clust
 		abortErr = err
 	}
 	switch {
-	case s.state != idle:
+	case s.state == open:
+		rollBackInBackground(s.client, s.route, s.baton)
+	case req.MayHaveRun() && (req.MayCommit || c.mayBegin() || s.state == pending):
+		resolveInBackground(s.client, req)
+	}
+	if s.state != idle {
 		// The transaction cannot continue, because its baton may be out of date.
 		s.abort(abortErr)
-		rollBackInBackground(s.client, s.baton)
-	case req.MayHaveRun() && (req.MayCommit || c.mayBegin()):
-		resolveInBackground(s.client, req)
 	}
 	return err
 }

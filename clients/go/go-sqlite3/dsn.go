@@ -41,6 +41,7 @@ var parameters = []parameter{
 	{"_ignore_check_constraints", "", enablePragma("ignore_check_constraints")},
 	{"_recursive_triggers", "_rt", enablePragma("recursive_triggers")},
 	{"_writable_schema", "", enablePragma("writable_schema")},
+	{"_secure_delete", "", (*translation).setSecureDelete},
 	{"_query_only", "", enablePragma("query_only")},
 	{"immutable", "", enablePragma("query_only")},
 }
@@ -158,6 +159,14 @@ func (t *translation) setMode(value string) error {
 	default:
 		return errors.New("expected ro, rw or rwc")
 	}
+}
+
+// setSecureDelete does not ignore the parameter, because the program may rely on it to protect data.
+func (t *translation) setSecureDelete(value string) error {
+	if strings.EqualFold(value, "fast") {
+		value = "on"
+	}
+	return enablePragma("secure_delete")(t, value)
 }
 
 // enablePragma returns the translation for a boolean PRAGMA that is off by default. If the server does not allow the

@@ -4,8 +4,8 @@
 // The contract has one rule: send the same bytes with the same key to the next node, and mark the request as a resend.
 // The server then applies the request's write or COMMIT at most once, and reports the true outcome.
 //
-// A status is evidence about a write only if it came from a node. Envoy, for example, responds with 503 if the node
-// crashes after it has committed the write.
+// A node states the next step in the header X-Quorlite-Next, so the client classifies only transport errors and the
+// responses of gateways. Envoy, for example, responds with 503 if the node crashes after it has committed a write.
 package cluster
 
 import (
@@ -35,7 +35,7 @@ type Config struct {
 	Authorization string
 	// LoadTLSConfig is called for each new connection, and must return a new value. It is nil for plain HTTP.
 	LoadTLSConfig func() (*tls.Config, error)
-	// Discover enables failover to nodes that are not listed.
+	// Discover enables following the leader, and failover to nodes that are not listed.
 	Discover bool
 }
 
@@ -46,6 +46,9 @@ func (c *Config) scheme() string {
 	return "http"
 }
 
+// allowsDiscovery is false behind a path prefix, because the gateway selects the node.
+func (c *Config) allowsDiscovery() bool { return c.Discover && c.PathPrefix == "" }
+
 // A Client sends requests to a cluster. It is safe for concurrent use.
 type Client struct {
 	config        Config
@@ -53,10 +56,10 @@ type Client struct {
 	transport     *http.Transport
 	isInitialized atomic.Bool
 
-	// healthTransport opens a new connection for each health check.
+	// healthTransport opens a new connection for each probe.
 	healthTransport *http.Transport
 
-	// lifetime is canceled by Close. It stops discovery and health checks, but not the callers' requests.
+	// lifetime is canceled by Close. It stops the background requests, but not the callers' requests.
 	lifetime    context.Context
 	endLifetime context.CancelFunc
 	tasks       sync.WaitGroup

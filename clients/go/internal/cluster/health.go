@@ -76,6 +76,19 @@ func (c *Client) failOverIfUnhealthy(target healthTarget) {
 	})
 }
 
+// failBackIfHealthy returns to a listed node after it has recovered. It checks the node in the background.
+func (c *Client) failBackIfHealthy(route Route) {
+	for _, n := range c.nodes.claimFailback(route) {
+		c.startTask(func() {
+			// Only a node's response counts. Another server at that address would reject all requests.
+			head, err := c.probe(healthTarget{node: n, timeout: nodeTimeoutFirst}, message{path: "/readyz"})
+			if err == nil && head.StatusCode < http.StatusInternalServerError && head.Header.Get(nextStepHeader) != "" {
+				c.nodes.failBackTo(n)
+			}
+		})
+	}
+}
+
 // checkHealth joins or starts a health check, and waits for its result. If ctx ends first, the node counts as healthy.
 func (c *Client) checkHealth(ctx context.Context, target healthTarget) health {
 	c.mu.Lock()
@@ -111,21 +124,29 @@ func (c *Client) runHealthCheck(target healthTarget, check *healthCheck) {
 }
 
 func (c *Client) requestReadiness(target healthTarget) health {
+	switch head, err := c.probe(target, message{path: "/readyz"}); {
+	case err != nil:
+		return down
+	case head.StatusCode >= http.StatusInternalServerError:
+		return notReady
+	default:
+		// Any response shows that the node is running, even status 401.
+		return healthy
+	}
+}
+
+// probe sends msg on a new connection, so that a failure affects no other request. It discards the response's body.
+func (c *Client) probe(target healthTarget, msg message) (*http.Response, error) {
 	ctx, cancel := context.WithTimeout(c.lifetime, target.timeout)
 	defer cancel()
 	ctx = withDialOptions(ctx, dialOptions{timeout: target.timeout, peer: target.peer})
-	req, err := c.newHTTPRequest(ctx, target.node, message{path: "/readyz"})
+	req, err := c.newHTTPRequest(ctx, target.node, msg)
 	if err != nil {
-		return down
+		return nil, err
 	}
-	resp, err := c.healthTransport.RoundTrip(req)
-	if err != nil {
-		return down
+	head, err := c.healthTransport.RoundTrip(req)
+	if err == nil {
+		head.Body.Close()
 	}
-	resp.Body.Close()
-	// Any response shows that the node is running, even status 401.
-	if resp.StatusCode >= http.StatusInternalServerError {
-		return notReady
-	}
-	return healthy
+	return head, err
 }

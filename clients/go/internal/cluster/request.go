@@ -20,6 +20,8 @@ type Request struct {
 	// Stream, if set, receives the body of a successful response while it arrives, and must close it eventually. An
 	// error counts as a lost connection, so the request is resent. After Stream has returned nil, nothing is resent.
 	Stream func(body io.ReadCloser) error
+	// Route is updated by each attempt. Copy it to a later request to send that request to the same node.
+	Route Route
 	// NodeFailures counts the nodes that have failed while they were handling the request.
 	NodeFailures int
 
@@ -61,4 +63,20 @@ func (r *Request) startAttempt(recentIndex uint64) message {
 	}
 	r.attempts++
 	return message{path: r.Path, header: header, body: r.Body, stream: r.Stream}
+}
+
+func (r *Request) recordStep(next step) {
+	r.mayHaveRun = r.mayHaveRun || next.mayHaveRun
+	if next.isNodeFailure {
+		r.NodeFailures++
+	}
+}
+
+func (r *Request) recordResponse(resp *response) {
+	r.recordStep(resp.step())
+	r.hasMetGatewayError = r.hasMetGatewayError || !resp.isFromNode()
+	if resp.next == "done" {
+		// This response is the outcome of all attempts.
+		r.mayHaveRun = resp.hasResults()
+	}
 }

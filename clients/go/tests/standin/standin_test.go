@@ -172,7 +172,8 @@ func TestInvalidDSNIsExplainedButNotQuoted(t *testing.T) {
 func TestParametersApplyToEveryConnection(t *testing.T) {
 	node, db := start(t)
 	check(t, exec(db, "CREATE TABLE event (at DATETIME); INSERT INTO event VALUES ('2026-01-01 10:00:00')"))
-	const tuning = "_journal_mode=WAL&_sync=0&_mutex=full&_cache_size=-2000&_vacuum=1&cache=shared&mode=rwc"
+	const tuning = "_journal_mode=WAL&_sync=0&_mutex=full&_cache_size=-2000&_vacuum=1&_secure_delete=off&" +
+		"cache=shared&mode=rwc"
 	for _, test := range []struct{ parameters, query, want string }{
 		{tuning, "PRAGMA foreign_keys", "0"},
 		{"_foreign_keys=YES", "PRAGMA foreign_keys", "1"},
@@ -204,18 +205,27 @@ func TestParametersApplyToEveryConnection(t *testing.T) {
 func TestReadOnlyParametersPreventWrites(t *testing.T) {
 	node, db := start(t)
 	for _, parameter := range []string{"mode=ro", "_query_only=1", "immutable=1"} {
-		if exec(open(t, node.URL+"?"+parameter), "INSERT INTO t VALUES (NULL)") == nil {
-			t.Errorf("%s allowed a write", parameter)
-		}
+		reader := open(t, node.URL+"?"+parameter)
+		wantCode(t, exec(reader, "INSERT INTO t VALUES (NULL)"), sqlite3.ErrReadonly, 8)
+		wantText(t, reader, "SELECT count(*) FROM t", "0")
+
+		tx, err := reader.Begin()
+		check(t, err)
+		check(t, tx.QueryRow("SELECT count(*) FROM t").Scan(new(int)))
+		_, err = tx.Exec("INSERT INTO t VALUES (NULL)")
+		wantCode(t, err, sqlite3.ErrReadonly, 8)
+		check(t, tx.Commit())
 	}
 	wantText(t, db, "SELECT count(*) FROM t", "0")
 }
 
 func TestRejectedParameterIsNamed(t *testing.T) {
 	node, _ := start(t)
-	err := open(t, node.URL+"?_writable_schema=1").Ping()
-	if err == nil || !strings.Contains(err.Error(), "PRAGMA writable_schema") {
-		t.Errorf("got the error %v", err)
+	for name, value := range map[string]string{"writable_schema": "1", "secure_delete": "FAST"} {
+		err := open(t, node.URL+"?_"+name+"="+value).Ping()
+		if err == nil || !strings.Contains(err.Error(), "PRAGMA "+name) {
+			t.Errorf("_%s: got the error %v", name, err)
+		}
 	}
 }
 
@@ -227,12 +237,13 @@ func TestTransactionLock(t *testing.T) {
 		check(t, err)
 		check(t, tx.QueryRow("SELECT count(*) FROM t").Scan(new(int)))
 		otherTx, err := other.Begin()
-		if holdsLock {
+		check(t, err)
+		if _, err := otherTx.Exec("SELECT 1"); holdsLock {
 			wantCode(t, err, sqlite3.ErrBusy, sqlite3.ErrBusySnapshot)
 		} else {
 			check(t, err)
-			check(t, otherTx.Rollback())
 		}
+		check(t, otherTx.Rollback())
 		check(t, tx.Rollback())
 	}
 }
