@@ -14,7 +14,7 @@
 //! * No node is ready until it has applied the load ([`Service::finish_restore`]).
 //! * If several nodes start loading, only one load takes effect. A restore entry is rejected once anything has been
 //!   written ([`LoadFormat::Restore`]).
-//! * A refusal is always fatal. A cluster that starts empty only adds another history to the repository.
+//! * A rejection is always fatal. A cluster that starts empty only adds another history to the repository.
 
 use std::convert::Infallible;
 use std::fs::File;
@@ -42,10 +42,10 @@ use store::problems::{ProblemKind, Watchdog};
 use tracing::{info, warn};
 
 use crate::blocking::run_blocking;
-use crate::catalog::{DamagedObjects, Export, find_foreign_timeline};
+use crate::catalog::{CorruptObjects, Export, find_foreign_timeline};
 use crate::config::AutoRestore;
 use crate::download::save_database;
-use crate::error::{Error, RefusalReason};
+use crate::error::{Error, RejectionReason};
 use crate::executor::{Reader, RestoreDetails};
 use crate::heads::{self, Selector};
 use crate::local_database::create_scratch_dir;
@@ -153,7 +153,7 @@ impl Restore {
     ///
     /// # Errors
     ///
-    /// A refusal, a damaged backup and a missing key are errors even with `continue_on_failure`.
+    /// A rejection, a corrupt backup and a missing key are errors even with `continue_on_failure`.
     pub async fn fetch(config: &AutoRestore, node: &Node) -> Result<Option<Self>, Error> {
         if !node.backups().fetch_revision().await?.is_pristine {
             let source = config.repository.destination.describe();
@@ -429,7 +429,7 @@ async fn download_plain_file(config: &AutoRestore, path: &Path) -> Result<Restor
     Ok(RestoreRecord { timeline, foreign_keys })
 }
 
-/// Refuses the downloaded file at `path` if it has the system tables, which a backup has only as the start of a log.
+/// Rejects the downloaded file at `path` if it has the system tables, which a backup has only as the start of a log.
 async fn check_has_no_log(config: &AutoRestore, path: &Path, listing_error: &Error) -> Result<(), Error> {
     let path = path.to_owned();
     let status = run_blocking(move || {
@@ -462,7 +462,7 @@ pub(crate) async fn plan_restore(config: &AutoRestore) -> Result<Source<'_>, Err
     let repository = &config.repository;
     let start_timeout = config.timeout.unwrap_or(DOWNLOAD_START_TIMEOUT);
     if !with_timeout(config, start_timeout, repository.has_marker()).await? && config.selector == Selector::Only {
-        match repository.read_catalog(&DamagedObjects::new()).await {
+        match repository.read_catalog(&CorruptObjects::new()).await {
             // The marker may have been lost.
             Ok(catalog) if catalog.has_repository() => {}
             // The configured name can also stand for the newest of rqlite's timestamped files.
@@ -498,27 +498,31 @@ pub(crate) async fn plan_restore(config: &AutoRestore) -> Result<Source<'_>, Err
         &reader.access(&RestoreRequest::default()),
     ) {
         Ok(plan) => plan,
-        Err(refusal) if refusal.reason == RefusalReason::Empty => {
+        Err(rejection) if rejection.reason == RejectionReason::Empty => {
             let what = format!("restore {}", catalog.location);
             return Err(Error::Bucket {
                 what,
-                reason: refusal.message,
+                reason: rejection.message,
                 status: 404,
             });
         }
-        Err(mut refusal) => {
+        Err(mut rejection) => {
             let ends = heads::list_ends(catalog)
                 .into_iter()
                 .filter(|end| end.retired_us.is_none());
             let lines = Vec::from_iter(ends.map(|end| format!("\"history\": \"{:016x}\"", end.id)));
-            if matches!(refusal.reason, RefusalReason::SeveralHeads | RefusalReason::NoMatch) && !lines.is_empty() {
-                refusal.message = format!(
+            if matches!(
+                rejection.reason,
+                RejectionReason::SeveralHeads | RejectionReason::NoMatch
+            ) && !lines.is_empty()
+            {
+                rejection.message = format!(
                     "{}; in the -auto-restore file, set {}",
-                    refusal.message,
+                    rejection.message,
                     lines.join(" or ")
                 );
             }
-            return Err(refusal.into());
+            return Err(rejection.into());
         }
     };
     let was_restored = |timeline: &Timeline| {

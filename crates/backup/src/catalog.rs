@@ -1,4 +1,4 @@
-//! The catalog: everything that a storage location contains, as far as the names of its objects tell.
+//! The catalog: everything that a storage location contains, according to the names of its objects.
 //!
 //! A catalog is plain data, so the planner and the retention policy are pure functions of it. It does not depend on the
 //! order of a listing, on modification times or on object metadata.
@@ -25,8 +25,8 @@ const RUN_SEGMENTS_MAX: u64 = 10_000;
 /// Number of segments that are added before they are merged into runs.
 const UNMERGED_SEGMENTS_MAX: usize = 8192;
 
-/// The paths of the objects that a restore has found to be damaged.
-pub(crate) type DamagedObjects = BTreeSet<String>;
+/// The paths of the objects that a restore has found to be corrupt.
+pub(crate) type CorruptObjects = BTreeSet<String>;
 
 /// The content of a storage location.
 #[derive(Clone, Debug, Default)]
@@ -42,7 +42,7 @@ pub(crate) struct Catalog {
     /// The latest retirement of each timeline: the index, and the time in microseconds since the Unix epoch.
     pub retirements: BTreeMap<u64, (u64, i64)>,
     pub backups: BTreeSet<Backup>,
-    /// The backups whose file is missing or damaged.
+    /// The backups whose file is missing or corrupt.
     pub lost: BTreeSet<Backup>,
     /// The files in `data/` that have no manifest.
     pub incomplete: Vec<Backup>,
@@ -99,7 +99,7 @@ pub(crate) struct Run {
     /// The entries, described like one segment.
     pub span: Segment,
     pub stored_bytes: u64,
-    pub is_damaged: bool,
+    pub is_corrupt: bool,
     segment_count: u64,
 }
 
@@ -150,7 +150,7 @@ impl Inventory {
     }
 
     /// Matches the files with the manifests. `export_hash` is the hash of the file with the configured name, if known.
-    pub fn into_catalog(mut self, export_hash: Option<u128>, damaged: &DamagedObjects) -> Catalog {
+    pub fn into_catalog(mut self, export_hash: Option<u128>, corrupt: &CorruptObjects) -> Catalog {
         let mut catalog = self.catalog;
         let name = catalog.name.clone();
         for backup in &catalog.backups {
@@ -189,11 +189,11 @@ impl Inventory {
                 });
             }
         }
-        let is_damaged = |backup: &&Backup| {
-            !damaged.is_empty()
-                && (damaged.contains(&backup.file_path(&name)) || damaged.contains(&backup.manifest_path(&name)))
+        let is_corrupt = |backup: &&Backup| {
+            !corrupt.is_empty()
+                && (corrupt.contains(&backup.file_path(&name)) || corrupt.contains(&backup.manifest_path(&name)))
         };
-        catalog.lost.extend(catalog.backups.iter().filter(is_damaged));
+        catalog.lost.extend(catalog.backups.iter().filter(is_corrupt));
         catalog
     }
 }
@@ -243,14 +243,14 @@ impl Catalog {
     }
 
     /// Adds an object of the log. [`Self::merge_runs`] must follow the last call.
-    pub fn add_log_object(&mut self, name: &str, bytes: u64, damaged: &DamagedObjects) {
+    pub fn add_log_object(&mut self, name: &str, bytes: u64, corrupt: &CorruptObjects) {
         let Some(segment) = Segment::parse(name) else {
             return self.add_unknown(LOG_DIR, name);
         };
         self.runs.push(Run {
             span: Segment { hash: 0, ..segment },
             stored_bytes: bytes,
-            is_damaged: !damaged.is_empty() && damaged.contains(&segment.path(&self.name)),
+            is_corrupt: !corrupt.is_empty() && corrupt.contains(&segment.path(&self.name)),
             segment_count: 1,
         });
         if self.runs.len() >= self.merged_count + UNMERGED_SEGMENTS_MAX {
@@ -272,7 +272,7 @@ impl Catalog {
         let branches = self.histories.timelines().filter_map(|timeline| timeline.parent);
         let points = branches.chain(self.backups.iter().map(|backup| backup.point));
         let boundaries: BTreeSet<u64> = points.map(|point| point.index).collect();
-        let group = |run: &Run| (run.span.timeline, run.span.key, run.is_damaged);
+        let group = |run: &Run| (run.span.timeline, run.span.key, run.is_corrupt);
         let position = |run: &Run| (run.span.first, Reverse((run.span.last, run.span.end_us)));
         self.runs.sort_by_key(|run| (group(run), position(run)));
         self.runs.dedup_by(|next, run| {
@@ -305,7 +305,7 @@ impl Catalog {
         has_manifest || !self.records.is_empty() || !self.runs.is_empty() || self.unknown.is_some()
     }
 
-    /// Returns whether `timeline` stands for foreign files.
+    /// Returns whether `timeline` represents foreign files.
     pub fn is_foreign(&self, timeline: u64) -> bool {
         self.histories.cluster_of(timeline) == Some(0)
     }
@@ -343,7 +343,7 @@ impl Catalog {
         let backups = self.backups.iter().map(|it| (it.point.timeline, it.point.index));
         let restores = self.histories.timelines().filter(|it| it.source.is_some());
         let states = backups.chain(restores.map(|it| (it.id, it.first_index)));
-        // The empty database at entry 0 is only the start of a replay. Nobody wants it as the newest state.
+        // The empty database at entry 0 is only the start of a replay. It is never the newest state.
         let states = states.filter(|(_, index)| *index > 0);
         let runs = self
             .runs

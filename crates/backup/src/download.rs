@@ -29,7 +29,7 @@ const DOWNLOAD_QUEUE_CHUNKS_MAX: usize = 16;
 ///
 /// # Errors
 ///
-/// Returns [`Error::Damaged`] unless the result is a SQLite file.
+/// Returns [`Error::Corrupt`] unless the result is a SQLite file.
 pub(crate) async fn save_database(mut download: Download, object: &str, path: &Path) -> Result<(), Error> {
     let (tx, chunks) = mpsc::channel(DOWNLOAD_QUEUE_CHUNKS_MAX);
     let chunk = Bytes::new();
@@ -57,7 +57,7 @@ pub(crate) async fn save_database(mut download: Download, object: &str, path: &P
         },
     };
     let object = object.to_owned();
-    Err(Error::Damaged { object, reason })
+    Err(Error::Corrupt { object, reason })
 }
 
 /// Writes the received bytes to `path`, and returns the start of the file.

@@ -53,10 +53,10 @@ pub enum Error {
     },
     /// The requested state cannot be restored, or not without a decision.
     #[error(transparent)]
-    Refused(#[from] Refusal),
+    Rejected(#[from] Rejection),
     /// An object of the repository is missing, or does not have the content that was stored.
     #[error("{object} {reason}")]
-    Damaged {
+    Corrupt {
         /// The object's path in the storage location.
         object: String,
         /// What is wrong with it, e.g. "is missing".
@@ -76,14 +76,14 @@ pub enum Error {
 /// The planner's explanation of why it returns no plan.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
-pub struct Refusal {
-    pub(crate) reason: RefusalReason,
+pub struct Rejection {
+    pub(crate) reason: RejectionReason,
     /// The reason, followed by what can be restored instead.
     pub(crate) message: String,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RefusalReason {
+pub(crate) enum RejectionReason {
     /// The history has stored nothing.
     Empty,
     /// Several histories match.
@@ -100,9 +100,9 @@ pub(crate) enum RefusalReason {
     Suspect,
 }
 
-impl RefusalReason {
-    pub fn refuse(self, message: impl Into<String>) -> Refusal {
-        Refusal {
+impl RejectionReason {
+    pub fn reject(self, message: impl Into<String>) -> Rejection {
+        Rejection {
             reason: self,
             message: message.into(),
         }
@@ -162,7 +162,7 @@ impl From<store::Error> for Error {
 impl From<Error> for service::Error {
     fn from(error: Error) -> Self {
         let kind = match error {
-            Error::Refused(_) | Error::Invalid(_) | Error::Damaged { .. } | Error::Encryption { .. } => {
+            Error::Rejected(_) | Error::Invalid(_) | Error::Corrupt { .. } | Error::Encryption { .. } => {
                 service::FailureKind::Rejected
             }
             _ => service::FailureKind::Failed,

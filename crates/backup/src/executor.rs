@@ -1,7 +1,7 @@
 //! The executor: turns a [`Plan`] into a database, and verifies every object on the way.
 //!
-//! If an object turns out to be missing or damaged, the executor reads the catalog again, and plans *the same state*
-//! without that object. For example, it replaces a damaged backup with an older backup and more of the log. It never
+//! If an object turns out to be missing or corrupt, the executor reads the catalog again, and plans *the same state*
+//! without that object. For example, it replaces a corrupt backup with an older backup and more of the log. It never
 //! settles for another state.
 
 use std::fs::{self, File};
@@ -17,7 +17,7 @@ use store::node::backup::Revision;
 use tracing::warn;
 
 use crate::blocking::run_blocking;
-use crate::catalog::{Catalog, DamagedObjects, DatabasePosition};
+use crate::catalog::{Catalog, CorruptObjects, DatabasePosition};
 use crate::download::save_database;
 use crate::error::Error;
 use crate::heads::Selector;
@@ -27,7 +27,7 @@ use crate::planner::log::{Access, Leg};
 use crate::planner::target::Target;
 use crate::planner::{self, Plan, Planner};
 use crate::reports::{Listing, Progress, RestorePoint, RestoreRequest, Stage};
-use crate::repository::{MISSING_REASON, Repository, Settings, attribute_damage};
+use crate::repository::{MISSING_REASON, Repository, Settings, attribute_corruption};
 use crate::storage::encryption::EncryptionKey;
 use crate::storage::object::Hasher;
 
@@ -41,7 +41,7 @@ const PREFETCH_MEMORY_DIVISOR: u64 = 32;
 pub(crate) struct Reader<'r> {
     pub repository: &'r Repository,
     pub catalog: Catalog,
-    pub damaged: DamagedObjects,
+    pub corrupt: CorruptObjects,
     /// The revision of the running node's database, and a time at which it had all committed writes (or 0).
     database: Option<(Revision, i64)>,
 }
@@ -71,7 +71,7 @@ pub(crate) struct RestoreDetails {
     /// The settings and the ancestry to install with the data.
     pub record: RestoreRecord,
     pub matched_hashes: u64,
-    /// The damaged objects that were bypassed.
+    /// The corrupt objects that were bypassed.
     pub warnings: Vec<String>,
 }
 
@@ -85,20 +85,20 @@ impl<'r> Reader<'r> {
         let mut reader = Self {
             repository,
             catalog: Catalog::default(),
-            damaged: DamagedObjects::new(),
+            corrupt: CorruptObjects::new(),
             database: database.filter(|(revision, _)| !revision.is_pristine),
         };
         // Whose the exported file is does not matter for the node's own history, and may take long to find out.
         if selector == Selector::Own && reader.database.is_some() {
             reader.reload().await?;
         } else {
-            reader.set_catalog(repository.read_complete_catalog(&reader.damaged).await?);
+            reader.set_catalog(repository.read_complete_catalog(&reader.corrupt).await?);
         }
         Ok(reader)
     }
 
     pub async fn reload(&mut self) -> Result<(), Error> {
-        self.set_catalog(self.repository.read_catalog(&self.damaged).await?);
+        self.set_catalog(self.repository.read_catalog(&self.corrupt).await?);
         Ok(())
     }
 
@@ -158,7 +158,7 @@ impl<'r> Reader<'r> {
                 is_forced: false,
                 ..access.clone()
             };
-            let damaged = self.damaged.clone();
+            let corrupt = self.corrupt.clone();
             match self
                 .rebuild(plan.clone(), &exact, dir.clone(), extensions.clone(), progress)
                 .await
@@ -166,7 +166,7 @@ impl<'r> Reader<'r> {
                 Err(Error::Invalid(reason)) => warn!(reason, "repeating the forced restore without comparing hashes"),
                 result => return result,
             }
-            self.damaged = damaged;
+            self.corrupt = corrupt;
             self.reload().await?;
             fs::remove_dir_all(&dir).map_err(Error::file(format!("remove {}", dir.display())))?;
         }
@@ -196,7 +196,7 @@ impl<'r> Reader<'r> {
                         details,
                     });
                 }
-                Err(Error::Damaged { object, reason }) => (object, reason),
+                Err(Error::Corrupt { object, reason }) => (object, reason),
                 // The database may have been corrupt when the backup was taken, so try one other backup.
                 Err(error @ Error::Invalid(_)) if !plan.legs.is_empty() && replay_error.is_none() => {
                     let reason = format!("could not be replayed ({error})");
@@ -205,20 +205,22 @@ impl<'r> Reader<'r> {
                 }
                 Err(error) => return Err(replay_error.unwrap_or(error)),
             };
-            let damage = format!("{object} {reason}");
-            warn!(damage, "planning the restore again without an object");
+            let fault = format!("{object} {reason}");
+            warn!(fault, "planning the restore again without an object");
             // An object that has vanished since the listing was compacted, or has expired.
             if reason != MISSING_REASON {
-                warnings.push(damage.clone());
+                warnings.push(fault.clone());
             }
-            if !self.damaged.insert(object) {
-                return Err(Error::Invalid(damage));
+            if !self.corrupt.insert(object) {
+                return Err(Error::Invalid(fault));
             }
             self.reload().await?;
             let replanned = Planner::new(&self.catalog, plan.history, access.clone()).replan(plan.goal);
             plan = match replanned {
                 Ok(plan) => plan,
-                Err(refusal) => return Err(replay_error.unwrap_or(Error::Invalid(format!("{damage}, so {refusal}")))),
+                Err(rejection) => {
+                    return Err(replay_error.unwrap_or(Error::Invalid(format!("{fault}, so {rejection}"))));
+                }
             };
             fs::remove_dir_all(&dir).map_err(Error::file(format!("remove {}", dir.display())))?;
         }
@@ -286,7 +288,7 @@ impl<'r> Reader<'r> {
         }
         let replay = open_replay(dir, extensions.to_vec(), path, ArchiveReplay::begin).await?;
         if replay.index() != plan.backup.point.index {
-            return Err(Error::Damaged {
+            return Err(Error::Corrupt {
                 object: plan.backup.file_path(&self.catalog.name),
                 reason: "belongs to another backup".to_owned(),
             });
@@ -319,7 +321,7 @@ impl<'r> Reader<'r> {
                 });
             save_database(Box::pin(chunks), &object, path).await
         };
-        save.await.map_err(|error| attribute_damage(error, &object))?;
+        save.await.map_err(|error| attribute_corruption(error, &object))?;
         let digest = hasher.finish();
         let is_intact = match &manifest {
             Some((_, sha256)) => *sha256 == digest.to_hex(),
@@ -327,7 +329,7 @@ impl<'r> Reader<'r> {
         };
         if !is_intact {
             let reason = "does not match its SHA-256".to_owned();
-            return Err(Error::Damaged { object, reason });
+            return Err(Error::Corrupt { object, reason });
         }
         Ok(manifest.map(|(settings, _)| settings))
     }
@@ -346,7 +348,7 @@ impl<'r> Reader<'r> {
                 continue;
             }
             let needed = Leg { last, ..*leg };
-            let segments = self.repository.list_leg(&needed, replay.index(), &self.damaged).await?;
+            let segments = self.repository.list_leg(&needed, replay.index(), &self.corrupt).await?;
             let mut segments = self.fetch_segments(segments);
             while let Some(mut segment) = segments.try_next().await? {
                 let end = Point {

@@ -1,6 +1,6 @@
 //! Finds the histories in a catalog, and selects one. Clocks play no part.
 //!
-//! A *head* is the end of a history that nothing continues and that nobody has retired. In this example, `b` continues
+//! A *head* is the end of a history that nothing continues and that has not been retired. In this example, `b` continues
 //! `a` only up to entry 40, so `a` and `b` are both heads, and an unattended restore must not guess:
 //!
 //! ```text
@@ -13,7 +13,7 @@ use std::ops::RangeInclusive;
 use store::history::{History, Point};
 
 use crate::catalog::Catalog;
-use crate::error::{Refusal, RefusalReason};
+use crate::error::{Rejection, RejectionReason};
 
 /// Which history an operation uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -123,7 +123,7 @@ fn make_ids_unique(catalog: &Catalog, ends: &mut [HistoryEnd]) {
 
 /// Returns the points at which to store retirements, in that order, to retire the head `end`.
 ///
-/// If a timeline's record is lost, its parent looks like a head. Beside another head, that is a conflict, but alone it
+/// If a timeline's record is lost, its parent looks like a head. Next to another head, that is a conflict, but alone it
 /// would be restored as the newest state. So with the last head, the ancestors of all histories are retired too.
 pub(crate) fn list_retirements(catalog: &Catalog, ends: &[HistoryEnd], end: &HistoryEnd) -> Vec<Point> {
     let mut ancestors = BTreeMap::<u64, u64>::new();
@@ -157,18 +157,18 @@ pub(crate) fn find_own(catalog: &Catalog, ends: &[HistoryEnd]) -> Option<History
 }
 
 /// Returns the history that `selector` means.
-pub(crate) fn select(catalog: &Catalog, ends: &[HistoryEnd], selector: Selector) -> Result<HistoryEnd, Refusal> {
+pub(crate) fn select(catalog: &Catalog, ends: &[HistoryEnd], selector: Selector) -> Result<HistoryEnd, Rejection> {
     match selector {
         Selector::Own if catalog.database.is_some() => find_own(catalog, ends).ok_or_else(|| {
-            RefusalReason::Empty.refuse(format!("there is no backup of this cluster at {}", catalog.location))
+            RejectionReason::Empty.reject(format!("there is no backup of this cluster at {}", catalog.location))
         }),
         Selector::Only | Selector::Own => {
             let heads = Vec::from_iter(ends.iter().copied().filter(|end| end.retired_us.is_none()));
             match (&heads[..], ends) {
                 ([head], _) => Ok(*head),
-                (_, []) => Err(RefusalReason::Empty.refuse(format!("there is no backup at {}", catalog.location))),
-                ([], _) => Err(refuse_choice(catalog, "only retired histories", ends)),
-                _ => Err(refuse_choice(catalog, "several histories", &heads)),
+                (_, []) => Err(RejectionReason::Empty.reject(format!("there is no backup at {}", catalog.location))),
+                ([], _) => Err(reject_choice(catalog, "only retired histories", ends)),
+                _ => Err(reject_choice(catalog, "several histories", &heads)),
             }
         }
         Selector::Named(id) => {
@@ -180,9 +180,9 @@ pub(crate) fn select(catalog: &Catalog, ends: &[HistoryEnd], selector: Selector)
                 point.timeline == id || timeline.is_some_and(|it| it.cluster == id || it.history == id)
             };
             let found = select_where(catalog, ends, |history| history.ends().iter().any(has_id))?;
-            found.ok_or_else(|| Refusal {
-                reason: RefusalReason::NoMatch,
-                ..refuse_choice(catalog, &format!("no history with the ID {id:016x}"), ends)
+            found.ok_or_else(|| Rejection {
+                reason: RejectionReason::NoMatch,
+                ..reject_choice(catalog, &format!("no history with the ID {id:016x}"), ends)
             })
         }
     }
@@ -193,7 +193,7 @@ pub(crate) fn select_where(
     catalog: &Catalog,
     ends: &[HistoryEnd],
     is_match: impl Fn(&History) -> bool,
-) -> Result<Option<HistoryEnd>, Refusal> {
+) -> Result<Option<HistoryEnd>, Rejection> {
     let mut found = ends.to_vec();
     found.retain(|end| is_match(&catalog.histories.history(end.point)));
     if found.iter().any(|end| end.retired_us.is_none()) {
@@ -201,11 +201,11 @@ pub(crate) fn select_where(
     }
     match found[..] {
         [] | [_] => Ok(found.pop()),
-        _ => Err(refuse_choice(catalog, "several histories that match", &found)),
+        _ => Err(reject_choice(catalog, "several histories that match", &found)),
     }
 }
 
-fn refuse_choice(catalog: &Catalog, content: &str, ends: &[HistoryEnd]) -> Refusal {
+fn reject_choice(catalog: &Catalog, content: &str, ends: &[HistoryEnd]) -> Rejection {
     let mut message = format!("{} contains {content}", catalog.location);
     if !ends.is_empty() {
         let choices = ends
@@ -213,10 +213,10 @@ fn refuse_choice(catalog: &Catalog, content: &str, ends: &[HistoryEnd]) -> Refus
             .map(|end| format!("--history {:016x} ({})", end.id, describe(catalog, end)));
         message = format!("{message}; select one with {}", Vec::from_iter(choices).join(" or "));
     }
-    RefusalReason::SeveralHeads.refuse(message)
+    RejectionReason::SeveralHeads.reject(message)
 }
 
-/// Describes a history in a few words, so that a user can tell it from the others.
+/// Describes a history in a few words, so that a user can distinguish it from the others.
 pub(crate) fn describe(catalog: &Catalog, end: &HistoryEnd) -> String {
     let timeline = end.point.timeline;
     if catalog.is_foreign(timeline) {

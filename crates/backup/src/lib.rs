@@ -6,7 +6,7 @@
 //! ```
 //!
 //! One function, the planner, sees everything that a storage location contains, and either returns how to rebuild the
-//! requested state or refuses. docs/internals/backups.md explains the design, and lists its invariants.
+//! requested state or rejects the request. docs/internals/backups.md explains the design, and lists its invariants.
 //!
 //! A module imports only modules that are on the same line or below it:
 //!
@@ -66,7 +66,7 @@ pub use sqlite::transfer::table_restore::TableChange;
 pub use crate::auto_restore::Restore;
 pub use crate::check::check;
 pub use crate::config::{AutoBackup, AutoRestore};
-pub use crate::error::{Error, Refusal};
+pub use crate::error::{Error, Rejection};
 pub use crate::offline::{ArchiveEnd, Offline, OfflineRestore, fetch_archive_end};
 pub use crate::operations::{Backups, TableRestoreReport, TableRestoreRequest};
 pub use crate::repository::Settings;

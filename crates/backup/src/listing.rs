@@ -32,7 +32,7 @@ pub(crate) fn list(catalog: &Catalog, access: &Access) -> Listing {
     let default = planner::plan(catalog, Selector::Only, &Target::Newest, access);
     let default = default
         .map(|plan| summarize_plan(catalog, &plan))
-        .map_err(|refusal| refusal.message);
+        .map_err(|rejection| rejection.message);
     summary.push(match &default {
         Ok(plan) => format!("a restore would choose {}", plan.description),
         Err(reason) if histories.is_empty() => reason.clone(),

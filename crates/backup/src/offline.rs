@@ -7,7 +7,7 @@ use store::history::{History, RestoreRecord};
 use store::node::archive::ArchiveReplay;
 use store::{BuiltIn, LocalExtension};
 
-use crate::catalog::DamagedObjects;
+use crate::catalog::CorruptObjects;
 use crate::config::{self, AutoBackup};
 use crate::error::Error;
 use crate::executor::Reader;
@@ -35,7 +35,7 @@ pub struct OfflineRestore {
     pub point: RestorePoint,
     /// The ID of the restored history.
     pub history: String,
-    /// The damaged objects that were bypassed.
+    /// The corrupt objects that were bypassed.
     pub warnings: Vec<String>,
 }
 
@@ -64,7 +64,7 @@ impl Offline {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::Refused`] if that state cannot be restored. The message states what can be restored instead.
+    /// Returns [`Error::Rejected`] if that state cannot be restored. The message states what can be restored instead.
     pub async fn restore(
         &self,
         request: &RestoreRequest,
@@ -111,7 +111,7 @@ pub async fn fetch_archive_end(path: &Path, cluster: u64) -> Result<Option<Archi
     if config.archive_delay.is_none() {
         return Ok(None);
     }
-    let catalog = config.repository.read_catalog(&DamagedObjects::new()).await?;
+    let catalog = config.repository.read_catalog(&CorruptObjects::new()).await?;
     let ends = heads::list_ends(&catalog);
     let has_cluster = |history: &History| {
         history

@@ -34,7 +34,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use tracing::warn;
 
 use crate::config::AutoBackup;
-use crate::error::{self, RefusalReason};
+use crate::error::{self, RejectionReason};
 use crate::executor::{Reader, RestoreDetails};
 use crate::heads::{self, Selector};
 use crate::listing::{format_id, summarize_plan};
@@ -349,11 +349,11 @@ impl Backups {
         let mut report = DrillReport::default();
         let problem = match reader.plan(request, Selector::Only) {
             Ok(plan) => self.rehearse(&mut reader, request, plan, &mut report, progress).await?,
-            Err(error::Error::Refused(refusal)) => match refusal.reason {
-                RefusalReason::Empty | RefusalReason::NoMatch | RefusalReason::MissingKey => {
-                    return Err(error::Error::Refused(refusal).into());
+            Err(error::Error::Rejected(rejection)) => match rejection.reason {
+                RejectionReason::Empty | RejectionReason::NoMatch | RejectionReason::MissingKey => {
+                    return Err(error::Error::Rejected(rejection).into());
                 }
-                _ => Some(refusal.message),
+                _ => Some(rejection.message),
             },
             Err(error) => return Err(error.into()),
         };
@@ -397,7 +397,7 @@ impl Backups {
             .find_backup(&request.name)
             .is_some_and(|named| *named != plan.backup)
         {
-            return Ok(Some(format!("{} is missing, damaged or suspect", request.name)));
+            return Ok(Some(format!("{} is missing, corrupt or suspect", request.name)));
         }
         let (_permit, dir) = self.reserve_dir(&plan).await?;
         let rehearsal = async {

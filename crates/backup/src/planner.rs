@@ -1,12 +1,12 @@
 //! The planner: a pure function that sees the whole [`Catalog`], and either returns how to rebuild exactly the requested
-//! state, or refuses. Restores, drills, listings, searches, retention and the scheduler all use it.
+//! state, or rejects the request. Restores, drills, listings, searches, retention and the scheduler all use it.
 //!
 //! Planning has three steps, and only the last step depends on which objects are readable:
 //!
 //! 1. Select the history ([`crate::heads`]).
 //! 2. Resolve the target to a state of that history. For example, the newest state is entry 240.
 //! 3. Find the newest trusted backup from which contiguous segments reach that state, e.g. the backup at entry 100 and
-//!    the segments 101–230 and 231–240. If the segment 101–230 is lost, the planner refuses. It does not return entry 100.
+//!    the segments 101–230 and 231–240. If the segment 101–230 is lost, the planner returns an error, and not entry 100.
 //!
 //! A restore is a state of its history too. Until the restored cluster has stored a backup, that state is planned as the
 //! state from which it was restored.
@@ -19,7 +19,7 @@ use store::history::Point;
 use store::node::archive::{MonotonicRange, RecoveryTarget};
 
 use crate::catalog::Catalog;
-use crate::error::{Refusal, RefusalReason};
+use crate::error::{Rejection, RejectionReason};
 use crate::heads::{self, HistoryEnd, Selector};
 use crate::names::{Backup, BackupKind};
 use crate::planner::log::{Access, Leg, Log, Stretch};
@@ -59,13 +59,13 @@ pub(crate) struct RestorableRange {
 }
 
 /// Plans the restore of `target` in the history that `selector` means.
-pub(crate) fn plan(catalog: &Catalog, selector: Selector, target: &Target, access: &Access) -> Result<Plan, Refusal> {
+pub(crate) fn plan(catalog: &Catalog, selector: Selector, target: &Target, access: &Access) -> Result<Plan, Rejection> {
     let history = select_history(catalog, selector, target)?;
     Planner::new(catalog, history, access.clone()).plan_target(target)
 }
 
-/// Selects the history for `target`. Refuses if an object that cannot be understood could change the result.
-pub(crate) fn select_history(catalog: &Catalog, selector: Selector, target: &Target) -> Result<HistoryEnd, Refusal> {
+/// Selects the history for `target`. Fails if an object that cannot be understood could change the result.
+pub(crate) fn select_history(catalog: &Catalog, selector: Selector, target: &Target) -> Result<HistoryEnd, Rejection> {
     let ends = heads::list_ends(catalog);
     let selected = match (selector, target) {
         (Selector::Only | Selector::Own, Target::Backup(name)) => {
@@ -87,26 +87,26 @@ pub(crate) fn select_history(catalog: &Catalog, selector: Selector, target: &Tar
         (None, Some(orphan)) => format!("objects without a timeline record ({:016x})", orphan.id),
         (None, None) => return selected,
     };
-    Err(RefusalReason::UnknownObject.refuse(format!(
+    Err(RejectionReason::UnknownObject.reject(format!(
         "the newest state is unknown, because {} contains {problem}; to restore an earlier state, specify both the \
          history and the target, as shown in the list of backups",
         catalog.location
     )))
 }
 
-fn find_backup<'c>(catalog: &'c Catalog, name: &str) -> Result<&'c Backup, Refusal> {
+fn find_backup<'c>(catalog: &'c Catalog, name: &str) -> Result<&'c Backup, Rejection> {
     let missing =
-        || RefusalReason::NoMatch.refuse(format!("there is no backup called {name:?} at {}", catalog.location));
+        || RejectionReason::NoMatch.reject(format!("there is no backup called {name:?} at {}", catalog.location));
     catalog.find_backup(name).ok_or_else(missing)
 }
 
-fn select_by_backup(catalog: &Catalog, ends: &[HistoryEnd], backup: &Backup) -> Result<HistoryEnd, Refusal> {
+fn select_by_backup(catalog: &Catalog, ends: &[HistoryEnd], backup: &Backup) -> Result<HistoryEnd, Rejection> {
     let own = heads::find_own(catalog, ends).filter(|own| catalog.histories.history(own.point).contains(backup.point));
     let found = match own {
         Some(own) => Some(own),
         None => heads::select_where(catalog, ends, |history| history.contains(backup.point))?,
     };
-    found.ok_or_else(|| RefusalReason::NoMatch.refuse("the backup contains only the empty database"))
+    found.ok_or_else(|| RejectionReason::NoMatch.reject("the backup contains only the empty database"))
 }
 
 /// Plans within one history.
@@ -153,11 +153,11 @@ impl<'c> Planner<'c> {
         newest.is_some_and(|(newest, database)| newest.last >= database.index || newest.end_us == database.clock_us)
     }
 
-    pub fn plan_target(&self, target: &Target) -> Result<Plan, Refusal> {
+    pub fn plan_target(&self, target: &Target) -> Result<Plan, Rejection> {
         let planned = match target {
             Target::Newest => match self.latest_log().stretches.last().filter(|newest| newest.last > 0) {
                 Some(newest) => self.plan_goal(Goal::State(self.latest_log().point(newest.last))),
-                None => Err(RefusalReason::Empty.refuse(format!("there is no backup at {}", self.catalog.location))),
+                None => Err(RejectionReason::Empty.reject(format!("there is no backup at {}", self.catalog.location))),
             },
             Target::Time(time_us) => self.plan_goal(Goal::Time(*time_us)),
             Target::Index { cluster, index } => self
@@ -165,15 +165,16 @@ impl<'c> Planner<'c> {
                 .and_then(|log| self.plan_goal(Goal::State(self.logs[log].point(*index)))),
             Target::Backup(name) => self.plan_backup(find_backup(self.catalog, name)?),
         };
-        planned.map_err(|refusal| self.add_alternatives(refusal))
+        planned.map_err(|rejection| self.add_alternatives(rejection))
     }
 
     /// Plans the goal of an earlier plan.
-    pub fn replan(&self, goal: Goal) -> Result<Plan, Refusal> {
-        self.plan_goal(goal).map_err(|refusal| self.add_alternatives(refusal))
+    pub fn replan(&self, goal: Goal) -> Result<Plan, Rejection> {
+        self.plan_goal(goal)
+            .map_err(|rejection| self.add_alternatives(rejection))
     }
 
-    pub fn plan_goal(&self, goal: Goal) -> Result<Plan, Refusal> {
+    pub fn plan_goal(&self, goal: Goal) -> Result<Plan, Rejection> {
         let plan = match goal {
             Goal::State(point) => {
                 let log = self.find_log_of(point)?;
@@ -185,21 +186,21 @@ impl<'c> Planner<'c> {
     }
 
     /// Prefers `backup` itself to other ways to the same state.
-    fn plan_backup(&self, backup: &Backup) -> Result<Plan, Refusal> {
+    fn plan_backup(&self, backup: &Backup) -> Result<Plan, Rejection> {
         let index = backup.point.index;
         let log = self.find_log_of(backup.point)?;
         let plan = self.plan_state(log, index, RecoveryTarget::Index(index), &|other| other == backup);
         plan.or_else(|_| self.plan_goal(Goal::State(backup.point)))
     }
 
-    fn find_log_of(&self, point: Point) -> Result<usize, Refusal> {
+    fn find_log_of(&self, point: Point) -> Result<usize, Rejection> {
         let log = self.logs.iter().position(|log| log.history.contains(point));
         let problem = "is after the last known position, or belongs to another history";
-        log.ok_or_else(|| RefusalReason::Unreachable.refuse(format!("entry {} {problem}", point.index)))
+        log.ok_or_else(|| RejectionReason::Unreachable.reject(format!("entry {} {problem}", point.index)))
     }
 
     /// Returns the position of the only log that has an entry `index`, whether or not that entry is stored.
-    pub fn find_log(&self, cluster: Option<u64>, index: u64) -> Result<usize, Refusal> {
+    pub fn find_log(&self, cluster: Option<u64>, index: u64) -> Result<usize, Rejection> {
         let has_entry = |position: &usize| {
             let log = &self.logs[*position];
             let first = log.timelines().next().map_or(0, |first| match first.parent {
@@ -215,14 +216,14 @@ impl<'c> Planner<'c> {
         };
         match Vec::from_iter((0..self.logs.len()).filter(has_entry))[..] {
             [log] => Ok(log),
-            [] => Err(RefusalReason::Unreachable.refuse(format!(
+            [] => Err(RejectionReason::Unreachable.reject(format!(
                 "entry {index} is before the start or after the last known position of this history"
             ))),
             ref logs => {
                 let choices = logs
                     .iter()
                     .map(|log| format!("{:016x}:{index}", self.identify_writer(*log, index)));
-                Err(RefusalReason::Ambiguous.refuse(format!(
+                Err(RejectionReason::Ambiguous.reject(format!(
                     "entry {index} occurs more than once, because indexes start over after a restore; specify {}",
                     Vec::from_iter(choices).join(" or ")
                 )))
@@ -230,8 +231,8 @@ impl<'c> Planner<'c> {
         }
     }
 
-    /// Returns the ID that selects the log at `position` for `index`: that of the cluster that wrote the entry, or that
-    /// of its timeline if the cluster has been restored from another of its own branches.
+    /// Returns the ID that selects the log at `position` for `index`: the ID of the cluster that wrote the entry, or the
+    /// ID of its timeline if the cluster has been restored from another of its own branches.
     fn identify_writer(&self, position: usize, index: u64) -> u64 {
         let Some(writer) = self.logs[position].timeline_at(index) else {
             return 0;
@@ -245,7 +246,7 @@ impl<'c> Planner<'c> {
     pub fn format_index(&self, position: usize, index: u64) -> String {
         let is_ambiguous = || {
             self.find_log(None, index)
-                .is_err_and(|it| it.reason == RefusalReason::Ambiguous)
+                .is_err_and(|it| it.reason == RejectionReason::Ambiguous)
         };
         if self.logs.len() > 1 && (position < self.logs.len() - 1 || is_ambiguous()) {
             format!("{:016x}:{index}", self.identify_writer(position, index))
@@ -254,7 +255,7 @@ impl<'c> Planner<'c> {
         }
     }
 
-    fn plan_time(&self, time_us: i64) -> Result<Plan, Refusal> {
+    fn plan_time(&self, time_us: i64) -> Result<Plan, Rejection> {
         let (position, stretch) = self.find_stretch(time_us)?;
         // The replay must see the first write after the target, or else reach the end of the stretch.
         let legs = self.logs[position].legs.iter();
@@ -269,7 +270,7 @@ impl<'c> Planner<'c> {
     }
 
     /// Returns the only stretch that contains `time_us`, and the position of its log.
-    fn find_stretch(&self, time_us: i64) -> Result<(usize, Stretch), Refusal> {
+    fn find_stretch(&self, time_us: i64) -> Result<(usize, Stretch), Rejection> {
         let logs = self.logs.iter().enumerate();
         let all = Vec::from_iter(logs.flat_map(|(position, log)| log.stretches.iter().map(move |it| (position, *it))));
         // Each match is the number of a stretch, whether the time is in the gap after it, and when the match ends.
@@ -309,13 +310,13 @@ impl<'c> Planner<'c> {
             [] if all.first().is_none_or(|(_, first)| time_us < first.start_us) => "before the start of this history",
             [] => "after the last known position",
             _ => {
-                return Err(RefusalReason::Ambiguous.refuse(format!(
+                return Err(RejectionReason::Ambiguous.reject(format!(
                     "time {time} occurs more than once, because a leader's clock was set back; search for the write, \
                      and specify its index"
                 )));
             }
         };
-        Err(RefusalReason::Unreachable.refuse(format!("time {time} is {problem}")))
+        Err(RejectionReason::Unreachable.reject(format!("time {time} is {problem}")))
     }
 
     /// Plans a replay of the log at `position` from a backup that `is_wanted` accepts, which may have to reach `last`.
@@ -325,7 +326,7 @@ impl<'c> Planner<'c> {
         last: u64,
         until: RecoveryTarget,
         is_wanted: &dyn Fn(&Backup) -> bool,
-    ) -> Result<Plan, Refusal> {
+    ) -> Result<Plan, Rejection> {
         let log = &self.logs[position];
         let goal = Goal::State(log.point(last));
         let Some(backup) = log.find_base(last, &self.access, is_wanted) else {
@@ -355,7 +356,7 @@ impl<'c> Planner<'c> {
         })
     }
 
-    fn explain_missing_base(&self, position: usize, index: u64, is_wanted: &dyn Fn(&Backup) -> bool) -> Refusal {
+    fn explain_missing_base(&self, position: usize, index: u64, is_wanted: &dyn Fn(&Backup) -> bool) -> Rejection {
         let log = &self.logs[position];
         let is_reachable = |keys| {
             log.find_base(index, &Access { keys, is_forced: true }, is_wanted)
@@ -363,13 +364,13 @@ impl<'c> Planner<'c> {
         };
         let entry = format!("entry {}", self.format_index(position, index));
         if is_reachable(self.access.keys.clone()) {
-            return RefusalReason::Suspect.refuse(format!(
+            return RejectionReason::Suspect.reject(format!(
                 "{entry} can be reached only from a suspect backup, whose database was corrupt or had diverged; to \
                  accept it, add --force"
             ));
         }
         if is_reachable(None) {
-            return RefusalReason::MissingKey.refuse(format!(
+            return RejectionReason::MissingKey.reject(format!(
                 "{entry} needs another key; `key_file` must contain the secret key (AGE-SECRET-KEY-1…) that encrypted \
                  the objects, and must not be set if they are not encrypted"
             ));
@@ -379,20 +380,20 @@ impl<'c> Planner<'c> {
         } else if log.restores.is_empty() && log.backups.first().is_none_or(|first| first.point.index > index) {
             "before the start of this history"
         } else {
-            "in a gap, or depends on an object that is missing or damaged"
+            "in a gap, or depends on an object that is missing or corrupt"
         };
-        RefusalReason::Unreachable.refuse(format!("{entry} is {problem}"))
+        RejectionReason::Unreachable.reject(format!("{entry} is {problem}"))
     }
 
-    fn add_alternatives(&self, mut refusal: Refusal) -> Refusal {
+    fn add_alternatives(&self, mut rejection: Rejection) -> Rejection {
         const RANGES_MAX: usize = 3;
         let ranges = self.list_ranges();
         let latest = &ranges[ranges.len().saturating_sub(RANGES_MAX)..];
         if !latest.is_empty() {
             let described = Vec::from_iter(latest.iter().map(|range| self.describe_range(range)));
-            refusal.message = format!("{}; restorable: {}", refusal.message, described.join(", "));
+            rejection.message = format!("{}; restorable: {}", rejection.message, described.join(", "));
         }
-        refusal
+        rejection
     }
 
     /// Returns exactly the states that have a plan, in order.

@@ -178,7 +178,7 @@ pub struct Listing {
     pub backups: Vec<ListedBackup>,
     /// What a restore without arguments would choose.
     pub default: Option<PlanSummary>,
-    /// Why a restore without arguments would be refused.
+    /// Why a restore without arguments would be rejected.
     pub no_default_reason: Option<String>,
     /// The listing as lines of text.
     pub summary: Vec<String>,

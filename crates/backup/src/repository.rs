@@ -22,7 +22,7 @@ use store::node::archive::{ArchiveSegment, release_versions};
 use store::node::backup::Revision;
 
 use crate::blocking::run_blocking;
-use crate::catalog::{Catalog, DamagedObjects, Export, Inventory};
+use crate::catalog::{Catalog, CorruptObjects, Export, Inventory};
 use crate::error::Error;
 use crate::heads;
 use crate::names::{
@@ -102,33 +102,33 @@ impl Repository {
     }
 
     /// Reads the catalog. Does not download the file with the configured name, so it may be [`Export::Unread`].
-    pub async fn read_catalog(&self, damaged: &DamagedObjects) -> Result<Catalog, Error> {
-        let catalog = self.list_catalog(damaged).await?;
+    pub async fn read_catalog(&self, corrupt: &CorruptObjects) -> Result<Catalog, Error> {
+        let catalog = self.list_catalog(corrupt).await?;
         // The listings are not one snapshot, so a concurrent upload or deletion can look like a fault.
         let ends = heads::list_ends(&catalog);
         if catalog.lost.is_empty() && ends.iter().filter(|end| end.retired_us.is_none()).count() <= 1 {
             return Ok(catalog);
         }
         drop(catalog);
-        self.list_catalog(damaged).await
+        self.list_catalog(corrupt).await
     }
 
     /// Like [`Self::read_catalog`], but also determines whose the file with the configured name is. Unless this process
     /// knows that file, this downloads it.
-    pub async fn read_complete_catalog(&self, damaged: &DamagedObjects) -> Result<Catalog, Error> {
+    pub async fn read_complete_catalog(&self, corrupt: &CorruptObjects) -> Result<Catalog, Error> {
         self.hash_export().await?;
-        let catalog = self.read_catalog(damaged).await?;
+        let catalog = self.read_catalog(corrupt).await?;
         match catalog.export {
             // A leader has just exported one of its backups, or another program has just replaced the file.
             Export::Unread(bytes) if !catalog.backups.iter().any(|backup| backup.bytes == bytes) => {
                 self.hash_export().await?;
-                self.read_catalog(damaged).await
+                self.read_catalog(corrupt).await
             }
             _ => Ok(catalog),
         }
     }
 
-    async fn list_catalog(&self, damaged: &DamagedObjects) -> Result<Catalog, Error> {
+    async fn list_catalog(&self, corrupt: &CorruptObjects) -> Result<Catalog, Error> {
         let mut inventory = Inventory::new(self.name(), self.destination.describe(), now_us());
         let mut export_hash = None;
         for file in self.destination.list().await? {
@@ -141,10 +141,10 @@ impl Repository {
                 inventory.add_object(dir, &object.name, object.bytes);
             }
         }
-        let mut catalog = inventory.into_catalog(export_hash, damaged);
+        let mut catalog = inventory.into_catalog(export_hash, corrupt);
         let mut objects = self.list_dir(LOG_DIR, String::new());
         while let Some(object) = objects.try_next().await? {
-            catalog.add_log_object(&object.name, object.bytes, damaged);
+            catalog.add_log_object(&object.name, object.bytes, corrupt);
             self.listed_segments.fetch_add(1, Ordering::Relaxed);
         }
         catalog.merge_runs();
@@ -302,7 +302,7 @@ impl Repository {
             Ok(_) => "belongs to another backup".to_owned(),
             Err(error) => format!("is not a valid manifest: {error}"),
         };
-        Err(Error::Damaged { object, reason })
+        Err(Error::Corrupt { object, reason })
     }
 
     async fn fetch_object(&self, path: &str) -> Result<Vec<u8>, Error> {
@@ -313,7 +313,7 @@ impl Repository {
             )
             .await
         };
-        read.await.map_err(|error| attribute_damage(error, path))
+        read.await.map_err(|error| attribute_corruption(error, path))
     }
 
     /// Uploads `content` as `segment`, whose hash it sets, and returns the stored size.
@@ -349,18 +349,18 @@ impl Repository {
             Ok(Some(Err(error))) => format!("cannot be decoded: {error}"),
             Err(error) => format!("could not be decompressed: {error}"),
         };
-        Err(Error::Damaged { object, reason })
+        Err(Error::Corrupt { object, reason })
     }
 
     /// Lists the fewest segments that contain the entries of `leg` after entry `after`, in log order.
-    pub async fn list_leg(&self, leg: &Leg, after: u64, damaged: &DamagedObjects) -> Result<Vec<Segment>, Error> {
+    pub async fn list_leg(&self, leg: &Leg, after: u64, corrupt: &CorruptObjects) -> Result<Vec<Segment>, Error> {
         let after = after.max(leg.start());
         let span = leg.run.span;
         let mut segments = Vec::<Segment>::new();
         let mut objects = self.list_dir(LOG_DIR, Segment::listing_offset(after + 1));
         while let Some(object) = objects.try_next().await? {
             let is_usable = |it: &Segment| {
-                (it.timeline, it.key) == (span.timeline, span.key) && !damaged.contains(&it.path(self.name()))
+                (it.timeline, it.key) == (span.timeline, span.key) && !corrupt.contains(&it.path(self.name()))
             };
             let Some(segment) = Segment::parse(&object.name).filter(is_usable) else {
                 continue;
@@ -376,7 +376,7 @@ impl Repository {
             }
         }
         let missing = segments.last().map_or(after, |segment| segment.last) + 1;
-        Err(Error::Damaged {
+        Err(Error::Corrupt {
             object: format!("the log segment with entry {missing}"),
             reason: MISSING_REASON.to_owned(),
         })
@@ -407,19 +407,19 @@ impl Repository {
     }
 }
 
-/// The [`Error::Damaged::reason`] for an object that does not exist.
+/// The [`Error::Corrupt::reason`] for an object that does not exist.
 pub(crate) const MISSING_REASON: &str = "is missing";
 
-/// Converts an error from reading the listed object `path` to [`Error::Damaged`], if the object is at fault. The plan
+/// Converts an error from reading the listed object `path` to [`Error::Corrupt`], if the object is at fault. The plan
 /// has already checked the ID of its key.
-pub(crate) fn attribute_damage(error: Error, path: &str) -> Error {
+pub(crate) fn attribute_corruption(error: Error, path: &str) -> Error {
     let reason = match error {
         Error::Encryption { reason, .. } => format!("cannot be decrypted: {reason}"),
         _ if error.is_not_found() => MISSING_REASON.to_owned(),
         _ => return error,
     };
     let object = path.to_owned();
-    Error::Damaged { object, reason }
+    Error::Corrupt { object, reason }
 }
 
 /// Compresses `bytes` on Tokio's blocking pool.

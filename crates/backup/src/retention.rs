@@ -68,7 +68,7 @@ pub(crate) enum Step {
 #[derive(Debug, Default)]
 struct Needs {
     backups: BTreeSet<Backup>,
-    /// Each element stands for the entries of a history after an index.
+    /// Each element represents the entries of a history after an index.
     entries: Vec<(History, u64)>,
 }
 
@@ -218,11 +218,11 @@ impl Retention {
         needs
     }
 
-    /// Returns the backup from which on everything is kept: the position of its log, its index and its time.
+    /// Returns the first backup to keep: the position of its log, its index and its time.
     fn find_oldest_needed_backup(self, planner: &Planner<'_>, interval: Duration) -> (usize, u64, i64) {
         let logs = planner.logs.iter().enumerate();
         let all = logs.flat_map(|(position, log)| log.backups.iter().map(move |backup| (position, *backup)));
-        // A suspect or lost backup cannot stand in for an older one. Nor can the state before a restore, because no
+        // A suspect or lost backup cannot replace an older backup. Nor can the state before a restore, because no
         // log can be applied to it.
         let can_anchor = |(_, backup): &(usize, &Backup)| {
             !matches!(backup.kind, BackupKind::Undo | BackupKind::Foreign)

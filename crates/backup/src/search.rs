@@ -11,7 +11,7 @@
 use futures_util::TryStreamExt;
 use store::node::archive::ArchiveSegment;
 
-use crate::error::{Error, RefusalReason};
+use crate::error::{Error, RejectionReason};
 use crate::executor::Reader;
 use crate::heads::Selector;
 use crate::planner::log::{Leg, Log};
@@ -51,7 +51,7 @@ impl Window {
     }
 }
 
-/// Searches the history that `request` selects. A damaged segment is reported as a gap.
+/// Searches the history that `request` selects. A corrupt segment is reported as a gap.
 pub(crate) async fn search(
     reader: &mut Reader<'_>,
     request: &SearchRequest,
@@ -59,7 +59,7 @@ pub(crate) async fn search(
 ) -> Result<SearchReport, Error> {
     loop {
         match search_once(reader, request, progress).await {
-            Err(Error::Damaged { object, .. }) if reader.damaged.insert(object.clone()) => reader.reload().await?,
+            Err(Error::Corrupt { object, .. }) if reader.corrupt.insert(object.clone()) => reader.reload().await?,
             result => return result,
         }
     }
@@ -89,7 +89,7 @@ async fn search_once(reader: &Reader<'_>, request: &SearchRequest, progress: &Pr
         if search.next < (position, leg.run.span.first) {
             continue;
         }
-        let mut segments = reader.repository.list_leg(&leg, 0, &reader.damaged).await?;
+        let mut segments = reader.repository.list_leg(&leg, 0, &reader.corrupt).await?;
         segments.retain(|it| window.overlaps(it.start_us, it.end_us) && (position, it.first) <= search.next);
         segments.reverse();
         let mut segments = reader.fetch_segments(segments);
@@ -121,8 +121,8 @@ fn find_window(planner: &Planner<'_>, request: &SearchRequest, target: &Target) 
     let (end, until_us) = match *target {
         Target::Index { cluster, index } => match planner.find_log(cluster, index) {
             Ok(position) => ((position, index), i64::MAX),
-            Err(refusal) if refusal.reason == RefusalReason::Ambiguous || cluster.is_some() => {
-                return Err(refusal.into());
+            Err(rejection) if rejection.reason == RejectionReason::Ambiguous || cluster.is_some() => {
+                return Err(rejection.into());
             }
             Err(_) => ((latest.0, index), i64::MAX),
         },
@@ -174,7 +174,7 @@ fn list_legs(planner: &Planner<'_>, window: &Window) -> Result<Vec<(usize, Leg)>
     if lacks_key && legs.is_empty() {
         let message = "the log archive needs another key; `key_file` must contain the secret key (AGE-SECRET-KEY-1…) \
              that encrypted it, and must not be set if it is not encrypted";
-        return Err(RefusalReason::MissingKey.refuse(message).into());
+        return Err(RejectionReason::MissingKey.reject(message).into());
     }
     legs.sort_by_key(|(position, leg)| std::cmp::Reverse((*position, leg.last)));
     Ok(legs)
@@ -282,7 +282,7 @@ fn describe_gap(
             "they are not archived yet; check the archive's status on the leader".to_owned()
         }
         _ => format!(
-            "the log archive has a gap between {} and {until} UTC, or its segments are damaged or need another key",
+            "the log archive has a gap between {} and {until} UTC, or its segments are corrupt or need another key",
             format_utc(before.1)
         ),
     };

@@ -142,7 +142,7 @@ async fn failed_download_is_fatal_unless_continue_on_failure_is_set() {
         .await
         .unwrap_err();
     assert!(
-        matches!(error, Error::Damaged { .. }) && error.to_string().contains("not a SQLite database"),
+        matches!(error, Error::Corrupt { .. }) && error.to_string().contains("not a SQLite database"),
         "{error}"
     );
     let keys = tempfile::tempdir().unwrap();

@@ -1,6 +1,6 @@
 //! The stored part of one log: the backups and the runs of a history between two restores from another cluster.
 //!
-//! The *structure* of a log, its [`Stretch`]es, determines which state a time means. It includes objects that are damaged
+//! The *structure* of a log, its [`Stretch`]es, determines which state a time means. It includes objects that are corrupt
 //! or cannot be decrypted, so that the meaning of a target does not depend on them. [`Access`] then determines whether
 //! that state can be reached.
 
@@ -188,7 +188,7 @@ impl<'c> Log<'c> {
     }
 
     pub fn readable_legs(&self, access: &Access) -> impl Iterator<Item = &Leg> {
-        let is_readable = |leg: &&Leg| !leg.run.is_damaged && access.has_key(leg.run.span.key);
+        let is_readable = |leg: &&Leg| !leg.run.is_corrupt && access.has_key(leg.run.span.key);
         self.legs.iter().filter(is_readable)
     }
 

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use tracing::{info, warn};
 
 use crate::catalog::{Catalog, Export};
-use crate::error::{Error, RefusalReason};
+use crate::error::{Error, RejectionReason};
 use crate::heads;
 use crate::local_database::{abort_on_stop, auto_backups_enabled, is_database_trusted};
 use crate::names::{Backup, BackupKind, Location, Record, identify_content};
@@ -312,7 +312,7 @@ impl<'s> BackupTaker<'s> {
         let mut problem = catalog
             .unknown
             .as_ref()
-            .map(|path| format!("{path} has an unknown format, so restores are refused"));
+            .map(|path| format!("{path} has an unknown format, so restores are rejected"));
         if let Some(planner) = Planner::for_own_history(catalog, access.clone()) {
             let log = planner.latest_log();
             let is_own = |it: &&Backup| catalog.histories.cluster_of(it.point.timeline) == Some(revision.cluster_id);
@@ -328,7 +328,7 @@ impl<'s> BackupTaker<'s> {
             // A foreign file does not record the settings with which it was restored.
             let lacks_plan = match &newest {
                 Ok(plan) => plan.backup.kind == BackupKind::Foreign,
-                Err(refusal) => refusal.reason != RefusalReason::Empty,
+                Err(rejection) => rejection.reason != RejectionReason::Empty,
             };
             self.lacks_plan = lacks_plan && self.session.config.archive_delay.is_none();
             if newest.is_ok_and(|plan| catalog.is_suspect(&plan.backup)) {
@@ -352,7 +352,7 @@ impl<'s> BackupTaker<'s> {
             metrics.skipped_unchanged.inc();
             return Ok(0);
         }
-        // A requested backup is taken even if nothing has changed, because the last one may be damaged.
+        // A requested backup is taken even if nothing has changed, because the last one may be corrupt.
         let content = identify_content(&revision);
         let is_trusted = is_database_trusted(node);
         let is_current =

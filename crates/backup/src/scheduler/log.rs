@@ -18,7 +18,7 @@ use store::problems::Watchdog;
 use tokio::time::{Instant, MissedTickBehavior};
 use tracing::{info, warn};
 
-use crate::catalog::DamagedObjects;
+use crate::catalog::CorruptObjects;
 use crate::error::Error;
 use crate::local_database::{create_scratch_dir, database_bytes, is_database_trusted};
 use crate::names::{Backup, BackupKind, Segment, identify_release};
@@ -54,7 +54,7 @@ struct Cursor {
     clock_us: i64,
 }
 
-/// What the catalog says about the stored log.
+/// The state of the stored log, according to the catalog.
 #[derive(Clone, Copy, Default)]
 struct Assessment {
     history: u64,
@@ -399,7 +399,7 @@ impl<'s> LogUploader<'s> {
         let bytes = self.session.repository().put_segment(&mut segment, content).await?;
         self.watchdog.record_progress();
         view.catalog
-            .add_log_object(&segment.name(), bytes, &DamagedObjects::new());
+            .add_log_object(&segment.name(), bytes, &CorruptObjects::new());
         view.catalog.merge_runs();
         view.version += 1;
         view.has_uploaded = true;
@@ -493,7 +493,7 @@ impl<'s> LogUploader<'s> {
 
 /// The outcome of [`LogUploader::advance`].
 enum Step {
-    /// More entries can be uploaded at once.
+    /// More entries can be uploaded immediately.
     Continue,
     /// The next entries have to wait, e.g. for a backup.
     Wait,

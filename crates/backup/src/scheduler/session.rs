@@ -10,7 +10,7 @@ use store::problems::{Finding, ProblemKind, Reporter};
 use tokio::sync::{self, MutexGuard, watch};
 use tokio::time::Instant;
 
-use crate::catalog::{Catalog, DamagedObjects, DatabasePosition};
+use crate::catalog::{Catalog, CorruptObjects, DatabasePosition};
 use crate::config::AutoBackup;
 use crate::error::Error;
 use crate::local_database::is_database_trusted;
@@ -153,7 +153,7 @@ impl<'s> Session<'s> {
             // The old catalog may be large.
             view.read_at = None;
             view.catalog = Catalog::default();
-            view.catalog = self.repository().read_catalog(&DamagedObjects::new()).await?;
+            view.catalog = self.repository().read_catalog(&CorruptObjects::new()).await?;
             view.read_at = Some(Instant::now());
             view.has_uploaded = false;
             view.version += 1;

@@ -167,7 +167,7 @@ impl Fixture {
             .collect()
     }
 
-    fn damage(&self, path: &str) {
+    fn corrupt(&self, path: &str) {
         let mut object = self.bucket.object(path).unwrap();
         *object.bytes.last_mut().unwrap() ^= 1;
         self.bucket.put(path, object);
@@ -229,7 +229,7 @@ impl Fixture {
         assert_eq!(self.restore_offline(&at("")).await, Ok(self.content_hash().await));
     }
 
-    async fn assert_refused(&self, request: &RestoreRequest, text: &str) {
+    async fn assert_rejected(&self, request: &RestoreRequest, text: &str) {
         let error = self.restore_offline(request).await.unwrap_err();
         assert!(error.contains(text), "{error}");
     }
@@ -260,8 +260,10 @@ async fn every_write_is_found_and_restorable_across_a_restart() {
     }
     let latest = fixture.search("insert", 2).await;
     assert_eq!((&latest.entries[..], latest.has_more), (&found.entries[2..], true));
-    fixture.assert_refused(&at("1h ago"), "before the start").await;
-    fixture.assert_refused(&at(1000), "after the last known position").await;
+    fixture.assert_rejected(&at("1h ago"), "before the start").await;
+    fixture
+        .assert_rejected(&at(1000), "after the last known position")
+        .await;
 }
 
 /// Invariant 1.
@@ -301,7 +303,7 @@ async fn time_is_restorable_after_a_clock_was_ahead_but_not_if_it_occurs_twice()
     fixture.write("DELETE FROM t").await;
     fixture.node.set_clock_offset_us(0);
     fixture.write_and_archive("INSERT INTO t VALUES(4)").await;
-    fixture.assert_refused(&target, "more than once").await;
+    fixture.assert_rejected(&target, "more than once").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -344,7 +346,7 @@ async fn discarded_entries_are_a_gap_that_an_extra_backup_heals() {
     fixture.write_and_archive("INSERT INTO t VALUES(3)").await;
     fixture.assert_newest_is_current().await;
     assert_eq!(fixture.restore_offline(&at(kept)).await, Ok(hash));
-    fixture.assert_refused(&at(lost), "in a gap").await;
+    fixture.assert_rejected(&at(lost), "in a gap").await;
     let gaps = fixture.search("", 100).await.gaps;
     assert!(
         gaps.len() == 1 && (gaps[0].first_index..=gaps[0].last_index).contains(&lost),
@@ -363,7 +365,7 @@ async fn failed_drill_is_a_problem_until_an_extra_backup_is_stored() {
     fixture.write_and_archive("CREATE TABLE t(v)").await;
     fixture.write_and_archive("INSERT INTO t VALUES(1)").await;
     assert_eq!(fixture.find_drill_problem().await, None);
-    fixture.damage(&fixture.find_objects("/log/")[0]);
+    fixture.corrupt(&fixture.find_objects("/log/")[0]);
     fixture.bucket.fail_uploads(Some(Fault::Status(403)), 0);
     assert!(
         fixture
@@ -379,7 +381,7 @@ async fn failed_drill_is_a_problem_until_an_extra_backup_is_stored() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn damaged_backup_is_bypassed_only_for_the_same_state() {
+async fn corrupt_backup_is_bypassed_only_for_the_same_state() {
     for (fields, has_log) in [(CONTINUOUS, true), (HOURLY, false)] {
         let fixture = Fixture::start(&format!(r#"{fields} "timestamp": true,"#)).await;
         for sql in ["CREATE TABLE t(v)", "INSERT INTO t VALUES(1)"] {
@@ -389,7 +391,7 @@ async fn damaged_backup_is_bypassed_only_for_the_same_state() {
         if has_log {
             fixture.wait_until_archived().await;
         }
-        fixture.damage(&fixture.find_objects("_main.gz")[1]);
+        fixture.corrupt(&fixture.find_objects("_main.gz")[1]);
         let expected = has_log.then_some(fixture.content_hash().await);
         assert_eq!(fixture.restore_offline(&at("")).await.ok(), expected);
     }
@@ -423,7 +425,7 @@ async fn backup_of_an_unnoticed_corruption_is_bypassed_even_with_force() {
     for path in fixture.find_objects("-extra-") {
         fixture.bucket.remove(&path);
     }
-    fixture.assert_refused(&at(""), "--force").await;
+    fixture.assert_rejected(&at(""), "--force").await;
     let request = RestoreRequest {
         is_forced: true,
         ..at("")
@@ -621,7 +623,7 @@ async fn retired_cluster_that_is_still_running_becomes_a_head_again() {
     second.wait_until(|| !second.has_problem("backup_conflict")).await;
     first.restart(HOURLY).await;
     first.wait_until(|| first.has_problem("backup_conflict")).await;
-    first.assert_refused(&at(""), "several histories").await;
+    first.assert_rejected(&at(""), "several histories").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -659,7 +661,7 @@ async fn new_key_causes_one_extra_backup_even_without_the_secret_key() {
         fixture.write_and_archive("INSERT INTO t VALUES(1)").await;
         assert_eq!(fixture.find_objects("/backups/").len(), 2);
     }
-    fixture.assert_refused(&at(""), "secret key").await;
+    fixture.assert_rejected(&at(""), "secret key").await;
     fixture
         .restart(&format!(r#"{CONTINUOUS} "key_file": {secret:?},"#))
         .await;
@@ -682,7 +684,7 @@ async fn backup_of_a_repaired_node_is_replaced_and_used_only_on_request() {
     fixture.wait_until(|| fixture.find_objects("-extra-").len() == 1).await;
     fixture.assert_newest_is_current().await;
     let request = RestoreRequest { name, ..at("") };
-    fixture.assert_refused(&request, "suspect").await;
+    fixture.assert_rejected(&request, "suspect").await;
     assert_eq!(
         fixture
             .restore_offline(&RestoreRequest {
@@ -717,7 +719,7 @@ async fn shutdown_aborts_a_backup_in_progress() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn auto_restore_takes_the_newest_state_and_refuses_a_name_that_was_left_behind() {
+async fn auto_restore_takes_the_newest_state_and_rejects_a_name_that_was_left_behind() {
     let fields = format!(r#"{CONTINUOUS} "timestamp": true,"#);
     let mut first = Fixture::start(&fields).await;
     let (_, old) = first.write("CREATE TABLE t(v)").await;
@@ -752,7 +754,7 @@ async fn auto_restore_takes_the_newest_state_and_refuses_a_name_that_was_left_be
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn auto_restore_that_can_read_only_the_export_refuses_it_if_it_has_a_log() {
+async fn auto_restore_that_can_read_only_the_export_rejects_it_if_it_has_a_log() {
     for fields in [HOURLY, CONTINUOUS] {
         let mut source = Fixture::start(fields).await;
         let (_, content) = source.write("CREATE TABLE t(v)").await;

@@ -1,9 +1,9 @@
-//! Tests each refusal and each retention rule on a small example. The generated histories show only that results are
+//! Tests each rejection and each retention rule on a small example. The generated histories show only that results are
 //! never wrong, and these examples show that there are results.
 
 use std::time::Duration;
 
-use crate::catalog::{Catalog, DamagedObjects};
+use crate::catalog::{Catalog, CorruptObjects};
 use crate::heads::{self, Selector};
 use crate::listing;
 use crate::names::{BackupKind, Record, Segment};
@@ -23,11 +23,11 @@ const KEEP_ONE: Retention = Retention {
 };
 
 fn plan(catalog: &Catalog, selector: Selector, target: &Target) -> Result<Plan, String> {
-    planner::plan(catalog, selector, target, &Access::default()).map_err(|refusal| refusal.message)
+    planner::plan(catalog, selector, target, &Access::default()).map_err(|rejection| rejection.message)
 }
 
 #[track_caller]
-fn assert_refused(catalog: &Catalog, target: &Target, text: &str) {
+fn assert_rejected(catalog: &Catalog, target: &Target, text: &str) {
     let message = plan(catalog, Selector::Only, target).unwrap_err();
     assert!(message.contains(text), "{message}");
 }
@@ -61,7 +61,7 @@ fn pass_a_day(world: &mut World, cluster: usize, retention: Retention) {
 }
 
 #[test]
-fn targets_outside_the_stored_history_are_refused_with_alternatives() {
+fn targets_outside_the_stored_history_are_rejected_with_alternatives() {
     let mut world = World::new(1);
     let mut entries = Vec::new();
     for _ in 0..3 {
@@ -71,14 +71,14 @@ fn targets_outside_the_stored_history_are_refused_with_alternatives() {
     world.now_us += DAY_US;
     let catalog = world.catalog();
     let after_us = entries[2].clock_us + SECOND_US;
-    assert_refused(&catalog, &Target::Time(1), "before the start");
-    assert_refused(
+    assert_rejected(&catalog, &Target::Time(1), "before the start");
+    assert_rejected(
         &catalog,
         &Target::Time(after_us),
         "after the last known position; restorable: entries 0 to 5",
     );
-    assert_refused(&catalog, &Target::Time(world.now_us + DAY_US), "in the future");
-    assert_refused(&catalog, &Target::parse("6").unwrap(), "after the last known position");
+    assert_rejected(&catalog, &Target::Time(world.now_us + DAY_US), "in the future");
+    assert_rejected(&catalog, &Target::parse("6").unwrap(), "after the last known position");
     // A running cluster knows that it has been idle.
     let idle = plan(&world.catalog_of(0), Selector::Own, &Target::Time(after_us)).unwrap();
     assert_eq!(world.replay(&idle), entries[2].content);
@@ -87,8 +87,8 @@ fn targets_outside_the_stored_history_are_refused_with_alternatives() {
         .objects
         .retain(|path, stored| !path.contains("/log/") || stored[0].id != entries[1].id);
     let catalog = world.catalog();
-    assert_refused(&catalog, &Target::Newest, "entry 5 is in a gap");
-    assert_refused(&catalog, &Target::Time(entries[0].clock_us + 1), "in a gap");
+    assert_rejected(&catalog, &Target::Newest, "entry 5 is in a gap");
+    assert_rejected(&catalog, &Target::Time(entries[0].clock_us + 1), "in a gap");
     let listing = listing::list(&catalog, &Access::default());
     assert!(
         listing.summary.contains(&"  gap: entries 4 to 5".to_owned()),
@@ -97,7 +97,7 @@ fn targets_outside_the_stored_history_are_refused_with_alternatives() {
 }
 
 #[test]
-fn unknown_formats_and_objects_without_a_timeline_are_refused() {
+fn unknown_formats_and_objects_without_a_timeline_are_rejected() {
     let mut world = World::new(2);
     write_and_archive(&mut world, 0);
     world.elect(0);
@@ -113,9 +113,9 @@ fn unknown_formats_and_objects_without_a_timeline_are_refused() {
         .unwrap()
         .clone();
     world.objects.remove(&path);
-    assert_refused(&world.catalog(), &Target::Newest, "without a timeline");
+    assert_rejected(&world.catalog(), &Target::Newest, "without a timeline");
     world.objects.insert(path.replace("-v1-", "-v2-"), Vec::new());
-    assert_refused(&world.catalog(), &Target::Newest, "unknown format");
+    assert_rejected(&world.catalog(), &Target::Newest, "unknown format");
 }
 
 #[test]
@@ -123,7 +123,7 @@ fn suspect_backups_and_other_keys_are_used_only_if_allowed() {
     let mut world = World::new(3);
     world.store_corrupt_backup(0);
     let catalog = world.catalog();
-    assert_refused(&catalog, &Target::Newest, "add --force");
+    assert_rejected(&catalog, &Target::Newest, "add --force");
     let plan_with = |keys| {
         planner::plan(
             &catalog,
@@ -155,7 +155,7 @@ fn restore_is_the_newest_state_and_makes_indexes_ambiguous() {
     write_and_archive(&mut world, 0);
     assert_eq!(restore_newest(&world), world.clusters[0].last().content);
     assert_eq!(heads::list_ends(&world.catalog())[0].id, id);
-    assert_refused(
+    assert_rejected(
         &world.catalog(),
         &Target::parse("3").unwrap(),
         &format!("specify {:016x}:3 or", target.cluster),
@@ -186,7 +186,7 @@ fn history_ids_survive_elections_and_a_retired_history_that_grows_is_a_head_agai
     world.retire(&clone);
     assert_eq!(restore_newest(&world), world.clusters[0].last().content);
     write_and_archive(&mut world, 1);
-    assert_refused(&world.catalog(), &Target::Newest, "several histories");
+    assert_rejected(&world.catalog(), &Target::Newest, "several histories");
 }
 
 #[test]
@@ -200,7 +200,7 @@ fn lost_record_does_not_revive_an_earlier_state_of_a_retired_history() {
     world.retire(&heads::list_ends(&world.catalog())[0]);
     let record = format!("/timelines/{link:016x}-v1-election");
     world.objects.retain(|path, _| !path.contains(&record));
-    assert_refused(&world.catalog(), &Target::Newest, "only retired histories");
+    assert_rejected(&world.catalog(), &Target::Newest, "only retired histories");
 }
 
 #[test]
@@ -226,7 +226,7 @@ fn interrupted_upload_is_no_head_but_a_foreign_file_is() {
     world.back_up(0, BackupKind::Scheduled, 2);
     assert_eq!(restore_newest(&world), content);
     world.objects.insert(format!("20200101000000_{NAME}"), Vec::new());
-    assert_refused(&world.catalog(), &Target::Newest, "files without a manifest");
+    assert_rejected(&world.catalog(), &Target::Newest, "files without a manifest");
     pass_a_day(&mut world, 0, KEEP_ONE);
     let files = world.objects.keys().filter(|path| path.ends_with("_db.gz"));
     assert_eq!(files.count(), 2, "{:#?}", world.objects.keys());
@@ -313,7 +313,7 @@ fn catalog_of_an_uncompacted_log_stays_small() {
             last: index,
             ..Segment::default()
         };
-        catalog.add_log_object(&segment.name(), 1, &DamagedObjects::new());
+        catalog.add_log_object(&segment.name(), 1, &CorruptObjects::new());
         assert!(catalog.runs.len() < 10_000);
     }
     catalog.merge_runs();

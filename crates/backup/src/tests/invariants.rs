@@ -9,7 +9,7 @@ use std::time::Duration;
 use mutation::Mutation;
 use store::history::Point;
 
-use crate::catalog::{Catalog, DamagedObjects};
+use crate::catalog::{Catalog, CorruptObjects};
 use crate::heads::{self, HistoryEnd, Selector};
 use crate::listing;
 use crate::names::BackupKind;
@@ -32,7 +32,7 @@ const REPRESENTATIVE_SEEDS_MIN: usize = 100;
 const MUTATIONS: [(Mutation, &str); 2] = [
     (
         Mutation::IgnoreBranchPoint,
-        "default_restore_contains_every_stored_write_or_is_refused",
+        "default_restore_contains_every_stored_write_or_is_rejected",
     ),
     (
         Mutation::ExpireSharedBackups,
@@ -120,7 +120,7 @@ fn was_current(entries: &[Entry], content: u64, time_us: i64) -> bool {
 
 /// Invariant 1.
 #[test]
-fn restore_gives_exactly_the_target_or_is_refused() {
+fn restore_gives_exactly_the_target_or_is_rejected() {
     check_histories(|world| {
         let catalog = world.catalog();
         let mut cases = 0;
@@ -145,7 +145,7 @@ fn restore_gives_exactly_the_target_or_is_refused() {
 
 /// Invariant 1, for a restore without arguments.
 #[test]
-fn default_restore_contains_every_stored_write_or_is_refused() {
+fn default_restore_contains_every_stored_write_or_is_rejected() {
     check_histories(|world| {
         let catalog = world.catalog();
         let Ok(plan) = planner::plan(&catalog, Selector::Only, &Target::Newest, &Access::default()) else {
@@ -179,7 +179,7 @@ fn default_restore_contains_every_stored_write_or_is_refused() {
 
 /// Invariant 2.
 #[test]
-fn damaged_or_removed_object_never_changes_a_result() {
+fn corrupt_or_removed_object_never_changes_a_result() {
     check_histories(|mut world| {
         let catalog = world.catalog();
         let ends = heads::list_ends(&catalog);
@@ -199,10 +199,10 @@ fn damaged_or_removed_object_never_changes_a_result() {
         for _ in 0..4 {
             let path = world.objects.keys().nth(random.below(world.objects.len())).unwrap();
             let is_removed = random.below(2) == 0;
-            let damaged = DamagedObjects::from_iter((!is_removed).then(|| path.clone()));
+            let corrupt = CorruptObjects::from_iter((!is_removed).then(|| path.clone()));
             let after = world.build_catalog(
                 world.objects.keys().filter(|other| !is_removed || *other != path),
-                &damaged,
+                &corrupt,
             );
             // The loss of the newest objects of a head looks like an earlier end.
             let find_newest = |catalog: &Catalog, end: HistoryEnd| {
@@ -254,7 +254,7 @@ fn damaged_or_removed_object_never_changes_a_result() {
 
 /// Invariant 2.
 #[test]
-fn another_head_turns_the_default_restore_into_a_refusal() {
+fn another_head_turns_the_default_restore_into_a_rejection() {
     check_histories(|mut world| {
         if !heads::list_ends(&world.catalog())
             .iter()
@@ -264,8 +264,9 @@ fn another_head_turns_the_default_restore_into_a_refusal() {
         }
         world.found();
         world.back_up(world.clusters.len() - 1, BackupKind::Scheduled, usize::MAX);
-        let refusal = planner::plan(&world.catalog(), Selector::Only, &Target::Newest, &Access::default()).unwrap_err();
-        assert!(refusal.message.contains("several histories"), "{refusal}");
+        let rejection =
+            planner::plan(&world.catalog(), Selector::Only, &Target::Newest, &Access::default()).unwrap_err();
+        assert!(rejection.message.contains("several histories"), "{rejection}");
         1
     });
 }
@@ -278,7 +279,7 @@ fn plans_do_not_depend_on_the_order_of_the_listing() {
         let mut paths = Vec::from_iter(world.objects.keys().cloned());
         paths.sort_by_cached_key(|_| random.next());
         world.random = random;
-        let shuffled = world.build_catalog(paths.iter(), &DamagedObjects::new());
+        let shuffled = world.build_catalog(paths.iter(), &CorruptObjects::new());
         let describe = |catalog: &Catalog| {
             let plans = heads::list_ends(catalog).into_iter().map(|end| {
                 let planner = Planner::new(catalog, end, Access::default());
@@ -360,9 +361,9 @@ fn compaction_preserves_every_target_wherever_it_crashes() {
                 spans.any(|span| span.timeline == compacted && (span.first..span.last).contains(&index))
             });
             for ((target, old), (_, new)) in before[&head].iter().zip(results) {
-                let may_be_refused = is_cut && matches!(target, Target::Time(_));
+                let may_be_rejected = is_cut && matches!(target, Target::Time(_));
                 assert!(
-                    old.is_none() || new == *old || new.is_none() && may_be_refused,
+                    old.is_none() || new == *old || new.is_none() && may_be_rejected,
                     "{target:?}: {old:?} became {new:?}"
                 );
             }

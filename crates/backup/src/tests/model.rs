@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use store::history::{Lineage, Origin, Point, Timeline};
 use store::node::archive::RecoveryTarget;
 
-use crate::catalog::{Catalog, DamagedObjects, DatabasePosition, Inventory};
+use crate::catalog::{Catalog, CorruptObjects, DatabasePosition, Inventory};
 use crate::heads::{self, HistoryEnd};
 use crate::names::{Backup, BackupKind, LOG_DIR, Location, RECORDS_DIR, Record, Segment, format_path};
 use crate::planner::log::Access;
@@ -485,11 +485,11 @@ impl World {
     }
 
     pub fn catalog(&self) -> Catalog {
-        self.build_catalog(self.objects.keys(), &DamagedObjects::new())
+        self.build_catalog(self.objects.keys(), &CorruptObjects::new())
     }
 
     /// Builds the catalog from a listing of `paths`, in that order.
-    pub fn build_catalog<'p>(&self, paths: impl Iterator<Item = &'p String>, damaged: &DamagedObjects) -> Catalog {
+    pub fn build_catalog<'p>(&self, paths: impl Iterator<Item = &'p String>, corrupt: &CorruptObjects) -> Catalog {
         let split = |path: &'p String| {
             path.strip_prefix("db.gz.archive/")
                 .and_then(|rest| rest.split_once('/'))
@@ -500,9 +500,9 @@ impl World {
         for (dir, name) in others {
             inventory.add_object(dir, name, FILE_BYTES);
         }
-        let mut catalog = inventory.into_catalog(None, damaged);
+        let mut catalog = inventory.into_catalog(None, corrupt);
         for (_, name) in segments {
-            catalog.add_log_object(name, FILE_BYTES, damaged);
+            catalog.add_log_object(name, FILE_BYTES, corrupt);
         }
         catalog.merge_runs();
         catalog
