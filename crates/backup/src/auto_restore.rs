@@ -18,11 +18,13 @@
 
 use std::convert::Infallible;
 use std::fs::File;
-use std::io::{self, Read, Seek};
+use std::io::{self, ErrorKind, Seek};
 use std::path::Path;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use common::{Backoff, duration};
+use futures_util::TryStreamExt;
 use metrics::{Counter, Registry};
 use protocol::entry::{LoadChunk, LoadFormat};
 use protocol::request::ReadLevel;
@@ -41,25 +43,22 @@ use store::node::load::{INVALID_FILE_CODE, LoadRequest};
 use store::problems::{ProblemKind, Watchdog};
 use tracing::{info, warn};
 
-use crate::blocking::run_blocking;
-use crate::catalog::{CorruptObjects, Export, find_foreign_timeline};
+use crate::blocking::{read_chunks, run_blocking};
+use crate::catalog::{CorruptObjects, Export};
 use crate::config::AutoRestore;
 use crate::download::save_database;
 use crate::error::{Error, RejectionReason};
-use crate::executor::{Reader, RestoreDetails};
+use crate::executor::Reader;
 use crate::heads::{self, Selector};
 use crate::local_database::create_scratch_dir;
 use crate::names::{Backup, BackupKind, Location, parse_stamped_name};
+use crate::planner::Plan;
 use crate::planner::target::Target;
-use crate::planner::{self, Plan};
-use crate::reports::{Progress, RestoreRequest};
-use crate::storage::object::Hasher;
+use crate::reports::{Progress, RestoreRequest, Stage};
+use crate::repository::Settings;
 
 #[cfg(test)]
 mod tests;
-
-/// Maximum number of bytes of the backup that one log entry carries.
-const LOAD_CHUNK_BYTES: u64 = 128 * 1024;
 
 /// Default timeout for the first response of the storage service. Afterward, each read has the timeout of the storage client.
 const DOWNLOAD_START_TIMEOUT: Duration = Duration::from_secs(30);
@@ -79,14 +78,10 @@ const BACKOFF_MAX: Duration = Duration::from_secs(5);
 
 /// A pending restore of a new cluster's initial database.
 #[derive(Debug)]
-pub struct Restore(InitialDatabase);
-
-#[derive(Debug)]
-enum InitialDatabase {
-    /// A downloaded backup.
-    Backup(Box<FetchedDatabase>),
-    /// A backup that has not been downloaded yet.
-    Deferred(Box<AutoRestore>),
+pub struct Restore {
+    config: AutoRestore,
+    /// `None` while the download is deferred.
+    fetched: Option<FetchedDatabase>,
 }
 
 /// A database that is ready to be loaded.
@@ -97,8 +92,7 @@ struct FetchedDatabase {
     record: RestoreRecord,
     /// What the file contains, for the event.
     target: String,
-    /// `None` for a file without a repository.
-    details: Option<RestoreDetails>,
+    settings: Settings,
 }
 
 /// The error from one attempt to initialize the cluster's database.
@@ -161,7 +155,10 @@ impl Restore {
             return Ok(None);
         }
         match download_database(config, node).await {
-            Ok(fetched) => Ok(Some(Self(InitialDatabase::Backup(Box::new(fetched))))),
+            Ok(fetched) => Ok(Some(Self {
+                config: config.clone(),
+                fetched: Some(fetched),
+            })),
             Err(error) if config.continue_on_failure && is_storage_failure(&error) => {
                 let marker = tokio::time::timeout(PROBE_TIMEOUT, config.repository.has_marker());
                 // The storage is reachable and has backups, so the cause is e.g. the timeout or a missing permission.
@@ -178,7 +175,8 @@ impl Restore {
     /// Defers the download, for a new node that is joining an existing cluster. The node reads the storage only if it
     /// becomes the leader before the database has been written to.
     pub fn deferred(config: &AutoRestore) -> Self {
-        Self(InitialDatabase::Deferred(Box::new(config.clone())))
+        let config = config.clone();
+        Self { config, fetched: None }
     }
 
     /// Loads the backup if this node becomes the leader before anything has been written, and then enables writes.
@@ -187,17 +185,14 @@ impl Restore {
     ///
     /// Fails if the backup can never be loaded, e.g. because it is corrupt. Nothing has been written in that case, so a
     /// restart downloads the backup again.
-    pub async fn install(self, node: Node, service: Service) -> Result<(), Error> {
+    pub async fn install(mut self, node: Node, service: Service) -> Result<(), Error> {
         let metrics = RestoreMetrics::register(node.metrics());
         let mut was_follower = false;
         let mut delay = POLL_INTERVAL;
         let mut last_logged = String::new();
         let initial_backoff = Backoff::new(POLL_INTERVAL * 2, BACKOFF_MAX);
         let mut backoff = initial_backoff;
-        let watchdog = node
-            .monitor()
-            .problems()
-            .add_watchdog(ProblemKind::RestoreStalled, "restoring the backup");
+        let watchdog = add_watchdog(&node, "restoring the backup");
         loop {
             tokio::time::sleep(delay).await;
             if !node.is_ready() {
@@ -215,30 +210,28 @@ impl Restore {
                     );
                 }
                 was_follower = true;
-                if is_pristine(&node).await {
+                if node.backups().fetch_revision().await.is_ok_and(|it| it.is_pristine) {
                     continue;
                 }
                 break;
             }
             metrics.attempts.inc();
-            let error = match self.initialize_database(&node).await {
-                Ok(()) => break,
-                Err(AttemptError::Transient(error)) => error,
-                Err(AttemptError::Permanent(error)) => {
-                    metrics.failures.inc();
-                    return Err(error);
-                }
+            let Err(failure) = self.initialize_database(&node).await else {
+                break;
             };
             metrics.failures.inc();
+            let error = match failure {
+                AttemptError::Transient(error) => error.to_string(),
+                AttemptError::Permanent(error) => return Err(error),
+            };
             watchdog.record_failure(&error);
             delay = backoff.next_delay();
-            let message = error.to_string();
-            if last_logged != message {
+            if last_logged != error {
                 warn!(
-                    error = message,
-                    "could not restore backup; retrying (writes are rejected until the restore completes)"
+                    error,
+                    "could not restore backup; retrying (writes are rejected until it is restored)"
                 );
-                last_logged = message;
+                last_logged = error;
             }
         }
         service.directory().finish_restore();
@@ -246,7 +239,7 @@ impl Restore {
     }
 
     /// Initializes the cluster's database, unless it has been written to in the meantime.
-    async fn initialize_database(&self, node: &Node) -> Result<(), AttemptError> {
+    async fn initialize_database(&mut self, node: &Node) -> Result<(), AttemptError> {
         let barrier = ReadRequest::new(ReadLevel::Strong, LOG_ENTRY_TIMEOUT);
         // Wait until this node has applied all committed entries, because a previous leader may already have restored
         // the backup.
@@ -255,15 +248,11 @@ impl Restore {
             info!("skipping restore because the cluster already has data");
             return Ok(());
         }
-        let downloaded;
-        let fetched = match &self.0 {
-            InitialDatabase::Backup(fetched) => &**fetched,
-            InitialDatabase::Deferred(config) => match download_database(config, node).await {
-                Ok(fetched) => {
-                    downloaded = fetched;
-                    &downloaded
-                }
-                Err(error) if config.continue_on_failure && error.is_not_found() => {
+        let fetched = match &mut self.fetched {
+            Some(fetched) => fetched,
+            deferred => match download_database(&self.config, node).await {
+                Ok(fetched) => deferred.insert(fetched),
+                Err(error) if self.config.continue_on_failure && error.is_not_found() => {
                     warn!(%error, "no backup exists; skipping restore because continue_on_failure is set");
                     return Ok(());
                 }
@@ -273,22 +262,16 @@ impl Restore {
                 Err(error) => return Err(AttemptError::Permanent(error)),
             },
         };
-        if let Some(details) = &fetched.details {
-            let checked = details.check_extensions(|name| node.backups().is_extension_available(name));
-            checked.map_err(AttemptError::Permanent)?;
-        }
+        let is_available = |name: &str| node.backups().is_extension_available(name);
+        let checked = fetched.settings.check_extensions(is_available);
+        checked.map_err(AttemptError::Permanent)?;
         let started = Instant::now();
         let bytes = load_through_log(fetched.file.try_clone().map_err(read_error)?, fetched.record, node).await?;
-        let target = &fetched.target;
-        info!(
-            source = target,
-            bytes,
-            took = duration::format_duration(started.elapsed()),
-            "restored backup"
-        );
+        let (target, took) = (&fetched.target, duration::format_duration(started.elapsed()));
+        info!(source = target, bytes, took, "restored backup");
         let event = Event::info(EventKind::Restore, "a backup was restored");
-        node.events()
-            .record(event.with_detail(format!("by -auto-restore: {target}")));
+        let detail = format!("by -auto-restore: {target}");
+        node.events().record(event.with_detail(detail));
         Ok(())
     }
 }
@@ -298,11 +281,9 @@ fn is_storage_failure(error: &Error) -> bool {
     matches!(error, Error::Bucket { .. }) || error.is_not_found()
 }
 
-async fn is_pristine(node: &Node) -> bool {
-    node.backups()
-        .fetch_revision()
-        .await
-        .is_ok_and(|revision| revision.is_pristine)
+fn add_watchdog(node: &Node, task: &str) -> Watchdog {
+    let problems = node.monitor().problems();
+    problems.add_watchdog(ProblemKind::RestoreStalled, task)
 }
 
 fn read_error(error: io::Error) -> AttemptError {
@@ -321,36 +302,35 @@ async fn download_database(config: &AutoRestore, node: &Node) -> Result<FetchedD
     let source = destination.describe();
     info!(%source, "downloading backup to restore");
     let metrics = RestoreMetrics::register(node.metrics());
-    let problems = node.monitor().problems();
-    let watchdog = problems.add_watchdog(ProblemKind::RestoreStalled, format!("downloading {source}"));
-    let received_before = destination.received_bytes();
-    let fetching = async {
-        tokio::select! {
-            biased;
-            fetched = watchdog.watch(build_database(config, node, &watchdog)) => fetched,
-            never = forward_download_progress(config, node, &watchdog) => match never {},
-        }
+    let watchdog = add_watchdog(node, &format!("downloading {source}"));
+    let received_before = destination.received_bytes.load(Relaxed);
+    let progress = Progress::default();
+    let building = watchdog.watch(build_database(config, node, &progress));
+    let fetched = tokio::select! {
+        biased;
+        fetched = with_timeout(config, config.timeout.unwrap_or(Duration::MAX), building) => fetched,
+        never = forward_progress(config, node, &progress, &watchdog) => match never {},
     };
-    let fetched = with_timeout(config, config.timeout.unwrap_or(Duration::MAX), fetching).await;
-    let fetched = fetched.inspect_err(|_| {
+    if fetched.is_ok() {
+        let received = destination.received_bytes.load(Relaxed) - received_before;
+        metrics.downloads_ok.inc();
+        metrics.downloaded_bytes.inc_by(received);
+    } else {
         metrics.downloads_failed.inc();
-    })?;
-    metrics.downloads_ok.inc();
-    metrics
-        .downloaded_bytes
-        .inc_by(destination.received_bytes() - received_before);
-    Ok(fetched)
+    }
+    fetched
 }
 
-/// Updates the node's job, and restarts the timer of `watchdog`, whenever data has arrived from the storage.
-async fn forward_download_progress(config: &AutoRestore, node: &Node, watchdog: &Watchdog) -> Infallible {
-    let destination = &config.repository.destination;
+/// Updates the node's job, and restarts the timer of `watchdog` whenever data has arrived from the storage.
+async fn forward_progress(config: &AutoRestore, node: &Node, progress: &Progress, watchdog: &Watchdog) -> Infallible {
+    let received_bytes = &config.repository.destination.received_bytes;
     let job = node.monitor().begin_job(JobKind::Restore);
     loop {
-        let bytes = destination.received_bytes();
+        let bytes = received_bytes.load(Relaxed);
         job.set_progress(JobPhase::Downloading, bytes, 0);
         tokio::time::sleep(POLL_INTERVAL).await;
-        if destination.received_bytes() > bytes {
+        // Checking or saving a large database takes minutes, and cannot report its progress.
+        if received_bytes.load(Relaxed) > bytes || progress.stage() == Stage::Checking {
             watchdog.record_progress();
         }
     }
@@ -361,63 +341,61 @@ async fn with_timeout<T>(
     timeout: Duration,
     download: impl Future<Output = Result<T, Error>>,
 ) -> Result<T, Error> {
-    tokio::time::timeout(timeout, download)
-        .await
-        .map_err(|_| Error::Bucket {
-            what: format!("download {}", config.repository.destination.describe()),
-            reason: format!(
-                "timed out after {}; increase `timeout` in the -auto-restore file",
-                duration::format_duration(timeout)
-            ),
-            status: 0,
-        })?
+    tokio::time::timeout(timeout, download).await.unwrap_or_else(|_| {
+        let timeout = duration::format_duration(timeout);
+        let reason = format!("timed out after {timeout}; increase `timeout` in the -auto-restore file");
+        Err(storage_error(config, ErrorKind::TimedOut, reason))
+    })
 }
 
-async fn build_database(config: &AutoRestore, node: &Node, watchdog: &Watchdog) -> Result<FetchedDatabase, Error> {
+/// Returns an error that `continue_on_failure` covers.
+fn storage_error(config: &AutoRestore, kind: ErrorKind, reason: String) -> Error {
+    Error::Bucket {
+        what: format!("download {}", config.repository.destination.describe()),
+        cause: io::Error::new(kind, reason),
+    }
+}
+
+async fn build_database(config: &AutoRestore, node: &Node, progress: &Progress) -> Result<FetchedDatabase, Error> {
     let scratch = create_scratch_dir(node)?;
-    let open = |path: &Path| File::open(path).map_err(Error::file("read the downloaded backup"));
-    let (mut reader, plan) = match plan_restore(config).await? {
-        Source::Repository(planned) => *planned,
+    let (path, record, target, settings) = match plan_restore(config).await? {
+        Source::Repository(reader, plan) => {
+            let extensions = node.storage().extensions();
+            let restored = reader.execute(&plan, scratch.path(), &extensions, progress).await?;
+            let target = format!("{}, from backup {}", plan.describe_target(), restored.backup);
+            progress.set(Stage::Checking);
+            let path = restored.database.into_file().await?;
+            (path, restored.record, target, restored.settings)
+        }
         Source::File { listing_error } => {
             let path = scratch.path().join("backup.sqlite");
-            let record = download_plain_file(config, &path).await?;
-            // A timestamped name selects the state in that file, so it needs no log.
-            if let Some(error) = listing_error.filter(|_| parse_stamped_name(&config.file).is_none()) {
-                check_has_no_log(config, &path, &error).await?;
-            }
-            return Ok(FetchedDatabase {
-                record,
-                file: open(&path)?,
-                target: config.file.clone(),
-                details: None,
-            });
+            let record = download_plain_file(config, &path, listing_error).await?;
+            (path, record, config.file.clone(), None)
         }
     };
-    let access = reader.access(&RestoreRequest::default());
-    let extensions = node.storage().extensions();
-    let restored = reader
-        .execute(plan, &access, scratch.path(), extensions, &Progress::default())
-        .await?;
-    let details = restored.details.clone();
-    // Saving a large database takes minutes.
-    watchdog.suspend();
     Ok(FetchedDatabase {
-        file: open(&restored.into_file().await?)?,
-        record: details.record,
-        target: format!("{}, from backup {}", details.plan.describe_target(), details.backup),
-        details: Some(details),
+        file: File::open(path).map_err(Error::file("read the downloaded backup"))?,
+        record,
+        target,
+        settings: settings.unwrap_or_default(),
     })
 }
 
 /// Downloads a file that has no repository, and returns the record that makes the new cluster continue its history.
-async fn download_plain_file(config: &AutoRestore, path: &Path) -> Result<RestoreRecord, Error> {
-    let destination = &config.repository.destination;
-    let hasher = Hasher::new();
-    save_database(destination.get(&config.file, &hasher).await?, &config.file, path).await?;
+async fn download_plain_file(
+    config: &AutoRestore,
+    path: &Path,
+    listing_error: Option<Error>,
+) -> Result<RestoreRecord, Error> {
+    let digest = save_database(&config.repository.destination, &config.file, drop, path).await?;
     let source = match parse_stamped_name(&config.file) {
-        Some((stamp, name)) => Backup::foreign_stamped(find_foreign_timeline(name), stamp),
-        None => Backup::foreign(Location::Configured, hasher.finish().prefix),
+        Some((stamp, name)) => Backup::foreign_stamped(name, stamp),
+        None => Backup::foreign(Location::Configured, digest.to_prefix()),
     };
+    // A timestamped name selects the state in that file, so it needs no log.
+    if let (Some(error), Location::Configured) = (listing_error, source.location) {
+        check_has_no_log(config, path, &error).await?;
+    }
     let timeline = Timeline {
         origin: Origin::Restore.into(),
         history: source.point.timeline,
@@ -449,7 +427,7 @@ async fn check_has_no_log(config: &AutoRestore, path: &Path, listing_error: &Err
 
 /// What an automatic restore loads.
 pub(crate) enum Source<'c> {
-    Repository(Box<(Reader<'c>, Plan)>),
+    Repository(Box<Reader<'c>>, Box<Plan>),
     /// The file as it is, because no repository was found.
     File {
         /// Why a repository may exist nevertheless.
@@ -465,66 +443,45 @@ pub(crate) async fn plan_restore(config: &AutoRestore) -> Result<Source<'_>, Err
         match repository.read_catalog(&CorruptObjects::new()).await {
             // The marker may have been lost.
             Ok(catalog) if catalog.has_repository() => {}
-            // The configured name can also stand for the newest of rqlite's timestamped files.
+            // The configured name can also mean the newest of rqlite's timestamped files.
             Ok(catalog)
                 if catalog.export == Export::Absent && config.file == catalog.name && !catalog.backups.is_empty() => {}
             Ok(_) => return Ok(Source::File { listing_error: None }),
             // The failure may be temporary, so it does not show that the file is all there is.
-            Err(
-                error @ Error::Bucket {
-                    status: 0 | 408 | 429 | 500 | 502..=504,
-                    ..
-                },
-            ) => return Err(error),
+            Err(Error::Bucket { what, cause }) if cause.kind() == ErrorKind::Other => {
+                return Err(Error::Bucket { what, cause });
+            }
             // The credentials may allow nothing but reading the file.
             Err(error) => {
-                return Ok(Source::File {
-                    listing_error: Some(error),
-                });
+                let listing_error = Some(error);
+                return Ok(Source::File { listing_error });
             }
         }
     }
-    let reader = Reader::open(repository, None, config.selector).await?;
+    let mut reader = Reader::new(repository, &RestoreRequest::default(), config.selector)?;
+    if config.file != repository.name() {
+        reader.target = Target::Backup(config.file.clone());
+    }
+    let reader = reader.open().await?;
+    let plan = reader.plan().map_err(|rejection| {
+        let heads = heads::list_heads(&reader.catalog);
+        let lines = Vec::from_iter(heads.iter().map(|head| format!("\"history\": \"{:016x}\"", head.id)));
+        match rejection.reason {
+            RejectionReason::Empty => storage_error(config, ErrorKind::NotFound, rejection.message),
+            RejectionReason::SeveralHeads | RejectionReason::NoMatch if !lines.is_empty() => Error::Invalid(format!(
+                "{rejection}; in the -auto-restore file, set {}",
+                lines.join(" or ")
+            )),
+            _ => rejection.into(),
+        }
+    })?;
+    check_setting_is_current(&reader, &plan)?;
+    Ok(Source::Repository(Box::new(reader), Box::new(plan)))
+}
+
+/// Rejects a plan that results from a name or a history that was left behind in the configuration file.
+fn check_setting_is_current(reader: &Reader<'_>, plan: &Plan) -> Result<(), Error> {
     let catalog = &reader.catalog;
-    let target = if config.file == catalog.name {
-        Target::Newest
-    } else {
-        Target::Backup(config.file.clone())
-    };
-    let plan = match planner::plan(
-        catalog,
-        config.selector,
-        &target,
-        &reader.access(&RestoreRequest::default()),
-    ) {
-        Ok(plan) => plan,
-        Err(rejection) if rejection.reason == RejectionReason::Empty => {
-            let what = format!("restore {}", catalog.location);
-            return Err(Error::Bucket {
-                what,
-                reason: rejection.message,
-                status: 404,
-            });
-        }
-        Err(mut rejection) => {
-            let ends = heads::list_ends(catalog)
-                .into_iter()
-                .filter(|end| end.retired_us.is_none());
-            let lines = Vec::from_iter(ends.map(|end| format!("\"history\": \"{:016x}\"", end.id)));
-            if matches!(
-                rejection.reason,
-                RejectionReason::SeveralHeads | RejectionReason::NoMatch
-            ) && !lines.is_empty()
-            {
-                rejection.message = format!(
-                    "{}; in the -auto-restore file, set {}",
-                    rejection.message,
-                    lines.join(" or ")
-                );
-            }
-            return Err(rejection.into());
-        }
-    };
     let was_restored = |timeline: &Timeline| {
         let is_source = |source: Point| {
             source.index == plan.last.index && catalog.histories.log(source).contains(plan.backup.point)
@@ -534,18 +491,17 @@ pub(crate) async fn plan_restore(config: &AutoRestore) -> Result<Source<'_>, Err
             plan.backup.kind == BackupKind::Foreign && timeline.cluster != 0 && timeline.history == plan.last.timeline;
         timeline.source.is_some_and(is_source) || inherits_id
     };
-    let problem = if target != Target::Newest && catalog.histories.timelines().any(was_restored) {
-        format!(
-            "{} has already been restored, and the history may contain newer writes; to restore the newest state, name {}",
-            config.file, catalog.name
-        )
-    } else if plan.history.retired_us.is_some() {
-        format!(
+    let problem = match &reader.target {
+        Target::Backup(name) if catalog.histories.timelines().any(was_restored) => format!(
+            "{name} has already been restored, and the history may contain newer writes; to restore the newest state, \
+             name {}",
+            catalog.name
+        ),
+        _ if plan.history.is_head() => return Ok(()),
+        _ => format!(
             "history {:016x} has been retired; remove or change the setting that selects it",
             plan.history.id
-        )
-    } else {
-        return Ok(Source::Repository(Box::new((reader, plan))));
+        ),
     };
     Err(Error::Invalid(format!("{problem} in the -auto-restore file")))
 }
@@ -557,24 +513,11 @@ async fn load_through_log(mut file: File, record: RestoreRecord, node: &Node) ->
     let job = node.monitor().begin_job(JobKind::Restore);
     let total_bytes = file.metadata().map_err(read_error)?.len();
     file.rewind().map_err(read_error)?;
-    let watchdog = node
-        .monitor()
-        .problems()
-        .add_watchdog(ProblemKind::RestoreStalled, "replicating the backup");
-    loop {
+    let watchdog = add_watchdog(node, "replicating the backup");
+    let mut chunks = read_chunks(file);
+    while let Some(bytes) = chunks.try_next().await.map_err(read_error)? {
         job.set_progress(JobPhase::Copying, offset, total_bytes);
-        let chunk = run_blocking(move || {
-            let mut bytes = Vec::new();
-            let read = (&file).take(LOAD_CHUNK_BYTES).read_to_end(&mut bytes);
-            read.map(|_| (bytes, file))
-        });
-        let (bytes, read) = chunk.await.map_err(read_error)?;
-        file = read;
-        if bytes.is_empty() {
-            break;
-        }
         let length = bytes.len() as u64;
-        let bytes = bytes.into();
         watchdog.start();
         append_chunk(node, LoadChunk { load_id, offset, bytes }).await?;
         watchdog.clear();

@@ -17,13 +17,18 @@ use crate::names::{
     Backup, BackupKind, DATA_DIR, LOG_DIR, Location, MANIFESTS_DIR, RECORDS_DIR, Record, Segment, format_path,
     parse_stamped_name,
 };
-use crate::storage::object::Hasher;
 
 /// Maximum number of segments in a run, which limits the memory for listing it.
 const RUN_SEGMENTS_MAX: u64 = 10_000;
 
 /// Number of segments that are added before they are merged into runs.
 const UNMERGED_SEGMENTS_MAX: usize = 8192;
+
+/// Minimum size for recognizing the file with the configured name by its size, instead of downloading it.
+const DISTINCTIVE_BYTES_MIN: u64 = 16 * 1024 * 1024;
+
+/// The size of every SQLite file is a multiple of this smallest page size.
+const PAGE_BYTES_MIN: u64 = 512;
 
 /// The paths of the objects that a restore has found to be corrupt.
 pub(crate) type CorruptObjects = BTreeSet<String>;
@@ -114,16 +119,11 @@ pub(crate) struct Inventory {
 
 impl Inventory {
     pub fn new(name: &str, location: String, now_us: i64) -> Self {
-        let catalog = Catalog {
-            name: name.to_owned(),
-            location,
-            now_us,
-            ..Catalog::default()
-        };
-        Self {
-            catalog,
-            ..Self::default()
-        }
+        let mut inventory = Self::default();
+        inventory.catalog.name = name.to_owned();
+        inventory.catalog.location = location;
+        inventory.catalog.now_us = now_us;
+        inventory
     }
 
     /// Adds an object of the directory `dir` of the repository, or a file next to the repository if `dir` is empty.
@@ -167,11 +167,10 @@ impl Inventory {
                 self.stamped.remove(stamp);
             }
         }
-        let timeline = find_foreign_timeline(&name);
         for (stamp, bytes) in self.stamped {
             catalog.add_backup(Backup {
                 bytes,
-                ..Backup::foreign_stamped(timeline, stamp)
+                ..Backup::foreign_stamped(&name, stamp)
             });
         }
         for file in self.data.into_values() {
@@ -180,7 +179,9 @@ impl Inventory {
                 _ => catalog.incomplete.push(file),
             }
         }
-        if let (Export::Unread(bytes), Some(hash)) = (catalog.export, export_hash) {
+        if let Export::Unread(bytes) = catalog.export
+            && let Some(hash) = export_hash.or(catalog.find_hash_by_size(bytes))
+        {
             catalog.export = Export::Hashed(hash);
             if catalog.find_exported().is_none() {
                 catalog.add_backup(Backup {
@@ -189,18 +190,11 @@ impl Inventory {
                 });
             }
         }
-        let is_corrupt = |backup: &&Backup| {
-            !corrupt.is_empty()
-                && (corrupt.contains(&backup.file_path(&name)) || corrupt.contains(&backup.manifest_path(&name)))
-        };
+        let is_corrupt =
+            |it: &&Backup| corrupt.contains(&it.file_path(&name)) || corrupt.contains(&it.manifest_path(&name));
         catalog.lost.extend(catalog.backups.iter().filter(is_corrupt));
         catalog
     }
-}
-
-/// Returns the ID of the history of the foreign timestamped files for the backup name `name`.
-pub(crate) fn find_foreign_timeline(name: &str) -> u64 {
-    Hasher::hash(name.as_bytes()).to_id()
 }
 
 impl Catalog {
@@ -315,6 +309,20 @@ impl Catalog {
         backup.is_suspect || self.histories.is_suspect(backup.point)
     }
 
+    /// Returns the hash of the only backup that has `bytes` bytes, if another file is unlikely to have that size by
+    /// chance. That holds for a large file that is compressed or encrypted, but not for a plain SQLite file.
+    fn find_hash_by_size(&self, bytes: u64) -> Option<u128> {
+        let mut hashes = self.backups.iter().filter(|it| it.bytes == bytes).map(|it| it.hash);
+        let hash = hashes.next().filter(|hash| *hash != 0)?;
+        let is_distinctive = bytes >= DISTINCTIVE_BYTES_MIN && !bytes.is_multiple_of(PAGE_BYTES_MIN);
+        (is_distinctive && hashes.all(|other| other == hash)).then_some(hash)
+    }
+
+    /// Returns whether the file with the configured name has not been read, and cannot be the export of a backup.
+    pub fn has_unknown_export(&self) -> bool {
+        matches!(self.export, Export::Unread(bytes) if !self.backups.iter().any(|backup| backup.bytes == bytes))
+    }
+
     /// Returns the latest backup of which the file with the configured name is known to be a copy.
     pub fn find_exported(&self) -> Option<&Backup> {
         let copies = self.backups.iter().filter(|it| self.export == Export::Hashed(it.hash));
@@ -345,10 +353,8 @@ impl Catalog {
         let states = backups.chain(restores.map(|it| (it.id, it.first_index)));
         // The empty database at entry 0 is only the start of a replay. It is never the newest state.
         let states = states.filter(|(_, index)| *index > 0);
-        let runs = self
-            .runs
-            .iter()
-            .map(|run| (run.span.timeline, run.span.first..=run.span.last));
+        let spans = self.runs.iter().map(|run| run.span);
+        let runs = spans.map(|span| (span.timeline, span.first..=span.last));
         states.map(|(timeline, index)| (timeline, index..=index)).chain(runs)
     }
 }

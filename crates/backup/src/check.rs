@@ -3,45 +3,51 @@
 
 use std::path::Path;
 
-use futures_util::StreamExt;
-
 use crate::auto_restore::{Source, plan_restore};
 use crate::config::AnyConfig;
+use crate::download::{download, read_database_header};
 use crate::error::Error;
 use crate::listing::summarize_plan;
-use crate::storage::object::Hasher;
+use crate::repository::Repository;
+use crate::storage::object::Digest;
+use crate::timestamp::now_us;
 
 /// Tests an `-auto-backup` or `-auto-restore` file and returns a one-line summary (`quorlited backup check FILE`). If
 /// backups go to a bucket, the check writes, reads and deletes a small test object.
 pub async fn check(path: &Path) -> Result<String, Error> {
     let config = match AnyConfig::read(path)? {
-        AnyConfig::Backup(config) => return config.repository.destination.check_access().await,
+        AnyConfig::Backup(config) => return check_access(&config.repository).await,
         AnyConfig::Restore(config) => config,
     };
-    if let Source::Repository(planned) = plan_restore(&config).await? {
-        let (reader, plan) = *planned;
-        let plan = summarize_plan(&reader.catalog, &plan);
+    let destination = &config.repository.destination;
+    if let Source::Repository(reader, plan) = plan_restore(&config).await? {
+        let choice = summarize_plan(&reader.catalog, &plan).description;
         return Ok(format!(
-            "a restore from {} would choose {}",
-            reader.catalog.location, plan.description
+            "a restore from {} would choose {choice}",
+            destination.describe()
         ));
     }
-    let destination = &config.repository.destination;
+    download(destination, &config.file, drop, read_database_header).await?;
     let file = destination.describe_object(&config.file);
-    let start = destination
-        .get(&config.file, &Hasher::new())
-        .await?
-        .next()
-        .await
-        .transpose();
-    let start = start
-        .map_err(Error::bucket(format!("read {file}")))?
-        .unwrap_or_default();
-    if service::is_database(&start) || start.starts_with(&[0x1f, 0x8b, 0x08]) {
-        Ok(format!("{file} exists and is readable"))
-    } else {
-        Err(Error::Invalid(format!(
-            "{file} is not a backup: expected a SQLite database or a gzip file"
-        )))
+    Ok(format!("{file} exists and is readable"))
+}
+
+/// The test object is not encrypted, because the key file may contain only a public key, which could not decrypt it.
+async fn check_access(repository: &Repository) -> Result<String, Error> {
+    let destination = &repository.destination;
+    let location = destination.describe();
+    if destination.directory().is_some() {
+        // Reading the configuration has already checked that the directory is writable.
+        return Ok(format!("backups can be written to {location}"));
     }
+    let name = format!("{}.check-{}", destination.name, now_us());
+    destination.put_text(&name, &name).await?;
+    let digest = destination.hash(&name).await?;
+    destination.remove(&name).await?;
+    repository.list_files().await?;
+    if digest.to_id() != Digest::of(name.as_bytes()).to_id() {
+        let reason = format!("test object read from {location} does not match what was written");
+        return Err(Error::Invalid(reason));
+    }
+    Ok(format!("backups can be written to {location}, read and removed"))
 }

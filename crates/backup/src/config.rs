@@ -21,6 +21,7 @@ use crate::names::parse_stamped_name;
 use crate::repository::Repository;
 use crate::retention::Retention;
 use crate::storage::Destination;
+use crate::storage::directory::Directory;
 use crate::storage::encryption::EncryptionKey;
 
 #[cfg(test)]
@@ -86,12 +87,10 @@ impl AutoBackup {
     }
 
     fn from_fields(fields: &ConfigObject) -> ConfigResult<Self> {
-        let kind = parse_storage_type(fields)?;
+        let destination = parse_destination(fields, parse_timeout(fields)?)?;
         let interval = fields.duration("interval")?;
         let interval =
             interval.ok_or("`interval` is missing; set it to how often to check for changes, e.g. \"10m\"")?;
-        let timeout = fields.duration("timeout")?.unwrap_or(DEFAULT_REQUEST_TIMEOUT);
-        let is_timestamped = fields.flag("timestamp")?;
         let retention = Retention {
             last: fields.count("keep_last")?,
             days: fields.count("keep_days")?,
@@ -101,18 +100,15 @@ impl AutoBackup {
         if retention.last == Some(0) {
             return Err("`keep_last` must be at least 1".to_owned());
         }
-        let destination = parse_destination(&kind, fields, timeout)?;
-        destination.check_writable()?;
+        destination.directory().map(Directory::check_writable).transpose()?;
         let is_vacuumed = fields.flag("vacuum")?;
         if is_vacuumed && archive_delay.is_some() {
-            warn!(
-                "ignoring `vacuum` because `continuous` is set; vacuuming can change the rowids on which the log depends"
-            );
+            warn!("ignoring `vacuum` because `continuous` is set; vacuuming can change the rowids that the log uses");
         }
         Ok(Self {
             interval,
             is_compressed: !fields.flag("no_compress")?,
-            is_timestamped,
+            is_timestamped: fields.flag("timestamp")?,
             is_vacuumed: is_vacuumed && archive_delay.is_none(),
             retention,
             archive_delay,
@@ -133,17 +129,16 @@ impl AutoRestore {
     }
 
     fn from_fields(fields: &ConfigObject) -> ConfigResult<Self> {
-        let kind = parse_storage_type(fields)?;
+        let mut source = parse_destination(fields, DEFAULT_REQUEST_TIMEOUT)?;
         // The log is always restored. The field is accepted, so that one file can serve both flags.
         fields.flag("continuous")?;
         if fields.has_field("cluster") {
             return Err("`cluster` is not supported; use \"history\": \"ID\"".to_owned());
         }
         let selector = Selector::parse(&fields.string("history")?, Selector::Only);
-        let mut source = parse_destination(&kind, fields, DEFAULT_REQUEST_TIMEOUT)?;
-        let file = source.name().to_owned();
+        let file = source.name.clone();
         if let Some((_, name)) = parse_stamped_name(&file) {
-            source.set_name(name.to_owned());
+            name.clone_into(&mut source.name);
         }
         Ok(Self {
             timeout: fields.duration("timeout")?,
@@ -159,12 +154,24 @@ impl AutoRestore {
 /// settings.
 pub(crate) fn read_destination(path: &Path) -> Result<Destination, Error> {
     read_config_file(path, OnUnsetVariable::Warn, |fields| {
-        let timeout = fields.duration("timeout")?.unwrap_or(DEFAULT_REQUEST_TIMEOUT);
-        parse_destination(&parse_storage_type(fields)?, fields, timeout)
+        parse_destination(fields, parse_timeout(fields)?)
     })
 }
 
-fn parse_destination(kind: &str, fields: &ConfigObject, timeout: Duration) -> ConfigResult<Destination> {
+fn parse_timeout(fields: &ConfigObject) -> ConfigResult<Duration> {
+    Ok(fields.duration("timeout")?.unwrap_or(DEFAULT_REQUEST_TIMEOUT))
+}
+
+fn parse_destination(fields: &ConfigObject, timeout: Duration) -> ConfigResult<Destination> {
+    if fields.count("version")?.unwrap_or(0) > CONFIG_VERSION_MAX {
+        return Err(format!(
+            "`version` must be {CONFIG_VERSION_MAX}; this release does not support later versions"
+        ));
+    }
+    let kind = fields.string("type")?;
+    if !matches!(kind.as_str(), "s3" | "gcs" | "azure" | "file") {
+        return Err("`type` must be \"s3\", \"gcs\", \"azure\" or \"file\"".to_owned());
+    }
     let keys = match fields.string("key_file")? {
         path if path.is_empty() => Vec::new(),
         path => EncryptionKey::read_all(&path)?,
@@ -172,7 +179,7 @@ fn parse_destination(kind: &str, fields: &ConfigObject, timeout: Duration) -> Co
     let sub = fields
         .object("sub")?
         .ok_or("`sub` must be an object that contains the settings of the bucket or directory")?;
-    Destination::new(kind, &sub, keys, timeout)
+    Destination::new(&kind, &sub, keys, timeout)
 }
 
 /// Either kind of configuration file, for `quorlited backup check`.
@@ -255,17 +262,4 @@ fn find_variable_names(text: &str) -> BTreeSet<&str> {
     names
         .filter(|name| !name.is_empty() && name.chars().all(is_name_char))
         .collect()
-}
-
-fn parse_storage_type(fields: &ConfigObject) -> ConfigResult<String> {
-    if fields.count("version")?.unwrap_or(0) > CONFIG_VERSION_MAX {
-        return Err(format!(
-            "`version` must be {CONFIG_VERSION_MAX}; this release does not support later versions"
-        ));
-    }
-    let kind = fields.string("type")?;
-    match kind.as_str() {
-        "s3" | "gcs" | "azure" | "file" => Ok(kind),
-        _ => Err("`type` must be \"s3\", \"gcs\", \"azure\" or \"file\"".to_owned()),
-    }
 }

@@ -9,17 +9,21 @@ use std::path::{Path, PathBuf};
 
 use futures_util::stream::BoxStream;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use store::LocalExtension;
+use service::CancelOnDrop;
+use sqlite::extensions::Extensions;
+use sqlite::transfer::load;
+use sqlite::{DatabaseOptions, QueryCancelToken};
 use store::environment::Runner;
 use store::history::{Origin, Point, RestoreRecord, Timeline};
 use store::node::archive::{ArchiveReplay, ArchiveSegment, ReplayStop};
 use store::node::backup::Revision;
+use store::{BuiltIn, LocalExtension};
 use tracing::warn;
 
 use crate::blocking::run_blocking;
 use crate::catalog::{Catalog, CorruptObjects, DatabasePosition};
 use crate::download::save_database;
-use crate::error::Error;
+use crate::error::{Error, Rejection};
 use crate::heads::Selector;
 use crate::listing;
 use crate::names::{Backup, BackupKind, Segment};
@@ -27,9 +31,9 @@ use crate::planner::log::{Access, Leg};
 use crate::planner::target::Target;
 use crate::planner::{self, Plan, Planner};
 use crate::reports::{Listing, Progress, RestorePoint, RestoreRequest, Stage};
-use crate::repository::{MISSING_REASON, Repository, Settings, attribute_corruption};
+use crate::repository::{MISSING_REASON, Repository, Settings, expect_object};
 use crate::storage::encryption::EncryptionKey;
-use crate::storage::object::Hasher;
+use crate::timestamp::format_rfc3339;
 
 /// Maximum number of log segments to prefetch. Most segments are small, so request latency dominates the download time.
 const PREFETCHED_SEGMENTS_MAX: u64 = 16;
@@ -37,32 +41,23 @@ const PREFETCHED_SEGMENTS_MAX: u64 = 16;
 /// The entries of prefetched segments may use one part in this many of the memory limit.
 const PREFETCH_MEMORY_DIVISOR: u64 = 32;
 
-/// A storage location, and its catalog as one operation sees it.
+/// One operation's request, and its view of a storage location.
+#[derive(Clone)]
 pub(crate) struct Reader<'r> {
     pub repository: &'r Repository,
+    pub selector: Selector,
+    pub target: Target,
+    pub access: Access,
+    /// The revision of the running node's database, and a time at which it had all committed writes (or 0). `None` if
+    /// there is no such database, or if it has never been written to.
+    pub database: Option<(Revision, i64)>,
     pub catalog: Catalog,
     pub corrupt: CorruptObjects,
-    /// The revision of the running node's database, and a time at which it had all committed writes (or 0).
-    database: Option<(Revision, i64)>,
 }
 
-/// A rebuilt database in a temporary directory.
+/// The result of a plan.
 pub(crate) struct Restored {
-    content: Content,
-    dir: PathBuf,
-    extensions: Vec<LocalExtension>,
-    pub details: RestoreDetails,
-}
-
-enum Content {
-    File(PathBuf),
-    Replay(Box<ArchiveReplay>),
-}
-
-/// What was restored.
-#[derive(Clone, Debug)]
-pub(crate) struct RestoreDetails {
-    pub plan: Plan,
+    pub database: RebuiltDatabase,
     pub point: RestorePoint,
     /// The name of the backup that was used.
     pub backup: String,
@@ -75,127 +70,108 @@ pub(crate) struct RestoreDetails {
     pub warnings: Vec<String>,
 }
 
+/// A database in a temporary directory.
+pub(crate) struct RebuiltDatabase {
+    dir: PathBuf,
+    /// The available SQLite extensions.
+    extensions: Vec<LocalExtension>,
+    /// `None` if the downloaded backup already has the requested state.
+    replay: Option<ArchiveReplay>,
+}
+
 impl<'r> Reader<'r> {
-    /// Reads the catalog. `database` describes the running node, if there is one.
-    pub async fn open(
-        repository: &'r Repository,
-        database: Option<(Revision, i64)>,
-        selector: Selector,
-    ) -> Result<Self, Error> {
-        let mut reader = Self {
+    /// Parses `request`, which resolves a relative time. If it names no history, `default` selects one. The catalog is
+    /// empty until [`Self::open`] is called.
+    pub fn new(repository: &'r Repository, request: &RestoreRequest, default: Selector) -> Result<Self, Error> {
+        let target = match (request.name.as_str(), request.at.as_str()) {
+            ("", at) => Target::parse(at),
+            (name, "") => Ok(Target::Backup(name.to_owned())),
+            _ => Err("specify a backup or a point in time, but not both".to_owned()),
+        };
+        Ok(Self {
             repository,
+            selector: Selector::parse(&request.history, default).map_err(Error::Invalid)?,
+            target: target.map_err(Error::Invalid)?,
+            access: Access {
+                keys: Some(repository.destination.list_key_ids(EncryptionKey::has_secret)),
+                is_forced: request.is_forced,
+            },
+            database: None,
             catalog: Catalog::default(),
             corrupt: CorruptObjects::new(),
-            database: database.filter(|(revision, _)| !revision.is_pristine),
-        };
-        // Whose the exported file is does not matter for the node's own history, and may take long to find out.
-        if selector == Selector::Own && reader.database.is_some() {
-            reader.reload().await?;
-        } else {
-            reader.set_catalog(repository.read_complete_catalog(&reader.corrupt).await?);
+        })
+    }
+
+    /// Reads the catalog, and determines whose the file with the configured name is.
+    pub async fn open(mut self) -> Result<Self, Error> {
+        // That file does not matter for the node's own history, and may take long to download.
+        let needs_export = self.selector != Selector::Own || self.database.is_none();
+        if needs_export {
+            self.repository.identify_export().await?;
         }
-        Ok(reader)
+        self.reload().await?;
+        // Another program may have replaced the file in the meantime.
+        if needs_export && self.catalog.has_unknown_export() {
+            self.repository.hash_export().await?;
+            self.reload().await?;
+        }
+        Ok(self)
     }
 
     pub async fn reload(&mut self) -> Result<(), Error> {
-        self.set_catalog(self.repository.read_catalog(&self.corrupt).await?);
+        self.catalog = self.repository.read_catalog(&self.corrupt).await?;
+        if let Some((revision, confirmed_us)) = &self.database {
+            let position = DatabasePosition::new(revision, *confirmed_us);
+            self.catalog.set_database(&revision.lineage, position);
+        }
         Ok(())
     }
 
-    fn set_catalog(&mut self, catalog: Catalog) {
-        self.catalog = catalog;
-        if let Some((revision, confirmed_us)) = &self.database {
-            self.catalog
-                .set_database(&revision.lineage, DatabasePosition::new(revision, *confirmed_us));
-        }
-    }
-
-    /// Returns what a restore may use.
-    pub fn access(&self, request: &RestoreRequest) -> Access {
-        Access {
-            keys: Some(self.repository.destination.list_key_ids(EncryptionKey::has_secret)),
-            is_forced: request.is_forced,
-        }
-    }
-
     /// Describes the catalog. A listing needs no secret key, so it shows what the configured keys could restore.
-    pub fn list(&self) -> Listing {
-        let access = Access {
-            keys: Some(self.repository.destination.list_key_ids(|_| true)),
-            is_forced: false,
-        };
-        listing::list(&self.catalog, &access)
+    pub fn list(mut self) -> Listing {
+        self.access.keys = Some(self.repository.destination.list_key_ids(|_| true));
+        listing::list(&self.catalog, &self.access)
     }
 
-    /// Plans `request`. If it names no history, `default` selects one.
-    pub fn plan(&self, request: &RestoreRequest, default: Selector) -> Result<Plan, Error> {
-        let selector = Selector::parse(&request.history, default).map_err(Error::Invalid)?;
-        let target = match (request.name.as_str(), request.at.as_str()) {
-            ("", at) => Target::parse(at).map_err(Error::Invalid)?,
-            (name, "") => Target::Backup(name.to_owned()),
-            _ => {
-                return Err(Error::Invalid(
-                    "specify a backup or a point in time, but not both".to_owned(),
-                ));
-            }
-        };
-        Ok(planner::plan(&self.catalog, selector, &target, &self.access(request))?)
+    pub fn plan(&self) -> Result<Plan, Rejection> {
+        planner::plan(&self.catalog, self.selector, &self.target, &self.access)
     }
 
     /// Rebuilds the goal of `plan` in the empty directory `dir`. `extensions` are the available SQLite extensions.
     pub async fn execute(
-        &mut self,
-        plan: Plan,
-        access: &Access,
+        &self,
+        plan: &Plan,
         dir: &Path,
-        extensions: Vec<LocalExtension>,
+        extensions: &[LocalExtension],
         progress: &Progress,
     ) -> Result<Restored, Error> {
         let dir = dir.join("replay");
-        // `--force` accepts a replay whose hashes differ only if no other backup gives the exact state.
-        if access.is_forced && !plan.legs.is_empty() {
-            let exact = Access {
-                is_forced: false,
-                ..access.clone()
-            };
-            let corrupt = self.corrupt.clone();
-            match self
-                .rebuild(plan.clone(), &exact, dir.clone(), extensions.clone(), progress)
-                .await
-            {
-                Err(Error::Invalid(reason)) => warn!(reason, "repeating the forced restore without comparing hashes"),
-                result => return result,
+        let mut exact = self.clone();
+        exact.access.is_forced = false;
+        match exact.rebuild(plan.clone(), &dir, extensions, progress).await {
+            // `--force` accepts a replay whose hashes differ only if no other backup gives the exact state.
+            Err(Error::Invalid(reason)) if self.access.is_forced => {
+                warn!(reason, "repeating the forced restore without comparing hashes");
+                self.clone().rebuild(plan.clone(), &dir, extensions, progress).await
             }
-            self.corrupt = corrupt;
-            self.reload().await?;
-            fs::remove_dir_all(&dir).map_err(Error::file(format!("remove {}", dir.display())))?;
+            result => result,
         }
-        self.rebuild(plan, access, dir, extensions, progress).await
     }
 
-    /// Creates `dir`, and rebuilds the goal of `plan` in it. Plans again if an object turns out to be unusable.
+    /// Rebuilds the goal of `plan` in `dir`, which it replaces. Plans again if an object turns out to be unusable.
     async fn rebuild(
-        &mut self,
+        mut self,
         mut plan: Plan,
-        access: &Access,
-        dir: PathBuf,
-        extensions: Vec<LocalExtension>,
+        dir: &Path,
+        extensions: &[LocalExtension],
         progress: &Progress,
     ) -> Result<Restored, Error> {
         let mut warnings = Vec::new();
         let mut replay_error = None;
         loop {
-            fs::create_dir(&dir).map_err(Error::file(format!("create {}", dir.display())))?;
-            let (object, reason) = match self.build(&plan, access, &dir, &extensions, progress).await {
-                Ok((content, settings)) => {
-                    let details = self.describe(plan, &content, settings, warnings);
-                    return Ok(Restored {
-                        content,
-                        dir,
-                        extensions,
-                        details,
-                    });
-                }
+            let database = RebuiltDatabase::create(dir, extensions)?;
+            let (object, reason) = match self.build(&plan, database, progress).await {
+                Ok(restored) => return Ok(Restored { warnings, ..restored }),
                 Err(Error::Corrupt { object, reason }) => (object, reason),
                 // The database may have been corrupt when the backup was taken, so try one other backup.
                 Err(error @ Error::Invalid(_)) if !plan.legs.is_empty() && replay_error.is_none() => {
@@ -215,87 +191,75 @@ impl<'r> Reader<'r> {
                 return Err(Error::Invalid(fault));
             }
             self.reload().await?;
-            let replanned = Planner::new(&self.catalog, plan.history, access.clone()).replan(plan.goal);
-            plan = match replanned {
+            plan = match Planner::new(&self.catalog, plan.history, self.access.clone()).replan(plan.goal) {
                 Ok(plan) => plan,
-                Err(rejection) => {
-                    return Err(replay_error.unwrap_or(Error::Invalid(format!("{fault}, so {rejection}"))));
-                }
+                Err(error) => return Err(replay_error.unwrap_or(Error::Invalid(format!("{fault}, so {error}")))),
             };
-            fs::remove_dir_all(&dir).map_err(Error::file(format!("remove {}", dir.display())))?;
         }
     }
 
-    fn describe(
-        &self,
-        plan: Plan,
-        content: &Content,
-        settings: Option<Settings>,
-        warnings: Vec<String>,
-    ) -> RestoreDetails {
-        let (index, time_us, matched_hashes) = match content {
-            Content::File(_) => (plan.backup.point.index, plan.backup.clock_us, 0),
-            Content::Replay(replay) => {
-                let time_us = Some(replay.revision().clock_us).filter(|time_us| *time_us != 0);
-                (
-                    replay.index(),
-                    time_us.unwrap_or(plan.backup.clock_us),
-                    replay.matched_hashes(),
-                )
+    async fn build(&self, plan: &Plan, mut database: RebuiltDatabase, progress: &Progress) -> Result<Restored, Error> {
+        let object = plan.backup.file_path(&self.catalog.name);
+        let mut settings = self.download(&plan.backup, &database.backup_path(), progress).await?;
+        // The hash of a backup also matches if the database was already corrupt. Without an alternative, the check is
+        // left to whatever loads the result.
+        if !self.access.is_forced && self.has_alternative(plan) {
+            progress.set(Stage::Checking);
+            let validated = database.validate_backup(settings.clone().unwrap_or_default()).await?;
+            if let Err(sqlite::Error::InvalidDatabase(reason)) = validated {
+                return Err(Error::corrupt(object, format!("fails the integrity check ({reason})")));
             }
-        };
+        }
+        let (mut index, mut clock_us) = (plan.backup.point.index, 0);
+        if !plan.legs.is_empty() {
+            progress.set(Stage::Replaying { index });
+            let replay = database.open_backup(ArchiveReplay::begin).await?;
+            if replay.index() != index {
+                return Err(Error::corrupt(object, "belongs to another backup"));
+            }
+            let replay = self.replay_log(plan, replay, progress).await?;
+            let revision = replay.revision();
+            (index, clock_us) = (replay.index(), revision.clock_us);
+            settings = Some(Settings::of(&revision));
+            database.replay = Some(replay);
+        }
         let end = plan.history.point;
         let origin = if plan.history.is_own {
             Origin::Rewind
         } else {
             Origin::Restore
         };
+        let continued = self.catalog.histories.timeline(end.timeline);
         let timeline = Timeline {
             origin: origin.into(),
-            history: self
-                .catalog
-                .histories
-                .timeline(end.timeline)
-                .map_or(end.timeline, |it| it.history),
+            history: continued.map_or(end.timeline, |it| it.history),
             parent: Some(end),
             source: Some(Point { index, ..plan.last }),
             ..Timeline::default()
         };
         let foreign_keys = settings.as_ref().map(|settings| settings.foreign_keys);
-        RestoreDetails {
-            point: RestorePoint::new(plan.cluster, index, time_us),
+        let index = if plan.cluster == 0 { 0 } else { index };
+        Ok(Restored {
+            point: RestorePoint {
+                index,
+                time: format_rfc3339(if clock_us == 0 { plan.backup.clock_us } else { clock_us }),
+                at: format!("{:016x}:{index}", plan.cluster),
+            },
             backup: self.catalog.format_name(&plan.backup),
-            record: RestoreRecord { timeline, foreign_keys },
-            plan,
             settings,
-            matched_hashes,
-            warnings,
-        }
+            record: RestoreRecord { timeline, foreign_keys },
+            matched_hashes: database.replay.as_ref().map_or(0, ArchiveReplay::matched_hashes),
+            warnings: Vec::new(),
+            database,
+        })
     }
 
-    async fn build(
-        &self,
-        plan: &Plan,
-        access: &Access,
-        dir: &Path,
-        extensions: &[LocalExtension],
-        progress: &Progress,
-    ) -> Result<(Content, Option<Settings>), Error> {
-        let path = dir.join("backup.sqlite");
-        let settings = self.download(&plan.backup, &path, progress).await?;
-        if plan.legs.is_empty() {
-            return Ok((Content::File(path), settings));
-        }
-        let replay = open_replay(dir, extensions.to_vec(), path, ArchiveReplay::begin).await?;
-        if replay.index() != plan.backup.point.index {
-            return Err(Error::Corrupt {
-                object: plan.backup.file_path(&self.catalog.name),
-                reason: "belongs to another backup".to_owned(),
-            });
-        }
-        let replay = self.replay_log(plan, access, replay, progress).await?;
-        let settings = Settings::of(&replay.revision());
-        Ok((Content::Replay(Box::new(replay)), Some(settings)))
+    /// Returns whether the goal of `plan` can also be reached from another backup.
+    fn has_alternative(&self, plan: &Plan) -> bool {
+        let mut catalog = self.catalog.clone();
+        catalog.lost.insert(plan.backup);
+        let planner = Planner::new(&catalog, plan.history, self.access.clone());
+        planner.plan_goal(plan.goal).is_ok()
     }
 
     /// Saves `backup` to `path`, and returns the settings in its manifest.
@@ -305,39 +269,20 @@ impl<'r> Reader<'r> {
             _ => Some(self.repository.fetch_manifest(backup).await?),
         };
         let object = backup.file_path(&self.catalog.name);
-        let hasher = Hasher::new();
-        let save = async {
-            let progress = progress.clone();
-            let total_bytes = backup.bytes;
-            let mut bytes = 0;
-            let chunks = self
-                .repository
-                .destination
-                .get(&object, &hasher)
-                .await?
-                .inspect_ok(move |chunk| {
-                    bytes = total_bytes.min(bytes + chunk.len() as u64);
-                    progress.set(Stage::Downloading { bytes, total_bytes });
-                });
-            save_database(Box::pin(chunks), &object, path).await
-        };
-        save.await.map_err(|error| attribute_corruption(error, &object))?;
-        let digest = hasher.finish();
-        let is_intact = match &manifest {
-            Some((_, sha256)) => *sha256 == digest.to_hex(),
-            None => backup.hash == 0 || backup.hash == digest.prefix,
-        };
-        if !is_intact {
-            let reason = "does not match its SHA-256".to_owned();
-            return Err(Error::Corrupt { object, reason });
+        let total_bytes = backup.bytes;
+        let on_progress = |bytes| progress.set(Stage::Downloading { bytes, total_bytes });
+        let saved = save_database(&self.repository.destination, &object, on_progress, path).await;
+        let digest = saved.map_err(|error| expect_object(error, &object))?;
+        match manifest {
+            Some((settings, sha256)) if sha256 == digest.to_hex() => Ok(Some(settings)),
+            None if backup.hash == 0 || backup.hash == digest.to_prefix() => Ok(None),
+            _ => Err(Error::corrupt(object, "does not match its SHA-256")),
         }
-        Ok(manifest.map(|(settings, _)| settings))
     }
 
     async fn replay_log(
         &self,
         plan: &Plan,
-        access: &Access,
         mut replay: ArchiveReplay,
         progress: &Progress,
     ) -> Result<ArchiveReplay, Error> {
@@ -351,12 +296,9 @@ impl<'r> Reader<'r> {
             let segments = self.repository.list_leg(&needed, replay.index(), &self.corrupt).await?;
             let mut segments = self.fetch_segments(segments);
             while let Some(mut segment) = segments.try_next().await? {
-                let end = Point {
-                    timeline: segment.timeline,
-                    index: segment.range().1,
-                };
+                let (timeline, index) = (segment.timeline, segment.range().1);
                 segment.truncate_after(last);
-                if access.is_forced || self.catalog.histories.is_suspect(end) {
+                if self.access.is_forced || self.catalog.histories.is_suspect(Point { timeline, index }) {
                     segment.discard_hashes();
                 }
                 let applied = run_blocking(move || Ok((replay.apply(&segment, until), replay)));
@@ -370,9 +312,8 @@ impl<'r> Reader<'r> {
         }
         if replay.index() != plan.last.index {
             let (index, last) = (replay.index(), plan.last.index);
-            return Err(Error::Invalid(format!(
-                "the replay ended at entry {index} instead of entry {last}"
-            )));
+            let reason = format!("the replay ended at entry {index} instead of entry {last}");
+            return Err(Error::Invalid(reason));
         }
         Ok(replay)
     }
@@ -383,65 +324,76 @@ impl<'r> Reader<'r> {
         let largest = segments.iter().map(|segment| segment.entry_bytes).max().unwrap_or(0);
         let count = memory::limit() as u64 / PREFETCH_MEMORY_DIVISOR / largest.max(1);
         let fetches = stream::iter(segments).map(move |segment| repository.fetch_segment(segment));
-        fetches
-            .buffered(count.clamp(1, PREFETCHED_SEGMENTS_MAX) as usize)
-            .boxed()
-    }
-}
-
-impl Restored {
-    /// Returns the path of a SQLite file with the restored data.
-    pub async fn into_file(self) -> Result<PathBuf, Error> {
-        let replay = match self.content {
-            Content::File(path) => return Ok(path),
-            Content::Replay(replay) => replay,
-        };
-        let path = self.dir.join("restored.sqlite");
-        let file = File::create_new(&path);
-        let saved = run_blocking(move || Ok(replay.save_database(&mut file?)));
-        saved
-            .await
-            .map_err(Error::file(format!("write {}", path.display())))??;
-        Ok(path)
-    }
-
-    /// Opens the restored data as a database.
-    pub async fn into_replay(self) -> Result<ArchiveReplay, Error> {
-        match self.content {
-            Content::File(path) => open_replay(&self.dir, self.extensions, path, ArchiveReplay::import).await,
-            Content::Replay(replay) => Ok(*replay),
-        }
-    }
-}
-
-impl RestoreDetails {
-    /// Fails unless `is_available` accepts the name of every extension that the restored database needs.
-    pub fn check_extensions(&self, is_available: impl Fn(&str) -> bool) -> Result<(), Error> {
-        let mut needed = self.settings.iter().flat_map(|settings| &settings.extensions);
-        match needed.find(|name| !is_available(name)) {
-            None => Ok(()),
-            Some(name) => Err(Error::Invalid(format!(
-                "the restored database needs the SQLite extension {name}; provide it to every node with -extensions or \
-                 -extensions-path"
-            ))),
-        }
+        Box::pin(fetches.buffered(count.clamp(1, PREFETCHED_SEGMENTS_MAX) as usize))
     }
 }
 
 type OpenReplay = fn(&Path, Vec<LocalExtension>, Runner, &Path) -> Result<ArchiveReplay, store::Error>;
 
-async fn open_replay(
-    dir: &Path,
-    extensions: Vec<LocalExtension>,
-    file: PathBuf,
-    open: OpenReplay,
-) -> Result<ArchiveReplay, Error> {
-    let dir = dir.join("database");
-    let opened = run_blocking(move || {
-        fs::create_dir(&dir)?;
-        Ok(open(&dir, extensions, Runner::Threads, &file))
-    });
-    Ok(opened.await.map_err(Error::file("open the downloaded backup"))??)
+impl RebuiltDatabase {
+    /// Creates the directory `dir`, and discards what an earlier attempt has left there.
+    fn create(dir: &Path, extensions: &[LocalExtension]) -> Result<Self, Error> {
+        if dir.exists() {
+            fs::remove_dir_all(dir).map_err(Error::file(format!("remove {}", dir.display())))?;
+        }
+        fs::create_dir(dir).map_err(Error::file(format!("create {}", dir.display())))?;
+        Ok(Self {
+            dir: dir.to_owned(),
+            extensions: extensions.to_vec(),
+            replay: None,
+        })
+    }
+
+    fn backup_path(&self) -> PathBuf {
+        self.dir.join("backup.sqlite")
+    }
+
+    /// Runs the checks that precede a load on the downloaded backup. Dropping the future cancels them.
+    async fn validate_backup(&mut self, settings: Settings) -> Result<Result<(), sqlite::Error>, Error> {
+        // An index may depend on a function or a collation that an extension replaces.
+        let find_extension = |name: &String| {
+            let library = self.extensions.iter().find(|it| it.descriptor().name == *name).cloned();
+            library.or_else(|| BuiltIn::from_name(name).map(LocalExtension::BuiltIn))
+        };
+        let options = DatabaseOptions {
+            extensions: Extensions::new(settings.extensions.iter().filter_map(find_extension).collect()),
+            ..DatabaseOptions::default()
+        };
+        let cancel = CancelOnDrop(QueryCancelToken::new());
+        let (path, token) = (self.backup_path(), cancel.0.clone());
+        let should_continue = move || !token.is_cancelled();
+        let validated = run_blocking(move || Ok(load::validate(&path, &options, should_continue)));
+        validated.await.map_err(Error::file("check the downloaded backup"))
+    }
+
+    async fn open_backup(&mut self, open: OpenReplay) -> Result<ArchiveReplay, Error> {
+        let (dir, file, extensions) = (self.dir.join("database"), self.backup_path(), self.extensions.clone());
+        let opened = run_blocking(move || {
+            fs::create_dir(&dir)?;
+            Ok(open(&dir, extensions, Runner::Threads, &file))
+        });
+        Ok(opened.await.map_err(Error::file("open the downloaded backup"))??)
+    }
+
+    /// Returns the path of a SQLite file with the restored data.
+    pub async fn into_file(self) -> Result<PathBuf, Error> {
+        let Some(replay) = self.replay else {
+            return Ok(self.backup_path());
+        };
+        let path = self.dir.join("restored.sqlite");
+        let file = File::create_new(&path);
+        let saved = run_blocking(move || Ok(replay.save_database(&mut file?))).await;
+        saved.map_err(Error::file(format!("write {}", path.display())))??;
+        Ok(path)
+    }
+
+    /// Opens the restored data as a database.
+    pub async fn into_replay(mut self) -> Result<ArchiveReplay, Error> {
+        match self.replay.take() {
+            Some(replay) => Ok(replay),
+            None => self.open_backup(ArchiveReplay::import).await,
+        }
+    }
 }
 
 /// Adds to a failed replay what can still be restored.

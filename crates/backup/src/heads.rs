@@ -40,7 +40,8 @@ impl Selector {
 
 /// Parses the ID of a history or a cluster.
 pub(crate) fn parse_id(text: &str) -> Option<u64> {
-    u64::from_str_radix(text, 16).ok().filter(|_| text.len() == 16)
+    let id = u64::from_str_radix(text, 16).ok()?;
+    (text.len() == 16).then_some(id)
 }
 
 /// The end of a history.
@@ -53,6 +54,17 @@ pub(crate) struct HistoryEnd {
     pub retired_us: Option<i64>,
     /// Whether this is the history of the running node's database.
     pub is_own: bool,
+}
+
+impl HistoryEnd {
+    pub fn is_head(&self) -> bool {
+        self.retired_us.is_none()
+    }
+}
+
+/// Returns the ends of the stored histories that have not been retired.
+pub(crate) fn list_heads(catalog: &Catalog) -> Vec<HistoryEnd> {
+    list_ends(catalog).into_iter().filter(HistoryEnd::is_head).collect()
 }
 
 /// Returns the ends of all stored histories, including the retired ones.
@@ -101,23 +113,27 @@ pub(crate) fn list_ends(catalog: &Catalog) -> Vec<HistoryEnd> {
     ends
 }
 
-/// Renames the histories that have inherited the same ID, except for one that is the only head among them. The new ID is
-/// that of the first timeline that no other history contains completely, so elections do not change it.
+/// Renames the histories that have inherited the same ID, except for the only head among them.
+///
+/// The new ID denotes the first state that no other history contains, so elections do not change it. It is the ID of
+/// that state's timeline, plus the state's index if the timeline is shared. In the module's example, the heads are
+/// `a + 41` and `b`. A configuration that names `a` from before the branch therefore matches both heads, and does not
+/// silently select the abandoned branch.
 fn make_ids_unique(catalog: &Catalog, ends: &mut [HistoryEnd]) {
     let inherited = ends.to_vec();
     for end in ends {
         let others = inherited.iter().filter(|it| it.id == end.id && it.point != end.point);
         let others: Vec<&HistoryEnd> = others.collect();
-        if others
-            .iter()
-            .all(|it| it.retired_us.is_some() && end.retired_us.is_none())
-        {
+        let is_superseded = |other: &&HistoryEnd| end.is_head() && !other.is_head();
+        if others.iter().all(is_superseded) {
             continue;
         }
         let others: Vec<History> = others.iter().map(|it| catalog.histories.history(it.point)).collect();
         let history = catalog.histories.history(end.point);
         let is_unshared = |point: &&Point| !others.iter().any(|other| other.contains(**point));
-        end.id = history.ends().iter().find(is_unshared).unwrap_or(&end.point).timeline;
+        let timeline = history.ends().iter().find(is_unshared).unwrap_or(&end.point).timeline;
+        let shared_end = others.iter().filter_map(|other| other.end_of(timeline)).max();
+        end.id = timeline.wrapping_add(shared_end.map_or(0, |index| index.wrapping_add(1)));
     }
 }
 
@@ -127,7 +143,7 @@ fn make_ids_unique(catalog: &Catalog, ends: &mut [HistoryEnd]) {
 /// would be restored as the newest state. So with the last head, the ancestors of all histories are retired too.
 pub(crate) fn list_retirements(catalog: &Catalog, ends: &[HistoryEnd], end: &HistoryEnd) -> Vec<Point> {
     let mut ancestors = BTreeMap::<u64, u64>::new();
-    if ends.iter().all(|it| it.retired_us.is_some() || it.point == end.point) {
+    if ends.iter().all(|it| !it.is_head() || it.point == end.point) {
         for other in ends {
             let history = catalog.histories.history(other.point);
             for point in history.ends().iter().filter(|point| **point != other.point) {
@@ -163,7 +179,7 @@ pub(crate) fn select(catalog: &Catalog, ends: &[HistoryEnd], selector: Selector)
             RejectionReason::Empty.reject(format!("there is no backup of this cluster at {}", catalog.location))
         }),
         Selector::Only | Selector::Own => {
-            let heads = Vec::from_iter(ends.iter().copied().filter(|end| end.retired_us.is_none()));
+            let heads = Vec::from_iter(ends.iter().copied().filter(HistoryEnd::is_head));
             match (&heads[..], ends) {
                 ([head], _) => Ok(*head),
                 (_, []) => Err(RejectionReason::Empty.reject(format!("there is no backup at {}", catalog.location))),
@@ -177,7 +193,9 @@ pub(crate) fn select(catalog: &Catalog, ends: &[HistoryEnd], selector: Selector)
             }
             let has_id = |point: &Point| {
                 let timeline = catalog.histories.timeline(point.timeline);
-                point.timeline == id || timeline.is_some_and(|it| it.cluster == id || it.history == id)
+                // The difference is 0 for the timeline's own ID. See `make_ids_unique` for the other values.
+                id.wrapping_sub(point.timeline) <= point.index
+                    || timeline.is_some_and(|it| it.cluster == id || it.history == id)
             };
             let found = select_where(catalog, ends, |history| history.ends().iter().any(has_id))?;
             found.ok_or_else(|| Rejection {
@@ -196,8 +214,8 @@ pub(crate) fn select_where(
 ) -> Result<Option<HistoryEnd>, Rejection> {
     let mut found = ends.to_vec();
     found.retain(|end| is_match(&catalog.histories.history(end.point)));
-    if found.iter().any(|end| end.retired_us.is_none()) {
-        found.retain(|end| end.retired_us.is_none());
+    if found.iter().any(HistoryEnd::is_head) {
+        found.retain(HistoryEnd::is_head);
     }
     match found[..] {
         [] | [_] => Ok(found.pop()),
@@ -208,12 +226,18 @@ pub(crate) fn select_where(
 fn reject_choice(catalog: &Catalog, content: &str, ends: &[HistoryEnd]) -> Rejection {
     let mut message = format!("{} contains {content}", catalog.location);
     if !ends.is_empty() {
-        let choices = ends
-            .iter()
-            .map(|end| format!("--history {:016x} ({})", end.id, describe(catalog, end)));
-        message = format!("{message}; select one with {}", Vec::from_iter(choices).join(" or "));
+        message = format!(
+            "{message}; select one with {}",
+            format_choices(catalog, "--history", ends)
+        );
     }
     RejectionReason::SeveralHeads.reject(message)
+}
+
+/// Formats `command` with the ID and the description of each of `ends`, as alternatives for a user.
+pub(crate) fn format_choices(catalog: &Catalog, command: &str, ends: &[HistoryEnd]) -> String {
+    let format_choice = |end: &HistoryEnd| format!("{command} {:016x} ({})", end.id, describe(catalog, end));
+    Vec::from_iter(ends.iter().map(format_choice)).join(" or ")
 }
 
 /// Describes a history in a few words, so that a user can distinguish it from the others.

@@ -18,7 +18,7 @@
 //!  repository                                 reads and writes the objects
 //!  listing, retention, planner, heads         pure functions of the catalog
 //!  catalog, names                             what the location contains
-//!  local_database, download                   the data before an upload, and after a download
+//!  local_database, download                   the source of an upload, and the decoding of a download
 //!  storage                                    buckets and directories, with their credentials and encryption
 //!  status, reports                            the state of the tasks, and their results
 //!  error, blocking, timestamp, text_filter    utilities

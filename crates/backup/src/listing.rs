@@ -25,7 +25,13 @@ pub(crate) fn list(catalog: &Catalog, access: &Access) -> Listing {
         for backup in planner.logs.iter().flat_map(|log| &log.backups) {
             let listed = describe_backup(catalog, backup, &history.id);
             summary.push(format_backup(&listed));
-            backups.entry((backup.taken_us, **backup)).or_insert(listed);
+            // The empty database is stored after the first write, possibly even after the first backup has begun.
+            let time_us = if backup.point.index == 0 {
+                backup.clock_us
+            } else {
+                backup.taken_us
+            };
+            backups.entry((time_us, **backup)).or_insert(listed);
         }
         histories.push(history);
     }

@@ -1,14 +1,8 @@
-//! This node's database as the source of backups: its size, whether it can be trusted, and the stream that copies it.
+//! This node's database as the source of backups: its size, and whether it can be trusted.
 
-use std::path::PathBuf;
-
-use futures_util::{StreamExt, stream};
-use service::{BodyStream, CancelOnDrop, ResponseBody, TruncatedBody};
-use sqlite::QueryCancelToken;
 use store::Node;
 use store::problems::ProblemKind;
 use tempfile::TempDir;
-use tokio::sync::watch;
 
 use crate::error::Error;
 
@@ -39,30 +33,4 @@ pub(crate) fn is_database_trusted(node: &Node) -> bool {
 pub(crate) async fn auto_backups_enabled(node: &Node) -> Result<bool, store::Error> {
     let settings = node.writer().cluster_settings().await?;
     Ok(settings.is_none_or(|settings| !settings.auto_backups_off))
-}
-
-/// Runs the checks that precede a load on the SQLite file at `path`. Dropping the future cancels them.
-pub(crate) async fn validate_database_file(node: &Node, path: PathBuf) -> Result<(), store::Error> {
-    let cancel = CancelOnDrop(QueryCancelToken::new());
-    node.loader().validate_database_file(path, cancel.0.clone()).await
-}
-
-/// Returns the bytes of `body` as a stream.
-pub(crate) fn into_stream(body: ResponseBody) -> BodyStream {
-    match body {
-        ResponseBody::Complete(bytes) => Box::pin(stream::iter([Ok(bytes)])),
-        ResponseBody::Stream(chunks) => chunks,
-    }
-}
-
-/// Makes `body` return an error as soon as the sender of `stop` is dropped, which aborts the upload.
-pub(crate) fn abort_on_stop(stop: watch::Receiver<()>, body: BodyStream) -> BodyStream {
-    Box::pin(stream::unfold(Some((body, stop)), |state| async move {
-        let (mut body, mut stop) = state?;
-        tokio::select! {
-            biased;
-            _ = stop.changed() => Some((Err(TruncatedBody("this node is no longer the leader, or is shutting down".to_owned())), None)),
-            chunk = body.next() => chunk.map(|chunk| (chunk, Some((body, stop)))),
-        }
-    }))
 }

@@ -20,7 +20,7 @@ use store::history::{Lineage, Origin, Point, Repair, Timeline};
 use store::node::archive::release_versions;
 use store::node::backup::Revision;
 
-use crate::storage::object::Hasher;
+use crate::storage::object::Digest;
 
 pub(crate) const RECORDS_DIR: &str = "timelines";
 pub(crate) const MANIFESTS_DIR: &str = "backups";
@@ -149,7 +149,9 @@ impl Record {
                 ..*timeline
             }));
             // Foreign files never expire, so they must stay out of the heads after the restore's record has expired.
-            records.extend(timeline.parent.filter(|_| !timeline.continues_log()).map(retire));
+            if !timeline.continues_log() {
+                records.extend(timeline.parent.map(retire));
+            }
         }
         records.extend(lineage.repairs.iter().copied().map(Self::Repair));
         records
@@ -317,17 +319,16 @@ impl Backup {
         let point = fields.read_point()?;
         let taken_us = fields.read_time()?;
         fields.expect_version()?;
-        let kind = fields.0.next()?;
-        let kinds = [
-            BackupKind::Scheduled,
-            BackupKind::Requested,
-            BackupKind::Extra,
-            BackupKind::Undo,
-        ];
         let backup = Self {
             point,
             taken_us,
-            kind: kinds.into_iter().find(|known| known.name() == kind)?,
+            kind: match fields.0.next()? {
+                "scheduled" => BackupKind::Scheduled,
+                "requested" => BackupKind::Requested,
+                "extra" => BackupKind::Extra,
+                "undo" => BackupKind::Undo,
+                _ => return None,
+            },
             location: match fields.read_number()? {
                 0 => Location::Data,
                 stamp => Location::Stamped(stamp),
@@ -373,8 +374,9 @@ impl Backup {
         }
     }
 
-    /// Describes a foreign timestamped file. All of them form the history `timeline`, in the order of their timestamps.
-    pub fn foreign_stamped(timeline: u64, stamp: u64) -> Self {
+    /// Describes a foreign timestamped file. All of them form one history, in the order of their timestamps.
+    pub fn foreign_stamped(configured: &str, stamp: u64) -> Self {
+        let timeline = Digest::of(configured.as_bytes()).to_id();
         let time_us = stamp_to_us(stamp);
         Self {
             point: Point { timeline, index: stamp },
@@ -408,7 +410,7 @@ impl Segment {
 
     pub fn parse(name: &str) -> Option<Self> {
         let mut fields = Fields::new(name, ".gz")?;
-        let last = fields.read_number()?;
+        let last = fields.read_number().filter(|last| *last < u64::MAX)?;
         let first = fields.read_number().filter(|first| (1..=last).contains(first))?;
         let timeline = fields.read_hex()?;
         fields.expect_version()?;
@@ -422,7 +424,7 @@ impl Segment {
             start_us: fields.read_number()?,
             end_us: fields.read_time()?,
         };
-        fields.finish(segment).filter(|_| last < u64::MAX)
+        fields.finish(segment)
     }
 
     /// Returns a name that sorts before exactly the segments that end at or after `index`.
@@ -433,18 +435,13 @@ impl Segment {
 
 /// Returns the [`Backup::release`] of this build.
 pub(crate) fn identify_release() -> u32 {
-    Hasher::hash(release_versions().as_bytes()).to_id() as u32
+    Digest::of(release_versions().as_bytes()).to_id() as u32
 }
 
 /// Returns the [`Backup::content`] of the database at `revision`.
 pub(crate) fn identify_content(revision: &Revision) -> u64 {
-    let description = format!(
-        "{} {} {}",
-        revision.id,
-        revision.foreign_keys,
-        revision.extensions.join(" ")
-    );
-    Hasher::hash(description.as_bytes()).to_id()
+    let extensions = revision.extensions.join(" ");
+    Digest::of(format!("{} {} {extensions}", revision.id, revision.foreign_keys).as_bytes()).to_id()
 }
 
 /// Returns the path of the object `name` in a directory of the repository for the backup name `configured`.

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use protocol::Position;
-use store::history::{History, RestoreRecord};
+use store::history::{History, Point, RestoreRecord};
 use store::node::archive::ArchiveReplay;
 use store::{BuiltIn, LocalExtension};
 
@@ -45,19 +45,18 @@ impl Offline {
         Ok(Self(Repository::new(config::read_destination(path)?)))
     }
 
+    async fn open_reader(&self, request: &RestoreRequest) -> Result<Reader<'_>, Error> {
+        Reader::new(&self.0, request, Selector::Only)?.open().await
+    }
+
     /// Lists what can be restored.
     pub async fn list(&self) -> Result<Listing, Error> {
-        Ok(Reader::open(&self.0, None, Selector::Only).await?.list())
+        Ok(self.open_reader(&RestoreRequest::default()).await?.list())
     }
 
     /// Searches the log archive.
     pub async fn search(&self, request: &SearchRequest, progress: &Progress) -> Result<SearchReport, Error> {
-        search(
-            &mut Reader::open(&self.0, None, Selector::Only).await?,
-            request,
-            progress,
-        )
-        .await
+        search(self.open_reader(&request.to_end_state()).await?, request, progress).await
     }
 
     /// Rebuilds the requested state in the empty directory `dir`. `extensions` are the available SQLite extensions.
@@ -72,21 +71,20 @@ impl Offline {
         extensions: Vec<LocalExtension>,
         progress: &Progress,
     ) -> Result<OfflineRestore, Error> {
-        let mut reader = Reader::open(&self.0, None, Selector::Only).await?;
-        let plan = reader.plan(request, Selector::Only)?;
-        let names = Vec::from_iter(extensions.iter().map(|extension| extension.descriptor().name));
-        let restored = reader
-            .execute(plan, &reader.access(request), dir, extensions, progress)
-            .await?;
-        let details = restored.details.clone();
-        details.check_extensions(|name| names.iter().any(|it| it == name) || BuiltIn::from_name(name).is_some())?;
+        let reader = self.open_reader(request).await?;
+        let plan = reader.plan()?;
+        let restored = reader.execute(&plan, dir, &extensions, progress).await?;
+        if let Some(settings) = &restored.settings {
+            let is_provided = |name: &str| extensions.iter().any(|it| it.descriptor().name == name);
+            settings.check_extensions(|name| is_provided(name) || BuiltIn::from_name(name).is_some())?;
+        }
         Ok(OfflineRestore {
-            replay: restored.into_replay().await?,
-            record: details.record,
-            settings: details.settings,
-            point: details.point,
-            history: format_id(details.plan.history.id),
-            warnings: details.warnings,
+            replay: restored.database.into_replay().await?,
+            record: restored.record,
+            settings: restored.settings,
+            point: restored.point,
+            history: format_id(plan.history.id),
+            warnings: restored.warnings,
         })
     }
 }
@@ -112,30 +110,20 @@ pub async fn fetch_archive_end(path: &Path, cluster: u64) -> Result<Option<Archi
         return Ok(None);
     }
     let catalog = config.repository.read_catalog(&CorruptObjects::new()).await?;
-    let ends = heads::list_ends(&catalog);
-    let has_cluster = |history: &History| {
-        history
-            .ends()
-            .iter()
-            .any(|end| catalog.histories.cluster_of(end.timeline) == Some(cluster))
-    };
-    let end = heads::select_where(&catalog, &ends, has_cluster)?;
+    let is_in_cluster = |end: &Point| catalog.histories.cluster_of(end.timeline) == Some(cluster);
+    let has_cluster = |history: &History| history.ends().iter().any(is_in_cluster);
+    let end = heads::select_where(&catalog, &heads::list_ends(&catalog), has_cluster)?;
     let end = end.ok_or_else(|| Error::Invalid(format!("{} contains nothing of this cluster", catalog.location)))?;
     let planner = Planner::new(&catalog, end, Access::default());
-    let last = planner.plan_target(&Target::Newest)?.last;
-    let timeline = catalog
-        .histories
-        .timeline(end.point.timeline)
-        .filter(|it| it.cluster == cluster);
-    let timeline =
-        timeline.ok_or_else(|| Error::Invalid("another cluster has continued this cluster's history".to_owned()))?;
+    let index = planner.plan_target(&Target::Newest)?.last.index;
+    if !is_in_cluster(&end.point) {
+        let reason = "another cluster has continued this cluster's history";
+        return Err(Error::Invalid(reason.to_owned()));
+    }
     let log = planner.latest_log();
-    let owner = log.timeline_at(last.index);
+    let term = log.timeline_at(index).map_or(0, |timeline| timeline.term);
     Ok(Some(ArchiveEnd {
-        position: Position {
-            term: owner.unwrap_or(timeline).term,
-            index: last.index,
-        },
+        position: Position { term, index },
         time_us: log.stretches.last().map_or(0, |newest| newest.end_us),
     }))
 }

@@ -8,10 +8,10 @@
 //! has already been sent to the leader.
 
 use std::fs::File;
-use std::io::Read as _;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures_util::TryStreamExt;
 use protocol::entry::LoadFormat;
 use protocol::request::{ReadLevel, ReplyOutcome, WriteReply};
 use service::backup_requests::AUTO_BACKUPS_OFF_MESSAGE;
@@ -30,18 +30,21 @@ use store::node::archive::ArchiveReplay;
 use store::node::backup::{self, BackupSnapshot};
 use tempfile::TempDir;
 use tokio::runtime::Handle;
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::{Mutex, MutexGuard};
 use tracing::warn;
 
+use crate::blocking::read_chunks;
+use crate::catalog::Catalog;
 use crate::config::AutoBackup;
 use crate::error::{self, RejectionReason};
-use crate::executor::{Reader, RestoreDetails};
+use crate::executor::{Reader, Restored};
 use crate::heads::{self, Selector};
 use crate::listing::{format_id, summarize_plan};
-use crate::local_database::{create_scratch_dir, database_bytes, validate_database_file};
+use crate::local_database::{create_scratch_dir, database_bytes};
 use crate::names::{Backup, BackupKind, Record};
 use crate::planner::log::Access;
-use crate::planner::{Plan, Planner};
+use crate::planner::target::Target;
+use crate::planner::{self, Plan, Planner};
 use crate::reports::{
     DrillReport, Listing, PlanSummary, Progress, RestorePoint, RestoreReport, RestoreRequest, SearchReport,
     SearchRequest, Stage,
@@ -52,9 +55,6 @@ use crate::timestamp::now_us;
 
 #[cfg(test)]
 mod tests;
-
-/// Maximum number of bytes of a restore that one log entry carries.
-const LOAD_CHUNK_BYTES: u64 = 128 * 1024;
 
 /// Estimated peak disk space that a restore needs on a running node, as a multiple of the database size.
 const DISK_SPACE_FACTOR: u64 = 3;
@@ -67,6 +67,13 @@ const LEADER_WAIT_MAX: Duration = Duration::from_secs(3);
 const ARCHIVE_WAIT_MAX: Duration = Duration::from_secs(15);
 
 const ARCHIVE_POLL_INTERVAL: Duration = Duration::from_millis(300);
+
+/// The reasons for which a drill cannot run, as opposed to failing.
+const INCONCLUSIVE_REASONS: [RejectionReason; 3] = [
+    RejectionReason::Empty,
+    RejectionReason::NoMatch,
+    RejectionReason::MissingKey,
+];
 
 /// The tables to restore, and the point in time.
 #[derive(Clone, Debug)]
@@ -99,14 +106,16 @@ pub struct Backups {
     status: BackupStatus,
     config: Option<AutoBackup>,
     /// Allows only one restore at a time, because each needs a CPU core and disk space for the whole database.
-    restore_lock: Arc<Semaphore>,
+    restore_lock: Arc<Mutex<()>>,
     /// Allows only one search at a time, because each keeps log segments in memory.
-    search_lock: Arc<Semaphore>,
+    search_lock: Arc<Mutex<()>>,
 }
 
 /// A database rebuilt as of a past point in time.
 struct RecoveredDatabase {
     replay: ArchiveReplay,
+    point: RestorePoint,
+    description: String,
     /// The database's directory, which is removed when dropped.
     _dir: TempDir,
 }
@@ -119,8 +128,8 @@ impl Backups {
             service,
             status: BackupStatus::default(),
             config: config.cloned(),
-            restore_lock: Arc::new(Semaphore::new(1)),
-            search_lock: Arc::new(Semaphore::new(1)),
+            restore_lock: Arc::default(),
+            search_lock: Arc::default(),
         }
     }
 
@@ -142,62 +151,74 @@ impl Backups {
     /// Like [`Self::check_access`], without the permission check.
     pub fn check_enabled(&self) -> Result<&AutoBackup, Error> {
         let config = self.config.as_ref();
-        config.ok_or_else(|| Error::new(FailureKind::Rejected, AUTO_BACKUPS_OFF_MESSAGE))
+        config.ok_or_else(|| reject(AUTO_BACKUPS_OFF_MESSAGE))
     }
 
-    /// Reads the catalog together with this node's position. If `history` is empty, `default` selects the history.
-    async fn open(&self, caller: &Caller, history: &str, default: Selector) -> Result<Reader<'_>, Error> {
-        let config = self.check_access(caller)?;
-        let selector = Selector::parse(history, default).map_err(error::Error::Invalid)?;
+    /// Returns whether this cluster archives its log.
+    fn is_archiving(&self) -> bool {
+        self.config.as_ref().is_some_and(|it| it.archive_delay.is_some())
+    }
+
+    /// Reads the catalog together with this node's position. If `request` names no history, `default` selects one.
+    async fn open(&self, caller: &Caller, request: &RestoreRequest, default: Selector) -> Result<Reader<'_>, Error> {
+        let mut reader = Reader::new(&self.check_access(caller)?.repository, request, default)?;
         let node = self.service.node();
         // Without a quorum, the stored states can still be read. The present is then merely unknown.
         let time_us = now_us();
-        let request = ReadRequest::new(ReadLevel::Linearizable, LEADER_WAIT_MAX);
-        let confirmed = tokio::time::timeout(LEADER_WAIT_MAX, node.reader().confirm_read(request)).await;
+        let read = ReadRequest::new(ReadLevel::Linearizable, LEADER_WAIT_MAX);
+        let confirmed = tokio::time::timeout(LEADER_WAIT_MAX, node.reader().confirm_read(read)).await;
         let confirmed_us = if matches!(confirmed, Ok(Ok(_))) { time_us } else { 0 };
-        let mut revision = node.backups().fetch_revision().await?;
-        let deadline = Instant::now() + config.archive_delay.map_or(Duration::ZERO, |_| ARCHIVE_WAIT_MAX);
-        loop {
-            let reader = Reader::open(&config.repository, Some((revision.clone(), confirmed_us)), selector).await?;
-            let own = Planner::for_own_history(&reader.catalog, Access::default());
-            let is_complete = revision.is_pristine || own.is_some_and(|own| own.has_latest_write());
+        let revision = node.backups().fetch_revision().await?;
+        let deadline = Instant::now() + ARCHIVE_WAIT_MAX;
+        reader.database = (!revision.is_pristine).then_some((revision, confirmed_us));
+        let mut reader = reader.open().await?;
+        while self.is_archiving()
+            && Instant::now() < deadline
+            && let Some((revision, _)) = &mut reader.database
+        {
             let archive = self.status.current_state().and_then(|state| state.archive);
-            if is_complete || Instant::now() >= deadline || archive.is_some_and(|archive| archive.error.is_some()) {
-                return Ok(reader);
+            if has_latest_write(&reader.catalog) || archive.is_some_and(|archive| archive.error.is_some()) {
+                break;
             }
             tokio::time::sleep(ARCHIVE_POLL_INTERVAL).await;
             // The leader may have begun a timeline in the meantime.
             revision.lineage = node.backups().fetch_revision().await?.lineage;
+            reader.reload().await?;
         }
+        Ok(reader)
     }
 
-    /// Waits until no other restore is running, and creates a directory for the next one.
-    async fn reserve_dir(&self, plan: &Plan) -> Result<(SemaphorePermit<'_>, TempDir), Error> {
+    /// Waits until no other restore is running, and executes `plan`. The result is in the returned directory.
+    async fn rebuild(
+        &self,
+        reader: &Reader<'_>,
+        plan: &Plan,
+        progress: &Progress,
+    ) -> Result<(MutexGuard<'_, ()>, TempDir, Restored), Error> {
         let node = self.service.node();
-        let permit = self.restore_lock.acquire().await.map_err(|_| error::Error::Stopped)?;
+        let guard = self.restore_lock.lock().await;
         // The size after decompression is unknown, so assume that it is similar to the size of the current database.
         let copies = if plan.legs.is_empty() { 1 } else { DISK_SPACE_FACTOR };
         check_disk_space(node, copies.saturating_mul(database_bytes(node).max(plan.backup.bytes)))?;
-        Ok((permit, create_scratch_dir(node)?))
+        let dir = create_scratch_dir(node)?;
+        let extensions = node.storage().extensions();
+        let restored = reader.execute(plan, dir.path(), &extensions, progress).await?;
+        Ok((guard, dir, restored))
     }
 
     /// Makes the leader upload an automatic backup now, even if nothing has changed. Returns the backup's log index, or
     /// `None` if the database has never been written to.
     pub async fn take_backup(&self, caller: &Caller, progress: &Progress) -> Result<Option<u64>, Error> {
-        self.request_backup(caller, BackupPurpose::Requested, String::new(), progress)
-            .await
+        self.request_backup(caller, BackupPurpose::Requested, progress).await
     }
 
     async fn request_backup(
         &self,
         caller: &Caller,
         purpose: BackupPurpose,
-        reason: String,
         progress: &Progress,
     ) -> Result<Option<u64>, Error> {
-        let caller = forward_to_leader(caller);
-        let purpose = purpose.into();
-        let mut taken = std::pin::pin!(self.service.take_backup(&caller, TakeBackupRequest { purpose, reason }));
+        let mut taken = std::pin::pin!(send_to_scheduler(&self.service, caller, purpose, String::new()));
         loop {
             let bytes = self.status.current_state().and_then(|state| state.uploaded_bytes);
             progress.set(Stage::Uploading { bytes });
@@ -209,59 +230,51 @@ impl Backups {
 
     /// Lists what can be restored.
     pub async fn list(&self, caller: &Caller) -> Result<Listing, Error> {
-        Ok(self.open(caller, "", Selector::Only).await?.list())
+        let reader = self.open(caller, &RestoreRequest::default(), Selector::Only).await?;
+        Ok(reader.list())
     }
 
     /// Retires the history with the ID `history`, so that it is no longer a head.
     pub async fn retire(&self, caller: &Caller, history: &str) -> Result<(), Error> {
         authorize(caller, Permission::Load)?;
-        let result = async {
-            let reader = self.open(caller, "", Selector::Only).await?;
-            let ends = heads::list_ends(&reader.catalog);
-            // A cluster ID could select the history that has continued that cluster, so only the exact ID is accepted.
-            let Some(end) = ends.iter().find(|end| format_id(end.id) == history) else {
-                let reason = format!("there is no history with the ID {history:?}; quorlite backup list shows the IDs");
-                return Err(Error::new(FailureKind::Rejected, reason));
-            };
-            if end.is_own {
-                let reason = "this is the cluster's own history; to replace it, restore another history";
-                return Err(Error::new(FailureKind::Rejected, reason));
-            }
-            if end.retired_us.is_none() {
-                let time_us = now_us();
-                for end in heads::list_retirements(&reader.catalog, &ends, end) {
-                    reader
-                        .repository
-                        .put_record(&Record::Retirement { end, time_us })
-                        .await?;
-                }
-            }
-            let event = Event::info(EventKind::Backup, format!("history {history} was retired"));
-            self.service
-                .node()
-                .events()
-                .record(event.with_detail(format!("by {}", describe_user(caller))));
-            self.notify_leader(caller, BackupPurpose::Refresh, String::new()).await;
-            Ok(())
-        };
-        let result = result.await;
-        audit(
-            self.service.access(),
-            caller,
-            &format!("retire history {history}"),
-            &result,
-        );
+        let result = self.store_retirement(caller, history).await;
+        let action = format!("retire history {history}");
+        audit(self.service.access(), caller, &action, &result);
         result
     }
 
+    async fn store_retirement(&self, caller: &Caller, history: &str) -> Result<(), Error> {
+        let Reader {
+            repository, catalog, ..
+        } = self.open(caller, &RestoreRequest::default(), Selector::Only).await?;
+        let ends = heads::list_ends(&catalog);
+        // A cluster ID could select the history that has continued that cluster, so only the exact ID is accepted.
+        let Some(end) = ends.iter().find(|end| format_id(end.id) == history) else {
+            let reason = format!("there is no history with the ID {history:?}; quorlite backup list shows the IDs");
+            return Err(reject(reason));
+        };
+        if end.is_own {
+            return Err(reject(
+                "this is the cluster's own history; to replace it, restore another history",
+            ));
+        }
+        if end.is_head() {
+            let time_us = now_us();
+            for end in heads::list_retirements(&catalog, &ends, end) {
+                repository.put_record(&Record::Retirement { end, time_us }).await?;
+            }
+        }
+        let event = Event::info(EventKind::Backup, format!("history {history} was retired"));
+        let event = event.with_detail(format!("by {}", describe_user(caller)));
+        self.service.node().events().record(event);
+        self.notify_leader(caller, BackupPurpose::Refresh, String::new()).await;
+        Ok(())
+    }
+
     async fn notify_leader(&self, caller: &Caller, purpose: BackupPurpose, reason: String) {
-        let backups = self.clone();
-        let caller = caller.clone();
+        let (service, caller) = (self.service.clone(), caller.clone());
         let notice = tokio::spawn(async move {
-            if let Err(error) = backups
-                .request_backup(&caller, purpose, reason, &Progress::default())
-                .await
-            {
+            if let Err(error) = send_to_scheduler(&service, &caller, purpose, reason).await {
                 warn!(%error, "could not notify the leader's backup scheduler");
             }
         });
@@ -279,11 +292,11 @@ impl Backups {
         if self.check_access(caller)?.archive_delay.is_none() && request.history.is_empty() {
             let reason = "log archiving is not enabled; start the nodes with -auto-backup and set \"continuous\": true \
                  in the backup configuration file";
-            return Err(Error::new(FailureKind::Rejected, reason));
+            return Err(reject(reason));
         }
-        let _permit = self.search_lock.acquire().await.map_err(|_| error::Error::Stopped)?;
-        let mut reader = self.open(caller, &request.history, Selector::Own).await?;
-        Ok(search(&mut reader, request, progress).await?)
+        let _guard = self.search_lock.lock().await;
+        let reader = self.open(caller, &request.to_end_state(), Selector::Own).await?;
+        Ok(search(reader, request, progress).await?)
     }
 
     /// Rebuilds a past state. The live database is not affected.
@@ -292,18 +305,16 @@ impl Backups {
         caller: &Caller,
         request: &RestoreRequest,
         progress: &Progress,
-    ) -> Result<(RecoveredDatabase, RestoreDetails), Error> {
-        let request = &request.resolve_time();
-        let mut reader = self.open(caller, &request.history, Selector::Own).await?;
-        let plan = reader.plan(request, Selector::Own)?;
-        let (_permit, dir) = self.reserve_dir(&plan).await?;
-        let extensions = self.service.node().storage().extensions();
-        let restored = reader
-            .execute(plan, &reader.access(request), dir.path(), extensions, progress)
-            .await?;
-        let details = restored.details.clone();
-        let replay = restored.into_replay().await?;
-        Ok((RecoveredDatabase { replay, _dir: dir }, details))
+    ) -> Result<RecoveredDatabase, Error> {
+        let reader = self.open(caller, request, Selector::Own).await?;
+        let plan = reader.plan()?;
+        let (_guard, dir, restored) = self.rebuild(&reader, &plan, progress).await?;
+        Ok(RecoveredDatabase {
+            replay: restored.database.into_replay().await?,
+            point: restored.point,
+            description: plan.describe_target(),
+            _dir: dir,
+        })
     }
 
     /// Starts a backup of a past state. Returns as soon as the first bytes are ready.
@@ -318,7 +329,7 @@ impl Backups {
         request: &RestoreRequest,
     ) -> Result<ResponseBody, Error> {
         let result = async {
-            let (past, _) = self.recover(caller, request, &Progress::default()).await?;
+            let past = self.recover(caller, request, &Progress::default()).await?;
             Ok(stream_backup_of(past, &backup).await?.body)
         };
         let result = result.await;
@@ -331,7 +342,7 @@ impl Backups {
     ///
     /// # Errors
     ///
-    /// Fails if the drill says nothing about the repository, e.g. because this node has no secret key.
+    /// Fails if the drill shows nothing about the repository, e.g. because this node has no secret key.
     pub async fn run_drill(
         &self,
         caller: &Caller,
@@ -339,104 +350,72 @@ impl Backups {
         progress: &Progress,
     ) -> Result<DrillReport, Error> {
         let started = Instant::now();
-        let mut reader = self.open(caller, &request.history, Selector::Only).await?;
-        let selector = Selector::parse(&request.history, Selector::Only).map_err(error::Error::Invalid)?;
-        let selected = heads::select(&reader.catalog, &heads::list_ends(&reader.catalog), selector);
-        let newest = reader.plan(&RestoreRequest::default(), Selector::Own).ok();
-        let is_newest = request.name.is_empty()
-            || newest.is_some_and(|newest| reader.catalog.find_backup(&request.name) == Some(&newest.backup));
-        let is_own_newest = is_newest && selected.is_ok_and(|end| end.is_own);
+        let reader = self.open(caller, request, Selector::Only).await?;
         let mut report = DrillReport::default();
-        let problem = match reader.plan(request, Selector::Only) {
-            Ok(plan) => self.rehearse(&mut reader, request, plan, &mut report, progress).await?,
-            Err(error::Error::Rejected(rejection)) => match rejection.reason {
-                RejectionReason::Empty | RejectionReason::NoMatch | RejectionReason::MissingKey => {
-                    return Err(error::Error::Rejected(rejection).into());
-                }
-                _ => Some(rejection.message),
-            },
-            Err(error) => return Err(error.into()),
+        let rehearsed = match reader.plan() {
+            Ok(plan) => self.rehearse(&reader, &plan, &mut report, progress).await,
+            Err(rejection) if INCONCLUSIVE_REASONS.contains(&rejection.reason) => return Err(rejection.into()),
+            Err(rejection) => Err(rejection.into()),
         };
-        let event = match &problem {
-            None => Event::info(EventKind::Backup, "restore drill passed"),
-            Some(problem) => Event::warning(EventKind::Backup, "restore drill failed").with_detail(problem),
+        let event = match rehearsed {
+            Ok(()) => Event::info(EventKind::Backup, "restore drill passed"),
+            Err(error) if error.kind() == FailureKind::Rejected => {
+                let problem = report.problem.insert(error.message);
+                Event::warning(EventKind::Backup, "restore drill failed").with_detail(&*problem)
+            }
+            Err(error) => return Err(error),
         };
         self.service.node().events().record(event);
-        if let Some(problem) = problem.clone().filter(|_| is_own_newest) {
+        if let Some(problem) = report.problem.clone()
+            && selects_own_newest_state(&reader)
+        {
             self.notify_leader(caller, BackupPurpose::Repair, problem).await;
         }
-        Ok(DrillReport {
-            is_valid: problem.is_none(),
-            problem,
-            seconds: started.elapsed().as_secs_f64(),
-            ..report
-        })
+        report.is_valid = report.problem.is_none();
+        report.seconds = started.elapsed().as_secs_f64();
+        Ok(report)
     }
 
-    /// Executes `plan`, and runs the checks that precede a load. Returns the reason if the drill has failed.
+    /// Executes `plan`, and runs the checks that precede a load. [`FailureKind::Rejected`] means a failed drill.
     async fn rehearse(
         &self,
-        reader: &mut Reader<'_>,
-        request: &RestoreRequest,
-        plan: Plan,
+        reader: &Reader<'_>,
+        plan: &Plan,
         report: &mut DrillReport,
         progress: &Progress,
-    ) -> Result<Option<String>, Error> {
-        let node = self.service.node();
+    ) -> Result<(), Error> {
         report.history = Some(format_id(plan.history.id));
-        let is_archiving =
-            self.check_enabled()?.archive_delay.is_some() && plan.history.is_own && request.name.is_empty();
-        if is_archiving && !Planner::new(&reader.catalog, plan.history, Access::default()).has_latest_write() {
-            return Ok(Some(format!(
-                "{} lacks the latest writes; check the archive's status on the leader",
-                plan.describe_target()
+        if let Target::Backup(name) = &reader.target {
+            if reader.catalog.find_backup(name) != Some(&plan.backup) {
+                return Err(reject(format!("{name} is missing, corrupt or suspect")));
+            }
+        } else if self.is_archiving() && plan.history.is_own && !has_latest_write(&reader.catalog) {
+            let state = plan.describe_target();
+            return Err(reject(format!(
+                "{state} is missing the latest writes; check the archive's status on the leader"
             )));
         }
-        if reader
-            .catalog
-            .find_backup(&request.name)
-            .is_some_and(|named| *named != plan.backup)
-        {
-            return Ok(Some(format!("{} is missing, corrupt or suspect", request.name)));
-        }
-        let (_permit, dir) = self.reserve_dir(&plan).await?;
-        let rehearsal = async {
-            let restored = reader
-                .execute(
-                    plan,
-                    &reader.access(request),
-                    dir.path(),
-                    node.storage().extensions(),
-                    progress,
-                )
-                .await?;
-            let details = restored.details.clone();
-            progress.set(Stage::Checking);
-            validate_database_file(node, restored.into_file().await?).await?;
-            Ok::<_, error::Error>(details)
-        };
-        match rehearsal.await {
-            Ok(details) => {
-                report.backup = Some(details.backup);
-                report.restore_point = Some(details.point);
-                report.matched_hashes = details.matched_hashes;
-                Ok(details.warnings.into_iter().next())
-            }
-            Err(error::Error::Invalid(problem)) => Ok(Some(problem)),
-            Err(error) => Err(error.into()),
-        }
+        let (_guard, _dir, restored) = self.rebuild(reader, plan, progress).await?;
+        progress.set(Stage::Checking);
+        let path = restored.database.into_file().await?;
+        let cancel = CancelOnDrop(QueryCancelToken::new());
+        let loader = self.service.node().loader();
+        let validated = loader.validate_database_file(path, cancel.0.clone()).await;
+        validated.map_err(error::Error::from)?;
+        report.backup = Some(restored.backup);
+        report.restore_point = Some(restored.point);
+        report.matched_hashes = restored.matched_hashes;
+        restored.warnings.first().map_or(Ok(()), |warning| Err(reject(warning)))
     }
 
     /// Plans a restore of the whole database.
     async fn plan_restore(&self, caller: &Caller, request: &RestoreRequest) -> Result<(Reader<'_>, Plan), Error> {
-        let request = &request.resolve_time();
-        let reader = self.open(caller, &request.history, Selector::Only).await?;
-        let plan = reader.plan(request, Selector::Only)?;
-        let is_archiving = self.check_enabled()?.archive_delay.is_some() && plan.history.is_own;
-        if is_archiving && request.name.is_empty() && request.at.is_empty() {
+        let reader = self.open(caller, request, Selector::Only).await?;
+        let plan = reader.plan()?;
+        if self.is_archiving() && plan.history.is_own && reader.target == Target::Newest {
             let reason = "this cluster is archiving the selected history, so its newest state is the current one, and the \
                  restore needs a target; specify --at, --before or the name of a backup";
-            return Err(Error::new(FailureKind::Rejected, reason));
+            return Err(reject(reason));
         }
         Ok((reader, plan))
     }
@@ -463,12 +442,8 @@ impl Backups {
         authorize(caller, Permission::Load)?;
         let result = self.run_restore(caller, request, expected, progress).await;
         let backup = result.as_ref().map_or(request.name.as_str(), |report| &report.backup);
-        audit(
-            self.service.access(),
-            caller,
-            format!("restore backup {backup} {}", request.at).trim_end(),
-            &result,
-        );
+        let action = format!("restore backup {backup} {}", request.at);
+        audit(self.service.access(), caller, action.trim_end(), &result);
         result
     }
 
@@ -483,37 +458,25 @@ impl Backups {
         let (mut reader, plan) = self.plan_restore(caller, request).await?;
         if !expected.is_empty() && plan.format_target() != expected {
             let reason = "the selected state was replaced by a newer one after the preview; repeat the restore";
-            return Err(Error::new(FailureKind::Rejected, reason));
+            return Err(reject(reason));
         }
-        let (_permit, dir) = self.reserve_dir(&plan).await?;
-        let restored = reader
-            .execute(
-                plan,
-                &reader.access(request),
-                dir.path(),
-                node.storage().extensions(),
-                progress,
-            )
-            .await?;
-        let mut details = restored.details.clone();
-        details.check_extensions(|name| node.backups().is_extension_available(name))?;
-        let file = File::open(restored.into_file().await?).map_err(to_read_error)?;
-        let target = format!("{}, from backup {}", details.plan.describe_target(), details.backup);
-        let load = self
-            .send_file(caller, file, Some(details.record), target, progress)
-            .await?;
+        let (_guard, _dir, restored) = self.rebuild(&reader, &plan, progress).await?;
+        let settings = restored.settings.unwrap_or_default();
+        settings.check_extensions(|name| node.backups().is_extension_available(name))?;
+        let file = File::open(restored.database.into_file().await?).map_err(to_read_error)?;
+        let target = format!("{}, from backup {}", plan.describe_target(), restored.backup);
+        let record = Some(restored.record);
+        let load = self.send_file(caller, file, record, target, progress).await?;
+        let mut warnings = restored.warnings;
         // The transfer takes long and does not block writes, so the current state is stored afterward.
         let undo = match self.store_current_state(caller, &mut reader, progress).await {
             Ok(undo) => undo,
             Err(error) => {
                 let problem = format!("could not store the current state, so the restore cannot be undone: {error}");
                 if !request.is_forced {
-                    return Err(Error::new(
-                        FailureKind::Failed,
-                        format!("{problem}; to restore anyway, add --force"),
-                    ));
+                    return Err(fail(format!("{problem}; to restore anyway, add --force")));
                 }
-                details.warnings.push(problem);
+                warnings.push(problem);
                 None
             }
         };
@@ -521,21 +484,20 @@ impl Backups {
         let index = finish_load(load, LoadFormat::File, progress).await?;
         if undo.is_some_and(|undo| undo.clock_us != clock_us) {
             let mut warning = "the database was written to after the backup that undoes this restore".to_owned();
-            if self.check_enabled()?.archive_delay.is_some() && details.plan.history.is_own {
+            if self.is_archiving() && plan.history.is_own {
                 warning = format!("{warning}; to include those writes, undo it with --before {index}");
             }
-            details.warnings.push(warning);
+            warnings.push(warning);
         }
-        let undo_backup = undo.map(|backup| backup.file_name(&reader.catalog.name));
         // Once the restore has been recorded, it survives the loss of the cluster.
         self.notify_leader(caller, BackupPurpose::Refresh, String::new()).await;
         Ok(RestoreReport {
-            history: format_id(details.plan.history.id),
-            restore_point: details.point,
-            backup: details.backup,
+            history: format_id(plan.history.id),
+            restore_point: restored.point,
+            backup: restored.backup,
             index,
-            undo_backup,
-            warnings: details.warnings,
+            undo_backup: undo.map(|backup| backup.file_name(&reader.catalog.name)),
+            warnings,
         })
     }
 
@@ -547,18 +509,13 @@ impl Backups {
         reader: &mut Reader<'_>,
         progress: &Progress,
     ) -> Result<Option<Backup>, Error> {
-        let Some(index) = self
-            .request_backup(caller, BackupPurpose::Undo, String::new(), progress)
-            .await?
-        else {
+        let Some(index) = self.request_backup(caller, BackupPurpose::Undo, progress).await? else {
             return Ok(None);
         };
         reader.reload().await?;
-        let backups = reader.catalog.backups.iter();
-        let undo = backups
-            .filter(|it| it.kind == BackupKind::Undo && it.point.index == index)
-            .max_by_key(|it| it.taken_us);
-        Ok(undo.copied())
+        let backups = reader.catalog.backups.iter().copied();
+        let undos = backups.filter(|it| it.kind == BackupKind::Undo && it.point.index == index);
+        Ok(undos.max_by_key(|it| it.taken_us))
     }
 
     /// Restores tables to their state at a point in time, or previews that restore. See
@@ -590,47 +547,42 @@ impl Backups {
         progress: &Progress,
     ) -> Result<TableRestoreReport, Error> {
         let node = self.service.node().clone();
-        let (past, details) = self.recover(caller, &request.state, progress).await?;
+        let past = self.recover(caller, &request.state, progress).await?;
+        let (point, source) = (past.point.clone(), past.description.clone());
         progress.set(Stage::Comparing);
-        let confirmed = node
-            .reader()
-            .confirm_read(ReadRequest::new(ReadLevel::Linearizable, caller.timeout));
-        confirmed.await.map_err(|error| to_failed_error(error.into()))?;
+        let read = ReadRequest::new(ReadLevel::Linearizable, caller.timeout);
+        let confirmed = node.reader().confirm_read(read).await;
+        confirmed.map_err(Error::from).map_err(fail)?;
         let memory = reserve_backup_memory()?;
         let cancel = CancelOnDrop(QueryCancelToken::new());
-        let token = cancel.0.clone();
-        let tables = request.tables.clone();
-        let suffix = request.suffix.clone();
-        let is_preview = request.is_preview;
-        let prepared = run_blocking(move || {
+        let (token, request) = (cancel.0.clone(), request.clone());
+        let prepared = tokio::task::spawn_blocking(move || {
             // Move all of `past`, so that its directory is removed on this thread, and only afterward.
             let past: RecoveredDatabase = past;
             let _memory = memory;
-            let restore = node
-                .archive()
-                .prepare_table_restore(&past.replay, &tables, &suffix, &token)?;
-            let script = (!is_preview).then(|| restore.write_script(&past.replay, &token));
-            Ok((restore.plan().clone(), script.transpose()?))
+            let archive = node.archive();
+            let restore = archive.prepare_table_restore(&past.replay, &request.tables, &request.suffix, &token)?;
+            let script = (!request.is_preview).then(|| restore.write_script(&past.replay, &token));
+            Ok::<_, Error>((restore.plan().clone(), script.transpose()?))
         });
-        let (plan, script) = prepared.await.map_err(|error| match error.kind() {
-            FailureKind::NoSuchTable => {
-                let hint = format!(
-                    "only ordinary tables that existed at entry {} can be restored",
-                    details.point.index
-                );
-                Error::new(FailureKind::NoSuchTable, format!("{error}; {hint}"))
+        let (plan, script) = prepared.await.map_err(fail)?.map_err(|error| {
+            let hint = format!(
+                "only ordinary tables that existed at entry {} can be restored",
+                point.index
+            );
+            match error.kind() {
+                FailureKind::NoSuchTable => Error::new(FailureKind::NoSuchTable, format!("{error}; {hint}")),
+                _ => fail(error),
             }
-            _ => to_failed_error(error),
         })?;
         let mut index = None;
         if let Some(script) = script {
             let names = Vec::from_iter(plan.tables.iter().map(|table| table.name.as_str()));
-            let target = format!("{} from {}", names.join(", "), details.plan.describe_target());
+            let target = format!("{} from {source}", names.join(", "));
             let file = script.try_clone().map_err(to_read_error)?;
             let load = self.send_file(caller, file, None, target, progress).await?;
             index = Some(finish_load(load, LoadFormat::Tables, progress).await?);
         }
-        let point = details.point;
         Ok(TableRestoreReport { point, plan, index })
     }
 
@@ -646,26 +598,48 @@ impl Backups {
         let total_bytes = file.metadata().map_err(to_read_error)?.len();
         check_disk_space(self.service.node(), total_bytes)?;
         let caller = forward_to_leader(caller);
-        let file = Arc::new(file);
+        let mut chunks = read_chunks(file);
         let mut bytes = 0;
         let mut guard = CancelLoadOnDrop(None);
         let load = guard.0.insert(self.service.begin_load(&caller).await?);
         load.expected_bytes = total_bytes;
         load.restore = record.map(Box::new);
         load.target = target;
-        while bytes < total_bytes {
+        while let Some(chunk) = chunks.try_next().await.map_err(to_read_error)? {
             progress.set(Stage::Replicating { bytes, total_bytes });
-            let file = Arc::clone(&file);
-            let length = LOAD_CHUNK_BYTES.min(total_bytes - bytes);
-            let chunk = run_blocking(move || {
-                let mut chunk = vec![0; length as usize];
-                (&*file).read_exact(&mut chunk).map(|()| chunk).map_err(to_read_error)
-            });
-            load.append_chunk(chunk.await?.into()).await.map_err(to_failed_error)?;
-            bytes += length;
+            bytes += chunk.len() as u64;
+            load.append_chunk(chunk).await.map_err(fail)?;
         }
         Ok(guard)
     }
+}
+
+/// Returns whether all writes of the running node's database are stored.
+fn has_latest_write(catalog: &Catalog) -> bool {
+    Planner::for_own_history(catalog, Access::default()).is_some_and(|own| own.has_latest_write())
+}
+
+/// Returns whether `reader` requests the cluster's own history, and no backup other than the start of its newest state.
+fn selects_own_newest_state(reader: &Reader<'_>) -> bool {
+    let catalog = &reader.catalog;
+    let is_own = heads::select(catalog, &heads::list_ends(catalog), reader.selector).is_ok_and(|end| end.is_own);
+    let Target::Backup(name) = &reader.target else {
+        return is_own;
+    };
+    let newest = planner::plan(catalog, Selector::Own, &Target::Newest, &reader.access);
+    is_own && newest.is_ok_and(|newest| catalog.find_backup(name) == Some(&newest.backup))
+}
+
+/// Sends a request to the leader's scheduler, and returns the index of the resulting backup, if there is one.
+async fn send_to_scheduler(
+    service: &Service,
+    caller: &Caller,
+    purpose: BackupPurpose,
+    reason: String,
+) -> Result<Option<u64>, Error> {
+    let purpose = purpose.into();
+    let request = TakeBackupRequest { purpose, reason };
+    service.take_backup(&forward_to_leader(caller), request).await
 }
 
 /// Commits the final entry of a load, and returns its index.
@@ -675,10 +649,8 @@ async fn finish_load(mut guard: CancelLoadOnDrop, form: LoadFormat, progress: &P
     let timeout = load.default_finish_timeout();
     // Run the final entry in its own task. If it were abandoned during validation, the chunks would stay on every node.
     let finished = tokio::spawn(load.finish(form, None, timeout)).await;
-    let reply = finished
-        .map_err(|error| Error::new(FailureKind::Unknown, error.to_string()))??
-        .response;
-    check_load_reply(&reply).map(|()| reply.index)
+    let served = finished.map_err(|error| Error::new(FailureKind::Unknown, error.to_string()))??;
+    check_load_reply(&served.response).map(|()| served.response.index)
 }
 
 impl BackupOrigin for RecoveredDatabase {
@@ -699,16 +671,13 @@ fn forward_to_leader(caller: &Caller) -> Caller {
 fn check_load_reply(reply: &WriteReply) -> Result<(), Error> {
     let statement_error = match (&reply.error, reply.outcome()) {
         (None, _) => reply.outcomes.iter().find_map(|outcome| outcome.error()),
-        (Some(failure), ReplyOutcome::Summarized) => failure
-            .summary
-            .as_ref()
-            .and_then(|summary| summary.first_error.as_ref()),
+        (Some(failure), ReplyOutcome::Summarized) => failure.summary.as_ref().and_then(|it| it.first_error.as_ref()),
         // This reply describes a retry. An earlier attempt may have been committed.
         (Some(failure), ReplyOutcome::Evicted | ReplyOutcome::KeyExpired) => {
             return Err(Error::new(FailureKind::Unknown, &failure.message));
         }
         (Some(failure), ReplyOutcome::Complete | ReplyOutcome::Aborted | ReplyOutcome::KeyReused) => {
-            return Err(Error::new(FailureKind::Rejected, &failure.message));
+            return Err(reject(&failure.message));
         }
     };
     statement_error.map_or(Ok(()), |error| Err(error.clone().into()))
@@ -725,19 +694,15 @@ impl Drop for CancelLoadOnDrop {
     }
 }
 
-async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T, Error> + Send + 'static) -> Result<T, Error> {
-    let result = tokio::task::spawn_blocking(work).await;
-    result.map_err(|error| Error::new(FailureKind::Failed, error.to_string()))?
+fn reject(reason: impl Into<String>) -> Error {
+    Error::new(FailureKind::Rejected, reason)
 }
 
 /// Marks an error that precedes the final entry of a restore, so that it is not reported as an unknown outcome.
-fn to_failed_error(error: Error) -> Error {
+fn fail(error: impl ToString) -> Error {
     Error::new(FailureKind::Failed, error.to_string())
 }
 
 fn to_read_error(error: std::io::Error) -> Error {
-    Error::new(
-        FailureKind::Failed,
-        format!("could not read the data to restore: {error}"),
-    )
+    fail(format!("could not read the data to restore: {error}"))
 }

@@ -18,7 +18,7 @@ use sqlite::clock::SKEW_MAX_US;
 use store::history::Point;
 use store::node::archive::{MonotonicRange, RecoveryTarget};
 
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, DatabasePosition};
 use crate::error::{Rejection, RejectionReason};
 use crate::heads::{self, HistoryEnd, Selector};
 use crate::names::{Backup, BackupKind};
@@ -79,15 +79,14 @@ pub(crate) fn select_history(catalog: &Catalog, selector: Selector, target: &Tar
         (Selector::Named(_), Ok(end)) => end.is_own || *target != Target::Newest,
         _ => false,
     };
-    let is_orphan =
-        |end: &&HistoryEnd| end.retired_us.is_none() && catalog.histories.timeline(end.point.timeline).is_none();
+    let is_orphan = |end: &&HistoryEnd| end.is_head() && catalog.histories.timeline(end.point.timeline).is_none();
     let problem = match (&catalog.unknown, ends.iter().find(is_orphan)) {
         _ if is_unaffected => return selected,
         (Some(path), _) => format!("{path}, which has an unknown format; use the release that stored it"),
         (None, Some(orphan)) => format!("objects without a timeline record ({:016x})", orphan.id),
         (None, None) => return selected,
     };
-    Err(RejectionReason::UnknownObject.reject(format!(
+    Err(RejectionReason::Unrestorable.reject(format!(
         "the newest state is unknown, because {} contains {problem}; to restore an earlier state, specify both the \
          history and the target, as shown in the list of backups",
         catalog.location
@@ -123,7 +122,8 @@ impl<'c> Planner<'c> {
         let logs = catalog.histories.logs(history.point).into_iter().rev();
         let mut logs = Vec::from_iter(logs.map(|log| Log::new(catalog, log)));
         // An idle database still has the newest stored state.
-        if let Some(database) = catalog.database.filter(|_| history.is_own)
+        if history.is_own
+            && let Some(database) = catalog.database
             && let Some(newest) = logs.last_mut().and_then(|log| log.stretches.last_mut())
             && (newest.last >= database.index || newest.end_us == database.clock_us)
         {
@@ -145,6 +145,12 @@ impl<'c> Planner<'c> {
 
     pub fn latest_log(&self) -> &Log<'c> {
         &self.logs[self.logs.len() - 1]
+    }
+
+    /// Returns the position of the running node's database, if that database is writing to the log at `position`.
+    pub fn find_live_position(&self, position: usize) -> Option<DatabasePosition> {
+        let is_live = self.history.is_own && position == self.logs.len() - 1;
+        is_live.then_some(self.catalog.database?)
     }
 
     /// Returns whether all writes of the running node's database are stored.
@@ -196,7 +202,7 @@ impl<'c> Planner<'c> {
     fn find_log_of(&self, point: Point) -> Result<usize, Rejection> {
         let log = self.logs.iter().position(|log| log.history.contains(point));
         let problem = "is after the last known position, or belongs to another history";
-        log.ok_or_else(|| RejectionReason::Unreachable.reject(format!("entry {} {problem}", point.index)))
+        log.ok_or_else(|| RejectionReason::Unrestorable.reject(format!("entry {} {problem}", point.index)))
     }
 
     /// Returns the position of the only log that has an entry `index`, whether or not that entry is stored.
@@ -209,14 +215,13 @@ impl<'c> Planner<'c> {
                 None => 0,
             });
             let stored = log.stretches.last().map(|newest| newest.last);
-            let is_live = self.history.is_own && *position == self.logs.len() - 1;
-            let applied = self.catalog.database.filter(|_| is_live).map(|database| database.index);
+            let applied = self.find_live_position(*position).map(|database| database.index);
             let is_in_cluster = cluster.is_none_or(|id| log.timelines().any(|it| it.cluster == id || it.id == id));
             is_in_cluster && !log.is_foreign() && first <= index && Some(index) <= stored.max(applied)
         };
         match Vec::from_iter((0..self.logs.len()).filter(has_entry))[..] {
             [log] => Ok(log),
-            [] => Err(RejectionReason::Unreachable.reject(format!(
+            [] => Err(RejectionReason::Unrestorable.reject(format!(
                 "entry {index} is before the start or after the last known position of this history"
             ))),
             ref logs => {
@@ -316,7 +321,7 @@ impl<'c> Planner<'c> {
                 )));
             }
         };
-        Err(RejectionReason::Unreachable.reject(format!("time {time} is {problem}")))
+        Err(RejectionReason::Unrestorable.reject(format!("time {time} is {problem}")))
     }
 
     /// Plans a replay of the log at `position` from a backup that `is_wanted` accepts, which may have to reach `last`.
@@ -364,7 +369,7 @@ impl<'c> Planner<'c> {
         };
         let entry = format!("entry {}", self.format_index(position, index));
         if is_reachable(self.access.keys.clone()) {
-            return RejectionReason::Suspect.reject(format!(
+            return RejectionReason::Unrestorable.reject(format!(
                 "{entry} can be reached only from a suspect backup, whose database was corrupt or had diverged; to \
                  accept it, add --force"
             ));
@@ -382,7 +387,7 @@ impl<'c> Planner<'c> {
         } else {
             "in a gap, or depends on an object that is missing or corrupt"
         };
-        RejectionReason::Unreachable.reject(format!("{entry} is {problem}"))
+        RejectionReason::Unrestorable.reject(format!("{entry} is {problem}"))
     }
 
     fn add_alternatives(&self, mut rejection: Rejection) -> Rejection {
@@ -410,10 +415,8 @@ impl<'c> Planner<'c> {
         };
         let backups = log.backups.iter().filter(is_usable).map(|backup| {
             let index = backup.point.index;
-            let range = replayable
-                .iter()
-                .find(|(first, last)| (*first..=*last).contains(&index));
-            let last = range.filter(|_| backup.is_replayable).map_or(index, |(_, last)| *last);
+            let continues = |(first, last): &&(u64, u64)| backup.is_replayable && (*first..=*last).contains(&index);
+            let last = replayable.iter().find(continues).map_or(index, |(_, last)| *last);
             (index, last, backup.clock_us)
         });
         let restores = log

@@ -6,8 +6,6 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use serde::Serialize;
 
-use crate::timestamp::{format_rfc3339, parse_time};
-
 /// What a recovery task is doing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(tag = "stage", rename_all = "lowercase")]
@@ -84,14 +82,6 @@ pub struct RestoreRequest {
     pub is_forced: bool,
 }
 
-impl RestoreRequest {
-    /// Replaces a relative time with the absolute time that it means now.
-    pub(crate) fn resolve_time(&self) -> Self {
-        let at = parse_time(&self.at).map_or_else(|_| self.at.clone(), format_rfc3339);
-        Self { at, ..self.clone() }
-    }
-}
-
 /// What a restore would do.
 #[derive(Clone, Debug, Serialize)]
 pub struct PlanSummary {
@@ -118,17 +108,6 @@ pub struct RestorePoint {
     pub time: String,
     /// The state as `CLUSTER:INDEX`.
     pub at: String,
-}
-
-impl RestorePoint {
-    pub(crate) fn new(cluster: u64, index: u64, time_us: i64) -> Self {
-        let index = if cluster == 0 { 0 } else { index };
-        Self {
-            index,
-            time: format_rfc3339(time_us),
-            at: format!("{cluster:016x}:{index}"),
-        }
-    }
 }
 
 /// The result of a restore of the whole database.
@@ -263,6 +242,17 @@ pub struct SearchRequest {
     pub history: String,
     /// Maximum number of writes. If more match, the latest are returned.
     pub count_max: usize,
+}
+
+impl SearchRequest {
+    /// Returns the last state to search.
+    pub(crate) fn to_end_state(&self) -> RestoreRequest {
+        RestoreRequest {
+            at: self.at.clone(),
+            history: self.history.clone(),
+            ..RestoreRequest::default()
+        }
+    }
 }
 
 /// A write in the log archive.

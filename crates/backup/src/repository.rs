@@ -9,30 +9,33 @@
 use std::io::{Read, Write};
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use bytes::Bytes;
 use flate2::Compression;
-use flate2::read::MultiGzDecoder;
 use flate2::write::GzEncoder;
-use futures_util::{Stream, StreamExt, TryStreamExt, stream};
+use futures_util::stream::BoxStream;
+use futures_util::{Stream, StreamExt, TryStreamExt, future};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use service::BodyStream;
 use store::history::Point;
 use store::node::archive::{ArchiveSegment, release_versions};
 use store::node::backup::Revision;
 
 use crate::blocking::run_blocking;
 use crate::catalog::{Catalog, CorruptObjects, Export, Inventory};
+use crate::download::download;
 use crate::error::Error;
 use crate::heads;
 use crate::names::{
-    Backup, DATA_DIR, LOG_DIR, Location, MANIFESTS_DIR, RECORDS_DIR, Record, Segment, parse_stamped_name,
+    Backup, DATA_DIR, LOG_DIR, Location, MANIFESTS_DIR, RECORDS_DIR, Record, Segment, format_path, identify_release,
+    parse_stamped_name,
 };
 use crate::planner::log::Leg;
 use crate::retention::{Expired, Step};
 use crate::storage::Destination;
-use crate::storage::object::{Digest, Hasher, ListedObject, ObjectUpload, read_to_end};
+use crate::storage::object::{Chunks, Digest, ListedObject, single_chunk};
 use crate::timestamp::{format_rfc3339, now_us};
+
+#[cfg(test)]
+mod tests;
 
 /// The version of the content of manifests and records that this release writes, and the newest that it can read.
 const FORMAT_VERSION: u32 = 1;
@@ -54,6 +57,17 @@ impl Settings {
         Self {
             foreign_keys: revision.foreign_keys,
             extensions: revision.extensions.clone(),
+        }
+    }
+
+    /// Fails unless `is_available` accepts the name of every extension.
+    pub(crate) fn check_extensions(&self, is_available: impl Fn(&str) -> bool) -> Result<(), Error> {
+        match self.extensions.iter().find(|name| !is_available(name)) {
+            None => Ok(()),
+            Some(name) => Err(Error::Invalid(format!(
+                "the restored database needs the SQLite extension {name}; provide it to every node with -extensions or \
+                 -extensions-path"
+            ))),
         }
     }
 }
@@ -83,66 +97,41 @@ pub(crate) struct Repository {
 
 impl Repository {
     pub fn new(destination: Destination) -> Self {
-        let export = Mutex::default();
-        let listed_segments = AtomicU64::new(0);
         Self {
             destination,
-            listed_segments,
-            export,
+            listed_segments: AtomicU64::new(0),
+            export: Mutex::default(),
         }
     }
 
-    fn name(&self) -> &str {
-        self.destination.name()
+    /// Returns the configured backup name.
+    pub fn name(&self) -> &str {
+        &self.destination.name
     }
 
-    fn list_dir(&self, dir: &str, after: String) -> stream::BoxStream<'_, Result<ListedObject, Error>> {
-        self.destination
-            .list_dir(format!("{}.archive/{dir}", self.name()), after)
+    fn list_dir(&self, dir: &str, offset: &str) -> BoxStream<'_, Result<ListedObject, Error>> {
+        self.destination.list(&format_path(self.name(), dir, ""), offset)
+    }
+
+    /// Lists the files next to the repository.
+    pub async fn list_files(&self) -> Result<Vec<ListedObject>, Error> {
+        self.destination.list("", "").try_collect().await
     }
 
     /// Reads the catalog. Does not download the file with the configured name, so it may be [`Export::Unread`].
     pub async fn read_catalog(&self, corrupt: &CorruptObjects) -> Result<Catalog, Error> {
         let catalog = self.list_catalog(corrupt).await?;
         // The listings are not one snapshot, so a concurrent upload or deletion can look like a fault.
-        let ends = heads::list_ends(&catalog);
-        if catalog.lost.is_empty() && ends.iter().filter(|end| end.retired_us.is_none()).count() <= 1 {
+        if catalog.lost.is_empty() && heads::list_heads(&catalog).len() <= 1 {
             return Ok(catalog);
         }
         drop(catalog);
         self.list_catalog(corrupt).await
     }
 
-    /// Like [`Self::read_catalog`], but also determines whose the file with the configured name is. Unless this process
-    /// knows that file, this downloads it.
-    pub async fn read_complete_catalog(&self, corrupt: &CorruptObjects) -> Result<Catalog, Error> {
-        self.hash_export().await?;
-        let catalog = self.read_catalog(corrupt).await?;
-        match catalog.export {
-            // A leader has just exported one of its backups, or another program has just replaced the file.
-            Export::Unread(bytes) if !catalog.backups.iter().any(|backup| backup.bytes == bytes) => {
-                self.hash_export().await?;
-                self.read_catalog(corrupt).await
-            }
-            _ => Ok(catalog),
-        }
-    }
-
     async fn list_catalog(&self, corrupt: &CorruptObjects) -> Result<Catalog, Error> {
-        let mut inventory = Inventory::new(self.name(), self.destination.describe(), now_us());
-        let mut export_hash = None;
-        for file in self.destination.list().await? {
-            inventory.add_object("", &file.name, file.bytes);
-            export_hash = export_hash.or(self.find_export_hash(&file));
-        }
-        for dir in [DATA_DIR, RECORDS_DIR, MANIFESTS_DIR] {
-            let mut objects = self.list_dir(dir, String::new());
-            while let Some(object) = objects.try_next().await? {
-                inventory.add_object(dir, &object.name, object.bytes);
-            }
-        }
-        let mut catalog = inventory.into_catalog(export_hash, corrupt);
-        let mut objects = self.list_dir(LOG_DIR, String::new());
+        let mut catalog = self.list_without_log(corrupt).await?;
+        let mut objects = self.list_dir(LOG_DIR, "");
         while let Some(object) = objects.try_next().await? {
             catalog.add_log_object(&object.name, object.bytes, corrupt);
             self.listed_segments.fetch_add(1, Ordering::Relaxed);
@@ -151,11 +140,26 @@ impl Repository {
         Ok(catalog)
     }
 
+    async fn list_without_log(&self, corrupt: &CorruptObjects) -> Result<Catalog, Error> {
+        let mut inventory = Inventory::new(self.name(), self.destination.describe(), now_us());
+        let mut export_hash = None;
+        for file in self.list_files().await? {
+            inventory.add_object("", &file.name, file.bytes);
+            export_hash = export_hash.or(self.find_export_hash(&file));
+        }
+        for dir in [DATA_DIR, RECORDS_DIR, MANIFESTS_DIR] {
+            let mut objects = self.list_dir(dir, "");
+            while let Some(object) = objects.try_next().await? {
+                inventory.add_object(dir, &object.name, object.bytes);
+            }
+        }
+        Ok(inventory.into_catalog(export_hash, corrupt))
+    }
+
     /// Lists only the records, which is enough to notice that another history has begun or was retired.
     pub async fn list_records(&self) -> Result<Vec<Record>, Error> {
-        let records = self.list_dir(RECORDS_DIR, String::new());
-        let records = records.try_filter_map(|object| std::future::ready(Ok(Record::parse(&object.name))));
-        records.try_collect().await
+        let objects: Vec<ListedObject> = self.list_dir(RECORDS_DIR, "").try_collect().await?;
+        Ok(objects.iter().filter_map(|it| Record::parse(&it.name)).collect())
     }
 
     fn find_export_hash(&self, file: &ListedObject) -> Option<u128> {
@@ -164,34 +168,36 @@ impl Repository {
     }
 
     async fn find_export(&self) -> Result<Option<ListedObject>, Error> {
-        let files = self.destination.list().await?;
+        let files = self.list_files().await?;
         Ok(files.into_iter().find(|file| file.name == self.name()))
     }
 
     /// Downloads and hashes the file with the configured name, unless its hash is known.
     pub async fn hash_export(&self) -> Result<(), Error> {
-        let Some(file) = self
-            .find_export()
-            .await?
-            .filter(|file| self.find_export_hash(file).is_none())
-        else {
-            return Ok(());
-        };
-        let hasher = Hasher::new();
-        let chunks = hasher.observe(self.destination.download_raw(self.name()).await?);
-        let read = chunks.try_for_each(|_| std::future::ready(Ok(()))).await;
-        read.map_err(Error::bucket(format!("read {}", self.destination.describe())))?;
-        *self.export.lock() = Some((file, hasher.finish().prefix));
+        if let Some(file) = self.find_export().await?
+            && self.find_export_hash(&file).is_none()
+        {
+            let digest = self.destination.hash(self.name()).await?;
+            *self.export.lock() = Some((file, digest.to_prefix()));
+        }
         Ok(())
+    }
+
+    /// Like [`Self::hash_export`], but does not download a file that the catalog recognizes by its size.
+    pub async fn identify_export(&self) -> Result<(), Error> {
+        match self.list_without_log(&CorruptObjects::new()).await?.export {
+            Export::Unread(_) => self.hash_export().await,
+            Export::Absent | Export::Hashed(_) => Ok(()),
+        }
     }
 
     /// Copies `backup` to the configured name. `current` is the backup that has that name now, and is preserved if it is
     /// foreign. See [`Destination::copy`] for `wrap`.
-    pub async fn export(
-        &self,
+    pub async fn export<'r>(
+        &'r self,
         backup: &Backup,
-        current: Option<Backup>,
-        wrap: impl Fn(BodyStream) -> BodyStream,
+        current: Option<&Backup>,
+        wrap: impl Fn(Chunks<'r>) -> Chunks<'r>,
     ) -> Result<(), Error> {
         let name = self.name();
         if let Some(foreign) = current.filter(|current| current.location == Location::Configured) {
@@ -209,16 +215,16 @@ impl Repository {
         format!("{}.archive/repository.json", self.name())
     }
 
-    /// Stores an object with a fixed name, by which a reader that may not list can tell that there is a repository.
+    /// Stores an object with a fixed name, which shows to a reader that may not list that there is a repository.
     pub async fn put_marker(&self) -> Result<(), Error> {
         self.put_version(&self.marker_path()).await
     }
 
     /// Returns whether the marker exists. S3 denies access to a missing object if the reader may not list.
     pub async fn has_marker(&self) -> Result<bool, Error> {
-        match self.destination.download_raw(&self.marker_path()).await {
+        match self.destination.get(&self.marker_path()).await {
             Ok(_) => Ok(true),
-            Err(Error::Bucket { status: 403, .. }) => Ok(false),
+            Err(Error::Bucket { cause, .. }) if cause.kind() == std::io::ErrorKind::PermissionDenied => Ok(false),
             Err(error) if error.is_not_found() => Ok(false),
             Err(error) => Err(error),
         }
@@ -226,16 +232,16 @@ impl Repository {
 
     async fn put_version(&self, path: &str) -> Result<(), Error> {
         let content = format!("{{\"version\":{FORMAT_VERSION}}}\n");
-        let upload = ObjectUpload::from_bytes(content.into());
-        self.destination.put_raw(path, upload).await.map(drop)
+        self.destination.put_text(path, &content).await
     }
 
     pub async fn put_record(&self, record: &Record) -> Result<(), Error> {
         self.put_version(&record.path(self.name())).await
     }
 
-    pub async fn remove_record(&self, record: &Record) -> Result<(), Error> {
-        self.destination.remove(&record.path(self.name())).await
+    /// Tries to delete `claim`. Retention deletes a leftover claim, and reports it if deletions are denied.
+    pub async fn release_claim(&self, claim: &Record) {
+        self.destination.remove(&claim.path(self.name())).await.ok();
     }
 
     /// Claims a timestamped name that sorts after all existing ones, and returns the claim and its timestamp.
@@ -253,33 +259,47 @@ impl Repository {
                 return Ok((claim, stamp));
             }
             stamp = latest + 1;
-            // Retention removes a leftover claim, and reports it if deletions are denied.
-            self.remove_record(&claim).await.ok();
+            self.release_claim(&claim).await;
         }
     }
 
     /// Returns the latest timestamp of a file or of a claim other than `own`, or 0.
     async fn find_latest_stamp(&self, own: Option<Record>) -> Result<u64, Error> {
-        let claimed = self
-            .list_records()
-            .await?
-            .into_iter()
-            .filter_map(|record| match record {
-                Record::Claim { stamp, .. } if Some(record) != own => Some(stamp),
-                _ => None,
-            });
-        let files = self.destination.list().await?;
+        let records = self.list_records().await?;
+        let claimed = records.into_iter().filter_map(|record| match record {
+            Record::Claim { stamp, .. } if Some(record) != own => Some(stamp),
+            _ => None,
+        });
+        let files = self.list_files().await?;
         let stored = files.iter().filter_map(|file| parse_stamped_name(&file.name));
         let stored = stored.filter(|(_, name)| *name == self.name()).map(|(stamp, _)| stamp);
         Ok(claimed.chain(stored).max().unwrap_or(0))
     }
 
-    /// Stores the manifest of `backup`, whose file is stored and has the hash `digest`.
-    pub async fn put_manifest(&self, backup: &Backup, digest: Digest, settings: Settings) -> Result<(), Error> {
+    /// Stores `body` as the file of `backup`, and then the manifest. Returns `backup` with the fields that describe the
+    /// file. `is_trusted` is called after the upload, during which corruption may be found.
+    pub async fn put_backup(
+        &self,
+        backup: Backup,
+        body: Chunks<'_>,
+        settings: Settings,
+        is_trusted: impl FnOnce() -> bool,
+    ) -> Result<Backup, Error> {
+        let file = backup.file_path(self.name());
+        // Until the upload is complete, the size is an estimate.
+        let (bytes, digest) = self.destination.put(&file, body, backup.bytes).await?;
+        let backup = Backup {
+            is_suspect: backup.is_suspect || !is_trusted(),
+            key: self.destination.key_id(),
+            release: identify_release(),
+            bytes,
+            hash: digest.to_prefix(),
+            ..backup
+        };
         let manifest = Manifest {
             version: FORMAT_VERSION,
             name: backup.manifest_name(),
-            file: backup.file_path(self.name()),
+            file,
             sha256: digest.to_hex(),
             time: format_rfc3339(backup.taken_us),
             release: release_versions(),
@@ -287,69 +307,60 @@ impl Repository {
         };
         let content = serde_json::to_vec_pretty(&manifest).map_err(|error| Error::Invalid(error.to_string()))?;
         let path = backup.manifest_path(self.name());
-        self.destination
-            .put(&path, ObjectUpload::from_bytes(content.into()))
-            .await
-            .map(drop)
+        self.destination.put(&path, single_chunk(content), 0).await?;
+        Ok(backup)
     }
 
     /// Returns the settings in the manifest of `backup`, and the SHA-256 of its file.
     pub async fn fetch_manifest(&self, backup: &Backup) -> Result<(Settings, String), Error> {
-        let object = backup.manifest_path(self.name());
-        let reason = match serde_json::from_slice::<Manifest>(&self.fetch_object(&object).await?) {
+        let path = backup.manifest_path(self.name());
+        let reason = match serde_json::from_slice::<Manifest>(&self.fetch_object(&path).await?.0) {
             Ok(manifest) if manifest.version > FORMAT_VERSION => "has an unknown format".to_owned(),
             Ok(manifest) if manifest.name == backup.manifest_name() => return Ok((manifest.settings, manifest.sha256)),
             Ok(_) => "belongs to another backup".to_owned(),
             Err(error) => format!("is not a valid manifest: {error}"),
         };
-        Err(Error::Corrupt { object, reason })
+        Err(Error::corrupt(path, reason))
     }
 
-    async fn fetch_object(&self, path: &str) -> Result<Vec<u8>, Error> {
-        let read = async {
-            read_to_end(
-                self.destination.get(path, &Hasher::new()).await?,
-                &format!("read {path}"),
-            )
-            .await
+    /// Returns the decoded content of a listed object, and the hash of that content.
+    async fn fetch_object(&self, path: &str) -> Result<(Vec<u8>, Digest), Error> {
+        let read = |input: &mut dyn Read| {
+            let mut bytes = Vec::new();
+            input.read_to_end(&mut bytes)?;
+            let digest = Digest::of(&bytes);
+            Ok((bytes, digest))
         };
-        read.await.map_err(|error| attribute_corruption(error, path))
+        let downloaded = download(&self.destination, path, drop, read).await;
+        Ok(downloaded.map_err(|error| expect_object(error, path))?.0)
     }
 
     /// Uploads `content` as `segment`, whose hash it sets, and returns the stored size.
     pub async fn put_segment(&self, segment: &mut Segment, content: ArchiveSegment) -> Result<u64, Error> {
-        let (bytes, digest) = run_blocking(move || {
-            let bytes = content.to_bytes();
-            let digest = Hasher::hash(&bytes);
-            Ok::<_, std::io::Error>((bytes, digest))
-        })
-        .await
-        .map_err(Error::file("encode a log segment"))?;
+        let (body, digest) = compress(move || content.to_bytes()).await?;
         segment.hash = digest.to_id();
-        let upload = ObjectUpload::from_bytes(compress(bytes).await?);
-        Ok(self.destination.put(&segment.path(self.name()), upload).await?.0)
+        Ok(self.destination.put(&segment.path(self.name()), body, 0).await?.0)
     }
 
     pub async fn fetch_segment(&self, segment: Segment) -> Result<ArchiveSegment, Error> {
-        let object = segment.path(self.name());
-        let compressed = self.fetch_object(&object).await?;
-        let decompressed = run_blocking(move || {
-            let mut bytes = Vec::new();
-            MultiGzDecoder::new(compressed.as_slice()).read_to_end(&mut bytes)?;
-            let is_intact = Hasher::hash(&bytes).to_id() == segment.hash;
-            Ok(is_intact.then(|| ArchiveSegment::from_bytes(bytes.into())))
-        });
-        let reason = match decompressed.await {
-            Ok(Some(Ok(content)))
-                if (content.timeline, content.range()) == (segment.timeline, (segment.first, segment.last)) =>
-            {
-                return Ok(content);
-            }
-            Ok(None | Some(Ok(_))) => "does not have the content that its name describes".to_owned(),
-            Ok(Some(Err(error))) => format!("cannot be decoded: {error}"),
-            Err(error) => format!("could not be decompressed: {error}"),
-        };
-        Err(Error::Corrupt { object, reason })
+        let path = segment.path(self.name());
+        let (bytes, digest) = self.fetch_object(&path).await?;
+        let mismatch = || Error::corrupt(&path, "does not have the content that its name describes");
+        if digest.to_id() != segment.hash {
+            return Err(mismatch());
+        }
+        let decoded = run_blocking(move || ArchiveSegment::from_bytes(bytes.into()).map_err(std::io::Error::other));
+        match decoded.await {
+            Ok(it) if (it.timeline, it.range()) == (segment.timeline, (segment.first, segment.last)) => Ok(it),
+            Ok(_) => Err(mismatch()),
+            Err(error) => Err(Error::corrupt(path, format!("cannot be decoded: {error}"))),
+        }
+    }
+
+    /// Lists the segments that end at or after entry `index`, in the order of their last entries.
+    fn list_segments(&self, index: u64) -> impl Stream<Item = Result<Segment, Error>> + Unpin {
+        let objects = self.list_dir(LOG_DIR, &Segment::listing_offset(index));
+        objects.try_filter_map(|object| future::ok(Segment::parse(&object.name)))
     }
 
     /// Lists the fewest segments that contain the entries of `leg` after entry `after`, in log order.
@@ -357,14 +368,12 @@ impl Repository {
         let after = after.max(leg.start());
         let span = leg.run.span;
         let mut segments = Vec::<Segment>::new();
-        let mut objects = self.list_dir(LOG_DIR, Segment::listing_offset(after + 1));
-        while let Some(object) = objects.try_next().await? {
-            let is_usable = |it: &Segment| {
-                (it.timeline, it.key) == (span.timeline, span.key) && !corrupt.contains(&it.path(self.name()))
-            };
-            let Some(segment) = Segment::parse(&object.name).filter(is_usable) else {
+        let mut listed = self.list_segments(after + 1);
+        while let Some(segment) = listed.try_next().await? {
+            let is_in_run = (segment.timeline, segment.key) == (span.timeline, span.key);
+            if !is_in_run || corrupt.contains(&segment.path(self.name())) {
                 continue;
-            };
+            }
             // A compacted segment sorts after its originals, and replaces them.
             while segments.pop_if(|earlier| earlier.first >= segment.first).is_some() {}
             let reached = segments.last().map_or(after, |earlier| earlier.last);
@@ -376,10 +385,8 @@ impl Repository {
             }
         }
         let missing = segments.last().map_or(after, |segment| segment.last) + 1;
-        Err(Error::Corrupt {
-            object: format!("the log segment with entry {missing}"),
-            reason: MISSING_REASON.to_owned(),
-        })
+        let object = format!("the log segment with entry {missing}");
+        Err(Error::corrupt(object, MISSING_REASON))
     }
 
     pub async fn remove_segments(&self, segments: impl Stream<Item = Result<Segment, Error>>) -> Result<(), Error> {
@@ -394,11 +401,8 @@ impl Repository {
                 Step::Claim(claim) => self.put_record(claim).await?,
                 Step::Remove(path) => self.destination.remove(path).await?,
                 Step::RemoveSegments => {
-                    let segments = self.list_dir(LOG_DIR, String::new()).try_filter_map(|object| {
-                        std::future::ready(Ok(
-                            Segment::parse(&object.name).filter(|it| expired.contains_segment(it))
-                        ))
-                    });
+                    let is_expired = |segment: &Segment| future::ready(expired.contains_segment(segment));
+                    let segments = self.list_segments(0).try_filter(is_expired);
                     self.remove_segments(segments.boxed()).await?;
                 }
             }
@@ -410,27 +414,24 @@ impl Repository {
 /// The [`Error::Corrupt::reason`] for an object that does not exist.
 pub(crate) const MISSING_REASON: &str = "is missing";
 
-/// Converts an error from reading the listed object `path` to [`Error::Corrupt`], if the object is at fault. The plan
-/// has already checked the ID of its key.
-pub(crate) fn attribute_corruption(error: Error, path: &str) -> Error {
-    let reason = match error {
-        Error::Encryption { reason, .. } => format!("cannot be decrypted: {reason}"),
-        _ if error.is_not_found() => MISSING_REASON.to_owned(),
-        _ => return error,
-    };
-    let object = path.to_owned();
-    Error::Corrupt { object, reason }
+/// Converts the error for a listed object that does not exist to [`Error::Corrupt`].
+pub(crate) fn expect_object(error: Error, path: &str) -> Error {
+    if error.is_not_found() {
+        Error::corrupt(path, MISSING_REASON)
+    } else {
+        error
+    }
 }
 
-/// Compresses `bytes` on Tokio's blocking pool.
-pub(crate) async fn compress(bytes: Vec<u8>) -> Result<Bytes, Error> {
+/// Compresses the result of `encode` on Tokio's blocking pool. Also returns the hash of the uncompressed bytes.
+pub(crate) async fn compress(
+    encode: impl FnOnce() -> Vec<u8> + Send + 'static,
+) -> Result<(Chunks<'static>, Digest), Error> {
     let compressed = run_blocking(move || {
+        let bytes = encode();
         let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
         gzip.write_all(&bytes)?;
-        gzip.finish()
+        Ok((single_chunk(gzip.finish()?), Digest::of(&bytes)))
     });
-    compressed
-        .await
-        .map(Bytes::from)
-        .map_err(Error::file("compress an object"))
+    compressed.await.map_err(Error::file("compress an object"))
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use store::history::{History, Origin, Point};
 
-use crate::catalog::{Catalog, Export, Run};
+use crate::catalog::{Catalog, Export};
 use crate::heads;
 use crate::names::{Backup, BackupKind, Location, Record, Segment, format_stamped_name};
 use crate::planner::log::Access;
@@ -107,19 +107,13 @@ impl Expired {
             steps.extend([backup.manifest_path(name), backup.file_path(name)].map(Step::Remove));
             steps.extend(claim.as_ref().map(remove_record));
         }
-        let has_expired_entry = |run: &Run| {
-            self.contains_segment(&Segment {
-                last: run.span.first,
-                ..run.span
-            })
-        };
-        steps.extend(
-            catalog
-                .runs
-                .iter()
-                .any(has_expired_entry)
-                .then_some(Step::RemoveSegments),
-        );
+        let mut first_entries = catalog.runs.iter().map(|run| Segment {
+            last: run.span.first,
+            ..run.span
+        });
+        if first_entries.any(|entry| self.contains_segment(&entry)) {
+            steps.push(Step::RemoveSegments);
+        }
         steps.extend(self.records.iter().map(remove_record));
         steps
     }
@@ -144,7 +138,7 @@ impl Retention {
     pub fn select_expired(self, catalog: &Catalog, interval: Duration, lineage: &[u64]) -> Expired {
         let mut expired = Expired::default();
         let ends = heads::list_ends(catalog);
-        let Some(own) = ends.iter().find(|end| end.is_own && end.retired_us.is_none()) else {
+        let Some(own) = ends.iter().find(|end| end.is_own && end.is_head()) else {
             return expired;
         };
         let planner = Planner::new(catalog, *own, Access::default());
@@ -205,12 +199,17 @@ impl Retention {
             for timeline in log.timelines() {
                 let is_recent = is_in_grace_period(planner, timeline.started_us);
                 let is_retained = (position, timeline.first_index) >= (first_log, first_index);
-                let source = timeline.source.filter(|_| is_recent || is_retained);
-                if let Some(plan) = source.and_then(|source| planner.plan_goal(Goal::State(source)).ok()) {
+                if (is_recent || is_retained)
+                    && let Some(source) = timeline.source
+                    && let Ok(plan) = planner.plan_goal(Goal::State(source))
+                {
                     needs.add_plan(catalog, &plan);
                 }
                 let is_new_cluster = matches!(timeline.origin(), Origin::Restore | Origin::Recovery);
-                if let Some(ancestor) = timeline.parent.filter(|_| is_new_cluster && is_recent) {
+                if is_new_cluster
+                    && is_recent
+                    && let Some(ancestor) = timeline.parent
+                {
                     needs.add_history(catalog, ancestor);
                 }
             }

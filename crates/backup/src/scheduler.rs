@@ -34,6 +34,7 @@ use crate::scheduler::backups::BackupTaker;
 use crate::scheduler::counters::SchedulerMetrics;
 use crate::scheduler::log::LogUploader;
 use crate::scheduler::session::{Notice, Session};
+use crate::scheduler::upload::LEADER_CHANGED_MESSAGE;
 use crate::status::{AutoBackupState, BackupStatus, report_status};
 
 #[cfg(test)]
@@ -62,7 +63,7 @@ pub struct Scheduler {
 
 impl Scheduler {
     /// Creates a scheduler for the database of `service`. The first backup is due one interval after `formed_at`, the
-    /// time at which the cluster was formed.
+    /// cluster's formation time.
     pub fn new(config: AutoBackup, service: Service, status: BackupStatus, formed_at: SystemTime) -> Self {
         let node = service.node();
         // There already is a status only if the previous scheduler panicked and this scheduler replaces it.
@@ -110,9 +111,9 @@ impl Scheduler {
         loop {
             // Until a leader is current, its database may be older than the stored backups.
             let can_lead = self.node().is_ready() && self.node().writer().check_not_restoring().is_ok();
-            match self.node().leader_term(Leadership::Current).filter(|_| can_lead) {
-                Some(term) => self.lead(term, stop.clone()).await,
-                None => self.follow(),
+            match self.node().leader_term(Leadership::Current) {
+                Some(term) if can_lead => self.lead(term, stop.clone()).await,
+                _ => self.follow(),
             }
             if stop.has_changed().is_err() {
                 return;
@@ -172,25 +173,16 @@ impl Scheduler {
     fn follow(&self) {
         let leader = self.node().leader().map(|leader| leader.id);
         let reports = self.exchange_reports(String::new());
-        let report = reports.into_iter().find(|(member, _)| Some(member.peer.id) == leader);
-        if let Some(leaders) =
-            report.and_then(|(_, report)| serde_json::from_str::<AutoBackupState>(&report.status).ok())
-        {
-            self.status.update(|status| {
-                *status = AutoBackupState {
-                    destination: std::mem::take(&mut status.destination),
-                    status_destination: std::mem::take(&mut status.status_destination),
-                    ..leaders
-                };
-            });
+        if let Some((member, report)) = reports.iter().find(|(member, _)| Some(member.peer.id) == leader) {
+            self.status.update(|status| status.follow(&member.peer.name, report));
         }
         // A new leader serves its requests as soon as its session begins.
         while !self.node().is_leader(Leadership::Elected)
             && let Some((_, waiters)) = self.service.backup_requests().receive().now_or_never()
         {
-            let message = "the leader changed before the backup started; try again";
+            let error = service::Error::new(FailureKind::Failed, LEADER_CHANGED_MESSAGE);
             for waiter in waiters {
-                waiter.send(Err(service::Error::new(FailureKind::Failed, message))).ok();
+                waiter.send(Err(error.clone())).ok();
             }
         }
     }

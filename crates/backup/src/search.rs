@@ -13,13 +13,10 @@ use store::node::archive::ArchiveSegment;
 
 use crate::error::{Error, RejectionReason};
 use crate::executor::Reader;
-use crate::heads::Selector;
-use crate::planner::log::{Leg, Log};
+use crate::planner::log::Leg;
 use crate::planner::target::Target;
 use crate::planner::{self, Planner};
-use crate::reports::{
-    FoundEntry, Progress, RestoreRequest, SearchGap, SearchGapKind, SearchReport, SearchRequest, Stage,
-};
+use crate::reports::{FoundEntry, Progress, SearchGap, SearchGapKind, SearchReport, SearchRequest, Stage};
 use crate::text_filter::TextFilter;
 use crate::timestamp::{format_rfc3339, format_utc, parse_time};
 
@@ -53,12 +50,12 @@ impl Window {
 
 /// Searches the history that `request` selects. A corrupt segment is reported as a gap.
 pub(crate) async fn search(
-    reader: &mut Reader<'_>,
+    mut reader: Reader<'_>,
     request: &SearchRequest,
     progress: &Progress,
 ) -> Result<SearchReport, Error> {
     loop {
-        match search_once(reader, request, progress).await {
+        match search_once(&reader, request, progress).await {
             Err(Error::Corrupt { object, .. }) if reader.corrupt.insert(object.clone()) => reader.reload().await?,
             result => return result,
         }
@@ -66,16 +63,12 @@ pub(crate) async fn search(
 }
 
 async fn search_once(reader: &Reader<'_>, request: &SearchRequest, progress: &Progress) -> Result<SearchReport, Error> {
-    let selector = Selector::parse(&request.history, Selector::Own).map_err(Error::Invalid)?;
-    let target = Target::parse(&request.at).map_err(Error::Invalid)?;
-    let history = planner::select_history(&reader.catalog, selector, &target)?;
-    let planner = Planner::new(&reader.catalog, history, reader.access(&RestoreRequest::default()));
-    let window = find_window(&planner, request, &target)?;
+    let history = planner::select_history(&reader.catalog, reader.selector, &reader.target)?;
+    let planner = Planner::new(&reader.catalog, history, reader.access.clone());
+    let window = find_window(&planner, request, &reader.target)?;
     let legs = list_legs(&planner, &window)?;
-    let total_bytes = legs
-        .iter()
-        .map(|(_, leg)| leg.run.span.entry_bytes)
-        .fold(0, u64::saturating_add);
+    let sizes = legs.iter().map(|(_, leg)| leg.run.span.entry_bytes);
+    let total_bytes = sizes.fold(0, u64::saturating_add);
     let mut search = Search {
         planner: &planner,
         window: &window,
@@ -160,16 +153,10 @@ fn list_legs(planner: &Planner<'_>, window: &Window) -> Result<Vec<(usize, Leg)>
         let is_wanted = |leg: &&Leg| {
             window.overlaps(leg.run.span.start_us, leg.run.span.end_us) && leg.start() < window.last_index(position)
         };
-        lacks_key |= log
-            .legs
-            .iter()
-            .filter(is_wanted)
-            .any(|leg| !planner.access.has_key(leg.run.span.key));
-        legs.extend(
-            log.readable_legs(&planner.access)
-                .filter(is_wanted)
-                .map(|leg| (position, *leg)),
-        );
+        let has_other_key = |leg: &Leg| !planner.access.has_key(leg.run.span.key);
+        lacks_key |= log.legs.iter().filter(is_wanted).any(has_other_key);
+        let readable = log.readable_legs(&planner.access).filter(is_wanted);
+        legs.extend(readable.map(|leg| (position, *leg)));
     }
     if lacks_key && legs.is_empty() {
         let message = "the log archive needs another key; `key_file` must contain the secret key (AGE-SECRET-KEY-1…) \
@@ -202,13 +189,10 @@ impl Search<'_> {
             self.next = (position, entry.index.saturating_sub(1));
             self.bytes += entry.body.len() as u64;
             let described = entry.describe()?;
-            let is_in_window = |time_us: &i64| (self.window.since_us..=self.window.until_us).contains(time_us);
-            let Some(time_us) = described
-                .time_us
-                .filter(is_in_window)
-                .filter(|_| !described.is_read_only)
-            else {
-                continue;
+            let times_us = self.window.since_us..=self.window.until_us;
+            let time_us = match described.time_us {
+                Some(time_us) if times_us.contains(&time_us) && !described.is_read_only => time_us,
+                _ => continue,
             };
             if !self.filter.matches(&described.text) {
                 self.sql_dumps.extend(described.is_sql_dump.then_some(entry.index));
@@ -228,7 +212,9 @@ impl Search<'_> {
 
 /// Returns the entries of the log at `position` that may be writes within `window`, and that no readable segment has.
 fn find_gaps(planner: &Planner<'_>, position: usize, window: &Window) -> Vec<SearchGap> {
-    let log: &Log<'_> = &planner.logs[position];
+    let log = &planner.logs[position];
+    // Foreign files have no log, so none of their entries are missing.
+    let stretches = if log.is_foreign() { &[][..] } else { &log.stretches };
     let restore = log.restores.first().filter(|restore| !restore.continues_log());
     // The last examined state, and the time of its last write.
     let mut end = restore.map_or((0, i64::MIN), |restore| (restore.first_index, restore.started_us));
@@ -242,7 +228,7 @@ fn find_gaps(planner: &Planner<'_>, position: usize, window: &Window) -> Vec<Sea
             *end = next;
         }
     };
-    if let Some(first) = log.stretches.first().filter(|_| !log.is_foreign()) {
+    if let Some(first) = stretches.first() {
         skip_to(&mut end, (first.first, first.start_us), SearchGapKind::BeforeArchive);
     }
     for leg in log.readable_legs(&planner.access) {
@@ -251,19 +237,12 @@ fn find_gaps(planner: &Planner<'_>, position: usize, window: &Window) -> Vec<Sea
             end = (leg.last, leg.end_us());
         }
     }
-    if let Some(newest) = log.stretches.last().filter(|_| !log.is_foreign()) {
+    if let Some(newest) = stretches.last() {
         skip_to(&mut end, (newest.last, newest.end_us), SearchGapKind::Missing);
     }
-    if let Some(database) = planner
-        .catalog
-        .database
-        .filter(|_| planner.history.is_own && position == planner.logs.len() - 1)
-    {
-        skip_to(
-            &mut end,
-            (database.index, database.clock_us),
-            SearchGapKind::NotArchivedYet,
-        );
+    if let Some(database) = planner.find_live_position(position) {
+        let applied = (database.index, database.clock_us);
+        skip_to(&mut end, applied, SearchGapKind::NotArchivedYet);
     }
     gaps
 }

@@ -6,6 +6,10 @@ use std::time::{Duration, SystemTime};
 use metrics::Scrape;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use store::node::backup::BackupReport;
+
+#[cfg(test)]
+mod tests;
 
 /// The shared status of automatic backups, which is empty if they are not configured. Clones share the same state.
 #[derive(Clone, Debug, Default)]
@@ -41,7 +45,7 @@ pub struct AutoBackupState {
     pub interval: Duration,
     /// The cluster's latest backup.
     pub last: Option<CompletedBackup>,
-    /// The earliest time at which a change that is not in the latest backup can have been made. `None` if this node
+    /// The earliest possible time of a change that is not in the latest backup. `None` if this node
     /// knows of no such change.
     pub changed_since: Option<SystemTime>,
     /// Bytes uploaded so far for the backup in progress, or `None` if no upload is in progress.
@@ -59,6 +63,23 @@ impl AutoBackupState {
     pub fn is_overdue(&self, now: SystemTime) -> bool {
         let age = self.changed_since.and_then(|since| now.duration_since(since).ok());
         age.is_some_and(|age| age / 2 > self.interval)
+    }
+
+    /// Updates a follower's state from the `report` of the leader, whose name is `leader`.
+    pub(crate) fn follow(&mut self, leader: &str, report: &BackupReport) {
+        if report.destination.is_empty() {
+            self.error = Some(format!("the leader, {leader}, was started without -auto-backup"));
+            self.uploaded_bytes = None;
+            if let Some(archive) = &mut self.archive {
+                archive.error.clone_from(&self.error);
+            }
+        } else if let Ok(state) = serde_json::from_str(&report.status) {
+            *self = Self {
+                destination: std::mem::take(&mut self.destination),
+                status_destination: std::mem::take(&mut self.status_destination),
+                ..state
+            };
+        }
     }
 }
 

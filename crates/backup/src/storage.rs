@@ -1,40 +1,38 @@
 //! Reads and writes objects in a bucket or a local directory.
 //!
 //! ```text
-//!  Destination: encrypts and decrypts ──► Storage ─┬─► ObjectBucket: S3, S3-compatible services, Azure
-//!                                                  ├─► GoogleBucket: Google Cloud Storage
-//!                                                  └─► Directory
+//!  Destination ──► Storage ─┬─► ObjectBucket: S3, S3-compatible services, Azure
+//!                           ├─► GoogleBucket: Google Cloud Storage
+//!                           └─► Directory
 //! ```
 //!
 //! Invariant: if an upload is interrupted, any existing object or file with the same name remains unchanged.
 
-mod client_settings;
+mod bucket;
 mod credentials;
-mod directory;
+pub(crate) mod directory;
 pub(crate) mod encryption;
 mod google;
 pub(crate) mod object;
 mod object_bucket;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+use std::{fmt, io};
 
-use bytes::Bytes;
-use chrono::Utc;
 use common::config_file::{ConfigObject, ConfigResult};
 use futures_util::stream::BoxStream;
-use futures_util::{StreamExt, TryStreamExt, stream};
+use futures_util::{StreamExt, TryStreamExt};
 use object_store::path::Path as ObjectPath;
-use service::{BodyStream, TruncatedBody};
+use ring::digest::{Context, SHA256};
 use tokio::sync::OnceCell;
 
 use crate::error::Error;
-use crate::storage::client_settings::PART_BYTES_MIN;
+use crate::storage::bucket::PART_BYTES_MIN;
 use crate::storage::directory::Directory;
 use crate::storage::encryption::EncryptionKey;
 use crate::storage::google::GoogleBucket;
-use crate::storage::object::{Digest, Download, Hasher, ListedObject, ObjectUpload, Page, read_to_end};
+use crate::storage::object::{Chunks, Digest, ListedObject, single_chunk};
 use crate::storage::object_bucket::ObjectBucket;
 
 #[cfg(test)]
@@ -47,28 +45,27 @@ mod tests {
 const UPLOAD_BYTES_PER_SECOND_MIN: u64 = 200_000;
 
 /// How much of an upload can wait to be sent to a bucket: two parts in flight, and one that is being filled.
-const UNSENT_BYTES_MAX: u64 = 3 * PART_BYTES_MIN;
+const UNSENT_BYTES_MAX: u64 = 3 * PART_BYTES_MIN as u64;
 
-/// A backup location and its encryption keys.
-#[derive(Debug)]
+/// A backup location and its encryption keys. Object names are relative to the directory of the backup.
 pub(crate) struct Destination {
     storage: Storage,
     /// The part of the object path before the backup name, e.g. `backups/` for `backups/db.sqlite`. It is empty or ends
     /// in `/`. It is always empty if the destination is a local directory.
     prefix: String,
     /// The configured backup name, without a timestamp.
-    name: String,
+    pub name: String,
     /// A human-readable description of the bucket or directory.
     location: String,
     /// The first key encrypts uploads, and any key may decrypt downloads. If empty, encryption is disabled.
-    keys: Vec<EncryptionKey>,
-    received_bytes: Arc<AtomicU64>,
+    pub keys: Vec<EncryptionKey>,
+    /// Number of bytes that all downloads have received, as a measure of their progress.
+    pub received_bytes: AtomicU64,
     /// Whether the bucket copies objects itself. Not every S3-compatible service does.
     can_copy: OnceCell<bool>,
 }
 
 /// A storage backend.
-#[derive(Debug)]
 enum Storage {
     Object(ObjectBucket),
     Google(GoogleBucket),
@@ -80,25 +77,46 @@ impl Destination {
     /// backend. `kind` is the file's `type` field.
     /// `timeout` limits the wait for a bucket's response and for each read of the response body, but not the total
     /// download time.
+    #[expect(
+        deprecated,
+        reason = "rustls prefers a post-quantum provider, whose C code takes minutes to build"
+    )]
     pub fn new(kind: &str, sub: &ConfigObject, keys: Vec<EncryptionKey>, timeout: Duration) -> ConfigResult<Self> {
-        let (storage, path, location) = match kind {
-            "file" => {
-                let directory = Directory::new(sub)?;
-                let location = directory.dir.display().to_string();
-                (Storage::Directory(directory), sub.required_string("name")?, location)
-            }
-            _ => open_bucket(kind, sub, timeout)?,
+        // This fails only if a provider is already installed, and `ring` is the only provider in the build.
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        let storage = match kind {
+            "file" => Storage::Directory(Directory::new(sub)?),
+            "gcs" => Storage::Google(GoogleBucket::new(sub, timeout)?),
+            "azure" => Storage::Object(ObjectBucket::open_azure(sub, timeout)?),
+            _ => Storage::Object(ObjectBucket::open_s3(sub, timeout)?),
         };
-        let (directory, name) = path.split_at(path.rfind('/').map_or(0, |slash| slash + 1));
+        let (location, path) = match &storage {
+            Storage::Directory(directory) => (directory.dir.display().to_string(), sub.required_string("name")?),
+            Storage::Google(google) => (format!("gs://{}", google.bucket), read_object_path(sub, "name")?),
+            // `object_store` paths never begin with `/`.
+            Storage::Object(bucket) => {
+                let path = read_object_path(sub, "path")?;
+                (bucket.location.clone(), path.trim_start_matches('/').to_owned())
+            }
+        };
+        let (prefix, name) = path.split_at(path.rfind('/').map_or(0, |slash| slash + 1));
         Ok(Self {
             storage,
-            prefix: directory.to_owned(),
+            prefix: prefix.to_owned(),
             name: name.to_owned(),
             location,
             keys,
-            received_bytes: Arc::default(),
+            received_bytes: AtomicU64::new(0),
             can_copy: OnceCell::new(),
         })
+    }
+
+    /// Returns the backend, if the destination is a local directory.
+    pub fn directory(&self) -> Option<&Directory> {
+        match &self.storage {
+            Storage::Directory(directory) => Some(directory),
+            Storage::Object(_) | Storage::Google(_) => None,
+        }
     }
 
     /// Describes the backup's location for messages, as a path or a URL.
@@ -108,36 +126,27 @@ impl Destination {
 
     /// Describes the backup's location for `/status`, which uses rqlite's notation for a directory.
     pub fn describe_for_status(&self) -> String {
-        match &self.storage {
-            Storage::Directory(_) => format!("dir:{}, file:{}", self.location, self.name),
-            Storage::Object(_) | Storage::Google(_) => self.describe(),
+        match self.directory() {
+            Some(_) => format!("dir:{}, file:{}", self.location, self.name),
+            None => self.describe(),
         }
     }
 
     pub fn describe_object(&self, name: &str) -> String {
-        format!("{}/{}{name}", self.location.trim_end_matches('/'), self.prefix)
-    }
-
-    /// If the destination is a directory, creates it if necessary, and checks that it is writable.
-    pub fn check_writable(&self) -> ConfigResult<()> {
-        match &self.storage {
-            Storage::Directory(directory) => directory.check_writable(),
-            Storage::Object(_) | Storage::Google(_) => Ok(()),
-        }
-    }
-
-    /// Returns the configured backup name, without a prefix or timestamp.
-    pub fn name(&self) -> &str {
-        &self.name
-    }
-
-    /// Changes the backup name, and keeps the bucket or directory.
-    pub fn set_name(&mut self, name: String) {
-        self.name = name;
+        format!("{}/{}", self.location.trim_end_matches('/'), self.object_path(name))
     }
 
     fn object_path(&self, name: &str) -> String {
         format!("{}{name}", self.prefix)
+    }
+
+    /// Returns a `map_err` callback that names the failed operation, e.g. "read", and its object.
+    pub fn to_error<'d>(&'d self, verb: &str, name: &str) -> impl Fn(io::Error) -> Error + use<'d> {
+        let what = format!("{verb} {}", self.describe_object(name));
+        move |cause| match (self.directory(), what.clone()) {
+            (Some(_), what) => Error::File { what, cause },
+            (None, what) => Error::Bucket { what, cause },
+        }
     }
 
     /// Returns the ID of the key that encrypts uploads, or 0 if they are not encrypted.
@@ -151,227 +160,150 @@ impl Destination {
         ids.chain(self.keys.is_empty().then_some(0)).collect()
     }
 
-    /// Lists the objects that have the same prefix or directory as the backup.
-    pub async fn list(&self) -> Result<Vec<ListedObject>, Error> {
-        let listed = match &self.storage {
-            Storage::Object(bucket) => bucket.list(&self.prefix).await,
-            Storage::Google(google) => google.list(&self.prefix).await,
-            Storage::Directory(directory) => return directory.list().await,
-        };
-        let listed = listed.map_err(Error::bucket(format!(
-            "list the objects in the same directory as {}",
-            self.describe()
-        )))?;
-        Ok(listed.into_iter().map(strip_path_prefix).collect())
-    }
-
-    /// Lists the objects in `dir` whose names sort after `after`, in name order. `dir` is relative to the backup's
-    /// prefix, and need not exist. Only one page of the listing is in memory at a time.
-    pub fn list_dir(&self, dir: String, after: String) -> BoxStream<'_, Result<ListedObject, Error>> {
-        let pages = stream::try_unfold(Some((dir, after)), move |next| async move {
-            let Some((dir, after)) = next else {
-                return Ok::<_, Error>(None);
-            };
-            let page = self.list_page(&dir, &after).await?;
-            let objects: Vec<_> = page.objects.into_iter().map(strip_path_prefix).collect();
-            let last = objects.last().filter(|_| !page.is_last);
-            let next = last.map(|last| (dir, last.name.clone()));
-            Ok(Some((stream::iter(objects).map(Ok), next)))
-        });
-        pages.try_flatten().boxed()
-    }
-
-    async fn list_page(&self, dir: &str, after: &str) -> Result<Page, Error> {
+    /// Lists the objects in `dir` in name order, starting after `offset`, which is not the name of an object. `dir` is
+    /// empty or ends in `/`, and need not exist.
+    pub fn list(&self, dir: &str, offset: &str) -> BoxStream<'_, Result<ListedObject, Error>> {
         let path = self.object_path(dir);
-        let listed = match &self.storage {
-            Storage::Object(bucket) => bucket.list_page(&path, after).await,
-            Storage::Google(google) => google.list_page(&format!("{path}/"), after).await,
-            Storage::Directory(directory) => return directory.list_page(dir, after).await,
+        let objects = match &self.storage {
+            // Only the directory of the backup has subdirectories, which may contain anything.
+            Storage::Object(bucket) if dir.is_empty() => bucket.list_children(&path),
+            Storage::Object(bucket) => bucket.list_descendants(&path, offset),
+            Storage::Google(google) => google.list(&path, offset),
+            Storage::Directory(directory) => directory.list(&path, offset),
         };
-        listed.map_err(Error::bucket(format!("list {}", self.describe_object(dir))))
-    }
-
-    /// Downloads and decrypts the object called `name`. `hasher` receives the stored bytes.
-    pub async fn get(&self, name: &str, hasher: &Hasher) -> Result<Download, Error> {
-        let chunks = hasher.observe(self.download_raw(name).await?);
-        Ok(encryption::decrypt(self.keys.clone(), chunks))
-    }
-
-    /// Returns the number of bytes that all downloads have received, as a measure of their progress.
-    pub fn received_bytes(&self) -> u64 {
-        self.received_bytes.load(Ordering::Relaxed)
+        objects.map_err(self.to_error("list", dir)).boxed()
     }
 
     /// Downloads the object called `name` without decrypting it.
-    pub async fn download_raw(&self, name: &str) -> Result<Download, Error> {
+    pub async fn get(&self, name: &str) -> Result<Chunks<'_>, Error> {
         let path = self.object_path(name);
-        let to_error = Error::bucket(format!("read {}", self.describe_object(name)));
-        let download = match &self.storage {
-            Storage::Object(bucket) => bucket.get(&path).await.map_err(to_error),
-            Storage::Google(google) => google.get(&path).await.map_err(to_error),
-            Storage::Directory(directory) => directory.get(name),
+        let chunks = match &self.storage {
+            Storage::Object(bucket) => bucket.get(&path).await,
+            Storage::Google(google) => google.get(&path).await,
+            Storage::Directory(directory) => directory.get(&path),
         };
-        let count = Arc::clone(&self.received_bytes);
-        Ok(Box::pin(download?.inspect_ok(move |chunk| {
-            count.fetch_add(chunk.len() as u64, Ordering::Relaxed);
-        })))
+        let chunks = chunks.map_err(self.to_error("read", name))?.inspect_ok(|chunk| {
+            self.received_bytes.fetch_add(chunk.len() as u64, Ordering::Relaxed);
+        });
+        Ok(chunks.boxed())
+    }
+
+    /// Returns the hash of the stored bytes of the object called `name`.
+    pub async fn hash(&self, name: &str) -> Result<Digest, Error> {
+        let mut chunks = self.get(name).await?;
+        let mut hasher = Context::new(&SHA256);
+        while let Some(chunk) = chunks.try_next().await.map_err(self.to_error("read", name))? {
+            hasher.update(&chunk);
+        }
+        Ok(Digest(hasher.finish()))
     }
 
     /// Copies the object called `name`, which has `bytes` bytes, without decrypting it. If the bucket cannot make the
     /// copy, the object is downloaded and uploaded again, and `wrap` can observe or abort that transfer.
-    pub async fn copy(
-        &self,
+    pub async fn copy<'d>(
+        &'d self,
         name: &str,
         copy_name: &str,
         bytes: u64,
-        wrap: impl FnOnce(BodyStream) -> BodyStream,
+        wrap: impl FnOnce(Chunks<'d>) -> Chunks<'d>,
     ) -> Result<(), Error> {
-        if let Storage::Object(bucket) = &self.storage
-            && *self.can_copy.get_or_init(|| self.probe_copy(bucket)).await
-            && bucket.copy(&self.object_path(name), &self.object_path(copy_name)).await == Ok(bytes)
-        {
+        let can_copy = *self.can_copy.get_or_init(|| self.probe_copy()).await;
+        if can_copy && self.request_copy(name, copy_name).await == Some(bytes) {
             return Ok(());
         }
-        let chunks = self.download_raw(name).await?;
-        let what = format!("read {}", self.describe_object(name));
-        let to_stream_error = move |failure| TruncatedBody(Error::bucket(what.clone())(failure).to_string());
-        let body = wrap(Box::pin(chunks.map_err(to_stream_error)));
-        let progress = &|_| {};
-        self.put_raw(copy_name, ObjectUpload { body, bytes, progress })
-            .await
-            .map(drop)
+        self.put_raw(copy_name, wrap(self.get(name).await?), bytes).await
+    }
+
+    /// Makes the service copy an object. Returns the size of the copy, if that succeeds.
+    async fn request_copy(&self, name: &str, copy_name: &str) -> Option<u64> {
+        let Storage::Object(bucket) = &self.storage else {
+            return None;
+        };
+        let [from, to] = [name, copy_name].map(|name| self.object_path(name));
+        bucket.copy(&from, &to).await.ok()
     }
 
     /// Tests a copy on a small object, because a service that ignores the request's header stores an empty object.
-    async fn probe_copy(&self, bucket: &ObjectBucket) -> bool {
+    async fn probe_copy(&self) -> bool {
         let [original, copy] = ["original", "copy"].map(|name| format!("{}.archive/copy-test-{name}", self.name));
-        let stored = self.put_raw(&original, ObjectUpload::from_bytes("test".into())).await;
-        let copied = bucket
-            .copy(&self.object_path(&original), &self.object_path(&copy))
-            .await;
+        if !matches!(self.storage, Storage::Object(_)) || self.put_text(&original, "test").await.is_err() {
+            return false;
+        }
+        let bytes = self.request_copy(&original, &copy).await;
         for name in [original, copy] {
             // The next test reuses a leftover object.
             self.remove(&name).await.ok();
         }
-        stored.is_ok_and(|bytes| copied == Ok(bytes))
+        bytes.is_some_and(|bytes| bytes > 0)
     }
 
-    /// Uploads an object, encrypted if a key is configured, and returns its stored size and hash. An existing object of
-    /// that name is replaced only on success, so an error or cancellation leaves the old object intact.
-    pub async fn put(&self, name: &str, mut upload: ObjectUpload<'_>) -> Result<(u64, Digest), Error> {
+    /// Like [`Self::put_raw`], but encrypts the object if a key is configured, and returns its stored size and hash.
+    pub async fn put(&self, name: &str, mut body: Chunks<'_>, estimated_bytes: u64) -> Result<(u64, Digest), Error> {
         if let Some(key) = self.keys.first() {
-            upload.body = key.encrypt(upload.body);
+            body = key.encrypt(body).map_err(Error::file("encrypt an object"))?;
         }
-        let hasher = Hasher::new();
-        upload.body = hasher.observe(upload.body);
-        Ok((self.put_raw(name, upload).await?, hasher.finish()))
+        let mut hasher = Context::new(&SHA256);
+        let mut bytes = 0;
+        let body = body.inspect_ok(|chunk| {
+            hasher.update(chunk);
+            bytes += chunk.len() as u64;
+        });
+        self.put_raw(name, body.boxed(), estimated_bytes).await?;
+        Ok((bytes, Digest(hasher.finish())))
     }
 
-    /// Records for rqlite's tools that the file `name` in a directory is the latest backup.
-    pub async fn announce(&self, name: &str, index: u64) -> Result<(), Error> {
-        match &self.storage {
-            Storage::Directory(directory) => directory.announce(name, index).await,
-            Storage::Object(_) | Storage::Google(_) => Ok(()),
-        }
+    /// Uploads a small object without encrypting it.
+    pub async fn put_text(&self, name: &str, text: &str) -> Result<(), Error> {
+        self.put_raw(name, single_chunk(text.to_owned()), 0).await
     }
 
-    /// Returns how long a slow upload may go without a [progress report](ObjectUpload::progress) after it has accepted
-    /// `bytes` bytes. The HTTP clients do not report their progress within a request.
-    pub fn upload_pause_max(&self, bytes: u64) -> Duration {
-        match &self.storage {
-            Storage::Directory(_) => Duration::ZERO,
-            Storage::Object(_) | Storage::Google(_) => {
-                Duration::from_secs(bytes.min(UNSENT_BYTES_MAX) / UPLOAD_BYTES_PER_SECOND_MIN)
-            }
-        }
-    }
-
-    /// Uploads an object without encrypting it.
-    pub async fn put_raw(&self, name: &str, upload: ObjectUpload<'_>) -> Result<u64, Error> {
+    /// Uploads an object. An existing object of that name is replaced only on success, so an error or cancellation
+    /// leaves the old object intact. `estimated_bytes` determines the part size of a multipart upload.
+    async fn put_raw(&self, name: &str, body: Chunks<'_>, estimated_bytes: u64) -> Result<(), Error> {
         let path = self.object_path(name);
         let put = match &self.storage {
-            Storage::Object(bucket) => bucket.put(&path, upload).await,
-            Storage::Google(google) => google.put(&path, upload).await,
-            Storage::Directory(directory) => return directory.put(name, upload).await,
+            Storage::Object(bucket) => bucket.put(&path, body, estimated_bytes).await,
+            Storage::Google(google) => google.put(&path, body).await,
+            Storage::Directory(directory) => directory.put(&path, body).await,
         };
-        put.map_err(Error::bucket(format!("write {}", self.describe_object(name))))
+        put.map_err(self.to_error("write", name))
+    }
+
+    /// Returns how long a slow upload may go without reading from its body after it has read `bytes` bytes. The HTTP
+    /// clients do not report their progress within a request.
+    pub fn upload_pause_max(&self, bytes: u64) -> Duration {
+        match self.directory() {
+            Some(_) => Duration::ZERO,
+            None => Duration::from_secs(bytes.min(UNSENT_BYTES_MAX) / UPLOAD_BYTES_PER_SECOND_MIN),
+        }
     }
 
     /// Deletes an object. A missing object is not an error, because another leader may have deleted it.
     pub async fn remove(&self, name: &str) -> Result<(), Error> {
         let path = self.object_path(name);
-        let to_error = Error::bucket(format!("remove {}", self.describe_object(name)));
         let removed = match &self.storage {
-            Storage::Object(bucket) => bucket.remove(&path).await.map_err(to_error),
-            Storage::Google(google) => google.remove(&path).await.map_err(to_error),
-            Storage::Directory(directory) => directory.remove(name),
+            Storage::Object(bucket) => bucket.remove(&path).await,
+            Storage::Google(google) => google.remove(&path).await,
+            Storage::Directory(directory) => std::fs::remove_file(directory.dir.join(path)),
         };
-        removed.or_else(|error| if error.is_not_found() { Ok(()) } else { Err(error) })
-    }
-
-    /// Checks access to a bucket by writing, reading and deleting a small test object. Returns a one-line summary.
-    ///
-    /// The test object is not encrypted, because the key file may contain only a public key, which could not decrypt
-    /// it.
-    pub async fn check_access(&self) -> Result<String, Error> {
-        let location = self.describe();
-        if let Storage::Directory(_) = self.storage {
-            // Reading the configuration has already checked that the directory is writable.
-            return Ok(format!("backups can be written to {location}"));
-        }
-        let name = format!("{}.check-{}", self.name, Utc::now().timestamp_micros());
-        let written = Bytes::from(name.clone());
-        self.put_raw(&name, ObjectUpload::from_bytes(written.clone())).await?;
-        let read = read_to_end(self.download_raw(&name).await?, &format!("read {location}")).await?;
-        self.remove(&name).await?;
-        self.list().await?;
-        if read == written {
-            Ok(format!("backups can be written to {location}, read and removed"))
-        } else {
-            Err(Error::Invalid(format!(
-                "test object read from {location} does not match what was written"
-            )))
+        match removed {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            removed => removed.map_err(self.to_error("remove", name)),
         }
     }
 }
 
-/// Creates a bucket client from a configuration. Also returns the backup's object path and a description of the bucket.
-#[expect(
-    deprecated,
-    reason = "rustls prefers a post-quantum provider, whose C code takes minutes to build"
-)]
-fn open_bucket(kind: &str, sub: &ConfigObject, timeout: Duration) -> ConfigResult<(Storage, String, String)> {
-    // Install `ring` as the TLS crypto provider. This fails only if a provider is already installed, which is harmless
-    // because `ring` is the only provider in the build.
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    let (storage, path, location) = match kind {
-        "gcs" => {
-            let google = GoogleBucket::new(sub, timeout)?;
-            let location = format!("gs://{}", sub.required_string("bucket")?);
-            (Storage::Google(google), sub.required_string("name")?, location)
-        }
-        kind => {
-            let (bucket, location) = match kind {
-                "azure" => ObjectBucket::open_azure(sub, timeout)?,
-                _ => ObjectBucket::open_s3(sub, timeout)?,
-            };
-            (Storage::Object(bucket), sub.required_string("path")?, location)
-        }
-    };
-    let parsed = ObjectPath::parse(&path);
-    if path.ends_with('/') || parsed.is_err() {
+/// Omits the credentials and the keys.
+impl fmt::Debug for Destination {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.describe())
+    }
+}
+
+fn read_object_path(sub: &ConfigObject, field: &str) -> ConfigResult<String> {
+    let path = sub.required_string(field)?;
+    if path.ends_with('/') || ObjectPath::parse(&path).is_err() {
         return Err("object name must not end in \"/\" or contain an empty, \".\" or \"..\" path segment".to_owned());
     }
-    let path = match &storage {
-        // `object_store` paths never begin with `/`.
-        Storage::Object(_) => path.strip_prefix('/').unwrap_or(&path).to_owned(),
-        _ => path,
-    };
-    Ok((storage, path, location))
-}
-
-/// Reduces the path of a listed object to its last segment.
-fn strip_path_prefix(listed: ListedObject) -> ListedObject {
-    let name = listed.name.rsplit('/').next().unwrap_or_default().to_owned();
-    ListedObject { name, ..listed }
+    Ok(path)
 }

@@ -152,7 +152,7 @@ async fn failed_download_is_fatal_unless_continue_on_failure_is_set() {
     let error = fetch_restore(&make_restore_config(&bucket, &fields), &node)
         .await
         .unwrap_err();
-    assert!(matches!(error, Error::Encryption { .. }), "{error}");
+    assert!(error.to_string().contains("is not encrypted"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -245,7 +245,8 @@ async fn deferred_restore_fails_if_the_backup_cannot_be_decrypted() {
     crate::create_key_file(&key).unwrap();
     let fields = format!(r#""continue_on_failure": true, "key_file": "{}","#, key.display());
     let result = install_deferred(&make_restore_config(&bucket, &fields), &node).await;
-    assert!(matches!(result, Err(Error::Encryption { .. })), "{result:?}");
+    let error = result.unwrap_err().to_string();
+    assert!(error.contains("is not encrypted"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

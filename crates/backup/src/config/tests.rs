@@ -27,7 +27,7 @@ fn backup_config_fields_are_parsed() {
     assert_eq!(config.interval, Duration::from_secs(600));
     assert!(!config.is_compressed && !config.is_timestamped && !config.is_vacuumed);
     assert_eq!(config.repository.destination.describe(), "s3://nightly/db/main.sqlite");
-    assert_eq!(config.repository.destination.name(), "main.sqlite");
+    assert_eq!(config.repository.name(), "main.sqlite");
     let text = format!(
         r#"{{"type": "s3", "interval": 1000000000, "timestamp": true, "keep_last": 7, "keep_days": 30, {S3_SUB_FIELD}}}"#
     );
@@ -102,7 +102,7 @@ fn restore_config_has_no_default_deadline_and_writes_nothing() {
     let config =
         parse_restore(r#"{"type": "file", "sub": {"dir": "/proc/backups", "name": "20261201101500_db"}}"#).unwrap();
     assert_eq!(
-        (config.file.as_str(), config.repository.destination.name()),
+        (config.file.as_str(), config.repository.name()),
         ("20261201101500_db", "db")
     );
 }

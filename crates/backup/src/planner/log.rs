@@ -39,7 +39,7 @@ impl Leg {
         self.run.span.first - 1
     }
 
-    /// Returns a time at or before the last write of the leg, and exactly that time unless the run was cut.
+    /// Returns a time at or before the last write of the leg, and exactly that time unless the leg ends within its run.
     pub fn end_us(&self) -> i64 {
         let span = &self.run.span;
         if self.last == span.last {
@@ -59,7 +59,7 @@ pub(crate) struct Stretch {
     pub start_us: i64,
     /// The time of the last write at or before `last`.
     pub end_us: i64,
-    /// The latest time at which the database is known to have had the state `last`.
+    /// Until when the database is known to have had the state `last`.
     pub until_us: i64,
 }
 
@@ -230,7 +230,9 @@ impl<'c> Log<'c> {
     fn find_newest(&self, access: &Access, is_wanted: impl Fn(&Backup) -> bool) -> Option<&'c Backup> {
         let backups = self.backups.iter().rev().copied();
         let mut usable = backups.filter(|backup| is_wanted(backup) && self.is_readable(backup, access));
-        let trusted = usable.clone().find(|backup| !self.catalog.is_suspect(backup));
-        trusted.or_else(|| usable.next().filter(|_| access.is_forced))
+        match usable.clone().find(|backup| !self.catalog.is_suspect(backup)) {
+            None if access.is_forced => usable.next(),
+            trusted => trusted,
+        }
     }
 }

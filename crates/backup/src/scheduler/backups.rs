@@ -18,7 +18,7 @@ use tracing::{info, warn};
 use crate::catalog::{Catalog, Export};
 use crate::error::{Error, RejectionReason};
 use crate::heads;
-use crate::local_database::{abort_on_stop, auto_backups_enabled, is_database_trusted};
+use crate::local_database::{auto_backups_enabled, is_database_trusted};
 use crate::names::{Backup, BackupKind, Location, Record, identify_content};
 use crate::planner::Planner;
 use crate::planner::target::Target;
@@ -140,25 +140,15 @@ impl<'s> BackupTaker<'s> {
         self.retry_at = Instant::now() + started.elapsed().max(RETRY_DELAY_MIN).min(self.session.config.interval);
     }
 
-    async fn fetch_revision(&self) -> Result<Revision, Error> {
-        // The wait for the writer has its own problem.
-        Ok(self
-            .watchdog
-            .suspend_during(self.session.node.backups().fetch_revision())
-            .await?)
-    }
-
     /// Serves a request, and returns the index of its backup, or 0 if there is none.
     async fn serve(&mut self, request: &TakeBackupRequest) -> Result<u64, Error> {
         match request.purpose() {
             BackupPurpose::Requested => self.take_regular_backup(BackupKind::Requested).await,
-            BackupPurpose::Undo if self.fetch_revision().await?.is_pristine => Ok(0),
+            BackupPurpose::Undo if self.session.fetch_revision(self.watchdog).await?.is_pristine => Ok(0),
             BackupPurpose::Undo => Ok(self.uploader.upload(BackupKind::Undo).await?.point.index),
             BackupPurpose::Repair => {
-                self.session.set_notice(
-                    Notice::FailedDrill,
-                    Some(format!("a restore drill failed: {}", request.reason)),
-                );
+                let notice = format!("a restore drill failed: {}", request.reason);
+                self.session.set_notice(Notice::FailedDrill, Some(notice));
                 self.session.invalidate().await;
                 Ok(0)
             }
@@ -193,7 +183,7 @@ impl<'s> BackupTaker<'s> {
     /// Brings the notices and the status up to date with the catalog. Returns why an extra backup is needed, if it is.
     async fn review(&mut self) -> Result<Option<&'static str>, Error> {
         let session = self.session;
-        let revision = self.fetch_revision().await?;
+        let revision = self.session.fetch_revision(self.watchdog).await?;
         // A backup must become overdue even if the storage cannot be read.
         if self.due.is_some() {
             self.update_status(&revision);
@@ -233,7 +223,11 @@ impl<'s> BackupTaker<'s> {
             self.unchanged_at = Some(SystemTime::now());
         }
         self.session.status.update(|status| {
-            status.changed_since = self.unchanged_at.max(Some(start)).filter(|_| !is_unchanged);
+            status.changed_since = if is_unchanged {
+                None
+            } else {
+                self.unchanged_at.max(Some(start))
+            };
             // Only the node that took a backup knows its duration.
             let known = |index| status.last.filter(|last| last.index == index);
             status.last = self.latest.zip(latest_at).map(|(latest, time)| {
@@ -253,11 +247,8 @@ impl<'s> BackupTaker<'s> {
             self.head_check_due = Instant::now() + HEAD_CHECK_INTERVAL;
             let is_lasting = |record: &&Record| !matches!(record, Record::Claim { .. });
             let stored = repository.list_records().await?;
-            if !stored
-                .iter()
-                .filter(is_lasting)
-                .eq(view.catalog.records.values().filter(is_lasting))
-            {
+            let known = view.catalog.records.values().filter(is_lasting);
+            if !known.eq(stored.iter().filter(is_lasting)) {
                 self.recheck = Some((Instant::now(), Instant::now()));
             }
             // Another timeline becomes a head only with its first backup, so read the catalog again at growing intervals.
@@ -266,8 +257,7 @@ impl<'s> BackupTaker<'s> {
                 view.read_at = None;
             }
         }
-        let catalog = &view.catalog;
-        if matches!(catalog.export, Export::Unread(bytes) if !catalog.backups.iter().any(|it| it.bytes == bytes)) {
+        if view.catalog.has_unknown_export() {
             drop(view);
             self.watchdog.suspend_during(repository.hash_export()).await?;
             self.session.invalidate().await;
@@ -276,31 +266,24 @@ impl<'s> BackupTaker<'s> {
     }
 
     async fn review_heads(&self, view: &mut View, revision: &Revision) -> Result<(), Error> {
-        let mut ends = heads::list_ends(&view.catalog);
+        let mut heads = heads::list_heads(&view.catalog);
         let planner = Planner::for_own_history(&view.catalog, self.session.access());
         let has_stored =
             planner.is_some_and(|it| it.latest_log().stretches.last().is_some_and(|newest| newest.last > 0));
-        if has_stored && !ends.iter().any(|end| end.is_own && end.retired_us.is_none()) {
+        if has_stored && !heads.iter().any(|head| head.is_own) {
             // An idle cluster leaves no trace, so a clone looks like its successor. A new timeline proves otherwise. A
             // leader that really has been replaced cannot commit one.
             warn!("another cluster has continued or retired this cluster's history; making it a head again");
             self.session.begin_timeline(view, &revision.lineage).await?;
-            ends = heads::list_ends(&view.catalog);
+            heads = heads::list_heads(&view.catalog);
         }
-        ends.retain(|end| end.retired_us.is_none());
-        let others = ends.iter().filter(|end| !end.is_own);
-        let commands = others.map(|end| {
-            format!(
-                "quorlite backup retire {:016x} ({})",
-                end.id,
-                heads::describe(&view.catalog, end)
-            )
-        });
-        let conflict = (ends.len() > 1).then(|| {
+        let has_conflict = heads.len() > 1;
+        heads.retain(|head| !head.is_own);
+        let conflict = has_conflict.then(|| {
             format!(
                 "{} contains several histories, so a restore must name one; if another history is no longer needed, run: {}",
                 view.catalog.location,
-                Vec::from_iter(commands).join(", or ")
+                heads::format_choices(&view.catalog, "quorlite backup retire", &heads)
             )
         });
         self.session.set_notice(Notice::Conflict, conflict);
@@ -315,13 +298,12 @@ impl<'s> BackupTaker<'s> {
             .map(|path| format!("{path} has an unknown format, so restores are rejected"));
         if let Some(planner) = Planner::for_own_history(catalog, access.clone()) {
             let log = planner.latest_log();
-            let is_own = |it: &&Backup| catalog.histories.cluster_of(it.point.timeline) == Some(revision.cluster_id);
+            let is_own = |it: &Backup| catalog.histories.cluster_of(it.point.timeline) == Some(revision.cluster_id);
             let latest = log
                 .backups
                 .iter()
                 .copied()
-                .filter(is_own)
-                .rfind(|backup| backup.kind.is_regular());
+                .rfind(|it| is_own(it) && it.kind.is_regular());
             let is_usable = |it: &&Backup| log.is_readable(it, &access) && catalog.is_suspect(it) == access.is_forced;
             self.latest = latest.filter(is_usable).copied();
             let newest = planner.plan_target(&Target::Newest);
@@ -347,7 +329,7 @@ impl<'s> BackupTaker<'s> {
         if !auto_backups_enabled(node).await? {
             return Err(Error::Invalid(DISABLED_MESSAGE.to_owned()));
         }
-        let revision = self.fetch_revision().await?;
+        let revision = self.session.fetch_revision(self.watchdog).await?;
         if revision.is_pristine {
             metrics.skipped_unchanged.inc();
             return Ok(0);
@@ -361,11 +343,10 @@ impl<'s> BackupTaker<'s> {
             Some(latest) => self.publish_unchanged(latest, &revision).await,
             None => self.upload_and_publish(kind).await,
         };
-        published.inspect_err(|_| {
-            metrics
-                .uploads_failed
-                .inc_by(u64::from(self.session.stop.has_changed().is_ok()));
-        })
+        if published.is_err() && self.session.stop.has_changed().is_ok() {
+            metrics.uploads_failed.inc();
+        }
+        published
     }
 
     async fn upload_and_publish(&mut self, kind: BackupKind) -> Result<u64, Error> {
@@ -413,11 +394,13 @@ impl<'s> BackupTaker<'s> {
     /// Counts `backup`, which can now be read under its configured name.
     async fn count_upload(&self, backup: &Backup) -> Result<(), Error> {
         let destination = &self.session.repository().destination;
-        let name = match backup.location {
-            Location::Stamped(_) => backup.file_name(destination.name()),
-            _ => destination.name().to_owned(),
-        };
-        destination.announce(&name, backup.point.index).await?;
+        if let Some(directory) = destination.directory() {
+            let name = match backup.location {
+                Location::Stamped(_) => backup.file_name(&destination.name),
+                _ => destination.name.clone(),
+            };
+            directory.announce(&name, backup.point.index).await?;
+        }
         self.uploaded_content.store(backup.content, Relaxed);
         let metrics = self.session.metrics;
         metrics.last_size_bytes.set(backup.bytes);
@@ -428,11 +411,10 @@ impl<'s> BackupTaker<'s> {
 
     /// Reads the whole catalog again, and returns it with the revision that it describes.
     async fn read_fresh_catalog(&self) -> Result<(Catalog, Revision), Error> {
-        self.watchdog
-            .suspend_during(self.session.repository().hash_export())
-            .await?;
+        let repository = self.session.repository();
+        self.watchdog.suspend_during(repository.hash_export()).await?;
         self.session.invalidate().await;
-        let revision = self.fetch_revision().await?;
+        let revision = self.session.fetch_revision(self.watchdog).await?;
         let catalog = self.session.lock(&revision).await?.catalog.clone();
         Ok((catalog, revision))
     }
@@ -441,10 +423,8 @@ impl<'s> BackupTaker<'s> {
     async fn export(&self, backup: Backup) -> Result<Exported, Error> {
         let (catalog, _) = self.read_fresh_catalog().await?;
         if let Export::Unread(_) = catalog.export {
-            return Err(Error::Invalid(format!(
-                "another program is writing to {}",
-                catalog.location
-            )));
+            let reason = format!("another program is writing to {}", catalog.location);
+            return Err(Error::Invalid(reason));
         }
         if catalog.export == Export::Hashed(backup.hash) {
             return Ok(Exported::Identical);
@@ -452,11 +432,8 @@ impl<'s> BackupTaker<'s> {
         if has_other_quorlite_head(&catalog) {
             return Ok(Exported::Blocked);
         }
-        let wrap = |body| abort_on_stop(self.session.stop.clone(), body);
-        let exporting = self
-            .session
-            .repository()
-            .export(&backup, catalog.find_exported().copied(), wrap);
+        let wrap = |body| self.session.abort_on_stop(body);
+        let exporting = self.session.repository().export(&backup, catalog.find_exported(), wrap);
         // A server-side copy reports no progress. The storage client's timeouts limit each request.
         self.watchdog.suspend_during(exporting).await?;
         self.session.invalidate().await;
@@ -466,50 +443,41 @@ impl<'s> BackupTaker<'s> {
     /// Deletes what has expired. A failure is reported as a problem, and is retried.
     async fn remove_expired_objects(&mut self) {
         self.deletion_retry_at = Instant::now() + DELETION_RETRY_DELAY;
-        let Session {
-            config, metrics, node, ..
-        } = self.session;
-        let keeps_only_latest =
-            config.retention == Retention::default() && !config.is_timestamped && config.archive_delay.is_none();
-        let retention = if keeps_only_latest {
-            Retention {
-                last: Some(1),
-                days: None,
-            }
-        } else {
-            config.retention
-        };
-        let removal = async {
-            let (catalog, revision) = self.read_fresh_catalog().await?;
-            // The old backups of a corrupt database may be its only intact copies.
-            if !is_database_trusted(node) || !auto_backups_enabled(node).await? {
-                return Ok(());
-            }
-            let lineage = Vec::from_iter(revision.lineage.timelines.iter().map(|timeline| timeline.id));
-            let expired = retention.select_expired(&catalog, config.interval, &lineage);
-            let steps = expired.list_steps(&catalog);
-            let removed = self
-                .watchdog
-                .suspend_during(config.repository.remove_expired(&expired, &steps))
-                .await;
-            if !steps.is_empty() {
-                self.session.invalidate().await;
-            }
-            removed?;
-            metrics.deletions_ok.inc_by(expired.backups.len() as u64);
-            Ok::<(), Error>(())
-        };
-        let error = removal.await.err();
+        let error = self.try_remove_expired_objects().await.err().map(|it| it.to_string());
         if let Some(error) = &error {
-            metrics.deletions_failed.inc();
-            warn!(%error, "could not delete expired backups");
+            self.session.metrics.deletions_failed.inc();
+            warn!(error, "could not delete expired backups");
         }
-        self.session
-            .set_notice(Notice::Retention, error.map(|error| error.to_string()));
+        self.session.set_notice(Notice::Retention, error);
+    }
+
+    async fn try_remove_expired_objects(&self) -> Result<(), Error> {
+        let Session { config, node, .. } = self.session;
+        let (catalog, revision) = self.read_fresh_catalog().await?;
+        // The old backups of a corrupt database may be its only intact copies.
+        if !is_database_trusted(node) || !auto_backups_enabled(node).await? {
+            return Ok(());
+        }
+        let mut retention = config.retention;
+        // Each backup under a fixed name replaces the previous backup, as in rqlite.
+        if retention == Retention::default() && !config.is_timestamped && config.archive_delay.is_none() {
+            retention.last = Some(1);
+        }
+        let lineage = Vec::from_iter(revision.lineage.timelines.iter().map(|timeline| timeline.id));
+        let expired = retention.select_expired(&catalog, config.interval, &lineage);
+        let steps = expired.list_steps(&catalog);
+        let removing = config.repository.remove_expired(&expired, &steps);
+        let removed = self.watchdog.suspend_during(removing).await;
+        if !steps.is_empty() {
+            self.session.invalidate().await;
+        }
+        removed?;
+        self.session.metrics.deletions_ok.inc_by(expired.backups.len() as u64);
+        Ok(())
     }
 }
 
 fn has_other_quorlite_head(catalog: &Catalog) -> bool {
-    let mut ends = heads::list_ends(catalog).into_iter();
-    ends.any(|end| !end.is_own && end.retired_us.is_none() && !catalog.is_foreign(end.point.timeline))
+    let mut heads = heads::list_heads(catalog).into_iter();
+    heads.any(|head| !head.is_own && !catalog.is_foreign(head.point.timeline))
 }

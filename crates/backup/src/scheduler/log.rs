@@ -26,14 +26,13 @@ use crate::planner::Planner;
 use crate::repository::{Settings, compress};
 use crate::scheduler::session::{DELETION_RETRY_DELAY, Notice, Session, View};
 use crate::status::LogArchiveStatus;
-use crate::storage::object::ObjectUpload;
 use crate::timestamp::now_us;
 
 /// Target size of the entries in one log segment, before compression. Compressing a segment takes a few times this much
 /// memory.
 const SEGMENT_TARGET_BYTES: usize = 8 * 1024 * 1024;
 
-/// Entries that change nothing are uploaded only with the next write, or once there are this many.
+/// Entries that change nothing are uploaded only with the next write or backup, or once there are this many.
 const IDLE_ENTRIES_MAX: usize = 1000;
 
 /// Small segments are compacted once the first is this old, or once there are this many.
@@ -44,31 +43,20 @@ const COMPACTION_COUNT: usize = 300;
 /// which can be replayed within seconds.
 const LOG_BYTES_MIN: u64 = 16 * 1024 * 1024;
 
-/// The end of the stored log.
-#[derive(Clone, Copy)]
-struct Cursor {
-    /// The ID of the timeline with which the log began after a restore. It is 0 once that is no longer known.
-    restore: u64,
-    index: u64,
-    /// The time of the last write at or before `index`.
-    clock_us: i64,
-}
-
 /// The state of the stored log, according to the catalog.
 #[derive(Clone, Copy, Default)]
 struct Assessment {
     history: u64,
-    /// Whether the entries after the cursor can be restored once they are stored, if necessary with `--force`.
-    has_base: bool,
+    /// The index of the backup from which the entries after the cursor can be restored, if necessary with `--force`.
+    base_index: Option<u64>,
     is_restorable: bool,
 }
 
 /// Contiguous segments of this leader that have not been compacted.
+#[derive(Default)]
 struct SmallSegments {
-    since: Instant,
-    /// Only an upload makes compaction due, so that an idle cluster writes nothing.
-    is_due: bool,
-    segments: Vec<Segment>,
+    /// Each segment with the time of its upload. Only an upload makes compaction due, so an idle cluster writes nothing.
+    segments: Vec<(Segment, Instant)>,
     /// The revision of the last segment, and the hashes of all of them.
     revision: String,
     content_hashes: Vec<VerifiedContent>,
@@ -76,11 +64,14 @@ struct SmallSegments {
 
 pub(super) struct LogUploader<'s> {
     session: &'s Session<'s>,
-    cursor: Option<Cursor>,
+    /// The ID of the timeline with which the log began after a restore. It is 0 once that is no longer known.
+    restore: u64,
+    /// The end of the stored log: an index, and the time of the last write at or before it.
+    cursor: Option<(u64, i64)>,
     /// The version of the catalog and the applied index after the last tick that left nothing to do.
     settled: Option<(u64, u64)>,
     assessment: Assessment,
-    small: Option<SmallSegments>,
+    small: SmallSegments,
     /// Compacted segments that could not be deleted.
     undeleted: Vec<Segment>,
     /// When their deletion was last attempted.
@@ -92,10 +83,11 @@ impl<'s> LogUploader<'s> {
     pub fn new(session: &'s Session<'s>, watchdog: &'s Watchdog) -> Self {
         Self {
             session,
+            restore: 0,
             cursor: None,
             settled: None,
             assessment: Assessment::default(),
-            small: None,
+            small: SmallSegments::default(),
             undeleted: Vec::new(),
             deleted_at: Instant::now(),
             watchdog,
@@ -114,27 +106,21 @@ impl<'s> LogUploader<'s> {
                 _ = ticks.tick() => false,
                 () = self.session.node.archive().wait_for_upload_request() => false,
             };
-            if !self.session.node.is_leader(Leadership::Elected) {
-                if is_last {
-                    return;
-                }
-                continue;
-            }
-            let error = self.tick().await.err().map(|error| error.to_string());
-            match &error {
-                Some(error) => self.watchdog.record_failure(error),
-                None => self.watchdog.clear(),
-            }
-            if is_last {
-                if let Some(error) = error {
-                    warn!(
+            if self.session.node.is_leader(Leadership::Elected) {
+                let error = self.tick().await.err().map(|error| error.to_string());
+                match &error {
+                    Some(error) if is_last => warn!(
                         error,
                         "could not archive the latest entries; the next leader will upload them"
-                    );
+                    ),
+                    Some(error) => self.watchdog.record_failure(error),
+                    None => self.watchdog.clear(),
                 }
+                self.update_status(|status| status.error = error);
+            }
+            if is_last {
                 return;
             }
-            self.update_status(|status| status.error = error);
         }
     }
 
@@ -148,19 +134,12 @@ impl<'s> LogUploader<'s> {
         let session = self.session;
         loop {
             let now = SystemTime::now();
-            // The wait for the writer has its own problem.
-            let revision = self
-                .watchdog
-                .suspend_during(session.node.backups().fetch_revision())
-                .await?;
+            let revision = session.fetch_revision(self.watchdog).await?;
             let mut view = session.lock(&revision).await?;
             if revision.is_pristine {
                 return Ok(());
             }
-            let mut stored = self
-                .settled
-                .filter(|settled| *settled == (view.version, revision.index))
-                .map(|_| revision.index);
+            let mut stored = (self.settled == Some((view.version, revision.index))).then_some(revision.index);
             if stored.is_none() {
                 let revision = session.ensure_timeline(&mut view, revision).await?;
                 match self.advance(&mut view, &revision).await? {
@@ -173,7 +152,7 @@ impl<'s> LogUploader<'s> {
             drop(view);
             self.update_status(|status| {
                 status.history = Some(self.assessment.history);
-                status.index = stored.unwrap_or(self.cursor.map_or(0, |cursor| cursor.index));
+                status.index = stored.unwrap_or(self.cursor.map_or(0, |(index, _)| index));
                 status.restorable_until = match stored {
                     _ if !self.assessment.is_restorable => None,
                     Some(_) => Some(now),
@@ -189,31 +168,22 @@ impl<'s> LogUploader<'s> {
 
     /// Uploads at most one segment.
     async fn advance(&mut self, view: &mut View, revision: &Revision) -> Result<Step, Error> {
-        let restore = revision
-            .lineage
-            .timelines
-            .iter()
-            .rfind(|it| !it.continues_log())
-            .map_or(0, |it| it.id);
-        if self.cursor.is_none_or(|cursor| cursor.restore != restore) {
-            self.cursor = self.resume(view, revision, restore).await?;
-            self.small = None;
+        let restore = revision.lineage.timelines.iter().rfind(|it| !it.continues_log());
+        let restore = restore.map_or(0, |timeline| timeline.id);
+        if self.cursor.is_none() || self.restore != restore {
+            self.cursor = self.resume(view, revision).await?;
+            self.restore = restore;
+            self.small = SmallSegments::default();
         }
         self.assess(view, revision);
-        let next = match self.cursor {
-            Some(cursor) => {
-                let reading = self
-                    .session
-                    .node
-                    .archive()
-                    .read_segment_after(cursor.index, SEGMENT_TARGET_BYTES);
-                self.watchdog.suspend_during(reading).await?
-            }
-            None => NextSegment::Gap,
+        let Some((index, clock_us)) = self.cursor else {
+            return Ok(self.skip_gap(view));
         };
-        let segment = match next {
-            NextSegment::UpToDate => return Ok(Step::Reached(self.cursor.map_or(0, |cursor| cursor.index))),
-            NextSegment::Gap => return Ok(self.skip_gap(view, restore)),
+        let archive = self.session.node.archive();
+        let reading = archive.read_segment_after(index, SEGMENT_TARGET_BYTES);
+        let segment = match self.watchdog.suspend_during(reading).await? {
+            NextSegment::UpToDate => return Ok(Step::Reached(index)),
+            NextSegment::Gap => return Ok(self.skip_gap(view)),
             NextSegment::Segment(segment) => segment,
         };
         let is_latest = segment.clock_us.is_some();
@@ -221,16 +191,18 @@ impl<'s> LogUploader<'s> {
         if Some(segment.timeline) != revision.point().map(|point| point.timeline) {
             return Ok(Step::Wait);
         }
-        if is_latest && segment.entries.len() < IDLE_ENTRIES_MAX && segment.is_idle() {
+        // The log must reach every backup, so that a restore can bypass that backup if it is corrupt.
+        let is_optional = segment.entries.len() < IDLE_ENTRIES_MAX && self.assessment.base_index <= Some(index);
+        if is_latest && is_optional && segment.is_idle() {
             return Ok(Step::Reached(segment.range().1));
         }
         // A backlog is uploaded even without a backup, or a long backup of a busy database would end in another gap.
-        if is_latest && !self.assessment.has_base {
+        if is_latest && self.assessment.base_index.is_none() {
             return Ok(Step::Wait);
         }
         let last = segment.range().1;
-        let uploaded = self.upload(view, segment).await?;
-        self.session.node.archive().record_stored(uploaded);
+        let uploaded = self.upload(view, clock_us, segment).await?;
+        archive.record_stored(uploaded);
         self.assess(view, revision);
         Ok(if is_latest && uploaded == last {
             Step::Reached(last)
@@ -240,7 +212,7 @@ impl<'s> LogUploader<'s> {
     }
 
     /// Finds the end of the stored log. Returns `None` if the log cannot be archived until there is a backup.
-    async fn resume(&self, view: &mut View, revision: &Revision, restore: u64) -> Result<Option<Cursor>, Error> {
+    async fn resume(&self, view: &mut View, revision: &Revision) -> Result<Option<(u64, i64)>, Error> {
         let stored = Planner::for_own_history(&view.catalog, self.session.access()).and_then(|planner| {
             let log = planner.latest_log();
             // A run in which this history branches off does not show the time of the branch, so repeat its entries.
@@ -260,11 +232,7 @@ impl<'s> LogUploader<'s> {
             None => self.store_initial_backup(view, revision).await?,
         };
         info!(index = start.map(|(index, _)| index), "resuming log archiving");
-        Ok(start.map(|(index, clock_us)| Cursor {
-            restore,
-            index,
-            clock_us,
-        }))
+        Ok(start)
     }
 
     /// Stores the empty database at entry 0, and returns that index and its time. Returns `None` if the Raft log does not
@@ -280,25 +248,19 @@ impl<'s> LogUploader<'s> {
             return Ok(None);
         };
         let repository = self.session.repository();
-        let mut backup = Backup {
+        let backup = Backup {
             point: Point { index: 0, ..point },
             taken_us: now_us(),
             // No earlier time is part of the history.
             clock_us: first_write_us - 1,
             kind: BackupKind::Extra,
             is_replayable: true,
-            key: repository.destination.key_id(),
-            release: identify_release(),
             ..Backup::default()
         };
-        let upload = ObjectUpload::from_bytes(compress(database).await?);
-        let (bytes, digest) = repository
-            .destination
-            .put(&backup.file_path(&view.catalog.name), upload)
+        let (body, _) = compress(|| database).await?;
+        let backup = repository
+            .put_backup(backup, body, Settings::default(), || true)
             .await?;
-        backup.bytes = bytes;
-        backup.hash = digest.prefix;
-        repository.put_manifest(&backup, digest, Settings::default()).await?;
         view.catalog.add_backup(backup);
         view.version += 1;
         Ok(Some((0, backup.clock_us)))
@@ -319,26 +281,17 @@ impl<'s> LogUploader<'s> {
     }
 
     /// Moves the cursor to the first backup after it, or requests such a backup.
-    fn skip_gap(&mut self, view: &mut View, restore: u64) -> Step {
+    fn skip_gap(&mut self, view: &mut View) -> Step {
         let planner = Planner::for_own_history(&view.catalog, self.session.access());
         let backups = planner.iter().flat_map(|planner| &planner.latest_log().backups);
-        let stored = backups
-            .filter(|it| it.is_replayable)
-            .map(|it| (it.point.index, it.clock_us));
-        let after = self.cursor.map(|cursor| cursor.index);
-        let next = stored
-            .chain(view.started_backup)
-            .filter(|(index, _)| Some(*index) > after)
-            .min();
-        let Some((index, clock_us)) = next else {
+        let bases = backups.filter(|backup| backup.is_replayable);
+        let starts = bases.map(|it| (it.point.index, it.clock_us)).chain(view.started_backup);
+        let after = self.cursor.map(|(index, _)| index);
+        let Some(next) = starts.filter(|(index, _)| Some(*index) > after).min() else {
             view.extra_reason = Some("log entries were discarded or replaced before they were archived");
             return Step::Wait;
         };
-        self.cursor = Some(Cursor {
-            restore,
-            index,
-            clock_us,
-        });
+        self.cursor = Some(next);
         Step::Continue
     }
 
@@ -349,7 +302,7 @@ impl<'s> LogUploader<'s> {
             return;
         };
         let log = planner.latest_log();
-        let base = log.find_base_for_archiving(self.cursor.map_or(u64::MAX, |cursor| cursor.index), &access);
+        let base = log.find_base_for_archiving(self.cursor.map_or(u64::MAX, |(index, _)| index), &access);
         let is_outgrown = |base: &Backup| {
             let later = log.legs.iter().filter(|leg| leg.start() >= base.point.index);
             let bytes = later.map(|leg| leg.run.span.entry_bytes).fold(0, u64::saturating_add);
@@ -366,16 +319,15 @@ impl<'s> LogUploader<'s> {
         };
         self.assessment = Assessment {
             history: planner.history.id,
-            has_base: base.is_some(),
+            base_index: base.map(|base| base.point.index),
             is_restorable: base.is_some_and(|base| !view.catalog.is_suspect(base)),
         };
         view.extra_reason = reason;
     }
 
-    /// Uploads the entries after the cursor, and returns the last index that was uploaded.
-    async fn upload(&mut self, view: &mut View, mut content: ArchiveSegment) -> Result<u64, Error> {
-        let cursor = self.cursor.ok_or(Error::Stopped)?;
-        let (start_us, end_us) = content.truncate_at_clock_regression(cursor.clock_us)?;
+    /// Uploads the entries after the cursor, whose time is `clock_us`, and returns the last index that was uploaded.
+    async fn upload(&mut self, view: &mut View, clock_us: i64, mut content: ArchiveSegment) -> Result<u64, Error> {
+        let (start_us, end_us) = content.truncate_at_clock_regression(clock_us)?;
         if !is_database_trusted(self.session.node) {
             content.discard_hashes();
         }
@@ -403,62 +355,53 @@ impl<'s> LogUploader<'s> {
         view.catalog.merge_runs();
         view.version += 1;
         view.has_uploaded = true;
-        self.cursor = Some(Cursor {
-            index: last,
-            clock_us: end_us,
-            ..cursor
-        });
+        self.cursor = Some((last, end_us));
         self.add_small_segment(segment, revision, content_hashes);
         Ok(last)
     }
 
     fn add_small_segment(&mut self, segment: Segment, revision: String, content_hashes: Vec<VerifiedContent>) {
         // Other histories may need the segments of an earlier timeline, so those are never rewritten.
-        let continues = |small: &SmallSegments| {
-            small.segments.last().is_some_and(|last| {
-                (last.timeline, last.last + 1, last.end_us) == (segment.timeline, segment.first, segment.start_us)
-            })
+        let is_previous = |last: &Segment| {
+            (last.timeline, last.last + 1, last.end_us) == (segment.timeline, segment.first, segment.start_us)
         };
-        let mut small = self.small.take().filter(continues).unwrap_or_else(|| SmallSegments {
-            since: Instant::now(),
-            is_due: false,
-            segments: Vec::new(),
-            revision: String::new(),
-            content_hashes: Vec::new(),
-        });
-        small.segments.push(segment);
+        let small = &mut self.small;
+        if !small.segments.last().is_some_and(|(last, _)| is_previous(last)) {
+            *small = SmallSegments::default();
+        }
+        small.segments.push((segment, Instant::now()));
         small.revision = revision;
         small.content_hashes.extend(content_hashes);
         small.content_hashes.sort_by_key(|hash| hash.index);
         small.content_hashes.dedup();
-        small.is_due = small.segments.len() >= COMPACTION_COUNT || small.since.elapsed() >= COMPACTION_AGE;
-        self.small = Some(small);
     }
 
     /// Replaces the small segments with one segment, if an upload has made that due, or if `next_bytes` more bytes of
     /// entries would not fit.
     async fn compact_if_due(&mut self, next_bytes: u64) -> Result<(), Error> {
-        let count_bytes = |small: &SmallSegments| small.segments.iter().map(|it| it.entry_bytes).sum::<u64>();
-        let is_due =
-            |small: &mut SmallSegments| small.is_due || count_bytes(small) + next_bytes > SEGMENT_TARGET_BYTES as u64;
-        let Some(small) = self.small.take_if(is_due) else {
+        let segments = &self.small.segments;
+        let (Some(&(first, first_at)), Some(&(last, last_at))) = (segments.first(), segments.last()) else {
             return Ok(());
         };
+        let entry_bytes: u64 = segments.iter().map(|(segment, _)| segment.entry_bytes).sum();
+        let is_full = segments.len() >= COMPACTION_COUNT || entry_bytes + next_bytes > SEGMENT_TARGET_BYTES as u64;
+        if !is_full && last_at - first_at < COMPACTION_AGE {
+            return Ok(());
+        }
+        let small = std::mem::take(&mut self.small);
         // While the storage denies deletions, compaction would only add objects.
-        let ([first, .., last], true) = (&small.segments[..], self.remove_originals().await) else {
+        if !self.remove_originals().await || first == last {
             return Ok(());
-        };
+        }
         let mut segment = Segment {
             first: first.first,
             start_us: first.start_us,
-            entry_bytes: count_bytes(&small),
-            ..*last
+            entry_bytes,
+            ..last
         };
         let archive = self.session.node.archive();
-        let NextSegment::Segment(mut content) = archive
-            .read_segment_after(segment.first - 1, 2 * SEGMENT_TARGET_BYTES)
-            .await?
-        else {
+        let reading = archive.read_segment_after(segment.first - 1, 2 * SEGMENT_TARGET_BYTES);
+        let NextSegment::Segment(mut content) = reading.await? else {
             return Ok(());
         };
         content.truncate_after(segment.last);
@@ -472,7 +415,7 @@ impl<'s> LogUploader<'s> {
             ..content
         };
         self.session.repository().put_segment(&mut segment, content).await?;
-        self.undeleted = small.segments;
+        self.undeleted = small.segments.into_iter().map(|(it, _)| it).collect();
         self.remove_originals().await;
         Ok(())
     }

@@ -1,12 +1,14 @@
 //! What the two halves of the scheduler share during one term: the catalog, and the timeline to which they write.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use futures_util::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use store::Node;
 use store::history::Lineage;
 use store::node::backup::Revision;
-use store::problems::{Finding, ProblemKind, Reporter};
+use store::problems::{Finding, ProblemKind, Reporter, Watchdog};
 use tokio::sync::{self, MutexGuard, watch};
 use tokio::time::Instant;
 
@@ -19,6 +21,7 @@ use crate::planner::log::Access;
 use crate::repository::Repository;
 use crate::scheduler::counters::SchedulerMetrics;
 use crate::status::BackupStatus;
+use crate::storage::object::Chunks;
 
 /// How often a leader reads the whole catalog if nothing else makes it do so.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(3600);
@@ -35,7 +38,7 @@ pub(super) struct Session<'s> {
     pub stop: watch::Receiver<()>,
     view: sync::Mutex<View>,
     /// The errors and the problems that `last_error` reports, most important first.
-    notices: Mutex<[Option<String>; Notice::COUNT]>,
+    notices: Mutex<BTreeMap<Notice, String>>,
     reporter: Reporter,
 }
 
@@ -60,9 +63,8 @@ pub(super) struct View {
 }
 
 /// A cause of `last_error`.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Notice {
-    /// Has its own watchdog.
     Failure,
     Conflict,
     FailedDrill,
@@ -72,17 +74,15 @@ pub(super) enum Notice {
 }
 
 impl Notice {
-    const COUNT: usize = 6;
-
-    /// The problem of each notice, in order.
-    const PROBLEMS: [Option<ProblemKind>; Self::COUNT] = [
-        None,
-        Some(ProblemKind::BackupConflict),
-        Some(ProblemKind::BackupUnrestorable),
-        Some(ProblemKind::BackupUnrestorable),
-        Some(ProblemKind::BackupDeletionFailing),
-        Some(ProblemKind::BackupDeletionFailing),
-    ];
+    fn problem(self) -> Option<ProblemKind> {
+        match self {
+            // The watchdog reports it.
+            Self::Failure => None,
+            Self::Conflict => Some(ProblemKind::BackupConflict),
+            Self::FailedDrill | Self::Unrestorable => Some(ProblemKind::BackupUnrestorable),
+            Self::Retention | Self::Compaction => Some(ProblemKind::BackupDeletionFailing),
+        }
+    }
 }
 
 impl<'s> Session<'s> {
@@ -121,24 +121,37 @@ impl<'s> Session<'s> {
     /// Sets or clears a notice, and the problem that belongs to it.
     pub fn set_notice(&self, notice: Notice, text: Option<String>) {
         let mut notices = self.notices.lock();
-        notices[notice as usize] = text;
-        let mut findings = Vec::from_iter(
-            notices
-                .iter()
-                .zip(Notice::PROBLEMS)
-                .filter_map(|(text, kind)| kind.zip(text.clone())),
-        );
-        findings.dedup_by_key(|(kind, _)| *kind);
-        self.reporter
-            .report(findings.into_iter().map(|(kind, text)| Finding::new(kind, text)));
+        notices.remove(&notice);
+        notices.extend(text.map(|text| (notice, text)));
+        let mut problems = Vec::from_iter(notices.iter().filter_map(|(it, text)| Some((it.problem()?, text))));
+        problems.dedup_by_key(|(kind, _)| *kind);
+        let findings = problems.into_iter().map(|(kind, text)| Finding::new(kind, text));
+        self.reporter.report(findings);
         self.status.update(|status| {
-            status.error = notices.iter().flatten().next().cloned();
-            status.failed_drill.clone_from(&notices[Notice::FailedDrill as usize]);
+            status.error = notices.values().next().cloned();
+            status.failed_drill = notices.get(&Notice::FailedDrill).cloned();
         });
     }
 
     pub fn has_notice(&self, notice: Notice) -> bool {
-        self.notices.lock()[notice as usize].is_some()
+        self.notices.lock().contains_key(&notice)
+    }
+
+    /// Makes `body` fail as soon as the session stops, which aborts its upload.
+    pub fn abort_on_stop<'c>(&self, body: Chunks<'c>) -> Chunks<'c> {
+        let chunks = stream::try_unfold((body, self.stop.clone()), |(mut body, mut stop)| async move {
+            tokio::select! {
+                biased;
+                _ = stop.changed() => Err(std::io::Error::other("this node is no longer the leader, or is shutting down")),
+                chunk = body.try_next() => Ok(chunk?.map(|chunk| (chunk, (body, stop)))),
+            }
+        });
+        chunks.boxed()
+    }
+
+    /// Returns the database's revision. `watchdog` is suspended, because the wait for the writer has its own problem.
+    pub async fn fetch_revision(&self, watchdog: &Watchdog) -> Result<Revision, Error> {
+        Ok(watchdog.suspend_during(self.node.backups().fetch_revision()).await?)
     }
 
     /// Makes the next call to [`Self::lock`] read the catalog.
@@ -166,8 +179,8 @@ impl<'s> Session<'s> {
         // The other half may have begun a timeline while the caller was waiting for the view.
         let newer = view.revision.take().filter(|known| known.index > revision.index);
         let revision = view.revision.insert(newer.unwrap_or_else(|| revision.clone())).clone();
-        view.catalog
-            .set_database(&revision.lineage, DatabasePosition::new(&revision, 0));
+        let position = DatabasePosition::new(&revision, 0);
+        view.catalog.set_database(&revision.lineage, position);
         for record in Record::list_for(&revision.lineage) {
             // A repair or a retirement matters only as long as its timeline does.
             let is_relevant = view.catalog.histories.timeline(record.timeline()).is_some();

@@ -4,16 +4,17 @@ use std::time::{Duration, SystemTime};
 
 use fake_bucket::{Fault, Object, StoppableTask, TestBucket};
 use protocol::entry::SettingsChange;
-use protocol::request::{RequestKind, Statement};
+use protocol::request::{ReadLevel, RequestKind, Statement};
 use service::testing::{SingleNode, TEST_TIMEOUT, test_options};
 use service::{Caller, ServiceOptions};
+use store::node::ReadRequest;
 use tempfile::NamedTempFile;
 
 use crate::reports::{Listing, Progress, RestoreReport, RestoreRequest, SearchReport, SearchRequest};
 use crate::scheduler::Scheduler;
 use crate::scheduler::counters::SchedulerMetrics;
 use crate::status::AutoBackupState;
-use crate::storage::object::Hasher;
+use crate::storage::object::Digest;
 use crate::timestamp::{format_rfc3339, now_us};
 use crate::{AutoBackup, AutoRestore, Backups, Offline, Restore};
 
@@ -171,6 +172,22 @@ impl Fixture {
         let mut object = self.bucket.object(path).unwrap();
         *object.bytes.last_mut().unwrap() ^= 1;
         self.bucket.put(path, object);
+    }
+
+    /// Flips a bit of `value` in the only requested backup, as if it had flipped in the database. The manifest therefore
+    /// has the hash of the corrupt file.
+    fn corrupt_before_backup(&self, value: &[u8]) {
+        let [file, manifest] = ["_main.gz", "-requested-"].map(|text| self.find_objects(text).remove(0));
+        let mut object = self.bucket.object(&file).unwrap();
+        let intact_hash = Digest::of(&object.bytes).to_hex();
+        let offset = object.bytes.windows(value.len()).rposition(|bytes| bytes == value);
+        object.bytes[offset.unwrap()] ^= 1;
+        let corrupt_hash = Digest::of(&object.bytes).to_hex();
+        self.bucket.put(&file, object);
+        let mut object = self.bucket.object(&manifest).unwrap();
+        let text = String::from_utf8(object.bytes).unwrap();
+        object.bytes = text.replace(&intact_hash, &corrupt_hash).into_bytes();
+        self.bucket.put(&manifest, object);
     }
 
     async fn back_up(&self) {
@@ -372,7 +389,7 @@ async fn failed_drill_is_a_problem_until_an_extra_backup_is_stored() {
             .find_drill_problem()
             .await
             .unwrap()
-            .contains("could not be decompressed")
+            .contains("cannot be decoded")
     );
     fixture.wait_until(|| fixture.has_problem("backup_unrestorable")).await;
     fixture.bucket.fail_uploads(None, 0);
@@ -405,18 +422,7 @@ async fn backup_of_an_unnoticed_corruption_is_bypassed_even_with_force() {
         .await;
     fixture.back_up().await;
     let (_, content) = fixture.write_and_archive("DELETE FROM t WHERE v = 'intact'").await;
-    // The bit flipped before the backup was taken, so the manifest has the hash of the corrupt file.
-    let [file, manifest] = ["_main.gz", "-requested-"].map(|text| fixture.find_objects(text).remove(0));
-    let mut object = fixture.bucket.object(&file).unwrap();
-    let intact_hash = Hasher::hash(&object.bytes).to_hex();
-    let offset = object.bytes.windows(6).rposition(|bytes| bytes == b"intact").unwrap();
-    object.bytes[offset] ^= 1;
-    let corrupt_hash = Hasher::hash(&object.bytes).to_hex();
-    fixture.bucket.put(&file, object);
-    let mut object = fixture.bucket.object(&manifest).unwrap();
-    let text = String::from_utf8(object.bytes).unwrap();
-    object.bytes = text.replace(&intact_hash, &corrupt_hash).into_bytes();
-    fixture.bucket.put(&manifest, object);
+    fixture.corrupt_before_backup(b"intact");
     for is_forced in [false, true] {
         let request = RestoreRequest { is_forced, ..at("") };
         assert_eq!(fixture.restore_offline(&request).await, Ok(content), "{request:?}");
@@ -431,6 +437,31 @@ async fn backup_of_an_unnoticed_corruption_is_bypassed_even_with_force() {
         ..at("")
     };
     assert_ne!(fixture.restore_offline(&request).await.unwrap(), content);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backup_that_fails_the_integrity_check_is_bypassed_although_no_hash_differs() {
+    for later_write in [None, Some("CREATE TABLE other(v)")] {
+        let fixture = Fixture::start(&format!(r#"{CONTINUOUS} "timestamp": true, "no_compress": true,"#)).await;
+        fixture.write("CREATE TABLE t(v UNIQUE)").await;
+        let (written, _) = fixture.write_and_archive("INSERT INTO t VALUES('intact')").await;
+        // The backup includes an entry that changes nothing, and that only the backup causes to be archived.
+        let read = ReadRequest::new(ReadLevel::Strong, TEST_TIMEOUT);
+        fixture.node.node.reader().confirm_read(read).await.unwrap();
+        fixture.back_up().await;
+        assert!(fixture.list().await.backups[1].index > written);
+        if let Some(sql) = later_write {
+            fixture.write(sql).await;
+        }
+        fixture.wait_until_archived().await;
+        fixture.corrupt_before_backup(b"intact");
+        for is_forced in [false, true] {
+            let restored = fixture.restore_offline(&RestoreRequest { is_forced, ..at("") }).await;
+            assert_eq!(restored, Ok(fixture.content_hash().await), "{later_write:?}");
+        }
+        let problem = fixture.find_drill_problem().await.unwrap();
+        assert!(problem.contains("_main.gz fails the integrity check"), "{problem}");
+    }
 }
 
 /// Invariant 8.

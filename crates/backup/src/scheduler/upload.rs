@@ -1,32 +1,34 @@
 //! Stores one backup of the local database: a claim if its name is timestamped, then its file, and last its manifest.
 
-use std::sync::atomic::AtomicU64;
-use std::sync::atomic::Ordering::Relaxed;
+use std::io;
 use std::time::Duration;
 
 use common::duration::format_duration;
-use service::FailureKind;
+use futures_util::{StreamExt, TryStreamExt};
 use service::message::{BackupFormat, BackupRequest};
 use service::transfer::{BackupStream, stream_base_backup, stream_local_backup};
+use service::{FailureKind, ResponseBody};
 use store::events::{Event, EventKind};
 use store::problems::Watchdog;
 use tokio::time::Instant;
 use tracing::{info, warn};
 
 use crate::error::Error;
-use crate::local_database::{abort_on_stop, database_bytes, into_stream, is_database_trusted};
-use crate::names::{Backup, BackupKind, Location, identify_content, identify_release};
+use crate::local_database::{database_bytes, is_database_trusted};
+use crate::names::{Backup, BackupKind, Location, identify_content};
 use crate::repository::Settings;
 use crate::scheduler::session::Session;
-use crate::storage::object::ObjectUpload;
+use crate::storage::object::single_chunk;
 use crate::timestamp::now_us;
 
-/// Seconds between progress log messages during a long backup.
-const PROGRESS_LOG_INTERVAL_S: u64 = 30;
+/// Time between progress log messages during a long backup.
+const PROGRESS_LOG_INTERVAL: Duration = Duration::from_secs(30);
 
 /// How long an unfinished `/db/load` import may go without receiving a chunk before it is aborted. An unfinished import
 /// blocks the backups of a log archive.
 const LOAD_IDLE_TIMEOUT: Duration = Duration::from_secs(600);
+
+pub(super) const LEADER_CHANGED_MESSAGE: &str = "the leader changed before the backup started; try again";
 
 pub(super) struct Uploader<'s> {
     session: &'s Session<'s>,
@@ -58,19 +60,16 @@ impl<'s> Uploader<'s> {
             // The state before a restore is never replayed, so an unfinished load need not block it.
             is_replayable: config.archive_delay.is_some() && kind != BackupKind::Undo,
             is_suspect: !is_database_trusted(node),
-            key: config.repository.destination.key_id(),
-            release: identify_release(),
+            bytes: database_bytes(node),
             ..Backup::default()
         };
         let watchdog = self.watchdog;
         // Vacuuming a large database takes minutes.
         let copy = watchdog.suspend_during(self.start_copy(&backup)).await?;
-        let point = copy
-            .revision
-            .point()
-            .filter(|_| node.archive().leads_timeline(&copy.revision.lineage));
-        backup.point = point
-            .ok_or_else(|| Error::Invalid("the leader changed before the backup started; try again".to_owned()))?;
+        backup.point = match copy.revision.point() {
+            Some(point) if node.archive().leads_timeline(&copy.revision.lineage) => point,
+            _ => return Err(Error::Invalid(LEADER_CHANGED_MESSAGE.to_owned())),
+        };
         backup.clock_us = copy.revision.clock_us;
         backup.content = identify_content(&copy.revision);
         let mut view = session.lock(&copy.revision).await?;
@@ -89,7 +88,9 @@ impl<'s> Uploader<'s> {
         view.catalog.add_backup(backup);
         view.version += 1;
         view.has_uploaded = true;
-        view.extra_reason = view.extra_reason.filter(|_| !backup.is_replayable);
+        if backup.is_replayable {
+            view.extra_reason = None;
+        }
         Ok(backup)
     }
 
@@ -118,10 +119,7 @@ impl<'s> Uploader<'s> {
                 Ok(copy)
             }
             Err(error) if is_vacuumed && error.kind() == FailureKind::DiskFull => {
-                warn!(
-                    why = error.message,
-                    "not enough disk space to vacuum the backup; taking the backup without vacuuming"
-                );
+                warn!(%error, "not enough disk space to vacuum the backup; taking the backup without vacuuming");
                 request.set_form(BackupFormat::Wal);
                 stream_local_backup(node, request).await.map_err(Error::copy)
             }
@@ -139,55 +137,42 @@ impl<'s> Uploader<'s> {
     }
 
     async fn store(&self, mut backup: Backup, copy: BackupStream) -> Result<Backup, Error> {
-        let Session {
-            config, node, status, ..
-        } = self.session;
-        let repository = &config.repository;
-        let destination = &repository.destination;
+        let session = self.session;
+        let (node, repository) = (session.node, session.repository());
         let started = Instant::now();
         let mut claim = None;
-        if config.is_timestamped && backup.kind.is_regular() && !backup.is_suspect {
+        if session.config.is_timestamped && backup.kind.is_regular() && !backup.is_suspect {
             let (record, stamp) = repository.claim_name(backup.point).await?;
             claim = Some(record);
             backup.location = Location::Stamped(stamp);
         }
-        let name = backup.file_name(destination.name());
-        let log_due = AtomicU64::new(PROGRESS_LOG_INTERVAL_S);
-        let upload = ObjectUpload {
-            body: abort_on_stop(self.session.stop.clone(), into_stream(copy.body)),
-            bytes: database_bytes(node),
-            progress: &|sent| {
-                self.watchdog.begin_step(destination.upload_pause_max(sent));
-                status.update(|status| status.uploaded_bytes = Some(sent));
-                let seconds = started.elapsed().as_secs();
-                if seconds >= log_due.load(Relaxed) {
-                    log_due.store(seconds + PROGRESS_LOG_INTERVAL_S, Relaxed);
-                    info!(name, sent, "backup in progress");
-                }
-            },
+        let name = backup.file_name(repository.name());
+        let body = match copy.body {
+            ResponseBody::Complete(bytes) => single_chunk(bytes),
+            ResponseBody::Stream(chunks) => {
+                let to_error = |reason| io::Error::other(format!("could not copy the database: {reason}"));
+                chunks.map_err(move |error| to_error(error.0)).boxed()
+            }
         };
-        let (bytes, digest) = destination.put(&backup.file_path(destination.name()), upload).await?;
-        backup.bytes = bytes;
-        backup.hash = digest.prefix;
-        // The corruption may have been found during the upload.
-        backup.is_suspect |= !is_database_trusted(node);
-        repository
-            .put_manifest(&backup, digest, Settings::of(&copy.revision))
-            .await?;
+        let (mut sent, mut logged_at) = (0, started);
+        let body = session.abort_on_stop(body).inspect_ok(|chunk| {
+            sent += chunk.len() as u64;
+            self.watchdog.begin_step(repository.destination.upload_pause_max(sent));
+            session.status.update(|status| status.uploaded_bytes = Some(sent));
+            if logged_at.elapsed() >= PROGRESS_LOG_INTERVAL {
+                logged_at = Instant::now();
+                info!(name, sent, "backup in progress");
+            }
+        });
+        let is_trusted = || is_database_trusted(node);
+        let stored = repository.put_backup(backup, body.boxed(), Settings::of(&copy.revision), is_trusted);
+        let backup = stored.await?;
         if let Some(claim) = claim {
-            // Retention removes a leftover claim, and reports it if deletions are denied.
-            repository.remove_record(&claim).await.ok();
+            repository.release_claim(&claim).await;
         }
-        let index = backup.point.index;
-        let kind = backup.kind.name();
-        info!(
-            name,
-            kind,
-            bytes,
-            index,
-            took = format_duration(started.elapsed()),
-            "backup uploaded"
-        );
+        let (kind, bytes, index) = (backup.kind.name(), backup.bytes, backup.point.index);
+        let took = format_duration(started.elapsed());
+        info!(name, kind, bytes, index, took, "backup uploaded");
         let detail = format!("{name}, {kind}, {bytes} bytes, at log index {index}");
         node.events()
             .record(Event::info(EventKind::Backup, "backup uploaded").with_detail(detail));

@@ -1,7 +1,7 @@
 //! Loads the credentials for a bucket from the files that the cloud providers' tools write, and reloads them when those
 //! files change.
 
-use std::fmt;
+use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tracing::warn;
 
-use crate::storage::client_settings::invalid_config_message;
+use crate::storage::bucket::invalid_config_message;
 
 #[cfg(test)]
 mod tests;
@@ -22,85 +22,54 @@ mod tests;
 /// A credential provider for Google Cloud Storage.
 pub(crate) type GoogleCredentials = Arc<dyn CredentialProvider<Credential = GcpCredential>>;
 
-/// Builds a client or a credential provider from a credentials file.
-type CredentialsLoader<T> = Box<dyn Fn(&Path) -> ConfigResult<T> + Send + Sync>;
-
 /// A bucket client or credential provider that is rebuilt when its credentials file changes.
 ///
 /// `object_store` finds credentials in the environment, through web identity, and in container and instance metadata.
 /// This module reads the credentials files that the cloud providers' command-line tools write. Those files must be
 /// reloaded, because temporary credentials expire within hours.
 pub(crate) struct BucketAccess<T> {
-    file: Option<(PathBuf, CredentialsLoader<T>)>,
-    current: Mutex<LoadedCredentials<T>>,
+    file: Option<PathBuf>,
+    load: Box<dyn Fn() -> ConfigResult<T> + Send + Sync>,
+    current: Mutex<Loaded<T>>,
 }
 
-struct LoadedCredentials<T> {
+struct Loaded<T> {
     value: T,
     /// The modification time of the file when `value` was loaded.
     modified: Option<SystemTime>,
-    /// Whether a failed reload has already been logged.
-    is_error_logged: bool,
+    /// Whether the last reload has failed, so that only the first failure is logged.
+    is_stale: bool,
 }
 
 impl<T: Clone> BucketAccess<T> {
-    /// Wraps a value that is never reloaded.
-    pub fn fixed(value: T) -> Self {
-        Self {
-            file: None,
-            current: Mutex::new(LoadedCredentials {
-                value,
-                modified: None,
-                is_error_logged: false,
-            }),
-        }
-    }
-
-    /// Loads the value from `path`, and reloads it whenever that file changes.
-    pub fn from_file(
-        path: PathBuf,
-        read: impl Fn(&Path) -> ConfigResult<T> + Send + Sync + 'static,
+    /// Calls `load` now, and whenever `file` changes.
+    pub fn new(
+        file: Option<PathBuf>,
+        load: impl Fn() -> ConfigResult<T> + Send + Sync + 'static,
     ) -> ConfigResult<Self> {
-        let current = LoadedCredentials {
-            modified: modified_time(&path),
-            value: read(&path)?,
-            is_error_logged: false,
-        };
-        Ok(Self {
-            file: Some((path, Box::new(read))),
-            current: Mutex::new(current),
-        })
+        let current = Mutex::new(Loaded {
+            modified: file.as_deref().and_then(modified_time),
+            value: load()?,
+            is_stale: false,
+        });
+        let load = Box::new(load);
+        Ok(Self { file, load, current })
     }
 
     /// Returns the current value. If the file is unreadable or partially written, returns the previous value.
     pub fn current(&self) -> T {
         let mut current = self.current.lock();
-        if let Some((path, read)) = &self.file {
-            let modified = modified_time(path);
-            if modified != current.modified {
-                match read(path) {
-                    Ok(value) => {
-                        *current = LoadedCredentials {
-                            value,
-                            modified,
-                            is_error_logged: false,
-                        }
-                    }
-                    Err(error) if !current.is_error_logged => {
-                        warn!(path = %path.display(), error, "could not reload credentials; using the previous credentials");
-                        current.is_error_logged = true;
-                    }
-                    Err(_) => {}
-                }
+        let modified = self.file.as_deref().and_then(modified_time);
+        if modified != current.modified {
+            let loaded = (self.load)();
+            let was_stale = std::mem::replace(&mut current.is_stale, loaded.is_err());
+            match loaded {
+                Ok(value) => (current.value, current.modified) = (value, modified),
+                Err(_) if was_stale => {}
+                Err(error) => warn!(error, "could not reload credentials; using the previous credentials"),
             }
         }
         current.value.clone()
-    }
-}
-
-impl<T> fmt::Debug for BucketAccess<T> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("BucketAccess")
     }
 }
 
@@ -148,10 +117,8 @@ impl AwsProfile {
             AmazonS3ConfigKey::ContainerCredentialsRelativeUri,
             AmazonS3ConfigKey::ContainerCredentialsFullUri,
         ];
-        if higher_precedence
-            .iter()
-            .any(|key| builder.get_config_value(key).is_some())
-        {
+        let is_set = |key| builder.get_config_value(key).is_some();
+        if higher_precedence.iter().any(is_set) {
             return None;
         }
         let home = || std::env::home_dir().map(|home| home.join(".aws/credentials"));
@@ -163,67 +130,49 @@ impl AwsProfile {
         Some(Self { path, name })
     }
 
-    /// Reads this profile's current credentials from the file at `path`, and adds them to `builder`.
-    pub fn add_credentials(&self, builder: AmazonS3Builder, path: &Path) -> ConfigResult<AmazonS3Builder> {
-        let text = std::fs::read_to_string(path).map_err(|error| error.to_string())?;
-        let key = parse_profile(&text, &self.name).ok_or_else(|| {
-            format!(
-                "no credentials found for profile {} in the AWS shared credentials file",
-                self.name
-            )
-        })?;
-        let builder = builder.with_access_key_id(key.id).with_secret_access_key(key.secret);
-        sanitize_header_values(if key.token.is_empty() {
-            builder
-        } else {
-            builder.with_token(key.token)
-        })
+    /// Reads this profile's current credentials, and adds them to `builder`.
+    pub fn add_credentials(&self, mut builder: AmazonS3Builder) -> ConfigResult<AmazonS3Builder> {
+        let Self { path, name } = self;
+        let text = std::fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))?;
+        let missing = || format!("no credentials found for profile {name} in {}", path.display());
+        for (key, value) in parse_profile(&text, name).ok_or_else(missing)? {
+            builder = builder.with_config(key, value);
+        }
+        sanitize_header_values(builder)
     }
 }
 
-/// S3 credentials from the shared credentials file.
-#[derive(Debug, Default, PartialEq, Eq)]
-struct S3Credentials {
-    id: String,
-    secret: String,
-    token: String,
-}
-
-/// Parses the `name = value` lines in the `[profile]` section of a shared credentials file.
-fn parse_profile(text: &str, profile: &str) -> Option<S3Credentials> {
-    let mut key = S3Credentials::default();
-    let mut in_section = false;
+/// Returns the credentials in the `name = value` lines of the `[profile]` section of a shared credentials file, or
+/// `None` if they are incomplete.
+fn parse_profile<'t>(text: &'t str, profile: &str) -> Option<HashMap<AmazonS3ConfigKey, &'t str>> {
+    use AmazonS3ConfigKey::{AccessKeyId, SecretAccessKey, Token};
+    let mut credentials = HashMap::new();
+    let mut section = "";
     for line in text.lines().map(str::trim) {
         if let Some(name) = line.strip_prefix('[').and_then(|line| line.strip_suffix(']')) {
-            in_section = name.trim() == profile;
-            continue;
-        }
-        if !in_section {
-            continue;
-        }
-        let Some((name, value)) = line.split_once('=') else {
-            continue;
-        };
-        let value = value.trim().to_owned();
-        match name.trim() {
-            "aws_access_key_id" => key.id = value,
-            "aws_secret_access_key" => key.secret = value,
-            "aws_session_token" => key.token = value,
-            _ => {}
+            section = name.trim();
+        } else if section == profile
+            && let Some((name, value)) = line.split_once('=')
+            && let Ok(key @ (AccessKeyId | SecretAccessKey | Token)) = name.trim().parse()
+            && !value.is_empty()
+        {
+            credentials.insert(key, value.trim());
         }
     }
-    (!key.id.is_empty() && !key.secret.is_empty()).then_some(key)
+    (credentials.contains_key(&AccessKeyId) && credentials.contains_key(&SecretAccessKey)).then_some(credentials)
 }
 
-/// Creates a Google credential provider from a service account key file.
-pub(crate) fn load_google_credentials(path: &str) -> ConfigResult<BucketAccess<GoogleCredentials>> {
-    BucketAccess::from_file(PathBuf::from(path), |path| {
-        let builder = GoogleCloudStorageBuilder::new()
-            .with_bucket_name("any")
-            .with_service_account_key(read_service_account(path)?);
-        Ok(Arc::clone(
-            builder.build().map_err(invalid_config_message)?.credentials(),
-        ))
+/// Creates a Google credential provider from the service account key file at `path`, or from the machine's credentials
+/// if `path` is empty.
+pub(crate) fn load_google_credentials(path: String) -> ConfigResult<BucketAccess<GoogleCredentials>> {
+    let file = (!path.is_empty()).then(|| PathBuf::from(path));
+    BucketAccess::new(file.clone(), move || {
+        let mut builder = GoogleCloudStorageBuilder::new().with_bucket_name("any");
+        if let Some(path) = &file {
+            builder = builder.with_service_account_key(read_service_account(path)?);
+        }
+        let client = builder.build().map_err(invalid_config_message)?;
+        Ok(Arc::clone(client.credentials()))
     })
 }
 

@@ -2,20 +2,20 @@
 
 use std::collections::BinaryHeap;
 use std::fs::{self, DirBuilder, File};
-use std::io::{self, Read, Write};
-use std::os::unix::fs::DirBuilderExt;
+use std::io::{self, Write};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use chrono::{DateTime, Utc};
+use chrono::Utc;
 use common::config_file::{ConfigObject, ConfigResult};
-use futures_util::{StreamExt, stream};
+use futures_util::TryStreamExt;
 use serde_json::json;
 use tempfile::NamedTempFile;
 
-use crate::blocking::run_blocking;
-use crate::error::{Error, StorageError};
-use crate::storage::object::{Download, ListedObject, ObjectUpload, Page};
+use crate::blocking::{read_chunks, run_blocking};
+use crate::error::Error;
+use crate::storage::object::{Chunks, ListedObject, Objects, Page, paginate, single_chunk};
 
 /// The file that describes the latest backup, as in rqlite.
 const METADATA_FILE: &str = "METADATA.json";
@@ -28,9 +28,6 @@ const PAGE_SIZE_MAX: usize = 100_000;
 /// The suffix of temporary files that are still being written.
 const TEMP_SUFFIX: &str = ".unfinished";
 
-/// Number of bytes that are read at a time from a file in a backup directory.
-const FILE_READ_CHUNK_BYTES: u64 = 256 * 1024;
-
 /// A temporary file older than this is considered abandoned, because no backup takes this long to write.
 const TEMP_FILE_AGE_MAX: Duration = Duration::from_secs(24 * 3600);
 
@@ -42,7 +39,7 @@ const TEMP_FILE_AGE_MAX: Duration = Duration::from_secs(24 * 3600);
 ///  DIR/.….unfinished      temporary files, including files destined for a subdirectory
 /// ```
 #[derive(Debug)]
-pub(super) struct Directory {
+pub(crate) struct Directory {
     pub dir: PathBuf,
 }
 
@@ -55,83 +52,57 @@ impl Directory {
             return Err("`dir` must be an absolute path".to_owned());
         }
         if name.contains(['/', '\\']) || name.contains("..") || name == METADATA_FILE {
-            return Err(
-                "`name` must be a plain file name: it must not contain slashes or \"..\", and must not be \
-                 METADATA.json"
-                    .to_owned(),
-            );
+            return Err(format!(
+                "`name` must be a plain file name: it must not contain slashes or \"..\", and must not be {METADATA_FILE}"
+            ));
         }
         Ok(Self { dir })
     }
 
     /// Creates the directory if necessary, and checks that it is writable.
     pub fn check_writable(&self) -> ConfigResult<()> {
-        let created = DirBuilder::new().recursive(true).mode(0o755).create(&self.dir);
-        let probed = created.and_then(|()| create_temp_file(&self.dir).map(drop));
+        let probed = self.create_temp_file(&self.dir).map(drop);
         probed.map_err(|error| format!("`dir`: could not write to {}: {error}", self.dir.display()))
     }
 
-    pub async fn list(&self) -> Result<Vec<ListedObject>, Error> {
-        Ok(self.list_first("", "", usize::MAX).await?.objects)
+    /// Creates the directory `target_dir`, and a temporary file that only its owner can access. The file is deleted on
+    /// drop.
+    fn create_temp_file(&self, target_dir: &Path) -> io::Result<NamedTempFile> {
+        DirBuilder::new().recursive(true).mode(0o755).create(target_dir)?;
+        let mut builder = tempfile::Builder::new();
+        builder.prefix(".").suffix(TEMP_SUFFIX).tempfile_in(&self.dir)
     }
 
-    /// See [`super::Destination::list_dir`].
-    pub async fn list_page(&self, dir: &str, after: &str) -> Result<Page, Error> {
+    pub(super) fn list(&self, dir: &str, offset: &str) -> Objects<'static> {
+        let dir = self.dir.join(dir);
         let count = (memory::limit() / MEMORY_BYTES_PER_LISTED_OBJECT).clamp(1, PAGE_SIZE_MAX);
-        self.list_first(dir, after, count).await
+        paginate(offset.to_owned(), move |after| {
+            let dir = dir.clone();
+            run_blocking(move || list_page(&dir, &after, count, 3))
+        })
     }
 
-    async fn list_first(&self, dir: &str, after: &str, count: usize) -> Result<Page, Error> {
-        let path = self.dir.join(dir);
-        let what = format!("list {}", path.display());
-        let after = after.to_owned();
-        let page = run_blocking(move || list_dir(&path, &after, count, 3)).await;
-        page.map_err(Error::file(what))
+    pub fn get(&self, name: &str) -> io::Result<Chunks<'static>> {
+        File::open(self.dir.join(name)).map(read_chunks)
     }
 
-    /// Streams the file called `name`.
-    pub fn get(&self, name: &str) -> Result<Download, Error> {
+    /// Writes the object to a temporary file, fsyncs it, renames it to `name`, and fsyncs its directory.
+    pub async fn put(&self, name: &str, mut body: Chunks<'_>) -> io::Result<()> {
         let path = self.dir.join(name);
-        let file = File::open(&path).map_err(Error::file(format!("read {}", path.display())))?;
-        Ok(Box::pin(stream::try_unfold(file, |file| async move {
-            let read = run_blocking(move || {
-                let mut bytes = Vec::new();
-                (&file).take(FILE_READ_CHUNK_BYTES).read_to_end(&mut bytes)?;
-                Ok((bytes, file))
-            });
-            let (bytes, file) = read
-                .await
-                .map_err(|error| StorageError::from_message(error.to_string()))?;
-            Ok((!bytes.is_empty()).then(|| (bytes.into(), file)))
-        })))
-    }
-
-    /// Writes the object to a temporary file, fsyncs it and renames it to `name`.
-    pub async fn put(&self, name: &str, upload: ObjectUpload<'_>) -> Result<u64, Error> {
-        let path = self.dir.join(name);
-        let what = || format!("write {}", path.display());
         let dir = path.parent().unwrap_or(&self.dir).to_owned();
-        let created = DirBuilder::new().recursive(true).mode(0o755).create(&dir);
-        let mut file = created
-            .and_then(|()| create_temp_file(&self.dir))
-            .map_err(Error::file(what()))?;
-        let mut body = upload.body;
-        let mut sent = 0;
-        while let Some(chunk) = body.next().await {
-            let chunk = chunk.map_err(|error| Error::Copy(error.0))?;
-            sent += chunk.len() as u64;
-            file = run_blocking(move || file.write_all(&chunk).map(|()| file))
-                .await
-                .map_err(Error::file(what()))?;
-            (upload.progress)(sent);
+        let mut file = self.create_temp_file(&dir)?;
+        while let Some(chunk) = body.try_next().await? {
+            file = run_blocking(move || file.write_all(&chunk).map(|()| file)).await?;
         }
-        let written = path.clone();
-        let finished = run_blocking(move || persist_durably(file, &dir, &written));
-        finished.await.map_err(Error::file(what()))?;
-        Ok(sent)
+        let persisting = run_blocking(move || {
+            file.as_file().sync_all()?;
+            file.persist(path)?;
+            File::open(dir)?.sync_all()
+        });
+        persisting.await
     }
 
-    /// Writes rqlite's description of the latest backup, and removes abandoned temporary files.
+    /// Records for rqlite's tools that the file `name` is the latest backup, and removes abandoned temporary files.
     pub async fn announce(&self, name: &str, index: u64) -> Result<(), Error> {
         remove_abandoned_files(&self.dir);
         let metadata = json!({
@@ -139,25 +110,16 @@ impl Directory {
             "timestamp": Utc::now().timestamp_millis(),
             "name": self.dir.join(name).to_string_lossy(),
         });
-        let upload = ObjectUpload::from_bytes(metadata.to_string().into());
-        self.put(METADATA_FILE, upload).await.map(drop)
-    }
-
-    pub fn remove(&self, name: &str) -> Result<(), Error> {
-        let path = self.dir.join(name);
-        fs::remove_file(&path).map_err(Error::file(format!("remove {}", path.display())))
+        let put = self.put(METADATA_FILE, single_chunk(metadata.to_string())).await;
+        put.map_err(Error::file(format!("write {}/{METADATA_FILE}", self.dir.display())))
     }
 }
 
 /// Returns the first `count` files in `dir` whose names sort after `after`. Starts over if a file vanishes, up to
 /// `attempts` times in total.
-fn list_dir(dir: &Path, after: &str, count: usize, attempts: u32) -> io::Result<Page> {
-    let mut page = Page {
-        objects: Vec::new(),
-        is_last: true,
-    };
+pub(super) fn list_page(dir: &Path, after: &str, count: usize, attempts: u32) -> io::Result<Page> {
     let entries = match fs::read_dir(dir) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(page),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Page::default()),
         entries => entries?,
     };
     let mut names = BinaryHeap::<String>::new();
@@ -168,37 +130,27 @@ fn list_dir(dir: &Path, after: &str, count: usize, attempts: u32) -> io::Result<
         }
         if names.len() < count {
             names.push(name);
-            continue;
-        }
-        page.is_last = false;
-        if let Some(mut largest) = names.peek_mut().filter(|largest| name < **largest) {
+        } else if let Some(mut largest) = names.peek_mut().filter(|largest| name < **largest) {
             *largest = name;
         }
     }
-    for name in names.into_sorted_vec() {
+    let names = names.into_sorted_vec();
+    let next = names.get(count - 1).cloned();
+    let mut objects = Vec::new();
+    for name in names {
         match fs::metadata(dir.join(&name)) {
-            Ok(file) => page.objects.push(ListedObject {
-                modified_us: DateTime::<Utc>::from(file.modified()?).timestamp_micros(),
-                bytes: file.len(),
+            Ok(file) => objects.push(ListedObject {
                 name,
+                bytes: file.len(),
+                version: format!("{}.{} {}", file.mtime(), file.mtime_nsec(), file.ino()),
             }),
-            // A compaction may have replaced the file with one that this listing has missed.
-            Err(error) if error.kind() == io::ErrorKind::NotFound && attempts > 1 => {
-                return list_dir(dir, after, count, attempts - 1);
-            }
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(error) => return Err(error),
+            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+            // A compaction may have replaced the file with another file that this listing has missed.
+            Err(_) if attempts > 1 => return list_page(dir, after, count, attempts - 1),
+            Err(_) => {}
         }
     }
-    Ok(page)
-}
-
-/// Creates a temporary file that only its owner can access. The file is deleted on drop.
-fn create_temp_file(dir: &Path) -> io::Result<NamedTempFile> {
-    tempfile::Builder::new()
-        .prefix(".")
-        .suffix(TEMP_SUFFIX)
-        .tempfile_in(dir)
+    Ok((objects, next))
 }
 
 /// Deletes temporary files left by killed processes. Recent files are kept, because another node may be writing them.
@@ -214,11 +166,4 @@ fn remove_abandoned_files(dir: &Path) {
             fs::remove_file(entry.path()).ok();
         }
     }
-}
-
-/// Fsyncs the file, renames it to `path`, and fsyncs the directory.
-fn persist_durably(file: NamedTempFile, dir: &Path, path: &Path) -> io::Result<()> {
-    file.as_file().sync_all()?;
-    file.persist(path)?;
-    File::open(dir)?.sync_all()
 }

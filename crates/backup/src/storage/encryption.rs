@@ -1,8 +1,6 @@
 //! Streaming encryption of backups with the `age` crate, so that the `age` tool can also decrypt them.
 //!
-//! Encryption needs only a public key, so a node can take backups without having the secret key. The crate's
-//! synchronous reader and writer are connected to asynchronous streams through a [`Pipe`], one chunk at a time, which
-//! keeps memory use independent of the size of the backup.
+//! Encryption needs only a public key, so a node can take backups without having the secret key.
 //!
 //! Invariants:
 //! * Decryption returns only authenticated bytes, and truncation is an error.
@@ -14,9 +12,8 @@
     reason = "age prefers post-quantum keys, which versions of the `age` tool before 1.3 cannot use"
 )]
 
-use std::fmt;
 use std::fs::{File, OpenOptions};
-use std::io::{self, Read, Write};
+use std::io::{self, BufReader, Cursor, Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::sync::Arc;
@@ -24,15 +21,13 @@ use std::sync::Arc;
 use age::secrecy::ExposeSecret;
 use age::x25519::{Identity, Recipient};
 use age::{DecryptError, Decryptor, Encryptor};
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::Bytes;
 use common::config_file::ConfigResult;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use parking_lot::{Mutex, MutexGuard};
-use service::BodyStream;
-use service::TruncatedBody;
+use parking_lot::Mutex;
 
-use crate::error::{Error, StorageError};
-use crate::storage::object::{Download, Hasher};
+use crate::error::Error;
+use crate::storage::object::{Chunks, Digest};
 
 #[cfg(test)]
 mod tests;
@@ -43,25 +38,7 @@ const MAGIC: &[u8] = b"age-encryption.org/v1\n";
 /// Maximum length of a header. A header needs about 100 bytes for each recipient.
 const HEADER_BYTES_MAX: usize = 16 * 1024;
 
-const CORRUPT_ERROR: StorageError =
-    StorageError::Encryption("decryption failed because the object is corrupt or truncated");
-
-const NO_KEY_ERROR: StorageError = StorageError::Encryption(
-    "object is encrypted; set `key_file` in the configuration file to the path of the key that encrypted the object",
-);
-
-const NO_SECRET_KEY_ERROR: StorageError = StorageError::Encryption(
-    "object is encrypted, but `key_file` contains only public keys; use a file that contains the secret key \
-     (AGE-SECRET-KEY-1…)",
-);
-
-const WRONG_KEY_ERROR: StorageError =
-    StorageError::Encryption("object was encrypted with a key that is not in `key_file`");
-
-const NOT_ENCRYPTED_ERROR: StorageError = StorageError::Encryption(
-    "object is not encrypted, so its origin cannot be trusted; remove `key_file` from the configuration file to read \
-     the object anyway",
-);
+const CORRUPT_MESSAGE: &str = "decryption failed because the object is corrupt or truncated";
 
 /// An X25519 key from a file in the format of `age-keygen`.
 #[derive(Clone)]
@@ -95,7 +72,7 @@ impl EncryptionKey {
 
     /// Returns the key's ID, which object names contain. It is never 0, and does not reveal the public key.
     pub fn id(&self) -> u32 {
-        ((Hasher::hash(self.public.to_string().as_bytes()).to_id() >> 32) as u32).max(1)
+        ((Digest::of(self.public.to_string().as_bytes()).to_id() >> 32) as u32).max(1)
     }
 
     /// Returns whether this key can decrypt.
@@ -105,35 +82,21 @@ impl EncryptionKey {
 
     /// Encrypts a stream with this public key, so that only the matching secret key can decrypt it. If `body` fails,
     /// the final chunk is not written, so the output cannot be mistaken for a complete file.
-    pub fn encrypt(&self, body: BodyStream) -> BodyStream {
-        let failed = |error: io::Error| TruncatedBody(format!("could not encrypt the backup: {error}"));
-        let ciphertext = Pipe::default();
+    pub fn encrypt<'c>(&self, body: Chunks<'c>) -> io::Result<Chunks<'c>> {
+        let output = SharedBuffer::default();
         let encryptor = Encryptor::with_recipients([&self.public as &dyn age::Recipient].into_iter());
-        let writer = encryptor
-            .map_err(io::Error::other)
-            .and_then(|encryptor| encryptor.wrap_output(ciphertext.clone()));
-        let writer = match writer {
-            Ok(writer) => writer,
-            Err(error) => return Box::pin(stream::iter([Err(failed(error))])),
-        };
-        let chunks = stream::try_unfold(Some((body, writer, ciphertext)), move |state| async move {
-            let Some((mut body, mut writer, ciphertext)) = state else {
+        let writer = encryptor.map_err(io::Error::other)?.wrap_output(output.clone())?;
+        let chunks = stream::try_unfold(Some((body, writer, output)), |state| async move {
+            let Some((mut body, mut writer, output)) = state else {
                 return Ok(None);
             };
             let Some(chunk) = body.try_next().await? else {
-                writer.finish().map_err(failed)?;
-                return Ok(Some((ciphertext.take_all(), None)));
+                return Ok(Some((writer.finish()?.take_all(), None)));
             };
-            writer.write_all(&chunk).map_err(failed)?;
-            Ok(Some((ciphertext.take_all(), Some((body, writer, ciphertext)))))
+            writer.write_all(&chunk)?;
+            Ok(Some((output.take_all(), Some((body, writer, output)))))
         });
-        Box::pin(chunks.try_filter(|chunk| std::future::ready(!chunk.is_empty())))
-    }
-}
-
-impl fmt::Debug for EncryptionKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("EncryptionKey")
+        Ok(chunks.boxed())
     }
 }
 
@@ -149,11 +112,8 @@ pub fn create_key_file(path: &Path) -> Result<String, Error> {
     let write = || {
         let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
         let now = chrono::Utc::now().format("%Y-%m-%dT%H:%M:%SZ");
-        write!(
-            file,
-            "# created: {now}\n# public key: {public}\n{}\n",
-            secret.expose_secret()
-        )?;
+        let secret = secret.expose_secret();
+        writeln!(file, "# created: {now}\n# public key: {public}\n{secret}")?;
         file.sync_all()?;
         let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty());
         File::open(dir.unwrap_or(Path::new(".")))?.sync_all()
@@ -162,101 +122,66 @@ pub fn create_key_file(path: &Path) -> Result<String, Error> {
     Ok(public)
 }
 
-/// Decrypts a download with one of `keys`. If `keys` is empty, the download must be unencrypted and is passed through.
-pub(crate) fn decrypt(keys: Vec<EncryptionKey>, body: Download) -> Download {
-    Box::pin(stream::once(read_header(keys, body)).try_flatten())
-}
-
-/// Checks the encryption header at the start of `body` against `keys`, and returns the stream of plaintext.
-async fn read_header(keys: Vec<EncryptionKey>, body: Download) -> Result<Download, StorageError> {
-    let mut body = body.fuse();
-    let mut start = BytesMut::new();
-    let wanted_bytes = if keys.is_empty() { MAGIC.len() } else { HEADER_BYTES_MAX };
-    while start.len() < wanted_bytes
-        && let Some(chunk) = body.try_next().await?
-    {
-        start.extend_from_slice(&chunk);
-    }
-    match (start.starts_with(MAGIC), keys.is_empty()) {
-        (false, true) => {
-            let start = (!start.is_empty()).then(|| Ok(start.freeze()));
-            return Ok(Box::pin(stream::iter(start).chain(body)));
-        }
-        (false, false) => return Err(NOT_ENCRYPTED_ERROR),
-        (true, true) => return Err(NO_KEY_ERROR),
-        (true, false) if !keys.iter().any(EncryptionKey::has_secret) => return Err(NO_SECRET_KEY_ERROR),
-        (true, false) => {}
-    }
+/// Decrypts `input` with one of `keys`. If `keys` is empty, `input` must be unencrypted and is passed through.
+///
+/// # Errors
+///
+/// Fails with [`io::ErrorKind::InvalidData`] and a hint if the keys do not match the input.
+pub(crate) fn decrypt<'r>(keys: &[EncryptionKey], mut input: impl Read + 'r) -> io::Result<Box<dyn Read + 'r>> {
+    let start = read_start(&mut input, if keys.is_empty() { MAGIC.len() } else { HEADER_BYTES_MAX })?;
+    let is_encrypted = start.starts_with(MAGIC);
     // The header is not authenticated until it has been parsed, so limit how much data the parser can see.
-    let ciphertext = Pipe::default();
-    ciphertext.push(&start.split_to(start.len().min(HEADER_BYTES_MAX)));
-    let identities = keys
-        .iter()
-        .filter_map(|key| Some(key.secret.as_ref()? as &dyn age::Identity));
-    let reader = Decryptor::new_buffered(io::BufReader::new(ciphertext.clone()));
-    let mut reader = match reader.and_then(|decryptor| decryptor.decrypt(identities)) {
-        Ok(reader) => reader,
-        Err(DecryptError::NoMatchingKeys) => return Err(WRONG_KEY_ERROR),
-        Err(_) => return Err(CORRUPT_ERROR),
+    let mut lines = start.split_inclusive(|byte| *byte == b'\n');
+    let has_header_end = lines.any(|line| line.starts_with(b"--- ") && line.ends_with(b"\n"));
+    let input = Cursor::new(start).chain(input);
+    let secrets = Vec::from_iter(keys.iter().filter_map(|key| key.secret.as_ref()));
+    let problem = match (is_encrypted, keys.is_empty()) {
+        (false, true) => return Ok(Box::new(input)),
+        (false, false) => {
+            "object is not encrypted, so its origin cannot be trusted; remove `key_file` from the configuration file \
+             to read the object anyway"
+        }
+        (true, true) => {
+            "object is encrypted; set `key_file` in the configuration file to the path of the key that encrypted the \
+             object"
+        }
+        (true, false) if secrets.is_empty() => {
+            "object is encrypted, but `key_file` contains only public keys; use a file that contains the secret key \
+             (AGE-SECRET-KEY-1…)"
+        }
+        (true, false) if !has_header_end => CORRUPT_MESSAGE,
+        (true, false) => {
+            let identities = secrets.into_iter().map(|secret| secret as &dyn age::Identity);
+            match Decryptor::new_buffered(BufReader::new(input)).and_then(|it| it.decrypt(identities)) {
+                Ok(reader) => return Ok(Box::new(reader)),
+                Err(DecryptError::NoMatchingKeys) => "object was encrypted with a key that is not in `key_file`",
+                Err(_) => CORRUPT_MESSAGE,
+            }
+        }
     };
-    ciphertext.push(&start);
-    // `None` marks the end of the download, at which point the reader verifies that the file is complete.
-    let input = body.map_ok(Some).chain(stream::iter([Ok(None)]));
-    let chunks = input.map(move |chunk| {
-        match chunk? {
-            Some(chunk) => ciphertext.push(&chunk),
-            None => ciphertext.lock().is_closed = true,
-        }
-        let mut plaintext = Vec::new();
-        match reader.read_to_end(&mut plaintext) {
-            Err(error) if error.kind() != io::ErrorKind::WouldBlock => Err(CORRUPT_ERROR),
-            _ => Ok(Bytes::from(plaintext)),
-        }
-    });
-    Ok(Box::pin(
-        chunks.try_filter(|chunk| std::future::ready(!chunk.is_empty())),
-    ))
+    Err(io::Error::new(io::ErrorKind::InvalidData, problem))
 }
 
-/// An in-memory byte queue that all of its clones share. Reading from an empty queue fails with
-/// [`io::ErrorKind::WouldBlock`] until the queue is closed. age's reader keeps its position after that error.
+/// Reads the first `length` bytes of `input`, or fewer if it ends.
+pub(crate) fn read_start(input: impl Read, length: usize) -> io::Result<Vec<u8>> {
+    let mut start = Vec::new();
+    input.take(length as u64).read_to_end(&mut start)?;
+    Ok(start)
+}
+
+/// Collects the output of age's writer, which does not give access to the buffer that it owns.
 #[derive(Clone, Default)]
-struct Pipe(Arc<Mutex<PipeState>>);
+struct SharedBuffer(Arc<Mutex<Vec<u8>>>);
 
-#[derive(Default)]
-struct PipeState {
-    bytes: BytesMut,
-    is_closed: bool,
-}
-
-impl Pipe {
-    fn lock(&self) -> MutexGuard<'_, PipeState> {
-        self.0.lock()
-    }
-
-    fn push(&self, bytes: &[u8]) {
-        self.lock().bytes.extend_from_slice(bytes);
-    }
-
+impl SharedBuffer {
     fn take_all(&self) -> Bytes {
-        self.lock().bytes.split().freeze()
+        std::mem::take(&mut *self.0.lock()).into()
     }
 }
 
-impl Read for Pipe {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let mut state = self.lock();
-        if state.bytes.is_empty() && !state.is_closed {
-            return Err(io::ErrorKind::WouldBlock.into());
-        }
-        (&mut state.bytes).reader().read(buffer)
-    }
-}
-
-impl Write for Pipe {
+impl Write for SharedBuffer {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.push(bytes);
-        Ok(bytes.len())
+        self.0.lock().write(bytes)
     }
 
     fn flush(&mut self) -> io::Result<()> {

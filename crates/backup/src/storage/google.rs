@@ -6,24 +6,22 @@
 //!
 //! Source: <https://cloud.google.com/storage/docs/resumable-uploads>.
 
-use std::sync::Arc;
+use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
-use chrono::DateTime;
 use common::config_file::{ConfigObject, ConfigResult};
 use common::{Backoff, root_cause};
-use futures_util::{StreamExt, stream};
-use object_store::gcp::GoogleCloudStorageBuilder;
-use reqwest::{Method, RequestBuilder, Response, StatusCode, redirect};
+use futures_util::{StreamExt, TryStreamExt, stream};
+use reqwest::{RequestBuilder, Response, StatusCode, redirect};
 use serde_json::{Value, json};
 
-use crate::error::StorageError;
-use crate::storage::client_settings::{
-    CONNECT_TIMEOUT, PART_BYTES_MIN, REQUEST_RETRIES_MAX, invalid_config_message, with_default_scheme,
+use crate::storage::bucket::{
+    CONNECT_TIMEOUT, PART_BYTES_MIN, REQUEST_RETRIES_MAX, client_error, invalid_config_message, response_error,
+    with_default_scheme,
 };
 use crate::storage::credentials::{BucketAccess, GoogleCredentials, load_google_credentials};
-use crate::storage::object::{Download, LIST_PAGE_SIZE, ListedObject, ObjectUpload, Page};
+use crate::storage::object::{Chunks, ListedObject, Objects, Page, paginate};
 
 /// The base URL of Google Cloud Storage, which is used unless another endpoint is configured.
 const DEFAULT_ENDPOINT: &str = "https://storage.googleapis.com";
@@ -32,12 +30,13 @@ const DEFAULT_ENDPOINT: &str = "https://storage.googleapis.com";
 const INITIAL_RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// A Google Cloud Storage bucket.
-#[derive(Clone, Debug)]
-pub(crate) struct GoogleBucket {
+pub(super) struct GoogleBucket {
+    pub bucket: String,
     client: reqwest::Client,
-    access: Arc<BucketAccess<GoogleCredentials>>,
-    endpoint: String,
-    bucket: String,
+    access: BucketAccess<GoogleCredentials>,
+    /// The URL of the bucket's collection of objects.
+    objects_url: String,
+    upload_url: String,
 }
 
 impl GoogleBucket {
@@ -48,323 +47,197 @@ impl GoogleBucket {
         // rqlite's configuration files include `project_id`. We do not need its value, but reading the field prevents
         // an "unknown field" warning.
         sub.string("project_id")?;
-        let key = sub.string("credentials_path")?;
-        let access = if key.is_empty() {
-            let builder = GoogleCloudStorageBuilder::new().with_bucket_name(&bucket);
-            BucketAccess::fixed(Arc::clone(
-                builder.build().map_err(invalid_config_message)?.credentials(),
-            ))
-        } else {
-            load_google_credentials(&key)?
-        };
         let client = reqwest::Client::builder()
             .connect_timeout(CONNECT_TIMEOUT)
             .read_timeout(timeout)
             // In a resumable upload, status 308 acknowledges a part and is not a redirect.
             .redirect(redirect::Policy::none());
-        let endpoint = with_default_scheme(&sub.string("endpoint")?);
+        let endpoint = match sub.string("endpoint")?.trim_end_matches('/') {
+            "" => DEFAULT_ENDPOINT.to_owned(),
+            endpoint => with_default_scheme(endpoint),
+        };
+        let path = format!("storage/v1/b/{}/o", percent_encode(&bucket));
         Ok(Self {
-            client: client
-                .build()
-                .map_err(|error| format!("invalid `sub` configuration: {error}"))?,
-            access: Arc::new(access),
-            endpoint: if endpoint.is_empty() {
-                DEFAULT_ENDPOINT.to_owned()
-            } else {
-                endpoint.trim_end_matches('/').to_owned()
-            },
             bucket,
+            client: client.build().map_err(invalid_config_message)?,
+            access: load_google_credentials(sub.string("credentials_path")?)?,
+            objects_url: format!("{endpoint}/{path}"),
+            upload_url: format!("{endpoint}/upload/{path}"),
         })
     }
 
-    /// Lists the objects directly under `prefix`.
-    pub async fn list(&self, prefix: &str) -> Result<Vec<ListedObject>, StorageError> {
-        self.list_starting_at(prefix, "", usize::MAX).await
-    }
-
-    /// Like [`Self::list`], but returns only names that sort after `after`, and stops once it has found at least
-    /// [`LIST_PAGE_SIZE`] objects.
-    pub async fn list_page(&self, prefix: &str, after: &str) -> Result<Page, StorageError> {
-        let mut objects = self.list_starting_at(prefix, after, LIST_PAGE_SIZE).await?;
-        let is_last = objects.len() < LIST_PAGE_SIZE;
-        objects.retain(|listed| listed.name.strip_prefix(prefix) != Some(after));
-        Ok(Page { objects, is_last })
-    }
-
-    /// Lists the objects under `prefix`, starting at the name `first`. Stops once it has found at least `limit`
-    /// objects.
-    async fn list_starting_at(
-        &self,
-        prefix: &str,
-        first: &str,
-        limit: usize,
-    ) -> Result<Vec<ListedObject>, StorageError> {
-        let mut names = Vec::new();
-        let mut page_token = String::new();
-        let start = if first.is_empty() {
-            String::new()
-        } else {
-            format!("&startOffset={}", percent_encode(&format!("{prefix}{first}")))
-        };
-        loop {
-            let query = format!(
-                "?delimiter=/&prefix={}&pageToken={}{start}",
-                percent_encode(prefix),
-                percent_encode(&page_token)
-            );
-            let response = self.send(Method::GET, &self.object_collection_url(&query)).await?;
-            let listed = parse_json(response).await?;
-            let items = listed["items"].as_array().into_iter().flatten();
-            names.extend(items.filter_map(parse_listed_object));
-            match listed["nextPageToken"].as_str() {
-                Some(next) if !next.is_empty() && names.len() < limit => page_token = next.to_owned(),
-                _ => return Ok(names),
-            }
+    /// Lists the objects directly under `prefix`, starting at the name `offset`.
+    pub fn list(&self, prefix: &str, offset: &str) -> Objects<'_> {
+        let mut url = format!("{}?delimiter=/&prefix={}", self.objects_url, percent_encode(prefix));
+        if !offset.is_empty() {
+            url = format!("{url}&startOffset={}", percent_encode(&format!("{prefix}{offset}")));
         }
+        let fetch_page = move |token: String| self.fetch_page(format!("{url}&pageToken={}", percent_encode(&token)));
+        paginate(String::new(), fetch_page)
     }
 
-    pub async fn put(&self, path: &str, upload: ObjectUpload<'_>) -> Result<u64, StorageError> {
+    async fn fetch_page(&self, url: String) -> io::Result<Page> {
+        let body = self.send(self.client.get(url)).await?.bytes().await;
+        let page: Value = serde_json::from_slice(&body.map_err(transport_error)?)
+            .map_err(|_| io::Error::other("Google Cloud Storage returned invalid JSON"))?;
+        let to_object = |item: &Value| {
+            Some(ListedObject {
+                name: item["name"].as_str()?.rsplit('/').next()?.to_owned(),
+                bytes: item["size"].as_str().and_then(|size| size.parse().ok()).unwrap_or(0),
+                version: format!("{} {}", item["updated"], item["generation"]),
+            })
+        };
+        let objects = page["items"].as_array().into_iter().flatten().filter_map(to_object);
+        let next = page["nextPageToken"].as_str().filter(|token| !token.is_empty());
+        Ok((objects.collect(), next.map(str::to_owned)))
+    }
+
+    pub async fn put(&self, path: &str, body: Chunks<'_>) -> io::Result<()> {
         let mut session = None;
-        let result = self.put_parts(path, upload, &mut session).await;
+        let result = self.put_parts(&json!({"name": path}), body, &mut session).await;
         if let (Err(_), Some(url)) = (&result, session) {
             // Cancel the upload session. Errors are ignored, because an abandoned session costs nothing and expires
             // after a week.
-            self.send(Method::DELETE, &url).await.ok();
+            self.send(self.client.delete(url)).await.ok();
         }
         result
     }
 
     /// Uploads the body in as many parts as needed. If a resumable session is started, its URL is stored in `session`,
     /// so that the caller can cancel the session after an error.
-    async fn put_parts(
-        &self,
-        path: &str,
-        upload: ObjectUpload<'_>,
-        session: &mut Option<String>,
-    ) -> Result<u64, StorageError> {
-        let metadata = json!({"name": path});
-        let part_bytes = usize::try_from(PART_BYTES_MIN).unwrap_or(usize::MAX);
-        let mut body = upload.body;
-        let mut buffer = Vec::with_capacity(part_bytes);
+    async fn put_parts(&self, metadata: &Value, mut body: Chunks<'_>, session: &mut Option<String>) -> io::Result<()> {
+        let mut buffer = Vec::with_capacity(PART_BYTES_MIN);
         let mut sent = 0;
-        while let Some(chunk) = body.next().await {
-            let mut chunk = chunk.map_err(|error| StorageError::Copy(error.0))?;
+        while let Some(mut chunk) = body.try_next().await? {
             // Keep a full part buffered until more data arrives. It may be the last part, whose request must state the
             // object's total size.
-            while buffer.len() + chunk.len() > part_bytes {
-                buffer.extend_from_slice(&chunk.split_to(part_bytes - buffer.len()));
+            while buffer.len() + chunk.len() > PART_BYTES_MIN {
+                buffer.extend_from_slice(&chunk.split_to(PART_BYTES_MIN - buffer.len()));
                 let url = match session {
                     Some(url) => url,
-                    None => session.insert(self.start_upload_session(&metadata).await?),
+                    None => session.insert(self.start_upload_session(metadata).await?),
                 };
-                let full = std::mem::replace(&mut buffer, Vec::with_capacity(part_bytes));
-                self.put_part(url, sent, full.into(), "*").await?;
-                sent += part_bytes as u64;
+                let full = std::mem::replace(&mut buffer, Vec::with_capacity(PART_BYTES_MIN));
+                self.put_part(url, sent, full, "*").await?;
+                sent += PART_BYTES_MIN;
             }
             buffer.extend_from_slice(&chunk);
-            (upload.progress)(sent + buffer.len() as u64);
         }
-        let total = sent + buffer.len() as u64;
-        match session {
-            Some(url) => self.put_part(url, sent, buffer.into(), &total.to_string()).await?,
-            None => self.put_in_single_request(&metadata, &buffer).await?,
-        }
-        Ok(total)
-    }
-
-    pub async fn remove(&self, path: &str) -> Result<(), StorageError> {
-        self.send(Method::DELETE, &self.object_url(path, "")).await.map(drop)
-    }
-
-    /// Downloads an object. An interrupted download resumes at its last offset, unless the object has been replaced.
-    pub async fn get(&self, path: &str) -> Result<Download, StorageError> {
-        let url = self.object_url(path, "?alt=media");
-        let response = self.send(Method::GET, &url).await?;
-        let generation = response.headers().get("x-goog-generation");
-        let generation = generation.and_then(|generation| generation.to_str().ok());
-        let download = ResumableDownload {
-            google: self.clone(),
-            pinned_url: generation.map(|generation| format!("{url}&generation={generation}")),
-            response,
-            offset: 0,
-            resume_attempts: 0,
+        let Some(url) = session else {
+            return self.put_in_single_request(metadata, &buffer).await;
         };
-        Ok(Box::pin(stream::try_unfold(download, |mut download| async move {
-            Ok(download.next_chunk().await?.map(|chunk| (chunk, download)))
-        })))
+        let total = (sent + buffer.len()).to_string();
+        if self.put_part(url, sent, buffer, &total).await?.status() == StatusCode::PERMANENT_REDIRECT {
+            let message = "Google Cloud Storage did not complete the upload after receiving the last part";
+            return Err(io::Error::other(message));
+        }
+        Ok(())
     }
 
-    async fn put_in_single_request(&self, metadata: &Value, bytes: &[u8]) -> Result<(), StorageError> {
+    async fn put_in_single_request(&self, metadata: &Value, bytes: &[u8]) -> io::Result<()> {
         let boundary = format!("quorlite-{}", chrono::Utc::now().timestamp_micros());
         let head = format!(
             "--{boundary}\r\nContent-Type: application/json; charset=UTF-8\r\n\r\n{metadata}\r\n\
              --{boundary}\r\nContent-Type: application/octet-stream\r\n\r\n"
         );
-        let body = Bytes::from([head.as_bytes(), bytes, format!("\r\n--{boundary}--\r\n").as_bytes()].concat());
-        let url = self.upload_url("multipart");
-        let content_type = format!("multipart/related; boundary={boundary}");
-        let sent = self.send_with_retries(Method::POST, &url, |request| {
-            request.header("content-type", &content_type).body(body.clone())
-        });
-        sent.await.map(drop)
+        let body = [head.as_bytes(), bytes, format!("\r\n--{boundary}--\r\n").as_bytes()].concat();
+        let request = self.client.post(format!("{}?uploadType=multipart", self.upload_url));
+        let request = request.header("content-type", format!("multipart/related; boundary={boundary}"));
+        self.send(request.body(body)).await.map(drop)
     }
 
     /// Starts a resumable upload and returns its session URL.
-    async fn start_upload_session(&self, metadata: &Value) -> Result<String, StorageError> {
-        let url = self.upload_url("resumable");
-        let body = metadata.to_string();
-        let response = self.send_with_retries(Method::POST, &url, |request| {
-            request
-                .header("content-type", "application/json; charset=UTF-8")
-                .body(body.clone())
-        });
-        let response = response.await?;
-        let url = response.headers().get("location").and_then(|url| url.to_str().ok());
-        url.map(str::to_owned)
-            .ok_or_else(|| StorageError::from_message("Google Cloud Storage did not return an upload session URL"))
+    async fn start_upload_session(&self, metadata: &Value) -> io::Result<String> {
+        let request = self.client.post(format!("{}?uploadType=resumable", self.upload_url));
+        let request = request.header("content-type", "application/json; charset=UTF-8");
+        let url = read_header(&self.send(request.body(metadata.to_string())).await?, "location");
+        url.ok_or_else(|| io::Error::other("Google Cloud Storage did not return an upload session URL"))
     }
 
     /// Uploads a part at `offset`. The request is idempotent. `total` is the object's total size, or `*` while that
     /// size is unknown. Passing the size completes the upload.
-    async fn put_part(&self, url: &str, offset: u64, bytes: Bytes, total: &str) -> Result<(), StorageError> {
-        let range = format!(
-            "bytes {offset}-{}/{total}",
-            (offset + bytes.len() as u64).saturating_sub(1)
-        );
-        let sent = self.send_with_retries(Method::PUT, url, |request| {
-            request.header("content-range", &range).body(bytes.clone())
-        });
-        if sent.await?.status() == StatusCode::PERMANENT_REDIRECT && total != "*" {
-            Err(StorageError::from_message(
-                "Google Cloud Storage did not complete the upload after receiving the last part",
-            ))
-        } else {
-            Ok(())
-        }
+    async fn put_part(&self, url: &str, offset: usize, part: Vec<u8>, total: &str) -> io::Result<Response> {
+        let range = format!("bytes {offset}-{}/{total}", (offset + part.len()).saturating_sub(1));
+        let request = self.client.put(url).header("content-range", range);
+        self.send(request.body(part)).await
     }
 
-    /// Like [`Self::send_with_retries`], for a request without a body or additional headers.
-    async fn send(&self, method: Method, url: &str) -> Result<Response, StorageError> {
-        self.send_with_retries(method, url, |request| request).await
+    pub async fn remove(&self, path: &str) -> io::Result<()> {
+        let url = format!("{}/{}", self.objects_url, percent_encode(path));
+        self.send(self.client.delete(url)).await.map(drop)
+    }
+
+    /// Downloads an object. An interrupted download resumes at its last offset, unless the object has been replaced.
+    pub async fn get(&self, path: &str) -> io::Result<Chunks<'_>> {
+        let url = format!("{}/{}?alt=media", self.objects_url, percent_encode(path));
+        let response = self.send(self.client.get(&url)).await?;
+        let pinned_url = read_header(&response, "x-goog-generation").map(|it| format!("{url}&generation={it}"));
+        let read_next = move |(response, offset)| self.read_chunk(response, offset, pinned_url.clone());
+        Ok(stream::try_unfold((response, 0), read_next).boxed())
+    }
+
+    /// Returns the chunk at `offset` of a download, with the response and the offset of the next chunk. `pinned_url`
+    /// selects the generation of the object that is being downloaded, if the server has reported it.
+    async fn read_chunk(
+        &self,
+        mut response: Response,
+        offset: usize,
+        pinned_url: Option<String>,
+    ) -> io::Result<Option<(Bytes, (Response, usize))>> {
+        let mut retries = 0;
+        loop {
+            let error = match response.chunk().await {
+                Ok(chunk) => return Ok(chunk.map(|chunk| (chunk.clone(), (response, offset + chunk.len())))),
+                Err(error) => transport_error(error),
+            };
+            let request = match &pinned_url {
+                Some(url) if retries < REQUEST_RETRIES_MAX => self.client.get(url),
+                _ => return Err(error),
+            };
+            retries += 1;
+            response = self.send(request.header("range", format!("bytes={offset}-"))).await?;
+            if response.status() != StatusCode::PARTIAL_CONTENT {
+                return Err(error);
+            }
+        }
     }
 
     /// Sends a request, and retries transient failures with exponential backoff.
-    async fn send_with_retries(
-        &self,
-        method: Method,
-        url: &str,
-        customize: impl Fn(RequestBuilder) -> RequestBuilder,
-    ) -> Result<Response, StorageError> {
-        let mut retries = 0;
+    async fn send(&self, mut request: RequestBuilder) -> io::Result<Response> {
+        let credential = self.access.current().get_credential().await.map_err(client_error)?;
+        if !credential.bearer.is_empty() {
+            request = request.bearer_auth(&credential.bearer);
+        }
         let mut backoff = Backoff::new(INITIAL_RETRY_DELAY, Duration::MAX);
-        loop {
-            let credential = self.access.current().get_credential().await;
-            let credential = credential.map_err(StorageError::from)?;
-            let request = self.client.request(method.clone(), url);
-            let request = if credential.bearer.is_empty() {
-                request
-            } else {
-                request.bearer_auth(&credential.bearer)
-            };
-            let (error, is_transient) = match customize(request).send().await {
-                Ok(response)
-                    if response.status().is_success() || response.status() == StatusCode::PERMANENT_REDIRECT =>
-                {
-                    return Ok(response);
-                }
-                Ok(response) => {
-                    let status = response.status();
-                    let is_transient = status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS;
-                    (
-                        StorageError::from_response(status.as_u16(), &response.text().await.unwrap_or_default()),
-                        is_transient,
-                    )
-                }
-                Err(error) => (transport_error(&error), true),
-            };
-            if retries == REQUEST_RETRIES_MAX || !is_transient {
-                return Err(error);
-            }
-            tokio::time::sleep(backoff.next_delay()).await;
-            retries += 1;
-        }
-    }
-
-    fn object_collection_url(&self, rest: &str) -> String {
-        format!(
-            "{}/storage/v1/b/{}/o{rest}",
-            self.endpoint,
-            percent_encode(&self.bucket)
-        )
-    }
-
-    fn object_url(&self, path: &str, query: &str) -> String {
-        self.object_collection_url(&format!("/{}{query}", percent_encode(path)))
-    }
-
-    fn upload_url(&self, kind: &str) -> String {
-        let bucket = percent_encode(&self.bucket);
-        format!("{}/upload/storage/v1/b/{bucket}/o?uploadType={kind}", self.endpoint)
-    }
-}
-
-/// A download in progress.
-struct ResumableDownload {
-    google: GoogleBucket,
-    /// A URL pinned to this generation of the object, or `None` if the server did not report a generation.
-    pinned_url: Option<String>,
-    response: Response,
-    offset: u64,
-    /// Number of attempts to resume the download since bytes were last received.
-    resume_attempts: usize,
-}
-
-impl ResumableDownload {
-    async fn next_chunk(&mut self) -> Result<Option<Bytes>, StorageError> {
-        loop {
-            let error = match self.response.chunk().await {
-                Ok(chunk) => {
-                    self.offset += chunk.as_ref().map_or(0, Bytes::len) as u64;
-                    self.resume_attempts = 0;
-                    return Ok(chunk);
-                }
-                Err(error) => error,
-            };
-            let url = match &self.pinned_url {
-                Some(url) if self.resume_attempts < REQUEST_RETRIES_MAX => url,
-                _ => return Err(transport_error(&error)),
-            };
-            self.resume_attempts += 1;
-            let range = format!("bytes={}-", self.offset);
-            let rest = self
-                .google
-                .send_with_retries(Method::GET, url, |request| request.header("range", &range));
-            self.response = rest.await?;
-            if self.response.status() != StatusCode::PARTIAL_CONTENT {
-                return Err(transport_error(&error));
+        for _ in 0..REQUEST_RETRIES_MAX {
+            let Some(attempt) = request.try_clone() else { break };
+            match send_once(attempt).await {
+                Err(error) if error.kind() == io::ErrorKind::Other => tokio::time::sleep(backoff.next_delay()).await,
+                result => return result,
             }
         }
+        send_once(request).await
     }
 }
 
-fn parse_listed_object(item: &Value) -> Option<ListedObject> {
-    let modified = item["updated"]
-        .as_str()
-        .and_then(|text| DateTime::parse_from_rfc3339(text).ok());
-    Some(ListedObject {
-        modified_us: modified.unwrap_or_default().timestamp_micros(),
-        name: item["name"].as_str()?.to_owned(),
-        bytes: item["size"].as_str().and_then(|size| size.parse().ok()).unwrap_or(0),
-    })
+async fn send_once(request: RequestBuilder) -> io::Result<Response> {
+    let response = request.send().await.map_err(transport_error)?;
+    let status = response.status();
+    if status.is_success() || status == StatusCode::PERMANENT_REDIRECT {
+        return Ok(response);
+    }
+    let body: Value = serde_json::from_slice(&response.bytes().await.unwrap_or_default()).unwrap_or_default();
+    let fallback = format!("status {}", status.as_u16());
+    let message = body["error"]["message"].as_str().unwrap_or(&fallback);
+    Err(response_error(status.as_u16(), message))
 }
 
-async fn parse_json(response: Response) -> Result<Value, StorageError> {
-    let text = response.text().await.map_err(|error| transport_error(&error))?;
-    serde_json::from_str(&text).map_err(|_| StorageError::from_message("Google Cloud Storage returned invalid JSON"))
+fn read_header(response: &Response, name: &str) -> Option<String> {
+    Some(response.headers().get(name)?.to_str().ok()?.to_owned())
 }
 
-fn transport_error(error: &reqwest::Error) -> StorageError {
-    StorageError::from_message(root_cause(error))
+fn transport_error(error: reqwest::Error) -> io::Error {
+    io::Error::other(root_cause(&error))
 }
 
 /// Percent-encodes a URL component.

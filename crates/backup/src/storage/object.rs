@@ -1,19 +1,20 @@
-//! A stored object as every storage backend presents it: its entry in a listing, and its content during an upload or a
-//! download.
+//! A stored object as every storage backend presents it: its entry in a listing, its content and its hash.
 
-use std::pin::Pin;
-use std::sync::Arc;
+use std::io;
 
 use bytes::Bytes;
-use futures_util::{Stream, StreamExt, TryStreamExt, stream};
-use parking_lot::Mutex;
-use ring::digest::{Context, SHA256};
-use service::BodyStream;
+use futures_util::stream::BoxStream;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use ring::digest::{self, SHA256};
 
-use crate::error::{Error, StorageError};
+/// The content of an object during an upload or a download.
+pub(crate) type Chunks<'c> = BoxStream<'c, io::Result<Bytes>>;
 
-/// Number of objects per listing page of a bucket, which is what one request returns.
-pub(crate) const LIST_PAGE_SIZE: usize = 1000;
+/// The objects of a directory, in name order.
+pub(super) type Objects<'s> = BoxStream<'s, io::Result<ListedObject>>;
+
+/// Some objects of a listing, and the token of the next page, if there is one.
+pub(super) type Page = (Vec<ListedObject>, Option<String>);
 
 /// An object in a listing.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,97 +23,51 @@ pub(crate) struct ListedObject {
     pub name: String,
     /// The stored size.
     pub bytes: u64,
-    /// The modification time, which only serves to notice that a cached hash is out of date.
-    pub modified_us: i64,
+    /// Changes whenever the object is replaced, like an ETag. It only serves to notice that a cached hash is stale.
+    pub version: String,
 }
 
-/// Some objects of a directory, in name order.
-pub(crate) struct Page {
-    pub objects: Vec<ListedObject>,
-    pub is_last: bool,
+/// Returns the content of an object that is in memory.
+pub(crate) fn single_chunk(content: impl Into<Bytes>) -> Chunks<'static> {
+    stream::iter([Ok(content.into())]).boxed()
 }
 
-/// Computes the SHA-256 of the streams that pass through it.
-#[derive(Clone)]
-pub(crate) struct Hasher(Arc<Mutex<Context>>);
-
-impl Hasher {
-    pub fn new() -> Self {
-        Self(Arc::new(Mutex::new(Context::new(&SHA256))))
-    }
-
-    /// Returns the hash of `bytes`.
-    pub fn hash(bytes: &[u8]) -> Digest {
-        let hasher = Self::new();
-        hasher.0.lock().update(bytes);
-        hasher.finish()
-    }
-
-    pub fn observe<E: 'static>(&self, chunks: Chunks<E>) -> Chunks<E> {
-        let hasher = self.clone();
-        Box::pin(chunks.inspect_ok(move |chunk| hasher.0.lock().update(chunk)))
-    }
-
-    pub fn finish(&self) -> Digest {
-        let digest = self.0.lock().clone().finish();
-        let to_number = |bytes: &[u8]| bytes.iter().fold(0, |number, byte| (number << 8) | u128::from(*byte));
-        let (high, low) = digest.as_ref().split_at(16);
-        Digest {
-            prefix: to_number(high),
-            rest: to_number(low),
+/// Returns the objects of all pages, starting at the token `first`. Only one page is in memory at a time.
+pub(super) fn paginate<'s, F>(first: String, fetch: impl Fn(String) -> F + Send + 's) -> Objects<'s>
+where
+    F: Future<Output = io::Result<Page>> + Send + 's,
+{
+    let pages = stream::try_unfold(Some(first), move |token| {
+        let page = token.map(&fetch);
+        async move {
+            let Some(page) = page else { return io::Result::Ok(None) };
+            let (objects, next) = page.await?;
+            Ok(Some((stream::iter(objects).map(Ok), next)))
         }
-    }
+    });
+    pages.try_flatten().boxed()
 }
 
 /// A SHA-256 hash.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Digest {
-    /// The first 128 bits, which object names contain.
-    pub prefix: u128,
-    rest: u128,
-}
+pub(crate) struct Digest(pub digest::Digest);
 
 impl Digest {
+    pub fn of(bytes: &[u8]) -> Self {
+        Self(digest::digest(&SHA256, bytes))
+    }
+
     pub fn to_hex(self) -> String {
-        format!("{:032x}{:032x}", self.prefix, self.rest)
+        self.0.as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+    }
+
+    /// Returns the first 128 bits, which object names contain.
+    pub fn to_prefix(self) -> u128 {
+        u128::from_be_bytes(std::array::from_fn(|at| self.0.as_ref()[at]))
     }
 
     /// Returns the first 64 bits, as an identifier.
     pub fn to_id(self) -> u64 {
-        (self.prefix >> 64) as u64
+        (self.to_prefix() >> 64) as u64
     }
-}
-
-/// An object to upload.
-pub(crate) struct ObjectUpload<'p> {
-    pub body: BodyStream,
-    /// Approximate length of the body in bytes, which determines the part size of a multipart upload.
-    pub bytes: u64,
-    /// A progress callback, which is called with the number of bytes that were sent or buffered so far.
-    pub progress: &'p (dyn Fn(u64) + Send + Sync),
-}
-
-impl ObjectUpload<'static> {
-    /// Creates an upload of an object that is in memory, without progress reports.
-    pub fn from_bytes(content: Bytes) -> Self {
-        Self {
-            bytes: content.len() as u64,
-            body: Box::pin(stream::iter([Ok(content)])),
-            progress: &|_| {},
-        }
-    }
-}
-
-type Chunks<E> = Pin<Box<dyn Stream<Item = Result<Bytes, E>> + Send>>;
-
-/// A stream of an object's bytes.
-pub(crate) type Download = Chunks<StorageError>;
-
-/// Reads a whole download into memory. `what` names the operation in an error.
-pub(crate) async fn read_to_end(mut chunks: Download, what: &str) -> Result<Vec<u8>, Error> {
-    let mut bytes = Vec::new();
-    while let Some(chunk) = chunks.next().await {
-        bytes.extend_from_slice(&chunk.map_err(Error::bucket(what.to_owned()))?);
-    }
-    Ok(bytes)
 }

@@ -1,11 +1,12 @@
 //! The storage backend for S3, S3-compatible services and Azure Blob Storage, which uses the `object_store` crate.
 
+use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
 use common::config_file::{ConfigObject, ConfigResult};
-use futures_util::{StreamExt, TryStreamExt};
+use futures_util::{StreamExt, TryStreamExt, stream};
 use object_store::aws::{AmazonS3Builder, Checksum};
 use object_store::azure::MicrosoftAzureBuilder;
 use object_store::buffered::BufWriter;
@@ -13,12 +14,11 @@ use object_store::path::Path as ObjectPath;
 use object_store::{BackoffConfig, ClientOptions, ObjectMeta, ObjectStore, ObjectStoreExt, RetryConfig};
 use tokio::io::AsyncWriteExt;
 
-use crate::error::StorageError;
-use crate::storage::client_settings::{
-    CONNECT_TIMEOUT, PART_BYTES_MIN, REQUEST_RETRIES_MAX, invalid_config_message, with_default_scheme,
+use crate::storage::bucket::{
+    CONNECT_TIMEOUT, PART_BYTES_MIN, REQUEST_RETRIES_MAX, client_error, invalid_config_message, with_default_scheme,
 };
 use crate::storage::credentials::{AwsProfile, BucketAccess, sanitize_header_values};
-use crate::storage::object::{Download, LIST_PAGE_SIZE, ListedObject, ObjectUpload, Page};
+use crate::storage::object::{Chunks, ListedObject, Objects};
 
 /// Maximum number of parts of a multipart upload that are sent concurrently. One additional part is buffered in memory
 /// while it is being filled.
@@ -35,8 +35,9 @@ const DOWNLOAD_RESUME_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 ///
 /// Small backups are uploaded in one request. Larger backups use a multipart upload, whose object becomes visible only
 /// when all parts have arrived.
-#[derive(Debug)]
 pub(super) struct ObjectBucket {
+    /// A description of the bucket, e.g. `s3://nightly`.
+    pub location: String,
     store: BucketAccess<Arc<dyn ObjectStore>>,
     /// A second client for reading a backup whose name begins with `/`. rqlite can create such objects, but
     /// `object_store` paths cannot represent them.
@@ -44,9 +45,8 @@ pub(super) struct ObjectBucket {
 }
 
 impl ObjectBucket {
-    /// Creates an Azure client from a configuration, and returns it with a description of the container. See
-    /// [`super::Destination::new`] for `timeout`.
-    pub fn open_azure(sub: &ConfigObject, timeout: Duration) -> ConfigResult<(Self, String)> {
+    /// Creates an Azure client from a configuration. See [`super::Destination::new`] for `timeout`.
+    pub fn open_azure(sub: &ConfigObject, timeout: Duration) -> ConfigResult<Self> {
         let account = sub.required_string("account")?;
         let container = sub.required_string("container")?;
         let key = sub.string("access_key")?;
@@ -66,20 +66,20 @@ impl ObjectBucket {
             .with_client_options(client_options(timeout))
             .with_retry(retry_config())
             .build();
-        let bucket = Self {
-            store: BucketAccess::fixed(Arc::new(store.map_err(invalid_config_message)?)),
+        let store: Arc<dyn ObjectStore> = Arc::new(store.map_err(invalid_config_message)?);
+        Ok(Self {
+            location: format!("azure://{account}/{container}"),
+            store: BucketAccess::new(None, move || Ok(Arc::clone(&store)))?,
             leading_slash_store: None,
-        };
-        Ok((bucket, format!("azure://{account}/{container}")))
+        })
     }
 
     /// Like [`Self::open_azure`], but creates a client for an S3 or S3-compatible bucket.
-    pub fn open_s3(sub: &ConfigObject, timeout: Duration) -> ConfigResult<(Self, String)> {
+    pub fn open_s3(sub: &ConfigObject, timeout: Duration) -> ConfigResult<Self> {
         let bucket = sub.required_string("bucket")?;
         let key = sub.string("access_key_id")?;
         let secret = sub.string("secret_access_key")?;
-        let has_no_key = key.is_empty() || secret.is_empty();
-        let mut builder = if has_no_key {
+        let mut builder = if key.is_empty() || secret.is_empty() {
             AmazonS3Builder::from_env()
         } else {
             AmazonS3Builder::new()
@@ -95,11 +95,7 @@ impl ObjectBucket {
         // Virtual-hosted style prepends the bucket to the host name, which is impossible with an IP address.
         let is_path_style = sub.flag("force_path_style")? || has_ip_host(&endpoint);
         if !endpoint.is_empty() {
-            builder = builder.with_endpoint(if is_path_style {
-                endpoint.clone()
-            } else {
-                endpoint.replacen("://", &format!("://{bucket}."), 1)
-            });
+            builder = builder.with_endpoint(&endpoint);
         }
         let wants_checksum = sub.flag("checksum")?;
         let is_amazon = endpoint.is_empty() || endpoint.trim_end_matches('/').ends_with("amazonaws.com");
@@ -108,134 +104,112 @@ impl ObjectBucket {
             builder = builder.with_checksum_algorithm(Checksum::SHA256);
         }
         // Not all S3-compatible services support bulk deletes.
-        let builder = builder
+        let mut builder = builder
             .with_disable_bulk_delete(true)
             .with_client_options(client_options(timeout))
             .with_retry(retry_config());
-        let mut rooted = None;
+        let mut leading_slash_store = None;
         if sub.string("path")?.starts_with('/') {
-            let mut at_root = builder.clone().with_bucket_name(format!("{bucket}/"));
-            if !endpoint.is_empty() {
-                at_root = at_root.with_endpoint(&endpoint);
-            }
-            rooted = Some(build_s3_client(at_root.with_virtual_hosted_style_request(false))?);
+            let at_root = builder.clone().with_bucket_name(format!("{bucket}/"));
+            leading_slash_store = Some(build_s3_client(at_root.with_virtual_hosted_style_request(false))?);
+        }
+        if !endpoint.is_empty() && !is_path_style {
+            builder = builder.with_endpoint(endpoint.replacen("://", &format!("://{bucket}."), 1));
         }
         let builder = builder
             .with_bucket_name(&bucket)
             .with_virtual_hosted_style_request(!is_path_style);
-        let profile = has_no_key.then(|| AwsProfile::from_env(&builder)).flatten();
-        let store = match profile {
-            None => BucketAccess::fixed(build_s3_client(builder)?),
-            Some(profile) => {
-                let path = profile.path.clone();
-                BucketAccess::from_file(path, move |path| {
-                    build_s3_client(profile.add_credentials(builder.clone(), path)?)
-                })?
-            }
-        };
-        Ok((
-            Self {
-                store,
-                leading_slash_store: rooted,
-            },
-            if is_amazon {
-                format!("s3://{bucket}")
-            } else {
-                format!("{endpoint}/{bucket}")
-            },
-        ))
+        let profile = AwsProfile::from_env(&builder);
+        let store = BucketAccess::new(profile.as_ref().map(|it| it.path.clone()), move || match &profile {
+            Some(profile) => build_s3_client(profile.add_credentials(builder.clone())?),
+            None => build_s3_client(builder.clone()),
+        })?;
+        let service = if is_amazon { "s3:/" } else { &endpoint };
+        Ok(Self {
+            location: format!("{service}/{bucket}"),
+            store,
+            leading_slash_store,
+        })
     }
 
-    /// Lists the objects directly under `prefix`, which is empty or ends in `/`.
-    pub async fn list(&self, prefix: &str) -> Result<Vec<ListedObject>, StorageError> {
-        let prefix = ObjectPath::parse(prefix)?;
-        let listed = self.store.current().list_with_delimiter(Some(&prefix)).await?;
-        Ok(listed.objects.iter().map(ListedObject::from).collect())
+    /// Lists the objects directly under `prefix`.
+    pub fn list_children(&self, prefix: &str) -> Objects<'static> {
+        let (store, prefix) = (self.store.current(), parse_path(prefix));
+        let listing = async move {
+            let listed = store.list_with_delimiter(Some(&prefix?)).await.map_err(client_error)?;
+            io::Result::Ok(stream::iter(listed.objects).map(|object| Ok(object.into())))
+        };
+        stream::once(listing).try_flatten().boxed()
     }
 
-    /// Lists one page of the objects under `prefix` whose names sort after `after`, in name order.
-    pub async fn list_page(&self, prefix: &str, after: &str) -> Result<Page, StorageError> {
-        let prefix = ObjectPath::parse(prefix)?;
-        let listed = if after.is_empty() {
-            self.store.current().list(Some(&prefix))
-        } else {
-            self.store
-                .current()
-                .list_with_offset(Some(&prefix), &ObjectPath::parse(format!("{prefix}/{after}"))?)
+    /// Lists the objects at any depth under `prefix` whose names sort after `offset`.
+    pub fn list_descendants(&self, prefix: &str, offset: &str) -> Objects<'static> {
+        let listed = match (parse_path(prefix), parse_path(&format!("{prefix}{offset}"))) {
+            (Ok(prefix), _) if offset.is_empty() => self.store.current().list(Some(&prefix)),
+            (Ok(prefix), Ok(offset)) => self.store.current().list_with_offset(Some(&prefix), &offset),
+            (Err(error), _) | (_, Err(error)) => return stream::iter([Err(error)]).boxed(),
         };
-        let page = listed.take(LIST_PAGE_SIZE).map_ok(|object| ListedObject::from(&object));
-        let objects: Vec<_> = page.try_collect().await?;
-        let is_last = objects.len() < LIST_PAGE_SIZE;
-        Ok(Page { objects, is_last })
+        listed.map_ok(ListedObject::from).map_err(client_error).boxed()
     }
 
     /// Makes the service copy an object, and returns the size of the copy.
-    pub async fn copy(&self, from: &str, to: &str) -> Result<u64, StorageError> {
+    pub async fn copy(&self, from: &str, to: &str) -> io::Result<u64> {
         let store = self.store.current();
-        let to = ObjectPath::parse(to)?;
-        store.copy(&ObjectPath::parse(from)?, &to).await?;
-        Ok(store.head(&to).await?.size)
+        let to = parse_path(to)?;
+        store.copy(&parse_path(from)?, &to).await.map_err(client_error)?;
+        Ok(store.head(&to).await.map_err(client_error)?.size)
     }
 
-    pub async fn put(&self, path: &str, upload: ObjectUpload<'_>) -> Result<u64, StorageError> {
-        let part_bytes = usize::try_from(PART_BYTES_MIN.max(upload.bytes / PARTS_MAX)).unwrap_or(usize::MAX);
-        let mut writer = BufWriter::with_capacity(self.store.current(), ObjectPath::parse(path)?, part_bytes)
+    pub async fn put(&self, path: &str, mut body: Chunks<'_>, estimated_bytes: u64) -> io::Result<()> {
+        let part_bytes = PART_BYTES_MIN.max((estimated_bytes / PARTS_MAX) as usize);
+        let mut writer = BufWriter::with_capacity(self.store.current(), parse_path(path)?, part_bytes)
             .with_max_concurrency(PARTS_IN_FLIGHT_MAX);
-        let mut body = upload.body;
-        let mut sent = 0;
-        while let Some(chunk) = body.next().await {
-            let put = match chunk {
-                Ok(chunk) => {
-                    sent += chunk.len() as u64;
-                    writer.put(chunk).await.map_err(StorageError::from)
-                }
-                Err(truncated) => Err(StorageError::Copy(truncated.0)),
-            };
-            if let Err(failure) = put {
-                // Abort the upload, because orphaned parts are billed. Return the original error even if the abort
-                // fails.
-                if let Err(error) = writer.abort().await {
-                    tracing::warn!(%error, "could not abort multipart upload; the uploaded parts remain in the bucket and may incur \
-                         storage charges");
-                }
-                return Err(failure);
+        let sending = async {
+            while let Some(chunk) = body.try_next().await? {
+                writer.put(chunk).await.map_err(client_error)?;
             }
-            (upload.progress)(sent);
+            Ok(())
+        };
+        if let Err(failure) = sending.await {
+            if let Err(error) = writer.abort().await {
+                tracing::warn!(%error, "could not abort multipart upload; the uploaded parts remain in the bucket and may incur \
+                     storage charges");
+            }
+            return Err(failure);
         }
         // Despite its name, `shutdown` is the call that completes the upload. If completing fails, `shutdown` also
         // aborts the multipart upload.
         let finished = writer.shutdown().await;
-        finished.map_err(|error| match error.downcast::<object_store::Error>() {
-            Ok(error) => StorageError::from(error),
-            Err(error) => StorageError::from_message(error.to_string()),
-        })?;
-        Ok(sent)
+        finished.map_err(|error| error.downcast().map_or_else(|error| error, client_error))
     }
 
-    pub async fn remove(&self, path: &str) -> Result<(), StorageError> {
-        Ok(self.store.current().delete(&ObjectPath::parse(path)?).await?)
+    pub async fn remove(&self, path: &str) -> io::Result<()> {
+        let store = self.store.current();
+        store.delete(&parse_path(path)?).await.map_err(client_error)
     }
 
-    pub async fn get(&self, path: &str) -> Result<Download, StorageError> {
-        let path = ObjectPath::parse(path)?;
+    pub async fn get(&self, path: &str) -> io::Result<Chunks<'static>> {
+        let path = parse_path(path)?;
         let found = match (self.store.current().get(&path).await, &self.leading_slash_store) {
-            (Err(object_store::Error::NotFound { .. }), Some(rooted)) => rooted.get(&path).await?,
-            (found, _) => found?,
+            (Err(object_store::Error::NotFound { .. }), Some(rooted)) => rooted.get(&path).await,
+            (found, _) => found,
         };
-        Ok(Box::pin(
-            found.into_stream().map(|chunk| chunk.map_err(StorageError::from)),
-        ))
+        Ok(found.map_err(client_error)?.into_stream().map_err(client_error).boxed())
     }
 }
 
-impl From<&ObjectMeta> for ListedObject {
-    fn from(object: &ObjectMeta) -> Self {
+impl From<ObjectMeta> for ListedObject {
+    fn from(object: ObjectMeta) -> Self {
         Self {
-            modified_us: object.last_modified.timestamp_micros(),
-            name: object.location.to_string(),
+            name: object.location.filename().unwrap_or_default().to_owned(),
             bytes: object.size,
+            version: format!("{} {}", object.last_modified, object.e_tag.unwrap_or_default()),
         }
     }
+}
+
+fn parse_path(path: &str) -> io::Result<ObjectPath> {
+    ObjectPath::parse(path).map_err(io::Error::other)
 }
 
 fn build_s3_client(builder: AmazonS3Builder) -> ConfigResult<Arc<dyn ObjectStore>> {

@@ -97,6 +97,19 @@ fn targets_outside_the_stored_history_are_rejected_with_alternatives() {
 }
 
 #[test]
+fn empty_database_is_listed_first_even_if_it_was_stored_last() {
+    let mut world = World::new(13);
+    write_and_archive(&mut world, 0);
+    world.back_up(0, BackupKind::Requested, usize::MAX);
+    let mut catalog = world.catalog();
+    let mut empty = catalog.backups.pop_first().unwrap();
+    empty.taken_us = world.now_us + SECOND_US;
+    catalog.add_backup(empty);
+    let backups = listing::list(&catalog, &Access::default()).backups;
+    assert_eq!(Vec::from_iter(backups.iter().map(|it| it.kind)), ["extra", "requested"]);
+}
+
+#[test]
 fn unknown_formats_and_objects_without_a_timeline_are_rejected() {
     let mut world = World::new(2);
     write_and_archive(&mut world, 0);
@@ -187,6 +200,39 @@ fn history_ids_survive_elections_and_a_retired_history_that_grows_is_a_head_agai
     assert_eq!(restore_newest(&world), world.clusters[0].last().content);
     write_and_archive(&mut world, 1);
     assert_rejected(&world.catalog(), &Target::Newest, "several histories");
+}
+
+#[test]
+fn id_from_before_a_branch_never_selects_the_abandoned_branch() {
+    let mut world = World::new(12);
+    let find_end = |world: &World, cluster| {
+        let ends = heads::list_ends(&world.catalog_of(cluster));
+        ends.into_iter().find(|end| end.is_own).unwrap()
+    };
+    let restore =
+        |world: &World, id| plan(&world.catalog(), Selector::Named(id), &Target::Newest).map(|it| world.replay(&it));
+    write_and_archive(&mut world, 0);
+    world.clone_cluster(0);
+    (0..2).for_each(|cluster| write_and_archive(&mut world, cluster));
+    let configured_id = find_end(&world, 1).id;
+    // Cluster 2 continues cluster 1 from a volume that was rolled back, within the timeline of cluster 1.
+    world.clone_cluster(1);
+    (1..3).for_each(|cluster| write_and_archive(&mut world, cluster));
+    let error = restore(&world, configured_id).unwrap_err();
+    assert!(error.contains("several histories"), "{error}");
+    let [abandoned, continued] = [1, 2].map(|cluster| world.clusters[cluster].last().content);
+    let branch = find_end(&world, 1);
+    assert_eq!(restore(&world, branch.id), Ok(abandoned));
+
+    let mut kept_continuation = world.clone();
+    kept_continuation.retire(&branch);
+    assert_eq!(restore(&kept_continuation, configured_id), Ok(continued));
+    // The ID of the branch stays valid after the branch has become the only head.
+    for cluster in [0, 2] {
+        world.retire(&find_end(&world, cluster));
+    }
+    assert_ne!(find_end(&world, 1).id, branch.id);
+    assert_eq!(restore(&world, branch.id), Ok(abandoned));
 }
 
 #[test]

@@ -245,7 +245,7 @@ impl World {
         self.elect(self.clusters.len() - 1);
     }
 
-    /// Recovers a cluster from a survivor that lacks up to `lost_max` entries.
+    /// Recovers a cluster from a survivor that is missing up to `lost_max` entries.
     pub fn recover(&mut self, position: usize, lost_max: usize) {
         self.store_records(position);
         let cluster = &mut self.clusters[position];
@@ -279,7 +279,7 @@ impl World {
         let content = self.replay(plan);
         let timeline = Timeline {
             history: self.clusters[position].timelines.last().unwrap().history,
-            parent: Some(end).filter(|_| !is_in_place),
+            parent: (!is_in_place).then_some(end),
             source: Some(plan.last),
             ..Timeline::default()
         };
@@ -373,7 +373,9 @@ impl World {
             let is_file = path == backup.file_path(NAME);
             self.objects.insert(path, Vec::from_iter(is_file.then_some(entry)));
         }
-        if let Some(claim) = claim.filter(|_| steps > 3) {
+        if steps > 3
+            && let Some(claim) = claim
+        {
             self.objects.remove(&claim);
         }
     }
@@ -387,7 +389,7 @@ impl World {
         self.put_backup(&backup, entry, usize::MAX);
     }
 
-    /// Uploads the entries that the cluster's history lacks, and a backup if they could not be restored otherwise.
+    /// Uploads the entries that are missing from the cluster's history, and a backup if they could not be restored otherwise.
     pub fn archive(&mut self, cluster: usize) {
         self.store_records(cluster);
         if !self.is_continuous {

@@ -1,6 +1,8 @@
 //! Tests parsing and reloading of credentials files.
 
-use crate::storage::credentials::{BucketAccess, S3Credentials, parse_profile};
+use object_store::aws::AmazonS3ConfigKey::{AccessKeyId, SecretAccessKey, Token};
+
+use crate::storage::credentials::{BucketAccess, parse_profile};
 
 const AWS_CREDENTIALS_TEXT: &str = "
 # mine
@@ -18,18 +20,10 @@ aws_access_key_id = six
 
 #[test]
 fn each_profile_has_its_own_credentials() {
-    let key = |id: &str, secret: &str, token: &str| {
-        Some(S3Credentials {
-            id: id.to_owned(),
-            secret: secret.to_owned(),
-            token: token.to_owned(),
-        })
-    };
-    assert_eq!(parse_profile(AWS_CREDENTIALS_TEXT, "default"), key("one", "two=2", ""));
-    assert_eq!(
-        parse_profile(AWS_CREDENTIALS_TEXT, "work"),
-        key("three", "four", "five")
-    );
+    let default = [(AccessKeyId, "one"), (SecretAccessKey, "two=2")];
+    assert_eq!(parse_profile(AWS_CREDENTIALS_TEXT, "default"), Some(default.into()));
+    let work = [(AccessKeyId, "three"), (SecretAccessKey, "four"), (Token, "five")];
+    assert_eq!(parse_profile(AWS_CREDENTIALS_TEXT, "work"), Some(work.into()));
     assert_eq!(parse_profile(AWS_CREDENTIALS_TEXT, "half"), None);
     assert_eq!(parse_profile(AWS_CREDENTIALS_TEXT, "nobody"), None);
 }
@@ -46,11 +40,12 @@ fn changed_credentials_file_is_reloaded_only_when_valid() {
         file.set_modified(written).unwrap();
     };
     write(AWS_CREDENTIALS_TEXT);
-    let read = |path: &std::path::Path| {
-        let key = parse_profile(&std::fs::read_to_string(path).unwrap(), "work");
-        key.map(|key| key.id).ok_or_else(|| "no key".to_owned())
+    let file = path.clone();
+    let read = move || {
+        let text = std::fs::read_to_string(&file).unwrap();
+        Ok(parse_profile(&text, "work").ok_or("no key")?[&AccessKeyId].to_owned())
     };
-    let access = BucketAccess::from_file(path.clone(), read).unwrap();
+    let access = BucketAccess::new(Some(path.clone()), read).unwrap();
     assert_eq!(access.current(), "three");
     for (text, expected) in [
         ("[work]\naws_access_key_id = seven\n", "three"),

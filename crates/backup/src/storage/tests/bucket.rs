@@ -1,18 +1,19 @@
 //! Tests the S3 and Google Cloud Storage clients against the test bucket.
 
 use std::convert::Infallible;
+use std::io;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::Bytes;
 use common::config_file::ConfigObject;
 use fake_bucket::{BUCKET_NAME, Fault, Object, TestBucket};
 use futures_util::{StreamExt, TryStreamExt, stream};
-use service::TruncatedBody;
 use service::testing::TEST_TIMEOUT;
 
-use crate::error::{Error, StorageError};
 use crate::storage::Destination;
-use crate::storage::object::{Hasher, ListedObject, ObjectUpload};
+use crate::storage::bucket::client_error;
+use crate::storage::object::Chunks;
 
 fn try_open_destination(kind: &str, sub: &str, timeout: Duration) -> Result<Destination, String> {
     Destination::new(kind, &ConfigObject::parse(sub).unwrap(), Vec::new(), timeout)
@@ -22,12 +23,9 @@ fn open_destination(kind: &str, sub: &str) -> Destination {
     try_open_destination(kind, sub, TEST_TIMEOUT).unwrap()
 }
 
-fn make_upload(chunks: Vec<Result<Bytes, TruncatedBody>>) -> ObjectUpload<'static> {
-    ObjectUpload {
-        body: Box::pin(stream::iter(chunks)),
-        bytes: 0,
-        progress: &|_| {},
-    }
+/// Returns a body that consists of `chunks`, each of which is either bytes or the message of an error.
+fn make_upload(chunks: Vec<Result<Bytes, &'static str>>) -> Chunks<'static> {
+    stream::iter(chunks).map_err(io::Error::other).boxed()
 }
 
 #[tokio::test]
@@ -54,25 +52,20 @@ fn open_google_destination(server: &TestBucket, timeout: Duration) -> Destinatio
     try_open_destination("gcs", &sub, timeout).unwrap()
 }
 
-fn listed_names(listed: Result<Vec<ListedObject>, Error>) -> Vec<String> {
-    listed.unwrap().into_iter().map(|listed| listed.name).collect()
+async fn list_names(bucket: &Destination, dir: &str, offset: &str) -> Vec<String> {
+    let names = bucket.list(dir, offset).map_ok(|object| object.name);
+    names.try_collect().await.unwrap()
 }
 
 /// Checks paginated listing. Leaves three objects in `db/more/`.
 async fn assert_paginated_listing(server: &TestBucket, bucket: &Destination) {
-    let list_after = |after: &str| {
-        bucket
-            .list_dir("more".to_owned(), after.to_owned())
-            .try_collect::<Vec<_>>()
-    };
-    assert_eq!(listed_names(list_after("").await), [""; 0]);
+    assert_eq!(list_names(bucket, "more/", "").await, [""; 0]);
     for name in ["1.gz", "2.gz", "3.gz"] {
         server.put(&format!("db/more/{name}"), Object::default());
     }
-    assert_eq!(listed_names(list_after("").await), ["1.gz", "2.gz", "3.gz"]);
-    assert_eq!(listed_names(list_after("1.gz").await), ["2.gz", "3.gz"]);
-    assert_eq!(listed_names(list_after("2.").await), ["2.gz", "3.gz"]);
-    assert_eq!(listed_names(list_after("3.gz").await), [""; 0]);
+    assert_eq!(list_names(bucket, "more/", "").await, ["1.gz", "2.gz", "3.gz"]);
+    assert_eq!(list_names(bucket, "more/", "2").await, ["2.gz", "3.gz"]);
+    assert_eq!(list_names(bucket, "more/", "4").await, [""; 0]);
 }
 
 #[test]
@@ -99,10 +92,7 @@ async fn credentials_are_trimmed_and_invalid_characters_rejected() {
         .replace(r#""s""#, r#""s\r\n""#)
         .replace(r#""here""#, r#""here\n""#);
     let with_newlines = open_destination("s3", &sub_with_newlines);
-    with_newlines
-        .put_raw("main.sqlite", ObjectUpload::from_bytes("bytes".into()))
-        .await
-        .unwrap();
+    with_newlines.put_text("main.sqlite", "bytes").await.unwrap();
     assert_eq!(server.object_names(), ["main.sqlite"]);
     for wrong in [r#""k\nk""#, r#""k\u0000""#, r#""k k""#, r#""ké""#] {
         let error = try_open_destination("s3", &sub.replace(r#""k""#, wrong), TEST_TIMEOUT).unwrap_err();
@@ -119,15 +109,13 @@ async fn object_lock_requires_the_checksum_option() {
     let server = TestBucket::start().await;
     server.enable_object_lock();
     let sub = server.s3_sub_config("main.sqlite");
-    let without = open_destination("s3", &sub)
-        .put_raw("main.sqlite", ObjectUpload::from_bytes("bytes".into()))
-        .await;
+    let without = open_destination("s3", &sub).put_text("main.sqlite", "bytes").await;
     let error = without.unwrap_err().to_string();
     assert!(error.contains(r#"add "checksum": true"#), "{error}");
     let with = open_destination("s3", &sub.replacen('{', r#"{"checksum": true, "#, 1));
     let bytes = Bytes::from(vec![7; 20_000_000]);
     for bytes in [bytes, "bytes".into()] {
-        with.put("main.sqlite", make_upload(vec![Ok(bytes.clone())]))
+        with.put("main.sqlite", make_upload(vec![Ok(bytes.clone())]), 0)
             .await
             .unwrap();
         assert!(server.object("main.sqlite").unwrap().bytes == bytes);
@@ -139,13 +127,7 @@ async fn path_with_leading_slash_reads_both_rqlite_and_quorlite_backups() {
     let server = TestBucket::start().await;
     let bucket = open_destination("s3", &server.s3_sub_config("/db/main.sqlite"));
     let read = async || -> Vec<u8> {
-        let chunks: Vec<Bytes> = bucket
-            .get("main.sqlite", &Hasher::new())
-            .await
-            .unwrap()
-            .try_collect()
-            .await
-            .unwrap();
+        let chunks: Vec<Bytes> = bucket.get("main.sqlite").await.unwrap().try_collect().await.unwrap();
         chunks.concat()
     };
     let rqlite_backup = Object {
@@ -154,13 +136,10 @@ async fn path_with_leading_slash_reads_both_rqlite_and_quorlite_backups() {
     };
     server.put("/db/main.sqlite", rqlite_backup);
     assert_eq!(read().await, b"theirs");
-    bucket
-        .put_raw("main.sqlite", ObjectUpload::from_bytes("ours".into()))
-        .await
-        .unwrap();
+    bucket.put_text("main.sqlite", "ours").await.unwrap();
     assert!(server.object("db/main.sqlite").is_some(), "{:?}", server.object_names());
     assert_eq!(read().await, b"ours");
-    assert_eq!(listed_names(bucket.list().await), ["main.sqlite"]);
+    assert_eq!(list_names(&bucket, "", "").await, ["main.sqlite"]);
 }
 
 #[tokio::test]
@@ -168,20 +147,14 @@ async fn backup_round_trip() {
     let server = TestBucket::start().await;
     let bucket = open_destination("s3", &server.s3_sub_config("db/main.sqlite"));
     let chunks = vec![Ok(Bytes::from_static(b"one ")), Ok(Bytes::from_static(b"two"))];
-    assert_eq!(bucket.put("main.sqlite", make_upload(chunks)).await.unwrap().0, 7);
+    assert_eq!(bucket.put("main.sqlite", make_upload(chunks), 0).await.unwrap().0, 7);
     let object = server.object("db/main.sqlite").unwrap();
     assert_eq!(object.bytes, b"one two");
-    let read: Vec<Bytes> = bucket
-        .get("main.sqlite", &Hasher::new())
-        .await
-        .unwrap()
-        .try_collect()
-        .await
-        .unwrap();
+    let read: Vec<Bytes> = bucket.get("main.sqlite").await.unwrap().try_collect().await.unwrap();
     assert_eq!(read.concat(), b"one two");
     assert_paginated_listing(&server, &bucket).await;
     server.put("else", Object::default());
-    assert_eq!(listed_names(bucket.list().await), ["main.sqlite"]);
+    assert_eq!(list_names(&bucket, "", "").await, ["main.sqlite"]);
     bucket.remove("main.sqlite").await.unwrap();
     assert_eq!(server.object("db/main.sqlite"), None);
 }
@@ -196,17 +169,11 @@ async fn google_backups_of_any_size_round_trip() {
     for (length, started) in [(1, 0), (16, 1), (19, 2)] {
         let chunks: Vec<_> = (0..length).map(chunk).collect();
         let whole: Vec<Bytes> = chunks.iter().map(|chunk| chunk.clone().unwrap()).collect();
-        let sent = bucket.put("main.sqlite", make_upload(chunks)).await.unwrap();
+        let sent = bucket.put("main.sqlite", make_upload(chunks), 0).await.unwrap();
         assert_eq!(sent.0, u64::from(length) << 20);
         assert!(server.object("db/main.sqlite").unwrap().bytes == whole.concat());
         assert_eq!((server.uploads_started(), server.incomplete_uploads()), (started, 0));
-        let read: Vec<Bytes> = bucket
-            .get("main.sqlite", &Hasher::new())
-            .await
-            .unwrap()
-            .try_collect()
-            .await
-            .unwrap();
+        let read: Vec<Bytes> = bucket.get("main.sqlite").await.unwrap().try_collect().await.unwrap();
         assert!(read.concat() == whole.concat());
     }
     assert_paginated_listing(&server, &bucket).await;
@@ -214,18 +181,15 @@ async fn google_backups_of_any_size_round_trip() {
         .iter()
         .for_each(|name| server.remove(&format!("db/more/{name}")));
 
-    let failing = (0..20)
-        .map(chunk)
-        .chain([Err(TruncatedBody("gone".to_owned()))])
-        .collect();
-    bucket.put("main.sqlite", make_upload(failing)).await.unwrap_err();
+    let failing = (0..20).map(chunk).chain([Err("gone")]).collect();
+    bucket.put("main.sqlite", make_upload(failing), 0).await.unwrap_err();
     assert_eq!(server.incomplete_uploads(), 0);
     // Simulate a server that has lost a part and expects more data.
     server.fail_uploads(Some(Fault::Status(308)), 0);
     let whole = (0..19).map(chunk).collect();
-    bucket.put("main.sqlite", make_upload(whole)).await.unwrap_err();
+    bucket.put("main.sqlite", make_upload(whole), 0).await.unwrap_err();
     server.fail_uploads(None, 0);
-    assert_eq!(listed_names(bucket.list().await), ["main.sqlite"]);
+    assert_eq!(list_names(&bucket, "", "").await, ["main.sqlite"]);
     bucket.remove("main.sqlite").await.unwrap();
     assert_eq!(server.object_names(), Vec::<String>::new());
 }
@@ -237,7 +201,11 @@ async fn failed_multipart_upload_leaves_no_parts() {
     let chunk = |number: u8| Ok(Bytes::from(vec![number; 1024 * 1024]));
     let whole: Vec<_> = (0..30).map(chunk).collect();
     assert_eq!(
-        bucket.put("main.sqlite", make_upload(whole.clone())).await.unwrap().0,
+        bucket
+            .put("main.sqlite", make_upload(whole.clone()), 0)
+            .await
+            .unwrap()
+            .0,
         30 << 20
     );
     let before = server.object("main.sqlite");
@@ -252,15 +220,12 @@ async fn failed_multipart_upload_leaves_no_parts() {
     );
     assert_eq!((server.uploads_started(), server.incomplete_uploads()), (1, 0));
 
-    let failing = (0..20)
-        .map(chunk)
-        .chain([Err(TruncatedBody("gone".to_owned()))])
-        .collect();
-    let error = bucket.put("main.sqlite", make_upload(failing)).await.unwrap_err();
+    let failing = (0..20).map(chunk).chain([Err("gone")]).collect();
+    let error = bucket.put("main.sqlite", make_upload(failing), 0).await.unwrap_err();
     assert!(error.to_string().contains("gone"), "{error}");
     server.fail_uploads(Some(Fault::Status(403)), 1);
     let error = bucket
-        .put("main.sqlite", make_upload(whole))
+        .put("main.sqlite", make_upload(whole), 0)
         .await
         .unwrap_err()
         .to_string();
@@ -281,7 +246,7 @@ async fn large_download_arrives_in_several_chunks() {
     };
     server.put("main.sqlite", object);
     let bucket = open_destination("s3", &server.s3_sub_config("main.sqlite"));
-    let chunks = bucket.get("main.sqlite", &Hasher::new()).await.unwrap();
+    let chunks = bucket.get("main.sqlite").await.unwrap();
     let lengths: Vec<usize> = chunks.map(|chunk| chunk.unwrap().len()).collect().await;
     assert!(lengths.len() > 1 && lengths.iter().sum::<usize>() == 3 << 20);
 }
@@ -310,13 +275,7 @@ async fn slow_download_does_not_time_out_while_bytes_arrive() {
     server.slow_down_responses(timeout.mul_f64(1.5));
     let amazon = try_open_destination("s3", &server.s3_sub_config("db/main.sqlite"), timeout).unwrap();
     let read = async |bucket: Destination| -> Vec<Bytes> {
-        bucket
-            .get("main.sqlite", &Hasher::new())
-            .await
-            .unwrap()
-            .try_collect()
-            .await
-            .unwrap()
+        bucket.get("main.sqlite").await.unwrap().try_collect().await.unwrap()
     };
     let reading = async { tokio::join!(read(amazon), read(open_google_destination(&server, timeout))) };
     let (amazon, google) = tokio::select! {
@@ -333,7 +292,7 @@ async fn ip_address_endpoint_uses_path_style_requests() {
     let sub = server
         .s3_sub_config("db/main.sqlite")
         .replace(r#""force_path_style": true, "#, "");
-    assert_eq!(listed_names(open_destination("s3", &sub).list().await), ["main.sqlite"]);
+    assert_eq!(list_names(&open_destination("s3", &sub), "", "").await, ["main.sqlite"]);
 }
 
 #[tokio::test]
@@ -346,13 +305,7 @@ async fn google_download_resumes_after_a_disconnect() {
     };
     server.put("db/main.sqlite", object.clone());
     server.truncate_responses(3);
-    let chunks: Vec<_> = bucket
-        .get("main.sqlite", &Hasher::new())
-        .await
-        .unwrap()
-        .try_collect()
-        .await
-        .unwrap();
+    let chunks: Vec<_> = bucket.get("main.sqlite").await.unwrap().try_collect().await.unwrap();
     assert!(chunks.concat() == object.bytes);
 }
 
@@ -364,14 +317,11 @@ async fn object_is_copied_whether_or_not_the_service_can_copy() {
             server.enable_copies();
         }
         let bucket = open_destination("s3", &server.s3_sub_config("db/main.sqlite"));
-        bucket
-            .put_raw("original", ObjectUpload::from_bytes("content".into()))
-            .await
-            .unwrap();
+        bucket.put_text("original", "content").await.unwrap();
         bucket.copy("original", "main.sqlite", 7, |body| body).await.unwrap();
         assert_eq!(server.object("db/main.sqlite").unwrap().bytes, b"content");
         assert_eq!(
-            (server.object_names().len(), bucket.received_bytes()),
+            (server.object_names().len(), bucket.received_bytes.load(Relaxed)),
             (2, if can_copy { 0 } else { 7 })
         );
     }
@@ -380,10 +330,21 @@ async fn object_is_copied_whether_or_not_the_service_can_copy() {
 #[test]
 fn missing_credentials_are_not_reported_as_a_network_error() {
     let source = "Error performing PUT http://169.254.169.254/latest/api/token: Network is unreachable".into();
-    let error = StorageError::from(object_store::Error::Generic { store: "S3", source });
-    let message = Error::bucket("list".to_owned())(error).to_string();
+    let message = client_error(object_store::Error::Generic { store: "S3", source }).to_string();
     assert!(
         message.contains("no credentials were found") && !message.contains("unreachable"),
         "{message}"
     );
+}
+
+/// `object_store` has the status of a failed listing only in the text of its error, which a new release may change.
+#[tokio::test]
+async fn denied_listing_is_recognized() {
+    let server = TestBucket::start().await;
+    server.allow_only("db/main.sqlite");
+    let bucket = open_destination("s3", &server.s3_sub_config("db/main.sqlite"));
+    for dir in ["", "more/"] {
+        let error = bucket.list(dir, "").try_next().await.unwrap_err().to_string();
+        assert!(error.contains("access denied"), "{error}");
+    }
 }

@@ -1,34 +1,28 @@
 //! Tests backups to a local directory.
 
-use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::time::{Duration, SystemTime};
+use std::{fs, io};
 
 use bytes::Bytes;
 use common::config_file::ConfigObject;
-use futures_util::{TryStreamExt, stream};
+use futures_util::{StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
-use service::TruncatedBody;
 
-use crate::error::Error;
-use crate::storage::directory::Directory;
-use crate::storage::object::{ListedObject, ObjectUpload};
+use crate::storage::directory::{Directory, list_page};
+use crate::storage::object::{Chunks, Objects, paginate};
 
 fn open_directory(dir: &std::path::Path, name: &str) -> Result<Directory, String> {
     let sub = json!({"dir": dir, "name": name}).to_string();
     Directory::new(&ConfigObject::parse(&sub).unwrap())
 }
 
-fn listed_names(listed: Result<Vec<ListedObject>, Error>) -> Vec<String> {
-    listed.unwrap().into_iter().map(|listed| listed.name).collect()
+async fn listed_names(objects: Objects<'_>) -> Vec<String> {
+    objects.map_ok(|object| object.name).try_collect().await.unwrap()
 }
 
-fn make_upload(last: Result<Bytes, TruncatedBody>) -> ObjectUpload<'static> {
-    ObjectUpload {
-        body: Box::pin(stream::iter([Ok(Bytes::from_static(b"one ")), last])),
-        bytes: 0,
-        progress: &|_| {},
-    }
+fn make_upload(last: io::Result<Bytes>) -> Chunks<'static> {
+    stream::iter([Ok(Bytes::from_static(b"one ")), last]).boxed()
 }
 
 #[tokio::test]
@@ -37,11 +31,14 @@ async fn backup_atomically_replaces_the_previous_backup() {
     let dir = root.path().join("new/folder");
     let directory = open_directory(&dir, "main.sqlite").unwrap();
     let two = || Ok(Bytes::from_static(b"two"));
-    assert_eq!(directory.put("main.sqlite", make_upload(two())).await.unwrap(), 7);
-    let failing = make_upload(Err(TruncatedBody("gone".to_owned())));
+    directory.put("main.sqlite", make_upload(two())).await.unwrap();
+    let failing = make_upload(Err(io::Error::other("gone")));
     directory.put("main.sqlite", failing).await.unwrap_err();
     directory.announce("main.sqlite", 1).await.unwrap();
-    assert_eq!(listed_names(directory.list().await), ["METADATA.json", "main.sqlite"]);
+    assert_eq!(
+        listed_names(directory.list("", "")).await,
+        ["METADATA.json", "main.sqlite"]
+    );
     let path = dir.join("main.sqlite");
     assert_eq!(fs::read(&path).unwrap(), b"one two");
     assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
@@ -54,26 +51,26 @@ async fn backup_atomically_replaces_the_previous_backup() {
 async fn archive_objects_use_subdirectories() {
     let root = tempfile::tempdir().unwrap();
     let directory = open_directory(root.path(), "main.sqlite").unwrap();
-    assert_eq!(
-        listed_names(directory.list_page("more", "").await.map(|page| page.objects)),
-        [""; 0]
-    );
+    assert_eq!(listed_names(directory.list("more/", "")).await, [""; 0]);
     for name in ["more/b", "more/a", "more/c"] {
         let segment = make_upload(Ok(Bytes::from_static(b"two")));
         directory.put(name, segment).await.unwrap();
     }
-    assert_eq!(
-        listed_names(directory.list_page("more", "").await.map(|page| page.objects)),
-        ["a", "b", "c"]
-    );
-    assert_eq!(
-        listed_names(directory.list_page("more", "a").await.map(|page| page.objects)),
-        ["b", "c"]
-    );
-    assert_eq!(listed_names(directory.list().await), ["more"]);
+    assert_eq!(listed_names(directory.list("more/", "")).await, ["a", "b", "c"]);
+    assert_eq!(listed_names(directory.list("more/", "a")).await, ["b", "c"]);
+    assert_eq!(listed_names(directory.list("", "")).await, ["more"]);
+    for count in 1..=3 {
+        let dir = root.path().join("more");
+        let fetch_page = |after: String| std::future::ready(list_page(&dir, &after, count, 1));
+        assert_eq!(listed_names(paginate(String::new(), fetch_page)).await, ["a", "b", "c"]);
+    }
     let chunks: Vec<Bytes> = directory.get("more/a").unwrap().try_collect().await.unwrap();
     assert_eq!(chunks.concat(), b"one two");
-    assert!(directory.get("more/d").is_err_and(|error| error.is_not_found()));
+    assert!(
+        directory
+            .get("more/d")
+            .is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
+    );
 }
 
 #[tokio::test]
@@ -87,11 +84,8 @@ async fn backup_deletes_abandoned_temporary_files() {
         names
     };
     // The temporary file is in the top-level directory, where cleanup finds it, even if its target is a subdirectory.
-    let segment = ObjectUpload {
-        progress: &|_| assert_eq!(list_unfinished().len(), 1),
-        ..make_upload(Ok(Bytes::from_static(b"two")))
-    };
-    directory.put("more/a", segment).await.unwrap();
+    let segment = make_upload(Ok(Bytes::from_static(b"two"))).inspect(|_| assert_eq!(list_unfinished().len(), 1));
+    directory.put("more/a", segment.boxed()).await.unwrap();
     for (name, hours) in [(".old.unfinished", 25), (".new.unfinished", 23)] {
         let file = fs::File::create(root.path().join(name)).unwrap();
         let modified = SystemTime::now() - Duration::from_secs(hours * 3600);
