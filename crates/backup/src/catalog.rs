@@ -1,4 +1,4 @@
-//! The catalog: everything that a storage location contains, as far as the names of its objects tell.
+//! The catalog: everything that a storage location contains, according to the names of its objects.
 //!
 //! A catalog is plain data, so the planner and the retention policy are pure functions of it. It does not depend on the
 //! order of a listing, on modification times or on object metadata.
@@ -17,7 +17,6 @@ use crate::names::{
     Backup, BackupKind, DATA_DIR, LOG_DIR, Location, MANIFESTS_DIR, RECORDS_DIR, Record, Segment, format_path,
     parse_stamped_name,
 };
-use crate::storage::object::Hasher;
 
 /// Maximum number of segments in a run, which limits the memory for listing it.
 const RUN_SEGMENTS_MAX: u64 = 10_000;
@@ -25,8 +24,14 @@ const RUN_SEGMENTS_MAX: u64 = 10_000;
 /// Number of segments that are added before they are merged into runs.
 const UNMERGED_SEGMENTS_MAX: usize = 8192;
 
-/// The paths of the objects that a restore has found to be damaged.
-pub(crate) type DamagedObjects = BTreeSet<String>;
+/// Minimum size for recognizing the file with the configured name by its size, instead of downloading it.
+const DISTINCTIVE_BYTES_MIN: u64 = 16 * 1024 * 1024;
+
+/// The size of every SQLite file is a multiple of this smallest page size.
+const PAGE_BYTES_MIN: u64 = 512;
+
+/// The paths of the objects that a restore has found to be corrupt.
+pub(crate) type CorruptObjects = BTreeSet<String>;
 
 /// The content of a storage location.
 #[derive(Clone, Debug, Default)]
@@ -42,7 +47,7 @@ pub(crate) struct Catalog {
     /// The latest retirement of each timeline: the index, and the time in microseconds since the Unix epoch.
     pub retirements: BTreeMap<u64, (u64, i64)>,
     pub backups: BTreeSet<Backup>,
-    /// The backups whose file is missing or damaged.
+    /// The backups whose file is missing or corrupt.
     pub lost: BTreeSet<Backup>,
     /// The files in `data/` that have no manifest.
     pub incomplete: Vec<Backup>,
@@ -99,7 +104,7 @@ pub(crate) struct Run {
     /// The entries, described like one segment.
     pub span: Segment,
     pub stored_bytes: u64,
-    pub is_damaged: bool,
+    pub is_corrupt: bool,
     segment_count: u64,
 }
 
@@ -114,16 +119,11 @@ pub(crate) struct Inventory {
 
 impl Inventory {
     pub fn new(name: &str, location: String, now_us: i64) -> Self {
-        let catalog = Catalog {
-            name: name.to_owned(),
-            location,
-            now_us,
-            ..Catalog::default()
-        };
-        Self {
-            catalog,
-            ..Self::default()
-        }
+        let mut inventory = Self::default();
+        inventory.catalog.name = name.to_owned();
+        inventory.catalog.location = location;
+        inventory.catalog.now_us = now_us;
+        inventory
     }
 
     /// Adds an object of the directory `dir` of the repository, or a file next to the repository if `dir` is empty.
@@ -150,7 +150,7 @@ impl Inventory {
     }
 
     /// Matches the files with the manifests. `export_hash` is the hash of the file with the configured name, if known.
-    pub fn into_catalog(mut self, export_hash: Option<u128>, damaged: &DamagedObjects) -> Catalog {
+    pub fn into_catalog(mut self, export_hash: Option<u128>, corrupt: &CorruptObjects) -> Catalog {
         let mut catalog = self.catalog;
         let name = catalog.name.clone();
         for backup in &catalog.backups {
@@ -167,11 +167,10 @@ impl Inventory {
                 self.stamped.remove(stamp);
             }
         }
-        let timeline = find_foreign_timeline(&name);
         for (stamp, bytes) in self.stamped {
             catalog.add_backup(Backup {
                 bytes,
-                ..Backup::foreign_stamped(timeline, stamp)
+                ..Backup::foreign_stamped(&name, stamp)
             });
         }
         for file in self.data.into_values() {
@@ -180,7 +179,9 @@ impl Inventory {
                 _ => catalog.incomplete.push(file),
             }
         }
-        if let (Export::Unread(bytes), Some(hash)) = (catalog.export, export_hash) {
+        if let Export::Unread(bytes) = catalog.export
+            && let Some(hash) = export_hash.or(catalog.find_hash_by_size(bytes))
+        {
             catalog.export = Export::Hashed(hash);
             if catalog.find_exported().is_none() {
                 catalog.add_backup(Backup {
@@ -189,18 +190,11 @@ impl Inventory {
                 });
             }
         }
-        let is_damaged = |backup: &&Backup| {
-            !damaged.is_empty()
-                && (damaged.contains(&backup.file_path(&name)) || damaged.contains(&backup.manifest_path(&name)))
-        };
-        catalog.lost.extend(catalog.backups.iter().filter(is_damaged));
+        let is_corrupt =
+            |it: &&Backup| corrupt.contains(&it.file_path(&name)) || corrupt.contains(&it.manifest_path(&name));
+        catalog.lost.extend(catalog.backups.iter().filter(is_corrupt));
         catalog
     }
-}
-
-/// Returns the ID of the history of the foreign timestamped files for the backup name `name`.
-pub(crate) fn find_foreign_timeline(name: &str) -> u64 {
-    Hasher::hash(name.as_bytes()).to_id()
 }
 
 impl Catalog {
@@ -243,14 +237,14 @@ impl Catalog {
     }
 
     /// Adds an object of the log. [`Self::merge_runs`] must follow the last call.
-    pub fn add_log_object(&mut self, name: &str, bytes: u64, damaged: &DamagedObjects) {
+    pub fn add_log_object(&mut self, name: &str, bytes: u64, corrupt: &CorruptObjects) {
         let Some(segment) = Segment::parse(name) else {
             return self.add_unknown(LOG_DIR, name);
         };
         self.runs.push(Run {
             span: Segment { hash: 0, ..segment },
             stored_bytes: bytes,
-            is_damaged: !damaged.is_empty() && damaged.contains(&segment.path(&self.name)),
+            is_corrupt: !corrupt.is_empty() && corrupt.contains(&segment.path(&self.name)),
             segment_count: 1,
         });
         if self.runs.len() >= self.merged_count + UNMERGED_SEGMENTS_MAX {
@@ -272,7 +266,7 @@ impl Catalog {
         let branches = self.histories.timelines().filter_map(|timeline| timeline.parent);
         let points = branches.chain(self.backups.iter().map(|backup| backup.point));
         let boundaries: BTreeSet<u64> = points.map(|point| point.index).collect();
-        let group = |run: &Run| (run.span.timeline, run.span.key, run.is_damaged);
+        let group = |run: &Run| (run.span.timeline, run.span.key, run.is_corrupt);
         let position = |run: &Run| (run.span.first, Reverse((run.span.last, run.span.end_us)));
         self.runs.sort_by_key(|run| (group(run), position(run)));
         self.runs.dedup_by(|next, run| {
@@ -305,7 +299,7 @@ impl Catalog {
         has_manifest || !self.records.is_empty() || !self.runs.is_empty() || self.unknown.is_some()
     }
 
-    /// Returns whether `timeline` stands for foreign files.
+    /// Returns whether `timeline` represents foreign files.
     pub fn is_foreign(&self, timeline: u64) -> bool {
         self.histories.cluster_of(timeline) == Some(0)
     }
@@ -313,6 +307,20 @@ impl Catalog {
     /// Returns whether `backup` may contain wrong data, because its database was corrupt or had to be repaired later.
     pub fn is_suspect(&self, backup: &Backup) -> bool {
         backup.is_suspect || self.histories.is_suspect(backup.point)
+    }
+
+    /// Returns the hash of the only backup that has `bytes` bytes, if another file is unlikely to have that size by
+    /// chance. That holds for a large file that is compressed or encrypted, but not for a plain SQLite file.
+    fn find_hash_by_size(&self, bytes: u64) -> Option<u128> {
+        let mut hashes = self.backups.iter().filter(|it| it.bytes == bytes).map(|it| it.hash);
+        let hash = hashes.next().filter(|hash| *hash != 0)?;
+        let is_distinctive = bytes >= DISTINCTIVE_BYTES_MIN && !bytes.is_multiple_of(PAGE_BYTES_MIN);
+        (is_distinctive && hashes.all(|other| other == hash)).then_some(hash)
+    }
+
+    /// Returns whether the file with the configured name has not been read, and cannot be the export of a backup.
+    pub fn has_unknown_export(&self) -> bool {
+        matches!(self.export, Export::Unread(bytes) if !self.backups.iter().any(|backup| backup.bytes == bytes))
     }
 
     /// Returns the latest backup of which the file with the configured name is known to be a copy.
@@ -343,12 +351,10 @@ impl Catalog {
         let backups = self.backups.iter().map(|it| (it.point.timeline, it.point.index));
         let restores = self.histories.timelines().filter(|it| it.source.is_some());
         let states = backups.chain(restores.map(|it| (it.id, it.first_index)));
-        // The empty database at entry 0 is only the start of a replay. Nobody wants it as the newest state.
+        // The empty database at entry 0 is only the start of a replay. It is never the newest state.
         let states = states.filter(|(_, index)| *index > 0);
-        let runs = self
-            .runs
-            .iter()
-            .map(|run| (run.span.timeline, run.span.first..=run.span.last));
+        let spans = self.runs.iter().map(|run| run.span);
+        let runs = spans.map(|span| (span.timeline, span.first..=span.last));
         states.map(|(timeline, index)| (timeline, index..=index)).chain(runs)
     }
 }

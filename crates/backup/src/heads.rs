@@ -1,6 +1,6 @@
 //! Finds the histories in a catalog, and selects one. Clocks play no part.
 //!
-//! A *head* is the end of a history that nothing continues and that nobody has retired. In this example, `b` continues
+//! A *head* is the end of a history that nothing continues and that has not been retired. In this example, `b` continues
 //! `a` only up to entry 40, so `a` and `b` are both heads, and an unattended restore must not guess:
 //!
 //! ```text
@@ -13,7 +13,7 @@ use std::ops::RangeInclusive;
 use store::history::{History, Point};
 
 use crate::catalog::Catalog;
-use crate::error::{Refusal, RefusalReason};
+use crate::error::{Rejection, RejectionReason};
 
 /// Which history an operation uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,7 +40,8 @@ impl Selector {
 
 /// Parses the ID of a history or a cluster.
 pub(crate) fn parse_id(text: &str) -> Option<u64> {
-    u64::from_str_radix(text, 16).ok().filter(|_| text.len() == 16)
+    let id = u64::from_str_radix(text, 16).ok()?;
+    (text.len() == 16).then_some(id)
 }
 
 /// The end of a history.
@@ -53,6 +54,17 @@ pub(crate) struct HistoryEnd {
     pub retired_us: Option<i64>,
     /// Whether this is the history of the running node's database.
     pub is_own: bool,
+}
+
+impl HistoryEnd {
+    pub fn is_head(&self) -> bool {
+        self.retired_us.is_none()
+    }
+}
+
+/// Returns the ends of the stored histories that have not been retired.
+pub(crate) fn list_heads(catalog: &Catalog) -> Vec<HistoryEnd> {
+    list_ends(catalog).into_iter().filter(HistoryEnd::is_head).collect()
 }
 
 /// Returns the ends of all stored histories, including the retired ones.
@@ -101,33 +113,37 @@ pub(crate) fn list_ends(catalog: &Catalog) -> Vec<HistoryEnd> {
     ends
 }
 
-/// Renames the histories that have inherited the same ID, except for one that is the only head among them. The new ID is
-/// that of the first timeline that no other history contains completely, so elections do not change it.
+/// Renames the histories that have inherited the same ID, except for the only head among them.
+///
+/// The new ID denotes the first state that no other history contains, so elections do not change it. It is the ID of
+/// that state's timeline, plus the state's index if the timeline is shared. In the module's example, the heads are
+/// `a + 41` and `b`. A configuration that names `a` from before the branch therefore matches both heads, and does not
+/// silently select the abandoned branch.
 fn make_ids_unique(catalog: &Catalog, ends: &mut [HistoryEnd]) {
     let inherited = ends.to_vec();
     for end in ends {
         let others = inherited.iter().filter(|it| it.id == end.id && it.point != end.point);
         let others: Vec<&HistoryEnd> = others.collect();
-        if others
-            .iter()
-            .all(|it| it.retired_us.is_some() && end.retired_us.is_none())
-        {
+        let is_superseded = |other: &&HistoryEnd| end.is_head() && !other.is_head();
+        if others.iter().all(is_superseded) {
             continue;
         }
         let others: Vec<History> = others.iter().map(|it| catalog.histories.history(it.point)).collect();
         let history = catalog.histories.history(end.point);
         let is_unshared = |point: &&Point| !others.iter().any(|other| other.contains(**point));
-        end.id = history.ends().iter().find(is_unshared).unwrap_or(&end.point).timeline;
+        let timeline = history.ends().iter().find(is_unshared).unwrap_or(&end.point).timeline;
+        let shared_end = others.iter().filter_map(|other| other.end_of(timeline)).max();
+        end.id = timeline.wrapping_add(shared_end.map_or(0, |index| index.wrapping_add(1)));
     }
 }
 
 /// Returns the points at which to store retirements, in that order, to retire the head `end`.
 ///
-/// If a timeline's record is lost, its parent looks like a head. Beside another head, that is a conflict, but alone it
+/// If a timeline's record is lost, its parent looks like a head. Next to another head, that is a conflict, but alone it
 /// would be restored as the newest state. So with the last head, the ancestors of all histories are retired too.
 pub(crate) fn list_retirements(catalog: &Catalog, ends: &[HistoryEnd], end: &HistoryEnd) -> Vec<Point> {
     let mut ancestors = BTreeMap::<u64, u64>::new();
-    if ends.iter().all(|it| it.retired_us.is_some() || it.point == end.point) {
+    if ends.iter().all(|it| !it.is_head() || it.point == end.point) {
         for other in ends {
             let history = catalog.histories.history(other.point);
             for point in history.ends().iter().filter(|point| **point != other.point) {
@@ -157,18 +173,18 @@ pub(crate) fn find_own(catalog: &Catalog, ends: &[HistoryEnd]) -> Option<History
 }
 
 /// Returns the history that `selector` means.
-pub(crate) fn select(catalog: &Catalog, ends: &[HistoryEnd], selector: Selector) -> Result<HistoryEnd, Refusal> {
+pub(crate) fn select(catalog: &Catalog, ends: &[HistoryEnd], selector: Selector) -> Result<HistoryEnd, Rejection> {
     match selector {
         Selector::Own if catalog.database.is_some() => find_own(catalog, ends).ok_or_else(|| {
-            RefusalReason::Empty.refuse(format!("there is no backup of this cluster at {}", catalog.location))
+            RejectionReason::Empty.reject(format!("there is no backup of this cluster at {}", catalog.location))
         }),
         Selector::Only | Selector::Own => {
-            let heads = Vec::from_iter(ends.iter().copied().filter(|end| end.retired_us.is_none()));
+            let heads = Vec::from_iter(ends.iter().copied().filter(HistoryEnd::is_head));
             match (&heads[..], ends) {
                 ([head], _) => Ok(*head),
-                (_, []) => Err(RefusalReason::Empty.refuse(format!("there is no backup at {}", catalog.location))),
-                ([], _) => Err(refuse_choice(catalog, "only retired histories", ends)),
-                _ => Err(refuse_choice(catalog, "several histories", &heads)),
+                (_, []) => Err(RejectionReason::Empty.reject(format!("there is no backup at {}", catalog.location))),
+                ([], _) => Err(reject_choice(catalog, "only retired histories", ends)),
+                _ => Err(reject_choice(catalog, "several histories", &heads)),
             }
         }
         Selector::Named(id) => {
@@ -177,12 +193,14 @@ pub(crate) fn select(catalog: &Catalog, ends: &[HistoryEnd], selector: Selector)
             }
             let has_id = |point: &Point| {
                 let timeline = catalog.histories.timeline(point.timeline);
-                point.timeline == id || timeline.is_some_and(|it| it.cluster == id || it.history == id)
+                // The difference is 0 for the timeline's own ID. See `make_ids_unique` for the other values.
+                id.wrapping_sub(point.timeline) <= point.index
+                    || timeline.is_some_and(|it| it.cluster == id || it.history == id)
             };
             let found = select_where(catalog, ends, |history| history.ends().iter().any(has_id))?;
-            found.ok_or_else(|| Refusal {
-                reason: RefusalReason::NoMatch,
-                ..refuse_choice(catalog, &format!("no history with the ID {id:016x}"), ends)
+            found.ok_or_else(|| Rejection {
+                reason: RejectionReason::NoMatch,
+                ..reject_choice(catalog, &format!("no history with the ID {id:016x}"), ends)
             })
         }
     }
@@ -193,30 +211,36 @@ pub(crate) fn select_where(
     catalog: &Catalog,
     ends: &[HistoryEnd],
     is_match: impl Fn(&History) -> bool,
-) -> Result<Option<HistoryEnd>, Refusal> {
+) -> Result<Option<HistoryEnd>, Rejection> {
     let mut found = ends.to_vec();
     found.retain(|end| is_match(&catalog.histories.history(end.point)));
-    if found.iter().any(|end| end.retired_us.is_none()) {
-        found.retain(|end| end.retired_us.is_none());
+    if found.iter().any(HistoryEnd::is_head) {
+        found.retain(HistoryEnd::is_head);
     }
     match found[..] {
         [] | [_] => Ok(found.pop()),
-        _ => Err(refuse_choice(catalog, "several histories that match", &found)),
+        _ => Err(reject_choice(catalog, "several histories that match", &found)),
     }
 }
 
-fn refuse_choice(catalog: &Catalog, content: &str, ends: &[HistoryEnd]) -> Refusal {
+fn reject_choice(catalog: &Catalog, content: &str, ends: &[HistoryEnd]) -> Rejection {
     let mut message = format!("{} contains {content}", catalog.location);
     if !ends.is_empty() {
-        let choices = ends
-            .iter()
-            .map(|end| format!("--history {:016x} ({})", end.id, describe(catalog, end)));
-        message = format!("{message}; select one with {}", Vec::from_iter(choices).join(" or "));
+        message = format!(
+            "{message}; select one with {}",
+            format_choices(catalog, "--history", ends)
+        );
     }
-    RefusalReason::SeveralHeads.refuse(message)
+    RejectionReason::SeveralHeads.reject(message)
 }
 
-/// Describes a history in a few words, so that a user can tell it from the others.
+/// Formats `command` with the ID and the description of each of `ends`, as alternatives for a user.
+pub(crate) fn format_choices(catalog: &Catalog, command: &str, ends: &[HistoryEnd]) -> String {
+    let format_choice = |end: &HistoryEnd| format!("{command} {:016x} ({})", end.id, describe(catalog, end));
+    Vec::from_iter(ends.iter().map(format_choice)).join(" or ")
+}
+
+/// Describes a history in a few words, so that a user can distinguish it from the others.
 pub(crate) fn describe(catalog: &Catalog, end: &HistoryEnd) -> String {
     let timeline = end.point.timeline;
     if catalog.is_foreign(timeline) {

@@ -25,14 +25,20 @@ pub(crate) fn list(catalog: &Catalog, access: &Access) -> Listing {
         for backup in planner.logs.iter().flat_map(|log| &log.backups) {
             let listed = describe_backup(catalog, backup, &history.id);
             summary.push(format_backup(&listed));
-            backups.entry((backup.taken_us, **backup)).or_insert(listed);
+            // The empty database is stored after the first write, possibly even after the first backup has begun.
+            let time_us = if backup.point.index == 0 {
+                backup.clock_us
+            } else {
+                backup.taken_us
+            };
+            backups.entry((time_us, **backup)).or_insert(listed);
         }
         histories.push(history);
     }
     let default = planner::plan(catalog, Selector::Only, &Target::Newest, access);
     let default = default
         .map(|plan| summarize_plan(catalog, &plan))
-        .map_err(|refusal| refusal.message);
+        .map_err(|rejection| rejection.message);
     summary.push(match &default {
         Ok(plan) => format!("a restore would choose {}", plan.description),
         Err(reason) if histories.is_empty() => reason.clone(),

@@ -4,16 +4,17 @@ use std::time::{Duration, SystemTime};
 
 use fake_bucket::{Fault, Object, StoppableTask, TestBucket};
 use protocol::entry::SettingsChange;
-use protocol::request::{RequestKind, Statement};
+use protocol::request::{ReadLevel, RequestKind, Statement};
 use service::testing::{SingleNode, TEST_TIMEOUT, test_options};
 use service::{Caller, ServiceOptions};
+use store::node::ReadRequest;
 use tempfile::NamedTempFile;
 
 use crate::reports::{Listing, Progress, RestoreReport, RestoreRequest, SearchReport, SearchRequest};
 use crate::scheduler::Scheduler;
 use crate::scheduler::counters::SchedulerMetrics;
 use crate::status::AutoBackupState;
-use crate::storage::object::Hasher;
+use crate::storage::object::Digest;
 use crate::timestamp::{format_rfc3339, now_us};
 use crate::{AutoBackup, AutoRestore, Backups, Offline, Restore};
 
@@ -167,10 +168,26 @@ impl Fixture {
             .collect()
     }
 
-    fn damage(&self, path: &str) {
+    fn corrupt(&self, path: &str) {
         let mut object = self.bucket.object(path).unwrap();
         *object.bytes.last_mut().unwrap() ^= 1;
         self.bucket.put(path, object);
+    }
+
+    /// Flips a bit of `value` in the only requested backup, as if it had flipped in the database. The manifest therefore
+    /// has the hash of the corrupt file.
+    fn corrupt_before_backup(&self, value: &[u8]) {
+        let [file, manifest] = ["_main.gz", "-requested-"].map(|text| self.find_objects(text).remove(0));
+        let mut object = self.bucket.object(&file).unwrap();
+        let intact_hash = Digest::of(&object.bytes).to_hex();
+        let offset = object.bytes.windows(value.len()).rposition(|bytes| bytes == value);
+        object.bytes[offset.unwrap()] ^= 1;
+        let corrupt_hash = Digest::of(&object.bytes).to_hex();
+        self.bucket.put(&file, object);
+        let mut object = self.bucket.object(&manifest).unwrap();
+        let text = String::from_utf8(object.bytes).unwrap();
+        object.bytes = text.replace(&intact_hash, &corrupt_hash).into_bytes();
+        self.bucket.put(&manifest, object);
     }
 
     async fn back_up(&self) {
@@ -229,7 +246,7 @@ impl Fixture {
         assert_eq!(self.restore_offline(&at("")).await, Ok(self.content_hash().await));
     }
 
-    async fn assert_refused(&self, request: &RestoreRequest, text: &str) {
+    async fn assert_rejected(&self, request: &RestoreRequest, text: &str) {
         let error = self.restore_offline(request).await.unwrap_err();
         assert!(error.contains(text), "{error}");
     }
@@ -260,8 +277,10 @@ async fn every_write_is_found_and_restorable_across_a_restart() {
     }
     let latest = fixture.search("insert", 2).await;
     assert_eq!((&latest.entries[..], latest.has_more), (&found.entries[2..], true));
-    fixture.assert_refused(&at("1h ago"), "before the start").await;
-    fixture.assert_refused(&at(1000), "after the last known position").await;
+    fixture.assert_rejected(&at("1h ago"), "before the start").await;
+    fixture
+        .assert_rejected(&at(1000), "after the last known position")
+        .await;
 }
 
 /// Invariant 1.
@@ -301,7 +320,7 @@ async fn time_is_restorable_after_a_clock_was_ahead_but_not_if_it_occurs_twice()
     fixture.write("DELETE FROM t").await;
     fixture.node.set_clock_offset_us(0);
     fixture.write_and_archive("INSERT INTO t VALUES(4)").await;
-    fixture.assert_refused(&target, "more than once").await;
+    fixture.assert_rejected(&target, "more than once").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -344,7 +363,7 @@ async fn discarded_entries_are_a_gap_that_an_extra_backup_heals() {
     fixture.write_and_archive("INSERT INTO t VALUES(3)").await;
     fixture.assert_newest_is_current().await;
     assert_eq!(fixture.restore_offline(&at(kept)).await, Ok(hash));
-    fixture.assert_refused(&at(lost), "in a gap").await;
+    fixture.assert_rejected(&at(lost), "in a gap").await;
     let gaps = fixture.search("", 100).await.gaps;
     assert!(
         gaps.len() == 1 && (gaps[0].first_index..=gaps[0].last_index).contains(&lost),
@@ -363,14 +382,14 @@ async fn failed_drill_is_a_problem_until_an_extra_backup_is_stored() {
     fixture.write_and_archive("CREATE TABLE t(v)").await;
     fixture.write_and_archive("INSERT INTO t VALUES(1)").await;
     assert_eq!(fixture.find_drill_problem().await, None);
-    fixture.damage(&fixture.find_objects("/log/")[0]);
+    fixture.corrupt(&fixture.find_objects("/log/")[0]);
     fixture.bucket.fail_uploads(Some(Fault::Status(403)), 0);
     assert!(
         fixture
             .find_drill_problem()
             .await
             .unwrap()
-            .contains("could not be decompressed")
+            .contains("cannot be decoded")
     );
     fixture.wait_until(|| fixture.has_problem("backup_unrestorable")).await;
     fixture.bucket.fail_uploads(None, 0);
@@ -379,7 +398,7 @@ async fn failed_drill_is_a_problem_until_an_extra_backup_is_stored() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn damaged_backup_is_bypassed_only_for_the_same_state() {
+async fn corrupt_backup_is_bypassed_only_for_the_same_state() {
     for (fields, has_log) in [(CONTINUOUS, true), (HOURLY, false)] {
         let fixture = Fixture::start(&format!(r#"{fields} "timestamp": true,"#)).await;
         for sql in ["CREATE TABLE t(v)", "INSERT INTO t VALUES(1)"] {
@@ -389,7 +408,7 @@ async fn damaged_backup_is_bypassed_only_for_the_same_state() {
         if has_log {
             fixture.wait_until_archived().await;
         }
-        fixture.damage(&fixture.find_objects("_main.gz")[1]);
+        fixture.corrupt(&fixture.find_objects("_main.gz")[1]);
         let expected = has_log.then_some(fixture.content_hash().await);
         assert_eq!(fixture.restore_offline(&at("")).await.ok(), expected);
     }
@@ -403,18 +422,7 @@ async fn backup_of_an_unnoticed_corruption_is_bypassed_even_with_force() {
         .await;
     fixture.back_up().await;
     let (_, content) = fixture.write_and_archive("DELETE FROM t WHERE v = 'intact'").await;
-    // The bit flipped before the backup was taken, so the manifest has the hash of the corrupt file.
-    let [file, manifest] = ["_main.gz", "-requested-"].map(|text| fixture.find_objects(text).remove(0));
-    let mut object = fixture.bucket.object(&file).unwrap();
-    let intact_hash = Hasher::hash(&object.bytes).to_hex();
-    let offset = object.bytes.windows(6).rposition(|bytes| bytes == b"intact").unwrap();
-    object.bytes[offset] ^= 1;
-    let corrupt_hash = Hasher::hash(&object.bytes).to_hex();
-    fixture.bucket.put(&file, object);
-    let mut object = fixture.bucket.object(&manifest).unwrap();
-    let text = String::from_utf8(object.bytes).unwrap();
-    object.bytes = text.replace(&intact_hash, &corrupt_hash).into_bytes();
-    fixture.bucket.put(&manifest, object);
+    fixture.corrupt_before_backup(b"intact");
     for is_forced in [false, true] {
         let request = RestoreRequest { is_forced, ..at("") };
         assert_eq!(fixture.restore_offline(&request).await, Ok(content), "{request:?}");
@@ -423,12 +431,37 @@ async fn backup_of_an_unnoticed_corruption_is_bypassed_even_with_force() {
     for path in fixture.find_objects("-extra-") {
         fixture.bucket.remove(&path);
     }
-    fixture.assert_refused(&at(""), "--force").await;
+    fixture.assert_rejected(&at(""), "--force").await;
     let request = RestoreRequest {
         is_forced: true,
         ..at("")
     };
     assert_ne!(fixture.restore_offline(&request).await.unwrap(), content);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backup_that_fails_the_integrity_check_is_bypassed_although_no_hash_differs() {
+    for later_write in [None, Some("CREATE TABLE other(v)")] {
+        let fixture = Fixture::start(&format!(r#"{CONTINUOUS} "timestamp": true, "no_compress": true,"#)).await;
+        fixture.write("CREATE TABLE t(v UNIQUE)").await;
+        let (written, _) = fixture.write_and_archive("INSERT INTO t VALUES('intact')").await;
+        // The backup includes an entry that changes nothing, and that only the backup causes to be archived.
+        let read = ReadRequest::new(ReadLevel::Strong, TEST_TIMEOUT);
+        fixture.node.node.reader().confirm_read(read).await.unwrap();
+        fixture.back_up().await;
+        assert!(fixture.list().await.backups[1].index > written);
+        if let Some(sql) = later_write {
+            fixture.write(sql).await;
+        }
+        fixture.wait_until_archived().await;
+        fixture.corrupt_before_backup(b"intact");
+        for is_forced in [false, true] {
+            let restored = fixture.restore_offline(&RestoreRequest { is_forced, ..at("") }).await;
+            assert_eq!(restored, Ok(fixture.content_hash().await), "{later_write:?}");
+        }
+        let problem = fixture.find_drill_problem().await.unwrap();
+        assert!(problem.contains("_main.gz fails the integrity check"), "{problem}");
+    }
 }
 
 /// Invariant 8.
@@ -621,7 +654,7 @@ async fn retired_cluster_that_is_still_running_becomes_a_head_again() {
     second.wait_until(|| !second.has_problem("backup_conflict")).await;
     first.restart(HOURLY).await;
     first.wait_until(|| first.has_problem("backup_conflict")).await;
-    first.assert_refused(&at(""), "several histories").await;
+    first.assert_rejected(&at(""), "several histories").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -659,7 +692,7 @@ async fn new_key_causes_one_extra_backup_even_without_the_secret_key() {
         fixture.write_and_archive("INSERT INTO t VALUES(1)").await;
         assert_eq!(fixture.find_objects("/backups/").len(), 2);
     }
-    fixture.assert_refused(&at(""), "secret key").await;
+    fixture.assert_rejected(&at(""), "secret key").await;
     fixture
         .restart(&format!(r#"{CONTINUOUS} "key_file": {secret:?},"#))
         .await;
@@ -682,7 +715,7 @@ async fn backup_of_a_repaired_node_is_replaced_and_used_only_on_request() {
     fixture.wait_until(|| fixture.find_objects("-extra-").len() == 1).await;
     fixture.assert_newest_is_current().await;
     let request = RestoreRequest { name, ..at("") };
-    fixture.assert_refused(&request, "suspect").await;
+    fixture.assert_rejected(&request, "suspect").await;
     assert_eq!(
         fixture
             .restore_offline(&RestoreRequest {
@@ -717,7 +750,7 @@ async fn shutdown_aborts_a_backup_in_progress() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn auto_restore_takes_the_newest_state_and_refuses_a_name_that_was_left_behind() {
+async fn auto_restore_takes_the_newest_state_and_rejects_a_name_that_was_left_behind() {
     let fields = format!(r#"{CONTINUOUS} "timestamp": true,"#);
     let mut first = Fixture::start(&fields).await;
     let (_, old) = first.write("CREATE TABLE t(v)").await;
@@ -752,7 +785,7 @@ async fn auto_restore_takes_the_newest_state_and_refuses_a_name_that_was_left_be
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn auto_restore_that_can_read_only_the_export_refuses_it_if_it_has_a_log() {
+async fn auto_restore_that_can_read_only_the_export_rejects_it_if_it_has_a_log() {
     for fields in [HOURLY, CONTINUOUS] {
         let mut source = Fixture::start(fields).await;
         let (_, content) = source.write("CREATE TABLE t(v)").await;

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use store::history::{Lineage, Origin, Point, Timeline};
 use store::node::archive::RecoveryTarget;
 
-use crate::catalog::{Catalog, DamagedObjects, DatabasePosition, Inventory};
+use crate::catalog::{Catalog, CorruptObjects, DatabasePosition, Inventory};
 use crate::heads::{self, HistoryEnd};
 use crate::names::{Backup, BackupKind, LOG_DIR, Location, RECORDS_DIR, Record, Segment, format_path};
 use crate::planner::log::Access;
@@ -245,7 +245,7 @@ impl World {
         self.elect(self.clusters.len() - 1);
     }
 
-    /// Recovers a cluster from a survivor that lacks up to `lost_max` entries.
+    /// Recovers a cluster from a survivor that is missing up to `lost_max` entries.
     pub fn recover(&mut self, position: usize, lost_max: usize) {
         self.store_records(position);
         let cluster = &mut self.clusters[position];
@@ -279,7 +279,7 @@ impl World {
         let content = self.replay(plan);
         let timeline = Timeline {
             history: self.clusters[position].timelines.last().unwrap().history,
-            parent: Some(end).filter(|_| !is_in_place),
+            parent: (!is_in_place).then_some(end),
             source: Some(plan.last),
             ..Timeline::default()
         };
@@ -373,7 +373,9 @@ impl World {
             let is_file = path == backup.file_path(NAME);
             self.objects.insert(path, Vec::from_iter(is_file.then_some(entry)));
         }
-        if let Some(claim) = claim.filter(|_| steps > 3) {
+        if steps > 3
+            && let Some(claim) = claim
+        {
             self.objects.remove(&claim);
         }
     }
@@ -387,7 +389,7 @@ impl World {
         self.put_backup(&backup, entry, usize::MAX);
     }
 
-    /// Uploads the entries that the cluster's history lacks, and a backup if they could not be restored otherwise.
+    /// Uploads the entries that are missing from the cluster's history, and a backup if they could not be restored otherwise.
     pub fn archive(&mut self, cluster: usize) {
         self.store_records(cluster);
         if !self.is_continuous {
@@ -485,11 +487,11 @@ impl World {
     }
 
     pub fn catalog(&self) -> Catalog {
-        self.build_catalog(self.objects.keys(), &DamagedObjects::new())
+        self.build_catalog(self.objects.keys(), &CorruptObjects::new())
     }
 
     /// Builds the catalog from a listing of `paths`, in that order.
-    pub fn build_catalog<'p>(&self, paths: impl Iterator<Item = &'p String>, damaged: &DamagedObjects) -> Catalog {
+    pub fn build_catalog<'p>(&self, paths: impl Iterator<Item = &'p String>, corrupt: &CorruptObjects) -> Catalog {
         let split = |path: &'p String| {
             path.strip_prefix("db.gz.archive/")
                 .and_then(|rest| rest.split_once('/'))
@@ -500,9 +502,9 @@ impl World {
         for (dir, name) in others {
             inventory.add_object(dir, name, FILE_BYTES);
         }
-        let mut catalog = inventory.into_catalog(None, damaged);
+        let mut catalog = inventory.into_catalog(None, corrupt);
         for (_, name) in segments {
-            catalog.add_log_object(name, FILE_BYTES, damaged);
+            catalog.add_log_object(name, FILE_BYTES, corrupt);
         }
         catalog.merge_runs();
         catalog
