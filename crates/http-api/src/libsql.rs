@@ -24,6 +24,7 @@ use futures_util::stream::{iter, unfold};
 use futures_util::{Stream, StreamExt};
 use hyper::StatusCode;
 use memory::{OutputBuffer, Share};
+use service::read::Spool;
 use service::session::AttemptError;
 use service::{Permission, ResponseBody, Service};
 use tokio::sync::mpsc;
@@ -33,7 +34,7 @@ use crate::endpoint::RouteHandler::{Always, Open};
 use crate::endpoint::{ApiRoute, GET, POST, json_route, plain_route};
 use crate::libsql::message::{BatchStep, CursorBody, HranaProtocolError, PipelineBody, StreamRequest};
 use crate::libsql::plan::plan_request;
-use crate::libsql::results::{CursorChunk, ResultFormat, ResultWriter, ValueEncoding};
+use crate::libsql::results::{CursorChunk, ResultWriter, ValueEncoding};
 use crate::libsql::stream::HranaStream;
 use crate::libsql::transport::{
     JSON_CONTENT_TYPE, Keyed, ok_response, protocol_error_response, requested_consistency, serve_request,
@@ -192,14 +193,42 @@ async fn handle_cursor(
     let keyed = plan_request(keyed, &stream, body.len(), |planner| planner.add_batch(&steps));
     let mut stream = stream.with_key(keyed);
     stream.use_version_3();
-    let mut results = ResultWriter::new(ResultFormat::Cursor);
-    results.values = requested_value_encoding(request);
-    stream.run_batch(steps, &mut results).await;
+    let (spool, mut rest) = run_spooled_batch(request, service, &mut stream, steps).await;
     stream.finish().await?;
     let mut lines = cursor_first_line(&stream);
-    lines.extend_from_slice(&results.json);
-    lines.extend_from_slice(CURSOR_LAST_LINE);
-    Ok(ok_response(CURSOR_CONTENT_TYPE, lines))
+    rest.extend_from_slice(CURSOR_LAST_LINE);
+    if spool.is_empty() {
+        lines.extend_from_slice(&rest);
+        return Ok(ok_response(CURSOR_CONTENT_TYPE, lines));
+    }
+    let chunks = iter([Ok(lines.take())]).chain(spool.into_stream());
+    Ok(cursor_response(chunks.chain(iter([Ok(rest.take())]))))
+}
+
+/// Runs a cursor's batch, and returns its lines: the full chunks, and the rest. They cannot be sent while the batch
+/// runs, because the response begins with the baton, which the batch may change.
+async fn run_spooled_batch(
+    request: &ApiRequest,
+    service: &Service,
+    stream: &mut HranaStream<'_>,
+    steps: Vec<BatchStep>,
+) -> (Spool, OutputBuffer) {
+    let (sender, mut chunks) = mpsc::channel(BUFFERED_CHUNKS_MAX);
+    let mut results = ResultWriter::streaming(sender);
+    results.values = requested_value_encoding(request);
+    // Dropping the rest of `results` closes the channel.
+    let run = async move {
+        stream.run_batch(steps, &mut results).await;
+        results.json
+    };
+    let mut spool = Spool::new(service.node());
+    let collect = async {
+        while let Some(Ok(chunk)) = chunks.recv().await {
+            spool.push(chunk);
+        }
+    };
+    let (rest, ()) = tokio::join!(run, collect);
+    (spool, rest)
 }
 
 /// The last line of a cursor response.

@@ -72,8 +72,12 @@ const BACKLOG_BYTES_MAX: u64 = 256 * 1024;
 const INVALID_TEXT_MESSAGE: &str =
     "a row contains text that is not valid UTF-8; add the lossy_text parameter to replace the invalid bytes";
 
-/// A query that lists the root page of each table and index, along with the name of its table.
+/// A query that lists the root page of each table and index, along with the name of its table. Like any client's query, it
+/// does not see the system tables.
 const ROOT_PAGES_QUERY: &str = "SELECT rootpage, tbl_name FROM sqlite_schema WHERE rootpage>0";
+
+/// The root page of `sqlite_schema`, which does not list itself.
+const SCHEMA_ROOT_PAGE: i64 = 1;
 
 /// A source of messages for one client: a live query or the change feed.
 pub(crate) trait MessageSource: Send + 'static {
@@ -551,7 +555,7 @@ impl LiveQueryRunner {
         let mut tables = BTreeSet::new();
         for row in &roots.rows {
             let (page, table): (i64, String) = serde_json::from_slice(&row.json).ok()?;
-            if pages.contains(&page) {
+            if pages.remove(&page) {
                 // Changes to SQLite's internal tables, such as `sqlite_sequence`, are not captured, so a query that
                 // reads such a table must rerun after every write.
                 if table.starts_with("sqlite_") {
@@ -560,7 +564,9 @@ impl LiveQueryRunner {
                 tables.insert(table.to_lowercase());
             }
         }
-        Some(tables)
+        // Any other root page belongs to a system table, whose changes are not captured either.
+        pages.remove(&SCHEMA_ROOT_PAGE);
+        pages.is_empty().then_some(tables)
     }
 
     /// Runs statements on a single snapshot of the local database.

@@ -24,6 +24,7 @@ pub mod queries;
 pub(crate) mod query;
 mod remote;
 mod slow_log;
+mod spool;
 mod thread;
 
 use std::ops::ControlFlow;
@@ -42,6 +43,8 @@ pub use self::admission::{ReadLimits, Reads};
 pub use self::encoder::{CHUNK_BYTES, EncodeError, INLINE_BYTES_MAX, ResultEncoder, run_cpu_bound};
 pub(crate) use self::remote::render;
 pub(crate) use self::slow_log::SlowQueryLog;
+pub(crate) use self::spool::ResultSpool;
+pub use self::spool::Spool;
 
 #[cfg(test)]
 mod tests;

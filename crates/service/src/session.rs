@@ -26,26 +26,31 @@
 //!   request that leaves a TEMP table behind.
 
 mod plan;
+mod pragmas;
 mod retry;
 mod state;
+
+use std::mem;
 
 use protocol::error::{SQLITE_ABORT, SQLITE_MISUSE, SqlError};
 use protocol::request::{
     Cell, OutcomeKind, RequestKind, ResultSet, ResultSummary, Row, SessionContext, Statement, StatementDescription,
     StatementResult, Value, WriteCounters, WriteReply,
 };
-use protocol::rows::Columns;
+use protocol::rows::{Columns, RowEncoder};
 use sql_syntax::{BeginMode, Control, Setting, StatementKind, TimeoutPragma};
 
 use crate::caller::{Caller, Served};
 use crate::error::{Error, FailureKind};
 use crate::message::SqlRequest;
-use crate::read::{ResultEncoder, run_cpu_bound};
+use crate::message::transaction::is_read_only;
+use crate::read::{self, ResultEncoder, run_cpu_bound};
 use crate::service::Service;
+use crate::session::pragmas::PragmaAdapter;
 use crate::session::retry::LatestTransaction;
-use crate::sql::make_rejected_reply;
+use crate::sql::{check_pragmas, make_rejected_reply};
 use crate::transaction::{
-    BeginTransaction, TransactionMode, TransactionReply, TransactionStatements, TransactionToken,
+    BeginTransaction, StatementsResponse, TransactionMode, TransactionStatements, TransactionToken,
 };
 
 pub use self::plan::{EntryPlanner, PlannedEntries, is_write};
@@ -199,7 +204,7 @@ impl<'r> Session<'r> {
             }
             (StatementKind::Timeout(pragma), _) if self.state.context.is_some() => Ok(self.run_timeout_pragma(pragma)),
             (_, transaction) => {
-                let changes = match self.find_session_changes(&sql.statements) {
+                let changes = match self.prepare_statements(kind, &mut sql.statements) {
                     Ok(changes) => changes,
                     Err(error) => return Ok(local_reply(make_rejected_reply(&sql, error))),
                 };
@@ -211,7 +216,7 @@ impl<'r> Session<'r> {
                 }
                 sql.busy_timeout_ms = self.state.busy_timeout_ms;
                 let served = match transaction {
-                    Some(token) => self.run_in_transaction(token, kind, sql).await?,
+                    Some(token) => self.run_in_transaction(token, kind, sql, encoder).await?,
                     None => self.run_autocommit(kind, sql, encoder).await?,
                 };
                 self.record_session_changes(changes, &served.response);
@@ -290,6 +295,8 @@ impl<'r> Session<'r> {
                 ..StatementDescription::default()
             });
         }
+        let replacement = self.make_pragma_adapter(RequestKind::Request).find_replacement(first)?;
+        let first = replacement.as_deref().unwrap_or(first);
         if let Some(token) = self.state.transaction
             && let Some(description) = self.service.describe_in_transaction(self.caller, token, first).await?
         {
@@ -327,12 +334,26 @@ impl<'r> Session<'r> {
         }
     }
 
-    /// Finds the statements that will change the session if they succeed. Fails if the session
-    /// cannot run one of the statements.
-    fn find_session_changes(&self, statements: &[Statement]) -> Result<SessionChanges, SqlError> {
+    /// Adapts the PRAGMAs in `statements`, and returns the result of [`Self::find_session_changes`].
+    fn prepare_statements(&self, kind: RequestKind, statements: &mut [Statement]) -> Result<SessionChanges, SqlError> {
         if self.state.context.is_none() {
             return Ok(Vec::new());
         }
+        let changes = self.find_session_changes(statements)?;
+        self.make_pragma_adapter(kind).adapt_all(statements)?;
+        Ok(changes)
+    }
+
+    fn make_pragma_adapter(&self, kind: RequestKind) -> PragmaAdapter {
+        PragmaAdapter {
+            is_query_only: self.state.is_query_only(),
+            runs_on_reader: kind == RequestKind::Query && self.state.transaction.is_none(),
+        }
+    }
+
+    /// Finds the statements that will change the session if they succeed. Fails if the session
+    /// cannot run one of the statements.
+    fn find_session_changes(&self, statements: &[Statement]) -> Result<SessionChanges, SqlError> {
         let bytes: usize = statements.iter().map(|statement| statement.sql.len()).sum();
         let mut kinds = statements.iter().enumerate().flat_map(|(position, statement)| {
             sql_syntax::split_statements(&statement.sql).map(move |text| (position, sql_syntax::classify(text)))
@@ -381,10 +402,16 @@ impl<'r> Session<'r> {
                 .is_some_and(|result| result.error().is_none()),
             (None, None) => true,
         };
-        for (_, kind) in changes.into_iter().filter(|(position, _)| has_succeeded(*position)) {
-            match kind {
-                StatementKind::Set(setting, is_on) => self.state.set(setting, is_on),
-                StatementKind::Control(control) => self.state.track_savepoint(control),
+        for (position, kind) in changes {
+            match (kind, has_succeeded(position)) {
+                (StatementKind::Set(setting, is_on), true) => self.state.set(setting, is_on),
+                (StatementKind::Control(control), true) => self.state.track_savepoint(control),
+                // The PRAGMA may have run before another statement in its SQL string failed. Keep the data protected,
+                // and tell the transaction, which may have assumed otherwise.
+                (StatementKind::Set(Setting::QueryOnly, is_on), false) => {
+                    self.state.set(Setting::QueryOnly, is_on || self.state.is_query_only());
+                    self.state.has_unsent_settings = self.state.transaction.is_some();
+                }
                 _ => {}
             }
         }
@@ -405,6 +432,8 @@ impl<'r> Session<'r> {
         }
         let mode = match mode {
             BeginMode::Deferred => TransactionMode::Deferred,
+            // A session that cannot write must not block other writers.
+            BeginMode::Immediate if self.state.is_query_only() => TransactionMode::Deferred,
             BeginMode::Immediate => TransactionMode::Write,
             BeginMode::Concurrent => TransactionMode::Concurrent,
             BeginMode::ReadOnly => TransactionMode::Read,
@@ -446,7 +475,9 @@ impl<'r> Session<'r> {
         let Some(token) = self.state.transaction else {
             return Ok(begun);
         };
-        let served = self.run_in_transaction(token, RequestKind::Execute, sql).await;
+        let served = self
+            .run_in_transaction(token, RequestKind::Execute, sql, RowEncoder::default)
+            .await;
         match served.as_ref().map(|served| &served.response) {
             Ok(SqlResponse::Reply(reply)) if reply.outcomes.iter().all(|result| result.error().is_none()) => {
                 self.state.savepoints = vec![name];
@@ -456,12 +487,16 @@ impl<'r> Session<'r> {
         served
     }
 
-    async fn run_in_transaction(
+    async fn run_in_transaction<E: ResultEncoder>(
         &mut self,
         token: TransactionToken,
         kind: RequestKind,
-        sql: SqlRequest,
+        mut sql: SqlRequest,
+        encoder: impl Fn() -> E,
     ) -> Result<Served<SqlResponse>, Error> {
+        if self.state.context.is_none() {
+            check_pragmas(&sql.statements)?;
+        }
         if self.state.is_aborted {
             return Err(Error::new(FailureKind::TransactionAborted, ABORTED_MESSAGE));
         }
@@ -470,17 +505,51 @@ impl<'r> Session<'r> {
         }
         // The settings are sent with the first statement instead of BEGIN, because running a statement takes the
         // transaction's snapshot.
-        let settings = if self.state.has_unsent_settings {
-            self.state.transaction_pragmas()
-        } else {
-            Vec::new()
-        };
+        let mut settings = Vec::new();
+        if self.state.has_unsent_settings {
+            settings.extend(self.state.transaction_pragmas().into_iter().map(Statement::new));
+        }
+        // The results of a read-only transaction may be streamed, and those of the settings could then not be removed.
+        if is_read_only(token.id()) && !settings.is_empty() {
+            let setup = SqlRequest {
+                statements: mem::take(&mut settings),
+                ..SqlRequest::default()
+            };
+            Box::pin(self.send_to_transaction(token, kind, setup)).await?;
+        }
         let settings_count = settings.len();
-        let statements = settings.into_iter().map(Statement::new).chain(sql.statements).collect();
+        sql.statements.splice(..0, settings);
+        let Served { response, served_by } = self.send_to_transaction(token, kind, sql).await?;
+        let response = match response {
+            StatementsResponse::Reply(mut reply) => {
+                reply.results.drain(..settings_count.min(reply.results.len()));
+                if let Some(last) = reply.results.last_mut() {
+                    last.counters = reply.counters;
+                }
+                SqlResponse::Reply(WriteReply {
+                    outcomes: reply.results,
+                    ..WriteReply::default()
+                })
+            }
+            StatementsResponse::Rows(rows) => {
+                let bytes_max = self.service.reads().result_bytes_max(self.caller);
+                SqlResponse::Rows(Box::pin(read::render(rows, encoder(), bytes_max)).await?)
+            }
+        };
+        Ok(Served { response, served_by })
+    }
+
+    /// Sends statements to the node that owns the transaction, and records whether the transaction is still open.
+    async fn send_to_transaction(
+        &mut self,
+        token: TransactionToken,
+        kind: RequestKind,
+        sql: SqlRequest,
+    ) -> Result<Served<StatementsResponse>, Error> {
         let number = self.state.next_statement_number();
         let request = TransactionStatements {
             token,
-            statements,
+            statements: sql.statements,
             kind: kind.into(),
             describe: None,
             db_timeout_us: sql.db_timeout_us,
@@ -505,24 +574,17 @@ impl<'r> Session<'r> {
             _ => {}
         })?;
         self.state.has_unsent_settings = false;
-        // The reply has no token if a statement such as `INSERT OR ROLLBACK` ended the transaction.
-        self.state.set_transaction(served.response.token);
-        self.state.has_unseen_rollback = served.response.token.is_none() && !self.can_report_autocommit;
-        if let Some(keyed) = &mut self.keyed
-            && served.response.token.is_none()
-        {
-            keyed.transaction = LatestTransaction::Lost;
-        }
-        served.try_map(|mut reply: TransactionReply| {
-            reply.results.drain(..settings_count.min(reply.results.len()));
-            if let Some(last) = reply.results.last_mut() {
-                last.counters = reply.counters;
+        if let StatementsResponse::Reply(reply) = &served.response {
+            // The reply has no token if a statement such as `INSERT OR ROLLBACK` ended the transaction.
+            self.state.set_transaction(reply.token);
+            self.state.has_unseen_rollback = reply.token.is_none() && !self.can_report_autocommit;
+            if let Some(keyed) = &mut self.keyed
+                && reply.token.is_none()
+            {
+                keyed.transaction = LatestTransaction::Lost;
             }
-            Ok(SqlResponse::Reply(WriteReply {
-                outcomes: reply.results,
-                ..WriteReply::default()
-            }))
-        })
+        }
+        Ok(served)
     }
 
     /// Commits the transaction. It stays open only if COMMIT was rejected, e.g. because of a deferred foreign key.

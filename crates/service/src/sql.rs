@@ -236,7 +236,7 @@ impl Service {
     /// [`Error::outcome`] reports whether the statements may have taken effect.
     pub async fn execute(&self, caller: &Caller, sql: SqlRequest) -> Result<Served<WriteReply>, Error> {
         authorize(caller, Permission::Execute)?;
-        check_pragmas(&sql.statements)?;
+        check_pragmas_without_session(&sql)?;
         let client_id = caller.client_id();
         let started_at = now();
         let mut execute = Execute(SqlRequest { client_id, ..sql });
@@ -257,7 +257,7 @@ impl Service {
         encoder: impl Fn() -> E,
     ) -> Result<Served<ResponseBody>, Error> {
         authorize(caller, Permission::Query)?;
-        check_pragmas(&sql.statements)?;
+        check_pragmas_without_session(&sql)?;
         check_no_row_conditions(&sql.statements, "row count conditions are not supported in a query")?;
         self.run(caller, &mut Query { sql, encoder }).await
     }
@@ -270,7 +270,7 @@ impl Service {
         encoder: impl Fn() -> E,
     ) -> Result<Served<SqlResponse>, Error> {
         authorize(caller, Permission::Request)?;
-        check_pragmas(&sql.statements)?;
+        check_pragmas_without_session(&sql)?;
         let client_id = caller.client_id();
         let started_at = now();
         let sql = SqlRequest { client_id, ..sql };
@@ -368,10 +368,10 @@ pub(crate) fn make_rejected_reply(sql: &SqlRequest, error: SqlError) -> WriteRep
 /// The error message for a blocked PRAGMA.
 const BLOCKED_PRAGMA_MESSAGE: &str = "disallowed pragma";
 
-/// PRAGMAs that clients may read but not set.
+/// PRAGMAs that rqlite lets clients read but not set.
 const READ_ONLY_PRAGMAS: [&str; 4] = ["journal_mode", "wal_autocheckpoint", "synchronous", "query_only"];
 
-/// Name prefix of the PRAGMAs that clients may not use at all.
+/// Name prefix of the PRAGMAs that rqlite does not let clients use at all.
 const FORBIDDEN_PRAGMA_PREFIX: &str = "wal_checkpoint";
 
 /// Rejects a request if any of its SQL strings begins with a disallowed PRAGMA.
@@ -383,6 +383,14 @@ pub fn check_pragmas(statements: &[Statement]) -> Result<(), Error> {
         return Err(Error::new(FailureKind::Rejected, BLOCKED_PRAGMA_MESSAGE));
     }
     Ok(())
+}
+
+/// Like [`check_pragmas`], but accepts the request of a session, which has already adapted or rejected its PRAGMAs.
+fn check_pragmas_without_session(sql: &SqlRequest) -> Result<(), Error> {
+    match sql.session {
+        Some(_) => Ok(()),
+        None => check_pragmas(&sql.statements),
+    }
 }
 
 /// Returns an error if any statement has a row count condition, which is a requirement on the number of rows that the

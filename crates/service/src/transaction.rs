@@ -39,12 +39,15 @@ use store::node::transaction::{CommitOutcome, replay_time_max};
 use tracing::debug;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
+use crate::body::ResponseBody;
 use crate::caller::{Caller, NonLeaderPolicy, Served, authorize};
 use crate::error::{Error, FailureKind, RouteError};
 use crate::message::OperationMessage;
 use crate::message::transaction::is_read_only;
 use crate::open_transactions::{TransactionEnd, aborted_error, expire_idle_transactions, lock_transaction, lost_error};
-use crate::operation::{Operation, Policy, Resend, RunsOn};
+use crate::operation::{Operation, Policy, Resend, Response, RunsOn};
+use crate::peers::Payload;
+use crate::read::ResultSpool;
 use crate::service::Service;
 
 pub use crate::message::transaction::{
@@ -64,6 +67,38 @@ const RESULTS_LOST_REASON: &str = "it was rolled back and had no effect, because
 
 /// Timeout for determining the outcome of a COMMIT by appending an abort entry to the log.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The response to statements in a transaction.
+#[derive(Debug)]
+pub enum StatementsResponse {
+    /// The buffered results, and the state of the transaction.
+    Reply(TransactionReply),
+    /// The results as a [row stream](protocol::rows), if they are large and the transaction is read-only. The token
+    /// and the counters are unchanged.
+    Rows(ResponseBody),
+}
+
+impl Response for StatementsResponse {
+    fn into_payload(self) -> Payload {
+        match self {
+            Self::Reply(reply) => reply.into_payload(),
+            Self::Rows(rows) => rows.into_payload(),
+        }
+    }
+
+    fn from_payload(payload: Payload) -> Option<Self> {
+        match payload {
+            Payload::Message { .. } => TransactionReply::from_payload(payload).map(Self::Reply),
+            Payload::Body(rows) => Some(Self::Rows(rows)),
+        }
+    }
+
+    fn clear_timings(&mut self) {
+        if let Self::Reply(reply) = self {
+            reply.clear_timings();
+        }
+    }
+}
 
 impl Service {
     /// Begins a transaction and returns its token in the reply.
@@ -97,9 +132,8 @@ impl Service {
         &self,
         caller: &Caller,
         request: TransactionStatements,
-    ) -> Result<Served<TransactionReply>, Error> {
+    ) -> Result<Served<StatementsResponse>, Error> {
         authorize_token(caller, request.token)?;
-        crate::sql::check_pragmas(&request.statements)?;
         crate::sql::check_no_row_conditions(
             &request.statements,
             "row count conditions are not supported in an interactive transaction (check the row count and roll \
@@ -122,7 +156,10 @@ impl Service {
             describe: Some(statement.to_owned()),
             ..TransactionStatements::default()
         };
-        Ok(self.transact_on_owner(caller, request).await?.response.description)
+        Ok(match self.transact_on_owner(caller, request).await?.response {
+            StatementsResponse::Reply(reply) => reply.description,
+            StatementsResponse::Rows(_) => None,
+        })
     }
 
     /// Runs `request` on the node that owns its transaction. If that node has failed, restarted or left the cluster,
@@ -131,7 +168,7 @@ impl Service {
         &self,
         caller: &Caller,
         mut request: TransactionStatements,
-    ) -> Result<Served<TransactionReply>, Error> {
+    ) -> Result<Served<StatementsResponse>, Error> {
         let token = request.token;
         match self.run(caller, &mut request).await {
             Err(lost) if lost.kind() == FailureKind::Unknown => {
@@ -141,7 +178,10 @@ impl Service {
                     Err(_) => lost,
                 })
             }
-            Ok(served) if served.response.has_lost_results => {
+            Ok(Served {
+                response: StatementsResponse::Reply(reply),
+                ..
+            }) if reply.has_lost_results => {
                 Box::pin(self.rollback(caller, token)).await?;
                 Err(aborted_error(RESULTS_LOST_REASON))
             }
@@ -425,7 +465,28 @@ impl Transactions {
         })
     }
 
-    async fn transact(&self, caller: &Caller, request: &TransactionStatements) -> Result<TransactionReply, Error> {
+    async fn transact(
+        &self,
+        caller: &Caller,
+        request: &TransactionStatements,
+        result_bytes_max: u64,
+    ) -> Result<StatementsResponse, Error> {
+        let spool = is_read_only(request.token.id()).then(|| Arc::new(ResultSpool::new(&self.node, result_bytes_max)));
+        let reply = self.run_statements(caller, request, spool.clone()).await?;
+        Ok(
+            match spool.and_then(|spool| spool.take_rows(&reply.results, request.timings)) {
+                Some(rows) => StatementsResponse::Rows(rows),
+                None => StatementsResponse::Reply(reply),
+            },
+        )
+    }
+
+    async fn run_statements(
+        &self,
+        caller: &Caller,
+        request: &TransactionStatements,
+        spool: Option<Arc<ResultSpool>>,
+    ) -> Result<TransactionReply, Error> {
         let id = request.token.id();
         let open = self.find(id).map_err(not_open_error)?;
         let mut guard = lock_transaction(&open, caller).await?;
@@ -447,6 +508,9 @@ impl Transactions {
                 transaction.set_execution_timeout(request.execution_timeout());
                 transaction.set_busy_timeout_ms(request.busy_timeout_ms);
                 transaction.set_client(caller.client);
+                if let Some(spool) = spool {
+                    transaction.set_row_spool(spool);
+                }
                 let running = transaction.run(request.statements.clone(), request.kind(), caller.timeout);
                 let results = running.await.map_err(Error::from);
                 results.map(|results| reply.results = results)
@@ -507,7 +571,7 @@ impl Operation for BeginTransaction {
 }
 
 impl Operation for TransactionStatements {
-    type Response = TransactionReply;
+    type Response = StatementsResponse;
 
     fn policy(&self) -> Policy {
         Policy {
@@ -516,9 +580,10 @@ impl Operation for TransactionStatements {
         }
     }
 
-    async fn run(&mut self, service: &Service, caller: &Caller) -> Result<TransactionReply, RouteError> {
+    async fn run(&mut self, service: &Service, caller: &Caller) -> Result<StatementsResponse, RouteError> {
         authorize_transaction(caller, self.token.required_permission())?;
-        Ok(service.transactions().transact(caller, self).await?)
+        let bytes_max = service.reads().spooled_result_bytes_max();
+        Ok(service.transactions().transact(caller, self, bytes_max).await?)
     }
 
     fn take_message(&mut self) -> OperationMessage {

@@ -7,6 +7,7 @@
 //! Source: <https://sqlite.org/lang_transaction.html>, <https://sqlite.org/lang_savepoint.html>,
 //! <https://sqlite.org/pragma.html#syntax>
 
+use crate::pragma_table::{self, PragmaClass, SessionAction};
 use crate::token::{TokenKind, Tokens, is_one_of, lex, tokenize, unquoted};
 
 #[cfg(test)]
@@ -100,16 +101,19 @@ pub enum Setting {
     LegacyAlterTable,
     /// `PRAGMA recursive_triggers`.
     RecursiveTriggers,
+    /// `PRAGMA query_only`.
+    QueryOnly,
 }
 
 impl Setting {
     /// All settings.
-    pub const ALL: [Self; 5] = [
+    pub const ALL: [Self; 6] = [
         Self::CaseSensitiveLike,
         Self::ForeignKeys,
         Self::IgnoreCheckConstraints,
         Self::LegacyAlterTable,
         Self::RecursiveTriggers,
+        Self::QueryOnly,
     ];
 
     /// Returns the setting that `PRAGMA name` changes, ignoring case.
@@ -133,6 +137,7 @@ impl Setting {
             Self::IgnoreCheckConstraints => "ignore_check_constraints",
             Self::LegacyAlterTable => "legacy_alter_table",
             Self::RecursiveTriggers => "recursive_triggers",
+            Self::QueryOnly => "query_only",
         }
     }
 }
@@ -193,10 +198,9 @@ impl<'q> Pragma<'q> {
             return StatementKind::Timeout(TimeoutPragma::Busy(self.value.map(parse_busy_timeout)));
         }
         // The argument of these PRAGMAs selects what to report, as in `table_info(t)`, and is not a value to store.
-        let is_report = ["_info", "_xinfo", "_list", "_check"]
-            .iter()
-            .any(|suffix| self.name.ends_with(suffix));
-        let is_maintenance = ["optimize", "incremental_vacuum"].contains(&self.name.as_str());
+        let class = PragmaClass::of(&self.name);
+        let is_report = matches!(class, Some(PragmaClass::Report | PragmaClass::Check));
+        let is_maintenance = matches!(class, Some(PragmaClass::Optimize | PragmaClass::IncrementalVacuum));
         let setting = if self.is_exact {
             Setting::from_name(&self.name)
         } else {
@@ -208,6 +212,15 @@ impl<'q> Pragma<'q> {
             (None, value) if is_report || value.is_none() && !is_maintenance => StatementKind::Query,
             (None, _) => StatementKind::Other,
         }
+    }
+
+    /// Returns how a session handles this statement.
+    pub fn session_action(&self) -> SessionAction {
+        // SQLite applies `PRAGMA temp.query_only=ON` to the whole connection, but the session would not record it.
+        if self.name == Setting::QueryOnly.name() && self.value.is_some() && !self.is_exact {
+            return SessionAction::Reject("write it as PRAGMA query_only=ON or PRAGMA query_only=OFF");
+        }
+        pragma_table::choose_session_action(&self.name, self.value)
     }
 }
 
@@ -222,7 +235,9 @@ fn parse_busy_timeout(value: &str) -> u32 {
 
 /// Parses the unquoted argument of a boolean PRAGMA. As in SQLite, `on`, `yes`, `true` and positive integers are true.
 pub fn parse_bool(value: &str) -> bool {
-    let digits = value.split(|next: char| !next.is_ascii_digit()).next();
+    let hexadecimal = value.strip_prefix("0x").or_else(|| value.strip_prefix("0X"));
+    let (number, radix) = hexadecimal.map_or((value, 10), |digits| (digits, 16));
+    let digits = number.split(|next: char| !next.is_digit(radix)).next();
     is_one_of(value, &["on", "yes", "true"]) || digits.is_some_and(|digits| digits.contains(|digit| digit != '0'))
 }
 

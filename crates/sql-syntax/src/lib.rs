@@ -10,11 +10,13 @@
 
 mod classify;
 mod normalize;
+mod pragma_table;
 mod split;
 mod token;
 
 pub use crate::classify::{BeginMode, Control, Pragma, Setting, StatementKind, TimeoutPragma, classify, parse_bool};
 pub use crate::normalize::{TRUNCATION_MARK, normalize};
+pub use crate::pragma_table::{NO_OP_SQL, PRAGMAS, PragmaClass, SessionAction, is_off};
 pub use crate::split::{SplitState, is_complete, split_statements};
 pub use crate::token::{
     Token, TokenKind, Tokens, begins_with, contains_word, is_one_of, lex, parameter_names, scan_token, tokenize,

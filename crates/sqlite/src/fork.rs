@@ -63,6 +63,7 @@ use crate::system_tables;
 use crate::write::alter_column::AlterColumn;
 use crate::write::context::{EnabledSettings, Finality, StatementFlags, WriterContext, WriterMode};
 use crate::write::engine::Engine;
+use crate::write::results::RowSpool;
 use crate::write::transaction::{self, ForkStatementResult, TimedStatement, TransactionRun};
 use crate::write::writer::{self, DatabaseWriter};
 
@@ -566,6 +567,12 @@ impl Fork {
         let outcome = self.execute(statement, kind, clock_us, seed);
         self.with_recorder(StatementRecorder::publish);
         outcome
+    }
+
+    /// Sets the spool that receives the large results of later statements, if the fork is read-only. A statement's result
+    /// then contains only what the spool has not received. There must be no spool during [`Self::run_inline`].
+    pub fn set_row_spool(&mut self, spool: Option<Arc<dyn RowSpool>>) {
+        self.run.row_spool = spool;
     }
 
     /// Leaves subsequent statements out of the statement statistics, e.g. because they have already run in another fork.

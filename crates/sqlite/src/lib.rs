@@ -97,7 +97,7 @@ pub use crate::write::checkpoint::Checkpointer;
 pub use crate::write::context::Finality;
 pub use crate::write::execute::{AttemptOutcome, ExecutedEntry, RetryState, SavepointPolicy};
 pub use crate::write::idempotency::{StoredKey, StoredReply, StoredWindow};
-pub use crate::write::results::{UNRESERVED_ROWS_BYTES_MAX, reply_bytes, unreserved_result_bytes};
+pub use crate::write::results::{RowSpool, UNRESERVED_ROWS_BYTES_MAX, reply_bytes, unreserved_result_bytes};
 pub use crate::write::script::ScriptOutcome;
 pub use crate::write::transaction::{CONFLICT_CODE, ForkStatementResult, ReplayOutcome};
 pub use crate::write::writer::{DatabaseWriter, PendingCommit};

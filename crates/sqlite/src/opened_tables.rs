@@ -17,6 +17,7 @@ use protocol::rows::CellRef;
 use rusqlite::OptionalExtension;
 use rusqlite::ffi::{SQLITE_CORRUPT, SQLITE_ERROR, SQLITE_TOOBIG};
 
+use crate::ffi::connection::has_temp_database;
 use crate::ffi::statement::{CachedConnection, CachedStatement, SqlError, to_sql_error};
 
 /// Query that maps each root page to the name of its table, including the root page of the schema table itself.
@@ -31,6 +32,8 @@ const SELECT_ROOT_PAGES: &str =
 const SELECT_UNREPORTED_READ_SOURCE: &str = "SELECT 1 FROM (SELECT type, lower(sql) AS text FROM main.sqlite_schema \
      WHERE ifnull(rootpage, 0)=0) WHERE type<>'table' AND (instr(text, 'using') OR instr(text, 'natural')) \
      OR instr(text, 'sqlite_master') OR instr(text, 'sqlite_schema')";
+/// Query that returns a row if there is a TEMP trigger, which may cause such reads too.
+const SELECT_TEMP_TRIGGER: &str = "SELECT 1 FROM sqlite_temp_schema WHERE type='trigger'";
 const SELECT_VIEW: &str = "SELECT 1 FROM main.sqlite_schema WHERE type='view' AND name=?1 COLLATE NOCASE";
 /// Query for the definition of each virtual table and the name of each view. The schema table is listed as if it were a
 /// view, so that a virtual table that reads its `rootpage` column is detected too.
@@ -96,10 +99,9 @@ impl TableNames {
         let connection = cached_connection.connection();
         let mut names = Self::default();
         names.reload_root_pages(cached_connection, is_selected)?;
-        let hidden_read = connection
-            .query_row(SELECT_UNREPORTED_READ_SOURCE, [], |_| Ok(()))
-            .optional();
-        names.schema_may_hide_tables = hidden_read.map_err(to_sql_error)?.is_some();
+        let has_row = |sql| connection.prepare(sql)?.exists([]);
+        names.schema_may_hide_tables = has_row(SELECT_UNREPORTED_READ_SOURCE).map_err(to_sql_error)?
+            || has_temp_database(connection) && has_row(SELECT_TEMP_TRIGGER).map_err(to_sql_error)?;
         for name in virtual_tables.iter().map(AsRef::as_ref) {
             // Skip views. The bytecode of a view opens the virtual tables that the view reads, so `find_virtual_table_address` would
             // record one of those tables under the name of the view.

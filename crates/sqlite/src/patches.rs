@@ -12,6 +12,7 @@ const REQUIRED_PATCHES: &[&str] = &[
     "sqlite/column-suffix",
     "sqlite/fts5-locale",
     "sqlite/geopoly-nan",
+    "sqlite/hide-system-tables",
     "sqlite/list-patches",
     "sqlite/preupdate-allocation",
     "sqlite/random-rowid",

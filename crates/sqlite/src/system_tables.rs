@@ -12,15 +12,17 @@
 //! | `sqlite_quorlite_loads` | loads in progress (`transfer::staging`) |
 //!
 //! SQLite reserves the `sqlite_` prefix. Users therefore cannot drop or alter these tables or create indexes or
-//! triggers on them, and the shell commands `.tables` and `.dump` omit them. The tables are not part of the content
-//! hash. The authorizers prevent clients from reading or modifying their rows, except that a query may read
-//! `sqlite_quorlite`. No foreign key may reference them.
+//! triggers on them. The tables are not part of the content hash. The authorizers prevent clients from reading or
+//! modifying their rows, except that a query may read `sqlite_quorlite`. No foreign key may reference them.
+//!
+//! Clients do not see the tables in `sqlite_schema`, `PRAGMA table_list` or `dbstat`; see [`is_visibility_check`].
 
 use bytes::Bytes;
 use protocol::Position;
 use protocol::request::SessionCounters;
 use protocol::rows::CellRef;
 use rusqlite::config::DbConfig;
+use rusqlite::hooks::AuthAction;
 use rusqlite::types::Value;
 use rusqlite::{Connection, OptionalExtension};
 use xxhash_rust::xxh3::xxh3_64;
@@ -34,6 +36,9 @@ mod tests;
 
 /// The start of every system table's name.
 const NAME_PREFIX: &str = "sqlite_quorlite";
+
+/// The authorizer action code that `hide-system-tables.patch` adds to SQLite.
+const VISIBILITY_ACTION_CODE: i32 = 0x514c;
 
 /// The error message for a foreign key whose parent is a system table.
 pub(crate) const FOREIGN_KEY_MESSAGE: &str = "foreign key refers to sqlite_quorlite, which is reserved for Quorlite";
@@ -124,6 +129,13 @@ pub(crate) fn content_id(effect: u64, clock_us: i64) -> u64 {
 pub(crate) fn is_system_table(table: &(impl AsRef<[u8]> + ?Sized)) -> bool {
     let head = table.as_ref().get(..NAME_PREFIX.len());
     head.is_some_and(|head| head.eq_ignore_ascii_case(NAME_PREFIX.as_bytes()))
+}
+
+/// Returns whether `action` determines if the statement being prepared sees the system tables in the schema. They are
+/// hidden if the authorizer ignores the action, as it must for a client's statement. The decision is compiled into the
+/// statement, so clients and internal code must never share a cached statement (invariant D3).
+pub(crate) fn is_visibility_check(action: &AuthAction<'_>) -> bool {
+    matches!(action, AuthAction::Unknown { code, .. } if *code == VISIBILITY_ACTION_CODE)
 }
 
 /// Returns whether the lowercase `sql` may name a system table. No form of quoting can split the prefix of the name.

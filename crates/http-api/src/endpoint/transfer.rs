@@ -200,6 +200,11 @@ async fn handle_load(request: &mut ApiRequest, service: &Service) -> HandlerResu
             "a load cannot be part of a transaction; commit or roll back the open transaction before calling /db/load",
         ));
     }
+    if session.is_query_only() {
+        return Err(bad_request(
+            "attempt to write a readonly database; run PRAGMA query_only=OFF in this session before calling /db/load",
+        ));
+    }
     let mut chunks = ChunkReader::new(request.body.take());
     let response = load_from_body(request, service, &mut chunks, &session.pragmas().concat())
         .await

@@ -1,35 +1,13 @@
-//! Applies libSQL's rules to a statement before it is passed to the session: one statement per string, the matching of
-//! arguments to parameters, and the PRAGMAs that are accepted without effect.
+//! Applies libSQL's rules to a statement before it is passed to the session: one statement per string, and the
+//! matching of arguments to parameters.
 
 use std::collections::HashMap;
 
 use protocol::request::{Parameter, Statement};
-use sql_syntax::{Pragma, StatementKind};
+use sql_syntax::{Pragma, SessionAction, StatementKind};
 
 use crate::libsql::message::Arguments;
 use crate::libsql::results::HranaError;
-
-/// PRAGMAs that only the server may set. Many libraries set them when they connect, so such a statement does not fail.
-/// It changes nothing and returns the PRAGMA's current value.
-const IGNORED_PRAGMAS: [&str; 17] = [
-    "analysis_limit",
-    "auto_vacuum",
-    "cache_size",
-    "cache_spill",
-    "encoding",
-    "journal_mode",
-    "journal_size_limit",
-    "locking_mode",
-    "mmap_size",
-    "page_size",
-    "read_uncommitted",
-    "secure_delete",
-    "synchronous",
-    "temp_store",
-    "threads",
-    "trusted_schema",
-    "wal_autocheckpoint",
-];
 
 /// A single statement with positional parameters, and its kind.
 #[derive(Clone, Debug)]
@@ -43,13 +21,12 @@ pub struct ClassifiedStatement {
 impl ClassifiedStatement {
     /// Classifies `text`, which must be a single statement without parameters.
     pub fn new(text: &str) -> Self {
-        let statement = match Pragma::parse(text) {
-            Some(pragma) if IGNORED_PRAGMAS.contains(&pragma.name.as_str()) && pragma.value.is_some() => {
-                Statement::new(format!("PRAGMA {}", pragma.name))
-            }
-            Some(_) | None => Statement::new(text),
+        let kind = match Pragma::parse(text).map(|pragma| pragma.session_action()) {
+            // The session runs a read instead of this PRAGMA.
+            Some(SessionAction::Replace(_)) => StatementKind::Query,
+            Some(SessionAction::Run | SessionAction::Reject(_)) | None => sql_syntax::classify(text),
         };
-        let kind = sql_syntax::classify(&statement.sql);
+        let statement = Statement::new(text);
         Self { statement, kind }
     }
 

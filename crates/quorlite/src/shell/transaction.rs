@@ -19,7 +19,7 @@
 use std::time::Duration;
 
 use client::VERSION_HEADER;
-use sql_syntax::{BeginMode, Control, StatementKind};
+use sql_syntax::{BeginMode, Control, Pragma, SessionAction, Setting, StatementKind};
 
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout, StatusCode, Upload};
 use crate::shell::session::{InputSource, Session};
@@ -106,6 +106,12 @@ fn can_send_in_one_request(statements: &[&str]) -> bool {
     !is_open
 }
 
+/// Returns whether `statement` is a PRAGMA that the server accepts or explains only in a session.
+fn needs_session(statement: &str) -> bool {
+    Pragma::parse(statement)
+        .is_some_and(|pragma| pragma.name == Setting::QueryOnly.name() || pragma.session_action() != SessionAction::Run)
+}
+
 /// Sends `statements`, which were split from `text`, as one request.
 fn run_in_one_request(session: &mut Session, text: &str, statements: &[&str]) -> Result<(), ClientError> {
     if statements.is_empty() && session.source != InputSource::LineMode {
@@ -119,7 +125,9 @@ fn run_in_one_request(session: &mut Session, text: &str, statements: &[&str]) ->
     let outcome = send_batch(
         session,
         &StatementBatch {
-            is_whole_session: session.is_single_command && !session.is_reading_file,
+            is_whole_session: session.is_single_command
+                && !session.is_reading_file
+                && !statements.iter().any(|statement| needs_session(statement)),
             ..StatementBatch::new(if is_one_string { &line } else { statements })
         },
     );

@@ -94,6 +94,12 @@ impl Reads {
     pub(crate) fn result_bytes_max(&self, caller: &Caller) -> u64 {
         caller.client.map_or(0, |_| self.limits.result_bytes_max)
     }
+
+    /// Returns the size limit for results that are spooled, where 0 means no limit. It also applies to forwarded
+    /// statements, because their results are complete before the other node receives them.
+    pub(crate) fn spooled_result_bytes_max(&self) -> u64 {
+        self.limits.result_bytes_max
+    }
 }
 
 /// Why a read could not get a thread.

@@ -145,16 +145,23 @@ impl SessionState {
         }
     }
 
-    /// Returns a PRAGMA statement for each setting that the session has overridden.
+    /// Returns whether the session has turned on `PRAGMA query_only`.
+    pub fn is_query_only(&self) -> bool {
+        self.get(Setting::QueryOnly) == Some(true)
+    }
+
+    /// Returns a PRAGMA statement for each setting that the session has overridden, to apply them to a dump. Omits
+    /// `query_only`, which a dump may not contain.
     pub fn pragmas(&self) -> Vec<String> {
         Setting::ALL
             .into_iter()
+            .filter(|setting| *setting != Setting::QueryOnly)
             .filter_map(|setting| self.pragma(setting))
             .collect()
     }
 
-    /// Like [`Self::pragmas`], but omits `foreign_keys`, which is sent with BEGIN. Replaying a PRAGMA at COMMIT would
-    /// make every node compile all of its cached statements again.
+    /// Like [`Self::pragmas`], for a transaction. Omits `foreign_keys`, which is sent with BEGIN. Replaying a PRAGMA at
+    /// COMMIT would make every node compile all of its cached statements again.
     pub(super) fn transaction_pragmas(&self) -> Vec<String> {
         let settings = Setting::ALL
             .into_iter()

@@ -66,7 +66,10 @@ impl Client {
             ..super::TransactionStatements::default()
         };
         let ran = self.service().transact(&self.caller, request);
-        ran.await.map(|served| served.response.results[0].clone())
+        ran.await.map(|served| match served.response {
+            super::StatementsResponse::Reply(reply) => reply.results[0].clone(),
+            super::StatementsResponse::Rows(_) => panic!("a small result was streamed"),
+        })
     }
 
     async fn commit(&self, token: TransactionToken) -> Result<u64, FailureKind> {

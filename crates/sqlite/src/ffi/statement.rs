@@ -198,15 +198,39 @@ impl CachedConnection {
     /// The statement is `None` if `sql` contains only whitespace, comments and semicolons. Only SQL that consists of a
     /// single statement is cached.
     pub fn prepare<'s, 'q>(&'s self, sql: &'q str) -> Result<(Option<CachedStatement<'s>>, &'q str), SqlError> {
-        if let Some((key, raw)) = self.cache.borrow_mut().take(sql) {
-            let statement = CachedStatement {
-                cached_connection: self,
-                raw: Some(raw),
-                key: Some(key),
-                cache_version: self.cache_version(),
-            };
-            return Ok((Some(statement), ""));
+        match self.take_cached(sql) {
+            Some(statement) => Ok((Some(statement), "")),
+            None => self.prepare_new(sql),
         }
+    }
+
+    fn take_cached(&self, sql: &str) -> Option<CachedStatement<'_>> {
+        let (key, raw) = self.cache.borrow_mut().take(sql)?;
+        Some(CachedStatement {
+            cached_connection: self,
+            raw: Some(raw),
+            key: Some(key),
+            cache_version: self.cache_version(),
+        })
+    }
+
+    /// Like [`Self::prepare`], for an internal statement. Never reuses a client's statement with the same SQL, which
+    /// would not see the system tables. Whether one is cached also differs between replicas (invariant D3).
+    fn prepare_internal(&self, sql: &str) -> Result<Option<CachedStatement<'_>>, SqlError> {
+        if let Some(mut cached) = self.take_cached(sql) {
+            if cached.tag() == Some(INTERNAL_STATEMENT_TAG) {
+                return Ok(Some(cached));
+            }
+            cached.exclude_from_cache();
+        }
+        let (mut statement, _) = self.prepare_new(sql)?;
+        if let Some(statement) = &mut statement {
+            statement.set_tag(INTERNAL_STATEMENT_TAG);
+        }
+        Ok(statement)
+    }
+
+    fn prepare_new<'s, 'q>(&'s self, sql: &'q str) -> Result<(Option<CachedStatement<'s>>, &'q str), SqlError> {
         let is_cached = sql.len() <= CACHED_SQL_BYTES_MAX;
         let (raw, tail) = self.prepare_raw(sql, is_cached)?;
         let key = (is_cached && tail.is_empty()).then(|| Arc::from(sql));
@@ -325,11 +349,9 @@ impl CachedConnection {
         values: &[CellRef<'_>],
         mut on_row: impl FnMut(&[CellRef<'_>]),
     ) -> Result<(), SqlError> {
-        let (statement, _) = self.prepare(sql)?;
-        let Some(mut statement) = statement else {
+        let Some(mut statement) = self.prepare_internal(sql)? else {
             return Ok(());
         };
-        statement.set_tag(INTERNAL_STATEMENT_TAG);
         let mut execution = statement.begin();
         for (index, value) in values.iter().enumerate() {
             execution.bind(index + 1, *value)?;

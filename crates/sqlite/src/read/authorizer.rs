@@ -17,6 +17,7 @@ use protocol::request::StatementDescription;
 use rusqlite::config::DbConfig;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
 use rusqlite::{Connection, ffi};
+use sql_syntax::PragmaClass;
 
 use crate::allowlist::{self, AllowedOn};
 use crate::error::Error;
@@ -27,71 +28,6 @@ use crate::system_tables;
 
 #[cfg(test)]
 mod tests;
-
-/// PRAGMAs whose argument selects what to report, rather than setting a value.
-const REPORTING_PRAGMAS: [&str; 10] = [
-    "foreign_key_check",
-    "foreign_key_list",
-    "index_info",
-    "index_list",
-    "index_xinfo",
-    "integrity_check",
-    "quick_check",
-    "table_info",
-    "table_list",
-    "table_xinfo",
-];
-
-/// Per-connection settings that affect query execution or results.
-const CONNECTION_PRAGMAS: [&str; 13] = [
-    "automatic_index",
-    "case_sensitive_like",
-    "cell_size_check",
-    "count_changes",
-    "defer_foreign_keys",
-    "empty_result_callbacks",
-    "foreign_keys",
-    "full_column_names",
-    "ignore_check_constraints",
-    "legacy_alter_table",
-    "recursive_triggers",
-    "reverse_unordered_selects",
-    "short_column_names",
-];
-
-/// Settings that do not affect results and that the node manages itself. They are accepted but ignored.
-const IGNORED_PRAGMAS: [&str; 16] = [
-    "analysis_limit",
-    "busy_timeout",
-    "cache_size",
-    "cache_spill",
-    "checkpoint_fullfsync",
-    "default_cache_size",
-    "fullfsync",
-    "journal_size_limit",
-    "mmap_size",
-    "read_uncommitted",
-    "secure_delete",
-    "shrink_memory",
-    "synchronous",
-    "temp_store",
-    "threads",
-    "trusted_schema",
-];
-
-/// PRAGMAs that modify the database or its file even without a value.
-const MAINTENANCE_PRAGMAS: [&str; 3] = ["incremental_vacuum", "optimize", "wal_checkpoint"];
-
-/// PRAGMAs that modify the database when given a value.
-const DATABASE_PRAGMAS: [&str; 7] = [
-    "application_id",
-    "auto_vacuum",
-    "encoding",
-    "max_page_count",
-    "page_size",
-    "schema_version",
-    "user_version",
-];
 
 /// The class of a SQL string, which determines where it can run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -439,6 +375,9 @@ impl AuthorizerState {
         if self.is_internal {
             return Authorization::Allow;
         }
+        if system_tables::is_visibility_check(action) {
+            return Authorization::Ignore;
+        }
         if let Some(name) = pragma_name(action) {
             self.checks_integrity |= sql_syntax::is_one_of(name, &["integrity_check", "quick_check"]);
             // An integrity check counts as using settings, because its result depends on `PRAGMA
@@ -457,7 +396,7 @@ impl AuthorizerState {
                 } else {
                     None
                 };
-                return self.authorize_pragma(pragma_name, pragma_value.is_some());
+                return self.authorize_pragma(pragma_name, *pragma_value);
             }
             AuthAction::Transaction { .. } | AuthAction::Savepoint { .. } => {
                 return self.deny(DenyReason::Forbidden(ForbiddenStatement::Transaction));
@@ -502,19 +441,20 @@ impl AuthorizerState {
         }
     }
 
-    fn authorize_pragma(&mut self, name: &str, has_value: bool) -> Authorization {
-        let is_in = |names: &[&str]| names.iter().any(|known| name.eq_ignore_ascii_case(known));
-        if is_in(&MAINTENANCE_PRAGMAS) || has_value && is_in(&DATABASE_PRAGMAS) {
-            self.deny(DenyReason::Write)
-        } else if name.eq_ignore_ascii_case("shrink_memory") || has_value && is_in(&IGNORED_PRAGMAS) {
-            Authorization::Ignore
-        } else if has_value && is_in(&CONNECTION_PRAGMAS) {
-            self.is_tainted = true;
-            Authorization::Allow
-        } else if has_value && !is_in(&REPORTING_PRAGMAS) {
-            self.deny(DenyReason::Pragma)
-        } else {
-            Authorization::Allow
+    fn authorize_pragma(&mut self, name: &str, value: Option<&str>) -> Authorization {
+        match (PragmaClass::of(name), value) {
+            (Some(PragmaClass::IncrementalVacuum | PragmaClass::Optimize | PragmaClass::Checkpoint), _)
+            | (Some(PragmaClass::Stored), Some(_)) => self.deny(DenyReason::Write),
+            (Some(PragmaClass::NoOp), _) | (Some(PragmaClass::Tuning | PragmaClass::BusyTimeout), Some(_)) => {
+                Authorization::Ignore
+            }
+            (Some(PragmaClass::AlwaysOff(_)), Some(value)) if sql_syntax::is_off(value) => Authorization::Ignore,
+            (Some(PragmaClass::Setting | PragmaClass::DeferForeignKeys | PragmaClass::ResultFormat(_)), Some(_)) => {
+                self.is_tainted = true;
+                Authorization::Allow
+            }
+            (Some(PragmaClass::Report | PragmaClass::Check), _) | (_, None) => Authorization::Allow,
+            (_, Some(_)) => self.deny(DenyReason::Pragma),
         }
     }
 

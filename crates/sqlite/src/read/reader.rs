@@ -367,7 +367,8 @@ impl Reader {
         for setting in Setting::ALL {
             let is_on = self.session.setting(setting.bit()).unwrap_or_default();
             match setting {
-                Setting::CaseSensitiveLike => {}
+                // `query_only` is always on.
+                Setting::CaseSensitiveLike | Setting::QueryOnly => {}
                 // SQLite ignores `PRAGMA foreign_keys` inside a transaction, and every read runs in a transaction, so
                 // apply the setting through the C API instead.
                 Setting::ForeignKeys => {

@@ -10,7 +10,7 @@
 
 use rusqlite::ffi;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization, TransactionOperation};
-use sql_syntax::Setting;
+use sql_syntax::{PragmaClass, Setting};
 
 use crate::allowlist::{self, AllowedOn};
 use crate::opened_tables::OpenedTables;
@@ -21,8 +21,8 @@ use crate::write::context::{StatementFlags, StatementPhase, WriterContext, Write
 mod tests;
 
 pub(crate) const ATTACH_UNSUPPORTED_MESSAGE: &str = "ATTACH, DETACH and VACUUM INTO are not supported";
-const TEMP_UNSUPPORTED_MESSAGE: &str =
-    "TEMP views, triggers and virtual tables are not supported; use a TEMP table, or omit TEMP";
+const TEMP_UNSUPPORTED_MESSAGE: &str = "TEMP views, TEMP virtual tables and TEMP triggers on permanent tables are not supported; use a TEMP table, or \
+     omit TEMP";
 pub(super) const RESERVED_NAME_MESSAGE: &str =
     "this name is reserved for Quorlite's internal tables; choose another name";
 const SYSTEM_TABLE_MESSAGE: &str = "table sqlite_quorlite is reserved for Quorlite and cannot be used in a write";
@@ -54,6 +54,9 @@ const VIRTUAL_TABLE_PRAGMAS: &[&str] = &["data_version", "page_size"];
 pub(crate) fn authorize(context: &WriterContext, action: &AuthContext<'_>) -> Authorization {
     if context.phase() == StatementPhase::Internal {
         return Authorization::Allow;
+    }
+    if system_tables::is_visibility_check(&action.action) {
+        return Authorization::Ignore;
     }
     match authorize_action(context, action) {
         Ok(authorization) => authorization,
@@ -152,9 +155,7 @@ fn authorize_schema_change(request: &AuthContext<'_>) -> Result<Option<Statement
         _ => request.database_name == Some("temp"),
     };
     let flags = match request.action {
-        AuthAction::CreateTempTrigger { .. } | AuthAction::CreateTempView { .. } => {
-            return Err(TEMP_UNSUPPORTED_MESSAGE);
-        }
+        AuthAction::CreateTempView { .. } => return Err(TEMP_UNSUPPORTED_MESSAGE),
         AuthAction::CreateTrigger { .. } | AuthAction::CreateView { .. } | AuthAction::CreateVtable { .. }
             if is_temp =>
         {
@@ -171,13 +172,16 @@ fn authorize_schema_change(request: &AuthContext<'_>) -> Result<Option<Statement
             .union(StatementFlags::ALTER_TABLE),
         AuthAction::Analyze { .. } => unsplittable_ddl.union(StatementFlags::STATISTICS),
         AuthAction::CreateView { .. } => unsplittable_ddl.union(StatementFlags::CREATE_VIEW),
-        AuthAction::CreateTrigger { .. } => unsplittable_ddl.union(StatementFlags::CREATE_TRIGGER),
+        AuthAction::CreateTrigger { .. } | AuthAction::CreateTempTrigger { .. } => {
+            unsplittable_ddl.union(StatementFlags::CREATE_TRIGGER)
+        }
         AuthAction::CreateIndex { .. }
         | AuthAction::CreateTempIndex { .. }
         | AuthAction::CreateVtable { .. }
         | AuthAction::DropIndex { .. }
         | AuthAction::DropTempIndex { .. }
         | AuthAction::DropTempTable { .. }
+        | AuthAction::DropTempTrigger { .. }
         | AuthAction::DropTrigger { .. }
         | AuthAction::DropView { .. }
         | AuthAction::DropVtable { .. }
@@ -242,8 +246,9 @@ fn authorize_write(context: &WriterContext, request: &AuthContext<'_>, table: &s
     if context.phase() != StatementPhase::Preparing || !is_temp && context.is_shadow_table(table) {
         return Ok(());
     }
-    // For `CREATE TRIGGER temp.name … ON main.t`, only the write to the schema table reveals the TEMP database.
-    if is_temp && context.has_flags(StatementFlags::CREATE_TRIGGER) {
+    // A trigger must be in the same database as its table, so that a TEMP trigger ends with its table. SQLite reveals
+    // both databases only as writes to their schema tables, e.g. for `CREATE TRIGGER temp.name … ON main.t`.
+    if context.has_flags(StatementFlags::CREATE_TRIGGER) && is_temp != context.has_flags(StatementFlags::TEMP) {
         return Err(TEMP_UNSUPPORTED_MESSAGE);
     }
     if SCHEMA_TABLE_NAMES.iter().any(|name| table.eq_ignore_ascii_case(name)) {
@@ -374,15 +379,13 @@ fn authorize_pragma(context: &WriterContext, name: &str, value: Option<&str>) ->
         PragmaForm::Table
     };
     context.add_flags(StatementFlags::PRAGMA);
-    if name.eq_ignore_ascii_case("defer_foreign_keys") {
-        context.add_flags(StatementFlags::DEFERS_FOREIGN_KEYS);
-    }
-    if name.eq_ignore_ascii_case(WRITE_LOCK_PRAGMA) {
-        context.add_flags(StatementFlags::WRITE_LOCK);
-    }
-    if value.is_none() && is_node_local_pragma(name) {
-        context.add_flags(StatementFlags::NODE_LOCAL);
-    }
+    context.add_flags(match (PragmaClass::of(name), value) {
+        (Some(PragmaClass::DeferForeignKeys), _) => StatementFlags::DEFERS_FOREIGN_KEYS,
+        (Some(PragmaClass::WriteLock), _) => StatementFlags::WRITE_LOCK,
+        (Some(PragmaClass::QueryOnly), Some(_)) => StatementFlags::SETS_QUERY_ONLY,
+        (Some(class), None) if has_node_local_value(class) => StatementFlags::NODE_LOCAL,
+        _ => StatementFlags::default(),
+    });
     match decide_pragma(name, value, form) {
         PragmaDecision::Allow => Ok(Authorization::Allow),
         PragmaDecision::Ignore => Ok(Authorization::Ignore),
@@ -428,121 +431,49 @@ enum PragmaForm {
     Table,
 }
 
-const DISALLOWED_PRAGMA_MESSAGE: &str = "disallowed pragma";
+pub(super) const DISALLOWED_PRAGMA_MESSAGE: &str = "disallowed pragma";
 const TIMEOUT_PRAGMA_MESSAGE: &str =
     "PRAGMA db_timeout takes a number of milliseconds, and must be sent on its own in a session or a libSQL stream";
 const NODE_LOCAL_PRAGMA_MESSAGE: &str =
     "the result of this pragma differs between nodes, so it cannot be used in a write";
+const CHECK_PRAGMA_MESSAGE: &str = "the result of this pragma differs between nodes, so it cannot be used in a write; send PRAGMA integrity_check, \
+     quick_check or module_list on its own, outside a transaction";
 
-/// The pragma that makes an interactive transaction acquire the write lock. SQLite does not have this pragma.
-const WRITE_LOCK_PRAGMA: &str = "write_lock";
-
-/// Pragmas whose result depends only on the schema and the data. Their argument, e.g. a table name, only selects what
-/// to report and does not change a setting.
-const INTROSPECTION_PRAGMAS: &[&str] = &[
-    "collation_list",
-    "foreign_key_check",
-    "foreign_key_list",
-    "function_list",
-    "index_info",
-    "index_list",
-    "index_xinfo",
-    "pragma_list",
-    "table_info",
-    "table_list",
-    "table_xinfo",
-];
-/// Pragmas that read or write a value in the database header, plus `defer_foreign_keys`. They behave the same on every
-/// replica.
-const CONTENT_PRAGMAS: &[&str] = &["application_id", "defer_foreign_keys", "user_version"];
-/// Pragmas that move pages without changing the content.
-const MAINTENANCE_PRAGMAS: &[&str] = &["incremental_vacuum"];
-/// Pragmas that users may read but not set. Their result is specific to this node.
-const READ_ONLY_PRAGMAS: &[&str] = &[
-    "auto_vacuum",
-    "data_version",
-    "database_list",
-    "freelist_count",
-    "legacy_file_format",
-    "max_page_count",
-    "page_count",
-    "page_size",
-    "schema_version",
-];
-/// Connection and storage settings that users may read but not change. Assignments are silently ignored.
-const IGNORED_PRAGMAS: &[&str] = &[
-    "analysis_limit",
-    "busy_timeout",
-    "cache_size",
-    "cache_spill",
-    "encoding",
-    "journal_size_limit",
-    "locking_mode",
-    "mmap_size",
-    "secure_delete",
-    "shrink_memory",
-    "temp_store",
-    "threads",
-];
-/// Pragmas that rqlite does not allow users to set. Quorlite returns the same error message.
-const PRAGMAS_DENIED_BY_RQLITE: &[&str] = &["journal_mode", "query_only", "synchronous", "wal_autocheckpoint"];
-
-/// Returns whether a pragma's value can differ between nodes.
-fn is_node_local_pragma(name: &str) -> bool {
-    let lists = [
-        READ_ONLY_PRAGMAS,
-        IGNORED_PRAGMAS,
-        PRAGMAS_DENIED_BY_RQLITE,
-        &["compile_options"],
-    ];
-    lists.concat().iter().any(|known| name.eq_ignore_ascii_case(known))
+/// Returns whether a pragma can be read as a statement, although its value can differ between nodes.
+fn has_node_local_value(class: PragmaClass) -> bool {
+    matches!(
+        class,
+        PragmaClass::Status
+            | PragmaClass::BusyTimeout
+            | PragmaClass::Tuning
+            | PragmaClass::Managed
+            | PragmaClass::ResultFormat(_)
+            | PragmaClass::AlwaysOff(_)
+            | PragmaClass::ReadOnly(_)
+    )
 }
 
-/// Decides how to handle `PRAGMA name` or `PRAGMA name=value`. Unlisted pragmas are denied.
+/// Decides how to handle `PRAGMA name` or `PRAGMA name=value`. Unknown pragmas are denied.
 fn decide_pragma(name: &str, value: Option<&str>, form: PragmaForm) -> PragmaDecision {
-    let name = name.to_ascii_lowercase();
-    let is_listed = |list: &[&str]| list.contains(&name.as_str());
-    if is_listed(INTROSPECTION_PRAGMAS) {
-        return PragmaDecision::Allow;
-    }
-    if (is_listed(CONTENT_PRAGMAS) || is_listed(MAINTENANCE_PRAGMAS))
-        && (form == PragmaForm::Statement || value.is_none())
-    {
-        return PragmaDecision::Allow;
-    }
-    // These results differ between nodes. For example, `module_list` includes a `pragma_…` table only after the
-    // connection has used that table.
-    if name == "integrity_check" || name == "quick_check" || name == "module_list" {
-        return PragmaDecision::Deny(NODE_LOCAL_PRAGMA_MESSAGE);
-    }
-    if name == "wal_checkpoint" {
-        return PragmaDecision::Deny(DISALLOWED_PRAGMA_MESSAGE);
-    }
-    if name == "db_timeout" {
-        return PragmaDecision::Deny(TIMEOUT_PRAGMA_MESSAGE);
-    }
-    if form == PragmaForm::Table {
-        return PragmaDecision::Deny(NODE_LOCAL_PRAGMA_MESSAGE);
-    }
-    let setting = Setting::from_name(&name);
-    match value {
-        // Ignore `PRAGMA optimize`. It chooses the tables to analyze based on the connection's query history, which
-        // differs between nodes.
-        _ if name == "optimize" => PragmaDecision::Ignore,
-        None if name == WRITE_LOCK_PRAGMA => PragmaDecision::Ignore,
-        None if setting.is_some() => PragmaDecision::Allow,
-        None if is_listed(READ_ONLY_PRAGMAS)
-            || is_listed(IGNORED_PRAGMAS)
-            || is_listed(PRAGMAS_DENIED_BY_RQLITE)
-            || name == "compile_options" =>
+    match (PragmaClass::of(name), value) {
+        (Some(PragmaClass::Report), _) => PragmaDecision::Allow,
+        (Some(PragmaClass::Stored | PragmaClass::DeferForeignKeys | PragmaClass::IncrementalVacuum), _)
+            if form == PragmaForm::Statement || value.is_none() =>
         {
             PragmaDecision::Allow
         }
-        None => PragmaDecision::Deny(DISALLOWED_PRAGMA_MESSAGE),
-        Some(_) if is_listed(IGNORED_PRAGMAS) => PragmaDecision::Ignore,
-        Some(value) => match setting {
-            Some(setting) => PragmaDecision::Set(setting, sql_syntax::parse_bool(value)),
-            None => PragmaDecision::Deny(DISALLOWED_PRAGMA_MESSAGE),
+        (Some(PragmaClass::Check), _) => PragmaDecision::Deny(CHECK_PRAGMA_MESSAGE),
+        (Some(PragmaClass::DbTimeout), _) => PragmaDecision::Deny(TIMEOUT_PRAGMA_MESSAGE),
+        _ if form == PragmaForm::Table => PragmaDecision::Deny(NODE_LOCAL_PRAGMA_MESSAGE),
+        (Some(PragmaClass::Optimize | PragmaClass::NoOp), _)
+        | (Some(PragmaClass::WriteLock), None)
+        | (Some(PragmaClass::Tuning | PragmaClass::BusyTimeout), Some(_)) => PragmaDecision::Ignore,
+        (Some(PragmaClass::AlwaysOff(_)), Some(value)) if sql_syntax::is_off(value) => PragmaDecision::Ignore,
+        (Some(class), None) if has_node_local_value(class) => PragmaDecision::Allow,
+        _ => match (Setting::from_name(name), value) {
+            (Some(_), None) => PragmaDecision::Allow,
+            (Some(setting), Some(value)) => PragmaDecision::Set(setting, sql_syntax::parse_bool(value)),
+            (None, _) => PragmaDecision::Deny(DISALLOWED_PRAGMA_MESSAGE),
         },
     }
 }

@@ -229,6 +229,8 @@ impl StatementFlags {
     pub(crate) const CREATES_OBJECT: Self = Self(1 << 25);
     /// The statement drops a table, an index, a view or a trigger, but not a virtual table.
     pub(crate) const DROPS_OBJECT: Self = Self(1 << 26);
+    /// The statement is `PRAGMA query_only`, with a value.
+    pub(crate) const SETS_QUERY_ONLY: Self = Self(1 << 27);
 
     /// Returns whether all flags in `other` are set.
     pub(crate) fn has(self, other: Self) -> bool {

@@ -3,7 +3,7 @@
 
 use std::io::{self, Read};
 
-use sql_syntax::{Pragma, SplitState, Tokens};
+use sql_syntax::{Pragma, PragmaClass, SplitState, Tokens};
 
 use crate::accounting::MemoryCharge;
 use crate::error::Error;
@@ -25,22 +25,40 @@ const FOREIGN_DUMP_HEADERS: [(&str, &str); 4] = [
     ("-- PostgreSQL database dump", "PostgreSQL"),
 ];
 
-/// PRAGMAs that control how a node stores its database. Quorlite manages these settings itself, so the PRAGMAs are
-/// ignored when they appear in a dump.
-const STORAGE_PRAGMAS: [&str; 6] = [
-    "auto_vacuum",
-    "journal_mode",
-    "page_size",
-    "synchronous",
-    "wal_autocheckpoint",
-    "wal_checkpoint",
+/// The shell command with which the output of `.recover` begins. It has no semicolon, so it precedes the first statement.
+const RECOVER_HEADER: &str = ".dbconfig defensive off";
+
+/// The tables that SQLite normally creates itself, and their columns. A dump may create them explicitly.
+const SQLITE_TABLES: [SqliteTable; 3] = [
+    SEQUENCE_TABLE,
+    SqliteTable {
+        name: "sqlite_stat1",
+        columns: "tbl,idx,stat",
+    },
+    SqliteTable {
+        name: "sqlite_stat4",
+        columns: "tbl,idx,neq,nlt,ndlt,sample",
+    },
 ];
+
+/// The table that contains the AUTOINCREMENT counters.
+pub(crate) const SEQUENCE_TABLE: SqliteTable = SqliteTable {
+    name: "sqlite_sequence",
+    columns: "name,seq",
+};
+
+/// One of the [`SQLITE_TABLES`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct SqliteTable {
+    pub(crate) name: &'static str,
+    pub(crate) columns: &'static str,
+}
 
 /// Splits a SQL dump of any size into statements.
 ///
 /// Statement boundaries are the same as in SQLite's shell. [`DumpDirective`] recognizes the statements that only a dump
-/// may contain: storage PRAGMAs, and the schema rows that the shell writes for virtual tables. All other statements are
-/// left to SQLite.
+/// may contain, such as storage PRAGMAs and the schema rows that the shell writes for virtual tables. All other
+/// statements are left to SQLite.
 pub(crate) struct DumpParser<'r> {
     source: &'r mut dyn Read,
     statement_bytes_max: usize,
@@ -134,6 +152,8 @@ impl<'r> DumpParser<'r> {
         if text.contains('\0') {
             return Err(DumpReadError::Nul);
         }
+        let unmarked = text.trim_start_matches('\u{feff}').trim_start();
+        let text = unmarked.strip_prefix(RECOVER_HEADER).unwrap_or(text);
         let is_blank = |character: char| character.is_whitespace() || character == ';';
         Ok((!text.trim_matches(is_blank).is_empty()).then_some(text))
     }
@@ -212,6 +232,12 @@ pub(crate) enum DumpDirective<'q> {
     StorageOnly,
     /// The `VALUES(…)` clause of an insert into `sqlite_schema`.
     SchemaRow(&'q str),
+    /// CREATE TABLE for one of SQLite's own tables.
+    CreateSqliteTable(SqliteTable),
+    /// `DELETE FROM sqlite_sequence`. Old versions of the shell write it even if no table in the dump has AUTOINCREMENT.
+    ClearSequences,
+    /// `PRAGMA foreign_keys=OFF`.
+    ForeignKeysOff,
 }
 
 impl<'q> DumpDirective<'q> {
@@ -223,27 +249,40 @@ impl<'q> DumpDirective<'q> {
             "vacuum" => (!words.any(|word| word.eq_ignore_ascii_case("into"))).then_some(Self::StorageOnly),
             "pragma" => Self::parse_pragma(&Pragma::parse(sql)?),
             "insert" => Self::parse_schema_row(words),
+            "create" => Self::parse_sqlite_table(words),
+            "delete" => (words.accept("from") && words.accept(SEQUENCE_TABLE.name) && words.next().is_none())
+                .then_some(Self::ClearSequences),
             _ => None,
         }
     }
 
     fn parse_pragma(pragma: &Pragma<'_>) -> Option<Self> {
-        match pragma.name.as_str() {
-            name if STORAGE_PRAGMAS.contains(&name) => Some(Self::StorageOnly),
-            "writable_schema" => Some(Self::WritableSchema(sql_syntax::parse_bool(pragma.value?))),
+        match (pragma.name.as_str(), PragmaClass::of(&pragma.name)?) {
+            (_, PragmaClass::Managed | PragmaClass::Checkpoint) => Some(Self::StorageOnly),
+            ("writable_schema", _) => Some(Self::WritableSchema(sql_syntax::parse_bool(pragma.value?))),
+            ("foreign_keys", _) if pragma.is_exact => sql_syntax::is_off(pragma.value?).then_some(Self::ForeignKeysOff),
             _ => None,
         }
     }
 
-    /// Recognizes a virtual table's schema row, but only in the exact form that SQLite's shell writes.
+    /// Recognizes the definition of one of SQLite's own tables, but only with the columns that SQLite gives it.
+    fn parse_sqlite_table(mut words: Tokens<'q>) -> Option<Self> {
+        if !words.accept("table") || words.accept("if") && !(words.accept("not") && words.accept("exists")) {
+            return None;
+        }
+        let table = SQLITE_TABLES.into_iter().find(|table| words.accept(table.name))?;
+        let columns: String = words.collect();
+        let is_same = columns.eq_ignore_ascii_case(&format!("({})", table.columns));
+        is_same.then_some(Self::CreateSqliteTable(table))
+    }
+
+    /// Recognizes a virtual table's schema row, but only in the exact forms that `.dump` and `.recover` write.
     fn parse_schema_row(mut words: Tokens<'q>) -> Option<Self> {
         if !words.accept("into") || !(words.accept("sqlite_schema") || words.accept("sqlite_master")) {
             return None;
         }
-        let columns = [
-            "(", "type", ",", "name", ",", "tbl_name", ",", "rootpage", ",", "sql", ")",
-        ];
-        if !columns.into_iter().all(|word| words.accept(word)) {
+        let columns = ["type", ",", "name", ",", "tbl_name", ",", "rootpage", ",", "sql", ")"];
+        if words.accept("(") && !columns.into_iter().all(|word| words.accept(word)) {
             return None;
         }
         let values = words.rest();

@@ -30,6 +30,7 @@
 //!   replica skips the unit.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
@@ -39,7 +40,10 @@ use protocol::request::{
     OutcomeKind, RecordedFailure, RequestKind, ResultSet, SessionCounters, Statement as Text, StatementResult,
     WriteCounters, WriteReply, WriteRequest,
 };
-use rusqlite::ffi::{SQLITE_CONSTRAINT, SQLITE_CONSTRAINT_DATATYPE, SQLITE_CONSTRAINT_FOREIGNKEY};
+use rusqlite::ffi::{
+    SQLITE_AUTH, SQLITE_CONSTRAINT, SQLITE_CONSTRAINT_DATATYPE, SQLITE_CONSTRAINT_FOREIGNKEY, SQLITE_READONLY,
+};
+use sql_syntax::Setting;
 use xxhash_rust::xxh3::Xxh3Default;
 
 use crate::error::Error;
@@ -48,9 +52,10 @@ use crate::ffi::statement::{CachedStatement, SqlError, StepStatus};
 use crate::limits::SqlLimits;
 use crate::system_tables::{self, ReplicaState};
 use crate::values::{Bindings, truncate_error_for_reply};
-use crate::write::context::{EnabledSettings, StatementFlags};
+use crate::write::authorizer::DISALLOWED_PRAGMA_MESSAGE;
+use crate::write::context::{EnabledSettings, StatementFlags, WriterMode};
 use crate::write::engine::Engine;
-use crate::write::results::{CollectedRows, RowPolicy, put_rows_hash, rows_bytes};
+use crate::write::results::{CollectedRows, RowPolicy, RowSpool, put_rows_hash, rows_bytes};
 
 pub(super) const FOREIGN_KEY_FAILED_MESSAGE: &str = "FOREIGN KEY constraint failed";
 const MAX_ROWID_MESSAGE: &str =
@@ -156,7 +161,11 @@ pub(crate) struct EntryExecutor<'a> {
     pub(super) qualifies_columns: bool,
     /// The memory that the rows in `outcomes` use, in bytes.
     rows_bytes: usize,
-    reply_bytes_left: u64,
+    pub(super) reply_bytes_left: u64,
+    /// Receives the rows of a large result, if the running statement is the last of its SQL string.
+    pub(super) row_spool: Option<Arc<dyn RowSpool>>,
+    /// Whether another statement follows the running statement in its SQL string, and will replace its result.
+    pub(super) has_more_statements: bool,
     /// Set while the rows of the running statement do not count toward the reply size limit.
     is_exempt_from_reply_limit: bool,
     /// Set when a result was truncated because the reply exceeded its size limit.
@@ -348,6 +357,8 @@ impl<'a> EntryExecutor<'a> {
             qualifies_columns: false,
             rows_bytes: 0,
             reply_bytes_left: limits.reply_bytes_max,
+            row_spool: None,
+            has_more_statements: false,
             is_exempt_from_reply_limit: false,
             reply_truncated: false,
             flags: StatementFlags::default(),
@@ -813,11 +824,7 @@ impl<'a> EntryExecutor<'a> {
         let mut execution = statement.begin();
         bindings.bind(&mut execution)?;
         self.engine.begin_statement();
-        let mut rows = collects_rows.then(|| CollectedRows::new(self.row_policy, self.rows_bytes));
-        if let Some(rows) = &mut rows {
-            // As in rqlite, the columns of a RETURNING clause are never qualified.
-            rows.qualifies_columns = self.qualifies_columns && readonly;
-        }
+        let mut rows = collects_rows.then(|| self.begin_rows(readonly));
         let mut unlimited = u64::MAX;
         let bytes_left = if self.is_exempt_from_reply_limit {
             &mut unlimited
@@ -859,6 +866,31 @@ impl<'a> EntryExecutor<'a> {
                 partial_rows: rows.filter(|rows| readonly && rows.has_rows() && !self.reply_truncated),
             }),
         }
+    }
+
+    fn begin_rows(&self, readonly: bool) -> CollectedRows {
+        let mut rows = CollectedRows::new(self.row_policy, self.rows_bytes);
+        // As in rqlite, the columns of a RETURNING clause are never qualified.
+        rows.qualifies_columns = self.qualifies_columns && readonly;
+        rows.is_in_transaction = self.is_interactive();
+        if !self.has_more_statements {
+            rows.spool.clone_from(&self.row_spool);
+        }
+        rows
+    }
+
+    /// Returns whether the statements belong to an interactive transaction.
+    fn is_interactive(&self) -> bool {
+        matches!(self.engine.context.mode(), WriterMode::Transaction(_))
+    }
+
+    /// Returns an error if a statement writes although `PRAGMA query_only` is on. As in rqlite, a request without a
+    /// session cannot set that PRAGMA.
+    pub(super) fn check_query_only(&self, info: StatementProperties) -> Option<SqlError> {
+        if info.flags.has(StatementFlags::SETS_QUERY_ONLY) && self.request.session.is_none() && !self.is_interactive() {
+            return Some(SqlError::with_code(SQLITE_AUTH, DISALLOWED_PRAGMA_MESSAGE));
+        }
+        (!info.is_read && self.engine.context.settings().has(Setting::QueryOnly)).then(read_only_error)
     }
 
     fn build_outcome(&self, rows: Option<CollectedRows>, readonly: bool) -> OutcomeKind {
@@ -1062,6 +1094,11 @@ impl EffectHash {
     pub(crate) fn finish(&self) -> u64 {
         self.hash.digest()
     }
+}
+
+/// Returns SQLite's error for a write on a connection that may only read.
+pub(super) fn read_only_error() -> SqlError {
+    SqlError::with_code(SQLITE_READONLY, "attempt to write a readonly database")
 }
 
 /// Returns whether `character` is whitespace or NUL. SQL that consists only of such characters contains no statement.

@@ -8,9 +8,13 @@
 //! For example, a leader with 128 MB of memory discards a `DELETE … RETURNING` whose rows have 30 MB. A larger leader
 //! proposes the same write, and a follower with 128 MB must then apply it. The follower only hashes the rows, so that
 //! it computes the same effect hash and the same transaction digests as every other node (invariant D3).
+//!
+//! A read-only transaction has no reply size limit. It passes the rows of a large result to a [`RowSpool`].
 
+use std::mem;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use memory::{Exhausted, Reservation, Share};
 use protocol::error::SQLITE_NOMEM;
 use protocol::request::{OutcomeKind, ResultSet, StatementResult, WriteReply};
@@ -34,6 +38,26 @@ const CELL_OVERHEAD_BYTES: u64 = 40;
 const REPLY_TOO_LARGE_MESSAGE: &str =
     "the rows returned by this request exceed the reply size limit; read them with a query instead";
 
+const TRANSACTION_REPLY_TOO_LARGE_MESSAGE: &str = "the rows returned by this statement exceed the reply size limit of a transaction; return fewer rows per \
+     statement, or run the query outside the transaction or after BEGIN READONLY";
+
+/// Rows are passed to a [`RowSpool`] whenever this many bytes are buffered.
+const SPOOLED_CHUNK_BYTES_MIN: usize = 256 * 1024;
+
+/// Stores the results of a read-only transaction that are too large to keep in memory.
+pub trait RowSpool: Send + Sync {
+    /// Appends whole events of a [row stream](protocol::rows) to the current result. They count toward
+    /// [`Share::Results`] until they are dropped. May block.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the results have become too large. The events are stored anyway, and the statement fails after them.
+    fn push(&self, events: Bytes) -> Result<(), SqlError>;
+
+    /// Called after each SQL string, whether or not any of its rows were pushed.
+    fn end_result(&self);
+}
+
 /// How rows beyond [`UNRESERVED_ROWS_BYTES_MAX`] are handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RowPolicy {
@@ -52,6 +76,9 @@ pub(crate) struct CollectedRows {
     buffer: RowBuffer,
     /// Whether the columns include their source tables.
     pub(super) qualifies_columns: bool,
+    /// Whether the statement belongs to an interactive transaction.
+    pub(super) is_in_transaction: bool,
+    pub(super) spool: Option<Arc<dyn RowSpool>>,
     has_columns: bool,
     has_rows: bool,
 }
@@ -71,6 +98,8 @@ impl CollectedRows {
                 memory: Reservation::new(share),
             },
             qualifies_columns: false,
+            is_in_transaction: false,
+            spool: None,
             has_columns: false,
             has_rows: false,
         }
@@ -86,9 +115,14 @@ impl CollectedRows {
         self.set_columns(execution, bytes_left)?;
         let cells = execution.row()?;
         let value_bytes = cells.iter().map(CellRef::bytes).sum();
-        subtract_from_limit(bytes_left, value_bytes, cells.len())?;
+        self.subtract_from_limit(bytes_left, value_bytes, cells.len())?;
         self.buffer.append(|put| encode_row(cells, put))?;
         self.has_rows = true;
+        if let Some(spool) = &self.spool
+            && let Some(chunk) = self.buffer.take_full_chunk()
+        {
+            spool.push(chunk)?;
+        }
         Ok(())
     }
 
@@ -99,16 +133,28 @@ impl CollectedRows {
             return Ok(());
         }
         // Check the length of the names before they are copied.
-        subtract_from_limit(bytes_left, execution.columns_bytes(), 0)?;
+        self.subtract_from_limit(bytes_left, execution.columns_bytes(), 0)?;
         let columns = if self.qualifies_columns {
-            subtract_from_limit(bytes_left, execution.source_tables_bytes(), 0)?;
+            self.subtract_from_limit(bytes_left, execution.source_tables_bytes(), 0)?;
             Arc::new(execution.columns_with_tables())
         } else {
             execution.columns()
         };
-        subtract_from_limit(bytes_left, 0, columns.names.len())?;
+        self.subtract_from_limit(bytes_left, 0, columns.names.len())?;
         self.buffer.append(|put| encode_columns(&columns, put))?;
         self.has_columns = true;
+        Ok(())
+    }
+
+    /// Subtracts `cell_count` values or columns with a total of `bytes` bytes from what is left of the reply size limit.
+    fn subtract_from_limit(&self, bytes_left: &mut u64, bytes: usize, cell_count: usize) -> Result<(), SqlError> {
+        let message = if self.is_in_transaction {
+            TRANSACTION_REPLY_TOO_LARGE_MESSAGE
+        } else {
+            REPLY_TOO_LARGE_MESSAGE
+        };
+        let left = bytes_left.checked_sub(bytes as u64 + cell_count as u64 * CELL_OVERHEAD_BYTES);
+        *bytes_left = left.ok_or_else(|| SqlError::with_code(SQLITE_TOOBIG, message))?;
         Ok(())
     }
 
@@ -168,6 +214,18 @@ impl RowBuffer {
         Ok(())
     }
 
+    /// Removes the content together with its reservation, if it has reached [`SPOOLED_CHUNK_BYTES_MIN`].
+    fn take_full_chunk(&mut self) -> Option<Bytes> {
+        match &mut self.content {
+            Content::Kept(bytes) if bytes.len() >= SPOOLED_CHUNK_BYTES_MIN => {
+                self.granted_bytes = 0;
+                let memory = mem::replace(&mut self.memory, Reservation::new(Share::Results));
+                Some(memory.into_bytes(mem::take(bytes)))
+            }
+            Content::Kept(_) | Content::Hashed(_) => None,
+        }
+    }
+
     /// Reserves memory for `length` bytes of content, or else replaces the content with its hash if that is allowed.
     fn make_room(&mut self, length: usize) -> Result<(), Exhausted> {
         let Content::Kept(bytes) = &mut self.content else {
@@ -191,13 +249,6 @@ impl RowBuffer {
         bytes.reserve(length - bytes.len());
         Ok(())
     }
-}
-
-/// Subtracts `cell_count` values or columns with a total of `bytes` bytes from what is left of the reply size limit.
-fn subtract_from_limit(bytes_left: &mut u64, bytes: usize, cell_count: usize) -> Result<(), SqlError> {
-    let left = bytes_left.checked_sub(bytes as u64 + cell_count as u64 * CELL_OVERHEAD_BYTES);
-    *bytes_left = left.ok_or_else(|| SqlError::with_code(SQLITE_TOOBIG, REPLY_TOO_LARGE_MESSAGE))?;
-    Ok(())
 }
 
 /// Passes the hash of the columns and rows of `result` to `put`. The hash is the same whether or not they are omitted.

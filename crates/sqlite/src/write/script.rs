@@ -7,6 +7,9 @@
 //! inserting the table's row directly into `sqlite_schema`, and then creating its shadow tables as ordinary tables. The
 //! loader validates such rows, and inserts them when the pragma is turned off or the dump ends.
 //!
+//! Since version 3.51, the shell also creates `sqlite_sequence` explicitly, and `.recover` does the same for the
+//! statistics tables. SQLite reserves these names, so the loader creates the tables itself.
+//!
 //! Invariants:
 //! * A dump takes effect completely or not at all, regardless of the transactions in it. A dump that ends inside a
 //!   transaction is considered truncated and has no effect.
@@ -20,6 +23,7 @@ use protocol::request::{
 };
 use protocol::rows::CellRef;
 use rusqlite::ffi::{SQLITE_ERROR, SQLITE_TOOBIG};
+use sql_syntax::Setting;
 
 use crate::accounting::MemoryCharge;
 use crate::error::Error;
@@ -27,7 +31,7 @@ use crate::ffi::statement::{SqlError, StepStatus, to_sql_error};
 use crate::limits::{SQLITE_LENGTH_MAX, SqlLimits};
 use crate::system_tables::ReplicaState;
 use crate::write::context::StatementFlags;
-use crate::write::dump_parser::{DumpDirective, DumpParser, DumpReadError};
+use crate::write::dump_parser::{DumpDirective, DumpParser, DumpReadError, SEQUENCE_TABLE, SqliteTable};
 use crate::write::engine::Engine;
 use crate::write::execute::{
     DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry, ReloadPoint, Savepoint,
@@ -59,6 +63,7 @@ const NOTHING_TO_ROLL_BACK_MESSAGE: &str = "cannot rollback - no transaction is 
 const INSERT_SCHEMA_ROW: &str = "INSERT INTO sqlite_schema(type, name, tbl_name, rootpage, sql) \
                                  SELECT 'table', ?1, ?1, 0, ?2 \
                                  WHERE NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE name=?1 COLLATE NOCASE)";
+const SELECT_OBJECT: &str = "SELECT 1 FROM main.sqlite_schema WHERE name=?1 COLLATE NOCASE";
 const FORCE_SCHEMA_PARSE_SQL: &str = "SELECT 1 FROM sqlite_schema LIMIT 1";
 
 /// The outcome of loading a dump.
@@ -186,7 +191,7 @@ impl<'a> ScriptRun<'a> {
                 }
                 Some(directive) => {
                     self.last_result = Some(StatementResult::new(self.current_counters_outcome()));
-                    self.run_directive(directive)?
+                    self.run_directive(directive, sql)?
                 }
             };
             if let Err(mut error) = result {
@@ -268,8 +273,8 @@ impl<'a> ScriptRun<'a> {
     }
 
     /// Handles a statement that is not passed to SQLite unchanged, e.g. `PRAGMA writable_schema`.
-    fn run_directive(&mut self, statement: DumpDirective<'_>) -> DumpStepResult {
-        match statement {
+    fn run_directive(&mut self, directive: DumpDirective<'_>, sql: &str) -> DumpStepResult {
+        match directive {
             DumpDirective::WritableSchema(true) => self.is_schema_writable = true,
             DumpDirective::WritableSchema(false) => {
                 self.is_schema_writable = false;
@@ -278,8 +283,40 @@ impl<'a> ScriptRun<'a> {
             DumpDirective::StorageOnly => {}
             DumpDirective::SchemaRow(_) if !self.is_schema_writable => return abort_dump(SCHEMA_NOT_WRITABLE_MESSAGE),
             DumpDirective::SchemaRow(values) => return self.queue_schema_row(values),
+            DumpDirective::CreateSqliteTable(table) => self.create_sqlite_table(table)?,
+            DumpDirective::ClearSequences => {
+                self.create_sqlite_table(SEQUENCE_TABLE)?;
+                return self.run_statement(Text::new(sql));
+            }
+            // `.recover` inserts rows in no particular order. It writes this PRAGMA after BEGIN, where the PRAGMA would
+            // have no effect, and relies on foreign keys being off by default.
+            DumpDirective::ForeignKeysOff if self.is_schema_writable => {
+                self.flags = self.flags.union(StatementFlags::DEFERS_FOREIGN_KEYS);
+                let settings = self.engine.context.settings();
+                self.engine.apply_settings(settings.with(Setting::ForeignKeys, false))?;
+            }
+            DumpDirective::ForeignKeysOff => return self.run_statement(Text::new(sql)),
         }
         Ok(Ok(()))
+    }
+
+    /// Creates one of SQLite's own tables, unless it exists.
+    fn create_sqlite_table(&mut self, SqliteTable { name, columns }: SqliteTable) -> Result<(), Error> {
+        let engine = self.engine;
+        let mut exists = false;
+        engine.run_internal_operation("read the schema", |connection| {
+            connection.for_each_row(SELECT_OBJECT, &[CellRef::Text(name.as_bytes())], |_| exists = true)
+        })?;
+        if exists {
+            return Ok(());
+        }
+        engine.set_schema_writable(true)?;
+        let created = engine.run_internal_operation(format_args!("create {name}"), |connection| {
+            connection.run_statement(&format!("CREATE TABLE main.{name}({columns})"), &[])
+        });
+        engine.set_schema_writable(false).and(created)?;
+        self.flags = self.flags.union(StatementFlags::SCHEMA);
+        engine.reload_schema(StatementFlags::SCHEMA)
     }
 
     /// Validates a row that the dump inserts into `sqlite_schema`, and queues it for [`Self::restore_virtual_tables`].

@@ -71,7 +71,12 @@ impl<'a> EntryExecutor<'a> {
                 has_more: S::has_statement(tail),
             };
             let started_at = self.is_measured.then(Instant::now);
-            if let Some(error) = scope.begin_statement(self, info)? {
+            self.has_more_statements = info.has_more;
+            let rejection = match self.check_query_only(info) {
+                None => scope.begin_statement(self, info)?,
+                rejection => rejection,
+            };
+            if let Some(error) = rejection {
                 self.record_sample(&mut program, started_at, Some(&error));
                 return Ok(Err(error.into()));
             }

@@ -23,6 +23,7 @@
 //! * Everything that the client received is covered by a digest, or else the statement is marked as requiring an
 //!   unchanged database.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
@@ -34,7 +35,7 @@ use protocol::request::{
     WriteRequest,
 };
 use rusqlite::Connection;
-use rusqlite::ffi::{SQLITE_BUSY, SQLITE_CONSTRAINT_FOREIGNKEY, SQLITE_READONLY};
+use rusqlite::ffi::{SQLITE_BUSY, SQLITE_CONSTRAINT_FOREIGNKEY};
 use sql_syntax::Setting;
 use xxhash_rust::xxh3::Xxh3;
 
@@ -49,9 +50,9 @@ use crate::write::engine::Engine;
 use crate::write::execute::{
     DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry, FOREIGN_KEY_FAILED_MESSAGE,
     FinishedEntry, RetryState, SavepointPolicy, StatementFailure, StatementOutcome, StatementProperties,
-    StatementScope, UNIT_SAVEPOINT,
+    StatementScope, UNIT_SAVEPOINT, read_only_error,
 };
-use crate::write::results::{RowPolicy, put_rows_hash};
+use crate::write::results::{RowPolicy, RowSpool, put_rows_hash};
 use crate::write::script::NESTED_BEGIN_MESSAGE;
 use crate::write::writer::DatabaseWriter;
 
@@ -60,7 +61,6 @@ pub const CONFLICT_CODE: &str = "transaction_conflict";
 
 const COMMIT_NOT_SEPARATE_MESSAGE: &str =
     "COMMIT and ROLLBACK cannot be combined with other statements in an interactive transaction; send them separately";
-const READ_ONLY_MESSAGE: &str = "attempt to write a readonly database";
 const CONFLICT_MESSAGE: &str = "database is locked: a concurrent write changed data that this transaction read, so the transaction was rolled \
      back; retry the whole transaction";
 
@@ -120,6 +120,8 @@ pub(crate) struct TransactionRun {
     /// Whether the statements count toward the statement statistics, which they do not in a replay.
     pub(crate) is_measured: bool,
     row_policy: RowPolicy,
+    /// See [`Fork::set_row_spool`](crate::Fork::set_row_spool).
+    pub(crate) row_spool: Option<Arc<dyn RowSpool>>,
 }
 
 /// Information collected while executing the statements in one SQL string.
@@ -153,6 +155,7 @@ impl TransactionRun {
             is_read_only,
             is_measured: false,
             row_policy: RowPolicy::Require,
+            row_spool: None,
         }
     }
 
@@ -184,11 +187,19 @@ impl TransactionRun {
         executor.is_in_transaction = true;
         executor.is_measured = self.is_measured;
         executor.row_policy = self.row_policy;
+        // The reply size limit bounds the work of a replay, and a read-only transaction is never replayed.
+        if self.is_read_only {
+            executor.reply_bytes_left = u64::MAX;
+            executor.row_spool.clone_from(&self.row_spool);
+        }
         let mut summary = ExecutionSummary {
             is_read_only: self.is_read_only || statement.kind == RequestKind::Query,
             ..ExecutionSummary::default()
         };
         let outcome = executor.run_statements(statement.text, &mut summary)?;
+        if let Some(spool) = &executor.row_spool {
+            spool.end_result();
+        }
         executor.store_counters();
         self.flags = executor.flags;
         let has_temp_table = executor.has_temp_table()?;
@@ -303,7 +314,7 @@ impl StatementScope for ExecutionSummary {
 /// `is_forbidden_write`.
 fn disallowed_statement_error(flags: StatementFlags, is_explain: bool, is_forbidden_write: bool) -> Option<SqlError> {
     if is_forbidden_write {
-        return Some(SqlError::with_code(SQLITE_READONLY, READ_ONLY_MESSAGE));
+        return Some(read_only_error());
     }
     let is_control = flags.is_transaction_control() && !is_explain;
     is_control.then(|| {

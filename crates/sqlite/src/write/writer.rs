@@ -57,7 +57,9 @@ use crate::write::authorizer::{self, ATTACH_UNSUPPORTED_MESSAGE};
 use crate::write::checkpoint::WalFile;
 use crate::write::context::{EnabledSettings, Finality, StatementFlags, WriterContext, WriterMode};
 use crate::write::engine::Engine;
-use crate::write::execute::{AttemptOutcome, EffectHash, EntryExecutor, ExecutedEntry, RetryState, SavepointPolicy};
+use crate::write::execute::{
+    AttemptOutcome, EffectHash, EntryExecutor, ExecutedEntry, RetryState, SavepointPolicy, read_only_error,
+};
 use crate::write::script::{ScriptFormat, ScriptOutcome, ScriptRun};
 
 #[cfg(test)]
@@ -522,7 +524,13 @@ impl DatabaseWriter {
                 last_insert_id: self.state.last_rowid,
                 rows_affected: self.state.changes,
             };
-            let result = self.run_vacuum(&text.sql)?;
+            let result = match request
+                .session
+                .and_then(|session| session.setting(Setting::QueryOnly.bit()))
+            {
+                Some(true) => Err(read_only_error()),
+                Some(false) | None => self.run_vacuum(&text.sql)?,
+            };
             self.head.publish(&self.record_commit()?)?;
             match &result {
                 Err(error) if !error::is_corruption_code(error.code) => effect_hash.add_error(error.primary_code()),

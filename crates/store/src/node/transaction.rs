@@ -37,7 +37,8 @@ use protocol::request::{
 };
 use raft_log::Log;
 use sqlite::{
-    CONFLICT_CODE, Fork, ForkError, ForkHandle, ForkOptions, ForkStatementResult, SqlError, unreserved_result_bytes,
+    CONFLICT_CODE, Fork, ForkError, ForkHandle, ForkOptions, ForkStatementResult, RowSpool, SqlError,
+    unreserved_result_bytes,
 };
 use tokio::time::Instant;
 
@@ -123,6 +124,8 @@ pub struct InteractiveTransaction {
     /// The client's limit on each wait for the write lock.
     busy_timeout_ms: Option<u32>,
     client: Option<SocketAddr>,
+    /// See [`Self::set_row_spool`].
+    row_spool: Option<Arc<dyn RowSpool>>,
     lock_guard: Option<WriteLockGuard>,
     /// The latest request, which is logged if this transaction blocks other writes.
     last_request: Option<Arc<ActiveWrite>>,
@@ -268,6 +271,7 @@ impl Transactions {
                 execution_timeout: None,
                 busy_timeout_ms: None,
                 client: None,
+                row_spool: None,
                 lock_guard: None,
                 last_request: None,
                 head_fork: None,
@@ -414,6 +418,12 @@ impl InteractiveTransaction {
         self.client = client;
     }
 
+    /// Sets the spool that receives the large results of the next call to [`Self::run`], if the transaction is
+    /// read-only. That call then returns only the parts of the results that the spool has not received.
+    pub fn set_row_spool(&mut self, spool: Arc<dyn RowSpool>) {
+        self.row_spool = Some(spool);
+    }
+
     /// Runs statements in order and returns one result per statement, including statements that fail.
     ///
     /// `timeout` limits the time spent waiting, e.g. for the write lock. Exceeding the execution timeout, or dropping
@@ -498,6 +508,7 @@ impl InteractiveTransaction {
         kind: RequestKind,
         deadline: Instant,
     ) -> Result<(Vec<StatementResult>, SessionCounters), Error> {
+        let spool = self.row_spool.take();
         // This future is copied for every statement, so the large futures that most statements do not need are boxed.
         // If it is dropped, the transaction stays in the `Ended` phase that is stored here.
         let mut state = match mem::replace(&mut self.phase, Phase::Ended(REQUEST_CANCELED_REASON.to_owned())) {
@@ -534,7 +545,7 @@ impl InteractiveTransaction {
             Some(result) => (state, vec![result.map_err(|cause| self.end_after_fork_error(cause))?]),
             None => {
                 let fork = state.fork.handle();
-                let work = move || state.run_all(statements).map(|results| (state, results));
+                let work = move || state.run_all(statements, spool).map(|results| (state, results));
                 self.run_in_fork(fork, time_max, work).await?
             }
         };
@@ -944,14 +955,21 @@ impl TransactionState {
     }
 
     /// Runs statements in the fork. On error, returns the reason for aborting the transaction.
-    fn run_all(&mut self, statements: Vec<TransactionStatement>) -> Result<Vec<StatementResult>, AbortCause> {
+    fn run_all(
+        &mut self,
+        statements: Vec<TransactionStatement>,
+        spool: Option<Arc<dyn RowSpool>>,
+    ) -> Result<Vec<StatementResult>, AbortCause> {
+        self.fork.set_row_spool(spool);
         let mut memory = Reservation::new(Share::Results);
         let results = statements.into_iter().map(|statement| {
             let result = self.run_statement(statement)?;
             memory.try_grow(unreserved_result_bytes(&result))?;
             Ok(result)
         });
-        results.collect()
+        let results = results.collect();
+        self.fork.set_row_spool(None);
+        results
     }
 
     /// Replays statements that ran in an older fork. The client has already received the first `sent_count` results.

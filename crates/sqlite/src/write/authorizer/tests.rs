@@ -14,7 +14,7 @@ fn introspection_and_content_pragmas_are_allowed_as_statements_and_functions() {
 
 #[test]
 fn pragmas_denied_by_rqlite_can_still_be_read() {
-    for name in ["journal_mode", "synchronous", "query_only", "wal_autocheckpoint"] {
+    for name in ["journal_mode", "synchronous", "wal_autocheckpoint"] {
         assert_eq!(decide_pragma(name, None, PragmaForm::Statement), PragmaDecision::Allow);
         assert_eq!(
             decide_pragma(name, Some("0"), PragmaForm::Statement),

@@ -13,6 +13,7 @@ use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
 mod alter_column;
 mod corruption;
 mod determinism;
+mod hidden_tables;
 mod interrupts;
 mod pending_commits;
 mod replies;

@@ -17,6 +17,15 @@ use protocol::request::{Parameter, RequestKind, Statement, Value};
 use crate::oracle::model::{ColumnType, SchemaModel};
 use crate::rng::SeededRng;
 
+/// Statements that read the schema, in which the system tables must be hidden on every replica. The last one is also an
+/// internal statement of the writer, which must not reuse a client's cached statement.
+const SCHEMA_READS: [&str; 4] = [
+    "INSERT INTO audit(what, n) SELECT 'objects', count(*) FROM sqlite_schema",
+    "INSERT INTO audit(what, n) SELECT 'tables', count(*) FROM pragma_table_list WHERE schema = 'main'",
+    "INSERT INTO audit(what, n) SELECT max(a.name), count(*) FROM sqlite_master a JOIN sqlite_master b USING(type)",
+    "SELECT name, sql FROM sqlite_schema WHERE type='table'",
+];
+
 /// The target number of tables. While the schema has fewer ordinary tables than `start`, every request creates a table.
 /// Once the schema has at least `end + 4` tables and views, DDL requests drop a table or view instead of creating
 /// anything.
@@ -361,7 +370,7 @@ impl Grammar {
         let small = self.pick_small_integer();
         let table = self.model.pick_table(&mut self.rng, |table| table.is_ordinary());
         let table = table.map_or("audit".to_owned(), |table| table.name);
-        match self.rng.below(12) {
+        match self.rng.below(14) {
             0 | 1 if self.has_vacuum => {
                 self.record_kind("vacuum");
                 Statement::new("VACUUM")
@@ -393,6 +402,10 @@ impl Grammar {
             }
             8 => Statement::new(self.generate_setting_pragma()),
             9 if self.foreign_keys => self.generate_drop_with_foreign_keys_off(),
+            10 | 11 => {
+                self.record_kind("maintenance");
+                Statement::new(*self.rng.pick(&SCHEMA_READS))
+            }
             _ => {
                 self.record_kind("maintenance");
                 Statement::new("DELETE FROM audit WHERE id < (SELECT max(id) FROM audit) - 40")

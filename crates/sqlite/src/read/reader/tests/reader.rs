@@ -230,7 +230,7 @@ fn statements_with_lasting_side_effects_are_rejected() {
         ("EXPLAIN PRAGMA hard_heap_limit=1", "disallowed pragma"),
         ("PRAGMA main . 'query_only' (0)", "disallowed pragma"),
         ("PRAGMA journal_mode=DELETE", "disallowed pragma"),
-        ("PRAGMA locking_mode=EXCLUSIVE", "disallowed pragma"),
+        ("PRAGMA secure_delete=FAST", "disallowed pragma"),
         ("SELECT load_extension('x')", "not authorized"),
     ] {
         assert_eq!(

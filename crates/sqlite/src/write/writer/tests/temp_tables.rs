@@ -120,3 +120,42 @@ fn queued_requests_do_not_share_the_reply_size_limit() {
     let insert: &[&str] = &["INSERT INTO t VALUES(zeroblob(1000)) RETURNING x"];
     assert_eq!(apply_queued(&mut db, false, &[insert, insert]), "1/1 | 2/1");
 }
+
+#[test]
+fn temp_trigger_on_a_temp_table_runs_and_ends_with_its_entry() {
+    let mut db = Fixture::new();
+    db.execute("CREATE TABLE log(n)");
+    for create in ["CREATE TEMP TRIGGER g", "CREATE TRIGGER g", "CREATE TRIGGER temp.g"] {
+        for cleanup in [
+            "DROP TRIGGER g; INSERT INTO probe VALUES(2)",
+            "DROP TABLE probe",
+            "SELECT 1",
+        ] {
+            let reply = db.execute(&format!(
+                "DELETE FROM log; CREATE TEMP TABLE probe(n);
+                 {create} AFTER INSERT ON probe BEGIN INSERT INTO log VALUES(new.n); END;
+                 INSERT INTO probe VALUES(1); {cleanup}"
+            ));
+            assert!(!reply.contains('!'), "{create}, {cleanup}: {reply}");
+            assert_eq!(db.request("SELECT n FROM log"), "[n: 1]");
+            assert_eq!(db.request("SELECT name FROM sqlite_temp_schema"), "[name: ]");
+        }
+    }
+}
+
+#[test]
+fn temp_trigger_cannot_read_system_tables_or_root_pages() {
+    let mut db = Fixture::new();
+    db.execute("CREATE TABLE log(idx, rootpage)");
+    for source in ["sqlite_quorlite_keys USING(idx)", "sqlite_schema USING(rootpage)"] {
+        let create = format!(
+            "CREATE TEMP TABLE probe(n);
+             CREATE TEMP TRIGGER g AFTER INSERT ON probe BEGIN INSERT INTO log SELECT 1, 1 FROM log JOIN {source}; END"
+        );
+        let reply = db.execute_atomic(&[&create, "INSERT INTO probe VALUES(1)"]);
+        assert!(
+            reply.contains("| !") && reply.contains("in a write"),
+            "{source}: {reply}"
+        );
+    }
+}
