@@ -4,10 +4,12 @@
 //! the backup storage. The commands add progress reports, confirmation prompts and exit codes.
 
 mod backup;
+mod file;
 mod history;
 mod restore;
 mod task;
 
 pub use crate::recovery::backup::{BackupArguments, run_backup_command};
+pub use crate::recovery::file::RestoreFile;
 pub use crate::recovery::history::{HistoryArguments, run_history_command};
 pub use crate::recovery::restore::{RestoreArguments, run_restore_command};

@@ -192,6 +192,7 @@ fn run_session(
     session.continues_on_error = options.continues_on_error || source == InputSource::LineMode;
     session.has_http_timeout = options.http_timeout.is_some();
     session.is_single_command = options.statements.len() == 1;
+    session.is_script_on_stdin = !has_statements && source != InputSource::Terminal;
     if source == InputSource::Terminal {
         session.client.discover_nodes();
         if has_unenforced_foreign_keys(&session.client) {

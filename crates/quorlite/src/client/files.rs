@@ -1,14 +1,18 @@
-//! The local files of backups and restores.
+//! The local files of backups, restores, imports and exports.
 
 use std::fs::{File, TryLockError};
-use std::io::{ErrorKind, Read as _, Write as _};
+use std::io::{self, BufWriter, ErrorKind, Read as _, Write};
 use std::path::{Path, PathBuf};
 
 use common::sqlite_header;
+use tempfile::NamedTempFile;
 
 use crate::client::completeness::read_complete_backup;
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit};
 use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout};
+
+/// Number of bytes that are copied from a pipe between two updates of the progress bar.
+const COPY_CHUNK_BYTES: u64 = 1024 * 1024;
 
 /// A completed download.
 pub struct Download {
@@ -79,28 +83,101 @@ fn lock_temp_file(path: &Path) -> Result<File, ClientError> {
     }
 }
 
-/// Returns whether the file at `path` is a SQLite database, and the file's length in bytes.
-///
-/// # Errors
-///
-/// Fails for a database whose content depends on a WAL or a hot journal.
-pub fn inspect_file(path: &Path) -> Result<(bool, u64), ClientError> {
-    let file = File::open(path).map_err(ClientError::file(path))?;
-    let length = file.metadata().map_err(ClientError::file(path))?.len();
-    let mut head = Vec::new();
-    file.take(sqlite_header::MAGIC.len() as u64)
-        .read_to_end(&mut head)
-        .map_err(ClientError::file(path))?;
-    let is_sqlite = head == sqlite_header::MAGIC;
-    if is_sqlite && let Some(journal) = find_journal(path, "")? {
-        return Err(ClientError::Usage(format!(
-            "{0} is incomplete without {1}; make a complete copy with: sqlite3 {0} \".backup copy.sqlite\", and \
-             restore that copy",
-            path.display(),
-            journal.display()
-        )));
+/// An input that can be read several times, e.g. to detect its format and to resend it after a failover. A pipe can be
+/// read only once, so its content is kept in a temporary file.
+#[derive(Debug)]
+pub struct InputFile {
+    /// The path that the user specified.
+    pub name: PathBuf,
+    copy: Option<NamedTempFile>,
+}
+
+impl InputFile {
+    /// Opens the file at `name`. If it is a pipe, reads the pipe to its end.
+    pub fn open(name: &Path) -> Result<InputFile, ClientError> {
+        let mut input = InputFile {
+            name: name.to_owned(),
+            copy: None,
+        };
+        let file = input.reopen()?;
+        // On macOS, opening such a path duplicates a descriptor, so even a regular file does not start over.
+        let is_descriptor = name.starts_with("/dev/stdin") || name.starts_with("/dev/fd");
+        if name.is_file() && !is_descriptor {
+            return Ok(input);
+        }
+        if name.is_dir() {
+            return Err(ClientError::file(name)(ErrorKind::IsADirectory.into()));
+        }
+        let counter = ProgressCounter::new(None, ProgressUnit::Bytes);
+        let _progress = ProgressBar::show(&counter);
+        input.replace_content("copy", |out| {
+            loop {
+                let count = io::copy(&mut (&file).take(COPY_CHUNK_BYTES), out)?;
+                counter.add(count);
+                if count < COPY_CHUNK_BYTES {
+                    return Ok(());
+                }
+            }
+        })?;
+        Ok(input)
     }
-    Ok((is_sqlite, length))
+
+    /// Returns the path of a regular file with the content.
+    pub fn path(&self) -> &Path {
+        self.copy.as_ref().map_or(self.name.as_path(), NamedTempFile::path)
+    }
+
+    /// Opens the content at its start.
+    pub fn reopen(&self) -> Result<File, ClientError> {
+        File::open(self.path()).map_err(ClientError::file(&self.name))
+    }
+
+    /// Returns the first `count` bytes, or fewer if the content is shorter.
+    pub fn read_head(&self, count: usize) -> Result<Vec<u8>, ClientError> {
+        let mut head = Vec::new();
+        let read = self.reopen()?.take(count as u64).read_to_end(&mut head);
+        read.map_err(ClientError::file(&self.name))?;
+        Ok(head)
+    }
+
+    /// Uses the output of `write` as the content from now on, without changing the user's file. `verb` names the
+    /// operation in an error message.
+    pub fn replace_content(
+        &mut self,
+        verb: &str,
+        write: impl FnOnce(&mut dyn Write) -> io::Result<()>,
+    ) -> Result<(), ClientError> {
+        let copy = NamedTempFile::new().and_then(|copy| {
+            let mut out = BufWriter::new(copy);
+            write(&mut out)?;
+            Ok(out.into_inner()?)
+        });
+        self.copy = Some(copy.map_err(|error| {
+            let name = self.name.display();
+            let directory = std::env::temp_dir();
+            ClientError::Usage(format!("could not {verb} {name} to {}: {error}", directory.display()))
+        })?);
+        Ok(())
+    }
+
+    /// Returns whether the content is a SQLite database, and its length in bytes.
+    ///
+    /// # Errors
+    ///
+    /// Fails for a database whose content depends on a WAL or a hot journal.
+    pub fn inspect(&self) -> Result<(bool, u64), ClientError> {
+        let length = self.path().metadata().map_err(ClientError::file(&self.name))?.len();
+        let is_sqlite = self.read_head(sqlite_header::MAGIC.len())? == sqlite_header::MAGIC;
+        if is_sqlite && let Some(journal) = find_journal(&self.name, "")? {
+            return Err(ClientError::Usage(format!(
+                "{0} is incomplete without {1}; make a complete copy with: sqlite3 {0} \".backup copy.sqlite\", and \
+                 restore that copy",
+                self.name.display(),
+                journal.display()
+            )));
+        }
+        Ok((is_sqlite, length))
+    }
 }
 
 /// Fails if the gzip file at `path`, e.g. `app.db.gz`, was compressed without its WAL or hot journal.

@@ -1,31 +1,20 @@
 //! `quorlite restore`, which restores a file, an automatic backup, or some tables to a point in time.
 
-use std::fs::File;
-use std::io::{self, BufReader, Read as _};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::{anyhow, bail};
-use flate2::read::MultiGzDecoder;
+use anyhow::bail;
 use serde_json::{Value, json};
-use tempfile::NamedTempFile;
 
-use crate::client::completeness::GZIP_MAGIC;
-use crate::client::files::{check_gzip_has_no_journal, inspect_file};
-use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit};
-use crate::client::{ApiClient, ClientError, Method, OutgoingRequest, RequestTimeout, StatusCode, Upload};
+use crate::client::{ApiClient, Method};
 use crate::output::text::format_row_count;
 use crate::recovery::backup::{describe_restore_point, fetch_from_catalog};
+use crate::recovery::file::RestoreFile;
 use crate::recovery::task::{
-    CommonArguments, ConfirmationArguments, OutcomeUnknown, PointArguments, Report, StatusLine, TaskKind, as_list,
-    as_text, build_path, format_time, print_lines, run_task,
+    CommonArguments, ConfirmationArguments, PointArguments, Report, TaskKind, as_list, as_text, build_path,
+    format_time, print_lines, run_task,
 };
-
-const AGE_MAGIC: &[u8] = b"age-encryption.org/";
-
-/// The text with which `/db/load` introduces the reason for rejecting a SQLite file. As in rqlite, that response has
-/// status 500, like the response to a load with an unknown outcome.
-const FILE_REJECTED_MARKER: &str = "error swapping databases: ";
 
 /// Restore a file, an automatic backup, or tables to a point in time.
 #[derive(clap::Args)]
@@ -128,75 +117,23 @@ pub fn run_restore_command(arguments: &RestoreArguments) -> anyhow::Result<ExitC
     }
 }
 
-fn restore_file(client: &ApiClient, file: &Path, options: &ReplaceArguments) -> anyhow::Result<Report> {
-    let decompressed = decompress_if_needed(file)?;
-    let path = decompressed.as_ref().map_or(file, NamedTempFile::path);
-    let (is_sqlite, bytes) = inspect_file(path)?;
-    let name = file.display().to_string();
+fn restore_file(client: &ApiClient, path: &Path, options: &ReplaceArguments) -> anyhow::Result<Report> {
+    let file = RestoreFile::open(path)?;
+    let name = path.display().to_string();
     let url = client.url();
-    options.confirmation.confirm(&if is_sqlite {
+    options.confirmation.confirm(&if file.is_sqlite {
         format!("Replace the entire database at {url} with {name}?")
     } else {
         format!("Run the SQL in {name} on the database at {url}?")
     })?;
     client.catch_interrupts();
-    let counter = ProgressCounter::new(Some(bytes), ProgressUnit::Bytes);
-    let _progress = ProgressBar::show(&counter);
-    let request = OutgoingRequest::post("db/load", Upload::file(path, "application/octet-stream", "", &counter));
-    let response = client.fetch(&request.with_timeout(RequestTimeout::None));
-    let response = response
-        .and_then(|response| response.json())
-        .map_err(|error| match error {
-            ClientError::Status { status, body } if status == StatusCode::INTERNAL_SERVER_ERROR => {
-                match body.split_once(FILE_REJECTED_MARKER) {
-                    Some((_, reason)) => anyhow!("{reason}; nothing was changed"),
-                    None => OutcomeUnknown(body).into(),
-                }
-            }
-            error => TaskKind::Restore.convert_error(error),
-        })?;
-    match response["error"].as_str().or(response["results"][0]["error"].as_str()) {
-        Some(error) if response["code"] == "outcome_unknown" => bail!(OutcomeUnknown(error.to_owned())),
-        Some(error) => bail!("{error}; nothing was changed"),
-        None => Ok(Report::new(
-            json!({"file": name, "bytes": bytes}),
-            format!("restored {name}"),
-        )),
+    if let Err(error) = file.load(client, "")? {
+        bail!("{error}; nothing was changed");
     }
-}
-
-/// Returns a decompressed copy of `path` if the file is compressed with gzip. Rejects a file that cannot be restored.
-fn decompress_if_needed(path: &Path) -> anyhow::Result<Option<NamedTempFile>> {
-    let name = path.display();
-    // The file is opened several times, which would drop the first bytes of a pipe.
-    if path.exists() && !path.is_file() {
-        bail!("{name} is not a regular file");
-    }
-    let open = || File::open(path).map_err(ClientError::file(path));
-    let mut head = Vec::new();
-    let read = open()?.take(AGE_MAGIC.len() as u64).read_to_end(&mut head);
-    read.map_err(ClientError::file(path))?;
-    if head.is_empty() {
-        bail!("{name} is empty");
-    }
-    if head == AGE_MAGIC {
-        bail!("{name} is encrypted; decrypt it with the age tool, or use quorlite restore backup");
-    }
-    if !head.starts_with(GZIP_MAGIC) {
-        return Ok(None);
-    }
-    check_gzip_has_no_journal(path)?;
-    let mut decoder = MultiGzDecoder::new(BufReader::new(open()?));
-    let copy = StatusLine::show_during("decompressing", || {
-        let mut copy = NamedTempFile::new()?;
-        io::copy(&mut decoder, &mut copy).map(|_| Some(copy))
-    });
-    copy.map_err(|error| {
-        anyhow!(
-            "could not decompress {name} to {}: {error}",
-            std::env::temp_dir().display()
-        )
-    })
+    Ok(Report::new(
+        json!({"file": name, "bytes": file.bytes}),
+        format!("restored {name}"),
+    ))
 }
 
 fn restore_backup(client: &ApiClient, arguments: &BackupArguments) -> anyhow::Result<Report> {

@@ -184,6 +184,7 @@ fn run_script_file(session: &mut Session, argument: &str) -> Result<(), ClientEr
         return Err(ClientError::Usage(".read cannot be nested".to_owned()));
     }
     let path = parse_path(argument, "an input file to read from")?;
+    session.check_input_is_not_script(&path)?;
     let lines = LineReader::new(File::open(&path).map_err(ClientError::file(&path))?, &path);
     session.is_reading_file = true;
     let outcome = script::run(session, lines, run_if_command);

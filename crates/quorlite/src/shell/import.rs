@@ -46,6 +46,7 @@ pub fn import_file(session: &mut Session, argument: &str) -> Result<(), ClientEr
     let (table, null) = split_first_word(rest);
     let table = table.as_str();
     require_argument(table, "the table to import into")?;
+    session.check_input_is_not_script(&path)?;
     let source = ImportFile::new(&path, Some(null).filter(|null| !null.is_empty()))?;
     for staging_table in fetch_staging_tables(session, RequestTimeout::Default)?
         .iter()

@@ -101,6 +101,8 @@ pub struct Session {
     /// Whether the user set `--http-timeout`. If not, the shell applies no client-side timeout to writes, and relies on
     /// the server's timeout.
     pub has_http_timeout: bool,
+    /// Whether the statements come from a pipe or a file on standard input.
+    pub is_script_on_stdin: bool,
     /// Whether `.read` is running a file.
     pub is_reading_file: bool,
     /// Whether an earlier request showed that the user has permission to query but not to write. Queries are then sent
@@ -164,6 +166,7 @@ impl Session {
             transaction: ShellTransaction::new(),
             is_single_command: false,
             has_http_timeout: false,
+            is_script_on_stdin: false,
             is_reading_file: false,
             is_read_only_user: false,
             has_completed_write: false,
@@ -217,6 +220,20 @@ impl Session {
     /// Returns whether the user has typed the current statement, as opposed to running it from a script.
     pub fn is_typed(&self) -> bool {
         self.source == InputSource::Terminal && !self.is_reading_file
+    }
+
+    /// Fails if `path` is the standard input that the script comes from. The shell has already buffered an unknown part
+    /// of that input, so a command would receive only the rest.
+    pub fn check_input_is_not_script(&self, path: &str) -> Result<(), ClientError> {
+        if self.is_script_on_stdin
+            && let (Ok(input), Ok(stdin)) = (rustix::fs::stat(path), rustix::fs::fstat(io::stdin()))
+            && (input.st_dev, input.st_ino) == (stdin.st_dev, stdin.st_ino)
+        {
+            return Err(ClientError::Usage(format!(
+                "cannot read data from {path}, because the script is read from it; pass the command with -e instead"
+            )));
+        }
+        Ok(())
     }
 
     /// Returns whether the current script must stop. `errors_before` is the session's error count when that script

@@ -5,7 +5,6 @@ use std::io::{self, Write};
 use std::rc::Rc;
 use std::time::Duration;
 
-use serde_json::Value;
 use sql_syntax::{StatementKind, TimeoutPragma};
 
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout};
@@ -177,28 +176,6 @@ fn report_syntax_error(
     Ok(RequestOutcome {
         is_rolled_back: batch.texts.iter().take(error.position).any(is_write),
         error: Some(error),
-    })
-}
-
-/// Sends a request to `/db/load`. The inner `Result` contains the last statement's result (JSON null if a SQLite file
-/// was loaded), or the error message of the statement that failed.
-///
-/// # Errors
-///
-/// Fails if there is no response, or if the request as a whole fails.
-pub fn send_load_request(
-    session: &Session,
-    request: &OutgoingRequest<'_>,
-) -> Result<Result<Value, String>, ClientError> {
-    let response = session.client.fetch(request)?.json()?;
-    session.schema.invalidate();
-    if let Some(error) = response["error"].as_str() {
-        return Err(ClientError::Request(error.to_owned()));
-    }
-    let result = &response["results"][0];
-    Ok(match result["error"].as_str() {
-        Some(error) => Err(error.to_owned()),
-        None => Ok(result.clone()),
     })
 }
 

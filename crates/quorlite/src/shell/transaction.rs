@@ -23,7 +23,7 @@ use sql_syntax::{BeginMode, Control, StatementKind};
 
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout, StatusCode, Upload};
 use crate::shell::session::{InputSource, Session};
-use crate::shell::statement::{RequestOutcome, StatementBatch, apply_timeout_pragmas, send_batch, send_load_request};
+use crate::shell::statement::{RequestOutcome, StatementBatch, apply_timeout_pragmas, send_batch};
 use crate::shell::transaction_state::{BufferedTransaction, ScriptSyntax, State, TRANSACTION_TOO_LARGE_MESSAGE};
 use crate::syntax;
 
@@ -457,11 +457,14 @@ fn load_buffered_transaction(session: &mut Session, open: &BufferedTransaction) 
     let request = OutgoingRequest::post(&path, Upload::sql(text))
         .with_timeout(RequestTimeout::None)
         .in_session(&session.transaction.headers);
-    match send_load_request(session, &request)? {
-        Ok(_) => session.print_error("The dump was loaded."),
-        Err(error) => Err(ClientError::Request(format!(
+    let response = session.client.fetch(&request)?.json()?;
+    session.schema.invalidate();
+    match (response["error"].as_str(), response["results"][0]["error"].as_str()) {
+        (Some(error), _) => Err(ClientError::Request(error.to_owned())),
+        (None, Some(error)) => Err(ClientError::Request(format!(
             "the transaction was rolled back: {error}"
         ))),
+        (None, None) => session.print_error("The dump was loaded."),
     }
 }
 

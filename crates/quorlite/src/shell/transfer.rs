@@ -6,18 +6,18 @@ use std::path::Path;
 use std::rc::Rc;
 
 use crate::client::completeness::read_complete_backup;
-use crate::client::files::{download_to_file, inspect_file, write_atomically};
+use crate::client::files::{InputFile, download_to_file, write_atomically};
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit, Upload};
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout};
 use crate::output::OutputMode;
 use crate::output::display::DisplayOptions;
 use crate::output::renderer::Renderer;
 use crate::output::text::format_row_count;
+use crate::recovery::RestoreFile;
 use crate::results::{self, CellValue, ResultSink, ResultSummary};
 use crate::shell::command_arguments::{parse_path, require_argument, split_first_word};
 use crate::shell::query::make_json_body;
 use crate::shell::session::Session;
-use crate::shell::statement::send_load_request;
 use crate::syntax;
 
 /// Backs up the database to a file.
@@ -49,27 +49,22 @@ pub fn dump_database(session: &mut Session, argument: &str) -> Result<(), Client
 /// Loads a SQLite database or SQL text into the cluster.
 pub fn restore_database(session: &mut Session, argument: &str) -> Result<(), ClientError> {
     let path = parse_path(argument, "an input file to restore from")?;
-    let path = Path::new(&path);
-    let (is_sqlite, length) = inspect_file(path)?;
+    session.check_input_is_not_script(&path)?;
+    let file = RestoreFile::open(Path::new(&path))?;
     // A SQL dump usually starts with `PRAGMA foreign_keys=OFF`. On an rqlite server, that setting would stay in effect
     // on the connection that runs the dump. Append a PRAGMA that restores the server's configured setting.
     let status = session
         .client
         .fetch(&OutgoingRequest::get("status?key=store"))?
         .json()?;
-    let has_foreign_keys = status["db_conf"]["fk_constraints"] == true;
-    let (content_type, suffix) = match (is_sqlite, has_foreign_keys) {
-        (true, _) => ("application/octet-stream", ""),
-        (false, true) => ("text/plain", "\n;PRAGMA foreign_keys=ON;"),
-        (false, false) => ("text/plain", "\n;PRAGMA foreign_keys=OFF;"),
+    let suffix = if status["db_conf"]["fk_constraints"] == true {
+        "\n;PRAGMA foreign_keys=ON;"
+    } else {
+        "\n;PRAGMA foreign_keys=OFF;"
     };
-    let counter = ProgressCounter::new(Some(length), ProgressUnit::Bytes);
-    let progress = ProgressBar::show(&counter);
-    let request = OutgoingRequest::post("db/load", Upload::file(path, content_type, suffix, &counter))
-        .with_timeout(RequestTimeout::None);
-    let outcome = send_load_request(session, &request);
-    drop(progress);
-    match outcome? {
+    let outcome = file.load(&session.client, suffix);
+    session.schema.invalidate();
+    match outcome.map_err(|error| ClientError::Request(error.to_string()))? {
         Ok(result) if result.is_null() => {}
         Ok(result) => {
             let number = |name: &str| result[name].as_i64().unwrap_or(0);
@@ -87,18 +82,16 @@ pub fn restore_database(session: &mut Session, argument: &str) -> Result<(), Cli
 /// Replaces the database of a single-node cluster with a SQLite file.
 pub fn boot_node(session: &mut Session, argument: &str) -> Result<(), ClientError> {
     let path = parse_path(argument, "an input file to boot from")?;
-    let path = Path::new(&path);
-    let (is_sqlite, length) = inspect_file(path)?;
+    session.check_input_is_not_script(&path)?;
+    let input = InputFile::open(Path::new(&path))?;
+    let (is_sqlite, length) = input.inspect()?;
     if !is_sqlite {
-        return Err(ClientError::Usage(format!(
-            "{} is not a valid SQLite file",
-            path.display()
-        )));
+        return Err(ClientError::Usage(format!("{path} is not a valid SQLite file")));
     }
     session.client.fetch(&OutgoingRequest::get("status"))?;
     let counter = ProgressCounter::new(Some(length), ProgressUnit::Bytes);
     let progress = ProgressBar::show(&counter);
-    let upload = Upload::file(path, "application/octet-stream", "", &counter);
+    let upload = Upload::file(input.path(), "application/octet-stream", "", &counter);
     let outcome = session
         .client
         .send(&OutgoingRequest::post("boot", upload).with_timeout(RequestTimeout::None))?

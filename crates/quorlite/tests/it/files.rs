@@ -365,3 +365,49 @@ fn file_with_a_wal_or_a_hot_journal_is_neither_restored_nor_replaced() {
         assert_eq!((code, printed.contains(name)), (1, true), "{printed}");
     }
 }
+
+#[test]
+fn restore_and_boot_read_a_pipe() {
+    let node = Node::start();
+    node.execute("CREATE TABLE pet(nick TEXT); INSERT INTO pet VALUES('momo')");
+    let file = node.path("copy");
+    let restore = &["-e", ".restore /dev/stdin"][..];
+    let restore_file = &["restore", "file", "/dev/stdin"][..];
+    for (options, lines) in [
+        (&["--sql"][..], &[restore, restore_file][..]),
+        (&["--sql", "--gzip"], &[restore, restore_file]),
+        (&[], &[restore, restore_file, &["-e", ".boot /dev/stdin"]]),
+    ] {
+        let download = [&["backup", "download", &file], options].concat();
+        assert_eq!(run_command(node.port, &download).0, 0);
+        for line in lines {
+            node.execute("DROP TABLE pet");
+            let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
+            command.args(*line).args(["-p", &node.port.to_string()]);
+            let output = run_with_stdin(&mut command, std::fs::read(&file).unwrap());
+            assert!(output.status.success(), "{options:?} {line:?}: {output:?}");
+            assert_eq!(node.execute("SELECT * FROM pet"), "nick\nmomo\n");
+        }
+    }
+    // The program that writes to the pipe failed before or during the dump.
+    for dump in ["", "BEGIN;\nDELETE FROM pet;\n"] {
+        let output = run_with_stdin(&mut node.shell_command(restore), dump);
+        assert_eq!(output.status.code(), Some(1), "{output:?}");
+        assert_eq!(node.execute("SELECT * FROM pet"), "nick\nmomo\n");
+    }
+}
+
+#[test]
+fn command_cannot_read_the_pipe_that_contains_the_script() {
+    let node = Node::start();
+    for command in [
+        ".restore /dev/stdin",
+        ".boot /dev/stdin",
+        ".read /dev/fd/0",
+        ".import /dev/stdin t",
+    ] {
+        let output = run_with_stdin(&mut node.shell_command(&[]), format!("{command}\nSELECT 1;\n"));
+        let error = String::from_utf8(output.stderr).unwrap();
+        assert!(error.contains("pass the command with -e"), "{command}: {error}");
+    }
+}
