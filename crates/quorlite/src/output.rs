@@ -10,7 +10,8 @@ pub mod text;
 
 use crate::output::export::{ExportRenderer, encode_json};
 use crate::output::renderer::{
-    DelimitedRenderer, JsonArrayRenderer, JsonLinesRenderer, LineRenderer, Renderer, SqlLiteralRenderer, TerminalSize,
+    DelimitedRenderer, JsonArrayRenderer, JsonLinesRenderer, KeyOrder, LineRenderer, Renderer, SqlLiteralRenderer,
+    TerminalSize,
 };
 use crate::output::table::BorderStyle;
 
@@ -108,7 +109,7 @@ impl OutputMode {
             OutputMode::Markdown => table::new(BorderStyle::Markdown, None, false),
             OutputMode::Csv => Box::new(DelimitedRenderer::new(b',')),
             OutputMode::Tsv => Box::new(DelimitedRenderer::new(b'\t')),
-            OutputMode::Json => Box::new(JsonArrayRenderer::new(|cell| cell.to_json())),
+            OutputMode::Json => Box::new(JsonArrayRenderer::new(|cell| cell.to_json(), KeyOrder::Sorted)),
             OutputMode::Jsonl => Box::new(JsonLinesRenderer::new(|cell| cell.to_json())),
             OutputMode::Line => Box::new(LineRenderer::default()),
             OutputMode::Insert(table) => Box::new(SqlLiteralRenderer::for_insert_mode(table)),
@@ -121,7 +122,7 @@ impl OutputMode {
         match self {
             OutputMode::Csv => Box::new(ExportRenderer(DelimitedRenderer::new(b','))),
             OutputMode::Tsv => Box::new(ExportRenderer(DelimitedRenderer::new(b'\t'))),
-            OutputMode::Json => Box::new(JsonArrayRenderer::new(encode_json)),
+            OutputMode::Json => Box::new(JsonArrayRenderer::new(encode_json, KeyOrder::Columns)),
             OutputMode::Jsonl => Box::new(JsonLinesRenderer::new(encode_json)),
             _ => self.create_renderer(None),
         }

@@ -1,6 +1,8 @@
 //! SQL helpers that only the shell needs, in addition to the `sql-syntax` crate: quoting, keywords for highlighting and
 //! completion, and finding the position of an error in a statement.
 
+use std::collections::HashSet;
+
 use sql_syntax::{
     SplitState, StatementKind, TokenKind, begins_with, classify, is_one_of, lex, split_statements, tokenize,
 };
@@ -47,14 +49,40 @@ pub fn quote_identifier(name: &str) -> String {
     }
 }
 
-/// Formats `text` as a SQL string literal. A NUL character would terminate the SQL text, so a string that contains one
-/// is written as a concatenation, e.g. `('a'||char(0)||'b')`.
+/// Formats `text` as a SQL string literal.
+///
+/// A NUL character would terminate the SQL text, and the `sqlite3` shell would read CR LF as LF. These characters are
+/// therefore written with a placeholder, e.g. `replace('a\0.0;b','\0.0;',char(0))`. Unlike a concatenation, this does
+/// not reach SQLite's limit on the depth of an expression, and unlike a cast from a BLOB, it also works in UTF-16.
 pub fn quote_literal(text: &str) -> String {
-    let quoted = format!("'{}'", text.replace('\'', "''"));
-    if quoted.contains('\0') {
-        return format!("({})", quoted.replace('\0', "'||char(0)||'"));
+    let mut quoted = format!("'{}'", text.replace('\'', "''"));
+    for code in [b'\r', 0] {
+        if !text.as_bytes().contains(&code) {
+            continue;
+        }
+        let mut placeholders = (0..=text.len()).map(|number| format!("\\{code}.{number};"));
+        let placeholder = placeholders.find(|it| !text.contains(it)).unwrap_or_default();
+        let escaped = quoted.replace(char::from(code), &placeholder);
+        quoted = format!("replace({escaped},'{placeholder}',char({code}))");
     }
     quoted
+}
+
+/// Renames each column name that repeats an earlier name, as SQLite does in a subquery: `id`, `id:1`, `id:2`. As in
+/// SQLite, the comparison ignores the case of ASCII letters. Other names never change.
+pub fn make_names_unique(names: &mut [String]) {
+    let mut used = HashSet::new();
+    let repeated: Vec<&mut String> = names
+        .iter_mut()
+        .filter(|name| !used.insert(name.to_ascii_lowercase()))
+        .collect();
+    for name in repeated {
+        let mut number = 1;
+        while !used.insert(format!("{name}:{number}").to_ascii_lowercase()) {
+            number += 1;
+        }
+        *name = format!("{name}:{number}");
+    }
 }
 
 /// Returns whether the last statement of `text` has no terminator and clearly continues in `next`, the input that

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::io::{self, Write};
 
 use crate::output::text::{display_width, push_padded};
-use crate::results::{CellValue, ResultSummary, to_hex};
+use crate::results::{CellValue, ResultSummary};
 use crate::syntax;
 
 /// The size of the terminal.
@@ -40,6 +40,7 @@ pub struct DelimitedRenderer {
     separator: u8,
     line: Vec<u8>,
     has_header: bool,
+    column_count: usize,
 }
 
 impl DelimitedRenderer {
@@ -49,6 +50,7 @@ impl DelimitedRenderer {
             separator,
             line: Vec::new(),
             has_header: true,
+            column_count: 0,
         }
     }
 
@@ -71,6 +73,9 @@ impl DelimitedRenderer {
         if let Some(last) = self.line.last_mut() {
             *last = b'\n';
         }
+        if self.separator == b'\t' && looks_like_several_rows(&self.line, self.column_count) {
+            self.line.push(b'\n');
+        }
         out.write_all(&self.line)?;
         self.line.clear();
         Ok(())
@@ -83,11 +88,12 @@ impl Renderer for DelimitedRenderer {
     }
 
     fn begin_table(&mut self, summary: &ResultSummary, out: &mut dyn Write) -> io::Result<()> {
+        self.column_count = summary.columns.len();
         if !self.has_header {
             return Ok(());
         }
         for name in &summary.columns {
-            self.push_cell(name);
+            self.push_field(name, name_needs_quotes(name, self.separator));
         }
         self.finish_line(out)
     }
@@ -106,25 +112,36 @@ type JsonKeys = Vec<(String, usize)>;
 /// Encodes a value as JSON.
 pub type JsonEncoder = for<'c> fn(&'c CellValue<'_>) -> Cow<'c, str>;
 
+/// Returns the keys for the columns. Repeated names are renamed, because most JSON parsers keep only one of the values.
 fn json_keys(summary: &ResultSummary) -> JsonKeys {
-    let names = summary.columns.iter().enumerate();
-    names
-        .map(|(at, name)| (CellValue::Text(name.into()).to_json().into_owned(), at))
-        .collect()
+    let mut names = summary.columns.clone();
+    syntax::make_names_unique(&mut names);
+    let keys = names.into_iter().map(|name| serde_json::Value::from(name).to_string());
+    keys.zip(0..).collect()
 }
 
-/// Writes a JSON array of objects, indented by two spaces, with sorted keys. If several columns have the same name,
-/// only the value of the last one is written.
+/// The order of the keys in a JSON object.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum KeyOrder {
+    /// The order of the columns.
+    Columns,
+    /// Sorted by name, as in rqlite's shell.
+    Sorted,
+}
+
+/// Writes a JSON array of objects, indented by two spaces.
 pub struct JsonArrayRenderer {
     encode: JsonEncoder,
+    order: KeyOrder,
     keys: JsonKeys,
     has_rows: bool,
 }
 
 impl JsonArrayRenderer {
-    pub fn new(encode: JsonEncoder) -> JsonArrayRenderer {
+    pub fn new(encode: JsonEncoder, order: KeyOrder) -> JsonArrayRenderer {
         JsonArrayRenderer {
             encode,
+            order,
             keys: Vec::new(),
             has_rows: false,
         }
@@ -134,8 +151,9 @@ impl JsonArrayRenderer {
 impl Renderer for JsonArrayRenderer {
     fn begin_table(&mut self, summary: &ResultSummary, out: &mut dyn Write) -> io::Result<()> {
         self.keys = json_keys(summary);
-        self.keys.sort_by(|a, b| (&a.0, b.1).cmp(&(&b.0, a.1)));
-        self.keys.dedup_by(|a, b| a.0 == b.0);
+        if self.order == KeyOrder::Sorted {
+            self.keys.sort();
+        }
         write!(out, "[")
     }
 
@@ -247,20 +265,31 @@ impl SqlLiteralRenderer {
 
 impl Renderer for SqlLiteralRenderer {
     fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()> {
-        let literals = cells.iter().map(|cell| match cell {
-            // Write text that contains a carriage return or a NUL character in hexadecimal. A string literal cannot
-            // contain NUL, and the sqlite3 shell would read CR LF back as LF.
-            CellValue::Text(text) if text.contains(['\r', '\0']) => {
-                format!("CAST(X'{}' AS TEXT)", to_hex(text.as_bytes())).into()
-            }
-            cell => cell.to_sql(),
-        });
-        let cells: Vec<_> = literals.collect();
+        let cells: Vec<_> = cells.iter().map(CellValue::to_sql).collect();
         writeln!(out, "{}{}{}", self.prefix, cells.join(","), self.suffix)
     }
 }
 
 /// Returns whether CSV syntax requires quotes around `text`.
-pub fn has_special_characters(text: &str, separator: u8) -> bool {
+fn has_special_characters(text: &str, separator: u8) -> bool {
     text.starts_with(' ') || text.bytes().any(|byte| byte == separator || b"\"\n\r".contains(&byte))
+}
+
+/// Returns whether a column name is quoted in the header. In addition to what CSV syntax requires, this covers names
+/// that `.import` would mistake for an empty line, a byte order mark, or evidence of another separator.
+pub fn name_needs_quotes(name: &str, separator: u8) -> bool {
+    has_special_characters(name, separator)
+        || name.is_empty()
+        || name.starts_with('\u{feff}')
+        || name.contains('\t')
+        || (separator == b',' && name.contains(';'))
+}
+
+/// Returns whether the TSV `record` spans several lines that each have the tabs of a whole row. `.import` would take
+/// such lines for the rows of a file without quoting. An empty line after the record rules that out.
+fn looks_like_several_rows(record: &[u8], column_count: usize) -> bool {
+    let mut lines = record.split_inclusive(|byte| *byte == b'\n');
+    column_count > 1
+        && lines.clone().nth(1).is_some()
+        && lines.all(|line| line.split(|byte| *byte == b'\t').count() == column_count)
 }

@@ -96,7 +96,9 @@ fn wide_tables_are_truncated_or_printed_one_cell_per_line() {
 }
 
 #[test]
-fn json_keeps_the_last_of_duplicate_columns() {
+fn json_renames_repeated_column_names() {
     let text = render_rows(&OutputMode::Json, None, &["x", "x"], &["[1,2]"]);
-    assert_eq!(text, "[\n  {\n    \"x\": 2\n  }\n]\n");
+    assert_eq!(text, "[\n  {\n    \"x\": 1,\n    \"x:1\": 2\n  }\n]\n");
+    let text = render_rows(&OutputMode::Jsonl, None, &["x", "X", "x:1", "x"], &["[1,2,3,4]"]);
+    assert_eq!(text, "{\"x\":1,\"X:2\":2,\"x:1\":3,\"x:3\":4}\n");
 }

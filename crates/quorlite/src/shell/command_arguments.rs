@@ -41,3 +41,13 @@ pub fn parse_path(argument: &str, what: &str) -> Result<String, ClientError> {
         argument.to_owned()
     })
 }
+
+/// Parses an argument that is the name of a table, e.g. `pet` or `"order items"`. Returns `None` if the argument
+/// consists of several words.
+pub fn parse_table_name(argument: &str) -> Option<String> {
+    if !argument.starts_with(['"', '\'']) {
+        return (!argument.contains(char::is_whitespace)).then(|| argument.to_owned());
+    }
+    let (name, rest) = split_first_word(argument);
+    rest.is_empty().then_some(name)
+}

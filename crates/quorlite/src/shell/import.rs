@@ -9,6 +9,7 @@
 //!                                        └─► too large: several requests into a staging table
 //! ```
 
+mod encoding;
 mod source;
 
 use std::io;
@@ -64,11 +65,14 @@ pub fn import_file(session: &mut Session, argument: &str) -> Result<(), ClientEr
         counter: ProgressCounter::new(Some(plan.rows), ProgressUnit::Rows),
     };
     let progress = ProgressBar::show(&import.counter);
-    let create = declared.is_empty().then(|| plan.create_table_sql(table));
-    if plan.bytes <= REQUEST_BYTES_MAX {
-        import.import_in_one_request(session, table, create)?;
-    } else {
-        import.import_through_staging_table(session, table, create.is_some())?;
+    if plan.bytes > REQUEST_BYTES_MAX {
+        import.import_through_staging_table(session, table, declared.is_empty())?;
+    } else if declared.is_empty() {
+        import.import_in_one_request(session, table, Some(plan.create_table_sql(table)))?;
+    } else if plan.rows > 0 {
+        // A row may reference a row that a later INSERT of the same import adds.
+        let setup = references_itself(session, table)?.then(|| "PRAGMA defer_foreign_keys=ON".to_owned());
+        import.import_in_one_request(session, table, setup)?;
     }
     drop(progress);
     session.schema.invalidate();
@@ -96,29 +100,54 @@ pub fn staging_table_cleanup_hint(staging_table: &str) -> String {
     format!("An interrupted import left a staging table. If the import is no longer running: DROP TABLE {name};")
 }
 
-/// Returns the names and types of the table's columns. The list is empty if the table does not exist.
-fn fetch_existing_columns(session: &Session, table: &str) -> Result<Vec<(String, String)>, ClientError> {
+/// A column of the existing table.
+struct DeclaredColumn {
+    name: String,
+    sql_type: String,
+    is_generated: bool,
+}
+
+/// Returns the table's columns. The list is empty if the table does not exist.
+fn fetch_existing_columns(session: &Session, table: &str) -> Result<Vec<DeclaredColumn>, ClientError> {
     let query = format!(
-        "SELECT name, type FROM pragma_table_info({})",
+        "SELECT name, type, hidden IN (2, 3) FROM pragma_table_xinfo({})",
         syntax::quote_literal(table)
     );
     let found = query_rows(&session.client, &query, RequestTimeout::Default, None)?;
-    Ok(found
-        .into_iter()
-        .map(|mut row| (row.remove(0), row.pop().unwrap_or_default()))
-        .collect())
+    let columns = found.into_iter().filter_map(|row| {
+        let [name, sql_type, is_generated]: [String; 3] = row.try_into().ok()?;
+        Some(DeclaredColumn {
+            name,
+            sql_type,
+            is_generated: is_generated == "1",
+        })
+    });
+    Ok(columns.collect())
+}
+
+/// Returns whether `table` has a foreign key to itself.
+fn references_itself(session: &Session, table: &str) -> Result<bool, ClientError> {
+    let table = syntax::quote_literal(table);
+    let query = format!("SELECT 1 FROM pragma_foreign_key_list({table}) WHERE \"table\" = {table} COLLATE NOCASE");
+    Ok(!query_rows(&session.client, &query, RequestTimeout::Default, None)?.is_empty())
 }
 
 /// Prints the row count and the inferred columns. If `is_new` is true (the import creates the table), also explains why
 /// any column that looks numeric is stored as TEXT.
 fn print_plan(session: &Session, plan: &ImportPlan, table: &str, is_new: bool) -> Result<(), ClientError> {
     let what = if is_new { "new table" } else { "existing table" };
-    let columns: Vec<String> = plan.columns.iter().map(|column| column.definition()).collect();
+    let columns: Vec<String> = plan.inserted_columns().map(Column::definition).collect();
     session.print(&format!(
         "importing {} into the {what} {table}({})",
         format_row_count(plan.rows),
         columns.join(", ")
     ))?;
+    for column in plan.columns.iter().filter(|column| column.is_generated) {
+        let name = syntax::quote_identifier(&column.name);
+        session.print(&format!(
+            "{name} is a generated column, so its values in the file are ignored"
+        ))?;
+    }
     if is_new {
         for hint in plan.columns.iter().filter_map(|column| column.type_hint()) {
             session.print(&hint)?;
@@ -136,12 +165,12 @@ struct Import<'a> {
 
 impl Import<'_> {
     /// Imports the whole file in one atomic request.
-    fn import_in_one_request(&self, session: &Session, table: &str, create: Option<String>) -> Result<(), ClientError> {
+    fn import_in_one_request(&self, session: &Session, table: &str, setup: Option<String>) -> Result<(), ClientError> {
         let mut rows = self.source.open()?;
         let target = TargetTable {
             name: table,
             plan: self.plan,
-            create,
+            setup,
         };
         let batch = Batch::from_rows(&target, &mut rows, usize::MAX, None, &self.counter)?;
         self.send_batch(session, &target, batch, 0)
@@ -189,14 +218,14 @@ impl Import<'_> {
         let mut target = TargetTable {
             name,
             plan: self.plan,
-            create: Some(create),
+            setup: Some(create),
         };
         let mut done = 0;
         while done < self.plan.rows {
             let batch = Batch::from_rows(&target, &mut rows, STAGED_BATCH_BYTES, None, &self.counter)?;
             let count = batch.rows;
             self.send_batch(session, &target, batch, done)?;
-            target.create = None;
+            target.setup = None;
             done += count;
         }
         Ok(())
@@ -213,11 +242,11 @@ impl Import<'_> {
         batch: Batch,
         rows_before: u64,
     ) -> Result<(), ClientError> {
-        let create_count = usize::from(target.create.is_some());
+        let setup_count = usize::from(target.setup.is_some());
         let Some((statement, error)) = execute_transaction(session, Upload::json(batch.json))? else {
             return Ok(());
         };
-        let Some(chunk) = statement.checked_sub(create_count) else {
+        let Some(chunk) = statement.checked_sub(setup_count) else {
             return Err(ClientError::Request(error));
         };
         let mut rows = self.source.open()?;
@@ -235,7 +264,7 @@ impl Import<'_> {
         let row = rows_before
             + self
                 .plan
-                .first_row_of_statement(statement.saturating_sub(create_count), chunk);
+                .first_row_of_statement(statement.saturating_sub(setup_count), chunk);
         let mut rows = self.source.open()?;
         rows.skip_rows(row)?;
         let line = rows.next_row_line_number();
@@ -287,8 +316,8 @@ impl ResultSink for FirstErrorSink {
 struct TargetTable<'a> {
     name: &'a str,
     plan: &'a ImportPlan,
-    /// The CREATE TABLE statement, if the next batch must create the table.
-    create: Option<String>,
+    /// A statement that precedes the INSERT statements of the next batch, such as CREATE TABLE.
+    setup: Option<String>,
 }
 
 /// The INSERT statements for one request.
@@ -314,8 +343,8 @@ impl Batch {
         let plan = table.plan;
         let mut names: Vec<String> = plan.columns.iter().map(|column| column.name.clone()).collect();
         let mut json = vec![b'['];
-        if let Some(create) = &table.create {
-            push_json_string(create, &mut json);
+        if let Some(setup) = &table.setup {
+            push_json_string(setup, &mut json);
         }
         let mut statement = InsertBuilder::new(table);
         let mut count = 0;
@@ -367,8 +396,9 @@ impl InsertBuilder {
     fn add_row(&mut self, plan: &ImportPlan, cells: &[Field<'_>]) {
         self.text
             .push_str(if self.text.is_empty() { &self.insert } else { ",(" });
-        for (at, column) in plan.columns.iter().enumerate() {
-            if at > 0 {
+        let start = self.text.len();
+        for (at, column) in plan.columns.iter().enumerate().filter(|(_, it)| !it.is_generated) {
+            if self.text.len() > start {
                 self.text.push(',');
             }
             // A row from a JSON Lines file has cells only for the columns that had been seen when the row was read. The
@@ -424,6 +454,39 @@ enum ColumnType {
     Blob,
 }
 
+/// The number of digits after the decimal point in the numbers of a column.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+enum Scale {
+    /// The column has no numbers so far.
+    #[default]
+    Unknown,
+    /// All numbers have this many decimals, and fit into a REAL. Trailing zeros, as in `135.20`, are then only
+    /// formatting, whereas `1.1` and `1.10` in the same column may be different versions.
+    Fixed(usize),
+    Variable,
+}
+
+impl Scale {
+    /// Returns the scale after the column has received the number `text`. `is_exact` is true if the number is already
+    /// known to fit into a REAL.
+    fn add_number(self, text: &str, is_exact: bool) -> Scale {
+        if self == Scale::Variable {
+            return self;
+        }
+        let scale = match text.split_once('.') {
+            Some((_, decimals)) if !text.contains(['e', 'E']) && (is_exact || value_round_trips(text)) => {
+                Scale::Fixed(decimals.len())
+            }
+            _ => Scale::Variable,
+        };
+        if self == Scale::Unknown || self == scale {
+            scale
+        } else {
+            Scale::Variable
+        }
+    }
+}
+
 /// The inferred properties of a column in the file.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 struct Column {
@@ -432,9 +495,12 @@ struct Column {
     /// Whether the target table already has this column, with an affinity other than TEXT. Such a column can store both
     /// numbers and other values.
     accepts_numbers: bool,
+    /// Whether the target table computes this column, so that it cannot be inserted.
+    is_generated: bool,
     /// The first number that would be altered if SQLite stored it as a number, e.g. `9.50` in a CSV file, which reads
-    /// back as `9.5`. A column that contains such a number is stored as TEXT.
+    /// back as `9.5`. A column that contains such a number is stored as TEXT, unless its scale is fixed.
     first_inexact_number: Option<String>,
+    scale: Scale,
     /// The first integer that would lose precision in a REAL column.
     first_long_integer: Option<String>,
 }
@@ -462,6 +528,9 @@ impl Column {
         };
         self.kind = self.kind.max(kind);
         let is_number = matches!(kind, ColumnType::Integer | ColumnType::Real);
+        if is_number {
+            self.scale = self.scale.add_number(text, is_exact);
+        }
         if is_number && !is_exact && self.first_inexact_number.is_none() {
             self.first_inexact_number = Some(text.to_owned());
         }
@@ -493,7 +562,7 @@ impl Column {
     /// If all cells are numbers, returns an example of a cell that would be altered if it were stored in a numeric
     /// column, e.g. `9.50`.
     fn example_of_altered_number(&self) -> Option<&str> {
-        if self.kind >= ColumnType::Text {
+        if self.kind >= ColumnType::Text || matches!(self.scale, Scale::Fixed(_)) {
             return None;
         }
         match &self.first_inexact_number {
@@ -555,11 +624,13 @@ impl ImportPlan {
             || matches!(field, Field::Untyped(text) if column.is_missing_value(text))
     }
 
-    /// Scans the whole file to infer the column types. `declared` lists the names and types of the existing table's
+    /// Scans the whole file to infer the column types. `declared` lists the existing table's
     /// columns; a column that is declared with a text type remains TEXT.
-    fn scan(source: &ImportFile, declared: &[(String, String)]) -> Result<ImportPlan, ClientError> {
+    fn scan(source: &ImportFile, declared: &[DeclaredColumn]) -> Result<ImportPlan, ClientError> {
         let mut rows = source.open()?;
-        let mut names = rows.header()?.unwrap_or_default();
+        let header = rows.header()?;
+        let is_json = header.is_none();
+        let mut names = header.unwrap_or_default();
         let mut columns: Vec<Column> = Vec::new();
         let mut count = 0;
         let mut bytes = 0;
@@ -584,20 +655,26 @@ impl ImportPlan {
         for (column, name) in columns.iter_mut().zip(names) {
             let found = declared
                 .iter()
-                .find(|(declared, _)| declared.eq_ignore_ascii_case(&name));
+                .find(|declared| declared.name.eq_ignore_ascii_case(&name));
             // Apply SQLite's rules for determining whether a declared column type has TEXT affinity.
-            let is_text = found.is_some_and(|(_, kind)| {
-                let kind = kind.to_uppercase();
+            let is_text = found.is_some_and(|declared| {
+                let kind = declared.sql_type.to_uppercase();
                 !kind.contains("INT") && ["CHAR", "CLOB", "TEXT"].iter().any(|word| kind.contains(word))
             });
             if is_text {
                 column.kind = ColumnType::Text;
             }
             column.accepts_numbers = found.is_some() && !is_text;
+            column.is_generated = found.is_some_and(|declared| declared.is_generated);
             column.name = name;
         }
-        if count == 0 {
-            return Err(ClientError::Usage("the file contains no rows".to_owned()));
+        // The JSON export of an empty table has no column names, which only an existing table does not need.
+        let is_empty_json = is_json && count == 0;
+        if columns.is_empty() && (declared.is_empty() || !is_empty_json) {
+            let hint = if is_empty_json { "; create the table first" } else { "" };
+            return Err(ClientError::Usage(format!(
+                "the file contains no rows with column names{hint}"
+            )));
         }
         Ok(ImportPlan {
             columns,
@@ -617,11 +694,14 @@ impl ImportPlan {
         )
     }
 
-    /// Returns the quoted, comma-separated column names.
+    fn inserted_columns(&self) -> impl Iterator<Item = &Column> {
+        self.columns.iter().filter(|column| !column.is_generated)
+    }
+
+    /// Returns the quoted, comma-separated names of the inserted columns.
     fn column_list(&self) -> String {
         let names: Vec<String> = self
-            .columns
-            .iter()
+            .inserted_columns()
             .map(|column| syntax::quote_identifier(&column.name))
             .collect();
         names.join(",")

@@ -15,8 +15,8 @@ use crate::output::renderer::Renderer;
 use crate::output::text::format_row_count;
 use crate::recovery::RestoreFile;
 use crate::results::{self, CellValue, ResultSink, ResultSummary};
-use crate::shell::command_arguments::{parse_path, require_argument, split_first_word};
-use crate::shell::query::make_json_body;
+use crate::shell::command_arguments::{parse_path, parse_table_name, require_argument, split_first_word};
+use crate::shell::query::{make_json_body, query_rows};
 use crate::shell::session::Session;
 use crate::syntax;
 
@@ -114,13 +114,12 @@ pub fn export_rows(session: &mut Session, argument: &str) -> Result<(), ClientEr
     let (path, what) = split_first_word(argument);
     let path = path.as_str();
     let what = require_argument(what.trim().trim_end_matches(';'), "a table or a query to export")?;
-    let is_table = !what.contains(char::is_whitespace);
-    let query = if is_table {
-        format!("SELECT * FROM {}", syntax::quote_identifier(what))
-    } else {
-        what.to_owned()
+    let table = parse_table_name(what);
+    let mode = export_mode_for_path(path, table.as_deref().unwrap_or("tab"))?;
+    let query = match &table {
+        Some(table) => make_table_query(session, table, &mode)?,
+        None => what.to_owned(),
     };
-    let mode = export_mode_for_path(path, if is_table { what } else { "tab" })?;
     let mut url = format!("db/query?{}", session.query_parameters());
     let has_blob_literals = mode == OutputMode::Markdown;
     url.push_str(match mode {
@@ -154,6 +153,23 @@ pub fn export_rows(session: &mut Session, argument: &str) -> Result<(), ClientEr
     })?;
     drop(progress);
     session.print(&format!("{} written to {path}", format_row_count(rows)))
+}
+
+/// Returns the query that exports `table`. INSERT statements must not have values for generated columns.
+fn make_table_query(session: &Session, table: &str, mode: &OutputMode) -> Result<String, ClientError> {
+    let mut columns = Vec::new();
+    if mode.writes_sql() {
+        // `table_info` omits generated columns.
+        let query = format!("SELECT name FROM pragma_table_info({})", syntax::quote_literal(table));
+        let token = session.transaction.token();
+        let rows = query_rows(&session.client, &query, RequestTimeout::Default, token)?;
+        columns.extend(rows.iter().flatten().map(|name| syntax::quote_identifier(name)));
+    }
+    if columns.is_empty() {
+        columns.push("*".to_owned());
+    }
+    let table = syntax::quote_identifier(table);
+    Ok(format!("SELECT {} FROM {table}", columns.join(", ")))
 }
 
 /// Selects the output mode from the extension of `path`. `table` is the table name for the INSERT statements in a

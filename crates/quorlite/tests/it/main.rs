@@ -7,6 +7,7 @@ mod bench;
 mod command;
 mod dialogues;
 mod files;
+mod imports;
 mod migrate;
 #[allow(dead_code, reason = "each test program uses only some of the helpers")]
 #[path = "../support/node.rs"]

@@ -11,13 +11,14 @@ use serde::Deserialize as _;
 use serde_json::value::RawValue;
 
 use crate::client::ClientError;
+use crate::client::files::InputFile;
 use crate::output::export;
-use crate::output::renderer::has_special_characters;
+use crate::output::renderer::name_needs_quotes;
 use crate::results::CellValue;
+use crate::shell::import::encoding::ensure_utf8;
+use crate::syntax::make_names_unique;
 
 const READ_BUFFER_BYTES: usize = 256 * 1024;
-
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// A field of a row.
 #[derive(Debug)]
@@ -29,59 +30,97 @@ pub enum Field<'t> {
 }
 
 /// A file to import.
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 pub struct ImportFile {
-    path: PathBuf,
-    /// The CSV or TSV dialect, or `None` if the file is JSON or JSON Lines.
-    dialect: Option<Dialect>,
+    input: InputFile,
+    /// Length of the byte order mark.
+    start: u64,
+    format: Format,
     /// A string that means NULL in every column.
     pub null: Option<String>,
 }
 
+#[derive(Debug)]
+enum Format {
+    Delimited(Dialect),
+    JsonArray,
+    JsonLines,
+}
+
 impl ImportFile {
-    /// Detects the format of the file at `path`. The extensions `.json`, `.jsonl` and `.ndjson` select JSON,
-    /// `.tsv` selects TSV, and anything else is CSV.
+    /// Opens the file or pipe at `path`, and detects its format. The extensions `.json`, `.jsonl` and `.ndjson` select
+    /// JSON, `.tsv` selects TSV, and `.csv` selects CSV. Otherwise, the content determines the format.
     pub fn new(path: &str, null: Option<&str>) -> Result<ImportFile, ClientError> {
-        let path = Path::new(path).to_owned();
-        let mut file = File::open(&path).map_err(ClientError::file(&path))?;
-        let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
-        let dialect = match extension.as_str() {
-            "json" | "jsonl" | "ndjson" => None,
-            other => Some(Dialect::detect(&mut file, other == "tsv").map_err(ClientError::file(&path))?),
-        };
+        let extension = Path::new(path).extension().unwrap_or_default();
+        let extension = extension.to_string_lossy().to_lowercase();
+        if extension == "sql" {
+            return Err(ClientError::Usage(format!("{path} is a SQL script; run it with .read")));
+        }
+        if extension == "md" {
+            return Err(ClientError::Usage(format!(
+                "cannot import the Markdown file {path}; export CSV or JSON instead"
+            )));
+        }
+        let mut input = InputFile::open(Path::new(path))?;
+        let start = ensure_utf8(&mut input)?;
+        let format = Format::detect(input.path(), start, &extension).map_err(ClientError::file(path))?;
         Ok(ImportFile {
-            path,
-            dialect,
+            input,
+            start,
+            format,
             null: null.map(str::to_owned),
         })
     }
 
     /// Opens the file at its first row.
     pub fn open(&self) -> Result<RowReader, ClientError> {
-        let file = File::open(&self.path).map_err(ClientError::file(&self.path))?;
-        let (reader, line) = match &self.dialect {
-            None => {
-                let mut file = BufReader::with_capacity(READ_BUFFER_BYTES, file);
-                let start = file.fill_buf().map_err(ClientError::file(&self.path))?;
-                let text = String::new();
-                if start.trim_ascii_start().starts_with(b"[") {
-                    (Reader::Array { file, text }, 1)
-                } else {
-                    (Reader::Lines { file, text }, 0)
-                }
-            }
-            Some(dialect) => {
-                let reader = DelimitedReader::open(*dialect, file, &self.path);
-                let reader = Reader::Delimited(Box::new(reader.map_err(ClientError::file(&self.path))?));
+        let path = self.input.name.clone();
+        let file = open_at(self.input.path(), self.start).map_err(ClientError::file(&path))?;
+        let text = String::new();
+        let (reader, line) = match self.format {
+            Format::JsonArray => (Reader::Array { file, text }, 1),
+            Format::JsonLines => (Reader::Lines { file, text }, 0),
+            Format::Delimited(dialect) => {
+                let reader = DelimitedReader::open(dialect, self.input.path(), self.start + dialect.preamble_bytes);
+                let reader = Reader::Delimited(Box::new(reader.map_err(ClientError::file(&path))?));
                 (reader, u64::from(dialect.preamble_bytes > 0))
             }
         };
-        Ok(RowReader {
-            path: self.path.clone(),
-            reader,
-            line,
-        })
+        Ok(RowReader { path, reader, line })
     }
+}
+
+impl Format {
+    /// Detects the format of the file at `path`, whose text begins at the offset `start`.
+    fn detect(path: &Path, start: u64, extension: &str) -> io::Result<Format> {
+        let mut sample = Vec::new();
+        open_at(path, start)?.take(SAMPLE_BYTES).read_to_end(&mut sample)?;
+        let symbols = sample.iter().copied().filter(|byte| !byte.is_ascii_whitespace());
+        let symbols: Vec<u8> = symbols.take(2).collect();
+        let is_tsv = match (extension, &symbols[..]) {
+            ("tsv", _) => true,
+            ("csv", _) => false,
+            ("json" | "jsonl" | "ndjson", [b'[', ..]) | (_, b"[{" | b"[]") => return Ok(Format::JsonArray),
+            ("json" | "jsonl" | "ndjson", _) | (_, b"{\"") => return Ok(Format::JsonLines),
+            _ => find_unquoted_header_bytes(&sample).contains(&b'\t'),
+        };
+        let (separator, preamble_bytes) = match parse_declared_separator(&sample) {
+            _ if is_tsv => (b'\t', 0),
+            Some((separator, length)) => (separator, length as u64),
+            None => (detect_separator(&sample)?, 0),
+        };
+        Ok(Format::Delimited(Dialect {
+            separator,
+            has_quotes: !is_tsv || uses_quoting(&mut open_at(path, start)?)?,
+            preamble_bytes,
+        }))
+    }
+}
+
+fn open_at(path: &Path, offset: u64) -> io::Result<BufReader<File>> {
+    let mut file = File::open(path)?;
+    file.seek(SeekFrom::Start(offset))?;
+    Ok(BufReader::with_capacity(READ_BUFFER_BYTES, file))
 }
 
 enum Reader {
@@ -105,16 +144,14 @@ struct DelimitedReader {
 }
 
 impl DelimitedReader {
-    /// Opens a reader at the first row after the header. `file` must be the file at `path`.
-    fn open(dialect: Dialect, mut file: File, path: &Path) -> io::Result<DelimitedReader> {
-        let mut raw = BufReader::with_capacity(READ_BUFFER_BYTES, File::open(path)?);
-        file.seek(SeekFrom::Start(dialect.preamble_bytes))?;
-        raw.seek(SeekFrom::Start(dialect.preamble_bytes))?;
+    /// Opens a reader at the first row after the header, which begins at the offset `start`.
+    fn open(dialect: Dialect, path: &Path, start: u64) -> io::Result<DelimitedReader> {
+        let raw = open_at(path, start)?;
         let mut records = csv::ReaderBuilder::new()
             .delimiter(dialect.separator)
             .quoting(dialect.has_quotes)
             .buffer_capacity(READ_BUFFER_BYTES)
-            .from_reader(file);
+            .from_reader(open_at(path, start)?.into_inner());
         let header = StringRecord::from_byte_record_lossy(records.byte_headers()?.clone());
         let mut reader = DelimitedReader {
             dialect,
@@ -126,16 +163,15 @@ impl DelimitedReader {
         };
         let mut names = header.iter().zip(reader.find_quoted_fields()?);
         reader.quotes_mean_text = dialect.has_quotes
-            && names.all(|(name, is_quoted)| !is_quoted || has_special_characters(name, dialect.separator));
+            && names.all(|(name, is_quoted)| !is_quoted || name_needs_quotes(name, dialect.separator));
         Ok(reader)
     }
 
-    /// Returns whether each field of the record that was just read is quoted.
+    /// Returns whether each field of the record that was just read is quoted. Fails if a quote is not closed.
     fn find_quoted_fields(&mut self) -> io::Result<Vec<bool>> {
         let end = self.records.position().byte();
         let mut raw = vec![0; (end - std::mem::replace(&mut self.raw_offset, end)) as usize];
         self.raw.read_exact(&mut raw)?;
-        let raw = raw.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&raw);
         let mut is_quoted = vec![false];
         let mut is_in_quotes = false;
         let mut is_at_start = true;
@@ -148,6 +184,10 @@ impl DelimitedReader {
             if is_at_start {
                 is_quoted.push(false);
             }
+        }
+        // The `csv` crate would silently put the rest of the file into this field.
+        if is_in_quotes {
+            return Err(io::Error::other("a quoted field has no closing quote"));
         }
         Ok(is_quoted)
     }
@@ -175,7 +215,7 @@ pub struct RowReader {
 }
 
 impl RowReader {
-    /// Returns the column names from the header, or `None` for JSON Lines, where each row has its own keys.
+    /// Returns the column names from the header, made unique, or `None` for JSON, where each row has its own keys.
     pub fn header(&mut self) -> Result<Option<Vec<String>>, ClientError> {
         let Reader::Delimited(reader) = &mut self.reader else {
             return Ok(None);
@@ -184,7 +224,9 @@ impl RowReader {
             .records
             .headers()
             .map_err(|error| csv_error(&self.path, self.line, &error))?;
-        Ok(Some(header.iter().map(str::to_owned).collect()))
+        let mut names: Vec<String> = header.iter().map(str::to_owned).collect();
+        make_names_unique(&mut names);
+        Ok(Some(names))
     }
 
     /// Returns the next row's cells in the order of `columns`, or `None` at the end of the file. If a JSON Lines row
@@ -201,7 +243,9 @@ impl RowReader {
                 if !has_record.map_err(|error| csv_error(&self.path, self.line, &error))? {
                     return Ok(None);
                 }
-                reader.fields().map(Some).map_err(ClientError::file(&self.path))
+                let line = self.line + reader.record.position().map_or(1, csv::Position::line);
+                let fields = reader.fields().map(Some);
+                fields.map_err(|error| make_line_error(&self.path, line, &error.to_string()))
             }
             Reader::Array { file, text } => {
                 let row = match read_array_element(file, text, &mut self.line) {
@@ -272,16 +316,18 @@ fn read_array_element(file: &mut BufReader<File>, text: &mut String, line: &mut 
 }
 
 fn parse_json_row<'t>(text: &'t str, columns: &mut Vec<String>) -> Result<Vec<Field<'t>>, String> {
-    let members: Vec<(Cow<'t, str>, &'t RawValue)> = serde_json::from_str::<JsonObjectMembers<'t>>(text)
-        .map_err(|error| error.to_string())?
-        .0;
-    for (name, _) in &members {
-        if !columns.iter().any(|column| column == name) {
-            columns.push(name.clone().into_owned());
+    let JsonObjectMembers(mut names, values) = serde_json::from_str(text).map_err(|error| error.to_string())?;
+    make_names_unique(&mut names);
+    let mut members: Vec<Option<&RawValue>> = vec![None; columns.len()];
+    for (name, value) in names.into_iter().zip(values) {
+        if let Some(at) = columns.iter().position(|column| column.eq_ignore_ascii_case(&name)) {
+            members[at] = Some(value);
+        } else {
+            columns.push(name);
+            members.push(Some(value));
         }
     }
-    let members: HashMap<&str, &RawValue> = members.iter().map(|(name, value)| (name.as_ref(), *value)).collect();
-    let cells = columns.iter().map(|column| match members.get(column.as_str()) {
+    let cells = members.into_iter().map(|member| match member {
         None => Ok(CellValue::Null),
         Some(value) if let Some(bytes) = parse_json_blob(value.get()) => Ok(CellValue::Blob(bytes)),
         // Nested values are stored as JSON text, which SQLite's JSON functions can read.
@@ -304,8 +350,8 @@ fn parse_json_blob(json: &str) -> Option<Vec<u8>> {
     export::parse_hex(members.get(export::BLOB_KEY)?)
 }
 
-/// The members of a JSON object, in their original order.
-struct JsonObjectMembers<'t>(Vec<(Cow<'t, str>, &'t RawValue)>);
+/// The keys and the values of a JSON object, in their original order. A key may be repeated.
+struct JsonObjectMembers<'t>(Vec<String>, Vec<&'t RawValue>);
 
 impl<'de> serde::Deserialize<'de> for JsonObjectMembers<'de> {
     fn deserialize<D: serde::Deserializer<'de>>(json: D) -> Result<JsonObjectMembers<'de>, D::Error> {
@@ -318,11 +364,12 @@ impl<'de> serde::Deserialize<'de> for JsonObjectMembers<'de> {
             }
 
             fn visit_map<A: serde::de::MapAccess<'de>>(self, mut map: A) -> Result<JsonObjectMembers<'de>, A::Error> {
-                let mut members = Vec::new();
-                while let Some((name, value)) = map.next_entry::<String, &RawValue>()? {
-                    members.push((Cow::Owned(name), value));
+                let (mut names, mut values) = (Vec::new(), Vec::new());
+                while let Some((name, value)) = map.next_entry()? {
+                    names.push(name);
+                    values.push(value);
                 }
-                Ok(JsonObjectMembers(members))
+                Ok(JsonObjectMembers(names, values))
             }
         }
         json.deserialize_map(Visitor)
@@ -335,7 +382,6 @@ fn csv_error(path: &Path, lines_before: u64, error: &csv::Error) -> ClientError 
         ErrorKind::UnequalLengths { expected_len, len, .. } => {
             format!("found {len} fields, but the header has {expected_len}")
         }
-        ErrorKind::Utf8 { err, .. } => err.to_string(),
         _ => error.to_string(),
     };
     make_line_error(path, line, &reason)
@@ -348,15 +394,15 @@ fn make_line_error(path: &Path, line: u64, reason: &str) -> ClientError {
     ))
 }
 
-/// Number of bytes at the start of a file that are sampled to detect the separator.
-const SEPARATOR_SAMPLE_BYTES: u64 = 1024 * 1024;
+/// Number of bytes at the start of a file that are sampled to detect its format.
+const SAMPLE_BYTES: u64 = 1024 * 1024;
 
 /// Candidate separators, most common first.
 const SEPARATORS: [u8; 3] = [b',', b'\t', b';'];
 
 /// The dialect of a CSV or TSV file.
 ///
-/// A `.tsv` file is separated by tabs, and [`uses_quoting`] detects whether the file quotes its cells. In any other
+/// A TSV file is separated by tabs, and [`uses_quoting`] detects whether the file quotes its cells. In any other
 /// file, quotes around a cell are always treated as CSV quoting, and the separator is taken from a first line such as
 /// `sep=;`. Without that line, the separator is the character (comma, tab or semicolon) that splits every sampled line
 /// into the same number of cells.
@@ -369,51 +415,40 @@ struct Dialect {
     preamble_bytes: u64,
 }
 
-impl Dialect {
-    /// Detects the dialect of `file`. Fails if the separator is ambiguous.
-    fn detect(file: &mut File, is_tsv: bool) -> io::Result<Dialect> {
-        if is_tsv {
-            return Ok(Dialect {
-                separator: b'\t',
-                has_quotes: uses_quoting(&mut BufReader::new(file))?,
-                preamble_bytes: 0,
-            });
+/// Returns the bytes of the first line of `sample` that are not in a quoted field, whatever the separator is.
+fn find_unquoted_header_bytes(sample: &[u8]) -> Vec<u8> {
+    let mut unquoted: Vec<u8> = Vec::new();
+    let mut is_in_quotes = false;
+    for &byte in sample.iter().skip_while(|byte| b"\r\n".contains(byte)) {
+        match byte {
+            // A quote after a letter or a digit is data, as in `5" disk`.
+            b'"' if !unquoted.last().is_some_and(u8::is_ascii_alphanumeric) => is_in_quotes = !is_in_quotes,
+            _ if is_in_quotes => {}
+            b'\n' => break,
+            _ => unquoted.push(byte),
         }
-        let mut sample = Vec::new();
-        let is_whole_file =
-            file.take(SEPARATOR_SAMPLE_BYTES).read_to_end(&mut sample)? < SEPARATOR_SAMPLE_BYTES as usize;
-        let (separator, preamble_bytes) = match parse_declared_separator(&sample) {
-            Some((separator, length)) => (separator, length as u64),
-            None => (detect_separator(&sample, is_whole_file)?, 0),
-        };
-        Ok(Dialect {
-            separator,
-            has_quotes: true,
-            preamble_bytes,
-        })
     }
+    unquoted
 }
 
 /// Parses a first line such as `sep=;`, which spreadsheets write. Returns the separator and the length of the line.
 fn parse_declared_separator(sample: &[u8]) -> Option<(u8, usize)> {
-    let text = sample.strip_prefix(BYTE_ORDER_MARK).unwrap_or(sample);
-    let line = text.split_inclusive(|byte| *byte == b'\n').next()?;
+    let line = sample.split_inclusive(|byte| *byte == b'\n').next()?;
     let content: Vec<u8> = line.iter().copied().filter(|byte| !b"\"\r\n".contains(byte)).collect();
     let (word, separator) = content.split_at_checked(4)?;
     match separator {
-        [separator] if word.eq_ignore_ascii_case(b"sep=") => Some((*separator, sample.len() - text.len() + line.len())),
+        [separator] if word.eq_ignore_ascii_case(b"sep=") => Some((*separator, line.len())),
         _ => None,
     }
 }
 
 /// Returns the separator that has the highest [`score_separator`] score for `sample`, or a comma if no separator has a
 /// positive score. Fails if the two best separators have the same positive score.
-fn detect_separator(sample: &[u8], is_whole_file: bool) -> io::Result<u8> {
+fn detect_separator(sample: &[u8]) -> io::Result<u8> {
+    let header = find_unquoted_header_bytes(sample);
     let mut ranked = SEPARATORS.map(|separator| {
-        (
-            score_separator(sample, separator, is_whole_file).unwrap_or(0),
-            separator,
-        )
+        let score = header.contains(&separator).then(|| score_separator(sample, separator));
+        (score.flatten().unwrap_or(0), separator)
     });
     ranked.sort_by_key(|(cells, _)| std::cmp::Reverse(*cells));
     let [(cells, best), (next_cells, next), _] = ranked;
@@ -431,7 +466,7 @@ fn detect_separator(sample: &[u8], is_whole_file: bool) -> io::Result<u8> {
 /// Scores `separator` by the total number of cells that it produces. Returns `None` if the lines have different cell
 /// counts, or only one cell each. Cells that start with a space do not add to the score, because a comma followed by a
 /// space is probably punctuation in a sentence.
-fn score_separator(sample: &[u8], separator: u8, is_whole_file: bool) -> Option<usize> {
+fn score_separator(sample: &[u8], separator: u8) -> Option<usize> {
     let mut builder = csv::ReaderBuilder::new();
     let builder = builder.delimiter(separator).has_headers(false).flexible(true);
     let mut lines = Vec::new();
@@ -442,7 +477,7 @@ fn score_separator(sample: &[u8], separator: u8, is_whole_file: bool) -> Option<
             record.iter().filter(|cell| !cell.starts_with(b" ")).count(),
         ));
     }
-    if !is_whole_file {
+    if sample.len() as u64 == SAMPLE_BYTES {
         // The sample probably ends in the middle of a line, so ignore its last line.
         lines.pop();
     }

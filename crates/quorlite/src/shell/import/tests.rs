@@ -24,7 +24,7 @@ fn generate_statements(suffix: &str, text: &str, null: Option<&str>) -> serde_js
     let target = TargetTable {
         name: "t",
         plan: &plan,
-        create: Some(plan.create_table_sql("t")),
+        setup: Some(plan.create_table_sql("t")),
     };
     let counter = ProgressCounter::new(None, ProgressUnit::Rows);
     let batch = Batch::from_rows(&target, &mut source.open().unwrap(), usize::MAX, None, &counter).unwrap();
@@ -45,7 +45,13 @@ fn infers_lossless_column_types() {
 #[test]
 fn column_is_text_if_a_number_does_not_round_trip() {
     for (cells, declaration) in [
-        ("1.10", "TEXT"),
+        ("1.10\n1.1", "TEXT"),
+        ("135.20\n500", "TEXT"),
+        ("135.20\n01.50", "TEXT"),
+        ("135.20\n12345678901234567.80", "TEXT"),
+        ("1.50e+3", "TEXT"),
+        ("9223372036854775808", "TEXT"),
+        ("135.20\nNA\n500.00\n-0.00\n99.99", "REAL"),
         ("557e92", "TEXT"),
         ("1e5", "TEXT"),
         ("0.12345678901234567890", "TEXT"),
@@ -71,7 +77,7 @@ fn column_is_text_if_a_number_does_not_round_trip() {
         generate_statements(".jsonl", "{\"a\":1.10}\n{\"a\":12345678901234567890}\n", None)[1],
         "INSERT INTO t(a) VALUES('1.10'),('12345678901234567890')"
     );
-    let (_, plan) = scan_file_contents(".csv", "price\n9.50\n", None).unwrap();
+    let (_, plan) = scan_file_contents(".csv", "price\n9.50\n1.125\n", None).unwrap();
     let hint = plan.columns[0].type_hint().unwrap();
     assert!(
         hint.starts_with("price is TEXT because 9.50 would be read back as 9.5."),
@@ -146,7 +152,7 @@ fn text_is_imported_unchanged() {
     let statements = generate_statements(".csv", "a\nx'00'\na\0b\n", None);
     assert_eq!(
         statements[1],
-        "INSERT INTO t(a) VALUES('x''00'''),(('a'||char(0)||'b'))"
+        "INSERT INTO t(a) VALUES('x''00'''),(replace('a\\0.0;b','\\0.0;',char(0)))"
     );
 }
 
@@ -177,7 +183,15 @@ fn errors_report_the_line_number() {
     for (suffix, text, reason) in [
         (".csv", "a,b\n1,2\n3\n", "line 3: found 1 fields, but the header has 2"),
         (".jsonl", "{\"a\":1}\n{\"a\"}\n", "line 2: "),
-        (".csv", "a,b\n", "no rows"),
+        (".csv", "", "no rows"),
+        (".json", "[]", "create the table first"),
+        (
+            ".csv",
+            "a,b\n1,2\n3,\"x\n4,y\n",
+            "line 3: a quoted field has no closing quote",
+        ),
+        (".sql", "INSERT INTO t VALUES(1);", "run it with .read"),
+        (".md", "| a |\n|---|\n| 1 |\n", "export CSV or JSON instead"),
         (
             ".json",
             "[\n  {\"a\":\n1},\n2]",
@@ -199,7 +213,7 @@ fn statement_index_in_a_split_batch_maps_to_its_row() {
     let target = TargetTable {
         name: "t",
         plan: &plan,
-        create: None,
+        setup: None,
     };
     let counter = ProgressCounter::new(None, ProgressUnit::Rows);
     let batch = Batch::from_rows(&target, &mut source.open().unwrap(), usize::MAX, Some(1), &counter).unwrap();
@@ -208,5 +222,15 @@ fn statement_index_in_a_split_batch_maps_to_its_row() {
     for (at, statement) in statements.iter().enumerate() {
         let start = format!("INSERT INTO t(a) VALUES({})", plan.first_row_of_statement(at, 1));
         assert!(statement.starts_with(&start), "{statement}: {start}");
+    }
+}
+
+#[test]
+fn repeated_column_names_are_renamed() {
+    for (suffix, text) in [(".csv", "a,A,a\n1,2,3\n"), (".jsonl", "{\"a\":1,\"A\":2,\"a\":3}\n")] {
+        assert_eq!(
+            generate_statements(suffix, text, None)[1],
+            "INSERT INTO t(a,\"A:1\",\"a:2\") VALUES(1,2,3)"
+        );
     }
 }
