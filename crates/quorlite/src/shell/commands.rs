@@ -16,8 +16,8 @@ use crate::client::{ClientError, Method, OutgoingRequest, RequestTimeout, Status
 use crate::output::plan::format_plan;
 use crate::output::text::{format_on_off, replace_control_chars};
 use crate::output::{OUTPUT_MODE_NAMES, OutputMode};
-use crate::shell::command_arguments::{parse_path, require_argument, split_first_word};
-use crate::shell::query::{query_plan, query_rows};
+use crate::shell::command_arguments::{parse_path, parse_table_name, require_argument, split_first_word};
+use crate::shell::query::{query_plan, query_rows_at_level};
 use crate::shell::script::{self, LineReader};
 use crate::shell::session::{CONSISTENCY_LEVELS, InputSource, Session, print_and_flush};
 use crate::shell::statement::{self, StatementBatch};
@@ -409,41 +409,52 @@ fn list_tables(session: &mut Session, argument: &str) -> Result<(), ClientError>
 }
 
 fn show_indexes(session: &mut Session, _argument: &str) -> Result<(), ClientError> {
-    print_schema_definitions(session, "type = 'index'")
+    if session.terminal_size().is_some() {
+        return print_schema_definitions(session, "type = 'index'");
+    }
+    let query =
+        format!("SELECT sql FROM sqlite_master WHERE type = 'index' AND {EXCLUDE_INTERNAL_TABLES} ORDER BY rowid");
+    statement::send_and_print(session, "db/query", &StatementBatch::new(&[&query])).map(drop)
 }
 
 fn show_schema(session: &mut Session, argument: &str) -> Result<(), ClientError> {
     if argument.is_empty() {
-        return print_schema_definitions(session, "sql IS NOT NULL");
+        return print_schema_definitions(session, "1");
     }
-    let table = syntax::quote_literal(argument);
-    print_schema_definitions(
-        session,
-        &format!("sql IS NOT NULL AND tbl_name = {table} COLLATE NOCASE"),
-    )
+    let table = syntax::quote_literal(parse_table_name(argument).as_deref().unwrap_or(argument));
+    print_schema_definitions(session, &format!("tbl_name = {table} COLLATE NOCASE"))
 }
 
-/// Prints the schema definitions that match the SQL `condition`. On a terminal, they are printed as SQL statements that
-/// can be copied. Otherwise, they are printed as a normal result table.
+/// Prints the schema definitions that match the SQL `condition`, as a script that recreates them. Tables that SQLite
+/// creates by itself, such as `sqlite_sequence` and the shadow tables of a virtual table, are commented out.
 fn print_schema_definitions(session: &mut Session, condition: &str) -> Result<(), ClientError> {
-    let query = format!("SELECT sql FROM sqlite_master WHERE {condition} AND {EXCLUDE_INTERNAL_TABLES} ORDER BY rowid");
-    if session.terminal_size().is_none() {
-        return statement::send_and_print(session, "db/query", &StatementBatch::new(&[&query])).map(drop);
+    // sqlite-vec does not declare tables such as `photo_vector_chunks00` as shadow tables.
+    let query = format!(
+        "SELECT sql, name LIKE 'sqlite\\_%' ESCAPE '\\' \
+         OR name IN (SELECT name FROM pragma_table_list WHERE type = 'shadow') \
+         OR name GLOB '*_vector_chunks[0-9][0-9]' \
+         AND substr(name, 1, length(name) - 16) IN (SELECT name FROM pragma_table_list WHERE type = 'virtual') \
+         FROM sqlite_master WHERE sql IS NOT NULL AND {condition} AND {EXCLUDE_INTERNAL_TABLES} ORDER BY rowid"
+    );
+    let level = session.settings.consistency;
+    let found = query_rows_at_level(&session.client, &query, level, session.transaction.token())?;
+    let mut text = match session.terminal_size() {
+        Some(_) if found.is_empty() => return session.print("No matching schema objects."),
+        Some(_) => String::new(),
+        // Scripts written for rqlite's shell search the output for `sql`, the name of the column that it prints.
+        None => "-- sql\n".to_owned(),
+    };
+    for row in &found {
+        let [sql, is_implicit] = &row[..] else { continue };
+        // The definition of a view or an index can end inside a comment.
+        let mut statements = [";", "\n;", "*/;"].into_iter().map(|end| format!("{sql}{end}"));
+        let statement = statements.find(|statement| sql_syntax::is_complete(statement));
+        let prefix = if is_implicit == "1" { "-- " } else { "" };
+        for line in statement.as_ref().unwrap_or(sql).split('\n') {
+            let _ = writeln!(text, "{prefix}{line}");
+        }
     }
-    let found = query_rows(
-        &session.client,
-        &query,
-        RequestTimeout::Default,
-        session.transaction.token(),
-    )?;
-    if found.is_empty() {
-        return session.print("No matching schema objects.");
-    }
-    let mut out = session.result_writer();
-    for definition in found.iter().flatten().filter(|definition| !definition.is_empty()) {
-        writeln!(out, "{definition};").map_err(ClientError::Output)?;
-    }
-    Ok(())
+    write_output(session, &text)
 }
 
 fn show_query_plan(session: &mut Session, argument: &str) -> Result<(), ClientError> {

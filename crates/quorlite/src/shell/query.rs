@@ -17,7 +17,19 @@ pub fn query_rows(
     timeout: RequestTimeout,
     transaction: Option<&str>,
 ) -> Result<Vec<Vec<String>>, ClientError> {
-    fetch_rows(client, make_json_body(&[query]), timeout, transaction)
+    let level = (timeout == RequestTimeout::Short).then_some("none");
+    fetch_rows(client, make_json_body(&[query]), level, timeout, transaction)
+}
+
+/// Like [`query_rows`], with the read consistency `level`.
+pub fn query_rows_at_level(
+    client: &ApiClient,
+    query: &str,
+    level: &str,
+    transaction: Option<&str>,
+) -> Result<Vec<Vec<String>>, ClientError> {
+    let body = make_json_body(&[query]);
+    fetch_rows(client, body, Some(level), RequestTimeout::Default, transaction)
 }
 
 /// Returns the rows of `EXPLAIN QUERY PLAN` for `statement`, with NULL as the value of each parameter.
@@ -30,21 +42,19 @@ pub fn query_plan(
     let mut explain = vec![Value::Null; 1 + parameter_count];
     explain[0] = format!("EXPLAIN QUERY PLAN {statement}").into();
     let body = Upload::json(Value::from([explain]).to_string());
-    fetch_rows(client, body, RequestTimeout::Default, transaction)
+    fetch_rows(client, body, None, RequestTimeout::Default, transaction)
 }
 
 fn fetch_rows(
     client: &ApiClient,
     body: Upload,
+    level: Option<&str>,
     timeout: RequestTimeout,
     transaction: Option<&str>,
 ) -> Result<Vec<Vec<String>>, ClientError> {
-    let path = if timeout == RequestTimeout::Short {
-        "db/query?skip_statistics&level=none"
-    } else {
-        "db/query?skip_statistics"
-    };
-    let request = OutgoingRequest::post(path, body)
+    let level = level.map_or(String::new(), |level| format!("&level={level}"));
+    let path = format!("db/query?skip_statistics{level}");
+    let request = OutgoingRequest::post(&path, body)
         .with_timeout(timeout)
         .in_transaction(transaction);
     let mut rows = RowCollector::default();

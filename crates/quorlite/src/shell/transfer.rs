@@ -38,12 +38,40 @@ pub fn dump_database(session: &mut Session, argument: &str) -> Result<(), Client
         return out.flush().map_err(ClientError::Output);
     }
     let (file, tables) = split_first_word(argument);
+    check_file_is_not_table(session, &file)?;
     if !tables.is_empty() {
         let tables = form_urlencoded::byte_serialize(tables.as_bytes()).collect::<String>();
         path.push_str(&format!("&tables={tables}"));
     }
     download_to_file(&session.client, &path, Path::new(&file))?;
     session.print("SQL text file written successfully")
+}
+
+/// Fails if `file` names a table, a list of tables, or a LIKE pattern for tables. In `sqlite3`, `.dump users` prints
+/// that table, so its users do not expect the command to overwrite a file.
+fn check_file_is_not_table(session: &Session, file: &str) -> Result<(), ClientError> {
+    if file.contains('/') {
+        return Ok(());
+    }
+    let literal = syntax::quote_literal(file);
+    let names: Vec<String> = file.split(',').chain([file]).map(syntax::quote_literal).collect();
+    let query = format!(
+        "SELECT name FROM sqlite_master WHERE type IN ('table', 'view') \
+         AND (name COLLATE NOCASE IN ({}) OR instr({literal}, '%') AND name LIKE {literal}) ORDER BY name",
+        names.join(", ")
+    );
+    let tables = match query_rows(&session.client, &query, RequestTimeout::Default, None) {
+        // A user who may only take backups can still dump the database.
+        Err(ClientError::Unauthorized(_)) => return Ok(()),
+        rows => rows?.concat(),
+    };
+    let Some(first) = tables.first() else { return Ok(()) };
+    let output = format!("{}.sql", first.replace(|c: char| !c.is_alphanumeric(), "_"));
+    Err(ClientError::Usage(format!(
+        "{first} is a table, but the first argument of .dump is the output file; to dump the table, enter: .dump {output} \
+         {}; to write the whole database to a file with that name, use the path ./{file}",
+        tables.join(",")
+    )))
 }
 
 /// Loads a SQLite database or SQL text into the cluster.

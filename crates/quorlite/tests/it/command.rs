@@ -234,7 +234,7 @@ fn accepts_the_habits_of_sqlite3_and_psql() {
     let once = format!(".mode csv\n.once {file}\nSELECT 1 AS a;\nSELECT 2 AS b;");
     for (script, expected) in [
         (".mode csv\n\\dt\n\\d\n\\q\nSELECT 1;", "name\nt\nname\nt\n"),
-        (".mode line\n\\d t", "sql = CREATE TABLE t(a, b)\n"),
+        (".mode line\n\\d t", "-- sql\nCREATE TABLE t(a, b);\n"),
         (".mode csv\n.headers off\n.nullvalue NULL\nSELECT * FROM t;", "1,NULL\n"),
         (".mode jsonl\n.nullvalue x\nSELECT b FROM t;", "{\"b\":null}\n"),
         (

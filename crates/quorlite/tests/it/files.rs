@@ -411,3 +411,51 @@ fn command_cannot_read_the_pipe_that_contains_the_script() {
         assert!(error.contains("pass the command with -e"), "{command}: {error}");
     }
 }
+
+#[test]
+fn dump_rejects_a_table_name_as_its_file() {
+    let node = Node::start();
+    node.execute("CREATE TABLE users(id); CREATE TABLE pets(id)");
+    let file = node.write_file("users", "precious");
+    let dump = |line: &str| {
+        let mut shell = node.shell_command(&["-e", line]);
+        let output = shell.current_dir(node.dir.path()).output().unwrap();
+        (output.status.success(), String::from_utf8(output.stderr).unwrap())
+    };
+    for line in [
+        ".dump users",
+        ".dump USERS",
+        ".dump 'users'",
+        ".dump users pets",
+        ".dump users,x",
+        ".dump us%",
+    ] {
+        let (is_success, error) = dump(line);
+        assert!(
+            !is_success && error.contains(".dump users.sql users;"),
+            "{line}: {error}"
+        );
+    }
+    assert_eq!(std::fs::read_to_string(&file).unwrap(), "precious");
+    assert!(dump(".dump users.sql users").0 && dump(".dump ./users").0);
+    assert_ne!(std::fs::read_to_string(&file).unwrap(), "precious");
+}
+
+#[test]
+fn redirected_schema_is_a_script_that_recreates_the_schema() {
+    let node = Node::start_with(&["-extensions=vec"]);
+    assert_eq!(node.execute(".schema"), "-- sql\n");
+    node.execute(
+        "CREATE TABLE pet(\n id INTEGER PRIMARY KEY AUTOINCREMENT, nick UNIQUE); CREATE INDEX by_nick ON pet(nick);
+         CREATE VIRTUAL TABLE note USING fts5(body); CREATE VIRTUAL TABLE photo USING vec0(v float[2]); ANALYZE;
+         CREATE TRIGGER log AFTER INSERT ON pet BEGIN SELECT 1; END",
+    );
+    node.execute("CREATE VIEW nicks AS SELECT nick FROM pet -- a comment");
+    node.execute("CREATE TABLE last(a)");
+    let schema = node.execute(".schema");
+    let copy = Node::start_with(&["-extensions=vec"]);
+    let output = run_with_stdin(&mut copy.shell_command(&[]), &schema);
+    assert!(output.status.success(), "{schema}: {output:?}");
+    let names = "SELECT name FROM sqlite_master WHERE name NOT LIKE 'sqlite%' ORDER BY name";
+    assert_eq!(copy.execute(names), node.execute(names));
+}
