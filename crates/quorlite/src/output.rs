@@ -10,8 +10,8 @@ pub mod text;
 
 use crate::output::export::{ExportRenderer, encode_json};
 use crate::output::renderer::{
-    DelimitedRenderer, JsonArrayRenderer, JsonLinesRenderer, KeyOrder, LineRenderer, Renderer, SqlLiteralRenderer,
-    TerminalSize,
+    DelimitedRenderer, JsonArrayRenderer, JsonLinesRenderer, KeyOrder, LineRenderer, ListRenderer, Renderer,
+    SqlLiteralRenderer, TerminalSize,
 };
 use crate::output::table::BorderStyle;
 
@@ -39,6 +39,8 @@ pub enum OutputMode {
     Jsonl,
     /// One `name = value` line per cell.
     Line,
+    /// Values without quoting, separated by `|`.
+    List,
     /// INSERT statements for the given table.
     Insert(String),
     /// Comma-separated SQL literals.
@@ -47,7 +49,7 @@ pub enum OutputMode {
 
 /// The mode names that `.mode` accepts.
 pub const OUTPUT_MODE_NAMES: &[&str] = &[
-    "auto", "box", "column", "csv", "insert", "json", "jsonl", "line", "markdown", "quote", "table", "tsv",
+    "auto", "box", "column", "csv", "insert", "json", "jsonl", "line", "list", "markdown", "quote", "table", "tsv",
 ];
 
 impl OutputMode {
@@ -64,6 +66,7 @@ impl OutputMode {
             "json" => OutputMode::Json,
             "jsonl" => OutputMode::Jsonl,
             "line" => OutputMode::Line,
+            "list" => OutputMode::List,
             "insert" => OutputMode::Insert(table.trim().to_owned()),
             "quote" => OutputMode::Quote,
             _ => return None,
@@ -82,6 +85,7 @@ impl OutputMode {
             OutputMode::Json => "json",
             OutputMode::Jsonl => "jsonl",
             OutputMode::Line => "line",
+            OutputMode::List => "list",
             OutputMode::Insert(_) => "insert",
             OutputMode::Quote => "quote",
         }
@@ -107,11 +111,12 @@ impl OutputMode {
             OutputMode::Auto | OutputMode::Column => table::new(BorderStyle::Ascii, screen, false),
             OutputMode::Box => table::new(BorderStyle::Unicode, screen, false),
             OutputMode::Markdown => table::new(BorderStyle::Markdown, None, false),
-            OutputMode::Csv => Box::new(DelimitedRenderer::new(b',')),
-            OutputMode::Tsv => Box::new(DelimitedRenderer::new(b'\t')),
+            OutputMode::Csv => Box::new(DelimitedRenderer::new(",")),
+            OutputMode::Tsv => Box::new(DelimitedRenderer::new("\t")),
             OutputMode::Json => Box::new(JsonArrayRenderer::new(|cell| cell.to_json(), KeyOrder::Sorted)),
             OutputMode::Jsonl => Box::new(JsonLinesRenderer::new(|cell| cell.to_json())),
             OutputMode::Line => Box::new(LineRenderer::default()),
+            OutputMode::List => Box::new(ListRenderer::default()),
             OutputMode::Insert(table) => Box::new(SqlLiteralRenderer::for_insert_mode(table)),
             OutputMode::Quote => Box::new(SqlLiteralRenderer::for_quote_mode()),
         }
@@ -120,8 +125,8 @@ impl OutputMode {
     /// Creates a renderer whose output `.import` reads back as the same values; see [`export`].
     pub fn create_export_renderer(&self) -> Box<dyn Renderer> {
         match self {
-            OutputMode::Csv => Box::new(ExportRenderer(DelimitedRenderer::new(b','))),
-            OutputMode::Tsv => Box::new(ExportRenderer(DelimitedRenderer::new(b'\t'))),
+            OutputMode::Csv => Box::new(ExportRenderer(DelimitedRenderer::new(","))),
+            OutputMode::Tsv => Box::new(ExportRenderer(DelimitedRenderer::new("\t"))),
             OutputMode::Json => Box::new(JsonArrayRenderer::new(encode_json, KeyOrder::Columns)),
             OutputMode::Jsonl => Box::new(JsonLinesRenderer::new(encode_json)),
             _ => self.create_renderer(None),

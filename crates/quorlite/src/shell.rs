@@ -18,6 +18,7 @@ mod query;
 mod schema;
 mod script;
 mod session;
+mod sqlite3_commands;
 mod statement;
 mod transaction;
 mod transaction_state;
@@ -51,7 +52,7 @@ pub struct ShellArguments {
     /// at the first error.
     #[arg(short = 'e', long = "execute", value_name = "SQL", allow_hyphen_values = true)]
     statements: Vec<String>,
-    /// Output format: auto, box, column, csv, insert, json, jsonl, line, markdown, quote, table or tsv.
+    /// Output format: auto, box, column, csv, insert, json, jsonl, line, list, markdown, quote, table or tsv.
     #[arg(short, long, value_parser = parse_mode, default_value_ifs([("csv", "true", "csv"), ("json", "true", "json")]))]
     mode: Option<OutputMode>,
     /// Same as --mode csv.
@@ -218,8 +219,10 @@ fn run_session(
     if source == InputSource::LineMode {
         session.print("bye~")?;
         // Scripts written for rqlite expect exit code 0 even after a statement fails. However, the exit code is 1 if
-        // the script was aborted or a transaction failed, because some statements then had no effect.
-        return Ok(session.is_aborted || session.transaction.has_failed);
+        // the script was aborted, stopped by `.bail`, or a transaction failed, because some statements then had no
+        // effect.
+        let has_bailed = session.error_count > 0 && !session.continues_on_error;
+        return Ok(session.is_aborted || has_bailed || session.transaction.has_failed);
     }
     Ok(session.is_aborted || session.error_count > 0)
 }

@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use crate::output::renderer::Renderer;
+use crate::output::renderer::{Renderer, Separators};
 use crate::results::{CellValue, ResultSummary};
 
 /// How to display a result. The default changes nothing.
@@ -14,6 +14,8 @@ pub struct DisplayOptions {
     pub hides_header: bool,
     /// The text to show in place of NULL.
     pub null_text: Option<String>,
+    /// The separators between values and after rows.
+    pub separators: Separators,
 }
 
 impl DisplayOptions {
@@ -22,6 +24,7 @@ impl DisplayOptions {
         if self.hides_header {
             inner.hide_header();
         }
+        inner.set_separators(&self.separators);
         let options = self.clone();
         Box::new(DisplayRenderer { inner, options })
     }

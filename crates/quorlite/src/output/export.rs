@@ -13,7 +13,7 @@
 use std::borrow::Cow;
 use std::io::{self, Write};
 
-use crate::output::renderer::{DelimitedRenderer, Renderer};
+use crate::output::renderer::{DelimitedRenderer, Renderer, Separators};
 use crate::results::{CellValue, ResultSummary, to_hex};
 
 /// Represents NULL in a file with only one column. There, an empty field would produce an empty line, which CSV readers
@@ -60,6 +60,10 @@ pub struct ExportRenderer(pub DelimitedRenderer);
 impl Renderer for ExportRenderer {
     fn hide_header(&mut self) {
         self.0.hide_header();
+    }
+
+    fn set_separators(&mut self, separators: &Separators) {
+        self.0.set_separators(separators);
     }
 
     fn begin_table(&mut self, summary: &ResultSummary, out: &mut dyn Write) -> io::Result<()> {

@@ -7,6 +7,9 @@ use crate::output::text::{display_width, push_padded};
 use crate::results::{CellValue, ResultSummary};
 use crate::syntax;
 
+/// The default column separator of [`ListRenderer`].
+pub const LIST_SEPARATOR: &str = "|";
+
 /// The size of the terminal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TerminalSize {
@@ -16,10 +19,33 @@ pub struct TerminalSize {
     pub height: usize,
 }
 
+/// The separators that `.separator` selected. `None` is the default of the output mode.
+#[derive(Debug, Clone, Default)]
+pub struct Separators {
+    /// The text between two values.
+    pub column: Option<String>,
+    /// The text after each row.
+    pub row: Option<String>,
+}
+
+impl Separators {
+    /// Overwrites the defaults `column` and `row` with the separators that are set.
+    fn apply(&self, column: &mut String, row: &mut String) {
+        for (selected, separator) in [(&self.column, column), (&self.row, row)] {
+            if let Some(selected) = selected {
+                separator.clone_from(selected);
+            }
+        }
+    }
+}
+
 /// Formats one result set.
 pub trait Renderer {
     /// Omits the line with the column names, if the format has such a line and allows that.
     fn hide_header(&mut self) {}
+
+    /// Replaces the separators, if the format allows that.
+    fn set_separators(&mut self, _separators: &Separators) {}
 
     /// Starts the output. `summary` contains the column names.
     fn begin_table(&mut self, _summary: &ResultSummary, _out: &mut dyn Write) -> io::Result<()> {
@@ -37,52 +63,55 @@ pub trait Renderer {
 
 /// Writes CSV or TSV with a header line, quoting cells only where necessary.
 pub struct DelimitedRenderer {
-    separator: u8,
-    line: Vec<u8>,
+    separator: String,
+    row_separator: String,
+    line: String,
     has_header: bool,
     column_count: usize,
 }
 
 impl DelimitedRenderer {
     /// Creates a renderer that writes NULL as `NULL`, as rqlite's shell does.
-    pub fn new(separator: u8) -> DelimitedRenderer {
+    pub fn new(separator: &str) -> DelimitedRenderer {
         DelimitedRenderer {
-            separator,
-            line: Vec::new(),
+            separator: separator.to_owned(),
+            row_separator: "\n".to_owned(),
+            line: String::new(),
             has_header: true,
             column_count: 0,
         }
     }
 
     pub fn push_cell(&mut self, text: &str) {
-        self.push_field(text, has_special_characters(text, self.separator));
+        let has_row_separator = self.row_separator != "\n" && text.contains(&self.row_separator);
+        self.push_field(text, has_row_separator || has_special_characters(text, &self.separator));
     }
 
     pub fn push_field(&mut self, text: &str, is_quoted: bool) {
         if is_quoted {
-            self.line.push(b'"');
-            self.line.extend_from_slice(text.replace('"', "\"\"").as_bytes());
-            self.line.push(b'"');
+            self.line.extend(["\"", &text.replace('"', "\"\""), "\""]);
         } else {
-            self.line.extend_from_slice(text.as_bytes());
+            self.line.push_str(text);
         }
-        self.line.push(self.separator);
+        self.line.push_str(&self.separator);
     }
 
     pub fn finish_line(&mut self, out: &mut dyn Write) -> io::Result<()> {
-        if let Some(last) = self.line.last_mut() {
-            *last = b'\n';
+        let record = self.line.strip_suffix(&self.separator).unwrap_or_default();
+        write!(out, "{record}{}", self.row_separator)?;
+        if self.separator == "\t" && looks_like_several_rows(record, self.column_count) {
+            writeln!(out)?;
         }
-        if self.separator == b'\t' && looks_like_several_rows(&self.line, self.column_count) {
-            self.line.push(b'\n');
-        }
-        out.write_all(&self.line)?;
         self.line.clear();
         Ok(())
     }
 }
 
 impl Renderer for DelimitedRenderer {
+    fn set_separators(&mut self, separators: &Separators) {
+        separators.apply(&mut self.separator, &mut self.row_separator);
+    }
+
     fn hide_header(&mut self) {
         self.has_header = false;
     }
@@ -93,7 +122,7 @@ impl Renderer for DelimitedRenderer {
             return Ok(());
         }
         for name in &summary.columns {
-            self.push_field(name, name_needs_quotes(name, self.separator));
+            self.push_field(name, name_needs_quotes(name, &self.separator));
         }
         self.finish_line(out)
     }
@@ -103,6 +132,49 @@ impl Renderer for DelimitedRenderer {
             self.push_cell(&cell.to_text("NULL"));
         }
         self.finish_line(out)
+    }
+}
+
+/// Writes values without quoting, separated by `|`, like the `list` mode of `sqlite3`.
+pub struct ListRenderer {
+    separator: String,
+    row_separator: String,
+    has_header: bool,
+    /// The column names, until they are written before the first row. An empty result has no header.
+    pending_header: Option<String>,
+}
+
+impl Default for ListRenderer {
+    fn default() -> ListRenderer {
+        ListRenderer {
+            separator: LIST_SEPARATOR.to_owned(),
+            row_separator: "\n".to_owned(),
+            has_header: true,
+            pending_header: None,
+        }
+    }
+}
+
+impl Renderer for ListRenderer {
+    fn hide_header(&mut self) {
+        self.has_header = false;
+    }
+
+    fn set_separators(&mut self, separators: &Separators) {
+        separators.apply(&mut self.separator, &mut self.row_separator);
+    }
+
+    fn begin_table(&mut self, summary: &ResultSummary, _out: &mut dyn Write) -> io::Result<()> {
+        self.pending_header = self.has_header.then(|| summary.columns.join(&self.separator));
+        Ok(())
+    }
+
+    fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()> {
+        if let Some(header) = self.pending_header.take() {
+            write!(out, "{header}{}", self.row_separator)?;
+        }
+        let cells: Vec<_> = cells.iter().map(|cell| cell.to_text("")).collect();
+        write!(out, "{}{}", cells.join(&self.separator), self.row_separator)
     }
 }
 
@@ -241,7 +313,8 @@ impl Renderer for LineRenderer {
 /// Writes rows as INSERT statements or as bare SQL literals.
 pub struct SqlLiteralRenderer {
     prefix: String,
-    suffix: &'static str,
+    separator: String,
+    suffix: String,
 }
 
 impl SqlLiteralRenderer {
@@ -249,7 +322,8 @@ impl SqlLiteralRenderer {
     pub fn for_insert_mode(table: &str) -> SqlLiteralRenderer {
         SqlLiteralRenderer {
             prefix: format!("INSERT INTO {} VALUES(", syntax::quote_identifier(table)),
-            suffix: ");",
+            separator: ",".to_owned(),
+            suffix: ");\n".to_owned(),
         }
     }
 
@@ -258,38 +332,43 @@ impl SqlLiteralRenderer {
     pub fn for_quote_mode() -> SqlLiteralRenderer {
         SqlLiteralRenderer {
             prefix: String::new(),
-            suffix: "",
+            separator: ",".to_owned(),
+            suffix: "\n".to_owned(),
         }
     }
 }
 
 impl Renderer for SqlLiteralRenderer {
+    fn set_separators(&mut self, separators: &Separators) {
+        // Other separators would make an INSERT statement invalid.
+        if self.prefix.is_empty() {
+            separators.apply(&mut self.separator, &mut self.suffix);
+        }
+    }
+
     fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()> {
         let cells: Vec<_> = cells.iter().map(CellValue::to_sql).collect();
-        writeln!(out, "{}{}{}", self.prefix, cells.join(","), self.suffix)
+        write!(out, "{}{}{}", self.prefix, cells.join(&self.separator), self.suffix)
     }
 }
 
 /// Returns whether CSV syntax requires quotes around `text`.
-fn has_special_characters(text: &str, separator: u8) -> bool {
-    text.starts_with(' ') || text.bytes().any(|byte| byte == separator || b"\"\n\r".contains(&byte))
+fn has_special_characters(text: &str, separator: &str) -> bool {
+    text.starts_with(' ') || text.contains(separator) || text.bytes().any(|byte| b"\"\n\r".contains(&byte))
 }
 
 /// Returns whether a column name is quoted in the header. In addition to what CSV syntax requires, this covers names
 /// that `.import` would mistake for an empty line, a byte order mark, or evidence of another separator.
-pub fn name_needs_quotes(name: &str, separator: u8) -> bool {
+pub fn name_needs_quotes(name: &str, separator: &str) -> bool {
     has_special_characters(name, separator)
         || name.is_empty()
         || name.starts_with('\u{feff}')
         || name.contains('\t')
-        || (separator == b',' && name.contains(';'))
+        || (separator == "," && name.contains(';'))
 }
 
 /// Returns whether the TSV `record` spans several lines that each have the tabs of a whole row. `.import` would take
 /// such lines for the rows of a file without quoting. An empty line after the record rules that out.
-fn looks_like_several_rows(record: &[u8], column_count: usize) -> bool {
-    let mut lines = record.split_inclusive(|byte| *byte == b'\n');
-    column_count > 1
-        && lines.clone().nth(1).is_some()
-        && lines.all(|line| line.split(|byte| *byte == b'\t').count() == column_count)
+fn looks_like_several_rows(record: &str, column_count: usize) -> bool {
+    column_count > 1 && record.contains('\n') && record.split('\n').all(|line| line.split('\t').count() == column_count)
 }

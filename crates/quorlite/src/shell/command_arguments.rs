@@ -51,3 +51,14 @@ pub fn parse_table_name(argument: &str) -> Option<String> {
     let (name, rest) = split_first_word(argument);
     rest.is_empty().then_some(name)
 }
+
+/// Parses the value of a boolean setting, in any of the spellings that `sqlite3` accepts.
+pub fn parse_on_off(argument: &str) -> Result<bool, ClientError> {
+    match argument.to_ascii_lowercase().as_str() {
+        "on" | "yes" | "true" | "1" => Ok(true),
+        "off" | "no" | "false" | "0" => Ok(false),
+        _ => Err(ClientError::Usage(format!(
+            "invalid option '{argument}'. Use 'on' or 'off'"
+        ))),
+    }
+}

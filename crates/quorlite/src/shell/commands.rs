@@ -14,14 +14,15 @@ use serde_json::{Value, json};
 use crate::arguments::parse_duration;
 use crate::client::{ClientError, Method, OutgoingRequest, RequestTimeout, StatusCode, Upload};
 use crate::output::plan::format_plan;
+use crate::output::renderer::Separators;
 use crate::output::text::{format_on_off, replace_control_chars};
 use crate::output::{OUTPUT_MODE_NAMES, OutputMode};
-use crate::shell::command_arguments::{parse_path, parse_table_name, require_argument, split_first_word};
+use crate::shell::command_arguments::{parse_on_off, parse_path, parse_table_name, require_argument, split_first_word};
 use crate::shell::query::{query_plan, query_rows_at_level};
 use crate::shell::script::{self, LineReader};
 use crate::shell::session::{CONSISTENCY_LEVELS, InputSource, Session, print_and_flush};
 use crate::shell::statement::{self, StatementBatch};
-use crate::shell::{activity, doctor, import, transaction, transfer};
+use crate::shell::{activity, doctor, import, sqlite3_commands, transaction, transfer};
 use crate::syntax;
 
 /// A dot command.
@@ -41,11 +42,13 @@ pub struct DotCommand {
 #[rustfmt::skip]
 pub const COMMANDS: &[DotCommand] = &[
     DotCommand { name: ".backup", arguments: "FILE", help: "Back up the database to FILE", run: transfer::backup_database },
+    DotCommand { name: ".bail", arguments: "[on|off]", help: "Stop a script at its first error", run: configure_bail },
     DotCommand { name: ".blobarray", arguments: "[on|off]", help: "Show BLOBs as arrays of numbers", run: configure_blobarray },
     DotCommand { name: ".boot", arguments: "FILE", help: "Replace the database of a single-node cluster with the SQLite file FILE", run: transfer::boot_node },
     DotCommand { name: ".cancel", arguments: "ID", help: "Cancel a running statement, given its ID from .queries", run: activity::cancel_query },
     DotCommand { name: ".changes", arguments: "[on|off]", help: "Show the last insert ID after writes", run: configure_changes },
     DotCommand { name: ".consistency", arguments: "[none|weak|linearizable|strong]", help: "Show or set the read consistency level", run: configure_consistency },
+    DotCommand { name: ".dbconfig", arguments: "[OPTION [on|off]]", help: "Show or set a connection option of SQLite", run: sqlite3_commands::configure_connection },
     DotCommand { name: ".doctor", arguments: "", help: "Check the health of every node and suggest fixes", run: doctor::check_cluster_health },
     DotCommand { name: ".dump", arguments: "[FILE [TABLE,…]]", help: "Show the database as SQL, or write it, or some tables, to FILE", run: transfer::dump_database },
     DotCommand { name: ".edit", arguments: "", help: "Edit the last statement in $EDITOR", run: edit_last_statement },
@@ -55,18 +58,19 @@ pub const COMMANDS: &[DotCommand] = &[
     DotCommand { name: ".expvar", arguments: "[KEY]", help: "Show the node's counters", run: show_expvar },
     DotCommand { name: ".extensions", arguments: "", help: "Show the loaded SQLite extensions", run: show_extensions },
     DotCommand { name: ".forcewrites", arguments: "[on|off]", help: "Send all statements to /db/execute", run: configure_forcewrites },
-    DotCommand { name: ".headers", arguments: "[on|off]", help: "Show column names in tables, CSV and TSV", run: configure_headers },
+    DotCommand { name: ".headers", arguments: "[on|off]", help: "Show column names in tables, lists, CSV and TSV", run: configure_headers },
     DotCommand { name: ".help", arguments: "", help: "Show this list", run: show_help },
-    DotCommand { name: ".import", arguments: "FILE TABLE [NULL]", help: "Import a CSV, TSV or JSON Lines FILE into TABLE; the optional third argument is the text that represents \
+    DotCommand { name: ".import", arguments: "FILE TABLE [NULL]", help: "Import a CSV, TSV or JSON FILE into TABLE; the optional third argument is the text that represents \
          NULL (e.g. NA)", run: import::import_file },
     DotCommand { name: ".indexes", arguments: "", help: "Show the definitions of all indexes", run: show_indexes },
     DotCommand { name: ".leader", arguments: "", help: "Show the leader", run: show_leader },
-    DotCommand { name: ".mode", arguments: "[auto|box|column|csv|insert|json|jsonl|line|markdown|quote|table|tsv]", help: "Show or set the output format", run: configure_mode },
+    DotCommand { name: ".mode", arguments: "[auto|box|column|csv|insert|json|jsonl|line|list|markdown|quote|table|tsv]", help: "Show or set the output format", run: configure_mode },
     DotCommand { name: ".nodes", arguments: "[all]", help: "Show the nodes; all includes read replicas", run: show_nodes },
     DotCommand { name: ".nullvalue", arguments: "TEXT", help: "Show NULL as TEXT, except in JSON and SQL", run: configure_nullvalue },
     DotCommand { name: ".once", arguments: "FILE", help: "Send the next result to FILE", run: configure_once },
     DotCommand { name: ".output", arguments: "[FILE]", help: "Send results to FILE, or back to stdout", run: configure_output },
     DotCommand { name: ".plan", arguments: "[QUERY]", help: "Show the query plan for QUERY, an ID from .statements, or the last query", run: show_query_plan },
+    DotCommand { name: ".print", arguments: "[TEXT]", help: "Write TEXT to the output", run: sqlite3_commands::print_text },
     DotCommand { name: ".queries", arguments: "", help: "Show the statements that are running or waiting on any node", run: activity::show_queries },
     DotCommand { name: ".quit", arguments: "", help: "Exit the shell", run: exit_shell },
     DotCommand { name: ".read", arguments: "FILE", help: "Run the SQL in FILE", run: run_script_file },
@@ -75,6 +79,7 @@ pub const COMMANDS: &[DotCommand] = &[
     DotCommand { name: ".remove", arguments: "NODEID", help: "Remove a node from the cluster", run: remove_node },
     DotCommand { name: ".restore", arguments: "FILE", help: "Load FILE, a SQLite database or SQL text, into the cluster", run: transfer::restore_database },
     DotCommand { name: ".schema", arguments: "[TABLE]", help: "Show the whole schema, or the schema of TABLE and its indexes and triggers", run: show_schema },
+    DotCommand { name: ".separator", arguments: "COLUMN [ROW]", help: "Set the separators for .import and the list, csv, tsv and quote modes", run: sqlite3_commands::configure_separators },
     DotCommand { name: ".show", arguments: "", help: "Show the shell's current settings", run: show_settings },
     DotCommand { name: ".snapshot", arguments: "[TRAILINGLOGS]", help: "Take a snapshot and compact the node's log", run: take_snapshot },
     DotCommand { name: ".statements", arguments: "[total|mean|max|calls|rows|errors|scans|reset]", help: "Show the top statements by total time or another counter, or reset the statistics", run: activity::show_statements },
@@ -85,6 +90,18 @@ pub const COMMANDS: &[DotCommand] = &[
     DotCommand { name: ".timeout", arguments: "[DURATION]", help: "Show or set the execution time limit, e.g. 10m; 0 selects the default", run: configure_timeout },
     DotCommand { name: ".timer", arguments: "[on|off]", help: "Show how long statements take", run: configure_timer },
     DotCommand { name: ".watch", arguments: "[SECONDS]", help: "Rerun the last query whenever its result changes, or every SECONDS seconds; press Ctrl-C to stop", run: watch_query },
+];
+
+/// Commands that affect only the output. In a script's transaction, they run after the preceding statements have been
+/// sent, so that the output is in order.
+const OUTPUT_COMMANDS: &[&str] = &[
+    ".headers",
+    ".mode",
+    ".nullvalue",
+    ".once",
+    ".output",
+    ".print",
+    ".separator",
 ];
 
 /// Commands that users may know from other shells, such as `sqlite3` and `psql`. Each has a hint that explains what to
@@ -106,16 +123,32 @@ pub fn run(session: &mut Session, text: &str) {
     let is_line_mode = session.source == InputSource::LineMode;
     let line = if is_line_mode { text } else { strip_semicolon(text) };
     let result = match find_command(line) {
-        Some((command, argument)) => {
-            let allowed = session.transaction.check_command_allowed(command.name);
-            allowed.and_then(|()| (command.run)(session, argument))
-        }
+        // A semicolon is part of the argument of these commands, as in `.separator ;`.
+        Some((command, _)) if [".print", ".separator"].contains(&command.name) => run_command(
+            session,
+            command,
+            find_command(text).map_or("", |(_, argument)| argument),
+        ),
+        Some((command, argument)) => run_command(session, command, argument),
         None if !is_line_mode && is_command(text) => Err(unknown_command_error(text)),
         None => transaction::run(session, text),
     };
     if let Err(error) = result {
         session.report_error(&error);
     }
+}
+
+fn run_command(session: &mut Session, command: &DotCommand, argument: &str) -> Result<(), ClientError> {
+    let errors_before = session.error_count;
+    if OUTPUT_COMMANDS.contains(&command.name) {
+        transaction::stop_buffering(session)?;
+    } else {
+        session.transaction.check_command_allowed(command.name)?;
+    }
+    if session.error_count > errors_before && session.should_stop_script(errors_before) {
+        return Ok(());
+    }
+    (command.run)(session, argument)
 }
 
 /// Runs `line` if it is a dot command, and returns whether it was one.
@@ -212,15 +245,7 @@ fn fetch_and_print_json(session: &mut Session, path: &str, key: &str) -> Result<
         None if key.is_empty() => tree,
         None => return Err(ClientError::Usage(format!("no such key: {key}"))),
     };
-    write_output(session, &format_key_value_lines(&shown))
-}
-
-/// Writes `text` to the destination of results: stdout, or the file that `.output` selected.
-fn write_output(session: &mut Session, text: &str) -> Result<(), ClientError> {
-    let mut out = session.result_writer();
-    out.write_all(text.as_bytes())
-        .and_then(|()| out.flush())
-        .map_err(ClientError::Output)
+    session.write_output(&format_key_value_lines(&shown))
 }
 
 /// Formats JSON as `key: value` lines with sorted keys, indented by two spaces per level. Null values are omitted.
@@ -281,7 +306,7 @@ fn show_nodes(session: &mut Session, argument: &str) -> Result<(), ClientError> 
         return doctor::print_node_table(session, &members);
     }
     let nodes = session.client.fetch(&OutgoingRequest::get(path))?.json()?;
-    write_output(session, &format_key_value_lines(&nodes))
+    session.write_output(&format_key_value_lines(&nodes))
 }
 
 fn show_leader(session: &mut Session, _argument: &str) -> Result<(), ClientError> {
@@ -289,7 +314,7 @@ fn show_leader(session: &mut Session, _argument: &str) -> Result<(), ClientError
     let mut entries = nodes.as_object().into_iter().flatten();
     let leader = entries.find(|(_, node)| node["leader"] == true);
     let (id, node) = leader.ok_or_else(|| ClientError::Usage("no leader found".to_owned()))?;
-    write_output(session, &format_key_value_lines(&json!({ id: node })))
+    session.write_output(&format_key_value_lines(&json!({ id: node })))
 }
 
 fn show_readiness(session: &mut Session, _argument: &str) -> Result<(), ClientError> {
@@ -312,7 +337,7 @@ fn show_extensions(session: &mut Session, _argument: &str) -> Result<(), ClientE
         .flatten()
         .filter_map(Value::as_str);
     let names: String = names.map(|name| format!("{name}\n")).collect();
-    write_output(session, &names)
+    session.write_output(&names)
 }
 
 fn take_snapshot(session: &mut Session, argument: &str) -> Result<(), ClientError> {
@@ -454,7 +479,7 @@ fn print_schema_definitions(session: &mut Session, condition: &str) -> Result<()
             let _ = writeln!(text, "{prefix}{line}");
         }
     }
-    write_output(session, &text)
+    session.write_output(&text)
 }
 
 fn show_query_plan(session: &mut Session, argument: &str) -> Result<(), ClientError> {
@@ -472,7 +497,7 @@ fn show_query_plan(session: &mut Session, argument: &str) -> Result<(), ClientEr
         require_argument(query, "a query")?,
         session.transaction.token(),
     )?;
-    write_output(session, &format_plan(&steps))
+    session.write_output(&format_plan(&steps))
 }
 
 fn watch_query(session: &mut Session, argument: &str) -> Result<(), ClientError> {
@@ -658,6 +683,8 @@ fn configure_mode(session: &mut Session, argument: &str) -> Result<(), ClientErr
         ))
     };
     session.settings.mode = OutputMode::parse(argument).ok_or_else(invalid)?;
+    session.settings.is_mode_selected = true;
+    session.settings.separators = Separators::default();
     Ok(())
 }
 
@@ -673,7 +700,19 @@ fn configure_once(session: &mut Session, argument: &str) -> Result<(), ClientErr
 }
 
 fn configure_headers(session: &mut Session, argument: &str) -> Result<(), ClientError> {
-    configure_bool_setting(&mut session.settings.headers, argument)
+    let mut shows_headers = session.settings.shows_headers();
+    configure_bool_setting(&mut shows_headers, argument)?;
+    if !argument.is_empty() {
+        session.settings.headers = Some(shows_headers);
+    }
+    Ok(())
+}
+
+fn configure_bail(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    let mut stops_on_error = !session.continues_on_error;
+    configure_bool_setting(&mut stops_on_error, argument)?;
+    session.continues_on_error = !stops_on_error;
+    Ok(())
 }
 
 fn configure_nullvalue(session: &mut Session, argument: &str) -> Result<(), ClientError> {
@@ -713,15 +752,9 @@ fn configure_forcewrites(session: &mut Session, argument: &str) -> Result<(), Cl
 
 /// Prints the boolean `setting` if `argument` is empty. Otherwise, changes the setting to `on` or `off`.
 fn configure_bool_setting(setting: &mut bool, argument: &str) -> Result<(), ClientError> {
-    match argument {
-        "" => return print_and_flush(&format!("{}\n", format_on_off(*setting))),
-        "on" => *setting = true,
-        "off" => *setting = false,
-        other => {
-            return Err(ClientError::Usage(format!(
-                "invalid option '{other}'. Use 'on' or 'off'"
-            )));
-        }
+    if argument.is_empty() {
+        return print_and_flush(&format!("{}\n", format_on_off(*setting)));
     }
+    *setting = parse_on_off(argument)?;
     Ok(())
 }

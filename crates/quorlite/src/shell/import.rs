@@ -18,7 +18,9 @@ use std::time::Instant;
 
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit, Upload};
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout};
+use crate::output::OutputMode;
 use crate::output::export::{INFINITIES, MISSING_VALUE_MARKERS};
+use crate::output::renderer::LIST_SEPARATOR;
 use crate::output::text::format_row_count;
 use crate::results::{self, CellValue, ResultSink, ResultSummary};
 use crate::shell::command_arguments::{require_argument, split_first_word};
@@ -48,7 +50,9 @@ pub fn import_file(session: &mut Session, argument: &str) -> Result<(), ClientEr
     let table = table.as_str();
     require_argument(table, "the table to import into")?;
     session.check_input_is_not_script(&path)?;
-    let source = ImportFile::new(&path, Some(null).filter(|null| !null.is_empty()))?;
+    let list_separator = (session.settings.mode == OutputMode::List).then_some(LIST_SEPARATOR);
+    let separator = session.settings.separators.column.as_deref().or(list_separator);
+    let source = ImportFile::new(&path, Some(null).filter(|null| !null.is_empty()), separator)?;
     for staging_table in fetch_staging_tables(session, RequestTimeout::Default)?
         .iter()
         .filter(|staging_table| staging_table.split(STAGING_TABLE_INFIX).next() == Some(table))

@@ -10,7 +10,7 @@ use crate::client::{ApiClient, ClientError};
 use crate::output::OutputMode;
 use crate::output::display::DisplayOptions;
 use crate::output::pager::Pager;
-use crate::output::renderer::TerminalSize;
+use crate::output::renderer::{Separators, TerminalSize};
 use crate::output::text::{RED, colorize};
 use crate::results::{CellValue, ResultSummary};
 use crate::shell::schema::SchemaCache;
@@ -43,6 +43,10 @@ pub const CONSISTENCY_LEVELS: &[&str] = &["none", "weak", "linearizable", "stron
 pub struct ShellSettings {
     /// Output format.
     pub mode: OutputMode,
+    /// Whether the user has selected `mode`.
+    pub is_mode_selected: bool,
+    /// The separators for CSV, TSV, `list` and `quote`. Selecting a mode resets them.
+    pub separators: Separators,
     /// The read consistency level, which is one of [`CONSISTENCY_LEVELS`].
     pub consistency: &'static str,
     /// Whether to show how long statements take.
@@ -55,10 +59,17 @@ pub struct ShellSettings {
     pub blobarray: bool,
     /// Whether to send all statements, including queries, to `/db/execute`.
     pub forcewrites: bool,
-    /// Whether tables, CSV and TSV start with the column names.
-    pub headers: bool,
+    /// Whether tables, CSV, TSV and lists start with the column names, or `None` for the default of the output mode.
+    pub headers: Option<bool>,
     /// The text to show for NULL, or `None` for the default of the output mode.
     pub null_text: Option<String>,
+}
+
+impl ShellSettings {
+    /// Returns whether results start with the column names. As in `sqlite3`, lists do not by default.
+    pub fn shows_headers(&self) -> bool {
+        self.headers.unwrap_or(self.mode != OutputMode::List)
+    }
 }
 
 /// The destination of results.
@@ -151,14 +162,16 @@ impl Session {
             client,
             name,
             settings: ShellSettings {
+                is_mode_selected: mode.is_some(),
                 mode: mode.unwrap_or(default_mode),
+                separators: Separators::default(),
                 consistency: "weak",
                 timer: false,
                 timeout: Duration::ZERO,
                 changes: false,
                 blobarray: false,
                 forcewrites: false,
-                headers: true,
+                headers: None,
                 null_text: None,
             },
             is_interactive,
@@ -205,7 +218,8 @@ impl Session {
         let mode = &self.settings.mode;
         let has_null_syntax = mode.writes_sql() || matches!(mode, OutputMode::Json | OutputMode::Jsonl);
         DisplayOptions {
-            hides_header: !self.settings.headers,
+            hides_header: !self.settings.shows_headers(),
+            separators: self.settings.separators.clone(),
             null_text: if has_null_syntax {
                 None
             } else {
@@ -324,6 +338,14 @@ impl Session {
             (Output::Stdout, Some(screen)) => Box::new(Pager::new(screen.height)),
             (Output::Stdout, None) => Box::new(BufWriter::new(io::stdout())),
         }
+    }
+
+    /// Writes `text` to the destination of results: stdout, or the file that `.output` selected.
+    pub fn write_output(&mut self, text: &str) -> Result<(), ClientError> {
+        let mut out = self.result_writer();
+        out.write_all(text.as_bytes())
+            .and_then(|()| out.flush())
+            .map_err(ClientError::Output)
     }
 
     /// Prints a table that the shell generated, in the current output mode.

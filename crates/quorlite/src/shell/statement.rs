@@ -432,6 +432,10 @@ impl ResultSink for ResultPrinter<'_> {
         let plural = if is_plural { "s" } else { "" };
         let time = time.map(|time| format!(" ({time:.6} sec)")).unwrap_or_default();
         self.has_successful_write = true;
+        // Scripts written for `sqlite3` expect only rows in this mode.
+        if self.mode == OutputMode::List && self.screen.is_none() && !self.shows_last_insert_id {
+            return Ok(());
+        }
         writeln!(self.row_count_lines, "{count} row{plural} affected{time}")?;
         if self.shows_last_insert_id {
             writeln!(self.row_count_lines, "last insert ID: {}", summary.last_insert_id)?;

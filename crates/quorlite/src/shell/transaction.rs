@@ -5,7 +5,7 @@
 //!
 //! * A script does not react to intermediate results, so the shell buffers a script's transaction and sends it as one
 //!   request at COMMIT. That saves a round trip per statement, and supports `sqlite3` dumps of any size. A transaction
-//!   that uses savepoints or ends with ROLLBACK runs interactively instead.
+//!   that uses savepoints, contains a command such as `.print`, or ends with ROLLBACK runs interactively instead.
 //! * After a transaction has failed, its remaining statements are rejected. They must not run in autocommit mode.
 //!
 //! ```text
@@ -159,7 +159,7 @@ fn run_statement(session: &mut Session, statement: &str) -> Result<(), ClientErr
             session.transaction.state = State::Direct;
             let outcome = match control {
                 Control::Commit => commit_buffered_transaction(session, &open),
-                _ => continue_interactively(session, &open, statement),
+                _ => continue_interactively(session, &open).and_then(|()| run_statement(session, statement)),
             };
             session.transaction.has_failed |= outcome.is_err();
             outcome
@@ -373,12 +373,17 @@ fn error_message(response: &serde_json::Value) -> String {
         .to_owned()
 }
 
-/// Begins the buffered transaction on the server, and runs its statements followed by `statement`.
-fn continue_interactively(
-    session: &mut Session,
-    open: &BufferedTransaction,
-    statement: &str,
-) -> Result<(), ClientError> {
+/// If a script's transaction is being buffered, runs its statements so far, and continues it interactively.
+pub fn stop_buffering(session: &mut Session) -> Result<(), ClientError> {
+    let State::Buffering(open) = &mut session.transaction.state else {
+        return Ok(());
+    };
+    let open = std::mem::take(open);
+    continue_interactively(session, &open)
+}
+
+/// Begins the buffered transaction on the server, and runs its statements.
+fn continue_interactively(session: &mut Session, open: &BufferedTransaction) -> Result<(), ClientError> {
     let end_location = session.location.clone();
     let mut outcome = begin(session, &open.begin);
     for (text, location) in open.statements.iter().zip(&open.locations) {
@@ -390,7 +395,7 @@ fn continue_interactively(
     }
     session.report_unless_fatal(outcome)?;
     session.location = end_location;
-    run_statement(session, statement)
+    Ok(())
 }
 
 fn commit_buffered_transaction(session: &mut Session, open: &BufferedTransaction) -> Result<(), ClientError> {

@@ -11,9 +11,9 @@ use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, Ses
 #[cfg(test)]
 mod tests;
 
-/// Dot commands that are allowed in a script's transaction. Any other command could run out of order, before the
-/// buffered statements.
-const COMMANDS_ALLOWED_IN_SCRIPT_TRANSACTION: &[&str] = &[".read", ".exit", ".quit"];
+/// Dot commands that are allowed while a script's transaction is buffered. Any other command could run out of order,
+/// before the buffered statements.
+const COMMANDS_ALLOWED_IN_SCRIPT_TRANSACTION: &[&str] = &[".bail", ".dbconfig", ".read", ".exit", ".quit"];
 /// Dot commands that are rejected during an interactive transaction, because they would write outside the transaction,
 /// or copy the database without the transaction's changes.
 const NON_TRANSACTIONAL_COMMANDS: &[&str] = &[".backup", ".boot", ".dump", ".import", ".restore"];

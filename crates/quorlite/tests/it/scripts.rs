@@ -293,3 +293,72 @@ fn script_piped_to_rqlite_stops_after_a_statement_that_the_shell_rejects() {
         assert_eq!(query_user_ids(&node), "1 2", "{script}");
     }
 }
+
+/// Each expected output is from `sqlite3` 3.40.
+#[test]
+fn sqlite3_commands_print_what_sqlite3_prints() {
+    let node = Node::start();
+    let row = "SELECT 1 AS a, NULL AS b, 'x;y' AS c;";
+    for (script, expected) in [
+        (".mode list\nCREATE TABLE t(a);\nROW", "1||x;y\n"),
+        (".headers ON\n.mode list\nSELECT * FROM t;\nROW", "a|b|c\n1||x;y\n"),
+        (".separator ;\nROW\n.mode list\nROW", "1;;x;y\n1||x;y\n"),
+        (".separator \"\\t\" ' '\n.nullvalue -\nROW", "1\t-\tx;y "),
+        (".mode csv\n.headers no\n.separator ;\nROW", "1;;\"x;y\"\n"),
+        (".mode quote\n.separator ::\nROW", "1::NULL::'x;y'\n"),
+        (
+            r#".print a   "b  \"c" 'd\n' e\n\101 it's done;"#,
+            "a b  \"c d\\n e\nA it's done;\n",
+        ),
+        (
+            ".mode list\nBEGIN;\nROW\n.print\n.separator ,\nROW\nCOMMIT;",
+            "1||x;y\n\n1,,x;y\n",
+        ),
+        (
+            ".dbconfig defensive off\n.dbconfig enable_fkey on\n.mode list\nPRAGMA foreign_keys;",
+            "          defensive off\n        enable_fkey on\n1\n",
+        ),
+    ] {
+        let (code, stdout, stderr) = run_script(node.shell_command(&[]), script.replace("ROW", row));
+        assert_eq!((code, stdout.as_str()), (0, expected), "{script}: {stderr}");
+    }
+}
+
+#[test]
+fn bail_selects_whether_a_script_stops_at_an_error() {
+    let node = Node::start();
+    for (setting, is_stopped) in [("ON", true), ("off", false)] {
+        let script = format!(".bail {setting}\nSELECT * FROM nothing;\n.print reached\n");
+        let (code, stdout, _) = run_script(node.shell_command(&[]), &script);
+        assert_eq!((code, stdout.contains("reached")), (1, !is_stopped), "{setting}");
+        let (code, stdout, _) = run_script(node.rqlite_shell_command(&[]), &script);
+        assert_eq!((code, stdout.contains("reached")), (i32::from(is_stopped), !is_stopped));
+    }
+}
+
+#[test]
+fn transaction_with_output_commands_is_atomic() {
+    let node = start_node_with_user_table();
+    for failure in [
+        "SELECT * FROM nothing;",
+        ".dbconfig enable_trigger off",
+        ".dbconfig enable_fkey off",
+    ] {
+        for (before, after) in [(failure, ".print reached"), (".print", failure)] {
+            let script = format!("BEGIN;\nDELETE FROM Post;\n{before}\n{after}\nDELETE FROM Post;\nCOMMIT;\n");
+            let (code, stdout, _) = run_script(node.shell_command(&[]), &script);
+            assert_eq!((code, stdout.contains("reached")), (1, false), "{script}");
+            assert_eq!(run_script(node.shell_command(&[]), format!(".bail off\n{script}")).0, 1);
+            assert_eq!(node.execute("SELECT count(*) AS n FROM Post"), "n\n1\n", "{script}");
+        }
+    }
+}
+
+#[test]
+fn import_uses_the_selected_separator() {
+    let node = Node::start();
+    let file = node.write_file("rows.txt", "a:b,c\n1:x,y\n");
+    let script = format!(".separator :\n.import {file} t\nSELECT \"b,c\", a FROM t;");
+    let (code, stdout, stderr) = run_script(node.shell_command(&[]), script);
+    assert!(code == 0 && stdout.ends_with("\nx,y:1\n"), "{stdout}{stderr}");
+}

@@ -50,7 +50,9 @@ enum Format {
 impl ImportFile {
     /// Opens the file or pipe at `path`, and detects its format. The extensions `.json`, `.jsonl` and `.ndjson` select
     /// JSON, `.tsv` selects TSV, and `.csv` selects CSV. Otherwise, the content determines the format.
-    pub fn new(path: &str, null: Option<&str>) -> Result<ImportFile, ClientError> {
+    ///
+    /// `separator` is the shell's column separator. It is used if the header contains it.
+    pub fn new(path: &str, null: Option<&str>, separator: Option<&str>) -> Result<ImportFile, ClientError> {
         let extension = Path::new(path).extension().unwrap_or_default();
         let extension = extension.to_string_lossy().to_lowercase();
         if extension == "sql" {
@@ -63,7 +65,7 @@ impl ImportFile {
         }
         let mut input = InputFile::open(Path::new(path))?;
         let start = ensure_utf8(&mut input)?;
-        let format = Format::detect(input.path(), start, &extension).map_err(ClientError::file(path))?;
+        let format = Format::detect(input.path(), start, &extension, separator).map_err(ClientError::file(path))?;
         Ok(ImportFile {
             input,
             start,
@@ -92,22 +94,30 @@ impl ImportFile {
 
 impl Format {
     /// Detects the format of the file at `path`, whose text begins at the offset `start`.
-    fn detect(path: &Path, start: u64, extension: &str) -> io::Result<Format> {
+    fn detect(path: &Path, start: u64, extension: &str, separator: Option<&str>) -> io::Result<Format> {
         let mut sample = Vec::new();
         open_at(path, start)?.take(SAMPLE_BYTES).read_to_end(&mut sample)?;
         let symbols = sample.iter().copied().filter(|byte| !byte.is_ascii_whitespace());
         let symbols: Vec<u8> = symbols.take(2).collect();
+        let header = find_unquoted_header_bytes(&sample);
+        let separator = separator.filter(|it| !it.is_empty() && String::from_utf8_lossy(&header).contains(it));
         let is_tsv = match (extension, &symbols[..]) {
             ("tsv", _) => true,
             ("csv", _) => false,
             ("json" | "jsonl" | "ndjson", [b'[', ..]) | (_, b"[{" | b"[]") => return Ok(Format::JsonArray),
             ("json" | "jsonl" | "ndjson", _) | (_, b"{\"") => return Ok(Format::JsonLines),
-            _ => find_unquoted_header_bytes(&sample).contains(&b'\t'),
+            _ => separator.map_or(header.contains(&b'\t'), |it| it == "\t"),
         };
-        let (separator, preamble_bytes) = match parse_declared_separator(&sample) {
+        let (separator, preamble_bytes) = match (parse_declared_separator(&sample), separator.map(str::as_bytes)) {
             _ if is_tsv => (b'\t', 0),
-            Some((separator, length)) => (separator, length as u64),
-            None => (detect_separator(&sample)?, 0),
+            (Some((separator, length)), _) => (separator, length as u64),
+            (None, Some(&[separator])) => (separator, 0),
+            (None, Some(_)) => {
+                return Err(io::Error::other(
+                    "the separator for .import must be one ASCII character",
+                ));
+            }
+            (None, None) => (detect_separator(&sample, &header)?, 0),
         };
         Ok(Format::Delimited(Dialect {
             separator,
@@ -161,9 +171,10 @@ impl DelimitedReader {
             raw_offset: 0,
             quotes_mean_text: false,
         };
+        let separator = char::from(dialect.separator).to_string();
         let mut names = header.iter().zip(reader.find_quoted_fields()?);
-        reader.quotes_mean_text = dialect.has_quotes
-            && names.all(|(name, is_quoted)| !is_quoted || name_needs_quotes(name, dialect.separator));
+        reader.quotes_mean_text =
+            dialect.has_quotes && names.all(|(name, is_quoted)| !is_quoted || name_needs_quotes(name, &separator));
         Ok(reader)
     }
 
@@ -444,8 +455,8 @@ fn parse_declared_separator(sample: &[u8]) -> Option<(u8, usize)> {
 
 /// Returns the separator that has the highest [`score_separator`] score for `sample`, or a comma if no separator has a
 /// positive score. Fails if the two best separators have the same positive score.
-fn detect_separator(sample: &[u8]) -> io::Result<u8> {
-    let header = find_unquoted_header_bytes(sample);
+/// `header` contains the unquoted bytes of the first line.
+fn detect_separator(sample: &[u8], header: &[u8]) -> io::Result<u8> {
     let mut ranked = SEPARATORS.map(|separator| {
         let score = header.contains(&separator).then(|| score_separator(sample, separator));
         (score.flatten().unwrap_or(0), separator)

@@ -12,7 +12,7 @@ fn write_temp_file(suffix: &str, text: &str) -> tempfile::NamedTempFile {
 
 fn scan_file_contents(suffix: &str, text: &str, null: Option<&str>) -> Result<(ImportFile, ImportPlan), ClientError> {
     let file = write_temp_file(suffix, text);
-    let source = ImportFile::new(file.path().to_str().unwrap(), null)?;
+    let source = ImportFile::new(file.path().to_str().unwrap(), null, None)?;
     let plan = ImportPlan::scan(&source, &[])?;
     // Keep the file, because some tests read it again after the scan.
     let _ = file.keep().unwrap();
