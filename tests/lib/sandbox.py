@@ -14,6 +14,7 @@ import os
 import pathlib
 import shutil
 import signal
+import stat
 import subprocess
 import sys
 import tempfile
@@ -242,7 +243,9 @@ class Sandbox:
         output("mount", "-o", "remount,bind,ro", "/proc/sys")
         output("mount", "--move", "/run/net", "/proc/sys/net")
         if os.path.exists("/dev/kmsg"):
-            output("mount", "--bind", "/dev/null", "/dev/kmsg")
+            # Use a private null device. With the host's /dev/null, a chmod of /dev/kmsg would change the host's device.
+            os.mknod("/run/kmsg", stat.S_IFCHR | 0o644, os.stat("/dev/null").st_rdev)
+            output("mount", "--bind", "/run/kmsg", "/dev/kmsg")
         output("mount", "-o", "remount,bind,ro", "/")
         # Container runtimes need shared mounts. `unshare` has already detached them from the host's mounts.
         output("mount", "--make-rshared", "/")
