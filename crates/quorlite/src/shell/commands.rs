@@ -421,13 +421,10 @@ fn write_sysdump(session: &mut Session, argument: &str) -> Result<(), ClientErro
 /// Polling interval for `.watch` when live queries are unavailable.
 const WATCH_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// SQL condition that excludes Quorlite's internal tables.
-const EXCLUDE_INTERNAL_TABLES: &str = "tbl_name NOT LIKE 'sqlite\\_quorlite%' ESCAPE '\\'";
-
 fn list_tables(session: &mut Session, argument: &str) -> Result<(), ClientError> {
     let pattern = if argument.is_empty() { "%" } else { argument };
     let query = format!(
-        "SELECT name FROM sqlite_master WHERE type = 'table' AND name LIKE {} AND {EXCLUDE_INTERNAL_TABLES} ORDER BY name",
+        "SELECT name FROM sqlite_master WHERE type = 'table' AND name LIKE {} ORDER BY name",
         syntax::quote_literal(pattern)
     );
     statement::send_and_print(session, "db/query", &StatementBatch::new(&[&query])).map(drop)
@@ -437,9 +434,8 @@ fn show_indexes(session: &mut Session, _argument: &str) -> Result<(), ClientErro
     if session.terminal_size().is_some() {
         return print_schema_definitions(session, "type = 'index'");
     }
-    let query =
-        format!("SELECT sql FROM sqlite_master WHERE type = 'index' AND {EXCLUDE_INTERNAL_TABLES} ORDER BY rowid");
-    statement::send_and_print(session, "db/query", &StatementBatch::new(&[&query])).map(drop)
+    let query = "SELECT sql FROM sqlite_master WHERE type = 'index' ORDER BY rowid";
+    statement::send_and_print(session, "db/query", &StatementBatch::new(&[query])).map(drop)
 }
 
 fn show_schema(session: &mut Session, argument: &str) -> Result<(), ClientError> {
@@ -459,7 +455,7 @@ fn print_schema_definitions(session: &mut Session, condition: &str) -> Result<()
          OR name IN (SELECT name FROM pragma_table_list WHERE type = 'shadow') \
          OR name GLOB '*_vector_chunks[0-9][0-9]' \
          AND substr(name, 1, length(name) - 16) IN (SELECT name FROM pragma_table_list WHERE type = 'virtual') \
-         FROM sqlite_master WHERE sql IS NOT NULL AND {condition} AND {EXCLUDE_INTERNAL_TABLES} ORDER BY rowid"
+         FROM sqlite_master WHERE sql IS NOT NULL AND {condition} ORDER BY rowid"
     );
     let level = session.settings.consistency;
     let found = query_rows_at_level(&session.client, &query, level, session.transaction.token())?;
