@@ -5,7 +5,7 @@
 //!
 //! * A script does not react to intermediate results, so the shell buffers a script's transaction and sends it as one
 //!   request at COMMIT. That saves a round trip per statement, and supports `sqlite3` dumps of any size. A transaction
-//!   that uses savepoints or ends with ROLLBACK runs interactively instead.
+//!   that uses savepoints, contains a command such as `.print`, or ends with ROLLBACK runs interactively instead.
 //! * After a transaction has failed, its remaining statements are rejected. They must not run in autocommit mode.
 //!
 //! ```text
@@ -22,7 +22,7 @@ use sql_syntax::{BeginMode, Control, Pragma, SessionAction, Setting, StatementKi
 
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout, StatusCode, Upload};
 use crate::shell::session::{InputSource, Session};
-use crate::shell::statement::{RequestOutcome, StatementBatch, apply_timeout_pragmas, send_batch, send_load_request};
+use crate::shell::statement::{RequestOutcome, StatementBatch, apply_timeout_pragmas, send_batch};
 use crate::shell::transaction_state::{BufferedTransaction, ScriptSyntax, State, TRANSACTION_TOO_LARGE_MESSAGE};
 use crate::syntax;
 
@@ -166,7 +166,7 @@ fn run_statement(session: &mut Session, statement: &str) -> Result<(), ClientErr
             session.transaction.state = State::Direct;
             let outcome = match control {
                 Control::Commit => commit_buffered_transaction(session, &open),
-                _ => continue_interactively(session, &open, statement),
+                _ => continue_interactively(session, &open).and_then(|()| run_statement(session, statement)),
             };
             session.transaction.has_failed |= outcome.is_err();
             outcome
@@ -380,12 +380,17 @@ fn error_message(response: &serde_json::Value) -> String {
         .to_owned()
 }
 
-/// Begins the buffered transaction on the server, and runs its statements followed by `statement`.
-fn continue_interactively(
-    session: &mut Session,
-    open: &BufferedTransaction,
-    statement: &str,
-) -> Result<(), ClientError> {
+/// If a script's transaction is being buffered, runs its statements so far, and continues it interactively.
+pub fn stop_buffering(session: &mut Session) -> Result<(), ClientError> {
+    let State::Buffering(open) = &mut session.transaction.state else {
+        return Ok(());
+    };
+    let open = std::mem::take(open);
+    continue_interactively(session, &open)
+}
+
+/// Begins the buffered transaction on the server, and runs its statements.
+fn continue_interactively(session: &mut Session, open: &BufferedTransaction) -> Result<(), ClientError> {
     let end_location = session.location.clone();
     let mut outcome = begin(session, &open.begin);
     for (text, location) in open.statements.iter().zip(&open.locations) {
@@ -397,7 +402,7 @@ fn continue_interactively(
     }
     session.report_unless_fatal(outcome)?;
     session.location = end_location;
-    run_statement(session, statement)
+    Ok(())
 }
 
 fn commit_buffered_transaction(session: &mut Session, open: &BufferedTransaction) -> Result<(), ClientError> {
@@ -464,11 +469,14 @@ fn load_buffered_transaction(session: &mut Session, open: &BufferedTransaction) 
     let request = OutgoingRequest::post(&path, Upload::sql(text))
         .with_timeout(RequestTimeout::None)
         .in_session(&session.transaction.headers);
-    match send_load_request(session, &request)? {
-        Ok(_) => session.print_error("The dump was loaded."),
-        Err(error) => Err(ClientError::Request(format!(
+    let response = session.client.fetch(&request)?.json()?;
+    session.schema.invalidate();
+    match (response["error"].as_str(), response["results"][0]["error"].as_str()) {
+        (Some(error), _) => Err(ClientError::Request(error.to_owned())),
+        (None, Some(error)) => Err(ClientError::Request(format!(
             "the transaction was rolled back: {error}"
         ))),
+        (None, None) => session.print_error("The dump was loaded."),
     }
 }
 

@@ -6,18 +6,18 @@ use std::path::Path;
 use std::rc::Rc;
 
 use crate::client::completeness::read_complete_backup;
-use crate::client::files::{download_to_file, inspect_file, write_atomically};
+use crate::client::files::{InputFile, download_to_file, write_atomically};
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit, Upload};
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout};
 use crate::output::OutputMode;
 use crate::output::display::DisplayOptions;
 use crate::output::renderer::Renderer;
 use crate::output::text::format_row_count;
+use crate::recovery::RestoreFile;
 use crate::results::{self, CellValue, ResultSink, ResultSummary};
-use crate::shell::command_arguments::{parse_path, require_argument, split_first_word};
-use crate::shell::query::make_json_body;
+use crate::shell::command_arguments::{parse_path, parse_table_name, require_argument, split_first_word};
+use crate::shell::query::{make_json_body, query_rows};
 use crate::shell::session::Session;
-use crate::shell::statement::send_load_request;
 use crate::syntax;
 
 /// Backs up the database to a file.
@@ -38,6 +38,7 @@ pub fn dump_database(session: &mut Session, argument: &str) -> Result<(), Client
         return out.flush().map_err(ClientError::Output);
     }
     let (file, tables) = split_first_word(argument);
+    check_file_is_not_table(session, &file)?;
     if !tables.is_empty() {
         let tables = form_urlencoded::byte_serialize(tables.as_bytes()).collect::<String>();
         path.push_str(&format!("&tables={tables}"));
@@ -46,30 +47,52 @@ pub fn dump_database(session: &mut Session, argument: &str) -> Result<(), Client
     session.print("SQL text file written successfully")
 }
 
+/// Fails if `file` names a table, a list of tables, or a LIKE pattern for tables. In `sqlite3`, `.dump users` prints
+/// that table, so its users do not expect the command to overwrite a file.
+fn check_file_is_not_table(session: &Session, file: &str) -> Result<(), ClientError> {
+    if file.contains('/') {
+        return Ok(());
+    }
+    let literal = syntax::quote_literal(file);
+    let names: Vec<String> = file.split(',').chain([file]).map(syntax::quote_literal).collect();
+    let query = format!(
+        "SELECT name FROM sqlite_master WHERE type IN ('table', 'view') \
+         AND (name COLLATE NOCASE IN ({}) OR instr({literal}, '%') AND name LIKE {literal}) ORDER BY name",
+        names.join(", ")
+    );
+    let tables = match query_rows(&session.client, &query, RequestTimeout::Default, None) {
+        // A user who may only take backups can still dump the database.
+        Err(ClientError::Unauthorized(_)) => return Ok(()),
+        rows => rows?.concat(),
+    };
+    let Some(first) = tables.first() else { return Ok(()) };
+    let output = format!("{}.sql", first.replace(|c: char| !c.is_alphanumeric(), "_"));
+    Err(ClientError::Usage(format!(
+        "{first} is a table, but the first argument of .dump is the output file; to dump the table, enter: .dump {output} \
+         {}; to write the whole database to a file with that name, use the path ./{file}",
+        tables.join(",")
+    )))
+}
+
 /// Loads a SQLite database or SQL text into the cluster.
 pub fn restore_database(session: &mut Session, argument: &str) -> Result<(), ClientError> {
     let path = parse_path(argument, "an input file to restore from")?;
-    let path = Path::new(&path);
-    let (is_sqlite, length) = inspect_file(path)?;
+    session.check_input_is_not_script(&path)?;
+    let file = RestoreFile::open(Path::new(&path))?;
     // A SQL dump usually starts with `PRAGMA foreign_keys=OFF`. On an rqlite server, that setting would stay in effect
     // on the connection that runs the dump. Append a PRAGMA that restores the server's configured setting.
     let status = session
         .client
         .fetch(&OutgoingRequest::get("status?key=store"))?
         .json()?;
-    let has_foreign_keys = status["db_conf"]["fk_constraints"] == true;
-    let (content_type, suffix) = match (is_sqlite, has_foreign_keys) {
-        (true, _) => ("application/octet-stream", ""),
-        (false, true) => ("text/plain", "\n;PRAGMA foreign_keys=ON;"),
-        (false, false) => ("text/plain", "\n;PRAGMA foreign_keys=OFF;"),
+    let suffix = if status["db_conf"]["fk_constraints"] == true {
+        "\n;PRAGMA foreign_keys=ON;"
+    } else {
+        "\n;PRAGMA foreign_keys=OFF;"
     };
-    let counter = ProgressCounter::new(Some(length), ProgressUnit::Bytes);
-    let progress = ProgressBar::show(&counter);
-    let request = OutgoingRequest::post("db/load", Upload::file(path, content_type, suffix, &counter))
-        .with_timeout(RequestTimeout::None);
-    let outcome = send_load_request(session, &request);
-    drop(progress);
-    match outcome? {
+    let outcome = file.load(&session.client, suffix);
+    session.schema.invalidate();
+    match outcome.map_err(|error| ClientError::Request(error.to_string()))? {
         Ok(result) if result.is_null() => {}
         Ok(result) => {
             let number = |name: &str| result[name].as_i64().unwrap_or(0);
@@ -87,18 +110,16 @@ pub fn restore_database(session: &mut Session, argument: &str) -> Result<(), Cli
 /// Replaces the database of a single-node cluster with a SQLite file.
 pub fn boot_node(session: &mut Session, argument: &str) -> Result<(), ClientError> {
     let path = parse_path(argument, "an input file to boot from")?;
-    let path = Path::new(&path);
-    let (is_sqlite, length) = inspect_file(path)?;
+    session.check_input_is_not_script(&path)?;
+    let input = InputFile::open(Path::new(&path))?;
+    let (is_sqlite, length) = input.inspect()?;
     if !is_sqlite {
-        return Err(ClientError::Usage(format!(
-            "{} is not a valid SQLite file",
-            path.display()
-        )));
+        return Err(ClientError::Usage(format!("{path} is not a valid SQLite file")));
     }
     session.client.fetch(&OutgoingRequest::get("status"))?;
     let counter = ProgressCounter::new(Some(length), ProgressUnit::Bytes);
     let progress = ProgressBar::show(&counter);
-    let upload = Upload::file(path, "application/octet-stream", "", &counter);
+    let upload = Upload::file(input.path(), "application/octet-stream", "", &counter);
     let outcome = session
         .client
         .send(&OutgoingRequest::post("boot", upload).with_timeout(RequestTimeout::None))?
@@ -121,13 +142,12 @@ pub fn export_rows(session: &mut Session, argument: &str) -> Result<(), ClientEr
     let (path, what) = split_first_word(argument);
     let path = path.as_str();
     let what = require_argument(what.trim().trim_end_matches(';'), "a table or a query to export")?;
-    let is_table = !what.contains(char::is_whitespace);
-    let query = if is_table {
-        format!("SELECT * FROM {}", syntax::quote_identifier(what))
-    } else {
-        what.to_owned()
+    let table = parse_table_name(what);
+    let mode = export_mode_for_path(path, table.as_deref().unwrap_or("tab"))?;
+    let query = match &table {
+        Some(table) => make_table_query(session, table, &mode)?,
+        None => what.to_owned(),
     };
-    let mode = export_mode_for_path(path, if is_table { what } else { "tab" })?;
     let mut url = format!("db/query?{}", session.query_parameters());
     let has_blob_literals = mode == OutputMode::Markdown;
     url.push_str(match mode {
@@ -161,6 +181,23 @@ pub fn export_rows(session: &mut Session, argument: &str) -> Result<(), ClientEr
     })?;
     drop(progress);
     session.print(&format!("{} written to {path}", format_row_count(rows)))
+}
+
+/// Returns the query that exports `table`. INSERT statements must not have values for generated columns.
+fn make_table_query(session: &Session, table: &str, mode: &OutputMode) -> Result<String, ClientError> {
+    let mut columns = Vec::new();
+    if mode.writes_sql() {
+        // `table_info` omits generated columns.
+        let query = format!("SELECT name FROM pragma_table_info({})", syntax::quote_literal(table));
+        let token = session.transaction.token();
+        let rows = query_rows(&session.client, &query, RequestTimeout::Default, token)?;
+        columns.extend(rows.iter().flatten().map(|name| syntax::quote_identifier(name)));
+    }
+    if columns.is_empty() {
+        columns.push("*".to_owned());
+    }
+    let table = syntax::quote_identifier(table);
+    Ok(format!("SELECT {} FROM {table}", columns.join(", ")))
 }
 
 /// Selects the output mode from the extension of `path`. `table` is the table name for the INSERT statements in a
