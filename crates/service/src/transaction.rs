@@ -39,7 +39,7 @@ use store::node::transaction::{CommitOutcome, replay_time_max};
 use tracing::debug;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use crate::body::ResponseBody;
+use crate::body::ReadResults;
 use crate::caller::{Caller, NonLeaderPolicy, Served, authorize};
 use crate::error::{Error, FailureKind, RouteError};
 use crate::message::OperationMessage;
@@ -75,7 +75,7 @@ pub enum StatementsResponse {
     Reply(TransactionReply),
     /// The results as a [row stream](protocol::rows), if they are large and the transaction is read-only. The token
     /// and the counters are unchanged.
-    Rows(ResponseBody),
+    Rows(ReadResults),
 }
 
 impl Response for StatementsResponse {
@@ -89,7 +89,7 @@ impl Response for StatementsResponse {
     fn from_payload(payload: Payload) -> Option<Self> {
         match payload {
             Payload::Message { .. } => TransactionReply::from_payload(payload).map(Self::Reply),
-            Payload::Body(rows) => Some(Self::Rows(rows)),
+            Payload::Body { .. } => ReadResults::from_payload(payload).map(Self::Rows),
         }
     }
 
@@ -473,12 +473,11 @@ impl Transactions {
     ) -> Result<StatementsResponse, Error> {
         let spool = is_read_only(request.token.id()).then(|| Arc::new(ResultSpool::new(&self.node, result_bytes_max)));
         let reply = self.run_statements(caller, request, spool.clone()).await?;
-        Ok(
-            match spool.and_then(|spool| spool.take_rows(&reply.results, request.timings)) {
-                Some(rows) => StatementsResponse::Rows(rows),
-                None => StatementsResponse::Reply(reply),
-            },
-        )
+        let Some(body) = spool.and_then(|spool| spool.take_rows(&reply.results, request.timings)) else {
+            return Ok(StatementsResponse::Reply(reply));
+        };
+        let index = self.node.visible_index_max();
+        Ok(StatementsResponse::Rows(ReadResults { body, index }))
     }
 
     async fn run_statements(
