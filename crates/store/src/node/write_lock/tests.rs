@@ -123,7 +123,7 @@ async fn busy_holder_keeps_lock_for_30_seconds() {
 
 #[tokio::test(start_paused = true)]
 async fn waiter_with_a_timeout_of_zero_revokes_an_expired_lock() {
-    let lock = WriteLock::new(TransactionLimits::default());
+    let lock = WriteLock::new(TransactionLimits::default(), || true);
     let guard = lock.acquire(deadline_in(0)).await.unwrap();
     assert!(lock.acquire_permit(deadline_in(0)).await.is_none());
     tokio::time::advance(Duration::from_secs(1)).await;
@@ -133,7 +133,7 @@ async fn waiter_with_a_timeout_of_zero_revokes_an_expired_lock() {
 
 #[tokio::test(start_paused = true)]
 async fn transfer_waits_for_the_holder_but_not_for_the_transactions_behind_it() {
-    let lock = WriteLock::new(TransactionLimits::default());
+    let lock = WriteLock::new(TransactionLimits::default(), || true);
     let guard = lock.acquire(deadline_in(1)).await.unwrap();
     let running = guard.begin_request(Duration::ZERO);
     let started = Instant::now();
@@ -157,7 +157,7 @@ async fn transfer_waits_for_the_holder_but_not_for_the_transactions_behind_it() 
 
 #[tokio::test(start_paused = true)]
 async fn neither_a_slow_holder_nor_a_slow_transfer_extends_the_pause() {
-    let lock = WriteLock::new(TransactionLimits::default());
+    let lock = WriteLock::new(TransactionLimits::default(), || true);
     let guard = lock.acquire(deadline_in(1)).await.unwrap();
     let _running = guard.begin_request(Duration::ZERO);
     let started = Instant::now();
@@ -172,7 +172,7 @@ async fn neither_a_slow_holder_nor_a_slow_transfer_extends_the_pause() {
 
 #[tokio::test(start_paused = true)]
 async fn transfer_does_not_wait_for_a_transaction_that_is_behind_a_slow_write() {
-    let lock = WriteLock::new(TransactionLimits::default());
+    let lock = WriteLock::new(TransactionLimits::default(), || true);
     let _slow_write = lock.try_acquire_permit().unwrap();
     let started = Instant::now();
     let pause = lock.pause_during(deadline_in(30), async { started.elapsed() });
