@@ -1,0 +1,115 @@
+package quorlite.tests.support;
+
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.nio.charset.StandardCharsets;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicReference;
+
+/**
+ * Forwards TCP connections to a node, records what clients send, and can break a connection. Unlike the relay in
+ * tests/contract, it keeps connections open and streams responses.
+ */
+public final class Relay implements AutoCloseable {
+    public interface Action {
+        void run() throws Exception;
+    }
+
+    private record Fault(String pattern, long responseBytes, Action action) {}
+
+    private final ServerSocket listener = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
+    private final StringBuffer sent = new StringBuffer();
+    private final AtomicReference<Fault> fault = new AtomicReference<>();
+    private final List<Socket> clients = new CopyOnWriteArrayList<>();
+
+    public Relay(TestNode node) throws IOException {
+        Wait.inBackground(() -> {
+            while (true) {
+                Socket client = listener.accept();
+                clients.add(client);
+                var server = new Socket(
+                        node.socketAddress().getAddress(), node.socketAddress().getPort());
+                client.setTcpNoDelay(true);
+                server.setTcpNoDelay(true);
+                var activeFault = new AtomicReference<Fault>();
+                Wait.inBackground(() -> forwardRequests(client, server, activeFault));
+                Wait.inBackground(() -> forwardResponses(server, client, activeFault));
+            }
+        });
+    }
+
+    public String url() {
+        return "jdbc:sqlite:quorlite://127.0.0.1:" + listener.getLocalPort();
+    }
+
+    /** Returns what clients have sent since the last call. */
+    public String takeSent() {
+        String text = sent.toString();
+        sent.setLength(0);
+        return text;
+    }
+
+    /** Closes the connection of the next request that contains {@code pattern}, after a part of its response. */
+    public void truncateResponse(String pattern, long responseBytes) {
+        fault.set(new Fault(pattern, responseBytes, () -> {}));
+    }
+
+    /** Drops the response to the next request that contains {@code pattern}, after it has run an action. */
+    public void loseResponse(String pattern, Action action) {
+        fault.set(new Fault(pattern, 0, action));
+    }
+
+    public void closeConnections() throws IOException {
+        for (Socket client : clients) {
+            client.close();
+        }
+    }
+
+    @Override
+    public void close() {
+        try {
+            listener.close();
+            closeConnections();
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+
+    private Void forwardRequests(Socket client, Socket server, AtomicReference<Fault> activeFault) throws IOException {
+        try (client;
+                server) {
+            var buffer = new byte[1 << 16];
+            for (int count; (count = client.getInputStream().read(buffer)) >= 0; ) {
+                String text = new String(buffer, 0, count, StandardCharsets.ISO_8859_1);
+                sent.append(text);
+                Fault planned = fault.get();
+                if (planned != null && text.contains(planned.pattern()) && fault.compareAndSet(planned, null)) {
+                    activeFault.set(planned);
+                }
+                server.getOutputStream().write(buffer, 0, count);
+            }
+        }
+        return null;
+    }
+
+    private Void forwardResponses(Socket server, Socket client, AtomicReference<Fault> activeFault) throws Exception {
+        try (client;
+                server) {
+            var buffer = new byte[1 << 16];
+            long forwardedBytes = 0;
+            for (int count; (count = server.getInputStream().read(buffer)) >= 0; ) {
+                Fault active = activeFault.get();
+                if (active != null && (forwardedBytes += count) > active.responseBytes()) {
+                    active.action().run();
+                    break;
+                }
+                client.getOutputStream().write(buffer, 0, count);
+            }
+        }
+        return null;
+    }
+}

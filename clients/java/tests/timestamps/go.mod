@@ -1,0 +1,7 @@
+module quorlite/java/timestamps
+
+go 1.24
+
+require quorlite v0.0.0
+
+replace quorlite => ../../../go

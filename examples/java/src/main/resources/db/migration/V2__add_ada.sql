@@ -1,0 +1,1 @@
+INSERT INTO account (owner, balance) VALUES ('ada', 100);
