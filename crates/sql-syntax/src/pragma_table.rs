@@ -40,6 +40,10 @@ pub enum PragmaClass {
     WriteLock,
     /// Tunes a connection without affecting results. Assignments are ignored.
     Tuning,
+    /// `trusted_schema`, which is always on. Turning it off keeps a database file from calling the functions of the program
+    /// that opens it. A client's functions never run on the server, and the server's functions are the same for every
+    /// client. Assignments are ignored.
+    TrustedSchema,
     /// Configures the database file or the process. Only a session or a dump may contain an assignment, which is ignored.
     Managed,
     /// `wal_checkpoint`. Only a session or a dump may contain it, and it is ignored.
@@ -79,8 +83,9 @@ pub const PRAGMAS: &[(PragmaClass, &[&str])] = &[
     (PragmaClass::Tuning, &[
         "analysis_limit", "automatic_index", "cache_size", "cache_spill", "cell_size_check", "checkpoint_fullfsync",
         "default_cache_size", "empty_result_callbacks", "encoding", "fullfsync", "journal_size_limit", "locking_mode",
-        "mmap_size", "read_uncommitted", "temp_store", "threads", "trusted_schema",
+        "mmap_size", "read_uncommitted", "temp_store", "threads",
     ]),
+    (PragmaClass::TrustedSchema, &["trusted_schema"]),
     (PragmaClass::Managed, &[
         "auto_vacuum", "hard_heap_limit", "journal_mode", "page_size", "soft_heap_limit", "synchronous",
         "temp_store_directory", "wal_autocheckpoint",
@@ -170,9 +175,8 @@ pub(crate) fn choose_session_action(name: &str, value: Option<&str>) -> SessionA
         }
         (PragmaClass::Status, Some(_)) => read_value(),
         (PragmaClass::Tuning | PragmaClass::Managed, Some(_)) if ECHOING_PRAGMAS.contains(&name) => read_value(),
-        (PragmaClass::Tuning | PragmaClass::Managed, Some(_)) | (PragmaClass::NoOp | PragmaClass::Optimize, _) => {
-            replace(NO_OP_SQL)
-        }
+        (PragmaClass::Tuning | PragmaClass::TrustedSchema | PragmaClass::Managed, Some(_))
+        | (PragmaClass::NoOp | PragmaClass::Optimize, _) => replace(NO_OP_SQL),
         (PragmaClass::ResultFormat(default), Some(value)) if is_off(value) != default => replace(NO_OP_SQL),
         (PragmaClass::ResultFormat(_), Some(_)) => {
             SessionAction::Reject("all sessions share the same connections, so only SQLite's default is available")

@@ -21,7 +21,7 @@ mod tests;
 pub(crate) enum AllowedOn {
     /// Readers and the writer.
     Both,
-    /// Readers only. The results differ between nodes, so a write must not store them.
+    /// Readers and read-only transactions. The results differ between nodes, so a write must not store them.
     Readers,
     /// No connection that runs client statements.
     Neither,
@@ -98,7 +98,8 @@ pub(crate) fn table_allowed_on(name: &str) -> AllowedOn {
 }
 
 /// Unregisters the virtual tables that are not allowed on `connection`, so that no statement can reach them. `role` is
-/// [`AllowedOn::Readers`] for a reader and [`AllowedOn::Both`] for a connection that writes.
+/// [`AllowedOn::Readers`] for a reader or a read-only transaction, and [`AllowedOn::Both`] for a connection that
+/// writes.
 pub(crate) fn remove_forbidden_modules(connection: &Connection, role: AllowedOn) {
     for (name, allowed) in RESTRICTED_TABLES {
         if *allowed != role {

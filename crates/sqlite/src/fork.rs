@@ -106,6 +106,16 @@ pub struct ForkOptions {
     pub counters: SessionCounters,
 }
 
+impl ForkOptions {
+    fn mode(&self) -> WriterMode {
+        if self.is_read_only {
+            WriterMode::ReadOnlyTransaction
+        } else {
+            WriterMode::Transaction(Finality::Tentative)
+        }
+    }
+}
+
 /// Opens forks of the current database and pools their connections.
 pub struct ForkPool {
     readers: Arc<ReaderPool>,
@@ -117,7 +127,7 @@ pub struct ForkPool {
 
 #[derive(Default)]
 struct PoolState {
-    /// Idle connections, reused in LIFO order.
+    /// Idle connections, reused in LIFO order by forks of the same [`WriterMode`].
     idle: Vec<ForkConnection>,
     /// The lowest value of `idle.len()` since the last [`ForkPool::close_unused_connections`], i.e. the number of
     /// connections that no fork has needed since then.
@@ -169,12 +179,12 @@ impl ForkPool {
         // read-only transactions cannot prevent write transactions from starting.
         let quarters = if options.is_read_only { 3 } else { 4 };
         let is_full = Share::Caches.used() > Share::Caches.limit() / 4 * quarters && self.open_count() > 1;
-        let idle = idle.or_else(|| self.take_idle());
+        let idle = idle.or_else(|| self.take_idle(options.mode()));
         disk::clear_failure();
         // Each connection parses the whole schema when it is opened. Account for that memory in the same way as for a
         // read.
         let memory_scope = MemoryScope::for_read();
-        let connection = idle.map_or_else(|| self.open_connection(), Ok);
+        let connection = idle.map_or_else(|| self.open_connection(options.mode()), Ok);
         let mut connection = connection.map_err(accounting::busy_if_out_of_memory)?;
         let reader = connection.reader.take().ok_or(Error::Busy)?;
         let interrupt = connection.context.interrupt.clone();
@@ -263,15 +273,16 @@ impl ForkPool {
         self.state.lock().open
     }
 
-    /// Takes an idle connection that was opened on the current database generation with the currently enabled
-    /// extensions. Closes any stale connections that it finds first.
-    fn take_idle(&self) -> Option<ForkConnection> {
+    /// Takes an idle connection that was opened in `mode`, on the current database generation and with the currently
+    /// enabled extensions. Closes any stale connections that it finds first.
+    fn take_idle(&self, mode: WriterMode) -> Option<ForkConnection> {
         let generation = self.readers.generation().number();
         let revision = self.database.extensions.revision();
         loop {
             let idle = {
                 let mut state = self.state.lock();
-                let idle = state.idle.pop()?;
+                let position = state.idle.iter().rposition(|idle| idle.context.mode() == mode)?;
+                let idle = state.idle.remove(position);
                 state.idle_min = state.idle_min.min(state.idle.len());
                 idle
             };
@@ -281,8 +292,8 @@ impl ForkPool {
         }
     }
 
-    fn open_connection(&self) -> Result<ForkConnection, Error> {
-        ForkConnection::open(self.readers.generation(), &self.database)
+    fn open_connection(&self, mode: WriterMode) -> Result<ForkConnection, Error> {
+        ForkConnection::open(self.readers.generation(), &self.database, mode)
     }
 }
 
@@ -329,14 +340,11 @@ struct ForkConnection {
 }
 
 impl ForkConnection {
-    fn open(generation: Generation, options: &DatabaseOptions) -> Result<Self, Error> {
+    fn open(generation: Generation, options: &DatabaseOptions, mode: WriterMode) -> Result<Self, Error> {
         let revision = options.extensions.revision();
         let path = generation.database();
         let reader = open_snapshot_reader(&path)?;
-        let context = Arc::new(WriterContext::new(
-            options,
-            WriterMode::Transaction(Finality::Tentative),
-        ));
+        let context = Arc::new(WriterContext::new(options, mode));
         // Configuring the fork's connection reads the schema, so take a temporary snapshot to read it from.
         let (snapshot, _) = take_snapshot(reader, Interrupt::default(), None)?;
         let snapshot = Arc::new(snapshot);

@@ -190,9 +190,11 @@ impl TableNames {
             let found = text.get(start..start + word.len());
             found.is_some_and(|found| found.eq_ignore_ascii_case(word))
         };
-        self.schema_may_hide_tables
+        let may_have_join = self.schema_may_hide_tables
             || memchr::memchr2_iter(b'u', b'U', text)
-                .any(|at| has_word_at(at, b"using") || has_word_at(at.saturating_sub(3), b"natural"))
+                .any(|at| has_word_at(at, b"using") || has_word_at(at.saturating_sub(3), b"natural"));
+        // A PRAGMA has no joins, and `PRAGMA integrity_check` must open every table.
+        may_have_join && !sql_syntax::begins_with(sql, &["PRAGMA"])
     }
 
     /// Returns the tables that `statement` and its triggers open for reading.

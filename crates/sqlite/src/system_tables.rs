@@ -16,6 +16,7 @@
 //! modifying their rows, except that a query may read `sqlite_quorlite`. No foreign key may reference them.
 //!
 //! Clients do not see the tables in `sqlite_schema`, `PRAGMA table_list` or `dbstat`; see [`is_visibility_check`].
+//! The authorizers also ignore a PRAGMA that would describe one of them, such as `table_info`.
 
 use bytes::Bytes;
 use protocol::Position;
@@ -129,6 +130,12 @@ pub(crate) fn content_id(effect: u64, clock_us: i64) -> u64 {
 pub(crate) fn is_system_table(table: &(impl AsRef<[u8]> + ?Sized)) -> bool {
     let head = table.as_ref().get(..NAME_PREFIX.len());
     head.is_some_and(|head| head.eq_ignore_ascii_case(NAME_PREFIX.as_bytes()))
+}
+
+/// Returns whether `name` is a system table or one of its indexes.
+pub(crate) fn is_system_object(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    is_system_table(name.strip_prefix("sqlite_autoindex_").unwrap_or(&name))
 }
 
 /// Returns whether `action` determines if the statement being prepared sees the system tables in the schema. They are

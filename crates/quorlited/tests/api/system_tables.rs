@@ -96,17 +96,18 @@ async fn statements_are_rejected_on_every_route() {
 }
 
 /// Each of these creates or changes objects that the [`SCHEMA_QUERIES`] report.
-const SCHEMA_CHANGES: [&str; 7] = [
+const SCHEMA_CHANGES: [&str; 8] = [
     "CREATE TABLE first(a); CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT, name UNIQUE, type)",
     "INSERT INTO t(name, type) VALUES('t', 'table'), ('sqlite_quorlite', 'table'), ('other', 'index')",
     "CREATE VIEW names AS SELECT name FROM sqlite_master; CREATE TABLE seen(what)",
     "CREATE TRIGGER g AFTER INSERT ON first BEGIN INSERT INTO seen SELECT count(*) FROM sqlite_schema; END",
     "INSERT INTO first VALUES(1); INSERT INTO seen SELECT name FROM pragma_table_list ORDER BY name",
     "CREATE TABLE copy AS SELECT type, name, sql FROM sqlite_schema; DELETE FROM t WHERE name NOT IN names",
+    "CREATE TABLE pragma_notes(a); INSERT INTO pragma_notes VALUES(1); INSERT INTO seen SELECT a FROM pragma_notes",
     "CREATE VIRTUAL TABLE search USING fts5(name); INSERT INTO search SELECT name FROM sqlite_master",
 ];
 
-const SCHEMA_QUERIES: [&str; 19] = [
+const SCHEMA_QUERIES: [&str; 22] = [
     "SELECT type, name, tbl_name, sql FROM sqlite_master",
     "SELECT type FROM main.sqlite_schema ORDER BY rowid DESC",
     "SELECT count(*) FROM sqlite_schema",
@@ -116,6 +117,9 @@ const SCHEMA_QUERIES: [&str; 19] = [
     "SELECT EXISTS(SELECT 1 FROM sqlite_schema WHERE name='sqlite_quorlite')",
     "SELECT name, type, ncol FROM pragma_table_list ORDER BY name",
     "SELECT count(*) FROM pragma_table_list('sqlite_quorlite')",
+    "SELECT count(*) FROM pragma_table_info('sqlite_quorlite')",
+    "SELECT count(*) FROM pragma_index_list('SQLITE_QUORLITE_KEYS')",
+    "SELECT count(*) FROM pragma_index_xinfo('sqlite_autoindex_sqlite_quorlite_keys_1')",
     "SELECT m.name, c.name FROM sqlite_master m, pragma_table_info(m.name) c",
     "SELECT t.name, s.name FROM t JOIN sqlite_schema s USING(type)",
     "SELECT t.name, s.name FROM t LEFT JOIN sqlite_schema s ON s.name=t.name",

@@ -295,3 +295,80 @@ async fn leader_without_a_quorum_sends_its_clients_to_another_node() {
     assert_eq!(repeated.status, 504, "{}", repeated.body);
     cluster.nodes[1..].iter().for_each(|node| node.send_signal("CONT"));
 }
+
+#[tokio::test]
+async fn only_a_read_only_transaction_can_read_what_differs_between_nodes() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let node = TestServer::start(&dir, &[]).await;
+    // A view with USING makes the authorizers inspect the bytecode of every query.
+    let setup = json!([
+        "CREATE TABLE t(a)",
+        "CREATE VIEW pairs AS SELECT a FROM t JOIN t AS u USING(a)",
+        "CREATE VIRTUAL TABLE notes USING fts5(body)",
+    ]);
+    assert!(
+        !node
+            .post_text("/db/execute", &setup.to_string())
+            .await
+            .contains("error")
+    );
+    // Later rounds reuse the connections, including their cached statements and FTS5's cached index structure.
+    for mode in ["read", "write", "read", "write"] {
+        node.post("/db/execute", r#"["INSERT INTO notes VALUES('word')"]"#)
+            .await;
+        let token = begin_transaction(&node, mode).await;
+        for (sql, expected) in [
+            ("PRAGMA integrity_check", json!([["ok"]])),
+            ("SELECT * FROM pragma_quick_check", json!([["ok"]])),
+            ("SELECT name FROM pragma_database_list WHERE seq=0", json!([["main"]])),
+            (
+                "SELECT page_count*page_size>0 FROM pragma_page_count, pragma_page_size",
+                json!([[1]]),
+            ),
+            (
+                "SELECT count(*) FROM dbstat WHERE name='t' OR name LIKE '%quorlite%'",
+                json!([[1]]),
+            ),
+            ("SELECT rootpage>0 FROM sqlite_schema WHERE name='t'", json!([[1]])),
+        ] {
+            let statements = json!([sql]).to_string();
+            let outside = node.post("/db/query", &statements).await;
+            assert_eq!(
+                outside.json()["results"][0]["values"],
+                expected,
+                "{sql}: {}",
+                outside.body
+            );
+            let inside = post_in_transaction(&node, &token, "/db/query", &statements).await;
+            if mode == "read" {
+                assert_eq!(
+                    inside.json()["results"][0]["values"],
+                    expected,
+                    "{sql}: {}",
+                    inside.body
+                );
+            } else {
+                assert!(
+                    inside.json()["results"][0]["error"].is_string(),
+                    "{sql}: {}",
+                    inside.body
+                );
+            }
+        }
+        for sql in [
+            "SELECT * FROM sqlite_quorlite_replies",
+            "SELECT * FROM sqlite_dbpage",
+            "SELECT * FROM pragma_optimize",
+        ] {
+            let denied = post_in_transaction(&node, &token, "/db/query", &json!([sql]).to_string()).await;
+            assert!(
+                denied.json()["results"][0]["error"].is_string(),
+                "{sql}: {}",
+                denied.body
+            );
+        }
+        let search = post_in_transaction(&node, &token, "/db/query", r#"["SELECT * FROM notes('word')"]"#).await;
+        assert!(search.body.contains("word"), "{}", search.body);
+        post_in_transaction(&node, &token, "/db/transaction/rollback", "").await;
+    }
+}

@@ -67,7 +67,7 @@ fn describe(class: PragmaClass) -> (String, &'static str) {
     let disallowed = "Setting it fails";
     let (in_session, without_session) = match class {
         PragmaClass::Report => ("Works", same),
-        PragmaClass::Check => ("Works outside transactions and write requests", same),
+        PragmaClass::Check => ("Works, except in a write request or a transaction that can write", same),
         PragmaClass::Status => ("Describes the node that runs the statement", same),
         PragmaClass::Stored | PragmaClass::IncrementalVacuum => ("Works, and is replicated", same),
         PragmaClass::Setting => ("Lasts until you change it", "Lasts until the end of the request"),
@@ -90,6 +90,10 @@ fn describe(class: PragmaClass) -> (String, &'static str) {
             same,
         ),
         PragmaClass::Tuning => ("Setting it has no effect", same),
+        PragmaClass::TrustedSchema => (
+            "Setting it has no effect, because a schema can never call your application's functions",
+            same,
+        ),
         PragmaClass::Managed => ("Setting it has no effect", disallowed),
         PragmaClass::Checkpoint => (
             "No effect, and returns `0, 0, 0`. Nodes run checkpoints automatically",

@@ -36,7 +36,7 @@ impl ForkPool {
     /// Like [`Self::open`], but returns `None` if that would be slow, because the pool has no idle connection that has
     /// already parsed the current schema.
     pub fn open_inline(&self, options: &ForkOptions) -> Option<Result<Fork, Error>> {
-        let idle = self.take_idle()?;
+        let idle = self.take_idle(options.mode())?;
         let current = idle.reader.as_ref().and_then(|reader| reader.schema_version().ok());
         if current.is_some_and(|version| idle.schema_version == Some(version.to_be_bytes())) {
             return Some(self.open_with(options, Some(idle)));

@@ -445,13 +445,17 @@ impl AuthorizerState {
         match (PragmaClass::of(name), value) {
             (Some(PragmaClass::IncrementalVacuum | PragmaClass::Optimize | PragmaClass::Checkpoint), _)
             | (Some(PragmaClass::Stored), Some(_)) => self.deny(DenyReason::Write),
-            (Some(PragmaClass::NoOp), _) | (Some(PragmaClass::Tuning | PragmaClass::BusyTimeout), Some(_)) => {
+            (Some(PragmaClass::NoOp), _)
+            | (Some(PragmaClass::Tuning | PragmaClass::TrustedSchema | PragmaClass::BusyTimeout), Some(_)) => {
                 Authorization::Ignore
             }
             (Some(PragmaClass::AlwaysOff(_)), Some(value)) if sql_syntax::is_off(value) => Authorization::Ignore,
             (Some(PragmaClass::Setting | PragmaClass::DeferForeignKeys | PragmaClass::ResultFormat(_)), Some(_)) => {
                 self.is_tainted = true;
                 Authorization::Allow
+            }
+            (Some(PragmaClass::Report), Some(object)) if system_tables::is_system_object(object) => {
+                Authorization::Ignore
             }
             (Some(PragmaClass::Report | PragmaClass::Check), _) | (_, None) => Authorization::Allow,
             (_, Some(_)) => self.deny(DenyReason::Pragma),

@@ -83,7 +83,8 @@ pub(super) fn authorize_opened_tables(
     };
     let names_root_pages = context.has_flags(StatementFlags::NODE_LOCAL) && sql_syntax::tokenize(sql).any(is_root_page);
     // DROP TABLE can run a user's triggers through foreign key actions.
-    if opened.trigger_reads_root_pages || (opened.reads_root_pages || names_root_pages) && !needs_root_pages(context) {
+    if opened.trigger_reads_root_pages || (opened.reads_root_pages || names_root_pages) && !may_read_root_pages(context)
+    {
         return Err(ROOT_PAGE_MESSAGE);
     }
     for table_name in &opened.names {
@@ -98,10 +99,16 @@ pub(super) fn authorize_opened_tables(
     Ok(())
 }
 
-/// Returns whether the statement is VACUUM or a schema statement such as DROP, for which SQLite reads
-/// `sqlite_schema.rootpage` internally.
-fn needs_root_pages(context: &WriterContext) -> bool {
-    context.has_flags(StatementFlags::MAY_REWRITE_ROWS) || context.mode() == WriterMode::Vacuum
+/// Returns whether the statement may read `sqlite_schema.rootpage`. SQLite does so internally for VACUUM and for schema
+/// statements such as DROP, and a read-only transaction is never replayed.
+fn may_read_root_pages(context: &WriterContext) -> bool {
+    context.has_flags(StatementFlags::MAY_REWRITE_ROWS)
+        || matches!(context.mode(), WriterMode::Vacuum | WriterMode::ReadOnlyTransaction)
+}
+
+/// Returns whether the connection may use a function or table that is `allowed_on` some connections.
+fn is_allowed_here(context: &WriterContext, allowed_on: AllowedOn) -> bool {
+    allowed_on == AllowedOn::Both || allowed_on == context.mode().role()
 }
 
 fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Result<Authorization, &'static str> {
@@ -306,7 +313,7 @@ fn authorize_savepoint(context: &WriterContext, action: &AuthAction<'_>) -> Resu
     else {
         return Ok(());
     };
-    if !matches!(context.mode(), WriterMode::Transaction(_)) {
+    if !context.mode().is_interactive() {
         return Err(SAVEPOINT_NEEDS_TRANSACTION_MESSAGE);
     }
     if strip_prefix_ignore_case(savepoint_name, "quorlite_").is_some() {
@@ -320,15 +327,18 @@ fn authorize_savepoint(context: &WriterContext, action: &AuthAction<'_>) -> Resu
 }
 
 fn authorize_read(context: &WriterContext, table: &str, column: &str) -> Result<Authorization, &'static str> {
-    if let Some(name) = strip_prefix_ignore_case(table, "pragma_") {
+    // A user's table can have a name such as `pragma_notes`.
+    if let Some(name) = strip_prefix_ignore_case(table, "pragma_")
+        && PragmaClass::of(name).is_some()
+    {
         if name.eq_ignore_ascii_case(ALTER_TABLE_PRAGMA) && context.has_flags(StatementFlags::ALTER_TABLE) {
             return Ok(Authorization::Allow);
         }
-        if let PragmaDecision::Deny(reason) = decide_pragma(name, None, PragmaForm::Table) {
+        if let PragmaDecision::Deny(reason) = decide_pragma_in_mode(context, name, None, PragmaForm::Table) {
             return Err(reason);
         }
     }
-    if !system_tables::is_system_table(table) && allowlist::table_allowed_on(table) != AllowedOn::Both {
+    if !system_tables::is_system_table(table) && !is_allowed_here(context, allowlist::table_allowed_on(table)) {
         return Err(NODE_LOCAL_TABLE_MESSAGE);
     }
     if column.eq_ignore_ascii_case("rootpage") && SCHEMA_TABLE_NAMES.iter().any(|name| table.eq_ignore_ascii_case(name))
@@ -338,7 +348,7 @@ fn authorize_read(context: &WriterContext, table: &str, column: &str) -> Result<
         // many random numbers it consumes. Return NULL, so that `SELECT * FROM sqlite_schema` still works. A write that
         // is being prepared keeps the column, so that `authorize_opened_tables` rejects the write if it uses the value.
         let is_write = context.has_flags(StatementFlags::DML) || context.has_flags(StatementFlags::SCHEMA);
-        let keeps_column = needs_root_pages(context) || is_write && context.phase() == StatementPhase::Preparing;
+        let keeps_column = may_read_root_pages(context) || is_write && context.phase() == StatementPhase::Preparing;
         if !keeps_column {
             return Ok(Authorization::Ignore);
         }
@@ -353,7 +363,7 @@ fn authorize_read(context: &WriterContext, table: &str, column: &str) -> Result<
 }
 
 fn authorize_function(context: &WriterContext, name: &str) -> Authorization {
-    if allowlist::function_allowed_on(name) != AllowedOn::Both {
+    if !is_allowed_here(context, allowlist::function_allowed_on(name)) {
         return Authorization::Deny;
     }
     if name.eq_ignore_ascii_case("bm25") {
@@ -386,7 +396,7 @@ fn authorize_pragma(context: &WriterContext, name: &str, value: Option<&str>) ->
         (Some(class), None) if has_node_local_value(class) => StatementFlags::NODE_LOCAL,
         _ => StatementFlags::default(),
     });
-    match decide_pragma(name, value, form) {
+    match decide_pragma_in_mode(context, name, value, form) {
         PragmaDecision::Allow => Ok(Authorization::Allow),
         PragmaDecision::Ignore => Ok(Authorization::Ignore),
         PragmaDecision::Set(setting, on) => {
@@ -437,7 +447,7 @@ const TIMEOUT_PRAGMA_MESSAGE: &str =
 const NODE_LOCAL_PRAGMA_MESSAGE: &str =
     "the result of this pragma differs between nodes, so it cannot be used in a write";
 const CHECK_PRAGMA_MESSAGE: &str = "the result of this pragma differs between nodes, so it cannot be used in a write; send PRAGMA integrity_check, \
-     quick_check or module_list on its own, outside a transaction";
+     quick_check or module_list on its own, or in a read-only transaction";
 
 /// Returns whether a pragma can be read as a statement, although its value can differ between nodes.
 fn has_node_local_value(class: PragmaClass) -> bool {
@@ -446,6 +456,7 @@ fn has_node_local_value(class: PragmaClass) -> bool {
         PragmaClass::Status
             | PragmaClass::BusyTimeout
             | PragmaClass::Tuning
+            | PragmaClass::TrustedSchema
             | PragmaClass::Managed
             | PragmaClass::ResultFormat(_)
             | PragmaClass::AlwaysOff(_)
@@ -453,9 +464,27 @@ fn has_node_local_value(class: PragmaClass) -> bool {
     )
 }
 
-/// Decides how to handle `PRAGMA name` or `PRAGMA name=value`. Unknown pragmas are denied.
+/// Like [`decide_pragma`], but also lets a read-only transaction read what differs between nodes.
+fn decide_pragma_in_mode(context: &WriterContext, name: &str, value: Option<&str>, form: PragmaForm) -> PragmaDecision {
+    if context.mode() != WriterMode::ReadOnlyTransaction {
+        return decide_pragma(name, value, form);
+    }
+    if sql_syntax::is_one_of(name, &["integrity_check", "quick_check"]) {
+        context.add_flags(StatementFlags::CHECKS_INTEGRITY);
+    }
+    match (PragmaClass::of(name), value) {
+        (Some(PragmaClass::Check), _) | (Some(PragmaClass::Setting | PragmaClass::QueryOnly), None) => {
+            PragmaDecision::Allow
+        }
+        (Some(class), None) if has_node_local_value(class) => PragmaDecision::Allow,
+        _ => decide_pragma(name, value, form),
+    }
+}
+
+/// Decides how a write handles `PRAGMA name` or `PRAGMA name=value`. Unknown pragmas are denied.
 fn decide_pragma(name: &str, value: Option<&str>, form: PragmaForm) -> PragmaDecision {
     match (PragmaClass::of(name), value) {
+        (Some(PragmaClass::Report), Some(object)) if system_tables::is_system_object(object) => PragmaDecision::Ignore,
         (Some(PragmaClass::Report), _) => PragmaDecision::Allow,
         (Some(PragmaClass::Stored | PragmaClass::DeferForeignKeys | PragmaClass::IncrementalVacuum), _)
             if form == PragmaForm::Statement || value.is_none() =>
@@ -467,7 +496,9 @@ fn decide_pragma(name: &str, value: Option<&str>, form: PragmaForm) -> PragmaDec
         _ if form == PragmaForm::Table => PragmaDecision::Deny(NODE_LOCAL_PRAGMA_MESSAGE),
         (Some(PragmaClass::Optimize | PragmaClass::NoOp), _)
         | (Some(PragmaClass::WriteLock), None)
-        | (Some(PragmaClass::Tuning | PragmaClass::BusyTimeout), Some(_)) => PragmaDecision::Ignore,
+        | (Some(PragmaClass::Tuning | PragmaClass::TrustedSchema | PragmaClass::BusyTimeout), Some(_)) => {
+            PragmaDecision::Ignore
+        }
         (Some(PragmaClass::AlwaysOff(_)), Some(value)) if sql_syntax::is_off(value) => PragmaDecision::Ignore,
         (Some(class), None) if has_node_local_value(class) => PragmaDecision::Allow,
         _ => match (Setting::from_name(name), value) {

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use protocol::request::SessionContext;
 use sql_syntax::Setting;
 
+use crate::allowlist::AllowedOn;
 use crate::callback_state::CallbackState;
 use crate::interrupt::Interrupt;
 use crate::open::DatabaseOptions;
@@ -103,8 +104,11 @@ pub enum Finality {
 pub(crate) enum WriterMode {
     /// An ordinary write, a dump or a dry run.
     Request(Finality),
-    /// An interactive transaction or its replay. Only these can use savepoints.
+    /// An interactive transaction that can write, or its replay.
     Transaction(Finality),
+    /// A read-only transaction. It never reaches the log, so it may read values that differ between nodes. A connection
+    /// never enters or leaves this mode, because its cached statements and virtual table modules depend on it.
+    ReadOnlyTransaction,
     /// VACUUM, whose nested statements attach a database and copy the system tables. VACUUM is never tentative.
     Vacuum,
 }
@@ -113,7 +117,21 @@ impl WriterMode {
     pub(crate) fn finality(self) -> Finality {
         match self {
             Self::Request(finality) | Self::Transaction(finality) => finality,
+            Self::ReadOnlyTransaction => Finality::Tentative,
             Self::Vacuum => Finality::Committed,
+        }
+    }
+
+    /// Returns whether statements belong to an interactive transaction. Only such statements can use savepoints.
+    pub(crate) fn is_interactive(self) -> bool {
+        matches!(self, Self::Transaction(_) | Self::ReadOnlyTransaction)
+    }
+
+    /// Returns the role of the connection in [`crate::allowlist`].
+    pub(crate) fn role(self) -> AllowedOn {
+        match self {
+            Self::ReadOnlyTransaction => AllowedOn::Readers,
+            Self::Request(_) | Self::Transaction(_) | Self::Vacuum => AllowedOn::Both,
         }
     }
 }
@@ -231,6 +249,8 @@ impl StatementFlags {
     pub(crate) const DROPS_OBJECT: Self = Self(1 << 26);
     /// The statement is `PRAGMA query_only`, with a value.
     pub(crate) const SETS_QUERY_ONLY: Self = Self(1 << 27);
+    /// The statement runs `integrity_check` or `quick_check` in a read-only transaction.
+    pub(crate) const CHECKS_INTEGRITY: Self = Self(1 << 28);
 
     /// Returns whether all flags in `other` are set.
     pub(crate) fn has(self, other: Self) -> bool {

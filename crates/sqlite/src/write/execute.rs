@@ -53,7 +53,7 @@ use crate::limits::SqlLimits;
 use crate::system_tables::{self, ReplicaState};
 use crate::values::{Bindings, truncate_error_for_reply};
 use crate::write::authorizer::DISALLOWED_PRAGMA_MESSAGE;
-use crate::write::context::{EnabledSettings, StatementFlags, WriterMode};
+use crate::write::context::{EnabledSettings, StatementFlags};
 use crate::write::engine::Engine;
 use crate::write::results::{CollectedRows, RowPolicy, RowSpool, put_rows_hash, rows_bytes};
 
@@ -881,7 +881,7 @@ impl<'a> EntryExecutor<'a> {
 
     /// Returns whether the statements belong to an interactive transaction.
     fn is_interactive(&self) -> bool {
-        matches!(self.engine.context.mode(), WriterMode::Transaction(_))
+        self.engine.context.mode().is_interactive()
     }
 
     /// Returns an error if a statement writes although `PRAGMA query_only` is on. As in rqlite, a request without a

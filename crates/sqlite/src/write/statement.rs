@@ -33,6 +33,9 @@ enum Program<'c, 'q> {
     AlterColumn(AlterColumn<'q>),
 }
 
+/// A program, its flags and the remaining SQL.
+type PreparedProgram<'c, 'q> = (Program<'c, 'q>, StatementFlags, &'q str);
+
 impl<'a> EntryExecutor<'a> {
     /// Executes the statements of `text` in order until one fails. Returns the result of the last statement executed.
     pub(super) fn run_statements<S: StatementScope>(
@@ -49,7 +52,7 @@ impl<'a> EntryExecutor<'a> {
         // SQLite stops parsing at the first NUL.
         let mut rest = text.sql.split('\0').next().unwrap_or_default();
         loop {
-            let (mut program, flags, tail) = match self.prepare_program(rest) {
+            let (mut program, flags, tail) = match self.prepare_for_execution(rest)? {
                 Ok(prepared) => prepared,
                 Err(error) => {
                     // `PRAGMA defer_foreign_keys=ON x` takes effect before its syntax error, and must be reset too.
@@ -140,8 +143,22 @@ impl<'a> EntryExecutor<'a> {
         }
     }
 
-    /// Prepares the first statement in `sql`. Returns the statement, its flags and the remaining SQL.
-    fn prepare_program<'q>(&self, sql: &'q str) -> Result<(Program<'a, 'q>, StatementFlags, &'q str), SqlError> {
+    /// Like [`Self::prepare_program`], but first reloads the schema if the statement is an integrity check. The outer
+    /// error is a node failure.
+    fn prepare_for_execution<'q>(&self, sql: &'q str) -> Result<Result<PreparedProgram<'a, 'q>, SqlError>, Error> {
+        let prepared = self.prepare_program(sql);
+        if !matches!(&prepared, Ok((_, flags, _)) if flags.has(StatementFlags::CHECKS_INTEGRITY)) {
+            return Ok(prepared);
+        }
+        drop(prepared);
+        // FTS5 would compare the table with the index structure that it cached in an earlier transaction, and report a
+        // false mismatch. A reload disconnects all virtual tables, which discards that cache.
+        self.engine.reload_schema(StatementFlags::SCHEMA)?;
+        Ok(self.prepare_program(sql))
+    }
+
+    /// Prepares the first statement in `sql`.
+    fn prepare_program<'q>(&self, sql: &'q str) -> Result<PreparedProgram<'a, 'q>, SqlError> {
         if let Some((change, tail)) = AlterColumn::parse(sql) {
             return Ok((Program::AlterColumn(change), AlterColumn::FLAGS, tail));
         }

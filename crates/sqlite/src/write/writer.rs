@@ -35,7 +35,7 @@ use protocol::{Position, entry, fault};
 use rusqlite::Connection;
 use sql_syntax::Setting;
 
-use crate::allowlist::{self, AllowedOn};
+use crate::allowlist;
 use crate::disk;
 use crate::error::{self, Error};
 use crate::extensions::FillRandom;
@@ -971,7 +971,7 @@ pub(crate) fn install_callbacks(
     functions::install_functions(connection, &context.callbacks)?;
     hooks::install_update_hook(connection, &context.callbacks);
     savepoints::install(connection, &context.callbacks)?;
-    allowlist::remove_forbidden_modules(connection, AllowedOn::Both);
+    allowlist::remove_forbidden_modules(connection, context.mode().role());
     let shared = Arc::clone(context);
     connection
         .authorizer(Some(move |action: rusqlite::hooks::AuthContext<'_>| {
