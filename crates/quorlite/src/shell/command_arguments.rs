@@ -10,6 +10,18 @@ pub fn require_argument<'a>(argument: &'a str, what: &str) -> Result<&'a str, Cl
     Ok(argument)
 }
 
+/// Fails if `argument` starts with an option, such as `--data-only` or `-x`. Many commands of `sqlite3` have options,
+/// which must not be mistaken for the name of a file or table.
+pub fn reject_option(argument: &str) -> Result<(), ClientError> {
+    let word = argument.split_whitespace().next().unwrap_or_default();
+    if word.starts_with('-') && word.trim_start_matches('-').starts_with(char::is_alphabetic) {
+        return Err(ClientError::Usage(format!(
+            "unsupported option {word}; enter .help for the command's arguments, and quote a name that starts with a dash"
+        )));
+    }
+    Ok(())
+}
+
 /// Splits `text` into its first word and the rest. A word can contain spaces if they are quoted or escaped with a
 /// backslash, as in the paths that tab completion inserts.
 pub fn split_first_word(text: &str) -> (String, &str) {
@@ -34,6 +46,7 @@ pub fn split_first_word(text: &str) -> (String, &str) {
 /// first word, as parsed by [`split_first_word`]. If `argument` is empty, the error is "please specify {what}".
 pub fn parse_path(argument: &str, what: &str) -> Result<String, ClientError> {
     let argument = require_argument(argument, what)?;
+    reject_option(argument)?;
     let is_quoted = argument.starts_with(['"', '\'']) || argument.contains('\\');
     Ok(if is_quoted {
         split_first_word(argument).0

@@ -17,7 +17,9 @@ use crate::output::plan::format_plan;
 use crate::output::renderer::Separators;
 use crate::output::text::{format_on_off, replace_control_chars};
 use crate::output::{OUTPUT_MODE_NAMES, OutputMode};
-use crate::shell::command_arguments::{parse_on_off, parse_path, parse_table_name, require_argument, split_first_word};
+use crate::shell::command_arguments::{
+    parse_on_off, parse_path, parse_table_name, reject_option, require_argument, split_first_word,
+};
 use crate::shell::query::{query_plan, query_rows_at_level};
 use crate::shell::script::{self, LineReader};
 use crate::shell::session::{CONSISTENCY_LEVELS, InputSource, Session, print_and_flush};
@@ -442,8 +444,11 @@ fn show_schema(session: &mut Session, argument: &str) -> Result<(), ClientError>
     if argument.is_empty() {
         return print_schema_definitions(session, "1");
     }
+    reject_option(argument)?;
     let table = syntax::quote_literal(parse_table_name(argument).as_deref().unwrap_or(argument));
-    print_schema_definitions(session, &format!("tbl_name = {table} COLLATE NOCASE"))
+    // As in `sqlite3`, the argument can be a LIKE pattern, but an underscore alone does not make it one.
+    let condition = format!("(tbl_name = {table} COLLATE NOCASE OR instr({table}, '%') AND tbl_name LIKE {table})");
+    print_schema_definitions(session, &condition)
 }
 
 /// Prints the schema definitions that match the SQL `condition`, as a script that recreates them. Tables that SQLite
@@ -678,9 +683,12 @@ fn configure_mode(session: &mut Session, argument: &str) -> Result<(), ClientErr
             OUTPUT_MODE_NAMES.join(", ")
         ))
     };
-    session.settings.mode = OutputMode::parse(argument).ok_or_else(invalid)?;
+    // In `sqlite3`, `tabs` is `list` with another separator. Unlike `tsv`, it neither quotes values nor prints a header.
+    let is_tabs = argument.eq_ignore_ascii_case("tabs");
+    session.settings.mode = OutputMode::parse(if is_tabs { "list" } else { argument }).ok_or_else(invalid)?;
     session.settings.is_mode_selected = true;
     session.settings.separators = Separators::default();
+    session.settings.separators.column = is_tabs.then(|| "\t".to_owned());
     Ok(())
 }
 

@@ -23,7 +23,7 @@ use crate::output::export::{INFINITIES, MISSING_VALUE_MARKERS};
 use crate::output::renderer::LIST_SEPARATOR;
 use crate::output::text::format_row_count;
 use crate::results::{self, CellValue, ResultSink, ResultSummary};
-use crate::shell::command_arguments::{require_argument, split_first_word};
+use crate::shell::command_arguments::{reject_option, require_argument, split_first_word};
 use crate::shell::import::source::{Field, ImportFile, RowReader};
 use crate::shell::query::{make_json_body, query_rows};
 use crate::shell::session::Session;
@@ -45,13 +45,22 @@ const STAGED_BATCH_BYTES: usize = 8 * 1024 * 1024;
 
 /// Runs `.import FILE TABLE [NULL]`. The optional third argument is the text that represents NULL in the file.
 pub fn import_file(session: &mut Session, argument: &str) -> Result<(), ClientError> {
-    let (path, rest) = split_first_word(require_argument(argument, "a file and a table")?);
+    let after_csv_option = argument.strip_prefix("--csv ").map(str::trim_start);
+    let argument = require_argument(after_csv_option.unwrap_or(argument), "a file and a table")?;
+    reject_option(argument)?;
+    let (path, rest) = split_first_word(argument);
+    reject_option(rest)?;
     let (table, null) = split_first_word(rest);
+    // The text for NULL can start with one dash, as in `-inf`.
+    if null.starts_with("--") {
+        reject_option(null)?;
+    }
     let table = table.as_str();
     require_argument(table, "the table to import into")?;
     session.check_input_is_not_script(&path)?;
     let list_separator = (session.settings.mode == OutputMode::List).then_some(LIST_SEPARATOR);
-    let separator = session.settings.separators.column.as_deref().or(list_separator);
+    let selected_separator = session.settings.separators.column.as_deref().or(list_separator);
+    let separator = after_csv_option.and(Some(",")).or(selected_separator);
     let source = ImportFile::new(&path, Some(null).filter(|null| !null.is_empty()), separator)?;
     for staging_table in fetch_staging_tables(session, RequestTimeout::Default)?
         .iter()

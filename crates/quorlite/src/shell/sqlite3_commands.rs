@@ -39,6 +39,8 @@ enum ConnectionOption {
     /// The server is always in defensive mode, but lets a dump restore virtual tables, which is why dumps turn the
     /// option off. Both values are therefore accepted.
     Defensive,
+    /// The option is always on. As with `PRAGMA trusted_schema`, turning it off is accepted and has no effect.
+    TrustedSchema,
 }
 
 const CONNECTION_OPTIONS: &[(&str, ConnectionOption)] = &[
@@ -51,7 +53,7 @@ const CONNECTION_OPTIONS: &[(&str, ConnectionOption)] = &[
     ("legacy_alter_table", ConnectionOption::Pragma("legacy_alter_table")),
     ("load_extension", ConnectionOption::Fixed(false)),
     ("reset_database", ConnectionOption::Fixed(false)),
-    ("trusted_schema", ConnectionOption::Fixed(true)),
+    ("trusted_schema", ConnectionOption::TrustedSchema),
     ("writable_schema", ConnectionOption::Fixed(false)),
 ];
 
@@ -75,6 +77,7 @@ pub fn configure_connection(session: &mut Session, argument: &str) -> Result<(),
             }
             ConnectionOption::Fixed(is_on) => is_on,
             ConnectionOption::Defensive => value.unwrap_or(true),
+            ConnectionOption::TrustedSchema => true,
         };
         lines.push(format!("{name:>19} {}\n", format_on_off(is_on)));
     }

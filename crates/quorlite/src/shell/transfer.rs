@@ -15,13 +15,17 @@ use crate::output::renderer::Renderer;
 use crate::output::text::format_row_count;
 use crate::recovery::RestoreFile;
 use crate::results::{self, CellValue, ResultSink, ResultSummary};
-use crate::shell::command_arguments::{parse_path, parse_table_name, require_argument, split_first_word};
+use crate::shell::command_arguments::{
+    parse_path, parse_table_name, reject_option, require_argument, split_first_word,
+};
 use crate::shell::query::{make_json_body, query_rows};
 use crate::shell::session::Session;
 use crate::syntax;
 
 /// Backs up the database to a file.
 pub fn backup_database(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    // In `sqlite3`, the name of a database can precede the file. It must not become part of the file's name.
+    let argument = argument.strip_prefix("main ").map_or(argument, str::trim_start);
     let path = parse_path(argument, "an output file for the backup")?;
     download_to_file(&session.client, "db/backup", Path::new(&path))?;
     session.print("backup file written successfully")
@@ -37,6 +41,7 @@ pub fn dump_database(session: &mut Session, argument: &str) -> Result<(), Client
         read_complete_backup(response, |chunk| Ok(out.write_all(chunk)?))?;
         return out.flush().map_err(ClientError::Output);
     }
+    reject_option(argument)?;
     let (file, tables) = split_first_word(argument);
     check_file_is_not_table(session, &file)?;
     if !tables.is_empty() {

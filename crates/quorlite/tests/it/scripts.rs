@@ -305,6 +305,7 @@ fn sqlite3_commands_print_what_sqlite3_prints() {
         (".separator ;\nROW\n.mode list\nROW", "1;;x;y\n1||x;y\n"),
         (".separator \"\\t\" ' '\n.nullvalue -\nROW", "1\t-\tx;y "),
         (".mode csv\n.headers no\n.separator ;\nROW", "1;;\"x;y\"\n"),
+        (".mode tabs\nROW\n.mode list\nROW", "1\t\tx;y\n1||x;y\n"),
         (".mode quote\n.separator ::\nROW", "1::NULL::'x;y'\n"),
         (
             r#".print a   "b  \"c" 'd\n' e\n\101 it's done;"#,
@@ -361,4 +362,38 @@ fn import_uses_the_selected_separator() {
     let script = format!(".separator :\n.import {file} t\nSELECT \"b,c\", a FROM t;");
     let (code, stdout, stderr) = run_script(node.shell_command(&[]), script);
     assert!(code == 0 && stdout.ends_with("\nx,y:1\n"), "{stdout}{stderr}");
+}
+
+#[test]
+fn options_of_sqlite3_are_not_mistaken_for_names() {
+    let node = Node::start();
+    let file = node.write_file("rows.txt", "a|b,c\n1|x,y\n");
+    let script = format!(".mode list\n.import --csv {file} t\nSELECT c, \"a|b\" FROM t;");
+    let (code, stdout, stderr) = run_script(node.shell_command(&[]), script);
+    assert!(code == 0 && stdout.ends_with("\ny|1|x\n"), "{stdout}{stderr}");
+    for command in [
+        ".dump --data-only t",
+        ".backup --async copy.db",
+        ".once -x",
+        ".schema --indent",
+        ".import --csv --skip 1 FILE t",
+        ".import FILE t --skip 1",
+    ] {
+        let (code, _, stderr) = run_script(node.shell_command(&[]), command.replace("FILE", &file));
+        assert!(
+            code == 1 && stderr.contains("unsupported option -"),
+            "{command}: {stderr}"
+        );
+    }
+}
+
+#[test]
+fn commands_accept_the_arguments_of_sqlite3() {
+    let node = start_node_with_user_table();
+    let backup = node.write_file("copy.db", "");
+    let script = format!(".dbconfig trusted_schema off\n.backup main {backup}\n.schema Us%\n");
+    let (code, stdout, stderr) = run_script(node.shell_command(&[]), script);
+    assert!(code == 0 && stdout.contains("trusted_schema on\n"), "{stdout}{stderr}");
+    assert_eq!(stdout.matches("CREATE TABLE").count(), 1, "{stdout}");
+    assert!(std::fs::read(backup).unwrap().starts_with(b"SQLite format 3"));
 }
