@@ -35,6 +35,7 @@ pub mod lineage;
 pub mod publisher;
 pub mod recovery_hints;
 mod replica;
+mod settings;
 pub mod staging;
 pub mod state_hash;
 mod status;

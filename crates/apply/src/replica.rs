@@ -6,7 +6,6 @@
 use std::path::Path;
 
 use bytes::Bytes;
-use prost::Message;
 use protocol::Position;
 use protocol::entry::{ClusterSettings, SettingsChange};
 use protocol::history::{RestoreRecord, Timeline};
@@ -16,6 +15,7 @@ use sqlite::{DatabaseOptions, DatabaseWriter, Error};
 use crate::entry::Entry;
 use crate::idempotency::{IdempotencyKeys, KeyLookup, KnownKeys};
 use crate::lineage;
+use crate::settings::encode_settings;
 
 /// The state as of the last entry that was applied and published.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -175,7 +175,7 @@ impl ReplicaDatabase {
             ..restore.timeline
         };
         lineage::begin_restore(settings.lineage.get_or_insert_default(), timeline, entry.position);
-        state.settings = settings.encode_to_vec().into();
+        state.settings = encode_settings(&settings, &state.settings);
     }
 
     /// Ends the open timeline if `entry` begins a new term. A term begins with a blank entry, or with the membership
@@ -186,12 +186,13 @@ impl ReplicaDatabase {
             && let Some(lineage) = &mut settings.lineage
             && lineage::end_timeline(lineage, entry.position)
         {
-            state.settings = settings.encode_to_vec().into();
+            state.settings = encode_settings(&settings, &state.settings);
         }
     }
 
     fn store_settings(&mut self, settings: &ClusterSettings) -> Result<WriteReply, Error> {
-        self.writer.state_mut().settings = settings.encode_to_vec().into();
+        let state = self.writer.state_mut();
+        state.settings = encode_settings(settings, &state.settings);
         self.writer.set_foreign_key_enforcement(settings.foreign_keys)?;
         Ok(WriteReply::default())
     }

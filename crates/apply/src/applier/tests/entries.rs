@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use prost::Message;
 use protocol::entry::{ClusterSettings, Command, CommandAction, ExtensionId, SettingsChange};
+use protocol::history::{Lineage, Timeline};
 
 use super::{Entry, EntryBody, Fixture, Position, first_statement_error, make_execute_request, make_write_entry};
 
@@ -82,6 +84,59 @@ fn membership_and_settings_are_stored_and_survive_a_restart() {
     };
     fixture.applier().apply(&[settings_entry(3, other)]).unwrap();
     assert_eq!(fixture.applier().applied().settings, Some(settings));
+}
+
+/// Encodes settings as a release would that has a new field in the settings, in the lineage and in each timeline.
+fn encode_with_unknown_fields(foreign_keys: bool, end_index: Option<u64>) -> Bytes {
+    const UNKNOWN_FIELD: [u8; 3] = [0xc0, 0x3e, 0x01];
+    let extend = |known: Vec<u8>| [&known[..], &UNKNOWN_FIELD].concat();
+    let timeline = Timeline {
+        id: 7,
+        term: 2,
+        ..Timeline::default()
+    };
+    let mut lineage = Vec::new();
+    prost::encoding::bytes::encode(1, &extend(timeline.encode_to_vec()), &mut lineage);
+    let end = Lineage {
+        end_index,
+        ..Lineage::default()
+    };
+    lineage.extend(end.encode_to_vec());
+    let known = ClusterSettings {
+        foreign_keys,
+        ..ClusterSettings::default()
+    };
+    let mut settings = known.encode_to_vec();
+    prost::encoding::bytes::encode(7, &extend(lineage), &mut settings);
+    extend(settings).into()
+}
+
+#[test]
+fn unknown_settings_survive_elections_and_changes() {
+    let mut fixture = Fixture::new();
+    let writer = &mut fixture.applier().database.writer;
+    writer.begin().unwrap();
+    writer.state_mut().settings = encode_with_unknown_fields(false, None);
+    writer.commit().unwrap();
+    fixture.reopen();
+
+    let change = CommandAction::ChangeSettings(SettingsChange {
+        foreign_keys: Some(true),
+        ..SettingsChange::default()
+    });
+    for (entry, expected) in [
+        (
+            entry_at(1, EntryBody::Blank),
+            encode_with_unknown_fields(false, Some(0)),
+        ),
+        (
+            entry_at(2, EntryBody::Command(Arc::new(Command::new(Some(change))))),
+            encode_with_unknown_fields(true, Some(0)),
+        ),
+    ] {
+        fixture.applier().apply(&[entry]).unwrap();
+        assert_eq!(fixture.applier().database.writer.committed().settings, expected);
+    }
 }
 
 #[test]
