@@ -1,6 +1,7 @@
 //! Small utilities that any crate may use. Sharing them makes the server and the command-line tools accept the same
 //! syntax and report errors in the same way. For calendar dates, use `chrono` directly.
 
+pub mod certificate_time;
 pub mod cli_docs;
 pub mod config_file;
 pub mod duration;
@@ -9,6 +10,8 @@ pub mod state_file;
 
 use std::error::Error;
 use std::time::Duration;
+
+use crate::certificate_time::replace_unix_times;
 
 #[cfg(test)]
 mod tests;
@@ -60,7 +63,7 @@ pub fn closest_match<'c>(name: &str, candidates: impl IntoIterator<Item = &'c st
 /// Formats an error followed by all of its causes, e.g. `could not open log: permission denied`.
 pub fn error_chain(error: &dyn Error) -> String {
     let causes = std::iter::successors(error.source(), |&cause| cause.source());
-    causes.fold(error.to_string(), |text, cause| format!("{text}: {cause}"))
+    replace_unix_times(causes.fold(error.to_string(), |text, cause| format!("{text}: {cause}")))
 }
 
 /// Formats the innermost cause of an error on one line, e.g. `connection refused`.
@@ -68,5 +71,5 @@ pub fn root_cause(mut error: &dyn Error) -> String {
     while let Some(cause) = error.source() {
         error = cause;
     }
-    error.to_string().lines().collect::<Vec<_>>().join(" ")
+    replace_unix_times(error.to_string().lines().collect::<Vec<_>>().join(" "))
 }

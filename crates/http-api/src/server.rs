@@ -504,7 +504,7 @@ async fn serve_tls_connection(
             }
         }
         Ok(None) => {}
-        Err(error) => tracing::debug!(%client, %error, "could not complete TLS handshake"),
+        Err(error) => tracing::debug!(%client, error = common::error_chain(&error), "could not complete TLS handshake"),
     }
 }
 

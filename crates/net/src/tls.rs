@@ -21,6 +21,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use std::{fmt, io};
 
+use common::certificate_time::{format_unix_time, replace_unix_times};
 use parking_lot::Mutex;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{ResolvesClientCert, verify_server_cert_signed_by_trust_anchor, verify_server_name};
@@ -247,7 +248,7 @@ impl Acceptor {
     /// Returns when the certificate that the next handshake would present expires, in seconds since the Unix epoch.
     /// Returns `None` if that is unknown, e.g. for an X.509 version 1 certificate.
     pub fn certificate_expires_at_s(&self) -> Option<u64> {
-        Some(expires_at_s(&self.certificate.reload_if_changed())).filter(|at| *at != u64::MAX)
+        expires_at_s(self.certificate.reload_if_changed().cert.first()?)
     }
 }
 
@@ -372,6 +373,9 @@ pub(crate) fn classify_tls_error(error: io::Error) -> ConnectionError {
             };
             ConnectionError::Tls(io::Error::new(error.kind(), text))
         }
+        Some(rustls::Error::InvalidCertificate(
+            CertificateError::ExpiredContext { .. } | CertificateError::NotValidYetContext { .. },
+        )) => ConnectionError::Tls(io::Error::new(error.kind(), replace_unix_times(error.to_string()))),
         Some(_) => ConnectionError::Tls(error),
     }
 }
@@ -535,8 +539,9 @@ struct LoadedCertificate {
     last_warning: Option<Instant>,
 }
 
-/// File metadata that changes when the file is written or replaced: inode, length, and modification time in seconds and
-/// nanoseconds.
+/// File metadata that changes when the file is written or replaced: inode, length, and status change time in seconds and
+/// nanoseconds. Unlike the modification time, that time also changes when a file becomes readable, e.g. when `tar` sets
+/// the owner of a certificate that it has extracted.
 type FileVersion = (u64, u64, i64, i64);
 
 impl Certificate {
@@ -588,14 +593,18 @@ impl Certificate {
             }
         }
         let is_due = |last: Instant| last.elapsed() >= EXPIRY_WARNING_INTERVAL;
-        if current.last_warning.is_none_or(is_due) {
-            let now = UnixTime::now().as_secs();
-            let remaining = Duration::from_secs(expires_at_s(&current.pair).saturating_sub(now));
-            if remaining < EXPIRY_WARNING_THRESHOLD {
-                let days = remaining.as_secs() / (24 * 60 * 60);
-                warn!(cert = %self.cert.display(), days, "certificate expires soon; renew it");
-                current.last_warning = Some(Instant::now());
+        if current.last_warning.is_none_or(is_due)
+            && let Some(expiry_s) = current.pair.cert.first().and_then(expires_at_s)
+            && let now_s = UnixTime::now().as_secs()
+            && expiry_s < now_s + EXPIRY_WARNING_THRESHOLD.as_secs()
+        {
+            let (cert, valid_until) = (self.cert.display(), format_unix_time(expiry_s));
+            if expiry_s < now_s {
+                warn!(%cert, %valid_until, "certificate has expired; renew it");
+            } else {
+                warn!(%cert, %valid_until, "certificate expires soon; renew it");
             }
+            current.last_warning = Some(Instant::now());
         }
         Arc::clone(&current.pair)
     }
@@ -617,25 +626,19 @@ impl ResolvesClientCert for Certificate {
     }
 }
 
-/// Returns a certificate's expiry time in seconds since the Unix epoch, or `u64::MAX` if it cannot be determined.
+/// Returns a certificate's expiry time in seconds since the Unix epoch, or `None` if it cannot be determined.
 ///
 /// rustls has no accessor for the expiry time, but includes it in the error for an expired certificate. This function
 /// therefore verifies the certificate as of the latest possible time, and reads the expiry time from the resulting
 /// error.
-pub(crate) fn expires_at_s(pair: &CertifiedKey) -> u64 {
+pub fn expires_at_s(certificate: &CertificateDer<'_>) -> Option<u64> {
     let end_of_time = UnixTime::since_unix_epoch(Duration::from_secs(u64::MAX));
-    let result = pair
-        .end_entity_cert()
-        .and_then(ParsedCertificate::try_from)
-        .and_then(|parsed| {
-            let no_roots = RootCertStore::empty();
-            verify_server_cert_signed_by_trust_anchor(&parsed, &no_roots, &[], end_of_time, &[])
-        });
-    match result {
+    let parsed = ParsedCertificate::try_from(certificate).ok()?;
+    match verify_server_cert_signed_by_trust_anchor(&parsed, &RootCertStore::empty(), &[], end_of_time, &[]) {
         Err(rustls::Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. })) => {
-            not_after.as_secs()
+            Some(not_after.as_secs())
         }
-        Ok(()) | Err(_) => u64::MAX,
+        Ok(()) | Err(_) => None,
     }
 }
 
@@ -645,11 +648,11 @@ fn file_versions(cert: &Path, key: &Path) -> Option<[FileVersion; 2]> {
 
 fn file_version(path: &Path) -> Option<FileVersion> {
     let file = std::fs::metadata(path).ok()?;
-    Some((file.ino(), file.len(), file.mtime(), file.mtime_nsec()))
+    Some((file.ino(), file.len(), file.ctime(), file.ctime_nsec()))
 }
 
-/// Reads a certificate chain and its private key.
-pub(crate) fn read_cert_and_key(cert: &Path, key: &Path) -> Result<Arc<CertifiedKey>, Error> {
+/// Reads a certificate chain and its private key. Fails unless they match.
+pub fn read_cert_and_key(cert: &Path, key: &Path) -> Result<Arc<CertifiedKey>, Error> {
     let chain = read_certificates(cert)?;
     let missing = |_| Error::Missing {
         path: key.to_owned(),
@@ -687,7 +690,7 @@ fn check_keys_match(pair: &CertifiedKey) -> Result<(), rustls::Error> {
 }
 
 /// Reads all certificates in a file. Fails if there are none.
-fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
+pub fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
     let text = read_file(path)?;
     let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
     certificates

@@ -1,12 +1,15 @@
 //! Tests frames over TLS, certificate handling, and connections where only one side uses TLS.
 
 use std::path::Path;
+use std::time::Duration;
 
 use bytes::Bytes;
 use metrics::Registry;
 use proptest::collection::vec;
 use proptest::prelude::{Just, any, prop_oneof, proptest};
 use rcgen::{BasicConstraints, CertificateParams, DistinguishedName, DnType, IsCa, KeyPair};
+use rustls::CertificateError;
+use rustls::pki_types::UnixTime;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Handle;
@@ -91,9 +94,37 @@ fn certificate_expiry_is_parsed() {
         for (year, expires_at_s) in [(2033, 1_988_150_400), (2100, 4_102_444_800)] {
             params.not_after = rcgen::date_time_ymd(year, 1, 1);
             std::fs::write(&cert, params.self_signed(&pair).unwrap().pem()).unwrap();
-            let found = tls::expires_at_s(&tls::read_cert_and_key(&cert, &key).unwrap());
-            assert_eq!(found, expires_at_s, "{year}");
+            let found = tls::expires_at_s(&tls::read_cert_and_key(&cert, &key).unwrap().cert[0]);
+            assert_eq!(found, Some(expires_at_s), "{year}");
         }
+    }
+}
+
+#[test]
+fn validity_errors_show_dates() {
+    let at = |time_s| UnixTime::since_unix_epoch(Duration::from_secs(time_s));
+    let (time, limit) = (at(1_988_150_400), at(1_956_528_000));
+    for (cause, expected) in [
+        (
+            CertificateError::ExpiredContext { time, not_after: limit },
+            "certificate expired: not valid after 2032-01-01T00:00:00Z, and the current time is 2033-01-01T00:00:00Z",
+        ),
+        (
+            CertificateError::NotValidYetContext {
+                time: limit,
+                not_before: time,
+            },
+            "not valid before 2033-01-01T00:00:00Z, and the current time is 2032-01-01T00:00:00Z",
+        ),
+    ] {
+        let error = std::io::Error::other(rustls::Error::from(cause));
+        // The shell and the proxy use `root_cause`. CDC and discovery use `error_chain`.
+        let messages = [
+            common::root_cause(&error),
+            common::error_chain(&error),
+            tls::classify_tls_error(error).to_string(),
+        ];
+        assert!(messages.iter().all(|text| text.ends_with(expected)), "{messages:?}");
     }
 }
 
