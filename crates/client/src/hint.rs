@@ -5,8 +5,11 @@ const RAFT_PORT_HINT: &str = "check that this is the node's HTTP port (4001 by d
 /// What to do after a response with status 401 and no explanation.
 pub const CREDENTIALS_HINT: &str = "the credentials are missing or wrong; use --user or --token-file";
 
+/// Part of rustls's message for a server whose certificate has expired.
+const EXPIRED_CERTIFICATE: &str = "invalid peer certificate: certificate expired";
+
 /// Parts of error messages, and their hints. reqwest does not expose the types of TLS and protocol errors.
-const HINTS: [(&str, &str); 9] = [
+const HINTS: [(&str, &str); 11] = [
     (
         "Connection refused",
         "check that quorlited is running, and that the address is correct",
@@ -31,6 +34,8 @@ const HINTS: [(&str, &str); 9] = [
         "CertificateRequired",
         "the server requires mutual TLS; use --client-cert and --client-key",
     ),
+    (EXPIRED_CERTIFICATE, "renew the server's certificate"),
+    ("CertificateExpired", "renew the certificate that --client-cert names"),
     // The Raft port closes a connection that does not start with its handshake.
     ("Connection reset", RAFT_PORT_HINT),
     ("connection closed before message completed", RAFT_PORT_HINT),
@@ -49,6 +54,11 @@ const TLS_ERRORS: [&str; 4] = [
 /// certificate or the client's TLS settings are wrong.
 pub fn is_tls_error(reason: &str) -> bool {
     TLS_ERRORS.iter().any(|symptom| reason.contains(symptom))
+}
+
+/// Returns whether the error message `reason` reports that the server's certificate has expired.
+pub fn is_expired_certificate_error(reason: &str) -> bool {
+    reason.contains(EXPIRED_CERTIFICATE)
 }
 
 /// Appends the likely cause, if one is known, to the error message `reason`. Use this only for a node that has not

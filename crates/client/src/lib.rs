@@ -12,7 +12,7 @@ mod retry;
 mod settings;
 mod timeout;
 
-pub use crate::hint::{CREDENTIALS_HINT, add_connection_hint, is_tls_error};
+pub use crate::hint::{CREDENTIALS_HINT, add_connection_hint, is_expired_certificate_error, is_tls_error};
 pub use crate::nodes::{MEMBERS_PATH, Member, NodePool, parse_members};
 pub use crate::retry::{
     ATTEMPT_HEADER, AttemptFailure, KEY_SINCE_HEADER, NEXT_STEP_HEADER, NextStep, Retry, RetryPolicy, TransportError,

@@ -7,7 +7,7 @@
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 
-use client::is_tls_error;
+use client::{is_expired_certificate_error, is_tls_error};
 use serde::{Deserialize, Serialize};
 
 use crate::arguments::ConnectionArguments;
@@ -76,6 +76,10 @@ pub fn main(arguments: &DoctorArguments) -> ExitCode {
 fn fetch_and_print_report(arguments: &DoctorArguments) -> anyhow::Result<Health> {
     let client = ApiClient::new(arguments.connection.resolve()?)?;
     let report = match HealthReport::fetch(&client) {
+        // The node cannot report this problem itself, because no connection to it succeeds.
+        Err(ClientError::Connect(reason)) if is_expired_certificate_error(&reason) => {
+            HealthReport::from_problems(vec![Problem::expired_certificate(client.host(), reason)])
+        }
         Err(ClientError::Connect(reason) | ClientError::ConnectionLost(reason)) if is_tls_error(&reason) => {
             anyhow::bail!("TLS handshake failed: {reason}")
         }
@@ -150,6 +154,18 @@ impl HealthReport {
 }
 
 impl Problem {
+    fn expired_certificate(node: String, description: String) -> Self {
+        Self {
+            name: "certificate_expired".to_owned(),
+            severity: Health::Critical,
+            node,
+            summary: "TLS certificate has expired".to_owned(),
+            description,
+            remedy: "replace the certificate, e.g. with `quorlited cert`; no restart is needed".to_owned(),
+            ..Self::default()
+        }
+    }
+
     fn unreachable(node: String, description: String) -> Self {
         Self {
             name: "node_unreachable".to_owned(),

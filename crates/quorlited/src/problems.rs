@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use auth::AccessControl;
 use backup::status::BackupStatus;
+use common::certificate_time::format_unix_time;
 use common::duration::format_duration;
 use net::{TcpTransport, tls};
 use store::Node;
@@ -101,15 +102,17 @@ impl ProcessChecks {
             let Some(expires_at_s) = acceptor.certificate_expires_at_s() else {
                 continue;
             };
-            let description = match Duration::from_secs(expires_at_s).checked_sub(now) {
+            let (kind, state) = match Duration::from_secs(expires_at_s).checked_sub(now) {
                 Some(left) if left >= CERTIFICATE_WARNING_TIME => continue,
-                Some(left) => format!(
-                    "the certificate of the {port} port expires in {} hours",
-                    left.as_secs() / 3600
+                Some(left) => (
+                    ProblemKind::CertificateExpiring,
+                    format!("expires in {} hours", left.as_secs() / 3600),
                 ),
-                None => format!("the certificate of the {port} port has expired"),
+                None => (ProblemKind::CertificateExpired, "has expired".to_owned()),
             };
-            findings.push(Finding::new(ProblemKind::CertificateExpiring, description).with_subject(*port));
+            let expiry = format_unix_time(expires_at_s);
+            let description = format!("the certificate of the {port} port {state} (not valid after {expiry})");
+            findings.push(Finding::new(kind, description).with_subject(*port));
         }
         findings
     }

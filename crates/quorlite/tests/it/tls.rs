@@ -19,26 +19,35 @@ struct Proxy {
     _runtime: tokio::runtime::Runtime,
 }
 
-fn sign_certificate(issuer: &CertifiedIssuer<'_, KeyPair>, name: &str) -> (CertificateDer<'static>, KeyPair, String) {
+const DISTANT_YEAR: i32 = 4000;
+
+fn sign_certificate(
+    issuer: &CertifiedIssuer<'_, KeyPair>,
+    name: &str,
+    expiry_year: i32,
+) -> (CertificateDer<'static>, KeyPair, String) {
     let key = KeyPair::generate().unwrap();
-    let certificate = CertificateParams::new(vec![name.to_owned()])
-        .unwrap()
-        .signed_by(&key, issuer)
-        .unwrap();
+    let mut params = CertificateParams::new(vec![name.to_owned()]).unwrap();
+    params.not_after = rcgen::date_time_ymd(expiry_year, 1, 1);
+    let certificate = params.signed_by(&key, issuer).unwrap();
     (certificate.der().clone(), key, certificate.pem())
 }
 
 impl Proxy {
-    #[expect(deprecated, reason = "the whole workspace uses ring; see client/options.rs")]
     fn start(node: &Node) -> Proxy {
+        Self::start_with_expiry(node, DISTANT_YEAR)
+    }
+
+    #[expect(deprecated, reason = "the whole workspace uses ring; see client/options.rs")]
+    fn start_with_expiry(node: &Node, expiry_year: i32) -> Proxy {
         let mut authority = CertificateParams::new(Vec::new()).unwrap();
         authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let authority = CertifiedIssuer::self_signed(authority, KeyPair::generate().unwrap()).unwrap();
         node.write_file("ca.pem", authority.pem());
-        let (_, client_key, client) = sign_certificate(&authority, "client");
+        let (_, client_key, client) = sign_certificate(&authority, "client", DISTANT_YEAR);
         node.write_file("client.pem", client);
         node.write_file("client.key", client_key.serialize_pem());
-        let (server, server_key, _) = sign_certificate(&authority, "localhost");
+        let (server, server_key, _) = sign_certificate(&authority, "localhost", expiry_year);
         let mut roots = RootCertStore::empty();
         roots.add(authority.der().clone()).unwrap();
         let provider = Arc::new(tokio_rustls::rustls::crypto::ring::default_provider());
@@ -140,6 +149,24 @@ fn doctor_does_not_report_a_tls_error_as_an_unreachable_node() {
             "{line}: {printed}"
         );
     }
+}
+
+#[test]
+fn doctor_reports_an_expired_certificate_as_critical() {
+    let node = Node::start();
+    let proxy = Proxy::start_with_expiry(&node, 2000);
+    let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
+    let url = format!("https://localhost:{}", proxy.port);
+    let output = command
+        .args(["doctor", &url, "-c", &node.path("ca.pem")])
+        .output()
+        .unwrap();
+    let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert_eq!(output.status.code(), Some(2), "{printed}");
+    assert!(
+        printed.contains("certificate_expired") && printed.contains("not valid after 2000-01-01T00:00:00Z"),
+        "{printed}"
+    );
 }
 
 #[test]

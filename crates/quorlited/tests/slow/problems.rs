@@ -4,7 +4,7 @@
 //! The scenarios mostly wait, so they run concurrently.
 
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use fake_bucket::{Fault, TestBucket};
 use futures_util::FutureExt;
@@ -26,6 +26,8 @@ use crate::support::server::{Addresses, TestServer, temp_data_dir, write_users_f
 const PROBLEM_TIMEOUT: Duration = Duration::from_secs(90);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+const DAY: Duration = Duration::from_hours(24);
 
 /// Must never appear in a problem, or in the log line about a problem.
 const SECRET: &str = "hunter2";
@@ -62,7 +64,8 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
     (ProblemKind::CdcChangesDropped, |it| drop_changes(it).boxed_local()),
     (ProblemKind::DiscoveryFailing, |it| hang_consul(it).boxed_local()),
     (ProblemKind::UsersFileInvalid, |it| break_users_file(it).boxed_local()),
-    (ProblemKind::CertificateExpiring, |it| expire_certificate(it).boxed_local()),
+    (ProblemKind::CertificateExpiring, |it| expire_certificate(it, SystemTime::now() + DAY, "raft port expires in 23 hours").boxed_local()),
+    (ProblemKind::CertificateExpired, |it| expire_certificate(it, UNIX_EPOCH + 10_957 * DAY, "has expired (not valid after 2000-01-01T00:00:00Z)").boxed_local()),
 ];
 
 /// The kind of problem that a scenario causes.
@@ -515,13 +518,13 @@ async fn break_users_file(expected: Expected) {
     expected.assert_disappears(&node).await;
 }
 
-async fn expire_certificate(expected: Expected) {
+async fn expire_certificate(expected: Expected, not_after: SystemTime, description: &str) {
     let (temp_dir, dir) = temp_data_dir();
     let key = KeyPair::generate().unwrap();
     let key_path = temp_dir.path().join("node.key");
     let certificate_path = temp_dir.path().join("node.pem");
     std::fs::write(&key_path, key.serialize_pem()).unwrap();
-    write_certificate(&certificate_path, &key, Duration::from_secs(24 * 3600));
+    write_certificate(&certificate_path, &key, not_after);
     let args = [
         "-node-cert",
         certificate_path.to_str().unwrap(),
@@ -530,13 +533,13 @@ async fn expire_certificate(expected: Expected) {
         "-node-no-verify",
     ];
     let node = TestServer::start(&dir, &args).await;
-    expected.assert_appears(&node, "raft port expires in 23 hours").await;
-    write_certificate(&certificate_path, &key, Duration::from_secs(365 * 24 * 3600));
+    expected.assert_appears(&node, description).await;
+    write_certificate(&certificate_path, &key, SystemTime::now() + 365 * DAY);
     expected.assert_disappears(&node).await;
 }
 
-fn write_certificate(path: &Path, key: &KeyPair, lifetime: Duration) {
+fn write_certificate(path: &Path, key: &KeyPair, not_after: SystemTime) {
     let mut params = CertificateParams::default();
-    params.not_after = (std::time::SystemTime::now() + lifetime).into();
+    params.not_after = not_after.into();
     std::fs::write(path, params.self_signed(key).unwrap().pem()).unwrap();
 }

@@ -88,6 +88,10 @@ problem_kinds! {
         "start the other voters, and the node catches up automatically; if they are permanently lost, run `quorlited \
          recover` on the node with the most recent data",
     }
+    CertificateExpired("certificate_expired", Critical, 0) {
+        "TLS certificate has expired",
+        "new connections fail until you replace the certificate, e.g. with `quorlited cert`; no restart is needed",
+    }
     NoLeader("no_leader", Critical, 10) {
         "no leader, so writes are unavailable",
         "start the unreachable voters or repair the network; if most voters are permanently lost, run `quorlited \
