@@ -13,10 +13,14 @@
 //! With `--cluster`, the command writes a directory for each host instead; see [`cluster`].
 
 mod authority;
+mod backup_key;
 mod cluster;
+mod credentials;
 mod files;
 mod host;
+mod renewal;
 mod settings;
+mod summary;
 
 use std::fs;
 use std::io::{self, BufRead, IsTerminal, Write};
@@ -38,10 +42,12 @@ mod tests;
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "The first run also creates a certificate authority (CA) in the directory. Certificates are also valid for
-localhost, and expire after 10 years; the CA does not expire. To add a host or to renew its certificate, run the
-command again with the host's name. The command never replaces a key, a password or a token.
+localhost, and expire after 10 years; the CA does not expire. To add a host, or to renew its certificate without
+--cluster, run the command again with the host's name.
 
-With --cluster, the directory contains:
+With --cluster, every run generates the passwords, tokens and host keys that are missing, renews the certificates that
+are invalid or expire within 90 days, and lists what it has changed. To rotate a secret, delete its file. The CA and the
+backup key are never replaced. The directory contains:
   hosts/HOST/    the files for /etc/quorlite on that host; every run updates them, so do not edit them
   shared/        users.json, and any other files that you add; every run copies them to all hosts' directories
   clients/       the credentials of the users admin, app and monitor, and settings for the shell

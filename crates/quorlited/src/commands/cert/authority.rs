@@ -81,7 +81,10 @@ impl CertificateAuthority {
         let trusted = TrustStore::read(&self.certificate_path)?.verify_for_host(certificate.der(), host.name());
         trusted.map_err(|error| {
             let path = self.certificate_path.display();
-            anyhow!("CA certificate {path} was not created by this command: {error}; choose another directory")
+            anyhow!(
+                "CA certificate {path} was not created by this command, or ca.key belongs to another CA: {error}; \
+                 restore the CA's files, or choose another directory"
+            )
         })?;
         Ok(certificate.pem())
     }
@@ -128,7 +131,10 @@ pub(super) fn load_or_create_key(path: &Path) -> Result<KeyPair> {
 
 pub(super) fn load_key(path: &Path) -> Result<KeyPair> {
     let text = fs::read_to_string(path).map_err(file_error("read", path))?;
-    KeyPair::from_pem(&text).map_err(file_error("parse", path))
+    KeyPair::from_pem(&text).map_err(|error| {
+        let path = path.display();
+        anyhow!("could not parse {path}: {error}; restore the file, or delete it if it is a host's key")
+    })
 }
 
 pub(super) fn generate_key() -> Result<KeyPair> {

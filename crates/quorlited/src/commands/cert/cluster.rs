@@ -14,9 +14,13 @@
 //!
 //! A host that is added later therefore gets the same users and backup settings as the other hosts.
 //!
+//! One rule repairs and rotates: a missing password, token or host key is generated again, and so is a host certificate
+//! that is expiring or unusable. The CA and the backup key are never replaced.
+//!
 //! Invariants:
-//! * No source is replaced, except that hosts are added to `cluster.json`.
+//! * No source is replaced, except that hosts are added to `cluster.json`, and new secrets to `shared/users.json`.
 //! * An output that the operator has edited is not replaced either, because it may contain the only copy of a secret.
+//!   Only `node.pem` is exempt, because a certificate is public.
 //! * A host's directory contains only outputs. Any other file is reported instead of deleted, for the same reason.
 //! * All outputs are prepared and checked before the first is written, so invalid input changes nothing.
 //! * Each file and each new host's directory appears atomically. Repeating an interrupted command completes it.
@@ -26,27 +30,30 @@ use std::ffi::OsString;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, anyhow, ensure};
 use auth::users;
 use ring::digest::{SHA256, digest};
 
 use super::authority::{CertificateAuthority, generate_key, load_key};
+use super::backup_key::check_backup_keys;
+use super::credentials::{ClusterCredentials, USERS_FILE, read_secret, secret_path, write_secret};
 use super::files::{
-    SECRET_MODE, create_directory_atomically, create_private_directory, read_if_exists, staging_path, write_atomically,
+    SECRET_MODE, create_directory_atomically, create_private_directory, list_directory, read_if_exists, staging_path,
+    write_atomically,
 };
 use super::host::{Host, parse_hosts};
-use super::settings::{
-    CLIENT_USERS, ClientUser, ClusterDefinition, SecretKind, format_users_file, validate_users_file,
-};
+use super::renewal::{find_renewal_reason, format_certificate_header, read_authority};
+use super::settings::{CLIENT_USERS, ClusterDefinition, SecretKind, format_users_file};
+use super::summary::Summary;
 use crate::process::file_error;
 
 #[cfg(test)]
 mod tests;
 
 pub(super) const DEFINITION_FILE: &str = "cluster.json";
-const USERS_FILE: &str = "shared/users.json";
 
-/// Contains the SHA-256 of every output that was ever written. An output with any other content has been edited.
+/// Contains the SHA-256 of every output that was ever written. An output with any other content has been edited. Also
+/// contains the hash of every token in `clients`, which identifies the token's entry after its file has been deleted.
 const CHECKSUMS_FILE: &str = ".checksums";
 
 /// The files that differ between hosts.
@@ -55,8 +62,8 @@ const HOST_FILES: [&str; 3] = ["cluster.conf", "node.key", "node.pem"];
 /// Names that a file in `shared` must not have, because it would replace a host's own file or publish the CA's key.
 const RESERVED_NAMES: [&str; 5] = ["ca.key", "ca.pem", "cluster.conf", "node.key", "node.pem"];
 
-/// Creates or updates the cluster in `dir`, and returns a summary. Issues new certificates for `hosts`, which may be new
-/// or existing hosts, and for hosts whose names in `cluster.json` have changed. `port` is the HTTP port.
+/// Creates or updates the cluster in `dir`, and returns a summary. `hosts` are new hosts, or existing hosts with
+/// additional names. `port` is the HTTP port.
 pub(super) fn generate_cluster(dir: &Path, hosts: &[String], port: Option<u16>) -> Result<String> {
     let named_hosts = parse_hosts(hosts)?;
     if !dir.exists() {
@@ -66,34 +73,96 @@ pub(super) fn generate_cluster(dir: &Path, hosts: &[String], port: Option<u16>) 
     }
     let _lock = lock_directory(dir)?;
     let mut definition = read_definition(dir, port)?;
+    let old_host_count = definition.hosts.len();
     definition.add_hosts(&named_hosts)?;
-    let headline = format_headline(dir, &definition);
     // Once a host may have received the CA and the users, missing files must not be replaced with new ones.
-    if !dir.join("hosts").exists() {
+    let is_new = !["hosts", CHECKSUMS_FILE, USERS_FILE]
+        .iter()
+        .any(|name| dir.join(name).exists());
+    if is_new {
         create_sources(dir, &definition)?;
     }
+    let mut summary = Summary::default();
+    let added_hosts = &definition.hosts[if is_new { 0 } else { old_host_count }..];
+    update_files(dir, &definition, added_hosts, &mut summary)?;
 
-    let shared_files = read_shared_files(dir)?;
-    reject_leftover_files(dir, &definition, &shared_files)?;
-    let mut outputs = vec![prepare_clients(dir, &definition)?];
+    let ca_key = dir.join("ca.key");
+    if is_new {
+        summary.add_change(format!(
+            "{}: CA private key; do not copy it to any host",
+            ca_key.display()
+        ));
+    } else if !ca_key.exists() {
+        summary.add_note(format!(
+            "{} is missing; you will need it to issue certificates",
+            ca_key.display()
+        ));
+    }
+    if !added_hosts.is_empty() && definition.hosts.len().is_multiple_of(2) {
+        summary.add_note("an even number of hosts tolerates no more failures than one host fewer".to_owned());
+    }
+    // The headline reveals a mistyped directory or host name.
+    let size = match definition.hosts.len() {
+        1 => "1 host".to_owned(),
+        count => format!("{count} hosts"),
+    };
+    let headline = match Vec::from_iter(added_hosts.iter().map(Host::name)).join(", ") {
+        _ if is_new => format!("created a new cluster with {size}"),
+        added if !added.is_empty() => format!("added {added}; {size}"),
+        _ if summary.has_changes() => format!("updated the cluster; {size}"),
+        _ => format!("nothing changed; {size}"),
+    };
+    Ok(summary.format(headline))
+}
+
+/// Checks the sources, generates what is missing or expiring, and writes all outputs.
+fn update_files(dir: &Path, definition: &ClusterDefinition, added_hosts: &[Host], summary: &mut Summary) -> Result<()> {
+    let host_dirs = definition.hosts.iter().map(|host| host_path(dir, host));
+    let host_dirs = Vec::from_iter(host_dirs.filter(|host_dir| host_dir.exists()));
+    let mut checksums = read_checksums(dir)?;
+    let trusted = read_authority(&dir.join("ca.pem"), &host_dirs, summary)?;
+    let credentials = ClusterCredentials::prepare(dir, &checksums, summary)?;
+    check_backup_keys(&dir.join("shared"), &host_dirs)?;
+    let shared_files = read_shared_files(dir, &credentials.users_file)?;
+    reject_leftover_files(dir, &host_dirs, &shared_files)?;
+
+    let mut outputs = Vec::new();
     for host in &definition.hosts {
+        let name = host.name();
         let mut output = OutputDirectory {
             path: host_path(dir, host),
+            purpose: format!("copy to /etc/quorlite on {name}"),
             files: shared_files.clone(),
         };
         output.add_file("cluster.conf", definition.format_service_settings(host));
-        let is_named = named_hosts.iter().any(|named| named.is_same_host(host));
-        if is_named || !has_matching_certificate(&output.path, host)? {
-            add_certificate(&mut output, dir, host)?;
+        if let Some(reason) = find_renewal_reason(&output.path, host, &trusted)? {
+            let added = add_certificate(&mut output, dir, host);
+            if added_hosts.iter().any(|added| added.is_same_host(host)) {
+                added?;
+            } else {
+                added.map_err(|error| anyhow!("{name} needs a new certificate, because {reason}: {error}"))?;
+                summary.add_change(format!("issued a new certificate for {name}, because {reason}"));
+            }
         }
         outputs.push(output);
     }
+    outputs.push(prepare_clients(dir, definition, &credentials)?);
+    for output in &outputs {
+        output.check_and_describe(dir, &mut checksums, summary)?;
+    }
+    let tokens = credentials
+        .secrets
+        .iter()
+        .filter(|secret| secret.kind == SecretKind::Token);
+    checksums.extend(tokens.map(|token| users::hash_token(&token.value)));
 
-    record_checksums(dir, &outputs)?;
-    write_definition(dir, &definition)?;
+    // The checksums come first, so that the next run may replace whatever an interrupted run has written.
+    let text: String = checksums.into_iter().map(|checksum| checksum + "\n").collect();
+    write_atomically(&dir.join(CHECKSUMS_FILE), text.as_bytes(), SECRET_MODE)?;
+    write_definition(dir, definition)?;
+    credentials.write(dir)?;
     create_private_directory(&dir.join("hosts"))?;
-    outputs.iter().try_for_each(OutputDirectory::write)?;
-    Ok(format_summary(headline, dir, &definition))
+    outputs.iter().try_for_each(OutputDirectory::write)
 }
 
 fn host_path(dir: &Path, host: &Host) -> PathBuf {
@@ -113,7 +182,7 @@ fn read_definition(dir: &Path, port: Option<u16>) -> Result<ClusterDefinition> {
     let Some(text) = read_if_exists(&path)? else {
         ensure!(
             list_directory(dir)?.iter().all(|entry| *entry == staging_path(&path)),
-            "{} is not empty and contains no {DEFINITION_FILE}; choose a new directory",
+            "{} is not empty and contains no {DEFINITION_FILE}; restore that file, or choose a new directory",
             dir.display()
         );
         return Ok(ClusterDefinition::new(port));
@@ -132,28 +201,18 @@ fn write_definition(dir: &Path, definition: &ClusterDefinition) -> Result<()> {
     write_atomically(&dir.join(DEFINITION_FILE), definition.to_json().as_bytes(), SECRET_MODE)
 }
 
-fn list_directory(dir: &Path) -> Result<Vec<PathBuf>> {
-    let entries = fs::read_dir(dir).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
-    entries.map_err(file_error("list", dir))
-}
-
 /// Creates the CA and the users of a new cluster. Keeps the files that an interrupted run has already created.
 fn create_sources(dir: &Path, definition: &ClusterDefinition) -> Result<()> {
     create_private_directory(dir)?;
     write_definition(dir, definition)?;
     CertificateAuthority::load_or_create(dir)?;
-    if dir.join(USERS_FILE).exists() {
-        return Ok(());
-    }
     create_private_directory(&dir.join("clients"))?;
     let mut entries = Vec::new();
     for user in &CLIENT_USERS {
         for &kind in user.secret_kinds {
             let path = secret_path(dir, user, kind);
-            let secret = match read_secret(&path)? {
-                Some(secret) => secret,
-                None => create_secret(&path)?,
-            };
+            let secret = read_secret(&path)?.map_or_else(users::generate_token, Ok)?;
+            write_secret(&path, &secret)?;
             entries.push(user.build_entry(kind, &secret)?);
         }
     }
@@ -165,31 +224,9 @@ fn create_sources(dir: &Path, definition: &ClusterDefinition) -> Result<()> {
     )
 }
 
-fn secret_path(dir: &Path, user: &ClientUser, kind: SecretKind) -> PathBuf {
-    dir.join("clients").join(user.secret_file(kind))
-}
-
-fn read_secret(path: &Path) -> Result<Option<String>> {
-    let content = read_if_exists(path)?;
-    Ok(content.map(|bytes| {
-        String::from_utf8_lossy(&bytes)
-            .trim_end_matches(['\r', '\n'])
-            .to_owned()
-    }))
-}
-
-fn create_secret(path: &Path) -> Result<String> {
-    let secret = users::generate_token()?;
-    write_atomically(path, format!("{secret}\n").as_bytes(), SECRET_MODE)?;
-    Ok(secret)
-}
-
 /// Returns the files that are the same on every host: the CA's certificate, and the visible files in `shared`.
-fn read_shared_files(dir: &Path) -> Result<Vec<OutputFile>> {
-    let users_path = dir.join(USERS_FILE);
-    let users = fs::read(&users_path).map_err(file_error("read", &users_path))?;
-    validate_users_file(&users).map_err(file_error("use", &users_path))?;
-
+/// `users_file` is the new content of the users file.
+fn read_shared_files(dir: &Path, users_file: &str) -> Result<Vec<OutputFile>> {
     let mut files = vec![OutputFile::read(&dir.join("ca.pem"))?];
     for path in list_directory(&dir.join("shared"))? {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
@@ -199,7 +236,11 @@ fn read_shared_files(dir: &Path) -> Result<Vec<OutputFile>> {
             path.display()
         );
         if !name.starts_with('.') {
-            files.push(OutputFile::read(&path)?);
+            let mut file = OutputFile::read(&path)?;
+            if path == dir.join(USERS_FILE) {
+                file.content = users_file.into();
+            }
+            files.push(file);
         }
     }
     Ok(files)
@@ -207,11 +248,10 @@ fn read_shared_files(dir: &Path) -> Result<Vec<OutputFile>> {
 
 /// Fails if a host's directory contains a file that no run would write, such as a file that was deleted from `shared`.
 /// The existing hosts would keep receiving that file, but a new host would not.
-fn reject_leftover_files(dir: &Path, definition: &ClusterDefinition, shared_files: &[OutputFile]) -> Result<()> {
+fn reject_leftover_files(dir: &Path, host_dirs: &[PathBuf], shared_files: &[OutputFile]) -> Result<()> {
     let mut leftovers = BTreeSet::new();
-    let host_dirs = definition.hosts.iter().map(|host| host_path(dir, host));
-    for host_dir in host_dirs.filter(|host_dir| host_dir.exists()) {
-        for path in list_directory(&host_dir)? {
+    for host_dir in host_dirs {
+        for path in list_directory(host_dir)? {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
             let is_output = HOST_FILES.contains(&&*name) || shared_files.iter().any(|file| file.name == *name);
             if !is_output && !name.starts_with('.') {
@@ -229,34 +269,27 @@ fn reject_leftover_files(dir: &Path, definition: &ClusterDefinition, shared_file
     Ok(())
 }
 
-/// Prepares the clients' settings. Skips a user whose secret the operator has moved elsewhere.
-fn prepare_clients(dir: &Path, definition: &ClusterDefinition) -> Result<OutputDirectory> {
+/// Prepares the clients' settings.
+fn prepare_clients(
+    dir: &Path,
+    definition: &ClusterDefinition,
+    credentials: &ClusterCredentials,
+) -> Result<OutputDirectory> {
     let ca_path = fs::canonicalize(dir)
         .map_err(file_error("resolve", dir))?
         .join("ca.pem");
     let mut output = OutputDirectory {
         path: dir.join("clients"),
+        purpose: "credentials and settings for admin, app and monitor".to_owned(),
         files: Vec::new(),
     };
-    for user in &CLIENT_USERS {
-        if let Some(secret) = read_secret(&secret_path(dir, user, user.shell_secret_kind()))? {
-            let settings = definition.format_client_settings(user, &secret, &ca_path);
-            output.add_file(&format!("{}.env", user.name), settings);
+    for secret in &credentials.secrets {
+        if secret.kind == secret.user.shell_secret_kind() {
+            let settings = definition.format_client_settings(secret.user, &secret.value, &ca_path);
+            output.add_file(&format!("{}.env", secret.user.name), settings);
         }
     }
     Ok(output)
-}
-
-/// Returns the first line of `node.pem`. It records the certificate's names, so that a later run can detect a change
-/// without parsing X.509. PEM allows text before the certificate (RFC 7468, §5.2).
-fn format_certificate_header(host: &Host) -> String {
-    format!("Issued for {}\n", host.names().join(","))
-}
-
-/// Returns whether `host_dir` contains a key, and a certificate for exactly the names of `host`.
-fn has_matching_certificate(host_dir: &Path, host: &Host) -> Result<bool> {
-    let certificate = read_if_exists(&host_dir.join("node.pem"))?.unwrap_or_default();
-    Ok(certificate.starts_with(format_certificate_header(host).as_bytes()) && host_dir.join("node.key").exists())
 }
 
 /// Adds a new certificate to a host's files, and a private key if the host has none.
@@ -264,45 +297,20 @@ fn add_certificate(output: &mut OutputDirectory, dir: &Path, host: &Host) -> Res
     let authority = CertificateAuthority::load_or_create(dir)?;
     let header = format_certificate_header(host);
     let key_path = output.path.join("node.key");
-    if key_path.exists() {
-        output.add_file(
-            "node.pem",
-            header + &authority.issue_certificate(host, &load_key(&key_path)?)?,
-        );
-        return Ok(());
-    }
-    let key = generate_key()?;
-    // Write the key last. In the opposite order, an interruption could leave a new key next to an old certificate, and
-    // the next run would keep both.
+    let key = if key_path.exists() {
+        load_key(&key_path)?
+    } else {
+        let key = generate_key()?;
+        output.add_file("node.key", key.serialize_pem());
+        key
+    };
     output.add_file("node.pem", header + &authority.issue_certificate(host, &key)?);
-    output.add_file("node.key", key.serialize_pem());
     Ok(())
 }
 
-/// Records the checksums of `outputs` before they are written, so that the next run may replace them.
-///
-/// # Errors
-///
-/// Fails without writing anything if an output would replace an edited file.
-fn record_checksums(dir: &Path, outputs: &[OutputDirectory]) -> Result<()> {
-    let path = dir.join(CHECKSUMS_FILE);
-    let recorded = read_if_exists(&path)?.unwrap_or_default();
-    let mut checksums: BTreeSet<String> = String::from_utf8_lossy(&recorded).lines().map(str::to_owned).collect();
-    for output in outputs {
-        for file in &output.files {
-            checksums.insert(compute_checksum(&file.content));
-            let target = output.path.join(&file.name);
-            ensure!(
-                read_if_exists(&target)?.is_none_or(|current| checksums.contains(&compute_checksum(&current))),
-                "{} has been edited, and would be overwritten; move the file away and run the command again; put \
-                 changes for the hosts in {}",
-                target.display(),
-                dir.join("shared").display()
-            );
-        }
-    }
-    let text: String = checksums.into_iter().map(|checksum| checksum + "\n").collect();
-    write_atomically(&path, text.as_bytes(), SECRET_MODE)
+fn read_checksums(dir: &Path) -> Result<BTreeSet<String>> {
+    let recorded = read_if_exists(&dir.join(CHECKSUMS_FILE))?.unwrap_or_default();
+    Ok(String::from_utf8_lossy(&recorded).lines().map(str::to_owned).collect())
 }
 
 fn compute_checksum(content: &[u8]) -> String {
@@ -313,6 +321,8 @@ fn compute_checksum(content: &[u8]) -> String {
 /// The files to write to one directory, in order.
 struct OutputDirectory {
     path: PathBuf,
+    /// What the operator does with the directory.
+    purpose: String,
     files: Vec<OutputFile>,
 }
 
@@ -339,6 +349,41 @@ impl OutputDirectory {
         });
     }
 
+    /// Adds the files' checksums to `checksums`, and the files that will change to `summary`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if an output would replace an edited file.
+    fn check_and_describe(&self, dir: &Path, checksums: &mut BTreeSet<String>, summary: &mut Summary) -> Result<()> {
+        let mut changed = Vec::new();
+        for file in &self.files {
+            checksums.insert(compute_checksum(&file.content));
+            let target = self.path.join(&file.name);
+            let current = read_if_exists(&target)?;
+            let is_edited = current
+                .as_ref()
+                .is_some_and(|current| !checksums.contains(&compute_checksum(current)));
+            ensure!(
+                !is_edited || file.name == "node.pem",
+                "{} has been edited, and would be overwritten; move the file away and run the command again; put \
+                 changes for the hosts in {}",
+                target.display(),
+                dir.join("shared").display()
+            );
+            if current.as_ref() != Some(&file.content) {
+                changed.push(file.name.to_string_lossy());
+            }
+        }
+        let (path, purpose) = (self.path.display(), &self.purpose);
+        let is_first_run = !dir.join(CHECKSUMS_FILE).exists();
+        if is_first_run || !self.path.exists() {
+            summary.add_change(format!("{path}: {purpose}"));
+        } else if !changed.is_empty() {
+            summary.add_change(format!("{path}: {purpose} (updated {})", changed.join(", ")));
+        }
+        Ok(())
+    }
+
     fn write(&self) -> Result<()> {
         let write_files = |dir: &Path| {
             let write_file = |file: &OutputFile| write_atomically(&dir.join(&file.name), &file.content, SECRET_MODE);
@@ -350,37 +395,4 @@ impl OutputDirectory {
             create_directory_atomically(&self.path, write_files)
         }
     }
-}
-
-/// Returns the first line of the summary, which reveals a mistyped directory or host name. Must be called before the
-/// hosts' directories are written.
-fn format_headline(dir: &Path, definition: &ClusterDefinition) -> String {
-    let size = match definition.hosts.len() {
-        1 => "1 host".to_owned(),
-        count => format!("{count} hosts"),
-    };
-    if !dir.join("hosts").exists() {
-        return format!("created a new cluster with {size}");
-    }
-    let added = definition.hosts.iter().filter(|host| !host_path(dir, host).exists());
-    let added = Vec::from_iter(added.map(Host::name));
-    if added.is_empty() {
-        format!("updated the cluster; {size}")
-    } else {
-        format!("added {}; {size}", added.join(", "))
-    }
-}
-
-fn format_summary(headline: String, dir: &Path, definition: &ClusterDefinition) -> String {
-    let mut lines = vec![headline];
-    let mut describe = |path: &str, purpose: &str| lines.push(format!("{}: {purpose}", dir.join(path).display()));
-    for name in definition.hosts.iter().map(Host::name) {
-        describe(&format!("hosts/{name}"), &format!("copy to /etc/quorlite on {name}"));
-    }
-    describe("clients", "credentials and settings for admin, app and monitor");
-    describe("ca.key", "CA private key; do not copy it to any host");
-    if definition.hosts.len().is_multiple_of(2) {
-        lines.push("note: an even number of hosts tolerates no more failures than one host fewer".to_owned());
-    }
-    lines.join("\n")
 }

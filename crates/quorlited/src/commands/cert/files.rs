@@ -22,6 +22,14 @@ pub(super) fn read_if_exists(path: &Path) -> Result<Option<Vec<u8>>> {
     }
 }
 
+/// Returns the paths in `dir`, in sorted order.
+pub(super) fn list_directory(dir: &Path) -> Result<Vec<PathBuf>> {
+    let entries = fs::read_dir(dir).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
+    let mut paths: Vec<PathBuf> = entries.map_err(file_error("list", dir))?;
+    paths.sort();
+    Ok(paths)
+}
+
 /// Returns the hidden name under which `path` is prepared. The name is fixed, so the next run removes whatever an
 /// interrupted run has left there.
 pub(super) fn staging_path(path: &Path) -> PathBuf {
@@ -31,8 +39,13 @@ pub(super) fn staging_path(path: &Path) -> PathBuf {
     path.with_file_name(name)
 }
 
-/// Replaces a file atomically, because a running node may reload it at any time.
+/// Replaces a file atomically, because a running node may reload it at any time. Does not touch a file that
+/// already has this content and mode.
 pub(super) fn write_atomically(path: &Path, content: &[u8], mode: u32) -> Result<()> {
+    let has_mode = fs::metadata(path).is_ok_and(|file| file.permissions().mode() & 0o777 == mode);
+    if has_mode && fs::read(path).is_ok_and(|current| current == content) {
+        return Ok(());
+    }
     let staged = staging_path(path);
     let write = || {
         ignore_not_found(fs::remove_file(&staged))?;

@@ -14,7 +14,7 @@ use crate::flags;
 const PORT_DEFAULT: u16 = 4001;
 
 /// The user as which nodes join the cluster. `-join-as` needs this user's password in plaintext.
-const NODE_USER: &str = "node";
+pub(super) const NODE_USER: &str = "node";
 
 /// The flags that enable TLS and authentication. The service runs in the directory that contains these files.
 const SECURITY_FLAGS: &str = "-http-cert=node.pem -http-key=node.key
@@ -22,7 +22,7 @@ const SECURITY_FLAGS: &str = "-http-cert=node.pem -http-key=node.key
   -auth=users.json";
 
 /// The users that a new cluster has for its clients.
-pub(super) const CLIENT_USERS: [ClientUser; 3] = [
+pub(super) static CLIENT_USERS: [ClientUser; 3] = [
     ClientUser {
         name: "admin",
         secret_kinds: &[SecretKind::Password],
@@ -175,12 +175,37 @@ pub(super) struct ClientUser {
     permissions: &'static [&'static str],
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum SecretKind {
     /// Many of rqlite's client libraries cannot send a token.
     Password,
     /// libSQL's drivers cannot send a password.
     Token,
+}
+
+impl SecretKind {
+    /// Returns the word for this kind in messages, which is also the extension of the secret's file.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Password => "password",
+            Self::Token => "token",
+        }
+    }
+
+    /// Returns the field of the users file that contains the result of [`Self::hash`].
+    pub(super) fn hash_field(self) -> &'static str {
+        match self {
+            Self::Password => "password_hash",
+            Self::Token => "token_hash",
+        }
+    }
+
+    pub(super) fn hash(self, secret: &str) -> Result<String> {
+        match self {
+            Self::Password => Ok(users::hash_password(secret)?),
+            Self::Token => Ok(users::hash_token(secret)),
+        }
+    }
 }
 
 impl ClientUser {
@@ -189,21 +214,10 @@ impl ClientUser {
         self.secret_kinds[0]
     }
 
-    /// Returns the name of the file that contains the user's password or token.
-    pub(super) fn secret_file(&self, kind: SecretKind) -> String {
-        match kind {
-            SecretKind::Password => format!("{}.password", self.name),
-            SecretKind::Token => format!("{}.token", self.name),
-        }
-    }
-
     /// Returns an entry for the users file, which contains only a hash of `secret`.
     pub(super) fn build_entry(&self, kind: SecretKind, secret: &str) -> Result<Value> {
         let mut entry = json!({"username": self.name, "perms": self.permissions});
-        match kind {
-            SecretKind::Password => entry["password_hash"] = users::hash_password(secret)?.into(),
-            SecretKind::Token => entry["token_hash"] = users::hash_token(secret).into(),
-        }
+        entry[kind.hash_field()] = kind.hash(secret)?.into();
         Ok(entry)
     }
 }
@@ -217,13 +231,13 @@ pub(super) fn format_users_file(mut entries: Vec<Value>) -> Result<String> {
     Ok(format!("[\n  {}\n]\n", lines.join(",\n  ")))
 }
 
-/// Checks that nodes can start and join with a users file that the operator may have edited.
-pub(super) fn validate_users_file(text: &[u8]) -> Result<()> {
-    // No password is checked against the parsed users, so the key does not matter.
-    Users::parse(text, Key::new(HMAC_SHA256, &[])).map_err(anyhow::Error::msg)?;
+/// Parses a users file that the operator may have edited, and checks that nodes can start and join with it.
+pub(super) fn parse_users_file(text: &[u8]) -> Result<Users> {
+    // The parsed users check only the operator's own secrets, so the key does not matter.
+    let parsed = Users::parse(text, Key::new(HMAC_SHA256, &[])).map_err(anyhow::Error::msg)?;
     ensure!(
         users::find_node_credentials(text, NODE_USER)?.is_some(),
         "user \"{NODE_USER}\" is missing; nodes need this user to join the cluster"
     );
-    Ok(())
+    Ok(parsed)
 }

@@ -5,10 +5,12 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use auth::users::{CredentialLookup, Users};
 use auth::{Credentials, Permission};
 use net::tls::TrustStore;
+use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use ring::hmac::{HMAC_SHA256, Key};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
@@ -16,6 +18,8 @@ use tempfile::TempDir;
 
 use super::generate_cluster;
 use crate::commands::cert::generate_certificates;
+
+const DAY: Duration = Duration::from_hours(24);
 
 struct Fixture {
     _parent: TempDir,
@@ -63,6 +67,50 @@ impl Fixture {
         assert_eq!(self.read_all(), before);
     }
 
+    fn remove(&self, path: &str) {
+        let path = self.dir.join(path);
+        fs::remove_file(&path).or_else(|_| fs::remove_dir_all(&path)).unwrap();
+    }
+
+    /// Asserts that a run reports `message`, and that a second run has nothing to do. Returns the files that changed.
+    fn assert_repaired(&self, message: &str) -> String {
+        let before = self.read_all();
+        let summary = self.run("").unwrap();
+        assert!(
+            summary.starts_with("updated the cluster") && summary.contains(message),
+            "{summary}"
+        );
+        let mut after = self.read_all();
+        let summary = self.run("").unwrap();
+        assert!(
+            summary.starts_with("nothing changed") && !summary.contains("warning"),
+            "{summary}"
+        );
+        assert_eq!(self.read_all(), after);
+        after.retain(|name, content| name != ".checksums" && before.get(name) != Some(content));
+        Vec::from_iter(after.into_keys()).join(" ")
+    }
+
+    /// Returns whether the users file of host db1 accepts `credentials`.
+    fn accepts(&self, credentials: &Credentials) -> bool {
+        let text = self.read("hosts/db1/users.json");
+        let users = Users::parse(text.as_bytes(), Key::new(HMAC_SHA256, &[])).unwrap();
+        matches!(users.look_up(credentials), CredentialLookup::Valid(_)) || users.verify_password(credentials).is_some()
+    }
+
+    fn read_key(&self, path: &str) -> KeyPair {
+        KeyPair::from_pem(&self.read(path)).unwrap()
+    }
+
+    /// Replaces the certificate of host db1 with a certificate that differs only in its expiry time.
+    fn set_host_expiry(&self, not_after: SystemTime) {
+        let issuer = Issuer::new(make_ca_params(), self.read_key("ca.key"));
+        let mut params = CertificateParams::new(["db1".to_owned()]).unwrap();
+        params.not_after = not_after.into();
+        let certificate = params.signed_by(&self.read_key("hosts/db1/node.key"), &issuer).unwrap();
+        self.write("hosts/db1/node.pem", &format!("Issued for db1\n{}", certificate.pem()));
+    }
+
     /// Loads the files with a shell, and returns the expansion of `variables`.
     fn expand(&self, files: &[&str], variables: &str) -> String {
         let script = format!("for file; do . \"./$file\"; done; printf %s \"{variables}\"");
@@ -70,6 +118,15 @@ impl Fixture {
         shell.args(["-ec", &script, "sh"]).args(files).current_dir(&self.dir);
         String::from_utf8(shell.output().unwrap().stdout).unwrap()
     }
+}
+
+fn make_ca_params() -> CertificateParams {
+    let mut params = CertificateParams::default();
+    params
+        .distinguished_name
+        .push(DnType::CommonName, "Quorlite cluster CA");
+    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    params
 }
 
 fn list_recursively(path: &Path) -> Vec<PathBuf> {
@@ -192,7 +249,7 @@ fn adding_hosts_updates_all_flags_and_keeps_all_secrets() {
 }
 
 #[test]
-fn renewal_keeps_the_key_and_the_other_names() {
+fn adding_a_name_keeps_the_key_and_the_other_names() {
     let fixture = Fixture::with_hosts("db1,10.0.0.1");
     let before = fixture.read_all();
     fixture.run("DB1,db.example.com").unwrap();
@@ -239,7 +296,8 @@ fn summary_begins_with_the_change() {
     for (hosts, expected) in [
         ("db1", "created a new cluster with 1 host"),
         ("db1 db2 db3", "added db2, db3; 3 hosts"),
-        ("db2", "updated the cluster; 3 hosts"),
+        ("db2,db", "updated the cluster; 3 hosts"),
+        ("db1 db2 db3", "nothing changed; 3 hosts"),
     ] {
         assert_eq!(fixture.run(hosts).unwrap().lines().next(), Some(expected));
     }
@@ -285,8 +343,8 @@ fn invalid_or_missing_sources_change_nothing() {
     let fixture = Fixture::with_hosts("db1");
     for (path, message) in [
         ("ca.key", "put the CA's private key back"),
-        ("ca.pem", "could not read"),
-        ("shared/users.json", "could not read"),
+        ("ca.pem", "ca.pem is missing"),
+        ("shared/users.json", "users.json is missing"),
         ("cluster.json", "is not empty"),
     ] {
         let original = fixture.read(path);
@@ -308,14 +366,199 @@ fn invalid_or_missing_sources_change_nothing() {
 }
 
 #[test]
-fn updating_shared_files_needs_neither_the_ca_key_nor_the_credentials() {
+fn ca_key_is_needed_only_to_issue_certificates() {
     let fixture = Fixture::with_hosts("db1");
-    fs::remove_file(fixture.dir.join("ca.key")).unwrap();
-    fs::remove_dir_all(fixture.dir.join("clients")).unwrap();
+    fixture.remove("ca.key");
+    fixture.remove("clients");
     fixture.write("shared/quorlited.conf", "flags");
-    fixture.run("").unwrap();
+    fixture.assert_repaired("ca.key is missing");
     assert_eq!(fixture.read("hosts/db1/quorlited.conf"), "flags");
-    assert!(!fixture.dir.join("ca.key").exists() && !fixture.dir.join("clients/app.token").exists());
+    assert!(!fixture.dir.join("ca.key").exists());
+
+    fixture.remove("clients/admin.password");
+    fixture.remove("hosts/db1/node.pem");
+    fixture.assert_rejected("", "ca.key is missing");
+    fixture.write("ca.key", &KeyPair::generate().unwrap().serialize_pem());
+    fixture.assert_rejected("", "ca.key belongs to another CA");
+}
+
+#[test]
+fn missing_secret_is_generated_and_revokes_the_old_secret() {
+    let fixture = Fixture::with_hosts("db1");
+    for (user, kind, settings) in [
+        ("admin", "password", "clients/admin.env "),
+        ("app", "password", ""),
+        ("app", "token", "clients/app.env "),
+        ("monitor", "token", "clients/monitor.env "),
+    ] {
+        let path = format!("clients/{user}.{kind}");
+        let read_credentials = || match kind {
+            "token" => Credentials::token(fixture.read(&path).trim()),
+            _ => Credentials::user(user, fixture.read(&path).trim()),
+        };
+        let old = read_credentials();
+        fixture.remove(&path);
+        assert_eq!(
+            fixture.assert_repaired(&format!("generated a new {kind} for {user}")),
+            format!("{settings}{path} hosts/db1/users.json shared/users.json")
+        );
+        assert!(fixture.accepts(&read_credentials()) && !fixture.accepts(&old), "{path}");
+    }
+    fixture.write("clients/monitor.token", "\n");
+    fixture.assert_repaired("generated a new token for monitor");
+    fixture.remove("clients/admin.env");
+    assert_eq!(fixture.assert_repaired("(updated admin.env)"), "clients/admin.env");
+}
+
+#[test]
+fn rotation_keeps_what_the_operator_has_edited() {
+    let fixture = Fixture::with_hosts("db1");
+    let added = format!(
+        "[\n  {{ \"username\": \"app\", \"token_hash\": \"{}\" }},\n  {{ \"username\": \"ada\", \"password\": \"a\" }},",
+        auth::users::hash_token("second")
+    );
+    let edited = fixture.read("shared/users.json").replacen('[', &added, 1);
+    let edited = edited
+        .replace("\"execute\",", "")
+        .replace("\"monitor\"", "\"prometheus\"");
+    fixture.write("shared/users.json", &edited);
+    let old = Credentials::token(fixture.read("clients/app.token").trim());
+    fixture.remove("clients");
+    fixture.assert_repaired("has no entry for the generated token for monitor");
+    let users = fixture.read("hosts/db1/users.json");
+    assert!(
+        users.starts_with(&added) && !users.contains("execute") && !users.contains("monitor"),
+        "{users}"
+    );
+    assert!(!fixture.accepts(&old));
+}
+
+#[test]
+fn missing_node_password_is_generated() {
+    let fixture = Fixture::with_hosts("db1");
+    let read_password = || {
+        let found = auth::users::find_node_credentials(fixture.read("hosts/db1/users.json").as_bytes(), "node");
+        found.unwrap().unwrap().password
+    };
+    let old = read_password();
+    let edited = fixture
+        .read("shared/users.json")
+        .replace(&format!("\"password\":\"{old}\","), "");
+    fixture.write("shared/users.json", &edited);
+    fixture.assert_repaired("generated a new password for node");
+    assert!(read_password() != old && read_password().len() == old.len());
+}
+
+#[test]
+fn secret_that_the_users_file_does_not_accept_is_reported() {
+    let fixture = Fixture::with_hosts("db1");
+    for path in ["clients/admin.password", "clients/monitor.token"] {
+        fixture.write(path, "hunter2");
+        let summary = fixture.run("").unwrap();
+        let is_reported = |line: &str| line.starts_with("warning") && line.contains(path);
+        assert!(
+            summary.lines().any(is_reported) && !summary.contains("hunter2"),
+            "{summary}"
+        );
+    }
+}
+
+#[test]
+fn expiring_certificate_is_renewed() {
+    let fixture = Fixture::with_hosts("db1 db2");
+    fixture.set_host_expiry(SystemTime::now() + 91 * DAY);
+    assert_eq!(fixture.run("").unwrap(), "nothing changed; 2 hosts");
+    for (not_after, message) in [
+        (
+            SystemTime::now() + 89 * DAY,
+            "db1, because the old certificate expires at 2",
+        ),
+        (UNIX_EPOCH + 10_957 * DAY, "expired at 2000-01-01T00:00:00Z"),
+    ] {
+        fixture.set_host_expiry(not_after);
+        assert_eq!(fixture.assert_repaired(message), "hosts/db1/node.pem");
+    }
+}
+
+#[test]
+fn missing_or_unusable_host_files_are_generated() {
+    let fixture = Fixture::with_hosts("db1 db2");
+    for (name, changed) in [
+        ("node.key", "hosts/db1/node.key hosts/db1/node.pem"),
+        ("node.pem", "hosts/db1/node.pem"),
+        ("ca.pem", "hosts/db1/ca.pem"),
+        ("users.json", "hosts/db1/users.json"),
+        ("cluster.conf", "hosts/db1/cluster.conf"),
+    ] {
+        fixture.remove(&format!("hosts/db1/{name}"));
+        assert_eq!(fixture.assert_repaired(name), changed);
+    }
+    let other = Fixture::with_hosts("db1");
+    for (paths, message) in [
+        (&["hosts/db1/node.key"][..], "did not match node.key"),
+        (&["hosts/db1/node.key", "hosts/db1/node.pem"], "could not be verified"),
+    ] {
+        for path in paths {
+            fixture.write(path, &other.read(path));
+        }
+        assert_eq!(fixture.assert_repaired(message), "hosts/db1/node.pem");
+    }
+    fixture.write("hosts/db1/node.pem", "corrupt");
+    fixture.assert_repaired("contained no certificate");
+    fixture.write("hosts/db1/node.key", "corrupt");
+    fixture.assert_rejected("", "could not parse");
+    fixture.remove("hosts");
+    fixture.assert_repaired("issued a new certificate for db2");
+}
+
+#[test]
+fn ca_is_never_replaced() {
+    let fixture = Fixture::with_hosts("db1");
+    let other = Fixture::with_hosts("db1");
+    for path in ["ca.pem", "ca.key"] {
+        fixture.write(path, &other.read(path));
+    }
+    fixture.assert_rejected("", "different CA certificates");
+    for path in ["ca.pem", "ca.key", "hosts"] {
+        fixture.remove(path);
+    }
+    fixture.assert_rejected("db1", "ca.pem is missing");
+}
+
+#[test]
+fn expiring_ca_is_reported() {
+    let fixture = Fixture::with_hosts("db1");
+    let set_expiry = |not_after: SystemTime| {
+        let mut params = make_ca_params();
+        params.not_after = not_after.into();
+        let certificate = params.self_signed(&fixture.read_key("ca.key")).unwrap().pem();
+        fixture.write("ca.pem", &certificate);
+        fixture.write("hosts/db1/ca.pem", &certificate);
+    };
+    set_expiry(SystemTime::now() + DAY);
+    let summary = fixture.run("").unwrap();
+    assert!(summary.contains("warning: the CA certificate"), "{summary}");
+    set_expiry(UNIX_EPOCH + 10_957 * DAY);
+    fixture.assert_rejected("", "ca.pem expired at 2000-01-01T00:00:00Z");
+}
+
+#[test]
+fn backup_key_is_never_replaced() {
+    let fixture = Fixture::with_hosts("db1");
+    let (old, new) = ("AGE-SECRET-KEY-1OLD\n", "AGE-SECRET-KEY-1NEW\n");
+    fixture.write("shared/backup.json", r#"{"key_file": "backup.key"}"#);
+    fixture.assert_rejected("", "shared/backup.key, which");
+    fixture.write("shared/backup.key", old);
+    fixture.run("").unwrap();
+    fixture.remove("hosts/db1/backup.key");
+    assert_eq!(fixture.assert_repaired("backup.key"), "hosts/db1/backup.key");
+
+    fixture.remove("shared/backup.key");
+    fixture.assert_rejected("", "shared/backup.key, which");
+    fixture.write("shared/backup.key", new);
+    fixture.assert_rejected("", "hosts/db1/backup.key; restore the key");
+    fixture.write("shared/backup.key", &[new, old].concat());
+    assert_eq!(fixture.assert_repaired("backup.key"), "hosts/db1/backup.key");
 }
 
 #[test]
