@@ -35,12 +35,6 @@ use crate::storage::google::GoogleBucket;
 use crate::storage::object::{Chunks, Digest, ListedObject, single_chunk};
 use crate::storage::object_bucket::ObjectBucket;
 
-#[cfg(test)]
-mod tests {
-    mod bucket;
-    mod directory;
-}
-
 /// The slowest upload that is not reported as making no progress.
 const UPLOAD_BYTES_PER_SECOND_MIN: u64 = 200_000;
 
@@ -306,4 +300,10 @@ fn read_object_path(sub: &ConfigObject, field: &str) -> ConfigResult<String> {
         return Err("object name must not end in \"/\" or contain an empty, \".\" or \"..\" path segment".to_owned());
     }
     Ok(path)
+}
+
+#[cfg(test)]
+mod tests {
+    mod bucket;
+    mod directory;
 }
