@@ -116,10 +116,11 @@ function NodeRow({ member, gridRow }: { member: Member; gridRow: number }) {
   );
 }
 
-const SCALE: [number, string][] = [
-  [10_000, "10,000"],
-  [1000, "1,000"],
+const TICKS: [number, string][] = [
+  [10_000, "10k"],
+  [1000, "1k"],
   [100, "100"],
+  [0, "0"],
 ];
 
 export function NodeTable() {
@@ -134,15 +135,17 @@ export function NodeTable() {
         <span role="columnheader">Role</span>
         <span role="columnheader">Console</span>
         <div class="track scale" role="columnheader">
+          <span class="title">Entries behind</span>
           {showsSnapshotLabel && (
             <span class="old" style={{ right: `calc(100% - ${lagPosition(retainedEntries)} + 8px)` }}>
               needs a snapshot
             </span>
           )}
-          {SCALE.map(([entries, text]) => (
-            <span style={{ left: lagPosition(entries) }}>{text}</span>
+          {TICKS.map(([entries, text]) => (
+            <span class="tick" aria-hidden="true" style={{ left: lagPosition(entries) }}>
+              {text}
+            </span>
           ))}
-          <span class="last">entries behind</span>
         </div>
         <span role="columnheader" class="num">
           Lag

@@ -48,6 +48,21 @@ export const cluster = {
     page.check();
   },
 
+  "cluster page labels the lag axis at any width": async ({ nodes, leader, open }) => {
+    const page = await open(nodes[await leader()]);
+    const axis = page.getByRole("columnheader", { name: "entries behind" });
+    assert.deepEqual((await axis.innerText()).split("\n"), ["Entries behind", "10k", "1k", "100", "0"]);
+    for (const width of [770, 1024, 1440]) {
+      await page.setViewportSize({ width, height: 900 });
+      const title = await axis.getByText("Entries behind").boundingBox();
+      const zero = await axis.getByText("0", { exact: true }).boundingBox();
+      const dot = await page.locator(".dot.leader").boundingBox();
+      assert.ok(title.y + title.height <= zero.y, `the title is above the ticks at ${width} px`);
+      assert.ok(Math.abs(zero.x + zero.width / 2 - (dot.x + dot.width / 2)) < 1, `the leader is at zero at ${width} px`);
+    }
+    page.check();
+  },
+
   "cluster page charts the writes of other clients": async ({ nodes, leader, execute, open }) => {
     const url = nodes[await leader()];
     const page = await open(url);

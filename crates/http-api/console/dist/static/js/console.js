@@ -1,12 +1,12 @@
-var $,Kr,Wn,qe,Kn,on,Vr,nn,Wr,Gn,Vn,ia,kt=Symbol.for("pv"),sn={},an=[],la=/^m(i|n|o|s|text|space)$/,Gr=Array.isArray,zn=an.slice,We=Object.assign;function Ve(e){
+var $,jr,Wn,qe,jn,on,Vr,nn,Wr,Gn,Vn,ia,kt=Symbol.for("pv"),sn={},an=[],la=/^m(i|n|o|s|text|space)$/,Gr=Array.isArray,zn=an.slice,We=Object.assign;function Ve(e){
 e&&e.parentNode&&e.remove()}function zr(e,t,n){var o,a,s,i={},l=arguments.length;for(s in t)s=="key"?o=t[s]:s=="ref"&&typeof e!="function"?a=t[s]:i[s]=t[s];return l>
-2&&(i.children=l>3?zn.call(arguments,2):n),St(e,i,o,a,null)}function St(e,t,n,o,a){var s={type:e,props:t,key:n,ref:o,__k:null,__:null,__b:0,__e:null,__c:null,constructor:kt,__v:a||++Kr,__i:-1,__u:0};return!a&&$.vnode&&$.
+2&&(i.children=l>3?zn.call(arguments,2):n),St(e,i,o,a,null)}function St(e,t,n,o,a){var s={type:e,props:t,key:n,ref:o,__k:null,__:null,__b:0,__e:null,__c:null,constructor:kt,__v:a||++jr,__i:-1,__u:0};return!a&&$.vnode&&$.
 vnode(s),s}function w(e){return e.children}function it(e,t){this.props=e,this.context=t,this.__g=0}function Ge(e,t){if(t!=null){for(var n;t<e.__k.length;t++)if((n=e.__k[t])&&
-n.__e)return n.__e;if(typeof e.type!="function"||e.props.__P)return null}return e.__&&Ge(e.__,e.__i+1)}function Fr(e){(8&e.__g||(e.__g|=8,qe.push(e),on++))&&Kn==
-$.debounceRendering||((Kn=$.debounceRendering)||queueMicrotask)(Jr)}function Jr(){try{for(var e,t,n,o,a,s,i,l=1;qe.length;)if($.__k&&$.__k(),qe.length>l&&qe.sort(
+n.__e)return n.__e;if(typeof e.type!="function"||e.props.__P)return null}return e.__&&Ge(e.__,e.__i+1)}function Fr(e){(8&e.__g||(e.__g|=8,qe.push(e),on++))&&jn==
+$.debounceRendering||((jn=$.debounceRendering)||queueMicrotask)(Jr)}function Jr(){try{for(var e,t,n,o,a,s,i,l=1;qe.length;)if($.__k&&$.__k(),qe.length>l&&qe.sort(
 Vr),e=qe.shift(),l=qe.length,e&&8&e.__g&&(a=e.__P)&&(o=(t=e.__v).__e,s=[],i=[],(n=We({constructor:kt},t)).__v=t.__v+1,$.vnode&&$.vnode(n),Jn(a,n,t,e.__n,a.namespaceURI,
 32&t.__u?[o]:null,s,o||Ge(t),32&t.__u,i),n.__v=t.__v,n.__.__k[n.__i]=n,Zr(s,n,i),t.__=t.__e=null,n.__e!=o))for(;(n=n.__)&&n.__c&&!n.props.__P;)n.__e=null,n.__k.
-some(function(c){return c&&(n.__e=c.__e)})}finally{(on=qe.length)&&(Kn||queueMicrotask)(Jr)}}function Qr(e,t,n,o,a,s,i,l,c,p,u){var f,m,d,g,h,b,_,x=o.__k||an;for(Gr(
+some(function(c){return c&&(n.__e=c.__e)})}finally{(on=qe.length)&&(jn||queueMicrotask)(Jr)}}function Qr(e,t,n,o,a,s,i,l,c,p,u){var f,m,d,g,h,b,_,x=o.__k||an;for(Gr(
 t)||(t=[t]),c=ca(n,t,x,c,b=t.length),f=0;f<b;f++)(d=n.__k[f])!=null&&(m=~d.__i&&x[d.__i]||sn,d.__i=f,_=Jn(e,d,m,a,s,i,l,c,p,u),g=d.__e,(m.ref!=d.ref||8&m.__u)&&
 (m.ref&&Qn(m.ref,null,d,m),d.ref&&u.push(d.ref,d.__c||g,d)),h=h||g,!(4&d.__u)||d.__v&&c&&c==m.__e&&typeof d.type=="function"?typeof d.type=="function"&&_!==void 0?
 c=_:g&&(c=g.nextSibling):c=Yr(d,c,e,!m.__v),m.__&&(m.__=m.__e=null),d.__u&=-21);return n.__e=h,c}function ca(e,t,n,o,a){var s,i,l,c,p,u,f,m,d,g=n.length,h=g,b=0,
@@ -18,15 +18,15 @@ b?b--:x[s].__u|=4)}if(h)for(s=0;s<g;s++)!(l=n[s])||2&l.__u||(l.__e==o&&(o=Ge(l))
 n"){if(e.props.__P)return t;if(a=e.__k)for(s=0;s<a.length;s++)(i=a[s])&&(i.__=e,t=Yr(i,t,n,!1));return t}for(t&&!t.parentNode&&(t=Ge(e))&&!t.parentNode&&(t=null),
 l=e.__e,c=t;c&&c.nodeType==8;)c=c.nextSibling;for(l!=c&&(!o&&n.moveBefore&&l.parentNode?n.moveBefore(l,t):n.insertBefore(l,t||null)),t=l;(t=t&&t.nextSibling)&&t.
 nodeType==8&&!t.data.startsWith("$s"););return t}function ua(e,t,n,o){var a,s=e.key,i=e.type,l=t[n],c=l&&!(2&l.__u);if(l===null&&s==null||c&&s==l.key&&i==l.type)return n;if(o>(c?1:0)){for(a=n-1;a>=0;a--)if((l=
-t[a])&&!(2&l.__u)&&s==l.key&&i==l.type)return a;for(a=n+1;a<t.length;a++)if((l=t[a])&&!(2&l.__u)&&s==l.key&&i==l.type)return a}return-1}function jr(e,t,n){n==null&&
+t[a])&&!(2&l.__u)&&s==l.key&&i==l.type)return a;for(a=n+1;a<t.length;a++)if((l=t[a])&&!(2&l.__u)&&s==l.key&&i==l.type)return a}return-1}function Kr(e,t,n){n==null&&
 (n=""),t[0]=="-"?e.setProperty(t,n):e[t]=n}function tn(e,t,n,o,a){var s,i;if(t=="style")if(typeof n=="string")e.style.cssText=n;else{if(typeof o=="string"&&(e.style.
-cssText=o=""),o)for(t in o)n&&t in n||jr(e.style,t);if(n)for(t in n)o&&n[t]===o[t]||jr(e.style,t,n[t])}else if(t[0]=="o"&&t[1]=="n")typeof n!="function"&&(n=null),
+cssText=o=""),o)for(t in o)n&&t in n||Kr(e.style,t);if(n)for(t in n)o&&n[t]===o[t]||Kr(e.style,t,n[t])}else if(t[0]=="o"&&t[1]=="n")typeof n!="function"&&(n=null),
 (e.__e||(e.__e={}))[t]=n,n&&typeof o=="function"||(i=Vn[t]||(Vn[t]=da(t)),(e.__a||(e.__a={}))[t]=Gn,s=t!=(t=t.replace(Wr,"$1")),(t=t.slice(2))[0]<"a"&&(t=t.toLowerCase()),
 n?e.addEventListener(t,i,s):e.removeEventListener(t,i,s));else{if(a=="http://www.w3.org/2000/svg")t=t.replace(/xlink(H|:h)/,"h").replace(/sName$/,"s");else if(t!=
 "width"&&t!="height"&&t!="href"&&t!="list"&&t!="form"&&t!="tabIndex"&&t!="download"&&t!="rowSpan"&&t!="colSpan"&&t!="role"&&t!="popover"&&t in e)try{return void(e[t]=
 n??"")}catch{}if(typeof n=="function")return;n==null||n===!1&&t[4]!="-"?e.removeAttribute(t):e.setAttribute(t,t=="popover"&&n==1?"":n)}}function da(e){return function(t){
 var n=this.__e;if(n){if(n=n[e],t[nn]==null)t[nn]=Gn++;else if(t[nn]<this.__a[e])return;return n($.event?$.event(t):t)}}}function Jn(e,t,n,o,a,s,i,l,c,p){var u,f,
-m,d,g,h,b,_,x,O,L,B,E,j,re,Zt,oe,ke,S=t.type;if(t.constructor!==kt)return null;128&n.__u&&(c=32&n.__u,u=n.__c.__z)&&(t.__u|=c,f=s=[],u.nodeType==8?l=rn(u,s):s.push(
+m,d,g,h,b,_,x,O,L,B,E,K,re,Zt,oe,ke,S=t.type;if(t.constructor!==kt)return null;128&n.__u&&(c=32&n.__u,u=n.__c.__z)&&(t.__u|=c,f=s=[],u.nodeType==8?l=rn(u,s):s.push(
 u),l=s[0]||l),(u=$.__b)&&u(t);e:if(typeof S=="function"){m=i.length;try{if(_=t.props,x=(u=S.prototype)&&u.render,O=(u=S.contextType)&&o[u.__c],L=u?O?O.props.value:
 u.__:o,(d=n.__c)?(t.__c=d,2&d.__g&&(d.__g|=1)):(x?t.__c=d=new S(_,L):(t.__c=d=new it(_,L),d.constructor=S,d.render=fa),O&&O.sub(d),d.state||(d.state={}),d.__n=o,
 d.__g|=8,d.__h=[],d.__k=[]),x&&(d.__s||(d.__s=d.state),S.getDerivedStateFromProps&&(d.__s==d.state&&(d.__s=We({},d.__s)),We(d.__s,S.getDerivedStateFromProps(_,d.
@@ -36,8 +36,8 @@ __k,t.__k.some(function(k){k&&(k.__=t)}),an.push.apply(d.__h,d.__k),d.__k=[],d._
 _,d.__s,L),x&&d.componentDidUpdate&&d.__h.push(function(){d.componentDidUpdate(g,h,b)})}else x&&!S.getDerivedStateFromProps&&d.componentWillMount&&d.componentWillMount(),
 x&&d.componentDidMount&&d.__h.push(d.componentDidMount);d.context=L,d.props=_,d.__P=e,d.__g&=-5,B=$.__r,E=x?1:25;do d.__g&=-9,B&&B(t),u=d.render(d.props,d.state=
 d.__s,d.context);while(8&d.__g&&--E);x&&(an.push.apply(d.__h,d.__k),d.__k=[]),d.state=d.__s,d.getChildContext&&(o=We({},o,d.getChildContext())),x&&n.__c&&d.getSnapshotBeforeUpdate&&
-(b=d.getSnapshotBeforeUpdate(g,h)),j=u&&u.type===w&&u.key==null?u.props.children:u,_.__P&&(u=l,a=(e=_.__P).namespaceURI,c=s=null,n.props&&n.props.__P!=e&&(n.__k.
-some(function(k){k&&Yn(k,k)}),n.__k=null),l=n.__k&&Ge(n,0)),l=Qr(e,j,t,n,o,a,s,i,l,c,p),_.__P&&(t.__e=null,l=u),t.__u&=-161,f&&f.some(Ve),d.__h.length&&i.push(d),
+(b=d.getSnapshotBeforeUpdate(g,h)),K=u&&u.type===w&&u.key==null?u.props.children:u,_.__P&&(u=l,a=(e=_.__P).namespaceURI,c=s=null,n.props&&n.props.__P!=e&&(n.__k.
+some(function(k){k&&Yn(k,k)}),n.__k=null),l=n.__k&&Ge(n,0)),l=Qr(e,K,t,n,o,a,s,i,l,c,p),_.__P&&(t.__e=null,l=u),t.__u&=-161,f&&f.some(Ve),d.__h.length&&i.push(d),
 1&d.__g&&(d.__g&=-4)}catch(k){if(i.length=m,t.__v=null,c||s)if(k&&k.then){if(t.__u|=128|c,s){for(~(oe=s.indexOf(l||void 0))||(oe=s.length);(ke=s[oe-1])&&ke.nodeType==
 8;)oe--;for(;oe<s.length;oe++)if(ke=s[oe])if(s[oe]=null,re){if(ke==Zt)break}else{if(ke.nodeType!=8)break;ke.data.startsWith("$s")&&(Zt=rn(re=ke))}}if(!re){for(;l&&
 l.nodeType==8&&l.nextSibling;)l=l.nextSibling;re=l}(u=rn(re=t.__c.__z||(t.__c.__z=re)))?(t.__e=re,l=u):t.__e=l,l=l&&l.nextSibling}else s&&s.some(Ve);else t.__e=
@@ -60,7 +60,7 @@ $.__e(l,t)}o.__P=o.__n=null}if(o=e.__k)for(i=0;i<o.length;i++)o[i]&&Yn(o[i],t,ty
 (o==e.__e&&s.some(Ve),Ve(a),Ve(o)),Ve(e.__e)),e.__e=e.__c=e.__=null}function fa(e,t,n){return this.constructor(e,n)}function eo(e,t){var n,o,a,s;$.__&&$.__(e,t),
 t.nodeType==9&&(t=t.documentElement),o=(n=e&&32&e.__u)?null:t.__k,t.__k=St(w,{children:[e]}),a=[],s=[],Jn(t,t.__k,o||sn,sn,t.namespaceURI,o?null:t.firstChild?zn.
 call(t.childNodes):null,a,o?o.__e:t.firstChild,n,s),Zr(a,t.__k,s),t.__k.props.children=null}$={__e:function(e,t,n,o){for(var a,s,i;t=t.__;)if((a=t.__c)&&(t=a.__v)&&!(1&a.__g)){a.__g|=4;try{if((i=(s=a.constructor)&&s.getDerivedStateFromError)&&a.setState(
-s.getDerivedStateFromError(e)),a.componentDidCatch&&(a.componentDidCatch(e,o||{}),i=1),i&&8&a.__g)return void(a.__g|=2)}catch(l){e=l}}throw on=0,e}},Kr=0,Wn=function(e){
+s.getDerivedStateFromError(e)),a.componentDidCatch&&(a.componentDidCatch(e,o||{}),i=1),i&&8&a.__g)return void(a.__g|=2)}catch(l){e=l}}throw on=0,e}},jr=0,Wn=function(e){
 return e!=null&&e.constructor===kt},it.prototype.setState=function(e,t){var n=this.__s;n&&n!=this.state||(n=this.__s=We({},this.state)),typeof e=="function"&&(e=
 e(We({},n),this.props)),e&&(We(n,e),this.__v&&(t&&this.__k.push(t),Fr(this)))},it.prototype.forceUpdate=function(e){this.__v&&(this.__g|=4,e&&this.__h.push(e),Fr(
 this))},it.prototype.render=w,qe=[],on=0,Vr=function(e,t){return e.__v.__b-t.__v.__b},nn=Symbol(),Wr=/(PointerCapture)$|Capture$/i,Gn=0,Vn={},ia=0;var lo,se,to,Xn=Object.is,Et=0,co=[],ln=[],W=$,no=W.__r,ro=W.diffed,oo=W.__c,so=W.unmount;function cn(e){var t=lo++;W.__h&&W.__h(se,t,Et||e),Et=0;var n=se.__H||
@@ -82,21 +82,21 @@ t;i!==void 0;i=i.x)i.i===a.i&&(i.i=s.i);a=a.o}})();$t!==void 0;){var n=$t;for($t
 c()}catch(a){t||(e=a,t=!0)}n=o}}if(dn=0,Ee--,t)throw e}}function nr(e){if(Ee>0)return e();tr=++va,Ee++;try{return e()}finally{mn()}}var Ct,D=void 0;function ze(e){
 var t=D,n=Ct;D=void 0,Ct=void 0;try{return e()}finally{D=t,Ct=n}}var $t=void 0,Ee=0,dn=0,va=0,tr=0,pn=void 0,fn=0;function fo(e){if(D!==void 0){var t=e.n;if(t===
 void 0||t.t!==D)return t={i:0,S:e,p:D.s,n:void 0,t:D,e:void 0,x:void 0,r:t},D.s!==void 0&&(D.s.n=t),D.s=t,e.n=t,32&D.f&&e.S(t),t;if(t.i===-1)return t.i=0,t.n!==
-void 0&&(t.n.p=t.p,t.p!==void 0&&(t.p.n=t.n),t.p=D.s,t.n=void 0,D.s.n=t,D.s=t),t}}function K(e,t){this.v=e,this.i=0,this.n=void 0,this.t=void 0,this.l=0,this.W=
-t?.watched,this.Z=t?.unwatched,this.name=t?.name}K.prototype.brand=ba;K.prototype.h=function(){return!0};K.prototype.S=function(e){var t=this,n=this.t;n!==e&&e.
-e===void 0&&(e.x=n,this.t=e,n!==void 0?n.e=e:ze(function(){var o;(o=t.W)==null||o.call(t)}))};K.prototype.U=function(e){var t=this;if(this.t!==void 0){var n=e.e,
-o=e.x;n!==void 0&&(n.x=o,e.e=void 0),o!==void 0&&(o.e=n,e.x=void 0),e===this.t&&(this.t=o,o===void 0&&ze(function(){var a;(a=t.Z)==null||a.call(t)}))}};K.prototype.
-subscribe=function(e){var t=this;return Ce(function(){var n=t.value;ze(function(){return e(n)})},{name:"sub"})};K.prototype.valueOf=function(){return this.value};
-K.prototype.toString=function(){return this.value+""};K.prototype.toJSON=function(){return this.value};K.prototype.peek=function(){var e=this;return ze(function(){
-return e.value})};Object.defineProperty(K.prototype,"value",{get:function(){var e=fo(this);return e!==void 0&&(e.i=this.i),this.v},set:function(e){if(e!==this.v){
+void 0&&(t.n.p=t.p,t.p!==void 0&&(t.p.n=t.n),t.p=D.s,t.n=void 0,D.s.n=t,D.s=t),t}}function j(e,t){this.v=e,this.i=0,this.n=void 0,this.t=void 0,this.l=0,this.W=
+t?.watched,this.Z=t?.unwatched,this.name=t?.name}j.prototype.brand=ba;j.prototype.h=function(){return!0};j.prototype.S=function(e){var t=this,n=this.t;n!==e&&e.
+e===void 0&&(e.x=n,this.t=e,n!==void 0?n.e=e:ze(function(){var o;(o=t.W)==null||o.call(t)}))};j.prototype.U=function(e){var t=this;if(this.t!==void 0){var n=e.e,
+o=e.x;n!==void 0&&(n.x=o,e.e=void 0),o!==void 0&&(o.e=n,e.x=void 0),e===this.t&&(this.t=o,o===void 0&&ze(function(){var a;(a=t.Z)==null||a.call(t)}))}};j.prototype.
+subscribe=function(e){var t=this;return Ce(function(){var n=t.value;ze(function(){return e(n)})},{name:"sub"})};j.prototype.valueOf=function(){return this.value};
+j.prototype.toString=function(){return this.value+""};j.prototype.toJSON=function(){return this.value};j.prototype.peek=function(){var e=this;return ze(function(){
+return e.value})};Object.defineProperty(j.prototype,"value",{get:function(){var e=fo(this);return e!==void 0&&(e.i=this.i),this.v},set:function(e){if(e!==this.v){
 if(dn>100)throw new Error("Cycle detected");(function(n){Ee!==0&&dn===0&&n.l!==tr&&(n.l=tr,pn={S:n,v:n.v,i:n.i,o:pn})})(this),this.v=e,this.i++,fn++,Ee++;try{for(var t=this.
-t;t!==void 0;t=t.x)t.t.N()}finally{mn()}}}});function y(e,t){return new K(e,t)}function mo(e){for(var t=e.s;t!==void 0;t=t.n)if(t.S.i!==t.i||!t.S.h()||t.S.i!==t.
+t;t!==void 0;t=t.x)t.t.N()}finally{mn()}}}});function y(e,t){return new j(e,t)}function mo(e){for(var t=e.s;t!==void 0;t=t.n)if(t.S.i!==t.i||!t.S.h()||t.S.i!==t.
 i)return!0;return!1}function ho(e){for(var t=e.s;t!==void 0;t=t.n){var n=t.S.n;if(n!==void 0&&(t.r=n),t.S.n=t,t.i=-1,t.n===void 0){e.s=t;break}}}function go(e){
 for(var t=e.s,n=void 0;t!==void 0;){var o=t.p;t.i===-1?(t.S.U(t),o!==void 0&&(o.n=t.n),t.n!==void 0&&(t.n.p=o)):n=t,t.S.n=t.r,t.r!==void 0&&(t.r=void 0),t=o}e.s=
-n}function Je(e,t){K.call(this,void 0,t),this.x=e,this.s=void 0,this.g=fn-1,this.f=4}Je.prototype=new K;Je.prototype.h=function(){if(this.f&=-3,1&this.f)return!1;
+n}function Je(e,t){j.call(this,void 0,t),this.x=e,this.s=void 0,this.g=fn-1,this.f=4}Je.prototype=new j;Je.prototype.h=function(){if(this.f&=-3,1&this.f)return!1;
 if((36&this.f)==32||(this.f&=-5,this.g===fn))return!0;if(this.g=fn,this.f|=1,this.i>0&&!mo(this))return this.f&=-2,!0;var e=D;try{ho(this),D=this;var t=this.x();
 (16&this.f||this.v!==t||this.i===0)&&(this.v=t,this.f&=-17,this.i++)}catch(n){this.v=n,this.f|=16,this.i++}return D=e,go(this),this.f&=-2,!0};Je.prototype.S=function(e){
-if(this.t===void 0){this.f|=36;for(var t=this.s;t!==void 0;t=t.n)t.S.S(t)}K.prototype.S.call(this,e)};Je.prototype.U=function(e){if(this.t!==void 0&&(K.prototype.
+if(this.t===void 0){this.f|=36;for(var t=this.s;t!==void 0;t=t.n)t.S.S(t)}j.prototype.S.call(this,e)};Je.prototype.U=function(e){if(this.t!==void 0&&(j.prototype.
 U.call(this,e),this.t===void 0)){this.f&=-33;for(var t=this.s;t!==void 0;t=t.n)t.S.U(t)}};Je.prototype.N=function(){if(!(2&this.f)){this.f|=6;for(var e=this.t;e!==
 void 0;e=e.x)e.t.N()}};Object.defineProperty(Je.prototype,"value",{get:function(){if(1&this.f)throw new Error("Cycle detected");var e=fo(this);if(this.h(),e!==void 0&&
 (e.i=this.i),16&this.f)throw this.v;return this.v}});function ye(e,t){return new Je(e,t)}function bo(e){var t=e.j;if(e.j=void 0,typeof t=="function"){Ee++;var n=D;
@@ -109,9 +109,9 @@ dispose=function(){this.d()};function Ce(e,t){var n=new lt(e,t);try{n.c()}catch(
 var t=this,n=e.data,o=xa(n);o.name="ReactiveDom",o.value=n;var a=Te(function(){for(var l=t,c=t.__v;c=c.__;)if(c.__c){c.__c.__$f|=4;break}var p=ye(function(){var d=o.
 value.value;return d===0?0:d===!0?"":d||""}),u=ye(function(){return!Array.isArray(p.value)&&!Wn(p.value)}),f=Ce(function(){if(this.N=wo,u.value){var d=p.value;l.
 __v&&l.__v.__e&&l.__v.__e.nodeType===3&&(l.__v.__e.data=d)}}),m=t.__$u.d;return t.__$u.d=function(){f(),m.call(this)},[u,p]},[]),s=a[0],i=a[1];return s.value?i.
-peek():i.value}yo.displayName="ReactiveTextNode";Object.defineProperties(K.prototype,{constructor:{configurable:!0,value:zr(w,null).constructor},type:{configurable:!0,
+peek():i.value}yo.displayName="ReactiveTextNode";Object.defineProperties(j.prototype,{constructor:{configurable:!0,value:zr(w,null).constructor},type:{configurable:!0,
 value:yo},props:{configurable:!0,get:function(){var e=this;return{data:{get value(){return e.value}}}}},__b:{configurable:!0,value:1}});ct("__b",function(e,t){if(Rt(),
-gn=void 0,typeof t.type=="string"){var n,o=t.props;for(var a in o)if(a!=="children"){var s=o[a];s instanceof K&&(n||(t.__np=n={}),n[a]=s,o[a]=s.peek())}}e(t)});
+gn=void 0,typeof t.type=="string"){var n,o=t.props;for(var a in o)if(a!=="children"){var s=o[a];s instanceof j&&(n||(t.__np=n={}),n[a]=s,o[a]=s.peek())}}e(t)});
 ct("__r",function(e,t){if(e(t),t.type!==w){Rt();var n,o=t.__c;o&&(o.__$f&=-2,(n=o.__$u)===void 0&&(o.__$u=n=(function(a,s){var i;return Ce(function(){i=this},{name:s}),
 i.c=a,i})((function(a){return function(){var s;ya&&((s=this.y)==null||s.call(this)),a.__$f|=1,a.setState({})}})(o),typeof t.type=="function"?t.type.displayName||
 t.type.name:""))),gn=o,Rt(n)}});ct("__e",function(e,t,n,o){Rt(),gn=void 0,e(t,n,o)});ct("diffed",function(e,t){Rt(),gn=void 0;var n;if(typeof t.type=="string"&&
@@ -181,10 +181,10 @@ it=1000",Ia),o=n.data?.events??[],a=[...new Set(["",e,...o.map(s=>s.kind)])].sor
 children:r("div",{children:[r("h1",{children:qo}),r("p",{children:"What the nodes have observed since they started, newest first. Times are in your time zone."})]})}),
 r("div",{class:"toolbar",children:r("label",{class:"pick",children:["Kind"," ",r("select",{value:e,onChange:s=>t(s.currentTarget.value),children:a.map(s=>r("opt\
 ion",{value:s,children:s||"All kinds"}))})]})}),r(xn,{activity:n}),n.data?r(Ua,{events:o.filter(s=>!e||s.kind===e)}):!n.error&&r("p",{class:"note delayed",children:"\
-Loading\u2026"})]})}function Oo(){return C("status")?r(Ba,{}):r(Sn,{title:qo,permission:"status"})}var de=class{constructor(t){this.text=t}text;toString(){return this.text}valueOf(){return Number(this.text)}},Do=34,Ha=92,Fa=91,ja=93,Io=123,Ka=125,Va=3,Uo=4,Wa=5,
+Loading\u2026"})]})}function Oo(){return C("status")?r(Ba,{}):r(Sn,{title:qo,permission:"status"})}var de=class{constructor(t){this.text=t}text;toString(){return this.text}valueOf(){return Number(this.text)}},Do=34,Ha=92,Fa=91,Ka=93,Io=123,ja=125,Va=3,Uo=4,Wa=5,
 kn=class{constructor(t){this.onRows=t}onRows;#r=0;#a=!1;#i=!1;#e=!1;#o=-1;#s="";#n="";#t=null;size=0;push(t){let n=0,o=0,a=s=>{let i=t.slice(n,s);this.#e?this.#n+=
 i:this.#s+=i,n=s};for(let s=0;s<t.length;s++){let i=t.charCodeAt(s);if(this.#a){this.#i?this.#i=!1:i===Ha?this.#i=!0:i===Do&&(this.#a=!1);continue}if(i===Do)this.#a=
-!0;else if(i===Fa||i===Io)this.#r++,this.#r===Va&&i===Io&&this.#o++,this.#r===Wa&&!this.#e&&(a(s),this.#l());else if(i===ja||i===Ka){if(this.#r--,!this.#e)continue;
+!0;else if(i===Fa||i===Io)this.#r++,this.#r===Va&&i===Io&&this.#o++,this.#r===Wa&&!this.#e&&(a(s),this.#l());else if(i===Ka||i===ja){if(this.#r--,!this.#e)continue;
 if(this.#r===Uo)a(s+1),o=this.#n.length;else if(this.#r<Uo){if(!this.#c(o))return!1;this.#n="",o=0,this.#e=!1,n=s}}}return a(t.length),!this.#e||this.#c(o)}#l(){
 let t=JSON.parse(`${this.#s}]}]}`).results,{columns:n=[],types:o=[]}=t[this.#o]??{};this.#t={columns:n,types:o},this.#e=!0,this.#n=""}#c(t){if(t===0||!this.#t)return!0;
 let n=this.#n.slice(0,t);return this.#n=this.#n.slice(t),this.size+=n.length,this.onRows(this.#o,this.#t,Qa(n.startsWith(",")?n.slice(1):n))}finish(){return JSON.
@@ -215,9 +215,9 @@ name,{...u,columns:[],foreignKeys:[],indexes:[],triggers:[]})}for(let[i,l,c,p,u,
 "(expression)":Q(u))}for(let[i,l,c]of a?.rows??[])s.get(Q(i))?.triggers.push({name:Q(l),sql:Q(c)});for(let i of s.values())for(let l of i.foreignKeys)l.to.length===
 0&&(l.to=dr(s.get(l.table)));return{tables:[...s.values()]}}var dr=e=>(e?.columns??[]).filter(t=>t.key>0).sort((t,n)=>t.key-n.key).map(t=>t.name);async function ae(e="\
 weak"){try{H.value=Za(await nt(Xa,`&level=${e}`)),Tn.value=""}catch(t){if(e!=="none")return ae("none");Tn.value=t.message}}var Fo=e=>["CREATE","DROP","ALTER"].includes(
-e);var Ot=y(""),jo=0;function Y(e){Ot.value=e,clearTimeout(jo),jo=setTimeout(()=>Ot.value="",4e3)}async function V(e,t="Copied."){if(navigator.clipboard)await navigator.
+e);var Ot=y(""),Ko=0;function Y(e){Ot.value=e,clearTimeout(Ko),Ko=setTimeout(()=>Ot.value="",4e3)}async function V(e,t="Copied."){if(navigator.clipboard)await navigator.
 clipboard.writeText(e);else{let n=document.createElement("textarea");n.value=e,(document.querySelector("dialog[open]")??document.body).append(n),n.select(),document.
-execCommand("copy"),n.remove()}Y(t)}function Ko(e,t,n){let o=document.createElement("a");o.href=URL.createObjectURL(new Blob(e,{type:n})),o.download=t,o.click(),
+execCommand("copy"),n.remove()}Y(t)}function jo(e,t,n){let o=document.createElement("a");o.href=URL.createObjectURL(new Blob(e,{type:n})),o.download=t,o.click(),
 setTimeout(()=>URL.revokeObjectURL(o.href),6e4)}var X=y(null);function Be(e){let t=M(null);return ce(()=>{let n=t.current,o=document.activeElement;return n?.showModal(),()=>{n?.close(),o instanceof HTMLElement&&
 o.focus()}},[]),r("dialog",{ref:t,class:e.class,"aria-label":e.label,onCancel:n=>{n.preventDefault(),e.onClose()},onClick:n=>n.target===t.current&&e.onClose(),children:r(
 "div",{children:e.children})})}function Vo(){let e=X.value;return e&&r(ei,{options:e},e.title)}function ei({options:e}){let[t,n]=v({busy:!1,error:"",denied:!1,typed:""}),
@@ -310,7 +310,7 @@ Uint8Array?`{"$blob":"${Dt(e)}"}`:e===null||typeof e=="string"?JSON.stringify(e)
 `:"";function rs(e,t,n){return es[e](t)+n.map((o,a)=>ts(e,t,o,a===0)).join("")+ns(e)}var fi={csv:"text/csv",json:"application/json",markdown:"text/markdown"};async function hr(e,t){
 let{columns:n}=t,o=[],a=0,s=i=>{for(let l=0;l<i.length;l+=Yo)o.push(i.slice(l,l+Yo).map(c=>ts(e,n,c,a++===0)).join(""));return!0};if(t.state==="truncated"){Y("F\
 etching all rows\u2026");let i=await Pe(`/db/query?${At}&level=${t.level}`,[t.statement],(c,p,u)=>({columns:n}=p,s(u))),l=i.error??i.results[0]?.error;if(l)return Y(
-`Download failed: ${l}`)}else s(t.rows);Ko([es[e](n),...o,ns(e)],`result.${e}`,fi[e]),Y(`${q(a,"row")} saved.`)}var mi=/--[^\n]*|\/\*[\s\S]*?(?:\*\/|$)|'(?:[^']|'')*(?:'|$)|"((?:[^"]|"")*)(?:"|$)|`((?:[^`]|``)*)(?:`|$)|\[([^\]]*)(?:\]|$)|\?\d*|[:@$][\p{L}_\d$]+|[\p{L}_][\p{L}\d_$]*|\d[\w.]*|\s+|./gsu;
+`Download failed: ${l}`)}else s(t.rows);jo([es[e](n),...o,ns(e)],`result.${e}`,fi[e]),Y(`${q(a,"row")} saved.`)}var mi=/--[^\n]*|\/\*[\s\S]*?(?:\*\/|$)|'(?:[^']|'')*(?:'|$)|"((?:[^"]|"")*)(?:"|$)|`((?:[^`]|``)*)(?:`|$)|\[([^\]]*)(?:\]|$)|\?\d*|[:@$][\p{L}_\d$]+|[\p{L}_][\p{L}\d_$]*|\d[\w.]*|\s+|./gsu;
 function*ss(e){for(let t of e.matchAll(mi)){let n=t[0],[o,a]=[t.index,t.index+n.length],s=t[1]??t[2]??t[3];/^(?:\s|--|\/\*)/.test(n)||(s!==void 0?yield{kind:"wo\
 rd",text:`"${s}`,from:o,to:a}:/^(?:\?|[:@$].)/.test(n)?yield{kind:"parameter",text:n,from:o,to:a}:/^[\p{L}_]/u.test(n)?yield{kind:"word",text:n,from:o,to:a}:yield{
 kind:{";":"end","(":"open",")":"close"}[n]??"other",text:n,from:o,to:a})}}var hi=new Set(["SELECT","VALUES","EXPLAIN","PRAGMA"]),gi=new Set(["SELECT","VALUES","\
@@ -323,15 +323,15 @@ function vi(e){let t=e[0]?.text.toUpperCase()??"";if(t!=="WITH")return t;let n=0
 ord"&&gi.has(o.text.toUpperCase()))return o.text.toUpperCase();return t}function as(e){if(e.verb!=="DROP")return;let t=[...ss(e.sql)],n=(a,s)=>t[a]?.text.toUpperCase()===
 s,o=t[n(2,"IF")&&n(3,"EXISTS")?4:2];return n(1,"TABLE")&&o?e.sql.slice(o.from):void 0}function gr(e,t){return e.find(n=>t<=n.to+1)??e.at(-1)}var _i=1e5,yi=64*1024*1024,is=1e3,wi=5,Ht=y([]),pe=y(null),fe=y(null),U=y(null),ot="failed",ht="new";addEventListener("pagehide",()=>{U.value&&ne("/db/transacti\
 on/rollback",{method:"POST",headers:{"x-quorlite-transaction":U.value},keepalive:!0}).catch(()=>{}),U.value=null});function Ft({level:e,freshness:t,strict:n}){let o=e===
-"none"&&t?`&freshness=${encodeURIComponent(t)}${n?"&freshness_strict":""}`:"";return`?level=${e}${o}&${At}&timings`}var Ut=[],jt=()=>{Ht.value=Ut.map(e=>({...e}))};
+"none"&&t?`&freshness=${encodeURIComponent(t)}${n?"&freshness_strict":""}`:"";return`?level=${e}${o}&${At}&timings`}var Ut=[],Kt=()=>{Ht.value=Ut.map(e=>({...e}))};
 function ls(e,t,n){return{part:e,statement:t,state:"running",columns:[],rows:[],count:0,error:"",warning:"",seconds:0,index:0,servedBy:null,level:n}}function br(e,t,n){
 let o=0,a=!1;return(s,i,l)=>{let c=e[s];if(!c)return!0;c.columns=i.columns;let p=n?_i-c.rows.length:1/0;for(let u of l.length>p?l.slice(0,p):l)c.rows.push(u);return o+=
 l.reduce((u,f)=>u+f.reduce((m,d)=>m+(typeof d=="string"||d instanceof Uint8Array?d.length:8),0),0),c.count=c.rows.length,c.seconds=(performance.now()-t)/1e3,a||
-(a=!0,requestAnimationFrame(()=>{a=!1,jt()})),!n||l.length<=p&&o<yi}}var cs=e=>["INSERT","REPLACE","UPDATE","DELETE","WITH"].includes(e),Ln=({verb:e,words:t})=>cs(
+(a=!0,requestAnimationFrame(()=>{a=!1,Kt()})),!n||l.length<=p&&o<yi}}var cs=e=>["INSERT","REPLACE","UPDATE","DELETE","WITH"].includes(e),Ln=({verb:e,words:t})=>cs(
 e)||e==="DROP"||e==="ALTER"||e==="PRAGMA"&&t.has("foreign_keys");function vr(e,t,n){let o=(performance.now()-n)/1e3;e.forEach((a,s)=>{let i=t.results[s];a.seconds=
 o,a.servedBy=t.servedBy,a.index=t.index,a.columns=i?.columns??a.columns,a.affected=cs(a.part.verb)?i?.rows_affected??0:void 0,a.warning=i?.warning??"",a.lastId=
 i?.last_insert_id,a.error=i?.error??t.error??(i||t.isTruncated?"":"Skipped because an earlier statement failed."),a.state=t.isTruncated?"truncated":a.error?"fai\
-led":"done"}),jt()}function Bt(e,t,n){for(let o of e)o.state="failed",o.error=n.aborted?"Canceled.":t.message;jt()}async function us(e,t,n){let o=`/db/query${Ft(
+led":"done"}),Kt()}function Bt(e,t,n){for(let o of e)o.state="failed",o.error=n.aborted?"Canceled.":t.message;Kt()}async function us(e,t,n){let o=`/db/query${Ft(
 t)}`;for(let a=1;;a++){let s=performance.now();try{let i=await(Ln(e.part)?Le:Pe)(o,[e.statement],br([e],s,!0),{signal:n});return fe.value=null,vr([e],i,s)}catch(i){
 if(!(i instanceof G&&i.status===503&&a<wi)||n.aborted)return Bt([e],i,n);fe.value={text:`${i.message.replace(/\.$/,"")}. Retrying in 1 s.`},await new Promise(c=>setTimeout(
 c,is))}}}async function ds(e,t,n,o){let a=performance.now(),s=()=>{ms(async i=>ds(e,t,n,i))};try{let i=e.map(m=>m.statement),c=`${e.some(m=>be(m.part)||/\breturning\b/i.
@@ -354,9 +354,9 @@ i,n)}if(a.error)return Bt(e.slice(o+1),new Error("Skipped because an earlier sta
 G&&t.status===409;n&&(U.value=null),fe.value={text:n?JSON.parse(t.message).error:t.message}}}var st=y(null);function Nn(){st.value?.abort(),st.value=null}async function fs(e){
 let t=new AbortController,{signal:n}=t;for(st.value=t;!n.aborted&&Ut[0];){let{part:o,statement:a}=Ut[0];try{let s=await ne(`/db/subscribe?level=${e.level}`,{method:"\
 POST",headers:{"content-type":"application/json"},body:et([a]),signal:n});for await(let i of bn(s)){let{error:l}=JSON.parse(i);if(l)throw new G(200,l);let c=ls(
-o,a,e.level);if(await us(c,e,n),n.aborted)return;Ut=[c],jt()}}catch(s){if(n.aborted)return;if(s instanceof G&&s.status!==503)return fe.value={text:`Could not wa\
+o,a,e.level);if(await us(c,e,n),n.aborted)return;Ut=[c],Kt()}}catch(s){if(n.aborted)return;if(s instanceof G&&s.status!==503)return fe.value={text:`Could not wa\
 tch this query: ${s.message}`},Nn()}await new Promise(s=>setTimeout(s,is))}}async function ms(e){Nn(),pe.value?.abort();let t=new AbortController;pe.value=t,fe.
-value=null;try{await e(t.signal)}finally{pe.value===t&&(pe.value=null)}}function hs(e,t){let n=e.map(({part:o,statement:a})=>ls(o,a,t.level));return Ut=n,jt(),ms(
+value=null;try{await e(t.signal)}finally{pe.value===t&&(pe.value=null)}}function hs(e,t){let n=e.map(({part:o,statement:a})=>ls(o,a,t.level));return Ut=n,Kt(),ms(
 async o=>{if(U.value||Si(n))return Ti(n,t,o);if(n.some(a=>!be(a.part)))return ds(n,t,Ue(),o);for(let a of n)o.aborted?Bt([a],null,o):await us(a,t,o)})}function gs(e,t,n){
 if(!be(e.part))return e.index?`at log index ${e.index.toLocaleString("en-US")}`:"";let o=e.level==="weak"||e.level==="strong",a=o?n||"the leader":t||"this node";
 return`read on ${a}${a===n&&(o||Ie.value)?", the leader,":""} at level ${e.level}`}var Ei=[["rows","Rows"],["chart","Chart"],["plan","Plan"]];function Ci(e){return e.state==="failed"?"failed":e.columns.length===0?e.state==="running"?"running":
@@ -397,23 +397,23 @@ load to get all rows."}),r("span",{class:"grow"}),n.length>0&&a!=="running"&&r(w
 "csv")},{name:"Copy as JSON",run:l("json")},{name:"Copy as Markdown",run:l("markdown")}],children:"Copy\u2026"}),r(Me,{label:"Download all rows",actions:()=>[{name:"\
 Download CSV",run:()=>{hr("csv",e)}},{name:"Download JSON",run:()=>{hr("json",e)}}],children:"Download\u2026"})]}),r("button",{onClick:()=>V(vn(s,i),"Copied as \
 a curl command."),children:"Copy as curl"})]})}var Ni=100;function kr(e,t){try{return JSON.parse(localStorage.getItem(e)??"null")??t}catch{return t}}var An=(e,t)=>localStorage.setItem(e,JSON.stringify(t)),me=y(
-kr("query.text","")),Vt=y(0),Kt=y({}),Ke=y(kr("query.history",[])),je=y({level:"weak",freshness:"",strict:!1,...kr("query.settings",{})}),ie=null;function bt(e){
+kr("query.text","")),Vt=y(0),jt=y({}),je=y(kr("query.history",[])),Ke=y({level:"weak",freshness:"",strict:!1,...kr("query.settings",{})}),ie=null;function bt(e){
 me.value=e,ie?.setText(e),location.hash="query"}function qn(){let e=ie?.selection();if(e&&e.from!==e.to){let n=me.value.slice(0,e.from).split(`
 `).length-1;return xe(me.value.slice(e.from,e.to)).map(o=>({...o,line:o.line+n}))}let t=gr(xe(me.value),Vt.value);return t?[t]:[]}function gt(e){if(ie?.closeCompletion(),
 e.length===0||A.value)return!0;let t=[...new Set(e.flatMap(o=>as(o)??[]))];if(t.length===0)return vs(e),!0;let n=t.length===1?"table":"tables";return X.value={title:`\
 Drop ${n} ${ft(t)}?`,lines:[`All rows in the ${n} will be deleted on every node.`,...Cn(),"After the change is committed, you can undo it only by restoring a ba\
-ckup."],confirmLabel:`Drop ${n}`,kind:"danger",permission:"execute",run:async()=>vs(e)},!0}function vs(e){ie?.markErrorLine(0);let t=me.value.trim();Ke.value=[t,
-...Ke.value.filter(o=>o!==t)].slice(0,Ni),An("query.history",Ke.value);let n=e.map(o=>({part:o,statement:Go(o,Kt.value)}));hs(n,je.value).then(()=>ie?.markErrorLine(
-Ht.value.find(o=>o.state==="failed")?.part.line??0))}function Mi(){let e=me.value,t=e===""?0:Ke.value.indexOf(e)+1;if(e!==""&&t===0||e.includes(`
-`))return!1;let n=Ke.value[t];return n===void 0||e!==""&&Vt.value!==e.length?!1:(ie?.setText(n),!0)}function Ai(){let e=M(null),[t,n]=v("");N(()=>{let a=!1;return import("./editor.js").
+ckup."],confirmLabel:`Drop ${n}`,kind:"danger",permission:"execute",run:async()=>vs(e)},!0}function vs(e){ie?.markErrorLine(0);let t=me.value.trim();je.value=[t,
+...je.value.filter(o=>o!==t)].slice(0,Ni),An("query.history",je.value);let n=e.map(o=>({part:o,statement:Go(o,jt.value)}));hs(n,Ke.value).then(()=>ie?.markErrorLine(
+Ht.value.find(o=>o.state==="failed")?.part.line??0))}function Mi(){let e=me.value,t=e===""?0:je.value.indexOf(e)+1;if(e!==""&&t===0||e.includes(`
+`))return!1;let n=je.value[t];return n===void 0||e!==""&&Vt.value!==e.length?!1:(ie?.setText(n),!0)}function Ai(){let e=M(null),[t,n]=v("");N(()=>{let a=!1;return import("./editor.js").
 then(({mountEditor:s})=>{a||!e.current||(ie=s(e.current,{text:me.value,statements:xe,onChange:(i,l)=>{me.value=i,Vt.value=l,An("query.text",i)},keys:{"Mod-Enter":()=>gt(
 qn()),"Mod-Shift-Enter":()=>gt(xe(me.value)),ArrowUp:Mi}}),Vt.value=0,o(),ie.focus())},()=>n("Could not load the editor. Reload the page.")),()=>{a=!0,ie?.destroy(),
 ie=null}},[]);let o=()=>ie?.setSchema(Object.fromEntries((H.value?.tables??[]).map(a=>[a.name,a.columns.map(({name:s,type:i})=>({label:s,detail:i}))])));return N(
 o,[H.value]),r("div",{class:"editor",ref:e,children:t})}function qi(){let e=H.value?.tables??[],t=new Set(xe(me.value).flatMap(o=>[...o.words])),n=e.filter(o=>t.
 has(o.name.toLowerCase()));return e.length===0?r("p",{class:"soft delayed",children:H.value?"No tables yet.":"Loading\u2026"}):r(w,{children:(n.length?n:e).map(
 o=>r(w,{children:[r("h2",{children:r("a",{href:`#data/${encodeURIComponent(o.name)}`,children:o.name})}),n.length>0&&r("ul",{children:o.columns.map(a=>r("li",{children:[
-a.name,r("span",{children:[a.type,a.key>0&&", key"]})]}))})]}))})}function Oi(){if(Ke.value.length===0)return r("p",{class:"soft",children:"Queries that you run\
- appear here. The history is stored in this browser."});let e=()=>{Ke.value=[],An("query.history",[])};return r(w,{children:[r("ul",{class:"history",children:Ke.
+a.name,r("span",{children:[a.type,a.key>0&&", key"]})]}))})]}))})}function Oi(){if(je.value.length===0)return r("p",{class:"soft",children:"Queries that you run\
+ appear here. The history is stored in this browser."});let e=()=>{je.value=[],An("query.history",[])};return r(w,{children:[r("ul",{class:"history",children:je.
 value.map(t=>r("li",{children:r("button",{title:t,onClick:()=>(ie?.setText(t),ie?.focus()),children:t.replace(/\s+/g," ").slice(0,80)})}))}),r("button",{class:"\
 plain",onClick:e,children:"Clear"})]})}var Wt=y([]);function Mn(){document.hidden||A.value||!C("leader-ops")||ee("/quorlite/queries").then(({queries:e})=>Wt.value=
 e,()=>{})}function Di(){if(!C("leader-ops"))return r("p",{class:"soft",children:"Viewing running queries requires the leader-ops permission."});if(Wt.value.length===
@@ -423,9 +423,9 @@ ul",{class:"reads",children:Wt.value.map(({id:t,sql:n,age:o,client:a})=>r("li",{
 e,t]=v("Tables");N(()=>{Mn();let o=setInterval(Mn,3e3);return()=>clearInterval(o)},[]);let n=_s[e];return r("aside",{class:"sidebar","aria-label":"Query tools",
 children:[r("div",{class:"tabs",children:Object.keys(_s).map(o=>r("button",{"aria-pressed":e===o,onClick:()=>t(o),children:[o," ",o==="Running"&&Wt.value.length>
 0&&r("em",{children:Wt.value.length})]}))}),r("div",{class:"sidebar-body",tabIndex:0,role:"group","aria-label":e,children:r(n,{})})]})}function Ui({parts:e}){let t=[
-...new Set(e.flatMap(pr))];return r(w,{children:t.map(n=>r("label",{class:"parameter",children:[r("code",{children:n}),r("input",{value:Kt.value[n]??"",size:12,
-"aria-label":`Value of ${n}`,autocomplete:"off",spellcheck:!1,onInput:o=>Kt.value={...Kt.value,[n]:o.currentTarget.value},onKeyDown:o=>o.key==="Enter"&&gt(qn())}),
-r("span",{class:"faint",children:Wo(Kt.value[n]??"")})]}))})}function Bi(){let e=je.value,t=n=>{je.value={...e,...n},An("query.settings",je.value)};return r(w,{
+...new Set(e.flatMap(pr))];return r(w,{children:t.map(n=>r("label",{class:"parameter",children:[r("code",{children:n}),r("input",{value:jt.value[n]??"",size:12,
+"aria-label":`Value of ${n}`,autocomplete:"off",spellcheck:!1,onInput:o=>jt.value={...jt.value,[n]:o.currentTarget.value},onKeyDown:o=>o.key==="Enter"&&gt(qn())}),
+r("span",{class:"faint",children:Wo(jt.value[n]??"")})]}))})}function Bi(){let e=Ke.value,t=n=>{Ke.value={...e,...n},An("query.settings",Ke.value)};return r(w,{
 children:[e.level==="none"&&r(w,{children:[r("label",{class:"pick",children:["Freshness ",r("input",{size:4,placeholder:"5s",value:e.freshness,onChange:n=>t({freshness:n.
 currentTarget.value})})]}),r("label",{class:"pick",children:[r("input",{type:"checkbox",checked:e.strict,disabled:!e.freshness,onChange:n=>t({strict:n.currentTarget.
 checked})})," strict"]})]}),r("label",{class:"pick",children:["Read consistency"," ",r("select",{value:e.level,onChange:n=>t({level:n.currentTarget.value}),children:Ho.
@@ -436,28 +436,28 @@ n",{class:"main",onClick:()=>pe.value?.abort(),children:"Stop"}):r("button",{cla
 "kbd",{children:"Ctrl \u21B5"})]}),e.length>1&&r("button",{class:"plain",disabled:pe.value!==null||Xe.value||A.value!==null,onClick:()=>gt(e),children:"Run all"}),
 U.value&&r(w,{children:[r("span",{children:U.value===ot?"The transaction failed. None of its changes were committed.":"A transaction is open."}),r("button",{disabled:pe.
 value!==null,onClick:()=>yr("COMMIT"),children:"Commit"}),r("button",{disabled:pe.value!==null,onClick:()=>yr("ROLLBACK"),children:"Roll back"})]}),r(Ui,{parts:t?
-[t]:[]}),n&&r("span",{class:"soft",children:"Writes are unavailable until a leader is elected."}),Xe.value&&!n&&je.value.level!=="none"&&r("button",{onClick:()=>je.
-value={...je.value,level:"none"},children:"Switch to level none to read without a leader"}),!o&&r("span",{class:"soft",children:[$e.value.user?`${$e.value.user}\
- has`:"You have"," read-only access."]}),r("span",{class:"grow"}),r(En,{disabled:U.value!==null}),r(Bi,{})]}),r(bs,{settings:je.value})]})}var Cr="/quorlite/statements",ws="Statement statistics",Tr=e=>e>0&&e<.001?`${Math.round(e*1e6)} \xB5s`:pt(e),Er=[{field:"calls",label:"Calls",format:T},{field:"\
+[t]:[]}),n&&r("span",{class:"soft",children:"Writes are unavailable until a leader is elected."}),Xe.value&&!n&&Ke.value.level!=="none"&&r("button",{onClick:()=>Ke.
+value={...Ke.value,level:"none"},children:"Switch to level none to read without a leader"}),!o&&r("span",{class:"soft",children:[$e.value.user?`${$e.value.user}\
+ has`:"You have"," read-only access."]}),r("span",{class:"grow"}),r(En,{disabled:U.value!==null}),r(Bi,{})]}),r(bs,{settings:Ke.value})]})}var Cr="/quorlite/statements",ws="Statement statistics",Tr=e=>e>0&&e<.001?`${Math.round(e*1e6)} \xB5s`:pt(e),Er=[{field:"calls",label:"Calls",format:T},{field:"\
 total_time",label:"Total time",format:Tr},{field:"mean_time",label:"Mean",format:Tr},{field:"max_time",label:"Max",format:Tr},{field:"rows",label:"Rows",format:T},
 {field:"errors",label:"Errors",format:T},{field:"full_scans",label:"Full scans",format:T}];function Fi(e){X.value={title:"Reset the statement statistics?",lines:[
 "Every node discards its statistics and starts counting again.","Your data is not affected."],request:{method:"DELETE",path:Cr},confirmLabel:"Reset",kind:"main",
 permission:"leader-ops",run:async()=>{let{nodes:t}=await ee(`${Cr}?${ur}`,{method:"DELETE"});e();let n=t.filter(o=>o.error).map(o=>o.id);if(n.length>0)throw new Error(
-`${ft(n)} did not respond. The statistics of the other nodes were reset.`)}}}function ji({statement:{sql:e,has_plan:t}}){let n=Te(()=>({sql:e,values:xe(e)[0]?.parameters.
+`${ft(n)} did not respond. The statistics of the other nodes were reset.`)}}}function Ki({statement:{sql:e,has_plan:t}}){let n=Te(()=>({sql:e,values:xe(e)[0]?.parameters.
 map(()=>null)??[]}),[e]);return r("div",{class:"details",children:[t?C("query")?r(Sr,{statement:n}):r("p",{class:"soft",children:"Viewing the query plan require\
 s the query permission."}):r("p",{class:"soft",children:"No query plan is available for this statement."}),r("p",{class:"command",children:[t&&r("button",{class:"\
-plain",onClick:()=>bt(e),children:"Open in editor"}),r("button",{class:"plain",onClick:()=>V(e),children:"Copy"})]})]})}function Ki({statements:e,sort:t,onSort:n}){
+plain",onClick:()=>bt(e),children:"Open in editor"}),r("button",{class:"plain",onClick:()=>V(e),children:"Copy"})]})]})}function ji({statements:e,sort:t,onSort:n}){
 let[o,a]=v("");return r("div",{class:"scroll",children:r("table",{class:"statements","aria-label":"Statements",children:[r("thead",{children:r("tr",{children:[r(
 "th",{children:"Statement"}),Er.map(({field:s,label:i})=>r("th",{class:"num","aria-sort":s===t?"descending":void 0,children:r("button",{onClick:()=>n(s),children:i})}))]})}),
 r("tbody",{children:e.map(s=>r(w,{children:[r("tr",{children:[r("td",{children:r("button",{class:"sql","aria-expanded":s.id===o,onClick:()=>a(s.id===o?"":s.id),
 children:r("code",{children:s.sql})})}),Er.map(({field:i,format:l})=>r("td",{class:`num ${s[i]===0?"faint":i}`,children:l(s[i])}))]}),s.id===o&&r("tr",{class:"e\
-xpanded",children:r("td",{colSpan:1+Er.length,children:r(ji,{statement:s})})})]},s.id))})]})})}function Vi(){let[e,t]=v("total_time"),[n,o]=v(""),a=wn(`${Cr}?so\
+xpanded",children:r("td",{colSpan:1+Er.length,children:r(Ki,{statement:s})})})]},s.id))})]})})}function Vi(){let[e,t]=v("total_time"),[n,o]=v(""),a=wn(`${Cr}?so\
 rt=${e}${n&&`&node=${encodeURIComponent(n)}`}`),{data:s}=a;return r("section",{class:"page activity",children:[r("div",{class:"headline",children:r("div",{children:[
 r("h1",{children:ws}),r("p",{children:"Totals since each node started or was reset. Values are omitted. Select a statement to see its query plan."})]})}),r("div",
 {class:"toolbar",children:[I.value.length>1&&r("label",{class:"pick",children:["Node"," ",r("select",{value:n,onChange:i=>o(i.currentTarget.value),children:[r("\
 option",{value:"",children:"All nodes"}),I.value.map(({id:i})=>r("option",{value:i,children:i}))]})]}),r("span",{class:"grow"}),r("button",{class:"plain",onClick:a.
 reload,children:"Refresh"}),r("button",{class:"plain",onClick:()=>Fi(a.reload),children:"Reset\u2026"})]}),r(xn,{activity:a}),!s&&!a.error&&r("p",{class:"note d\
-elayed",children:"Loading\u2026"}),s?.count===0&&r("p",{class:"note",children:"No statements have run yet."}),s&&s.count>0&&r(w,{children:[r(Ki,{statements:s.statements,
+elayed",children:"Loading\u2026"}),s?.count===0&&r("p",{class:"note",children:"No statements have run yet."}),s&&s.count>0&&r(w,{children:[r(ji,{statements:s.statements,
 sort:e,onSort:t}),r("p",{class:"note",children:[s.count>s.statements.length&&`The top ${s.statements.length} of `,q(s.count,"statement"),".",s.evictions>0&&" St\
 atements with a low total time were removed to make room for others."]})]})]})}function xs(){return C("leader-ops")?r(Vi,{}):r(Sn,{title:ws,permission:"leader-o\
 ps"})}var $r=1e3,Wi=["zero","one","two","three","four"],Gi=e=>e.voter||e.catching_up===!0;function On(e){let t={h:3600,m:60,s:1,ms:.001,\u00B5s:1e-6,ns:1e-9};return[...e.
@@ -596,15 +596,15 @@ p",{class:"soft",children:"Downloading backups requires the backup permission."}
 es the load permission."})]})]})}var Pr=y(null),ml=40,qs=6;function hl(e){let t=10**Math.floor(Math.log10(e));return[1,1.5,2,3,4,5,6,8,10].map(n=>n*t).find(n=>n>=e*1.02)??t*10}function gl(e,t,n){
 let o=he-e.length;return e.map((a,s)=>{if(Number.isNaN(a))return"";let i=s>0&&!Number.isNaN(e[s-1]);return`${i?"L":"M"}${t(o+s).toFixed(1)} ${n(a).toFixed(1)}${i?
 "":"h.1"}`}).join("")}function at({title:e,unit:t,lines:n,format:o=T,minScale:a=1,placeholder:s}){let i=M(null),[l,c]=v({width:400,height:116});ce(()=>{let E=()=>{
-let re=i.current?.querySelector("svg")?.getBoundingClientRect();re?.width&&c({width:re.width,height:re.height})},j=new ResizeObserver(E);return i.current&&j.observe(
-i.current),E(),()=>j.disconnect()},[]);let{width:p,height:u}=l,[f,m]=[p-ml,u-20],d=hl(Math.max(a*.98,...n.flatMap(E=>E.points.filter(j=>!Number.isNaN(j))))),g=E=>E/
-(he-1)*f,h=E=>m-E/d*(m-qs),b=Pr.value,_=E=>E.points[b===null?E.points.length-1:b-(he-E.points.length)]??NaN,x=E=>!Number.isNaN(_(E))||n.every(j=>Number.isNaN(_(
-j))),O=E=>E===n.length-1?"c1":"c2",L=E=>{let j=i.current?.getBoundingClientRect();j&&(Pr.value=Math.min(he-1,Math.max(0,Math.round((E.clientX-j.left)/f*(he-1)))))},
+let re=i.current?.querySelector("svg")?.getBoundingClientRect();re?.width&&c({width:re.width,height:re.height})},K=new ResizeObserver(E);return i.current&&K.observe(
+i.current),E(),()=>K.disconnect()},[]);let{width:p,height:u}=l,[f,m]=[p-ml,u-20],d=hl(Math.max(a*.98,...n.flatMap(E=>E.points.filter(K=>!Number.isNaN(K))))),g=E=>E/
+(he-1)*f,h=E=>m-E/d*(m-qs),b=Pr.value,_=E=>E.points[b===null?E.points.length-1:b-(he-E.points.length)]??NaN,x=E=>!Number.isNaN(_(E))||n.every(K=>Number.isNaN(_(
+K))),O=E=>E===n.length-1?"c1":"c2",L=E=>{let K=i.current?.getBoundingClientRect();K&&(Pr.value=Math.min(he-1,Math.max(0,Math.round((E.clientX-K.left)/f*(he-1)))))},
 B=b===null?"now":`${Math.round((he-1-b)*ut/60)} min ago`;return r("figure",{class:"chart",ref:i,onPointerMove:L,onPointerLeave:()=>Pr.value=null,children:[r("fi\
-gcaption",{children:[r("b",{children:e}),!s&&n.map((E,j)=>x(E)&&r("span",{class:`key ${O(j)} ${n.length===1?"only":""}`,children:[E.name," ",r("em",{children:Number.
+gcaption",{children:[r("b",{children:e}),!s&&n.map((E,K)=>x(E)&&r("span",{class:`key ${O(K)} ${n.length===1?"only":""}`,children:[E.name," ",r("em",{children:Number.
 isNaN(_(E))?"\u2013":o(_(E))})," ",t]}))]}),s?r("p",{class:"placeholder soft",children:s}):null,r("svg",{role:"img","aria-label":`${e}, last 15 minutes`,children:[
 [0,.5,1].map(E=>r("line",{x1:"0",x2:f,y1:Math.round(h(d*E)),y2:Math.round(h(d*E))})),!s&&[.5,1].map(E=>r("text",{x:p,y:Math.round(h(d*E))+4,"text-anchor":"end",
-children:o(d*E)})),!s&&n.map((E,j)=>r("path",{class:O(j),d:gl(E.points,g,h)})),b!==null&&!s&&r("line",{class:"cursor",x1:g(b),x2:g(b),y1:qs,y2:m}),r("text",{class:"\
+children:o(d*E)})),!s&&n.map((E,K)=>r("path",{class:O(K),d:gl(E.points,g,h)})),b!==null&&!s&&r("line",{class:"cursor",x1:g(b),x2:g(b),y1:qs,y2:m}),r("text",{class:"\
 time",x:"0",y:u-4,children:"15 min ago"}),r("text",{class:"time",x:f,y:u-4,"text-anchor":"end",children:B})]})]})}var Os="application/json";function Jt(e,t){let{method:n,path:o,type:a,body:s}=e.request,i=async()=>{await ne(o,{method:n,headers:a?{"content-type":a}:{},body:s}),
 Y(t),await Lo()};X.value={...e,run:i}}function Ds({id:e}){Jt({title:`Make ${e} the leader?`,lines:[`Writes pause for about a second, until ${e} takes over. No w\
 rites are lost.`,"Reads at level none are not affected."],request:{method:"POST",path:"/leader?wait",type:Os,body:JSON.stringify({id:e})},confirmLabel:"Transfer\
@@ -640,14 +640,14 @@ s node"})]}),r("span",{role:"cell",class:`role ${e.leader?"leader":""}`,children
 r("span",{class:"soft",children:[J(s)," left"]}),(n??0)>=100?T(n??0):r("span",{class:"faint",children:a?"up to date":"unknown"})]}),r("span",{role:"cell",class:"\
 time num",children:e.id!==R.value&&e.time!==void 0?pt(e.time):"\u2013"}),r("span",{role:"cell",class:"version num",children:e.version.replace(/^v/,"")||"\u2013"}),
 r("span",{role:"cell",class:"more-cell",children:c.length>0&&r(Me,{label:`Actions for ${e.id}`,class:"icon",actions:()=>c,children:r($n,{})})}),l&&r("p",{class:"\
-reason",role:"cell",children:l})]})}var El=[[1e4,"10,000"],[1e3,"1,000"],[100,"100"]];function Bs(){let e=P.value?.store.raft?.purged_index??0,t=Lt.value-e,n=e>
+reason",role:"cell",children:l})]})}var El=[[1e4,"10k"],[1e3,"1k"],[100,"100"],[0,"0"]];function Bs(){let e=P.value?.store.raft?.purged_index??0,t=Lt.value-e,n=e>
 0&&t>2e4;return r("div",{class:"nodes",role:"table","aria-label":"Nodes",children:[r("div",{class:"head",role:"row",style:{gridRow:1},children:[r("span",{role:"\
 columnheader",children:"Node"}),r("span",{role:"columnheader",children:"Role"}),r("span",{role:"columnheader",children:"Console"}),r("div",{class:"track scale",
-role:"columnheader",children:[n&&r("span",{class:"old",style:{right:`calc(100% - ${Qt(t)} + 8px)`},children:"needs a snapshot"}),El.map(([o,a])=>r("span",{style:{
-left:Qt(o)},children:a})),r("span",{class:"last",children:"entries behind"})]}),r("span",{role:"columnheader",class:"num",children:"Lag"}),r("span",{role:"colum\
-nheader",class:"num",children:"Latency"}),r("span",{role:"columnheader",class:"num",children:"Version"}),r("span",{role:"columnheader",children:r("span",{class:"\
-sr-only",children:"Actions"})})]}),r("i",{class:"log","aria-hidden":"true",style:{gridRow:`1 / ${I.value.length+2}`},children:e>0&&r("i",{style:{width:Qt(t)}})}),
-I.value.map((o,a)=>r(Tl,{member:o,gridRow:a+2},o.id))]})}function Bn(){return ks({localId:R.value,leader:z.value,members:I.value,offlineSince:A.value,isStatusDenied:De.value,problems:lr.value,lagOf:Nt,catchUpSeconds:yn})}
+role:"columnheader",children:[r("span",{class:"title",children:"Entries behind"}),n&&r("span",{class:"old",style:{right:`calc(100% - ${Qt(t)} + 8px)`},children:"\
+needs a snapshot"}),El.map(([o,a])=>r("span",{class:"tick","aria-hidden":"true",style:{left:Qt(o)},children:a}))]}),r("span",{role:"columnheader",class:"num",children:"\
+Lag"}),r("span",{role:"columnheader",class:"num",children:"Latency"}),r("span",{role:"columnheader",class:"num",children:"Version"}),r("span",{role:"columnheade\
+r",children:r("span",{class:"sr-only",children:"Actions"})})]}),r("i",{class:"log","aria-hidden":"true",style:{gridRow:`1 / ${I.value.length+2}`},children:e>0&&
+r("i",{style:{width:Qt(t)}})}),I.value.map((o,a)=>r(Tl,{member:o,gridRow:a+2},o.id))]})}function Bn(){return ks({localId:R.value,leader:z.value,members:I.value,offlineSince:A.value,isStatusDenied:De.value,problems:lr.value,lagOf:Nt,catchUpSeconds:yn})}
 function Nr(){let e=I.value.filter(t=>t.id!==R.value&&t.reachable&&t.api_addr);return e.length===0?null:r(w,{children:[" ","Try another node's console:"," ",e.map(
 (t,n)=>r(w,{children:[n>0&&", ",r("a",{href:Ae(t,location.hash),children:t.id})]})),"."]})}function Cl(){let e=Bn(),t=P.value?.store.open&&!A.value,n=`quorlited\
  -node-id n2 -join ${P.value?.store.addr} data2`,o=I.value.length===1&&!e.level;return r("div",{class:`headline ${e.level} ${P.value?"":"delayed"}`,children:[r(
@@ -672,9 +672,9 @@ s,i);else t.push([o,typeof a=="string"?a:JSON.stringify(a)])};return n("",e),r("
 "\u2013"})]}))})}function Nl(){let[e,t]=v(""),n=P.value;if(!n)return null;let o=JSON.stringify(n,null,2),a=Fs.find(([s])=>s===e);return r("section",{class:"more",
 children:[r("p",{children:[r("span",{class:"faint",children:["Details for ",R.value]}),[...Fs.map(([s])=>s),"Status as JSON"].map(s=>r("button",{class:"link","a\
 ria-expanded":e===s,onClick:()=>t(e===s?"":s),children:s}))]}),a&&r(Ll,{tree:a[1](n)}),e==="Status as JSON"&&r(w,{children:[r("button",{class:"plain",onClick:()=>V(
-o),children:"Copy"}),r("pre",{tabIndex:0,children:o})]})]})}function js(e,{percent:t,seconds_left:n}){return`${e} ${t}% done${n===null?"":`, about ${J(n)} left`}`}
-function Ml(){let{verification:e,hashing:t}=P.value?.store.divergence??{},n=t?` \xB7 ${js("hashing",t)}`:"";return e?.running?` \xB7 ${js("consistency check",e.
-running)}${n}`:e?.error?` \xB7 consistency check incomplete: ${e.error}${n}`:e?.last?` \xB7 consistency checked ${J(e.age_seconds)} ago${n}`:n}function Ks(){let e=P.
+o),children:"Copy"}),r("pre",{tabIndex:0,children:o})]})]})}function Ks(e,{percent:t,seconds_left:n}){return`${e} ${t}% done${n===null?"":`, about ${J(n)} left`}`}
+function Ml(){let{verification:e,hashing:t}=P.value?.store.divergence??{},n=t?` \xB7 ${Ks("hashing",t)}`:"";return e?.running?` \xB7 ${Ks("consistency check",e.
+running)}${n}`:e?.error?` \xB7 consistency check incomplete: ${e.error}${n}`:e?.last?` \xB7 consistency checked ${J(e.age_seconds)} ago${n}`:n}function js(){let e=P.
 value,t=e?.store.raft;return r("section",{class:`page cluster ${A.value?"stale":""}`,children:[r(Cl,{}),e?.store.open&&r(w,{children:[r(Bs,{}),r("div",{class:"p\
 art",children:[r("h2",{children:R.value}),r("span",{class:"soft",children:["up ",J(On(e.node.uptime))," \xB7 HTTP ",e.cluster?.api_addr," \xB7 Raft ",e.store.addr,
 " \xB7 term ",t?.term,Ml()]})]}),r(Rl,{}),r(Pl,{}),r(Nl,{})]})]})}var Yt=200,ve=y({}),Al=e=>["rowid","_rowid_","oid"].find(t=>e.columns.every(n=>n.name.toLowerCase()!==t))??"rowid";function _t(e){if(e.type!=="table")return[];let t=dr(
@@ -698,17 +698,17 @@ let t=e.map(i=>zs(i)),n=e.map(Dr).join(";");Hn.text!==n&&(Hn={text:n,key:Ue()});
 code==="outcome_unknown")throw new Error("The outcome of this write is unknown. It is safe to save again: the changes will not be applied twice.");let a=o.error??
 o.results.find(i=>i.error)?.error;if(Hn={text:"",key:""},a)throw new Error(`${a}
 No changes were saved.`);let s=e.filter((i,l)=>!o.results[l]?.rows_affected);return qr(e),{index:o.index,savedCount:e.length-s.length,conflicts:s}}addEventListener(
-"beforeunload",e=>{_e.value.size>0&&e.preventDefault()});var Se=(e,t="")=>`#data/${encodeURIComponent(e)}${t&&`/${encodeURIComponent(t)}`}`,Qs=2,jn=104,ql=[8,175];function Ys({slot:e,isAbove:t,related:n,isCentered:o}){
-let a=o?92:ql[e]??0,s=a+jn/2+.5,i=o?s:e===0?116.5:171.5,[l,c,p]=t?[30,51,70]:[141,117,100],u=e===1&&!o,f=m=>m.length>14?`${m.slice(0,13)}\u2026`:m;return r("a",
-{href:Se(n.table),children:[r("path",{d:`M${s} ${l}V${c}H${i}V${p}`}),r("circle",{cx:t?s:i,cy:t?30.5:100.5,r:"3"}),r("rect",{x:a+.5,y:t?.5:141.5,width:jn,height:"\
-26",rx:"3"}),r("text",{x:a+jn/2,y:t?18:159,"text-anchor":"middle",children:f(n.table)}),r("text",{class:"on",x:u?s-4:s+4,y:t?46:134,"text-anchor":u?"end":"start",
+"beforeunload",e=>{_e.value.size>0&&e.preventDefault()});var Se=(e,t="")=>`#data/${encodeURIComponent(e)}${t&&`/${encodeURIComponent(t)}`}`,Qs=2,Kn=104,ql=[8,175];function Ys({slot:e,isAbove:t,related:n,isCentered:o}){
+let a=o?92:ql[e]??0,s=a+Kn/2+.5,i=o?s:e===0?116.5:171.5,[l,c,p]=t?[30,51,70]:[141,117,100],u=e===1&&!o,f=m=>m.length>14?`${m.slice(0,13)}\u2026`:m;return r("a",
+{href:Se(n.table),children:[r("path",{d:`M${s} ${l}V${c}H${i}V${p}`}),r("circle",{cx:t?s:i,cy:t?30.5:100.5,r:"3"}),r("rect",{x:a+.5,y:t?.5:141.5,width:Kn,height:"\
+26",rx:"3"}),r("text",{x:a+Kn/2,y:t?18:159,"text-anchor":"middle",children:f(n.table)}),r("text",{class:"on",x:u?s-4:s+4,y:t?46:134,"text-anchor":u?"end":"start",
 children:f(n.on)})]})}function Ol({table:e}){let t=e.foreignKeys.map(i=>({table:i.table,on:i.from.join(", ")})),n=i=>i.table.toLowerCase()===e.name.toLowerCase(),
 o=(H.value?.tables??[]).flatMap(i=>i===e?[]:i.foreignKeys.filter(n).map(l=>({table:i.name,on:l.from.join(", ")})));if(t.length+o.length===0)return r("p",{class:"\
 soft first",children:"None."});if(t.length>Qs||o.length>Qs)return r("ul",{class:"columns two",children:[t.map(i=>r("li",{children:[r("b",{children:i.on}),r("spa\
 n",{children:["\u2192 ",r("a",{href:Se(i.table),children:i.table})]})]})),o.map(i=>r("li",{children:[r("b",{children:r("a",{href:Se(i.table),children:i.table})}),
 r("span",{children:[i.on," \u2192 this table"]})]}))]});let[a,s]=[t.length?0:62,(o.length?168:98)-(t.length?0:62)];return r("svg",{class:"relations",viewBox:`0 ${a}\
  288 ${s}`,role:"group","aria-label":`Tables related to ${e.name}`,children:[t.map((i,l)=>r(Ys,{slot:l,isAbove:!0,related:i,isCentered:t.length===1})),o.map((i,l)=>r(
-Ys,{slot:l,isAbove:!1,related:i,isCentered:o.length===1})),r("g",{class:"here",children:[r("rect",{x:"92.5",y:"70.5",width:jn,height:"26",rx:"3"}),r("text",{x:"\
+Ys,{slot:l,isAbove:!1,related:i,isCentered:o.length===1})),r("g",{class:"here",children:[r("rect",{x:"92.5",y:"70.5",width:Kn,height:"26",rx:"3"}),r("text",{x:"\
 144",y:"88","text-anchor":"middle",children:e.name.length>14?`${e.name.slice(0,13)}\u2026`:e.name})]})]})}function Xs({table:e}){let[t,n]=v(!1),o=s=>{let i=e.columns.
 find(u=>u.name===s),l=e.foreignKeys.find(u=>u.from.includes(s)),c=e.indexes.some(u=>u.unique&&!u.isExplicit&&u.columns.length===1&&u.columns[0]===s&&!i?.key);return[
 ...[i?.key&&"primary key",i?.notNull&&!i.key&&"not null",c&&"unique",i?.generated&&"generated",i?.default&&`default ${i.default}`].filter(Boolean),l&&`\u2192 ${l.
@@ -745,7 +745,7 @@ r("button",{class:"write",disabled:n.busy||p,onClick:s,children:[n.busy?"Saving\
 "pre",{tabIndex:0,children:zo(a.map(u=>`${Dr(u)};`).join(`
 `)).map((u,f)=>f%2===0?u:u.startsWith("'")?r("i",{children:u}):r("b",{children:u}))}),n.error&&r("p",{class:"error",role:"alert",children:n.error}),r("p",{children:p?
 "Saving requires a reachable leader. Your changes are kept in this tab.":"If another client has changed a row, the console reports the conflict and does not ove\
-rwrite the row."})]})}function jl({table:e,onInserted:t,filter:n}){let[o,a]=v(!1),s=ve.value[e.name],i=C("execute"),l=e.type==="view"?"view":"table",c=[{name:"C\
+rwrite the row."})]})}function Kl({table:e,onInserted:t,filter:n}){let[o,a]=v(!1),s=ve.value[e.name],i=C("execute"),l=e.type==="view"?"view":"table",c=[{name:"C\
 opy CREATE statement",run:()=>{V(e.sql)}},...i?e.indexes.filter(u=>u.isExplicit).map(u=>({name:`Drop index ${u.name}\u2026`,red:!0,run:()=>ea("index",u.name,null)})):
 [],...i?[{name:`Drop ${l}\u2026`,red:!0,run:()=>ea(l,e.name,s)}]:[]],p=()=>bt(`SELECT ${e.columns.map(u=>Z(u.name)).join(", ")}
 FROM ${Z(e.name)}${n?`
@@ -758,21 +758,21 @@ r(Zs,{table:e,close:u=>{a(!1),u&&t()}})]})}function ta({table:e,filter:t}){let[n
 h]=v(0),b=M(null),_=C("execute")&&_t(e).length>0,x=un(async S=>{let k=Xe.value?"none":"weak";try{o(await Vs(e,t,S,k)),p("")}catch(F){p(F.message)}},[e,t]);N(()=>{
 x(a)},[a,x]),N(()=>{t&&yt(e,t,"1s").then(d)},[e,t]);let O=un((S=[])=>{let k=S.map(F=>F.row.key.map(ge).join(", "));k.length&&Y(`Row ${k.join("; ")} was changed \
 by another client and was not overwritten.`),x(a),yt(e,"","200ms").then(F=>ve.value={...ve.value,[e.name]:F})},[x,a,e]),L=S=>{let k=S==="older"?n?.rows.at(-1):n?.
-rows[0];k&&(l(Math.max(1,S==="older"?i+(n?.rows.length??0):i-Yt)),s({key:k.key,direction:S}))},{rows:B}=n??Il,E=t?m:ve.value[e.name],j=_t(e),re={columns:e.columns.
+rows[0];k&&(l(Math.max(1,S==="older"?i+(n?.rows.length??0):i-Yt)),s({key:k.key,direction:S}))},{rows:B}=n??Il,E=t?m:ve.value[e.name],K=_t(e),re={columns:e.columns.
 map(S=>S.name),numbered:!1,label:`Rows of ${e.name}`,value:(S,k)=>{let F=B[S];return F?Or(e,F,k):null},mark:(S,k)=>{let F=B[S]&&wt(e,B[S]);return F?k<0?`changed\
  ${F.isDeleted?"removed":""}`:F.changes.has(k)?"edited":"":""},link:(S,k)=>{let F=e.columns[k]?.name??"",en=e.foreignKeys.find(Hr=>Hr.from.length===1&&Hr.from[0]===
 F);return en&&Se(en.table,`${en.to[0]??"rowid"} = ${He(B[S]?.cells[k]??null)}`)},selected:h,open:(S,k)=>{let F=B[S]?.cells[k];!(!_||e.columns[k]?.generated||F instanceof
 Uint8Array&&F.length>Ul)&&B[S]&&f({row:S,column:k,text:ge(Or(e,B[S],k))})},clear:(S,k)=>_&&B[S]&&Ar(e,B[S],k,null)},Zt=S=>{let k=u&&B[u.row];k&&S!==null&&Ar(e,k,
-u.column,Bl(e,u.column,S,k.cells[u.column]??null)),f(null),b.current?.element.focus()},oe=B[g],ke=i+B.length-1;return r("div",{class:"table",children:[r(jl,{table:e,
+u.column,Bl(e,u.column,S,k.cells[u.column]??null)),f(null),b.current?.element.focus()},oe=B[g],ke=i+B.length-1;return r("div",{class:"table",children:[r(Kl,{table:e,
 filter:t,onInserted:O}),r("form",{class:"where",onSubmit:S=>(S.preventDefault(),location.hash=Se(e.name,new FormData(S.currentTarget).get("filter"))),children:[
 r("code",{children:"WHERE"}),r("input",{class:"mono",name:"filter","data-search":!0,defaultValue:t,placeholder:`${e.columns[1]?.name??e.columns[0]?.name} = \u2026`,
 "aria-label":"Filter",autocomplete:"off",spellcheck:!1})]}),c&&r("p",{class:"error",role:"alert",children:c}),n&&B.length===0&&!c?r("p",{class:"result-body empt\
 y",children:t?"No matching rows.":"No rows yet."}):n?r(Pn,{source:n,rows:B.length,version:_e.value,options:re,grid:S=>b.current=S}):r("p",{class:"result-body em\
 pty soft delayed",children:c?"":"Loading\u2026"}),u&&b.current&&r(Hl,{grid:b.current,editing:u,onDone:Zt}),r("div",{class:"foot",children:[r("span",{role:"statu\
-s",children:B.length>0&&`${T(i)}\u2013${T(ke)}${typeof E=="number"?` of ${T(E)}`:""}${j.length?`, sorted by ${j.join(", ")} descending`:""}`}),r("span",{class:"\
+s",children:B.length>0&&`${T(i)}\u2013${T(ke)}${typeof E=="number"?` of ${T(E)}`:""}${K.length?`, sorted by ${K.join(", ")} descending`:""}`}),r("span",{class:"\
 grow"}),_&&oe&&r("button",{onClick:()=>Gs(e,oe),children:[wt(e,oe)?.isDeleted?"Keep":"Delete"," row ",oe.key.map(ge).join(", ").slice(0,40)]}),r("button",{disabled:!n?.
-hasNewer,onClick:()=>L("newer"),children:"\u2039 Newer"}),r("button",{disabled:!n?.hasOlder,onClick:()=>L("older"),children:"Older \u203A"})]}),r(Fl,{table:e,onSaved:O})]})}var Kl="200ms";async function Vl({tables:e}){for(let t of e){if(H.value?.tables!==e||document.hidden||A.value)return;t.type==="table"&&(ve.value={...ve.value,[t.
-name]:await yt(t,"",Kl)})}}function Wl({table:e}){let t=ve.value[e.name];if(t===void 0)return null;if(t!==null)return r("span",{children:T(t)});let n=async()=>{
+hasNewer,onClick:()=>L("newer"),children:"\u2039 Newer"}),r("button",{disabled:!n?.hasOlder,onClick:()=>L("older"),children:"Older \u203A"})]}),r(Fl,{table:e,onSaved:O})]})}var jl="200ms";async function Vl({tables:e}){for(let t of e){if(H.value?.tables!==e||document.hidden||A.value)return;t.type==="table"&&(ve.value={...ve.value,[t.
+name]:await yt(t,"",jl)})}}function Wl({table:e}){let t=ve.value[e.name];if(t===void 0)return null;if(t!==null)return r("span",{children:T(t)});let n=async()=>{
 ve.value={...ve.value,[e.name]:await yt(e)}};return r("button",{class:"count","aria-label":`Count the rows of ${e.name}`,onClick:n,children:"?"})}function Gl({tables:e,
 selected:t}){let[n,o]=v(""),a=e.filter(c=>c.name.toLowerCase().includes(n.toLowerCase())),s=new Set([..._e.value.values()].map(c=>c.table.name)),i=c=>r("li",{children:[
 r("a",{href:Se(c.name),"aria-current":c===t?"true":void 0,class:s.has(c.name)?"edited":"",title:c.name,children:c.name}),r(Wl,{table:c})]}),l=a.filter(c=>c.type===
@@ -806,7 +806,7 @@ children:"Close"})})]})}var Xl={c:"cluster",q:"query",d:"data",s:"statements",e:
 , textarea, select")||t.isContentEditable)};function sa(){let e="";addEventListener("keydown",t=>{if((t.ctrlKey||t.metaKey)&&t.key.toLowerCase()==="k"){t.preventDefault(),
 le.value=le.value==="palette"?"":"palette";return}if(Zl(t)||t.ctrlKey||t.metaKey||t.altKey||document.querySelector("dialog[open]"))return;let n=Xl[t.key];if(e===
 "g"&&n)location.hash=n;else if(t.key==="?")le.value="shortcuts";else if(t.key==="/"){let o=document.querySelector("main [data-search]");o&&t.preventDefault(),o?.
-focus()}e=t.key})}var Ur={cluster:Ks,query:ys,data:na,statements:xs,events:Oo,backup:As},aa=y(location.hash.slice(1));addEventListener("hashchange",()=>aa.value=location.hash.slice(
+focus()}e=t.key})}var Ur={cluster:js,query:ys,data:na,statements:xs,events:Oo,backup:As},aa=y(location.hash.slice(1));addEventListener("hashchange",()=>aa.value=location.hash.slice(
 1));function ec(){let[e="",...t]=aa.value.split("/");return{name:e in Ur?e:"cluster",rest:t.map(decodeURIComponent)}}function tc(){let e=A.value?"unreachable":P.
 value&&!z.value?"no leader":"",t=I.value.find(a=>a.id===R.value)?.voter===!1,n=e||(Ie.value?"leader":t?"read replica":"follower"),o=()=>[...I.value.filter(a=>a.
 id!==R.value&&a.api_addr).map(a=>({name:`Open ${a.id}'s console`,href:Ae(a,location.hash)})),{name:`Version ${P.value?.build.version.replace(/^v/,"")}`,href:ue(
