@@ -104,8 +104,10 @@ function StatementTable({ statements, sort, onSort }: { statements: StatementSta
                     <code>{statement.sql}</code>
                   </button>
                 </td>
-                {COLUMNS.map(({ field, format }) => (
-                  <td class={`num ${statement[field] === 0 ? "faint" : field}`}>{format(statement[field])}</td>
+                {COLUMNS.map(({ field, label, format }) => (
+                  <td class={`num ${statement[field] === 0 ? "faint" : field}`} data-label={label}>
+                    {format(statement[field])}
+                  </td>
                 ))}
               </tr>
               {statement.id === openId && (

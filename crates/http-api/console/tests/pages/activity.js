@@ -46,6 +46,33 @@ export const activity = {
     page.check();
   },
 
+  "statements page fits every column on a phone": async ({ nodes, leader, open }) => {
+    const url = nodes[await leader()];
+    const sql = `SELECT name AS ${"long_".repeat(30)}name FROM sqlite_schema WHERE type = 'table' ORDER BY name`;
+    await fetch(`${url}/db/query?q=${encodeURIComponent(sql)}`);
+    const page = await open(url, { viewport: { width: 390, height: 844 } });
+    // Use counters as large as those of a busy cluster.
+    await page.route(/\/quorlite\/statements\?/, async (route) => {
+      const json = await (await route.fetch()).json();
+      Object.assign(json.statements[0], { calls: 1_234_567_890, rows: 987_654_321_000, full_scans: 1_234_567_890 });
+      await route.fulfill({ json });
+    });
+    await page.getByRole("link", { name: "Statements", exact: true }).click();
+    const table = page.getByRole("table", { name: "Statements" });
+    await table.getByRole("button", { name: "SELECT name AS long_" }).click();
+    await page.getByRole("group", { name: "Plan" }).waitFor();
+    assert.equal(await table.getByRole("row").nth(1).getByRole("cell").count(), 8);
+    for (const width of [390, 360, 320]) {
+      await page.setViewportSize({ width, height: 844 });
+      const cutOff = await table.locator("th.num, td").evaluateAll((cells) =>
+        cells.filter((cell) => cell.getBoundingClientRect().right > innerWidth || cell.scrollWidth > cell.clientWidth).map((cell) => cell.textContent),
+      );
+      assert.deepEqual(cutOff, [], `at ${width} px`);
+    }
+    await page.unrouteAll({ behavior: "wait" });
+    page.check();
+  },
+
   "events page shows an election and its reason as it happens, and names a node that is down": async ({ nodes, leader, controlNode, open }) => {
     const oldId = await leader();
     const [newId, otherId] = Object.keys(nodes).filter((id) => id !== oldId);

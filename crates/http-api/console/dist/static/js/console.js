@@ -450,17 +450,17 @@ plain",onClick:()=>bt(e),children:"Open in editor"}),r("button",{class:"plain",o
 let[o,a]=v("");return r("div",{class:"scroll",children:r("table",{class:"statements","aria-label":"Statements",children:[r("thead",{children:r("tr",{children:[r(
 "th",{children:"Statement"}),Er.map(({field:s,label:i})=>r("th",{class:"num","aria-sort":s===t?"descending":void 0,children:r("button",{onClick:()=>n(s),children:i})}))]})}),
 r("tbody",{children:e.map(s=>r(w,{children:[r("tr",{children:[r("td",{children:r("button",{class:"sql","aria-expanded":s.id===o,onClick:()=>a(s.id===o?"":s.id),
-children:r("code",{children:s.sql})})}),Er.map(({field:i,format:l})=>r("td",{class:`num ${s[i]===0?"faint":i}`,children:l(s[i])}))]}),s.id===o&&r("tr",{class:"e\
-xpanded",children:r("td",{colSpan:1+Er.length,children:r(Ki,{statement:s})})})]},s.id))})]})})}function Vi(){let[e,t]=v("total_time"),[n,o]=v(""),a=wn(`${Cr}?so\
-rt=${e}${n&&`&node=${encodeURIComponent(n)}`}`),{data:s}=a;return r("section",{class:"page activity",children:[r("div",{class:"headline",children:r("div",{children:[
-r("h1",{children:ws}),r("p",{children:"Totals since each node started or was reset. Values are omitted. Select a statement to see its query plan."})]})}),r("div",
-{class:"toolbar",children:[I.value.length>1&&r("label",{class:"pick",children:["Node"," ",r("select",{value:n,onChange:i=>o(i.currentTarget.value),children:[r("\
-option",{value:"",children:"All nodes"}),I.value.map(({id:i})=>r("option",{value:i,children:i}))]})]}),r("span",{class:"grow"}),r("button",{class:"plain",onClick:a.
-reload,children:"Refresh"}),r("button",{class:"plain",onClick:()=>Fi(a.reload),children:"Reset\u2026"})]}),r(xn,{activity:a}),!s&&!a.error&&r("p",{class:"note d\
-elayed",children:"Loading\u2026"}),s?.count===0&&r("p",{class:"note",children:"No statements have run yet."}),s&&s.count>0&&r(w,{children:[r(ji,{statements:s.statements,
-sort:e,onSort:t}),r("p",{class:"note",children:[s.count>s.statements.length&&`The top ${s.statements.length} of `,q(s.count,"statement"),".",s.evictions>0&&" St\
-atements with a low total time were removed to make room for others."]})]})]})}function xs(){return C("leader-ops")?r(Vi,{}):r(Sn,{title:ws,permission:"leader-o\
-ps"})}var $r=1e3,Wi=["zero","one","two","three","four"],Gi=e=>e.voter||e.catching_up===!0;function On(e){let t={h:3600,m:60,s:1,ms:.001,\u00B5s:1e-6,ns:1e-9};return[...e.
+children:r("code",{children:s.sql})})}),Er.map(({field:i,label:l,format:c})=>r("td",{class:`num ${s[i]===0?"faint":i}`,"data-label":l,children:c(s[i])}))]}),s.id===
+o&&r("tr",{class:"expanded",children:r("td",{colSpan:1+Er.length,children:r(Ki,{statement:s})})})]},s.id))})]})})}function Vi(){let[e,t]=v("total_time"),[n,o]=v(
+""),a=wn(`${Cr}?sort=${e}${n&&`&node=${encodeURIComponent(n)}`}`),{data:s}=a;return r("section",{class:"page activity",children:[r("div",{class:"headline",children:r(
+"div",{children:[r("h1",{children:ws}),r("p",{children:"Totals since each node started or was reset. Values are omitted. Select a statement to see its query pla\
+n."})]})}),r("div",{class:"toolbar",children:[I.value.length>1&&r("label",{class:"pick",children:["Node"," ",r("select",{value:n,onChange:i=>o(i.currentTarget.value),
+children:[r("option",{value:"",children:"All nodes"}),I.value.map(({id:i})=>r("option",{value:i,children:i}))]})]}),r("span",{class:"grow"}),r("button",{class:"\
+plain",onClick:a.reload,children:"Refresh"}),r("button",{class:"plain",onClick:()=>Fi(a.reload),children:"Reset\u2026"})]}),r(xn,{activity:a}),!s&&!a.error&&r("\
+p",{class:"note delayed",children:"Loading\u2026"}),s?.count===0&&r("p",{class:"note",children:"No statements have run yet."}),s&&s.count>0&&r(w,{children:[r(ji,
+{statements:s.statements,sort:e,onSort:t}),r("p",{class:"note",children:[s.count>s.statements.length&&`The top ${s.statements.length} of `,q(s.count,"statement"),
+".",s.evictions>0&&" Statements with a low total time were removed to make room for others."]})]})]})}function xs(){return C("leader-ops")?r(Vi,{}):r(Sn,{title:ws,
+permission:"leader-ops"})}var $r=1e3,Wi=["zero","one","two","three","four"],Gi=e=>e.voter||e.catching_up===!0;function On(e){let t={h:3600,m:60,s:1,ms:.001,\u00B5s:1e-6,ns:1e-9};return[...e.
 matchAll(/([\d.]+)(ms|µs|ns|h|m|s)/g)].reduce((n,[,o,a])=>n+Number(o)*(t[a??""]??0),0)}var zi={send_database:"Transfer to",receive_database:"Transfer from",backup:"\
 Backup",dump:"SQL dump",restore:"Restore"};function Ss(e){let t=[zi[e.kind]??e.kind,e.peer].filter(Boolean).join(" "),n=e.total_bytes?`${te(e.done_bytes)} of ${te(
 e.total_bytes)}`:e.done_bytes>0&&te(e.done_bytes),o=e.seconds_left&&`about ${J(e.seconds_left)} left`;return`${t}: ${[e.phase,n,o].filter(Boolean).join(", ")}.`}
