@@ -35,6 +35,20 @@
   </dependencies>
 
   <build>
+    <resources>
+      <resource>
+        <directory>src/main/resources</directory>
+      </resource>
+      <!-- The driver's own licenses. The shade plugin adds the licenses and notices of the libraries. -->
+      <resource>
+        <directory>../..</directory>
+        <includes>
+          <include>LICENSE-MIT</include>
+          <include>LICENSE-APACHE</include>
+        </includes>
+        <targetPath>META-INF</targetPath>
+      </resource>
+    </resources>
     <plugins>
       <plugin>
         <artifactId>maven-resources-plugin</artifactId>
@@ -122,6 +136,24 @@
               <module>
                 <moduleInfoFile>src/main/module/module-info.java</moduleInfoFile>
               </module>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+      <!-- ModiTect replaces the jar with a temporary file, which only its owner can read. -->
+      <plugin>
+        <artifactId>maven-antrun-plugin</artifactId>
+        <version>3.1.0</version>
+        <executions>
+          <execution>
+            <phase>package</phase>
+            <goals>
+              <goal>run</goal>
+            </goals>
+            <configuration>
+              <target>
+                <chmod file="${project.build.directory}/${project.build.finalName}.jar" perm="644"/>
+              </target>
             </configuration>
           </execution>
         </executions>
