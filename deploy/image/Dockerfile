@@ -1,5 +1,6 @@
 # Builds the image from source using only Docker: docker build -f deploy/image/Dockerfile -t quorlite .
-# scripts/package builds a smaller image without Docker.
+# This image is for your own use. To distribute an image, use the smaller one from scripts/package, which contains the
+# license notices.
 FROM rust:1.95-bookworm AS build
 WORKDIR /source
 COPY . .

@@ -45,6 +45,7 @@ Description: distributed SQL database built on SQLite and Raft
     for script in SCRIPTS:
         shutil.copy(ROOT / "deploy/debian" / script, control / script)
         (control / script).chmod(0o755)
-    path = out / f"quorlite_{version}_{release.arch}.deb"
+    # The file name avoids `~`, which GitHub replaces in the names of release assets.
+    path = out / f"quorlite_{release.version}_{release.arch}.deb"
     output("dpkg-deb", "--build", "--root-owner-group", "-Zxz", "-z3", root, path)
     return path

@@ -11,6 +11,7 @@ This is the `docker save` format, which podman, containerd and skopeo also read.
 check.
 """
 
+import dataclasses
 import gzip
 import hashlib
 import io
@@ -18,6 +19,7 @@ import json
 import pathlib
 import tarfile
 import time
+from urllib.parse import quote
 
 from cluster import ROOT, check, output
 
@@ -46,6 +48,25 @@ ETC = {
     "group": f"root:x:0:\nquorlite:x:{USER}:\nrqlite:x:{USER}:\n",
     "nsswitch.conf": "passwd: files\ngroup: files\nhosts: files dns\n",
 }
+
+SOURCES_INTRODUCTION = """\
+This image contains unmodified files from the Debian packages that are listed below,
+including BusyBox (GPL-2.0) and glibc (LGPL-2.1). The notices of each package are in
+/usr/share/doc/PACKAGE/copyright, and the license texts in /usr/share/common-licenses.
+
+Each package's complete source code, with Debian's patches and build scripts, is
+available at the address below its name.
+"""
+
+
+@dataclasses.dataclass(frozen=True)
+class DebianPackage:
+    """A binary package, and the source package that it was built from."""
+
+    name: str
+    version: str
+    source: str
+    source_version: str
 
 
 class Layer:
@@ -80,7 +101,7 @@ def digest(content):
 
 
 def unpack(release, directory):
-    """Downloads and extracts the latest Debian packages. Returns the name and version of each."""
+    """Downloads and extracts the latest Debian packages. Returns those in `PACKAGES`."""
     (directory / "lists/partial").mkdir(parents=True)
     # Use private package lists, because the host's lists may be stale or for another architecture.
     settings = {
@@ -93,16 +114,41 @@ def unpack(release, directory):
     }
     apt = ["apt-get", *(f"--option={name}={value}" for name, value in settings.items())]
     output(*apt, "update")
-    output(*apt, "download", *PACKAGES, cwd=directory)
-    found = []
-    for package in sorted(directory.glob("*.deb")):
+
+    def extract(name):
+        output(*apt, "download", name, cwd=directory)
+        (package,) = directory.glob(f"{name}_*.deb")
         output("dpkg-deb", "--extract", package, directory / "root")
-        found.append(output("dpkg-deb", "--show", "--showformat=${Package} ${Version}", package).split())
+        fields = "${Package} ${Version} ${source:Package} ${source:Version}"
+        return DebianPackage(*output("dpkg-deb", "--show", f"--showformat={fields}", package).split())
+
+    found = [extract(name) for name in PACKAGES]
+    # A package can link to the notices of another, e.g. libgcc-s1 to gcc-12-base.
+    for link in [path for path in (directory / "root/usr/share/doc").iterdir() if path.is_symlink()]:
+        extract(link.readlink().name)
+    # Debian's copyright files refer to the license texts in this package.
+    extract("base-files")
     return found
 
 
-def system_layer(release, root):
-    """Builds the layer with libraries, CA certificates, a shell and /etc."""
+def add_debian_notices(layer, root, packages):
+    """Adds the notices of `packages`, and the addresses of their sources. /usr links to /, so /share is /usr/share."""
+    for directory in ("share", "share/doc", "share/common-licenses"):
+        layer.add_directory(directory)
+    for path in sorted((root / "usr/share/common-licenses").iterdir()):
+        layer.add(f"share/common-licenses/{path.name}", path.read_bytes())
+    sources = SOURCES_INTRODUCTION
+    for package in packages:
+        directory = f"share/doc/{package.name}"
+        layer.add_directory(directory)
+        layer.add(f"{directory}/copyright", (root / "usr" / directory / "copyright").read_bytes())
+        url = f"https://snapshot.debian.org/package/{package.source}/{quote(package.source_version)}/"
+        sources += f"\n{package.name} {package.version}\n  {url}\n"
+    layer.add("share/doc/SOURCES", sources.encode())
+
+
+def system_layer(release, root, packages):
+    """Builds the layer with libraries, CA certificates, a shell, their notices and /etc."""
     layer = Layer(release.seconds)
     for directory in ("bin", "etc", "etc/ssl", "etc/ssl/certs", "lib", "lib64", "proc", "sys", "dev", "root"):
         layer.add_directory(directory)
@@ -122,11 +168,12 @@ def system_layer(release, root):
         layer.add_link(f"bin/{command}", "busybox")
     for name, text in ETC.items():
         layer.add(f"etc/{name}", text.encode())
+    add_debian_notices(layer, root, packages)
     return layer.finish()
 
 
 def server_layer(release):
-    """Builds the layer with Quorlite's programs and data directory."""
+    """Builds the layer with Quorlite's programs, their notices and the data directory."""
     layer = Layer(release.seconds)
     for program in ("quorlited", "quorlite"):
         layer.add(f"bin/{program}", (release.bin / program).read_bytes(), 0o755)
@@ -134,6 +181,9 @@ def server_layer(release):
         layer.add_link(f"bin/{alias}", program)
     for script in ("docker-entrypoint.sh", "healthcheck"):
         layer.add(f"bin/{script}", (ROOT / "deploy/image" / script).read_bytes(), 0o755)
+    layer.add_directory("share/doc/quorlite")
+    for name, content in release.notices.items():
+        layer.add(f"share/doc/quorlite/{name}", content)
     path = pathlib.PurePath(DATA)
     for directory in reversed([path, *path.parents[:-1]]):
         layer.add_directory(str(directory), owner=USER)
@@ -169,9 +219,9 @@ def configuration(release, hashes):
 
 
 def build(release, scratch, out):
-    """Writes the image. Returns its path, and the name and version of each Debian package in it."""
+    """Writes the image. Returns its path, and the Debian packages in it."""
     packages = unpack(release, scratch)
-    layers = [system_layer(release, scratch / "root"), server_layer(release)]
+    layers = [system_layer(release, scratch / "root", packages), server_layer(release)]
     config = json.dumps(configuration(release, [plain for _, plain in layers])).encode()
     files = {f"{digest(config)}.json": config} | {f"{digest(packed)}.tar.gz": packed for packed, _ in layers}
     tags = [f"quorlite:{tag}" for tag in (release.version, "latest")]

@@ -1,17 +1,18 @@
 """Writes a software bill of materials (SBOM) in CycloneDX format, for vulnerability scanners."""
 
+import base64
 import json
+import re
 import uuid
 from urllib.parse import quote
 
 import tomllib
 
+import console
 from cluster import ROOT, check, output
 
-TARGETS = {"amd64": "x86_64-unknown-linux-gnu", "arm64": "aarch64-unknown-linux-gnu"}
 
-
-def crates(arch):
+def crates(target):
     """Returns (name, version, license) of each crate that is linked into the programs."""
     lines = output(
         "cargo",
@@ -22,7 +23,7 @@ def crates(arch):
         "--package",
         "quorlite",
         "--target",
-        TARGETS[arch],
+        target,
         "--edges",
         "normal,no-proc-macro",
         "--prefix",
@@ -48,39 +49,49 @@ def checksums():
     return {(package["name"], package["version"]): package["checksum"] for package in packages if "checksum" in package}
 
 
-def write(release, system, out):
-    """Writes the SBOM with the crates, SQLite, and the Debian packages in the image. Returns its path."""
+def describe_library(registry, name, version):
+    purl = f"pkg:{registry}/{quote(name)}@{quote(version)}"
+    return {"type": "library", "name": name, "version": version, "purl": purl}
+
+
+def describe_crates(target):
+    """Returns the components from crates.io. Quorlite's own crates are part of the application. If they were listed, a
+    scanner would mistake them for unrelated crates of the same names, such as `store`.
+    """
     known = checksums()
     components = []
-    for name, version, license in crates(release.arch):
-        component = {"type": "library", "name": name, "version": version, "purl": f"pkg:cargo/{name}@{version}"}
+    for name, version, license in crates(target):
+        if (name, version) not in known:
+            continue
+        component = describe_library("cargo", name, version)
+        component["hashes"] = [{"alg": "SHA-256", "content": known[name, version]}]
         if license:
-            component["licenses"] = [{"expression": license.replace("/", " OR ")}]
-        if (name, version) in known:
-            component["hashes"] = [{"alg": "SHA-256", "content": known[name, version]}]
+            component["licenses"] = [{"expression": re.sub(" */ *", " OR ", license)}]
         components.append(component)
     check(components, "cargo tree listed no crates")
+    return components
+
+
+def describe_console_package(package):
+    algorithm, digest = package.integrity.split("-", 1)
+    return describe_library("npm", package.name, package.version) | {
+        "description": "in the web console",
+        "hashes": [{"alg": algorithm.replace("sha", "SHA-"), "content": base64.b64decode(digest).hex()}],
+        "licenses": [{"expression": package.license}],
+    }
+
+
+def write(release, system, out):
+    """Writes the SBOM with the crates, the console's packages, SQLite and the image's packages. Returns its path."""
+    components = [*describe_crates(release.target), *map(describe_console_package, console.list_packages())]
     version_text = release.run_program("quorlited", "-version").decode()
     sqlite = next(word.removeprefix("sqlite") for word in version_text.split() if word.startswith("sqlite"))
-    components.append(
-        {
-            "type": "library",
-            "name": "sqlite",
-            "version": sqlite,
-            "purl": f"pkg:generic/sqlite@{sqlite}",
-            "cpe": f"cpe:2.3:a:sqlite:sqlite:{sqlite}:*:*:*:*:*:*:*",
-        }
-    )
-    for name, version in system:
-        components.append(
-            {
-                "type": "library",
-                "name": name,
-                "version": version,
-                "description": "in the container image",
-                "purl": f"pkg:deb/debian/{name}@{quote(version)}?arch={release.arch}",
-            }
-        )
+    cpe = f"cpe:2.3:a:sqlite:sqlite:{sqlite}:*:*:*:*:*:*:*"
+    components.append(describe_library("generic", "sqlite", sqlite) | {"cpe": cpe})
+    for package in system:
+        component = describe_library("deb/debian", package.name, package.version)
+        component["purl"] += f"?arch={release.arch}"
+        components.append(component | {"description": "in the container image"})
     application = {"type": "application", "name": "quorlite", "version": release.version}
     text = json.dumps(
         {

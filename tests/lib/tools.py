@@ -11,6 +11,7 @@ from cluster import ROOT, check, output
 
 TOOLS = ROOT / "target" / "tools"
 HELM = "helm.sh/helm/v3/cmd/helm@v3.22.1"
+CARGO_DENY = "0.19.0"
 
 
 def install_debian_packages(packages):
@@ -107,6 +108,17 @@ def with_packages(*packages):
         subprocess.run([sys.executable, "-m", "venv", TOOLS / "python"], check=True)
     subprocess.run([python, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", *packages], check=True)
     os.execv(python, [str(python), *sys.argv])
+
+
+def cargo_deny():
+    """Returns the path of cargo-deny, and downloads it from conda-forge if it is not installed."""
+    if found := shutil.which("cargo-deny"):
+        return found
+    check(
+        shutil.which("micromamba"),
+        f"cargo-deny is not on PATH; install it with `cargo install --locked cargo-deny@{CARGO_DENY}`",
+    )
+    return install_conda_packages("cargo-deny", [f"cargo-deny={CARGO_DENY}"]) / "cargo-deny"
 
 
 def helm():
