@@ -16,6 +16,21 @@ jobs:
     if: github.event_name == 'push'
     uses: ./.github/workflows/ci.yml
 
+  audit:
+    if: github.event_name == 'push'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    container: rust:1.95-bookworm
+    steps:
+      - uses: actions/checkout@v4
+      - uses: ./.github/actions/setup
+      - uses: taiki-e/install-action@v2
+        with:
+          tool: cargo-deny@0.19.0
+      - run: cargo deny --locked check advisories bans licenses sources
+      - run: npm audit --omit=dev --package-lock-only
+        working-directory: crates/http-api/console
+
   package:
     if: github.event_name == 'push'
     # Each architecture is built on its own hardware, because profile-guided optimization runs the server.
@@ -27,22 +42,64 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 90
     # The container image takes its libraries from the build host, which must therefore run Debian.
-    container: rust:1.95-bookworm
+    container:
+      image: rust:1.95-bookworm
+      options: --init
     steps:
       - uses: actions/checkout@v4
       - name: Check that the tag matches the version in Cargo.toml
         run: grep --fixed-strings --line-regexp "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: apt-get update -qq
+      - uses: ./.github/actions/setup
+      - uses: taiki-e/install-action@v2
+        with:
+          tool: cargo-deny@0.19.0
+      - run: apt-get update -qq && apt-get install --yes --no-install-recommends python3-venv
       - run: scripts/package
+      # The CI workflow tests a debug build. These steps test the programs that users will run.
+      - name: Install the Debian package, and check that the archive has the same programs
+        run: |
+          apt-get install --yes ./target/packages/*.deb
+          for program in quorlited quorlite; do
+            tar -xOf target/packages/*.tar.gz --wildcards "*/$program" | cmp - "/usr/bin/$program"
+          done
+      - run: tests/cluster/smoke --bin /usr/bin/quorlited --secure
+      - run: tests/sql/dumps --bin /usr/bin/quorlited
+      - run: tests/contract/run --bin /usr/bin/quorlited
+      - run: tests/clients/run --bin /usr/bin/quorlited
       - uses: actions/upload-artifact@v4
         with:
           name: packages-${{ matrix.arch }}
           path: target/packages
           if-no-files-found: error
 
+  # The packages that do not depend on the architecture. The runner includes Helm, Python, Maven and a JDK.
+  package-portable:
+    if: github.event_name == 'push'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v4
+      - run: helm lint --strict deploy/helm/quorlite
+      - run: helm package deploy/helm/quorlite --destination target/chart
+      - run: python3 -m pip wheel --no-deps --wheel-dir target/wheel ./clients/python
+      - run: mvn --batch-mode --quiet --file clients/java package
+      # The file names must have the tag's version.
+      - name: Collect the packages
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          mkdir target/packages
+          cp "target/chart/quorlite-$version.tgz" "target/wheel/quorlite-${version/-rc./rc}-py3-none-any.whl" \
+            "clients/java/target/quorlite-jdbc-$version.jar" target/packages
+          cd target/packages
+          sha256sum quorlite* >SHA256SUMS
+      - uses: actions/upload-artifact@v4
+        with:
+          name: packages-portable
+          path: target/packages
+          if-no-files-found: error
+
   publish:
-    needs: [test, package]
+    needs: [test, audit, package, package-portable]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
