@@ -38,7 +38,7 @@ def check_names(directory, deb):
 def check_sbom(components):
     purls = {component["purl"].partition("@")[0] for component in components}
     for purl in ("cargo/openraft", "cargo/rustyline", "npm/preact", "npm/%40codemirror/view", "deb/debian/busybox"):
-        check(f"pkg:{purl}" in purls, f"the SBOM lacks {purl}")
+        check(f"pkg:{purl}" in purls, f"the SBOM is missing {purl}")
     for crate in (ROOT / "crates").iterdir():
         check(f"pkg:cargo/{crate.name}" not in purls, f"the SBOM lists our crate {crate.name} as a registry package")
 
@@ -48,9 +48,9 @@ def check_notices(artifact, files, directory, components):
     texts = {posixpath.basename(path): content for path, content in files.items() if path.startswith(directory)}
     for name in ("LICENSE-MIT", "LICENSE-APACHE"):
         license = (ROOT / name).read_bytes()
-        check(any(license in text for text in texts.values()), f"{artifact.name} lacks {name}")
+        check(any(license in text for text in texts.values()), f"{artifact.name} is missing {name}")
     for name in NOTICES:
-        check(texts.get(name), f"{artifact.name} lacks {name}")
+        check(texts.get(name), f"{artifact.name} is missing {name}")
     notices = texts[NOTICES[0]].decode()
     for example in NOTICE_EXAMPLES:
         check(example in notices, f"the notices in {artifact.name} do not mention {example}")
@@ -65,7 +65,7 @@ def check_debian_notices(files, components):
     """Fails unless the image has the notices of its Debian packages, and the addresses of their sources."""
     names = [component["name"] for component in components if component["purl"].startswith("pkg:deb/")]
     for path in (*(f"doc/{name}/copyright" for name in names), "common-licenses/GPL-2", "common-licenses/LGPL-2.1"):
-        check(files.get(f"share/{path}"), f"the image lacks /usr/share/{path}")
+        check(files.get(f"share/{path}"), f"the image is missing /usr/share/{path}")
     for source in ("busybox", "glibc"):
         url = f"https://snapshot.debian.org/package/{source}/"
         check(url.encode() in files["share/doc/SOURCES"], f"the image does not say where to get the source of {source}")
