@@ -17,7 +17,7 @@ mod tests;
 
 /// Restart all nodes, one at a time, without downtime.
 #[derive(clap::Args)]
-#[command(after_help = "Example: quorlite rolling-restart --command 'ssh $NODE_HOST systemctl restart quorlited'")]
+#[command(after_help = "Example: quorlite rolling-restart --command 'ssh $NODE_HOST sudo systemctl restart quorlited'")]
 pub struct RestartArguments {
     /// Shell command that restarts one node; it receives the environment variables NODE_ID, NODE_HOST, NODE_URL and
     /// NODE_ADDRESS (inter-node address).
