@@ -10,6 +10,8 @@
 //! | `<!-- run the commands of this table -->` above a table | runs each code span that starts with `curl` |
 //! | a block without a language, directly below commands | expected output; ignores line breaks, `…` matches anything |
 //! | `sh,ignore`, below `<!-- not run: … -->` | commands that cannot run in a test, and the reason |
+//!
+//! A page whose commands are for the cluster of the production guide starts that cluster with `pages/production.sh`.
 
 mod source;
 
