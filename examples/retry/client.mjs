@@ -1,5 +1,5 @@
 // Retries writes across a failover. Each retry goes to the next node with the same idempotency key, so the write is
-// applied exactly once. See docs/connecting/retries.md for the complete contract.
+// applied exactly once. See docs/internals/retries.md for the complete contract.
 //
 // usage: node client.mjs ROWS URL…     inserts ROWS rows into the table `visits`, one at a time
 import { randomUUID } from "node:crypto";

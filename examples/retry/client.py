@@ -1,7 +1,7 @@
 """Retries writes across a failover.
 
 Each retry goes to the next node with the same idempotency key, so the write is applied exactly once. See
-docs/connecting/retries.md for the complete contract.
+docs/internals/retries.md for the complete contract.
 
 usage: python3 client.py ROWS URL…     inserts ROWS rows into the table `visits`, one at a time
 """

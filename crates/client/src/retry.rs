@@ -63,7 +63,7 @@ pub fn is_gateway_error(status: StatusCode, headers: &HeaderMap) -> bool {
     is_upstream_failure && !is_from_node(headers)
 }
 
-/// What to do after a response; see `docs/connecting/retries.md`.
+/// What to do after a response; see `docs/internals/retries.md`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NextStep {
     /// Stop. The response is the outcome of all attempts.

@@ -3,7 +3,7 @@
 //! Statuses and error codes follow the conventions of rqlite and libSQL, so the same outcome has several forms. For
 //! example, the failure of the leader during a write is status 502 on `/v3/pipeline`, but status 200 with the code
 //! `outcome_unknown` on `/db/execute`. The header saves each driver from classifying these forms.
-//! `docs/connecting/retries.md` specifies the values.
+//! `docs/internals/retries.md` specifies the values.
 
 use hyper::header::{HeaderName, HeaderValue};
 use protocol::request::KEY_EXPIRED;

@@ -1586,7 +1586,7 @@ components:
   headers:
     Index: { description: "The log index of a write, or an index that is not lower than the data that a read has returned.", schema: { type: integer } }
     Leader: { description: "The node's own advertised URL, if the node is the leader and the request has X-Quorlite-Attempt.", schema: { type: string } }
-    Next: { description: Whether and how to retry. Every response has this header. See docs/connecting/retries.md., schema: { type: string, enum: [done, unknown, retry, refresh, resend, resend-here] } }
+    Next: { description: Whether and how to retry. Every response has this header. See docs/internals/retries.md., schema: { type: string, enum: [done, unknown, retry, refresh, resend, resend-here] } }
   responses:
     StaleKeySince:
       description: The request is marked as a first attempt, and its X-Quorlite-Key-Since is too old. It was not executed.

@@ -1,5 +1,5 @@
 // Package cluster sends HTTP requests to whichever node of a cluster is available, and resends them as
-// docs/connecting/retries.md specifies.
+// docs/internals/retries.md specifies.
 //
 // The contract has one rule: send the same bytes with the same key to the next node, and mark the request as a resend.
 // The server then applies the request's write or COMMIT at most once, and reports the true outcome.

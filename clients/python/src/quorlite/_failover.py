@@ -1,4 +1,4 @@
-"""Discovers the nodes of a cluster, and resends requests as docs/connecting/retries.md specifies.
+"""Discovers the nodes of a cluster, and resends requests as docs/internals/retries.md specifies.
 
 The contract has one rule: send the same bytes with the same key to the next node, and mark the request as a resend.
 The server then applies the request's write or COMMIT at most once, and reports the true outcome.

@@ -1,7 +1,7 @@
 //! Forwards a request to a node, retries it on other nodes if necessary, and returns the response to the client.
 //!
 //! A retry is triggered when no complete response arrives, or when an endpoint that accesses the database reports that
-//! the request was not executed or that its outcome is unknown. `docs/connecting/retries.md` specifies the rules.
+//! the request was not executed or that its outcome is unknown. `docs/internals/retries.md` specifies the rules.
 
 use std::io;
 use std::sync::Arc;

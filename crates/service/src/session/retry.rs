@@ -1,4 +1,4 @@
-//! The server's side of the retry contract, which `docs/connecting/retries.md` describes for driver authors.
+//! The server's side of the retry contract, which `docs/internals/retries.md` describes for driver authors.
 //!
 //! A client that receives no response resends the same request with the same idempotency key, and marks it as a resend.
 //! The earlier attempt may still be running, e.g. on a frozen node. The request's one log entry carries the key, so the

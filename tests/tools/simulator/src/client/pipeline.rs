@@ -1,4 +1,4 @@
-//! Sends writes as libSQL pipelines, and resends them as `docs/connecting/retries.md` specifies.
+//! Sends writes as libSQL pipelines, and resends them as `docs/internals/retries.md` specifies.
 //!
 //! Besides the injected faults, the client itself loses responses and abandons attempts that are still running, so that
 //! many resends race with an earlier attempt. The checkers then verify that the reported outcome is true, and that no

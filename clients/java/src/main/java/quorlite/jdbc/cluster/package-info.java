@@ -1,5 +1,5 @@
 /**
- * Sends HTTP requests to whichever node of a cluster is available, and resends them as docs/connecting/retries.md
+ * Sends HTTP requests to whichever node of a cluster is available, and resends them as docs/internals/retries.md
  * specifies.
  *
  * <p>The contract has one rule: send the same bytes with the same key to the next node, and mark the request as a
