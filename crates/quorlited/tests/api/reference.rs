@@ -103,10 +103,8 @@ fn cli_page_is_current() {
     let mut text = format_help("## quorlite", &capture_output(&client, &["--help"]));
     text += &format_help("### Dot commands", &capture_output(&client, &["-e", ".help"]));
     for name in CLIENT_SUBCOMMANDS {
-        text += &format_help(
-            &format!("### quorlite {name}"),
-            &capture_output(&client, &Vec::from_iter(name.split(' ').chain(["--help"]))),
-        );
+        let help = capture_output(&client, &Vec::from_iter(name.split(' ').chain(["--help"])));
+        text += &format_help(&format!("### quorlite {name}"), &remove_connection_options(&help));
     }
     // The rest of `quorlited --help` is the flag list, which is in the configuration reference.
     text += &format_help("## quorlited", flags::HELP_INTRO);
@@ -251,6 +249,22 @@ fn format_help(heading: &str, output: &str) -> String {
         "\n{heading}\n\n```text\n{}\n```\n",
         output.trim_end().replace('\t', "    ")
     )
+}
+
+/// Removes the connection options from the help output of a subcommand, because the page lists them under `quorlite`.
+/// The section ends at the next line that is not indented.
+fn remove_connection_options(help: &str) -> String {
+    let mut is_in_section = false;
+    let mut kept = String::new();
+    for line in help.lines() {
+        if !line.is_empty() && !line.starts_with(' ') {
+            is_in_section = line == "Connection options:";
+        }
+        if !is_in_section {
+            kept.extend([line, "\n"]);
+        }
+    }
+    kept
 }
 
 /// Runs `program`, and returns its standard output followed by its standard error, because some commands print their
