@@ -1,4 +1,4 @@
-//! Atomically replaces small files that contain a single checksummed record. The format is specified in
+//! Atomically replaces small files that contain a single checksummed record. The files are listed in
 //! `docs/internals/formats.md`.
 //!
 //! ```text

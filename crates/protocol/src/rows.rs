@@ -15,8 +15,6 @@
 //! * [`replay`] reproduces exactly what the encoder received, including text that is not valid UTF-8.
 //! * The decoder allocates memory only for bytes that it has actually received, never on the basis of a length prefix
 //!   alone (invariant D12).
-//!
-//! The encoding is described in docs/internals/formats.md#row-stream.
 
 use std::ops::ControlFlow;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Encodes and decodes the on-disk format of the log, which is specified in `docs/internals/formats.md`.
+//! Encodes and decodes the on-disk format of the log.
 //!
 //! A segment is a 4,096-byte header followed by frames, which are aligned to 8 bytes. The first frame is always a
 //! [`FrameBody::Head`]. All integers are little-endian. This module performs no I/O.

@@ -26,7 +26,7 @@
 //!   write at the end of the log), which is permanently discarded (invariant D7).
 //! * Once a record is durable, only its location is kept in memory, not its content (invariant D12).
 //!
-//! The byte layout is specified in `docs/internals/formats.md` and implemented in the `codec` module.
+//! The `codec` module defines the byte layout.
 
 mod codec;
 mod disk;

@@ -344,7 +344,7 @@ pub struct ArchivedEntry {
     /// The log index.
     #[prost(uint64, tag = "2")]
     pub index: u64,
-    /// The encoded entry; see docs/internals/formats.md#entry-body.
+    /// The encoded entry; see docs/internals/formats.md#log-entries.
     #[prost(bytes = "bytes", tag = "3")]
     pub body: Bytes,
 }
