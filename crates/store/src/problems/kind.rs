@@ -1,6 +1,6 @@
 //! The table of all kinds of problems.
 //!
-//! To add a kind, add a row here, a section in docs/operations/troubleshooting.md, and a scenario that causes the problem
+//! To add a kind, add a row here and in docs/operations/troubleshooting.md, and a scenario that causes the problem
 //! to the tests (see `crates/store/tests/store/problems.rs`). Names are stable, because alerts and scripts match on them.
 
 use std::time::Duration;

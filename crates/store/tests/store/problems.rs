@@ -130,15 +130,15 @@ fn each_problem_has_a_scenario() {
 }
 
 #[test]
-fn troubleshooting_guide_has_one_section_per_problem() {
+fn troubleshooting_guide_has_one_row_per_problem() {
     let guide = include_str!("../../../../docs/operations/troubleshooting.md");
-    let sections = guide.split("\n### `").skip(1).map(|section| {
-        let (name, text) = section.split_once("`\n\n").unwrap();
-        format!("{name}: {}", text.split('.').next().unwrap())
-    });
-    let kinds = ProblemKind::ALL.iter();
-    let expected = kinds.map(|kind| format!("{}: Severity: {}", kind.name(), kind.severity().name()));
-    assert_eq!(Vec::from_iter(sections), Vec::from_iter(expected));
+    let rows = Vec::from_iter(guide.lines().filter(|line| line.starts_with("| <a id=")));
+    for (row, kind) in rows.iter().zip(ProblemKind::ALL) {
+        let (name, severity) = (kind.name(), kind.severity().name());
+        let expected = format!("| <a id=\"{name}\"></a>`{name}` | {severity} |");
+        assert!(row.starts_with(&expected), "expected {expected}, found {row}");
+    }
+    assert_eq!(rows.len(), ProblemKind::ALL.len());
 }
 
 #[tokio::test(start_paused = true)]

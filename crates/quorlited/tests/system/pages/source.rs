@@ -32,7 +32,6 @@ impl CommandBlock {
 }
 
 const HIDDEN_COMMANDS_MARKER: &str = "<!-- run";
-const TABLE_MARKER: &str = "<!-- run the commands of this table -->";
 const NOT_RUN_MARKER: &str = "<!-- not run: ";
 const SED_SCRIPT_MARKER: &str = "<!-- where ";
 
@@ -60,15 +59,6 @@ pub fn parse_blocks(page: &str) -> Result<Vec<CommandBlock>, String> {
             .map(|line| line.strip_prefix(indentation).unwrap_or(line));
         if line == HIDDEN_COMMANDS_MARKER {
             let commands = take_until(&mut lines, "-->");
-            parser.blocks.push(CommandBlock {
-                commands,
-                ..CommandBlock::default()
-            });
-        } else if line == TABLE_MARKER {
-            let commands = take_until(&mut lines, "")
-                .split('`')
-                .filter_map(curl_command_with_fail_flag)
-                .collect();
             parser.blocks.push(CommandBlock {
                 commands,
                 ..CommandBlock::default()
@@ -112,13 +102,6 @@ impl PageParser {
         }
         Ok(())
     }
-}
-
-/// Adds `--fail` to an inline `curl` command, so that an HTTP error status fails the test. Returns `None` for other
-/// text.
-fn curl_command_with_fail_flag(text: &str) -> Option<String> {
-    let args = text.strip_prefix("curl ")?;
-    Some(format!("curl --fail {args}\n"))
 }
 
 /// Returns the lines before the first line that equals `end`, and consumes that line too.
@@ -184,15 +167,6 @@ fn extracts_commands_and_expected_output() {
     assert_eq!(
         found,
         expected.map(|(script, expected_output)| (script.to_owned(), expected_output))
-    );
-}
-
-#[test]
-fn curl_commands_in_a_table_get_the_fail_flag() {
-    let page = "<!-- run the commands of this table -->\n| a | `curl x` or `b` |\n| c | `curl y` |\n\n`curl z`\n";
-    assert_eq!(
-        parse_blocks(page).unwrap()[0].script(),
-        "curl --fail x\ncurl --fail y\n"
     );
 }
 
