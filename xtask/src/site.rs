@@ -1,8 +1,8 @@
 //! Builds the documentation site: `cargo xtask site`.
 //!
 //! The pages that git tracks are copied with their directory layout intact, so that relative links keep working. mdBook
-//! then renders the copies. The table of contents is generated from `docs/README.md`. Finally, every internal link is
-//! checked.
+//! then renders the copies. The table of contents is generated from the index pages for users and for contributors.
+//! Finally, every internal link is checked.
 //!
 //! ```text
 //!  *.md, docs, deploy, examples ──copy──► target/site/source ──mdBook──► target/site/book ──► link check
@@ -14,8 +14,8 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// The index page, which lists all pages by chapter.
-const INDEX_PAGE: &str = "docs/README.md";
+/// The index pages, which list the pages for users and the pages for contributors by chapter.
+const INDEX_PAGES: &[&str] = &["docs/README.md", "docs/internals/README.md"];
 
 /// File name of the table of contents that mdBook reads. The literal is split so that `cargo xtask tidy` does not
 /// report it as a reference to a missing page.
@@ -52,13 +52,12 @@ pub fn build(root: &Path) -> Result<()> {
         fs::remove_dir_all(&site).context("could not remove the previous build of the site in target/site")?;
     }
     copy_pages(root, &site.join("source"))?;
-    let index_page =
-        fs::read_to_string(root.join(INDEX_PAGE)).with_context(|| format!("could not read {INDEX_PAGE}"))?;
-    fs::write(
-        site.join("source").join(SUMMARY_FILE),
-        render_table_of_contents(&index_page),
-    )
-    .context("could not write the table of contents")?;
+    let mut summary = String::from("# Summary\n\n[Quorlite](README.md)\n[All pages](docs/README.md)\n");
+    for path in INDEX_PAGES {
+        let text = fs::read_to_string(root.join(path)).with_context(|| format!("could not read {path}"))?;
+        summary += &render_table_of_contents(Path::new(path), &text);
+    }
+    fs::write(site.join("source").join(SUMMARY_FILE), summary).context("could not write the table of contents")?;
     fs::write(site.join("book.toml"), BOOK_CONFIG).context("could not write book.toml")?;
     let mut mdbook = Command::new(find_or_install_mdbook(root)?);
     run_command(mdbook.arg("build").arg(&site))?;
@@ -91,19 +90,18 @@ fn copy_pages(root: &Path, to: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Converts the index page to mdBook's table of contents, with links relative to the repository root.
-fn render_table_of_contents(index_page: &str) -> String {
-    let mut summary = String::from("# Summary\n\n[Quorlite](README.md)\n[All pages](docs/README.md)\n");
+/// Converts the index page at `path` to chapters of mdBook's table of contents, with links relative to the repository
+/// root.
+fn render_table_of_contents(path: &Path, index_page: &str) -> String {
+    let mut summary = String::new();
     for line in index_page.lines() {
         if let Some(part) = line.strip_prefix("## ") {
             summary += &format!("\n# {part}\n\n");
         } else if line.starts_with("- ")
-            && let Some((text, link)) = line.split_once("](")
+            && let Some((text, rest)) = line.split_once("](")
+            && let Some(link) = rest.strip_suffix(')')
         {
-            let link = link
-                .strip_prefix("../")
-                .map_or_else(|| format!("docs/{link}"), str::to_owned);
-            summary += &format!("{text}]({link}\n");
+            summary += &format!("{text}]({})\n", resolve_link(path, link).display());
         }
     }
     summary
