@@ -9,7 +9,7 @@ package quorlite
 //	(the node is lost)
 //
 // If the SELECT returns 100 again, the transaction continues. If another client has changed the balance, writing 90
-// would lose that update, so the transaction fails. See "Replaying a lost transaction" in docs/reference/retries.md.
+// would lose that update, so the transaction fails. See "Replaying a lost transaction" in docs/internals/retries.md.
 
 import (
 	"cmp"

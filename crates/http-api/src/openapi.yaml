@@ -218,7 +218,7 @@ paths:
       responses: &stream
         "200":
           description: >-
-            A stream of messages that continues until the node stops. See docs/reference/change-data-capture.md for the
+            A stream of messages that continues until the node stops. See docs/guides/change-data-capture.md for the
             format. If the stream cannot be opened, e.g. because the query is invalid, a JSON object with an `error` field.
           content:
             application/json: { schema: { $ref: "#/components/schemas/Results" } }
@@ -539,7 +539,7 @@ paths:
         "200":
           description: >-
             The result has `is_valid`, the `problem` of a failed drill, the `history`, the `backup`, the `restore_point`,
-            the number of `matched_hashes`, and the duration in `seconds`. See docs/reference/backups.md.
+            the number of `matched_hashes`, and the duration in `seconds`. See docs/operations/backup-and-restore.md.
           content:
             application/x-ndjson:
               schema: { $ref: "#/components/schemas/TaskLines" }
@@ -636,7 +636,7 @@ paths:
           description: >-
             The result has the `restore_point`, the changes to the `tables`, the `foreign_key_violations` that would
             remain, the `child_tables` that may need a restore too, `warnings` about statements that no longer compile,
-            missing parent keys and outdated tables, and `notes` about audit logs. See docs/reference/backups.md.
+            missing parent keys and outdated tables, and `notes` about audit logs. See docs/operations/backup-and-restore.md.
           content:
             application/x-ndjson:
               schema: { $ref: "#/components/schemas/TaskLines" }

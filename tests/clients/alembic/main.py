@@ -13,7 +13,7 @@ sys.path.insert(0, str(HERE.parent))
 
 from cluster_link import single_node, three  # noqa: E402
 
-GUIDE = (HERE.parents[2] / "docs/reference/python.md").read_text()
+GUIDE = (HERE.parents[2] / "docs/connecting/python.md").read_text()
 ENV_PY = GUIDE.split("### Alembic with sqlalchemy-libsql")[1].split("```python\n")[1].split("```")[0]
 
 # The body of each revision's `upgrade` function.

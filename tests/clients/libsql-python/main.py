@@ -61,7 +61,7 @@ def sqlalchemy(address):
 
 def run_documented_example(address):
     """Runs the example of the Python page, and checks that its pool keeps the sessions of one thread apart."""
-    page = (pathlib.Path(__file__).resolve().parents[3] / "docs/reference/python.md").read_text()
+    page = (pathlib.Path(__file__).resolve().parents[3] / "docs/connecting/python.md").read_text()
     code = page.split("# libsql_example.py\n")[1].split("```")[0].replace("localhost:4001", address)
     with create_engine(f"sqlite+libsql://{address}?secure=false").begin() as connection:
         connection.exec_driver_sql("CREATE TABLE account (id INTEGER PRIMARY KEY, balance INTEGER)")

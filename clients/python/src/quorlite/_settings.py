@@ -46,7 +46,7 @@ _INVALID_URL = (
 
 
 class Options(TypedDict, total=False):
-    """The keyword arguments of `connect()`. See docs/reference/python.md for their meanings."""
+    """The keyword arguments of `connect()`. See docs/connecting/python.md for their meanings."""
 
     user: str | None
     password: str | None

@@ -7,7 +7,6 @@
 //! | --- | --- |
 //! | `<!-- run`, lines, `-->` | hidden setup commands, such as `node 1` from `session.sh` |
 //! | `<!-- where s/N/7/ -->` above commands | a sed(1) script for the commands; shell variables in it are expanded |
-//! | `<!-- run the commands of this table -->` above a table | runs each code span that starts with `curl` |
 //! | a block without a language, directly below commands | expected output; ignores line breaks, `…` matches anything |
 //! | `sh,ignore`, below `<!-- not run: … -->` | commands that cannot run in a test, and the reason |
 
@@ -39,11 +38,9 @@ macro_rules! pages {
 
 pages! {
     readme "README.md"
-    backup_reference "docs/reference/backups.md"
     consistency "docs/concepts/consistency.md"
     connection_strings "docs/connecting/connection-strings.md"
     http "docs/connecting/http.md"
-    quick_start "docs/getting-started/quick-start.md"
     tutorial "docs/getting-started/tutorial.md"
     change_data_capture "docs/guides/change-data-capture.md"
     client_failover "docs/guides/client-failover.md"
@@ -66,7 +63,6 @@ pages! {
     troubleshooting "docs/operations/troubleshooting.md"
     upgrades "docs/operations/upgrades.md"
     http_api "docs/reference/http-api.md"
-    shell_reference "docs/reference/shell.md"
 }
 
 fn repository_root() -> PathBuf {

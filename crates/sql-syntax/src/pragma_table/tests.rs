@@ -77,7 +77,7 @@ fn describe(class: PragmaClass) -> (String, &'static str) {
         ),
         PragmaClass::DeferForeignKeys => ("Lasts until the end of the transaction or atomic request", same),
         PragmaClass::BusyTimeout => (
-            "Limits the [wait for the write lock](docs/reference/transactions.md#write-lock-timeouts)",
+            "Limits the [wait for the write lock](docs/guides/transactions.md#write-lock-timeouts)",
             "No effect",
         ),
         PragmaClass::DbTimeout => (
