@@ -1,7 +1,7 @@
 //! Encodes and validates the wire format between nodes: the hello that opens a connection, and the frames that follow.
 //!
-//! This module performs no I/O. All integers are little-endian. Each side sends one 20-byte hello, in which `oldest` and
-//! `newest` are the range of protocol versions that the sender supports.
+//! This module performs no I/O. All integers are little-endian. Each side sends one 20-byte hello, in which `oldest`
+//! and `newest` are the range of protocol versions that the sender supports.
 //!
 //! ```text
 //!  hello   magic "QRLT" │ oldest u8 │ newest u8 │ channel u8 │ has secret file u8 │ cluster u64 │ crc32c u32
