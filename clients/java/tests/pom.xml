@@ -36,7 +36,7 @@
     <dependency>
       <groupId>quorlite</groupId>
       <artifactId>quorlite-jdbc</artifactId>
-      <version>0.1.0-rc.1</version>
+      <version>0.1.0-rc.2</version>
     </dependency>
     <dependency>
       <groupId>com.zaxxer</groupId>
