@@ -58,6 +58,8 @@ pub(super) struct BackupTaker<'s> {
     due: Option<Instant>,
     retry_at: Instant,
     head_check_due: Instant,
+    /// The records that the last check for other histories found, without the claims.
+    checked_records: Vec<Record>,
     /// When the records last changed, and when to read the catalog again because of that change.
     recheck: Option<(Instant, Instant)>,
     deletion_retry_at: Instant,
@@ -87,6 +89,7 @@ impl<'s> BackupTaker<'s> {
             due: None,
             retry_at: Instant::now(),
             head_check_due: Instant::now(),
+            checked_records: Vec::new(),
             recheck: None,
             deletion_retry_at: Instant::now(),
             reviewed_version: 0,
@@ -237,21 +240,26 @@ impl<'s> BackupTaker<'s> {
         });
     }
 
-    /// Invalidates the catalog if another cluster has changed the records since the last upload, or if the file with
-    /// the configured name cannot be an export.
+    /// Invalidates the catalog if the records have changed recently, or if the file with the configured name cannot be
+    /// an export.
     async fn check_for_other_histories(&mut self, revision: &Revision) -> Result<(), Error> {
         let repository = self.session.repository();
         let mut view = self.session.lock(revision).await?;
         if view.has_uploaded && Instant::now() >= self.head_check_due {
             view.has_uploaded = false;
             self.head_check_due = Instant::now() + HEAD_CHECK_INTERVAL;
-            let is_lasting = |record: &&Record| !matches!(record, Record::Claim { .. });
-            let stored = repository.list_records().await?;
-            let known = view.catalog.records.values().filter(is_lasting);
-            if !known.eq(stored.iter().filter(is_lasting)) {
-                self.recheck = Some((Instant::now(), Instant::now()));
+            let is_lasting = |record: &Record| !matches!(record, Record::Claim { .. });
+            let mut stored = repository.list_records().await?;
+            stored.retain(is_lasting);
+            let now = Instant::now();
+            if !view.catalog.records.values().filter(|it| is_lasting(it)).eq(&stored) {
+                self.recheck = Some((now, now));
+            } else if stored != self.checked_records {
+                self.recheck = Some((now, now + HEAD_CHECK_INTERVAL));
             }
-            // Another timeline becomes a head only with its first backup, so read the catalog again at growing intervals.
+            self.checked_records = stored;
+            // A head can appear without a new record: another timeline stores its first backup, or the original of a clone
+            // continues the timeline from which the clone branched off. So read the catalog again at growing intervals.
             if let Some((changed_at, due)) = self.recheck.as_mut().filter(|(_, due)| *due <= Instant::now()) {
                 *due = Instant::now() + changed_at.elapsed();
                 view.read_at = None;

@@ -607,6 +607,40 @@ async fn accidental_cluster_is_a_conflict_until_it_restores_the_other_history() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn head_that_appears_after_its_timeline_is_known_is_a_conflict() {
+    let mut other = Fixture::start(CONTINUOUS).await;
+    other.write_and_archive("CREATE TABLE other(v)").await;
+    other.stop().await;
+    // Turn the bucket back to the moment when the other cluster had stored only its timeline.
+    let bucket = other.bucket.clone();
+    let mut states = ["/backups/", "/data/", "/log/"]
+        .map(|it| other.find_objects(it))
+        .concat();
+    states.retain(|name| name.contains(".archive/"));
+    let states = Vec::from_iter(states.iter().map(|name| (name, bucket.object(name).unwrap())));
+    for (name, _) in &states {
+        bucket.remove(name);
+    }
+    bucket.remove(EXPORT);
+
+    let fixture = Fixture::start_with(bucket.clone(), CONTINUOUS).await;
+    fixture.write_and_archive("CREATE TABLE t(v)").await;
+    fixture.back_up().await;
+    fixture.write_and_archive("INSERT INTO t VALUES(1)").await;
+    assert!(!fixture.has_problem("backup_conflict"));
+    for (name, object) in states {
+        bucket.put(name, object);
+    }
+    let write_until_reported = async {
+        while !fixture.has_problem("backup_conflict") {
+            fixture.write_and_archive("INSERT INTO t VALUES(1)").await;
+        }
+    };
+    let outcome = tokio::time::timeout(TEST_TIMEOUT, write_until_reported).await;
+    outcome.expect("the conflict was not reported");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn restore_in_place_is_the_newest_state_and_needs_force_if_it_cannot_be_undone() {
     for fields in [CONTINUOUS, r#""interval": "1h", "timestamp": true,"#] {
         let fixture = Fixture::start(fields).await;
