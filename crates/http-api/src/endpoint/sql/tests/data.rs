@@ -220,9 +220,13 @@ async fn strong_read_reports_its_raft_index() {
 #[tokio::test]
 async fn mixed_requests_use_the_log_only_for_writes() {
     let server = start_server_with_table().await;
-    let uses_log = async |body: &str| {
+    let send = async |body: &str| {
         let response = server.post("/db/request", body).await;
-        response.header("x-quorlite-index").is_some()
+        response.header("x-quorlite-index").unwrap().parse::<u64>().unwrap()
+    };
+    let uses_log = async |body: &str| {
+        let index = send("[\"INSERT INTO t VALUES(0)\"]").await;
+        send(body).await > index
     };
     assert!(!uses_log("[\"SELECT 1\"]").await);
     assert!(uses_log("[\"SELECT 1\", \"INSERT INTO t VALUES(1)\"]").await);
