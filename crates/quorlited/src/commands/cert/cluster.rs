@@ -122,6 +122,8 @@ fn update_files(dir: &Path, definition: &ClusterDefinition, added_hosts: &[Host]
     let mut checksums = read_checksums(dir)?;
     let trusted = read_authority(&dir.join("ca.pem"), &host_dirs, summary)?;
     let credentials = ClusterCredentials::prepare(dir, &checksums, summary)?;
+    // A copy of the current users file has not been edited, even if the checksums have been lost.
+    checksums.insert(compute_checksum(&OutputFile::read(&dir.join(USERS_FILE))?.content));
     check_backup_keys(&dir.join("shared"), &host_dirs)?;
     let shared_files = read_shared_files(dir, &credentials.users_file)?;
     reject_leftover_files(dir, &host_dirs, &shared_files)?;
@@ -146,7 +148,7 @@ fn update_files(dir: &Path, definition: &ClusterDefinition, added_hosts: &[Host]
         }
         outputs.push(output);
     }
-    outputs.push(prepare_clients(dir, definition, &credentials)?);
+    outputs.push(prepare_clients(dir, definition, &credentials, &mut checksums)?);
     for output in &outputs {
         output.check_and_describe(dir, &mut checksums, summary)?;
     }
@@ -269,11 +271,12 @@ fn reject_leftover_files(dir: &Path, host_dirs: &[PathBuf], shared_files: &[Outp
     Ok(())
 }
 
-/// Prepares the clients' settings.
+/// Prepares the clients' settings. Adds the settings of replaced tokens to `checksums`, so that they can be overwritten.
 fn prepare_clients(
     dir: &Path,
     definition: &ClusterDefinition,
     credentials: &ClusterCredentials,
+    checksums: &mut BTreeSet<String>,
 ) -> Result<OutputDirectory> {
     let ca_path = fs::canonicalize(dir)
         .map_err(file_error("resolve", dir))?
@@ -284,6 +287,10 @@ fn prepare_clients(
         files: Vec::new(),
     };
     for secret in &credentials.secrets {
+        if let Some(token) = &secret.replaced_token {
+            let settings = definition.format_client_settings(secret.user, token, &ca_path);
+            checksums.insert(compute_checksum(settings.as_bytes()));
+        }
         if secret.kind == secret.user.shell_secret_kind() {
             let settings = definition.format_client_settings(secret.user, &secret.value, &ca_path);
             output.add_file(&format!("{}.env", secret.user.name), settings);

@@ -5,16 +5,17 @@
 //! e.g. other users, changed permissions and additional tokens. A user that the operator has removed is not added again.
 
 use std::collections::BTreeSet;
+use std::fs;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use auth::Credentials;
 use auth::users::{self, CredentialLookup, Users};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
 use super::files::{SECRET_MODE, create_private_directory, read_if_exists, write_atomically};
-use super::settings::{CLIENT_USERS, ClientUser, NODE_USER, SecretKind, parse_users_file};
+use super::settings::{CLIENT_USERS, ClientUser, NODE_USER, SecretKind, parse_client_token, parse_users_file};
 use super::summary::Summary;
 use crate::process::file_error;
 
@@ -32,6 +33,8 @@ pub(super) struct ClientSecret {
     pub user: &'static ClientUser,
     pub kind: SecretKind,
     pub value: String,
+    /// The token in the user's settings for the shell, if `value` replaces it.
+    pub replaced_token: Option<String>,
     path: PathBuf,
     is_new: bool,
 }
@@ -73,9 +76,11 @@ impl ClusterCredentials {
     /// replaces it again.
     pub(super) fn write(&self, dir: &Path) -> Result<()> {
         let mut new_secrets = self.secrets.iter().filter(|secret| secret.is_new);
-        // An unchanged file keeps its mode, and may be a symbolic link.
+        // An unchanged file keeps its mode.
         if read_if_exists(&self.users_path)?.is_none_or(|current| current != self.users_file.as_bytes()) {
-            write_atomically(&self.users_path, self.users_file.as_bytes(), SECRET_MODE)?;
+            // If the file is a symbolic link, replace its target.
+            let target = fs::canonicalize(&self.users_path).map_err(file_error("resolve", &self.users_path))?;
+            write_atomically(&target, self.users_file.as_bytes(), SECRET_MODE)?;
         }
         create_private_directory(&dir.join("clients"))?;
         new_secrets.try_for_each(|secret| write_secret(&secret.path, &secret.value))
@@ -104,29 +109,64 @@ impl ClusterCredentials {
         let existing = read_secret(&path)?;
         let is_new = existing.is_none();
         let mut entries = find_entries(&self.users_file, user.name, kind);
-        if is_new {
-            // A user can have several tokens. Replace only the token that was in the missing file.
-            entries.retain(|entry| entry.token_hash().is_none_or(|hash| checksums.contains(&hash)));
-        }
         let description = format!("{} for {}", kind.name(), user.name);
         if entries.is_empty() {
             let users_path = self.users_path.display();
-            summary.add_note(format!("{users_path} has no entry for the generated {description}"));
+            let text = format!("{users_path} has no entry for the generated {description}");
+            if is_new {
+                summary.add_note(text);
+            } else {
+                let path = path.display();
+                summary.add_warning(format!(
+                    "{text}, so {path} is not valid; restore the entry, or delete the file"
+                ));
+            }
             return Ok(());
+        }
+        let mut replaced_token = None;
+        if is_new && kind == SecretKind::Token {
+            let settings = read_if_exists(&path.with_extension("env"))?.unwrap_or_default();
+            replaced_token = parse_client_token(&String::from_utf8_lossy(&settings));
+            entries = select_replaced_entries(entries, &path, replaced_token.as_deref(), checksums)?;
         }
         let value = existing.map_or_else(users::generate_token, Ok)?;
         if is_new {
             self.set_secret_field(entries, kind.hash_field(), &kind.hash(&value)?);
             summary.add_change(format!("generated a new {description} in {}", path.display()));
         }
-        self.secrets.push(ClientSecret {
+        let secret = ClientSecret {
             user,
             kind,
             value,
+            replaced_token,
             path,
             is_new,
-        });
+        };
+        if is_new && kind == SecretKind::Token {
+            self.remove_past_expiry(&secret, summary);
+        }
+        self.secrets.push(secret);
         Ok(())
+    }
+
+    /// Removes the `expires` field that a new token has inherited from the old token, if that date has passed.
+    fn remove_past_expiry(&mut self, token: &ClientSecret, summary: &mut Summary) {
+        // The file contains the token's hash, so only the date can make the token invalid.
+        let is_expired = parse_users_file(self.users_file.as_bytes()).is_ok_and(|users| !token.is_accepted(&users));
+        if !is_expired {
+            return;
+        }
+        let (name, hash) = (token.user.name, users::hash_token(&token.value));
+        let mut entries = find_entries(&self.users_file, name, SecretKind::Token);
+        entries.retain(|entry| entry.token_hash().as_ref() == Some(&hash));
+        for UserEntry { text, mut fields } in entries {
+            fields.remove("expires");
+            self.users_file = self.users_file.replace(&text, &Value::Object(fields).to_string());
+        }
+        let path = self.users_path.display();
+        summary.add_change(format!(
+            "removed the past \"expires\" date of {name} from {path}; the new token does not expire"
+        ));
     }
 
     /// Replaces the secret of `entries`, and leaves the rest of the file's text as it is.
@@ -186,6 +226,36 @@ fn find_entries(users_file: &str, name: &str, kind: SecretKind) -> Vec<UserEntry
         .filter(|entry| entry.text_field("username") == Some(name))
         .filter(|entry| entry.token_hash().is_some() == (kind == SecretKind::Token))
         .collect()
+}
+
+/// Returns the entries of the token that was in the missing file at `path`. A user's other tokens must stay valid.
+/// `settings_token` is the token in the user's settings for the shell, which identifies the entry if `checksums` does not.
+fn select_replaced_entries(
+    mut entries: Vec<UserEntry>,
+    path: &Path,
+    settings_token: Option<&str>,
+    checksums: &BTreeSet<String>,
+) -> Result<Vec<UserEntry>> {
+    let mut hashes = Vec::from_iter(entries.iter().filter_map(UserEntry::token_hash));
+    if hashes.iter().any(|hash| checksums.contains(hash)) {
+        hashes.retain(|hash| checksums.contains(hash));
+    } else if let Some(hash) = settings_token
+        .map(users::hash_token)
+        .filter(|hash| hashes.contains(hash))
+    {
+        hashes = vec![hash];
+    } else {
+        // A user's only token is the generated token, unless a record says otherwise.
+        ensure!(
+            hashes.len() == 1 && checksums.is_empty() && settings_token.is_none(),
+            "could not identify the entry of the missing {} in {USERS_FILE} (candidates: {}); run `quorlited token`, \
+             write the token to the missing file, and put its hash in the entry to revoke or in a new entry",
+            path.display(),
+            Vec::from_iter(hashes.iter().map(|hash| format!("token_hash {hash:.8}..."))).join(", ")
+        );
+    }
+    entries.retain(|entry| entry.token_hash().is_some_and(|hash| hashes.contains(&hash)));
+    Ok(entries)
 }
 
 pub(super) fn secret_path(dir: &Path, user: &ClientUser, kind: SecretKind) -> PathBuf {

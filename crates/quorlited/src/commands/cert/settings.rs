@@ -163,6 +163,14 @@ impl ClusterDefinition {
     }
 }
 
+/// Returns the token in a script from [`ClusterDefinition::format_client_settings`].
+pub(super) fn parse_client_token(settings: &str) -> Option<String> {
+    let quoted = settings
+        .lines()
+        .find_map(|line| line.strip_prefix("export QUORLITE_TOKEN="))?;
+    Some(quoted.trim_matches('\'').to_owned())
+}
+
 fn quote_for_shell(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -96,6 +96,21 @@ impl Fixture {
         let text = self.read("hosts/db1/users.json");
         let users = Users::parse(text.as_bytes(), Key::new(HMAC_SHA256, &[])).unwrap();
         matches!(users.look_up(credentials), CredentialLookup::Valid(_)) || users.verify_password(credentials).is_some()
+    }
+
+    fn read_app_token(&self) -> Credentials {
+        Credentials::token(self.read("clients/app.token").trim())
+    }
+
+    /// Gives the user `app` the additional token `second`.
+    fn add_second_token(&self) {
+        let hash = auth::users::hash_token("second");
+        let added = format!(r#"[{{"username": "app", "token_hash": "{hash}"}},"#);
+        self.write(
+            "shared/users.json",
+            &self.read("shared/users.json").replacen('[', &added, 1),
+        );
+        self.run("").unwrap();
     }
 
     fn read_key(&self, path: &str) -> KeyPair {
@@ -434,6 +449,91 @@ fn rotation_keeps_what_the_operator_has_edited() {
 }
 
 #[test]
+fn token_is_rotated_without_the_checksums() {
+    let fixture = Fixture::with_hosts("db1");
+    let assert_rotated = |removed: &[&str]| {
+        let old = fixture.read_app_token();
+        fixture.remove("clients/app.token");
+        for path in removed {
+            fixture.remove(path);
+        }
+        fixture.assert_repaired("generated a new token for app");
+        assert!(
+            fixture.accepts(&fixture.read_app_token()) && !fixture.accepts(&old),
+            "{removed:?}"
+        );
+    };
+    assert_rotated(&[".checksums", "clients/app.env"]);
+    fixture.add_second_token();
+    assert_rotated(&[".checksums"]);
+    assert!(fixture.accepts(&Credentials::token("second")));
+
+    let hash = auth::users::hash_token(fixture.read("clients/app.token").trim());
+    for path in [".checksums", "clients/app.env", "clients/app.token"] {
+        fixture.remove(path);
+    }
+    fixture.assert_rejected("", &format!("token_hash {hash:.8}"));
+}
+
+#[test]
+fn token_of_the_operator_is_not_mistaken_for_the_generated_token() {
+    let fixture = Fixture::with_hosts("db1");
+    let [generated, own] = [fixture.read("clients/app.token").trim(), "own"].map(auth::users::hash_token);
+    fixture.write(
+        "shared/users.json",
+        &fixture.read("shared/users.json").replace(&generated, &own),
+    );
+    for path in ["clients/app.token", "clients/app.env"] {
+        fixture.remove(path);
+        fixture.assert_rejected("", "could not identify the entry");
+    }
+}
+
+#[test]
+fn secret_without_an_entry_is_reported() {
+    let fixture = Fixture::with_hosts("db1");
+    let edited = fixture
+        .read("shared/users.json")
+        .replace("\"monitor\"", "\"prometheus\"");
+    fixture.write("shared/users.json", &edited);
+    let summary = fixture.run("").unwrap();
+    let is_reported = |line: &str| line.starts_with("warning") && line.contains("clients/monitor.token");
+    assert!(summary.lines().any(is_reported), "{summary}");
+}
+
+#[test]
+fn new_token_inherits_only_a_future_expiry_date() {
+    for (date, message, is_kept) in [
+        ("2020-02-29", "the new token does not expire", false),
+        ("2999-12-31", "generated a new token for app", true),
+    ] {
+        let fixture = Fixture::with_hosts("db1");
+        let hash = auth::users::hash_token(fixture.read("clients/app.token").trim());
+        let fields = format!(r#"{hash}","expires":"{date}"#);
+        fixture.write(
+            "shared/users.json",
+            &fixture.read("shared/users.json").replace(&hash, &fields),
+        );
+        fixture.remove("clients/app.token");
+        fixture.assert_repaired(message);
+        assert!(fixture.accepts(&fixture.read_app_token()), "{date}");
+        assert_eq!(fixture.read("shared/users.json").contains(date), is_kept);
+    }
+}
+
+#[test]
+fn rotation_follows_a_symbolic_link_to_the_users_file() {
+    let fixture = Fixture::with_hosts("db1");
+    let link = fixture.dir.join("shared/users.json");
+    fs::rename(&link, fixture.dir.join("target.json")).unwrap();
+    symlink("../target.json", &link).unwrap();
+    fixture.remove("clients/app.token");
+    fixture.assert_repaired("generated a new token for app");
+    assert!(link.is_symlink());
+    assert_eq!(fixture.read("target.json"), fixture.read("hosts/db1/users.json"));
+}
+
+#[test]
 fn missing_node_password_is_generated() {
     let fixture = Fixture::with_hosts("db1");
     let read_password = || {
@@ -523,6 +623,36 @@ fn ca_is_never_replaced() {
         fixture.remove(path);
     }
     fixture.assert_rejected("db1", "ca.pem is missing");
+}
+
+/// Follows the steps of "CA rotation" in `docs/operations/tls.md`.
+#[test]
+fn ca_is_rotated_in_three_steps() {
+    let fixture = Fixture::with_hosts("db1");
+    let new_ca = Fixture::new();
+    generate_certificates(&new_ca.dir, &["unused".to_owned()]).unwrap();
+    let read_certificate = || CertificateDer::from_pem_file(fixture.dir.join("hosts/db1/node.pem")).unwrap();
+    let is_trusted = |certificate: &CertificateDer<'_>| {
+        let trusted = TrustStore::read(&fixture.dir.join("hosts/db1/ca.pem")).unwrap();
+        trusted.verify_for_host(certificate, "db1").is_ok()
+    };
+    let old = read_certificate();
+
+    fixture.write("ca.pem", &[fixture.read("ca.pem"), new_ca.read("ca.pem")].concat());
+    assert_eq!(fixture.assert_repaired("(updated ca.pem)"), "hosts/db1/ca.pem");
+
+    fixture.write("ca.key", &new_ca.read("ca.key"));
+    fixture.remove("hosts/db1/node.key");
+    assert_eq!(
+        fixture.assert_repaired("issued a new certificate"),
+        "hosts/db1/node.key hosts/db1/node.pem"
+    );
+    let new = read_certificate();
+    assert!(is_trusted(&old) && is_trusted(&new));
+
+    fixture.write("ca.pem", &new_ca.read("ca.pem"));
+    assert_eq!(fixture.assert_repaired("(updated ca.pem)"), "hosts/db1/ca.pem");
+    assert!(!is_trusted(&old) && is_trusted(&new));
 }
 
 #[test]
