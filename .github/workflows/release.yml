@@ -70,6 +70,8 @@ jobs:
         with:
           name: packages-${{ matrix.arch }}
           path: target/packages
+          # Omits the private manifest of scripts/package.
+          include-hidden-files: false
           if-no-files-found: error
 
   # The packages that do not depend on the architecture. The runner includes Helm, Python, Maven and a JDK.
