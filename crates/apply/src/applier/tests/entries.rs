@@ -117,7 +117,7 @@ fn unknown_settings_survive_elections_and_changes() {
     let writer = &mut fixture.applier().database.writer;
     writer.begin().unwrap();
     writer.state_mut().settings = encode_with_unknown_fields(false, None);
-    writer.commit().unwrap();
+    writer.commit().unwrap().unwrap();
     fixture.reopen();
 
     let change = CommandAction::ChangeSettings(SettingsChange {
