@@ -148,11 +148,12 @@ impl<'c> Log<'c> {
             }
             true
         });
-        // A backup whose clock was ahead does not show how long its state was current.
+        // A backup whose clock was ahead does not show how long its state was current. If the writes go back in time too,
+        // the clock was set back, and the times up to the backup have occurred twice.
         let mut next_us = self.catalog.now_us;
         for stretch in pieces.iter_mut().rev() {
             let is_after = |time_us: i64| stretch.until_us > time_us.saturating_add(SKEW_MAX_US);
-            if is_after(self.catalog.now_us) || is_after(next_us) && stretch.end_us != next_us {
+            if is_after(self.catalog.now_us) || is_after(next_us) && stretch.end_us < next_us {
                 stretch.until_us = stretch.end_us;
             }
             next_us = stretch.start_us;

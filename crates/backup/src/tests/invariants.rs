@@ -2,7 +2,6 @@
 //! scheduler, and are tested there.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::process::Command;
 use std::time::Duration;
 
@@ -24,6 +23,9 @@ const MUTATION_VARIABLE: &str = "QUORLITE_BACKUP_MUTATION";
 
 /// The environment variable that selects the histories: one seed such as `387`, or a range such as `0..10000`.
 const SEEDS_VARIABLE: &str = "QUORLITE_BACKUP_SEED";
+
+/// Histories that have revealed a bug. In 7986, a clock is set back after a backup.
+const REGRESSION_SEEDS: [u64; 1] = [7986];
 
 /// The number of histories from which on a property must have found cases to exercise.
 const REPRESENTATIVE_SEEDS_MIN: usize = 100;
@@ -52,17 +54,17 @@ impl Drop for SeedGuard {
     }
 }
 
-fn select_seeds() -> Range<u64> {
+fn select_seeds() -> Vec<u64> {
     let Ok(text) = std::env::var(SEEDS_VARIABLE) else {
-        return 0..test_size::choose(200, 1500);
+        return (0..test_size::choose(200, 1500)).chain(REGRESSION_SEEDS).collect();
     };
     let parse = |seed: &str| -> u64 {
         seed.parse()
             .expect("the variable is a seed, or a range such as 0..10000")
     };
     match text.split_once("..") {
-        Some((first, end)) => parse(first)..parse(end),
-        None => parse(&text)..parse(&text) + 1,
+        Some((first, end)) => (parse(first)..parse(end)).collect(),
+        None => vec![parse(&text)],
     }
 }
 
@@ -81,7 +83,7 @@ fn check_histories(mut check: impl FnMut(World) -> usize) {
         let _guard = SeedGuard(seed);
         check(world)
     };
-    let cases = Vec::from_iter(select_seeds().map(run));
+    let cases = Vec::from_iter(select_seeds().into_iter().map(run));
     let total: usize = cases.iter().sum();
     assert!(!cases.is_empty(), "{SEEDS_VARIABLE} selects no history");
     assert!(
