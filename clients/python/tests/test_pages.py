@@ -157,13 +157,18 @@ def test_plain_driver_stays_linearizable(relayed, connect):
 def test_request_confirms_again_after_a_leader_change(relayed, add_database):
     old, new = relayed.leader, relayed.followers[0]
     db = add_database("db", old.url)
+
+    def find_next_relay():
+        # The record omits the driver's search for the leader, which reaches the new leader before any read does.
+        with relayed.record() as sent:
+            read(db, 1)
+        return sent[-1].relay
+
     with serve_request():
         read(db, 2)
         relayed.transfer_leadership(new)
         with relayed.record() as requests:
-            wait_for(
-                lambda: read(db, 1) and relayed.network.requests[-1].relay is new and read(db, 1), "the new leader"
-            )
+            wait_for(lambda: find_next_relay() is new, "the new leader")
             read(db, 2)
     # The old leader forwards the first read, and its response shows that it was deposed.
     assert re.fullmatch("wL+w+", describe_levels(requests))
