@@ -66,15 +66,29 @@ impl ReferenceDatabase {
         let new_sql = replace_list_item(&old_sql, position, definition);
         connection.execute("UPDATE sqlite_schema SET sql = ?2 WHERE name = ?1", [table, &new_sql])?;
         connection.execute_batch("PRAGMA writable_schema=RESET; PRAGMA ignore_check_constraints=ON")?;
-        // Even an INSERT of no rows would add a row to `sqlite_sequence`.
         if has_rows {
-            connection.execute_batch(&format!(
+            self.execute_preserving_sequences(&format!(
                 "INSERT OR ABORT INTO [{table}]({columns}) SELECT * FROM temp.saved"
             ))?;
         }
         connection.execute_batch("DROP TABLE temp.saved; PRAGMA ignore_check_constraints=OFF")?;
         self.set_safeguards(true)?;
         self.set_last_insert_rowid(last_rowid)
+    }
+
+    /// Runs `insert` without changing `sqlite_sequence`, as an ALTER COLUMN does. Inserting the rows again would add a
+    /// missing counter, and raise a counter that is below the largest row ID, e.g. after a partial `INSERT OR FAIL`.
+    fn execute_preserving_sequences(&self, insert: &str) -> rusqlite::Result<()> {
+        if !self.connection.table_exists(None, "sqlite_sequence")? {
+            return self.connection.execute_batch(insert);
+        }
+        self.connection.execute_batch(&format!(
+            "CREATE TEMP TABLE counters AS SELECT rowid AS id, name, seq FROM main.sqlite_sequence;
+             {insert};
+             DELETE FROM main.sqlite_sequence;
+             INSERT INTO main.sqlite_sequence(rowid, name, seq) SELECT * FROM temp.counters;
+             DROP TABLE temp.counters"
+        ))
     }
 
     /// Enables or disables triggers, the protection of the schema table, and the cluster's foreign keys.
