@@ -75,7 +75,8 @@ async fn query_sql(node: &TestServer, sql: &str) -> String {
 
 /// Sends small requests whose results or SQL text expand to more memory than the node has.
 async fn attack_memory(node: &TestServer) {
-    let started = node.post("/db/transaction", r#"{"mode":"read"}"#).await.json();
+    // A transaction that may write keeps its results in memory.
+    let started = node.post("/db/transaction", r#"{"mode":"deferred"}"#).await.json();
     let within = [("x-quorlite-transaction", started["transaction"].as_str().unwrap())];
     let reads = json!(vec!["SELECT zeroblob(30000000)"; 100]).to_string();
     let steps = vec![json!({"stmt": {"sql_id": 1}}); 1000];
@@ -273,6 +274,14 @@ async fn node_survives_responses_much_larger_than_their_values() {
     execute_sql(&node, "UPDATE b SET x=zeroblob(7500000)").await;
     let rows = query_sql(&node, "SELECT p.x FROM b p, b, b").await;
     assert!(rows.len() > 8 * 10_000_000 && rows.ends_with("]]}]}"), "{}", rows.len());
+
+    // A read-only transaction writes its results to a temporary file, so they can exceed the memory of the node.
+    let started = node.post("/db/transaction", r#"{"mode":"read"}"#).await.json();
+    let within = [("x-quorlite-transaction", started["transaction"].as_str().unwrap())];
+    let reads = json!(vec!["SELECT x FROM b"; 20]).to_string();
+    let rows = node.send(Method::POST, "/db/query", &within, &reads).await.body;
+    assert!(rows.len() > 40 * 10_000_000 && rows.ends_with("]]}]}"), "{rows:.300}");
+
     let mut idle = Vec::new();
     let rejection = loop {
         let request = Request::get("/db/query?q=SELECT+x+FROM+b+LIMIT+1");
@@ -303,7 +312,8 @@ async fn node_survives_a_large_schema() {
     assert!(rejected.contains("schema is too large"), "{rejected}");
     let mut open = Vec::new();
     let rejected = loop {
-        let started = node.post("/db/transaction", r#"{"mode":"read"}"#).await.json();
+        // A transaction that may write keeps its results in memory.
+        let started = node.post("/db/transaction", r#"{"mode":"deferred"}"#).await.json();
         let token = started["transaction"].as_str().unwrap();
         let within = [("x-quorlite-transaction", token)];
         let read = node
