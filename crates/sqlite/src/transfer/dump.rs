@@ -80,6 +80,13 @@ const SELECT_OTHER_OBJECTS: &str = "SELECT tbl_name, sql FROM sqlite_schema WHER
 const SELECT_TABLES_AND_VIEWS: &str =
     "SELECT name, sql FROM sqlite_schema WHERE type IN ('table', 'view') AND sql IS NOT NULL ORDER BY name";
 
+/// Query for the shadow tables of `?1`, if that is a virtual table. Like SQLite's shell, it selects them by their
+/// prefix, because `pragma_table_list` recognizes a shadow table only if the module is loaded and reports the name.
+const SELECT_SHADOW_TABLES: &str = "SELECT shadow.name FROM sqlite_schema AS owner, sqlite_schema AS shadow \
+    WHERE owner.type='table' AND owner.name=?1 COLLATE NOCASE AND owner.sql LIKE 'CREATE VIRTUAL TABLE%' \
+    AND shadow.type='table' AND shadow.name NOT LIKE 'sqlite\\_%' ESCAPE '\\' \
+    AND lower(substr(shadow.name, 1, length(owner.name) + 1))=lower(owner.name) || '_'";
+
 const SELECT_HAS_ROWID: &str = "SELECT NOT wr FROM pragma_table_list(?1) WHERE schema='main'";
 
 const SELECT_HAS_SEQUENCE: &str = "SELECT 1 FROM sqlite_schema WHERE name='sqlite_sequence'";
@@ -92,7 +99,7 @@ const SELECT_QUOTED_VALUE: &str = "SELECT quote(?1)";
 /// A database snapshot that can be written as SQL.
 pub struct Dump {
     snapshot_guard: SnapshotGuard,
-    /// The requested tables and views. Empty means all.
+    /// The requested tables and views, and their shadow tables. Empty means all.
     requested: Vec<String>,
     progress: Arc<DumpProgress>,
 }
@@ -120,8 +127,8 @@ impl DumpProgress {
 impl Dump {
     /// Takes a snapshot of the database. The dump of that snapshot can be written later, from any thread.
     ///
-    /// `tables` selects the tables and views to dump, including their indexes and triggers. If `tables` is empty,
-    /// everything is dumped.
+    /// `tables` selects the tables and views to dump, including their indexes, triggers and shadow tables. If `tables`
+    /// is empty, everything is dumped.
     pub fn pin(
         generation: &Generation,
         options: &DatabaseOptions,
@@ -135,9 +142,11 @@ impl Dump {
             page_count: strip::query_number(snapshot_guard.connection(), "PRAGMA page_count")?,
             pages_read: AtomicU64::new(0),
         };
+        let requested =
+            add_shadow_tables(&snapshot_guard, tables).map_err(|error| snapshot_guard.convert_error(error))?;
         Ok(Self {
             snapshot_guard,
-            requested: tables.to_vec(),
+            requested,
             progress: Arc::new(progress),
         })
     }
@@ -326,6 +335,20 @@ impl Dump {
     ) -> Result<(), DumpError> {
         self.snapshot_guard.for_each_row(sql, parameter, visit)
     }
+}
+
+/// Returns `tables`, followed by the shadow tables that store the data of the virtual tables among them.
+fn add_shadow_tables(snapshot_guard: &SnapshotGuard, tables: &[String]) -> Result<Vec<String>, SqlError> {
+    let mut names = tables.to_vec();
+    for table in tables {
+        snapshot_guard.for_each_row::<SqlError>(SELECT_SHADOW_TABLES, Some(table.as_str()), |cells| {
+            if let [CellRef::Text(name)] = cells {
+                names.push(lossy_string(name));
+            }
+            Ok(())
+        })?;
+    }
+    Ok(names)
 }
 
 /// Why a dump stopped early.

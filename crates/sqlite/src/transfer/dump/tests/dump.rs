@@ -326,6 +326,22 @@ fn virtual_tables_round_trip() {
 }
 
 #[test]
+fn selected_virtual_table_is_dumped_with_its_shadow_tables() {
+    let fixture = Fixture::new(
+        "CREATE VIRTUAL TABLE notes USING fts5(a); INSERT INTO notes VALUES('the cat');
+         CREATE VIRTUAL TABLE area USING rtree(id, x0, x1); INSERT INTO area VALUES(1, 2, 3);
+         CREATE TABLE pet(a); CREATE TABLE pet_owner(a); CREATE TABLE notes2(a);",
+    );
+    let dump = fixture.dump(&["NOTES", "area", "pet"]);
+    assert!(!dump.contains("pet_owner") && !dump.contains("notes2"), "{dump}");
+    let path = fixture.dir.path().join("restored.sqlite");
+    Connection::open(&path).unwrap().execute_batch(&dump).unwrap();
+    let restored = Connection::open(&path).unwrap();
+    assert_same_rows(&fixture, &restored, "SELECT rowid, * FROM notes('cat')");
+    assert_same_rows(&fixture, &restored, "SELECT * FROM area");
+}
+
+#[test]
 fn large_values_are_written_in_chunks() {
     let fixture = Fixture::new("CREATE TABLE t(a, b); INSERT INTO t VALUES(zeroblob(3000000), hex(zeroblob(1000000)))");
     let mut longest = 0;
