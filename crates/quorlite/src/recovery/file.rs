@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::client::completeness::GZIP_MAGIC;
 use crate::client::files::{InputFile, check_gzip_has_no_journal};
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit};
-use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, StatusCode, Upload};
+use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, SessionHeaders, StatusCode, Upload};
 use crate::recovery::task::{OutcomeUnknown, StatusLine, TaskKind};
 
 const AGE_MAGIC: &[u8] = b"age-encryption.org/";
@@ -61,13 +61,18 @@ impl RestoreFile {
         })
     }
 
-    /// Sends the file to `/db/load`. SQL text is followed by `sql_suffix`. The inner `Result` contains the last
-    /// statement's result (JSON null for a SQLite file), or the error message of the statement that failed.
+    /// Sends the file to `/db/load` in `session`. SQL text is followed by `sql_suffix`. The inner `Result` contains the
+    /// last statement's result (JSON null for a SQLite file), or the error message of the statement that failed.
     ///
     /// # Errors
     ///
     /// Fails if the request as a whole fails, with [`OutcomeUnknown`] if the restore may have taken effect.
-    pub fn load(&self, client: &ApiClient, sql_suffix: &'static str) -> anyhow::Result<Result<Value, String>> {
+    pub fn load(
+        &self,
+        client: &ApiClient,
+        session: &SessionHeaders,
+        sql_suffix: &'static str,
+    ) -> anyhow::Result<Result<Value, String>> {
         let counter = ProgressCounter::new(Some(self.bytes), ProgressUnit::Bytes);
         let _progress = ProgressBar::show(&counter);
         let upload = if self.is_sqlite {
@@ -75,7 +80,8 @@ impl RestoreFile {
         } else {
             Upload::file(self.input.path(), "text/plain", sql_suffix, &counter)
         };
-        let response = client.fetch(&OutgoingRequest::post("db/load", upload).with_timeout(RequestTimeout::None));
+        let request = OutgoingRequest::post("db/load", upload).with_timeout(RequestTimeout::None);
+        let response = client.fetch(&request.in_session(session));
         let response = response
             .and_then(|response| response.json())
             .map_err(|error| match error {

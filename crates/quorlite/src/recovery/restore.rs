@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use anyhow::bail;
 use serde_json::{Value, json};
 
-use crate::client::{ApiClient, Method};
+use crate::client::{ApiClient, Method, SessionHeaders};
 use crate::output::text::format_row_count;
 use crate::recovery::backup::{describe_restore_point, fetch_from_catalog};
 use crate::recovery::file::RestoreFile;
@@ -127,7 +127,7 @@ fn restore_file(client: &ApiClient, path: &Path, options: &ReplaceArguments) -> 
         format!("Run the SQL in {name} on the database at {url}?")
     })?;
     client.catch_interrupts();
-    if let Err(error) = file.load(client, "")? {
+    if let Err(error) = file.load(client, &SessionHeaders::default(), "")? {
         bail!("{error}; nothing was changed");
     }
     Ok(Report::new(

@@ -298,7 +298,10 @@ fn run_atomically(session: &Session, statements: &[&str]) -> Result<(), ClientEr
 /// Sends the statements in `upload` as one transaction. Returns the index and error message of the first failed
 /// statement, if any.
 fn execute_transaction(session: &Session, upload: Upload) -> Result<Option<(usize, String)>, ClientError> {
-    let request = OutgoingRequest::post("db/execute?transaction", upload).with_timeout(RequestTimeout::None);
+    // The session carries PRAGMAs such as `foreign_keys` and `query_only`, which also apply to an import.
+    let request = OutgoingRequest::post("db/execute?transaction", upload)
+        .with_timeout(RequestTimeout::None)
+        .in_session(&session.transaction.headers);
     let mut first = FirstErrorSink::default();
     results::parse_response(session.client.fetch(&request)?, &mut first)?;
     Ok(first.error)

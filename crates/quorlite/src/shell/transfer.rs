@@ -95,7 +95,7 @@ pub fn restore_database(session: &mut Session, argument: &str) -> Result<(), Cli
     } else {
         "\n;PRAGMA foreign_keys=OFF;"
     };
-    let outcome = file.load(&session.client, suffix);
+    let outcome = file.load(&session.client, &session.transaction.headers, suffix);
     session.schema.invalidate();
     match outcome.map_err(|error| ClientError::Request(error.to_string()))? {
         Ok(result) if result.is_null() => {}
@@ -161,7 +161,7 @@ pub fn export_rows(session: &mut Session, argument: &str) -> Result<(), ClientEr
     });
     let request = OutgoingRequest::post(&url, make_json_body(&[&query]))
         .with_timeout(RequestTimeout::None)
-        .in_transaction(session.transaction.token());
+        .in_session(&session.transaction.headers);
     let response = session.client.fetch(&request)?;
     let counter = ProgressCounter::new(None, ProgressUnit::Rows);
     let progress = ProgressBar::show(&counter);

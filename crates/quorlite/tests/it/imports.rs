@@ -121,3 +121,33 @@ fn error_explains_how_to_convert_windows_1252() {
     assert!(error.contains("line 100002: invalid UTF-8"), "{error}");
     assert!(error.contains("iconv -f WINDOWS-1252 -t UTF-8"), "{error}");
 }
+
+#[test]
+fn import_and_restore_respect_the_pragmas_of_the_session() {
+    let node = Node::start();
+    node.execute("CREATE TABLE parent(id INTEGER PRIMARY KEY); CREATE TABLE child(id REFERENCES parent)");
+    let rows = node.write_file("rows.csv", "id\n5\n");
+    let dump = node.write_file("dump.sql", "INSERT INTO child VALUES(5);\n");
+    for command in [format!(".import {rows} child"), format!(".restore {dump}")] {
+        for (pragma, expected) in [
+            ("query_only", "attempt to write a readonly database"),
+            ("foreign_keys", "FOREIGN KEY constraint failed"),
+        ] {
+            let script = format!("PRAGMA {pragma}=ON;\n{command}\n");
+            let output = run_with_stdin(&mut node.shell_command(&[]), &script);
+            assert!(!output.status.success(), "{script}: {output:?}");
+            let error = String::from_utf8(output.stderr).unwrap();
+            assert!(error.contains(expected), "{script}: {error}");
+            assert_eq!(node.execute("SELECT count(*) AS n FROM child"), "n\n0\n", "{script}");
+        }
+    }
+}
+
+#[test]
+fn export_respects_the_pragmas_of_the_session() {
+    let node = Node::start();
+    let file = node.path("rows.csv");
+    let script = format!("PRAGMA case_sensitive_like=ON;\n.export {file} SELECT 'a' LIKE 'A' AS n\n");
+    run_script(&node, &script);
+    assert_eq!(std::fs::read_to_string(&file).unwrap(), "n\n0\n");
+}
