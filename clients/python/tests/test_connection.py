@@ -56,6 +56,13 @@ def test_oversized_statement_leaves_the_transaction_usable(connect, observer):
     assert list_numbers(observer) == [1]
 
 
+def test_oversized_value_has_the_same_error_in_a_transaction(connect):
+    db = connect()
+    db.execute("BEGIN")
+    with pytest.raises(quorlite.DataError, match=r"^string or blob too big$"):
+        db.execute("SELECT zeroblob(2000000000)")
+
+
 def test_executemany_without_a_transaction_is_atomic(connect_any, observer):
     db = connect_any(autocommit=True)
     with pytest.raises(quorlite.IntegrityError):

@@ -585,8 +585,6 @@ class Session:
             if not self.in_transaction:
                 return UnavailableError(f"{message}; run the query again")
             error = make_retry_error(f"{message}; run the transaction again")
-        if isinstance(error, sqlite3.DataError) and self.in_transaction:
-            error.args = (f"{error} (a large result can be streamed only outside a transaction)",)
         if isinstance(error, RetryTransactionError) and self._state is _State.OPEN:
             self._state = _State.ABORTED
         return error
