@@ -18,6 +18,7 @@ use hyper::header::{CONTENT_LENGTH, HeaderMap};
 use protocol::entry::LoadFormat;
 use protocol::request::{IdempotencyKey, WriteReply};
 use service::message::{BackupFormat, BackupRequest};
+use service::session::SessionState;
 use service::transfer::{self, BackupSource};
 use service::{BootUpload, Error, FailureKind, LoadUpload, Permission, ResponseBody, Service, is_database};
 use store::events::{Event, EventKind};
@@ -192,19 +193,25 @@ const UTF_16_BODY_MESSAGE: &str = "the body is encoded as UTF-16, which PowerShe
 /// The prefix that a follower adds to the leader's error message when a forwarded load of a SQLite file fails.
 const REMOTE_ERROR_PREFIX: &str = "remote node failed to load: ";
 
+/// Fails if `session` does not allow the import at `path`, because it is in a transaction or has set `query_only`.
+fn check_session_allows_import(session: &SessionState, path: &str) -> Result<(), Box<ApiResponse>> {
+    if session.transaction().is_some() {
+        return Err(bad_request(&format!(
+            "a load cannot be part of a transaction; commit or roll back the open transaction before calling {path}"
+        )));
+    }
+    if session.is_query_only() {
+        return Err(bad_request(&format!(
+            "attempt to write a readonly database; run PRAGMA query_only=OFF in this session before calling {path}"
+        )));
+    }
+    Ok(())
+}
+
 /// Handles `/db/load`, which imports a SQLite file or SQL dump on every node.
 async fn handle_load(request: &mut ApiRequest, service: &Service) -> HandlerResult {
     let session = transaction::parse_session(request)?;
-    if session.transaction().is_some() {
-        return Err(bad_request(
-            "a load cannot be part of a transaction; commit or roll back the open transaction before calling /db/load",
-        ));
-    }
-    if session.is_query_only() {
-        return Err(bad_request(
-            "attempt to write a readonly database; run PRAGMA query_only=OFF in this session before calling /db/load",
-        ));
-    }
+    check_session_allows_import(&session, "/db/load")?;
     let mut chunks = ChunkReader::new(request.body.take());
     let response = load_from_body(request, service, &mut chunks, &session.pragmas().concat())
         .await
@@ -347,6 +354,7 @@ fn make_load_error_response(request: &ApiRequest, service: &Service, form: LoadF
 
 /// Replaces the database of a single-node cluster.
 async fn handle_boot(request: &mut ApiRequest, service: &Service) -> HandlerResult {
+    check_session_allows_import(&transaction::parse_session(request)?, "/boot")?;
     let mut chunks = ChunkReader::new(request.body.take());
     match boot_from_body(request, service, &mut chunks).await {
         Ok(()) => Ok(ApiResponse::empty(StatusCode::OK)),

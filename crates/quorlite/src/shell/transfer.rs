@@ -125,10 +125,10 @@ pub fn boot_node(session: &mut Session, argument: &str) -> Result<(), ClientErro
     let counter = ProgressCounter::new(Some(length), ProgressUnit::Bytes);
     let progress = ProgressBar::show(&counter);
     let upload = Upload::file(input.path(), "application/octet-stream", "", &counter);
-    let outcome = session
-        .client
-        .send(&OutgoingRequest::post("boot", upload).with_timeout(RequestTimeout::None))?
-        .error_for_status();
+    let request = OutgoingRequest::post("boot", upload)
+        .with_timeout(RequestTimeout::None)
+        .in_session(&session.transaction.headers);
+    let outcome = session.client.send(&request)?.error_for_status();
     drop(progress);
     session.schema.invalidate();
     match outcome {

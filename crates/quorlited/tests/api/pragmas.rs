@@ -180,8 +180,10 @@ async fn query_only_prevents_writes_on_every_node_until_it_is_turned_off() {
         }
         if let Connection::Session { header, .. } = &connection {
             let headers = [("x-quorlite-session", header.as_str())];
-            let loaded = leader.send(Method::POST, "/db/load", &headers, "DROP TABLE t;").await;
-            assert!(loaded.body.contains(READ_ONLY_MESSAGE), "{}", loaded.body);
+            for path in ["/db/load", "/boot"] {
+                let loaded = leader.send(Method::POST, path, &headers, "DROP TABLE t;").await;
+                assert!(loaded.body.contains(READ_ONLY_MESSAGE), "{path}: {}", loaded.body);
+            }
         }
         // The replay at COMMIT must reject and accept the same statements.
         connection.run(follower, "BEGIN").await.unwrap();
