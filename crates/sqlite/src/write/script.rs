@@ -13,8 +13,8 @@
 //! Invariants:
 //! * A dump takes effect completely or not at all, regardless of the transactions in it. A dump that ends inside a
 //!   transaction is considered truncated and has no effect.
-//! * Only a dump can write to `sqlite_schema`, and only to add virtual tables whose shadow tables are also in the dump.
-//!   If SQLite cannot parse the resulting schema, the dump is rolled back.
+//! * Only a dump can write to `sqlite_schema`, and only to add virtual tables. If SQLite cannot parse the resulting
+//!   schema, the dump is rolled back.
 
 use std::io::Read;
 
