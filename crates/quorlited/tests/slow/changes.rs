@@ -363,6 +363,7 @@ async fn changes_that_exceed_memory_pause_delivery_with_an_error() {
         let mut count = 0;
         loop {
             let message = feed.next().await;
+            assert!(message["error"].is_null(), "{selection}: {message}");
             count += message["events"].as_array().map_or(0, Vec::len);
             if message["index"] == after[0] {
                 break;
