@@ -211,11 +211,12 @@ fn check_session_allows_import(session: &SessionState, path: &str) -> Result<(),
 /// Handles `/db/load`, which imports a SQLite file or SQL dump on every node.
 async fn handle_load(request: &mut ApiRequest, service: &Service) -> HandlerResult {
     let session = transaction::parse_session(request)?;
-    check_session_allows_import(&session, "/db/load")?;
     let mut chunks = ChunkReader::new(request.body.take());
-    let response = load_from_body(request, service, &mut chunks, &session.pragmas().concat())
-        .await
-        .unwrap_or_else(|response| *response);
+    let outcome = match check_session_allows_import(&session, "/db/load") {
+        Ok(()) => load_from_body(request, service, &mut chunks, &session.pragmas().concat()).await,
+        Err(rejection) => Err(rejection),
+    };
+    let response = outcome.unwrap_or_else(|response| *response);
     // Read and discard the rest of the body, so that a client that is still sending receives the response. Skip this if
     // the request was redirected or the upload does not fit on disk, because receiving the whole body would waste time.
     if !response.status.is_redirection() && response.status != StatusCode::INSUFFICIENT_STORAGE {
@@ -354,7 +355,6 @@ fn make_load_error_response(request: &ApiRequest, service: &Service, form: LoadF
 
 /// Replaces the database of a single-node cluster.
 async fn handle_boot(request: &mut ApiRequest, service: &Service) -> HandlerResult {
-    check_session_allows_import(&transaction::parse_session(request)?, "/boot")?;
     let mut chunks = ChunkReader::new(request.body.take());
     match boot_from_body(request, service, &mut chunks).await {
         Ok(()) => Ok(ApiResponse::empty(StatusCode::OK)),
@@ -371,6 +371,7 @@ async fn boot_from_body(
     service: &Service,
     chunks: &mut ChunkReader,
 ) -> Result<(), Box<ApiResponse>> {
+    check_session_allows_import(&transaction::parse_session(request)?, "/boot")?;
     let to_response = |error| Box::new(boot_error_response(&error));
     if service.node().is_leader(Leadership::Active) {
         check_disk_space(request, service)?;

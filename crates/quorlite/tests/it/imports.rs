@@ -151,3 +151,16 @@ fn export_respects_the_pragmas_of_the_session() {
     run_script(&node, &script);
     assert_eq!(std::fs::read_to_string(&file).unwrap(), "n\n0\n");
 }
+
+#[test]
+fn rejected_upload_that_exceeds_the_socket_buffers_reports_the_cause() {
+    let node = Node::start();
+    let file = node.write_file("large.db", format!("SQLite format 3\0{}", "x".repeat(50_000_000)));
+    for command in [".restore", ".boot"] {
+        let script = format!("PRAGMA query_only=ON;\n{command} {file}\n");
+        let output = run_with_stdin(&mut node.shell_command(&[]), &script);
+        assert!(!output.status.success(), "{script}: {output:?}");
+        let error = String::from_utf8(output.stderr).unwrap();
+        assert!(error.contains("run PRAGMA query_only=OFF"), "{script}: {error}");
+    }
+}
