@@ -82,8 +82,8 @@ const SELECT_TABLES_AND_VIEWS: &str =
 
 /// Query for the shadow tables of `?1`, if that is a virtual table. Like SQLite's shell, it selects them by their
 /// prefix, because `pragma_table_list` recognizes a shadow table only if the module is loaded and reports the name.
-const SELECT_SHADOW_TABLES: &str = "SELECT shadow.name FROM sqlite_schema AS owner, sqlite_schema AS shadow \
-    WHERE owner.type='table' AND owner.name=?1 COLLATE NOCASE AND owner.sql LIKE 'CREATE VIRTUAL TABLE%' \
+const SELECT_SHADOW_TABLES: &str = "SELECT shadow.name FROM pragma_table_list(?1) AS owner, sqlite_schema AS shadow \
+    WHERE owner.schema='main' AND owner.type='virtual' \
     AND shadow.type='table' AND shadow.name NOT LIKE 'sqlite\\_%' ESCAPE '\\' \
     AND lower(substr(shadow.name, 1, length(owner.name) + 1))=lower(owner.name) || '_'";
 
