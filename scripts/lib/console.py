@@ -3,7 +3,7 @@
 import dataclasses
 import json
 
-from cluster import ROOT
+from harness.cluster import ROOT
 
 DIRECTORY = ROOT / "crates/http-api/console"
 

@@ -3,7 +3,7 @@
 import re
 import shutil
 
-from cluster import ROOT, check, output
+from harness.cluster import ROOT, check, output
 
 SCRIPTS = ("postinst", "prerm", "postrm")
 

@@ -21,7 +21,7 @@ import tarfile
 import time
 from urllib.parse import quote
 
-from cluster import ROOT, check, output
+from harness.cluster import ROOT, check, output
 
 # The server's runtime dependencies, and a shell for the entry point and for debugging.
 PACKAGES = ("libc6", "libgcc-s1", "ca-certificates", "busybox")

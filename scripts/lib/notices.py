@@ -12,10 +12,9 @@ import pathlib
 import re
 import shutil
 
-import console
-import sbom
-import tools
-from cluster import ROOT, check, output
+from harness import tools
+from harness.cluster import ROOT, check, output
+from lib import console, sbom
 
 OWN_LICENSES = ("LICENSE-MIT", "LICENSE-APACHE")
 THIRD_PARTY = "THIRD-PARTY-NOTICES"

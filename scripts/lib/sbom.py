@@ -8,8 +8,8 @@ from urllib.parse import quote
 
 import tomllib
 
-import console
-from cluster import ROOT, check, output
+from harness.cluster import ROOT, check, output
+from lib import console
 
 
 def crates(target):

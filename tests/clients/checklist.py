@@ -17,8 +17,8 @@ import tempfile
 import threading
 import time
 
-from cluster import check
 from connection import decode, encode
+from harness.cluster import check
 
 # Timeout for one command. It is long enough for an election.
 RESPONSE_TIMEOUT_S = 60

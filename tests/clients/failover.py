@@ -16,8 +16,8 @@ import threading
 import time
 
 from checklist import ClientError, Connection
-from cluster import USER, Failed, Violation, check, die_with_parent, free_ports, wait_for
-from cluster import Connection as HttpConnection
+from harness.cluster import USER, Failed, Violation, check, die_with_parent, free_ports, wait_for
+from harness.cluster import Connection as HttpConnection
 
 # Each fault hits the node that the proxy uses, or the leader behind it. `uses_leader` selects the role of the former.
 Fault = collections.namedtuple("Fault", "action victim uses_leader")

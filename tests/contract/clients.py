@@ -11,7 +11,7 @@ import select
 import subprocess
 import threading
 
-from cluster import Connection, Failed, check, die_with_parent, free_ports
+from harness.cluster import Connection, Failed, check, die_with_parent, free_ports
 
 Reply = collections.namedtuple("Reply", "outcome rows message", defaults=([], ""))
 

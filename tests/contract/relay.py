@@ -13,7 +13,7 @@ import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster import Cluster, Response, free_ports, wait_for
+from harness.cluster import Cluster, Response, free_ports, wait_for
 
 Attempt = collections.namedtuple("Attempt", "port path body key mark number key_since")
 

@@ -7,8 +7,8 @@ import shutil
 
 import django_site
 import pytest
-from cluster import Cluster
 from fault_proxy import FaultProxy
+from harness.cluster import Cluster
 from relayed_cluster import RelayedCluster
 from secure_node import start_secure_node
 from support import BlockingFacade

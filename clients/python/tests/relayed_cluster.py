@@ -9,7 +9,7 @@ import threading
 import time
 from typing import NamedTuple
 
-from cluster import wait_for
+from harness.cluster import wait_for
 
 _REQUEST_LINE = re.compile(rb"(?:GET|POST) (\S+) HTTP/1.1\r\n")
 

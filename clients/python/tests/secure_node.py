@@ -7,7 +7,7 @@ import os
 import subprocess
 from types import SimpleNamespace
 
-from cluster import free_ports
+from harness.cluster import free_ports
 
 from quorlite.testing import EphemeralNode
 

@@ -6,7 +6,7 @@ import re
 import subprocess
 import sys
 
-from cluster import wait_for
+from harness.cluster import wait_for
 
 import quorlite
 

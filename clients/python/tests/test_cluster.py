@@ -5,7 +5,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from cluster import wait_for
+from harness.cluster import wait_for
 from support import list_numbers, make_url
 
 import quorlite

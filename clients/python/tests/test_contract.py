@@ -10,7 +10,7 @@ from support import ROOT, run_python
 
 def test_contract():
     binary = shutil.which(os.environ.get("QUORLITED", "quorlited"))
-    paths = [str(ROOT / "tests" / "lib"), *os.environ.get("PYTHONPATH", "").split(os.pathsep)]
+    paths = [str(ROOT / "tests"), *os.environ.get("PYTHONPATH", "").split(os.pathsep)]
     env = {**os.environ, "PYTHONPATH": os.pathsep.join(filter(None, paths))}
 
     def run(transport):

@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import httpx
 import pytest
-from cluster import die_with_parent, free_ports, wait_for
+from harness.cluster import die_with_parent, free_ports, wait_for
 from support import ROOT, make_url
 
 REQUESTS, START, TEST = re.findall(r"```sh\n(.*?)```", (ROOT / "examples/fastapi/README.md").read_text(), re.S)

@@ -5,7 +5,7 @@ import socket
 import time
 
 import pytest
-from cluster import wait_for
+from harness.cluster import wait_for
 from support import run_python
 
 import quorlite

@@ -13,13 +13,13 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from asgiref.sync import sync_to_async
 from asgiref.testing import ApplicationCommunicator
-from cluster import wait_for
 from django.core.handlers.asgi import ASGIHandler
 from django.db import IntegrityError, connections, transaction
 from django.http import HttpResponse, StreamingHttpResponse
 from django.test import Client
 from django.urls import clear_url_caches, path
 from django_site import URLS, run, serve_request
+from harness.cluster import wait_for
 from sqlalchemy import NullPool, create_engine, text
 from sqlalchemy.ext.asyncio import create_async_engine
 from support import NUMBERS

@@ -9,7 +9,7 @@ import threading
 import time
 
 import pytest
-from cluster import Connection, wait_for
+from harness.cluster import Connection, wait_for
 from support import NUMBERS, list_numbers, wait_for_free_write_lock
 
 import quorlite

@@ -22,7 +22,7 @@ pub enum WeakenedGuarantee {
     name = "quorlite-chaos",
     args_override_self = true,
     after_help = "With --ignore-fsync or --weaken, the suite passes only if its checkers find a violation.
-Run the suite from the repository root, because it compiles the library in tests/lib/powerloss."
+Run the suite from the repository root, because it compiles the library in tests/harness/powerloss."
 )]
 pub struct ChaosArguments {
     /// Number of nodes, from 3 to 7.

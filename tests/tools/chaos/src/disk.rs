@@ -4,7 +4,7 @@
 //! ```text
 //!  mount/disk      the node's disk, which contains its data directory
 //!  mount/ballast   a file that fills the file system
-//!  shadow/now      the data that survives a power loss (tests/lib/powerloss); on another file system, so it is never full
+//!  shadow/now      the data that survives a power loss (tests/harness/powerloss); on another file system, so it is never full
 //!  faults          pending faults, which the powerloss library in the node's process reads
 //! ```
 
@@ -22,7 +22,7 @@ use crate::shell;
 const FILE_SYSTEM_BYTES: u64 = 768 * 1024 * 1024;
 
 /// Size of the fault control file, which the suite writes to configure the faults that the powerloss library injects.
-/// The `*_FIELD` constants are the byte offsets of the file's fields (see tests/lib/powerloss/faults.c).
+/// The `*_FIELD` constants are the byte offsets of the file's fields (see tests/harness/powerloss/faults.c).
 const FAULT_FILE_BYTES: u64 = 64;
 const FSYNC_DELAY_FIELD: u64 = 0;
 const FSYNC_COUNTDOWN_FIELD: u64 = 4;
@@ -38,7 +38,7 @@ pub const ENOSPC: u32 = 28;
 
 /// Path of the script that builds the powerloss library and simulates a power loss. The library is preloaded into each
 /// node to track unsynced writes and inject I/O faults.
-const POWERLOSS_SCRIPT: &str = "tests/lib/powerloss/disk.py";
+const POWERLOSS_SCRIPT: &str = "tests/harness/powerloss/disk.py";
 
 /// Compiles the powerloss library into `dir` and returns its path. Requires a C compiler, and must run from the
 /// repository root.

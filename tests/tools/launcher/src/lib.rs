@@ -1,7 +1,7 @@
 //! Starts and stops `quorlited` processes for integration tests and fault injection.
 //!
 //! A [`ServerProcess`] is killed when it is dropped, so a failed test leaves no server running. The system tests that
-//! are written in Python use `tests/lib/cluster.py` instead.
+//! are written in Python use `tests/harness/cluster.py` instead.
 
 mod ports;
 

@@ -1,5 +1,5 @@
 //! The load generator for all of our own measurements: the benchmark, the system tests, and the training run of
-//! `scripts/release`. They start it through `tests/lib/loadgen.py`. For example, `loadgen load 127.0.0.1:4001 write:64`
+//! `scripts/release`. They start it through `tests/harness/loadgen.py`. For example, `loadgen load 127.0.0.1:4001 write:64`
 //! inserts rows over 64 connections. Operators use `quorlite bench` instead.
 //!
 //! Absolute numbers depend mostly on the hardware, so `tests/performance/benchmark` compares Quorlite with other

@@ -1,6 +1,6 @@
 //! The workloads, and the statements that they send to each system.
 //!
-//! `tests/lib/loadgen.py` creates the tables. After its runs, the benchmark checks that `bench_write` contains every
+//! `tests/harness/loadgen.py` creates the tables. After its runs, the benchmark checks that `bench_write` contains every
 //! acknowledged row and that the total balance in `account` has not changed.
 
 use std::hash::{BuildHasher as _, RandomState};

@@ -10,7 +10,7 @@ import re
 import statistics
 import textwrap
 
-from cluster import ROOT, check
+from harness.cluster import ROOT, check
 
 PAGE = ROOT / "docs" / "concepts" / "performance.md"
 README = ROOT / "README.md"

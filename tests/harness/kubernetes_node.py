@@ -14,9 +14,9 @@ import resource
 import shutil
 import subprocess
 
-import tools
-from cluster import check, output
-from sandbox import HOST_ADDRESS, HOST_NAME, UNSUPPORTED
+from harness import tools
+from harness.cluster import check, output
+from harness.sandbox import HOST_ADDRESS, HOST_NAME, UNSUPPORTED
 
 CONDA_PACKAGES = (
     "kubernetes-server=1.34",

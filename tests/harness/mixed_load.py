@@ -13,7 +13,7 @@ import socket
 import struct
 import time
 
-from cluster import check, format_request
+from harness.cluster import check, format_request
 
 TIMEOUT_S = 120
 SCHEMA = [

@@ -10,7 +10,7 @@ import random
 import threading
 import time
 
-from cluster import Connection, Failed, Violation, check
+from harness.cluster import Connection, Failed, Violation, check
 
 TABLE = "CREATE TABLE writes(k TEXT NOT NULL, payload TEXT NOT NULL)"
 INSERT = "INSERT INTO writes(k, payload) VALUES(?, ?)"

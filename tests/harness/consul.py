@@ -1,6 +1,6 @@
 """A fake Consul server with the part of the key-value API that discovery uses.
 
-usage: tests/lib/consul.py PORT
+usage: tests/harness/consul.py PORT
 
 GET returns a list with the key-value pair, or 404. PUT returns whether it stored the value. With cas=0, PUT only
 creates new keys.

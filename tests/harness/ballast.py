@@ -1,6 +1,6 @@
 """Fills a database with bulk data, so that measurements run against a large database."""
 
-from cluster import check
+from harness.cluster import check
 
 BLOB_BYTES = 100_000
 BLOBS_PER_REQUEST = 50

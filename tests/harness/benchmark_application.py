@@ -22,7 +22,7 @@ from django.conf import settings
 from django.core import signals
 from django.db import connection, models, transaction
 
-from loadgen import ACCOUNTS
+from harness.loadgen import ACCOUNTS
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "clients" / "python" / "src"))
 from quorlite.django import run_transaction

@@ -5,7 +5,7 @@ import pathlib
 import subprocess
 import sys
 
-from cluster import die_with_parent, free_ports, wait_for
+from harness.cluster import die_with_parent, free_ports, wait_for
 
 MOTO = "moto[server]==5.2.7"
 PYRAGE = "pyrage==1.4.0"

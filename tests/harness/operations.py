@@ -3,7 +3,7 @@
 import http.client
 import json
 
-from cluster import Violation, check, wait_for
+from harness.cluster import Violation, check, wait_for
 
 TIMEOUT_S = 120.0
 

@@ -14,8 +14,8 @@ import signal
 import subprocess
 import sys
 
-from cluster import LIBC, Cluster, Violation, check, die_with_parent, free_ports, output, wait_for
-from loadgen import ACCOUNTS, BALANCE, ROWS_PER_OPERATION, LoadRun, create_tables
+from harness.cluster import LIBC, Cluster, Violation, check, die_with_parent, free_ports, output, wait_for
+from harness.loadgen import ACCOUNTS, BALANCE, ROWS_PER_OPERATION, LoadRun, create_tables
 
 APPLICATION = pathlib.Path(__file__).with_name("benchmark_application.py")
 PR_SET_TIMERSLACK = 29

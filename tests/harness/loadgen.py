@@ -7,7 +7,7 @@ import json
 import pathlib
 import subprocess
 
-from cluster import check, die_with_parent
+from harness.cluster import check, die_with_parent
 
 # These constants must match the load generator.
 READ_ROWS = 10_000

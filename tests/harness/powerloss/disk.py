@@ -2,8 +2,8 @@
 
 usage, for callers that are not written in Python:
 
-    tests/lib/powerloss/disk.py build DIR                       compiles the library and prints its path
-    tests/lib/powerloss/disk.py cut ROOT SHADOW drop|mix SEED   cuts the power and prints bytes lost and bytes kept
+    tests/harness/powerloss/disk.py build DIR                       compiles the library and prints its path
+    tests/harness/powerloss/disk.py cut ROOT SHADOW drop|mix SEED   cuts the power and prints bytes lost and bytes kept
 
 An LD_PRELOAD library keeps a shadow copy of everything that a process has fsynced (see shadow.c). This module builds
 the library, sets up the environment that loads it, and simulates the power cut by rewriting the directory. Kill the

@@ -19,7 +19,7 @@ import subprocess
 import sys
 import tempfile
 
-from cluster import LIBC, ROOT, Failed, check, die_with_parent, output, run_test, wait_for
+from harness.cluster import LIBC, ROOT, Failed, check, die_with_parent, output, run_test, wait_for
 
 # Holds the sandbox's scratch directory. It is set only inside the sandbox.
 SCRATCH_VAR = "QUORLITE_SANDBOX"

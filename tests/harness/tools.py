@@ -7,7 +7,7 @@ import subprocess
 import sys
 import tempfile
 
-from cluster import ROOT, check, output
+from harness.cluster import ROOT, check, output
 
 TOOLS = ROOT / "target" / "tools"
 HELM = "helm.sh/helm/v3/cmd/helm@v3.22.1"

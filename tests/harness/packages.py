@@ -7,7 +7,7 @@ import re
 import subprocess
 import tarfile
 
-from cluster import ROOT, check, output
+from harness.cluster import ROOT, check, output
 
 NOTICES = ("THIRD-PARTY-NOTICES", "THIRD-PARTY-NOTICES-RUST.html")
 # One text of each kind: a crate's NOTICE file, the license of C code in a crate, and a console package's copyright line.

@@ -1,0 +1,1 @@
+"""Simulates a power loss by discarding the data that a process has not fsynced."""
