@@ -62,7 +62,8 @@ jobs:
           for program in quorlited quorlite; do
             tar -xOf target/packages/*.tar.gz --wildcards "*/$program" | cmp - "/usr/bin/$program"
           done
-      - run: tests/cluster/smoke --bin /usr/bin/quorlited --secure
+      - run: scripts/install-test-env
+      - run: QUORLITED=/usr/bin/quorlited target/venv/bin/pytest -m quick
       - run: tests/sql/dumps --bin /usr/bin/quorlited
       - run: tests/contract/run --bin /usr/bin/quorlited
       - run: tests/clients/run --bin /usr/bin/quorlited

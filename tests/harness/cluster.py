@@ -44,7 +44,7 @@ TOKEN = "5f1c0de5"
 LIBC = ctypes.CDLL(None, use_errno=True)
 
 
-class Failed(Exception):
+class Failed(AssertionError):
     """A test failed or could not run."""
 
 
@@ -56,6 +56,7 @@ class Violation(Failed):
 
 def check(condition, message, kind=Failed):
     """Raises `kind` with `message` unless `condition` is true."""
+    __tracebackhide__ = True
     if not condition:
         raise kind(message)
 
