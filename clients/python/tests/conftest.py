@@ -7,8 +7,8 @@ import shutil
 
 import django_site
 import pytest
-from fault_proxy import FaultProxy
 from harness.cluster import Cluster
+from harness.relay import Relay
 from relayed_cluster import RelayedCluster
 from secure_node import start_secure_node
 from support import BlockingFacade
@@ -52,7 +52,7 @@ def shared_relayed_cluster(tmp_path_factory):
 @pytest.fixture
 def relayed(shared_relayed_cluster):
     """A healthy `RelayedCluster` without a delay, which has the empty table `t`."""
-    shared_relayed_cluster.network.round_trip_s = 0
+    shared_relayed_cluster.set_round_trip(0)
     shared_relayed_cluster.wait_healthy()
     shared_relayed_cluster.cluster.leader().execute("DROP TABLE IF EXISTS t", "CREATE TABLE t (n)")
     return shared_relayed_cluster
@@ -83,7 +83,7 @@ def tls(secure_node):
 
 @pytest.fixture
 def proxy(quorlite_url):
-    with FaultProxy(int(quorlite_url.rpartition(":")[2])) as proxy:
+    with Relay(int(quorlite_url.rpartition(":")[2])) as proxy:
         yield proxy
 
 

@@ -1,7 +1,6 @@
 """Django's `atomic()` sends BEGIN with its first statement, and each API can select the mode of one transaction."""
 
 import asyncio
-import contextlib
 import os
 import random
 import uuid
@@ -11,7 +10,8 @@ import pytest
 from django.db import IntegrityError, OperationalError, transaction
 from django.test.utils import CaptureQueriesContext
 from django_site import run
-from relayed_cluster import Network, Relay
+from harness.relay import Relay
+from relayed_cluster import list_statements
 from sqlalchemy import NullPool, create_engine, text
 from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
 from sqlalchemy.orm import sessionmaker
@@ -26,12 +26,15 @@ INSERT = "INSERT INTO t VALUES (1)"
 
 class Recorder(Relay):
     def __init__(self, url):
-        super().__init__(Network(), int(url.rpartition(":")[2]))
+        self._requests = []
+        super().__init__(
+            int(url.rpartition(":")[2]), on_request=lambda _relay, _path, data: self._requests.append(data)
+        )
 
     def take_statements(self):
         """Returns the statements of each request since the last call."""
-        requests, self._network.requests = self._network.requests, []
-        return [request.statements for request in requests if request.statements]
+        requests, self._requests = self._requests, []
+        return [statements for request in requests if (statements := list_statements(request))]
 
     def take_begins(self):
         return [sql for statements in self.take_statements() for sql in statements if sql.startswith("BEGIN")]
@@ -39,7 +42,7 @@ class Recorder(Relay):
 
 @pytest.fixture
 def recorder(quorlite_url):
-    with contextlib.closing(Recorder(quorlite_url)) as recorder:
+    with Recorder(quorlite_url) as recorder:
         yield recorder
 
 

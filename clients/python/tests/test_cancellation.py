@@ -7,7 +7,7 @@ import random
 import time
 
 import pytest
-from fault_proxy import FaultProxy
+from harness.relay import Relay
 from secure_node import TOKEN
 from support import NUMBERS, list_numbers, wait_for_free_write_lock
 
@@ -242,7 +242,7 @@ def test_connects_with_short_deadlines_leave_a_frozen_node(secure_node, tls):
         db = await repeat_until_success(lambda: quorlite.aio.connect(url, token=TOKEN, **tls), 1.5)
         await db.close()
 
-    with FaultProxy(secure_node.port) as proxy:
+    with Relay(secure_node.port) as proxy:
         # Each call is canceled in the TLS handshake, before it has a connection.
         proxy.is_frozen = True
         asyncio.run(main(f"https://localhost:{proxy.port},{secure_node.address}"))

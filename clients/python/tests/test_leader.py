@@ -173,7 +173,7 @@ os._exit(0)
 def test_child_that_is_forked_during_a_search_finds_the_leader(relayed, tmp_path, threads):
     listed, frozen = relayed.followers
     frozen.is_passing.clear()
-    relayed.network.round_trip_s = 0.05
+    relayed.set_round_trip(0.05)
     try:
         assert run_python("-c", SEARCH_PROGRAM, listed.url, threads, cwd=tmp_path) == "following\n"
     finally:

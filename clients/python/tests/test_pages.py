@@ -311,7 +311,7 @@ def test_page_takes_at_most_twelve_and_a_half_round_trips(relayed, add_database,
 
     def time_average_page(round_trip_s):
         # A busy machine can only make a page slower, so the fastest page of each kind counts.
-        relayed.network.round_trip_s = round_trip_s
+        relayed.set_round_trip(round_trip_s)
         for is_writing in (False, True):
             fastest_s[round_trip_s, is_writing] = min(fastest_s[round_trip_s, is_writing], time_page(is_writing))
         return (4 * fastest_s[round_trip_s, False] + fastest_s[round_trip_s, True]) / 5
@@ -365,7 +365,7 @@ def test_round_robin_gateway_serves_no_stale_page(relayed, add_database):
     leader = relayed.cluster.leader()
     db = add_database("db", relayed.start_relay(*(node.http_port for node in relayed.cluster.nodes)).url)
     # The followers learn of each commit late.
-    relayed.network.round_trip_s = 0.02
+    relayed.set_round_trip(0.02)
     with relayed.record() as requests:
         for count in range(0, 12, 2):
             leader.execute(WRITE)

@@ -167,6 +167,6 @@ def test_timeouts_adapt_to_a_slow_network(connect_any, proxy, observer, monkeypa
         return look_up(host, *args, **kwargs)
 
     monkeypatch.setattr(socket, "getaddrinfo", look_up_slowly)
-    proxy.delay_s = 1.5
+    proxy.round_trip_s = 1.5
     db.execute("INSERT INTO t SELECT count(*) FROM t")
     assert list_numbers(observer) == [0]
