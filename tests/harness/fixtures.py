@@ -1,18 +1,29 @@
-"""Fixtures for clusters, test sizes, seeds and privileges. `pytest --fixtures` lists them."""
+"""Fixtures for clusters, storage, test sizes, seeds and privileges. `pytest --fixtures` lists them."""
 
+import contextlib
 import os
+import pathlib
 import random
 import subprocess
 
 import pytest
 
-from harness.cluster import Cluster
+from harness.cluster import LIBC, Cluster, output
+from harness.emulators import BUCKET, Server
+from harness.tools import install_python_group
+
+CLONE_FS = 0x200
+CLONE_NEWNS = 0x20000
+CLONE_NEWNET = 0x40000000
 
 
 def pytest_addoption(parser):
     group = parser.getgroup("quorlite")
     group.addoption("--short", action="store_true", help="lower counts and durations; all checks still apply")
     group.addoption("--seed", type=int, help="repeat a randomized test with the seed that it printed")
+    group.addoption(
+        "--upgrade-from", type=pathlib.Path, help="the earlier server for the upgrade test; skips its build"
+    )
 
 
 @pytest.fixture(scope="session")
@@ -65,6 +76,15 @@ def node(make_cluster):
     return make_cluster(1).start().leader()
 
 
+@pytest.fixture
+def s3(tmp_path):
+    """A running S3 emulator with the empty bucket `emulators.BUCKET`."""
+    command = [install_python_group("moto") / "moto_server", "-H", "127.0.0.1", "-p", "PORT"]
+    with open(tmp_path / "s3.log", "wb") as log, Server(command, log) as server:
+        assert server.request("PUT", f"/{BUCKET}") == 200
+        yield server
+
+
 @pytest.fixture(scope="session")
 def namespaces():
     """Skips the test unless it runs as root and may create namespaces and mounts."""
@@ -75,3 +95,33 @@ def namespaces():
     )
     if probe.returncode != 0:
         pytest.skip(f"requires namespaces: {probe.stderr.strip()}")
+
+
+@contextlib.contextmanager
+def enter_namespace(name, flag):
+    """Moves this thread, and the threads and processes that it starts, into a new namespace during the block."""
+    # Returning to a mount namespace resets the working directory.
+    with open(f"/proc/thread-self/ns/{name}") as original, contextlib.chdir("."):
+        assert LIBC.unshare(flag) == 0
+        try:
+            yield
+        finally:
+            # The kernel refuses to return while another thread shares the working directory.
+            assert LIBC.unshare(CLONE_FS) == 0
+            assert LIBC.setns(original.fileno(), flag) == 0
+
+
+@pytest.fixture
+def private_mounts(namespaces):
+    """Runs the test in its own mount namespace, so that its mounts disappear afterward."""
+    with enter_namespace("mnt", CLONE_NEWNS):
+        output("mount", "--make-rprivate", "/")
+        yield
+
+
+@pytest.fixture
+def private_network(namespaces):
+    """Runs the test in its own network namespace, which has only a loopback interface. Install tools before."""
+    with enter_namespace("net", CLONE_NEWNET):
+        output("ip", "link", "set", "lo", "up")
+        yield

@@ -79,7 +79,7 @@ class Writer(threading.Thread):
 
 
 class Load:
-    """Writers spread over all nodes of a cluster. They run from start() until finish()."""
+    """Writers spread over all nodes of a cluster. They run from start() until finish(), or during a `with` block."""
 
     rounds = 0
 
@@ -97,6 +97,12 @@ class Load:
         for writer in self.writers:
             writer.start()
         return self
+
+    def __enter__(self):
+        return self.start()
+
+    def __exit__(self, *_):
+        self.finish()
 
     def in_flight(self):
         """Returns the number of writes that are waiting for a response."""

@@ -4,7 +4,6 @@ A report describes one group of clients. Its fields include `per_s`, `p99_ms`, `
 """
 
 import json
-import pathlib
 import subprocess
 
 from harness.cluster import check, die_with_parent
@@ -73,12 +72,11 @@ class LoadRun:
 class Writers:
     """Inserts single rows through the current leader of a running cluster, in a table that the constructor creates.
 
-    `program` is the path of `loadgen`, or None if it is in the same directory as the server.
+    `program` is the path of `loadgen`.
     """
 
     def __init__(self, program, cluster):
-        self.program = pathlib.Path(program or cluster.binary.with_name("loadgen")).resolve()
-        check(self.program.exists(), f"{self.program} does not exist; build it, or pass its path with --loadgen")
+        self.program = program
         self.cluster = cluster
         create_write_table(cluster.leader())
 

@@ -1,6 +1,9 @@
 """Samples the peak memory usage of nodes."""
 
+import contextlib
 import threading
+
+from harness.cluster import Failed
 
 
 class PeakMemory(threading.Thread):
@@ -17,7 +20,12 @@ class PeakMemory(threading.Thread):
         while not self.stopping.wait(0.1):
             for node in self.nodes:
                 if node.is_running():
-                    self.kib[node.name] = max(self.kib[node.name], node.resident_kib(self.field))
+                    self.sample(node)
+
+    def sample(self, node):
+        # The node may have exited in the meantime.
+        with contextlib.suppress(OSError, Failed):
+            self.kib[node.name] = max(self.kib[node.name], node.resident_kib(self.field))
 
     def end(self):
         self.stopping.set()

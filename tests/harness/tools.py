@@ -27,7 +27,10 @@ def install_debian_packages(packages):
         return
     check(os.geteuid() == 0, f"required packages are missing; run apt-get install {' '.join(missing)} as root")
     for args in (["update"], ["install", "--yes", "--no-install-recommends", *missing]):
-        done = subprocess.run(["apt-get", "-qq", *args], env={**os.environ, "DEBIAN_FRONTEND": "noninteractive"})
+        done = subprocess.run(
+            ["apt-get", "-qq", "-oDPkg::Lock::Timeout=300", *args],
+            env={**os.environ, "DEBIAN_FRONTEND": "noninteractive"},
+        )
         check(done.returncode == 0, f"could not install {' '.join(missing)}")
 
 
@@ -108,6 +111,14 @@ def with_packages(*packages):
         subprocess.run([sys.executable, "-m", "venv", TOOLS / "python"], check=True)
     subprocess.run([python, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", *packages], check=True)
     os.execv(python, [str(python), *sys.argv])
+
+
+def install_python_group(name):
+    """Installs a dependency group of tests/pyproject.toml into target/tools, and returns the directory of its programs."""
+    environment = TOOLS / f"python-{name}"
+    sync = [sys.executable, "-m", "uv", "sync", "--quiet", "--frozen", "--python", sys.executable, "--group", name]
+    subprocess.run(sync, check=True, cwd=ROOT / "tests", env={**os.environ, "UV_PROJECT_ENVIRONMENT": str(environment)})
+    return environment / "bin"
 
 
 def cargo_deny():

@@ -1,7 +1,4 @@
-#!/usr/bin/env python3
 """Checks that loading and backing up a large database barely affects concurrent writes.
-
-usage: tests/backup/bigload [--bin PATH] [--loadgen PATH] [--mb 1024] [--rounds 3]
 
 Three nodes run an open-loop write workload at 20% of their maximum rate. A 1 GB SQLite file is loaded through a
 follower, then backed up through it. No node's resident memory may grow by 64 MB, and the write p99 may not double,
@@ -10,7 +7,7 @@ second load is measured. Every measurement starts with an idle disk. Unmeasured 
 its leftover work does not count toward the baseline.
 
 On two cores, any download on the same machine delays the nodes, because the scheduler lets it run for milliseconds
-at a time. For reference, the script also downloads the same file from a plain file server. That result does not
+at a time. For reference, the test also downloads the same file from a plain file server. That result does not
 change the limits.
 
 The backup is written once to memory and once to the nodes' own disk, where it delays their fsyncs in the file system
@@ -19,7 +16,6 @@ measurement on a shared disk is noisy. Each round writes a new file and removes 
 measurements: truncating or removing a file of this size stalls every fsync on the disk.
 """
 
-import argparse
 import contextlib
 import http.client
 import os
@@ -31,10 +27,14 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
-from harness.cluster import Cluster, Response, check, die_with_parent, free_ports, run_test, wait_for
+import pytest
+
+from harness.cluster import Response, die_with_parent, free_ports, wait_for
 from harness.loadgen import Writers
 from harness.peak import PeakMemory
+
+pytestmark = pytest.mark.large_data
+
 
 LOAD_SHARE = 0.2
 CLIENTS = 64
@@ -99,7 +99,7 @@ def load(node, path):
         connection.request("POST", "/db/load", file, {"Content-Length": str(path.stat().st_size)})
         raw = connection.getresponse()
         response = Response(raw.status, raw.headers, raw.read())
-    check(response.error is None, f"load into {node.name}: {response.error} {node.log_tail()}")
+    assert response.error is None, f"load into {node.name}: {response.error} {node.log_tail()}"
 
 
 def fetch(port, url_path, path):
@@ -108,7 +108,7 @@ def fetch(port, url_path, path):
     with open(path, "wb") as file, contextlib.closing(connection):
         connection.request("GET", url_path)
         response = connection.getresponse()
-        check(response.status == 200, f"{url_path}: {response.status}")
+        assert response.status == 200, f"{url_path}: {response.status}"
         while chunk := response.read(BLOCK_BYTES):
             file.write(chunk)
 
@@ -170,8 +170,7 @@ def compare(what, concurrent, baseline, megabytes):
     grown = {name: kib - baseline.kib[name] for name, kib in concurrent.kib.items()}
     print(
         f"during a {what} of {megabytes:.0f} MB in {concurrent.seconds:.1f} s ({megabytes / concurrent.seconds:.0f} MB/s): "
-        f"p99 {concurrent.p99_ms:.1f} ms, baseline {baseline.p99_ms:.1f} ms; memory {concurrent.memory()}, baseline {baseline.memory()}",
-        flush=True,
+        f"p99 {concurrent.p99_ms:.1f} ms, baseline {baseline.p99_ms:.1f} ms; memory {concurrent.memory()}, baseline {baseline.memory()}"
     )
     failures = []
     if max(grown.values()) >= GROWTH_MAX_KIB:
@@ -181,72 +180,61 @@ def compare(what, concurrent, baseline, megabytes):
     return failures
 
 
-def scenario(args):
-    directories = (tempfile.TemporaryDirectory(prefix="quorlite-bigload-", dir=at) for at in (None, MEMORY_DIR))
-    with next(directories) as directory, next(directories) as memory, Cluster(3, args.bin) as cluster:
-        file = pathlib.Path(directory) / "big.sqlite"
-        make_file(file, args.mb)
-        megabytes, expected = file.stat().st_size / 1e6, fingerprint(file)
-        cluster.start()
-        follower = cluster.followers()[0]
-        writers = Writers(args.loadgen, cluster)
-        maximum = writers.start(CLIENTS, MAXIMUM_S).report()["per_s"]
-        rate = max(1, int(maximum * LOAD_SHARE))
-        baseline = Measurement(cluster, writers, rate, WARMUP_S)
-        first = Measurement(cluster, writers, rate, WARMUP_S, lambda: load(follower, file))
-        print(f"maximum {maximum:.0f} writes/s, using {rate}/s; the first load took {first.seconds:.1f} s", flush=True)
-        Measurement(cluster, writers, rate, WARMUP_S)
-        before = Measurement(cluster, writers, rate, first.seconds)
-        loading = Measurement(cluster, writers, rate, first.seconds, lambda: load(follower, file))
-        # Compare with memory usage before any load, so that memory retained by the first load also counts.
-        before.kib = baseline.kib
-        failures = compare("load", loading, before, megabytes)
-        check(cluster_fingerprint(cluster) == expected[:2], "the nodes do not contain the loaded data")
+@pytest.fixture
+def memory_path():
+    """A temporary directory that is not on a disk."""
+    with tempfile.TemporaryDirectory(prefix="quorlite-big-load-", dir=MEMORY_DIR) as directory:
+        yield pathlib.Path(directory)
 
-        with plain_server(directory) as plain:
-            for place, parent in (("memory", memory), ("the nodes' disk", directory)):
-                back = pathlib.Path(parent) / "back.sqlite"
-                workloads = {
-                    "baseline": None,
-                    "backup": lambda to=back: fetch(follower.http_port, "/db/backup", to),
-                    "plain": lambda to=back: fetch(plain, f"/{file.name}", to),
-                }
 
-                def measure(work, old=back):
-                    old.unlink(missing_ok=True)
-                    return Measurement(cluster, writers, rate, 0, work)
+def test_load_and_backup_during_writes(cluster, loadgen, tmp_path, memory_path, scale):
+    file = tmp_path / "big.sqlite"
+    make_file(file, scale(1024, short=16))
+    megabytes, expected = file.stat().st_size / 1e6, fingerprint(file)
+    follower = cluster.followers()[0]
+    writers = Writers(loadgen, cluster)
+    maximum = writers.start(CLIENTS, MAXIMUM_S).report()["per_s"]
+    rate = max(1, int(maximum * LOAD_SHARE))
+    baseline = Measurement(cluster, writers, rate, WARMUP_S)
+    first = Measurement(cluster, writers, rate, WARMUP_S, lambda: load(follower, file))
+    print(f"maximum {maximum:.0f} writes/s, using {rate}/s; the first load took {first.seconds:.1f} s")
+    Measurement(cluster, writers, rate, WARMUP_S)
+    before = Measurement(cluster, writers, rate, first.seconds)
+    loading = Measurement(cluster, writers, rate, first.seconds, lambda: load(follower, file))
+    # Compare with memory usage before any load, so that memory retained by the first load also counts.
+    before.kib = baseline.kib
+    failures = compare("load", loading, before, megabytes)
+    assert cluster_fingerprint(cluster) == expected[:2], "the nodes do not contain the loaded data"
 
-                Measurement(cluster, writers, rate, WARMUP_S)
-                rounds = [{name: measure(work) for name, work in workloads.items()} for _ in range(args.rounds)]
-                baseline, saving, downloading = (
-                    MeasurementSummary([results[name] for results in rounds]) for name in workloads
-                )
-                failures += compare(f"backup into {place}", saving, baseline, megabytes)
-                print(
-                    f"  download from a plain file server: {downloading.seconds:.1f} s, p99 {downloading.p99_ms:.1f} ms; rounds: "
-                    + ", ".join("/".join(f"{results[name].p99_ms:.1f}" for name in workloads) for results in rounds),
-                    flush=True,
-                )
-                workloads["backup"]()
-                check(fingerprint(back) == expected, "the backup differs from what was loaded")
-        print(cluster.check_equal(), flush=True)
-        check(not failures, "; ".join(failures))
+    with plain_server(tmp_path) as plain:
+        for place, parent in (("memory", memory_path), ("the nodes' disk", tmp_path)):
+            back = parent / "back.sqlite"
+            workloads = {
+                "baseline": None,
+                "backup": lambda to=back: fetch(follower.http_port, "/db/backup", to),
+                "plain": lambda to=back: fetch(plain, f"/{file.name}", to),
+            }
+
+            def measure(work, old=back):
+                old.unlink(missing_ok=True)
+                return Measurement(cluster, writers, rate, 0, work)
+
+            Measurement(cluster, writers, rate, WARMUP_S)
+            rounds = [{name: measure(work) for name, work in workloads.items()} for _ in range(scale(3, short=1))]
+            baseline, saving, downloading = (
+                MeasurementSummary([results[name] for results in rounds]) for name in workloads
+            )
+            failures += compare(f"backup into {place}", saving, baseline, megabytes)
+            print(
+                f"  download from a plain file server: {downloading.seconds:.1f} s, p99 {downloading.p99_ms:.1f} ms; rounds: "
+                + ", ".join("/".join(f"{results[name].p99_ms:.1f}" for name in workloads) for results in rounds)
+            )
+            workloads["backup"]()
+            assert fingerprint(back) == expected, "the backup differs from what was loaded"
+    print(cluster.check_equal())
+    assert not failures, "; ".join(failures)
 
 
 def cluster_fingerprint(cluster):
     ((count, length),) = cluster.leader().query("SELECT count(*), sum(length(bytes)) FROM ballast", "weak", TIMEOUT_S)
     return count, length
-
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--bin", default=None)
-    parser.add_argument("--loadgen", help="the load generator (default: in the same directory as --bin)")
-    parser.add_argument("--mb", type=int, default=1024)
-    parser.add_argument("--rounds", type=int, default=3)
-    args = parser.parse_args()
-    run_test("bigload", lambda: scenario(args))
-
-
-if __name__ == "__main__":
-    main()

@@ -1,29 +1,18 @@
-#!/usr/bin/env python3
-"""Measures how long writes are unavailable when the leader fails or shuts down.
+"""Writes resume quickly after the leader fails or shuts down, and load alone causes no elections."""
 
-usage: tests/cluster/failover [--kills 20] [--handovers 5] [--steady SECONDS] [--bin PATH]
-
-Runs three nodes under load, in three phases:
-
-  kills       The leader gets SIGKILL. A write sent to another node afterward must be acknowledged within 1 s
-              (median) and 2 s (worst case).
-  handovers   The leader gets SIGTERM. The other nodes may go at most 200 ms without acknowledging a write.
-  steady      Full load on all cores for SECONDS. The term must not change.
-"""
-
-import argparse
 import http.client
-import pathlib
+import itertools
 import statistics
-import sys
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
-import itertools
+import pytest
 
-from harness.cluster import Cluster, Connection, check, run_test, wait_for
+from harness.cluster import Connection, wait_for
 from harness.load import INSERT, TABLE, Load, WriteHistory, wait_for_load
+
+pytestmark = pytest.mark.cluster
+
 
 MEDIAN_MAX_S = 1.0
 WORST_MAX_S = 2.0
@@ -81,11 +70,11 @@ class Probes:
     def wait_started(self):
         wait_for(lambda: all(len(probe.sent) > 10 for probe in self.all), "the probes to start")
 
-    def end(self, record):
+    def end(self, history):
         for probe in self.all:
             probe.end()
-            record.acknowledged.update(probe.acknowledged)
-            record.unknown.update(probe.unknown)
+            history.acknowledged.update(probe.acknowledged)
+            history.unknown.update(probe.unknown)
 
     def first_after(self, moment):
         """Returns the earliest acknowledgment time of a write sent after `moment`, or None."""
@@ -98,7 +87,19 @@ class Probes:
         return max(later - earlier for earlier, later in itertools.pairwise(times))
 
 
-def kill(cluster, record, end):
+@pytest.fixture
+def history(cluster):
+    """An empty history of the writes to `cluster`."""
+    cluster.leader().execute(TABLE)
+    return WriteHistory()
+
+
+def check_no_write_lost(cluster, history):
+    cluster.check_equal()
+    history.check(cluster.nodes)
+
+
+def stop_leader(cluster, history, end):
     """Stops the leader under load by calling `end`, then restarts it. Returns that node, the probes and the stop time."""
     leader = cluster.leader()
     load = Load(cluster, writers=16).start()
@@ -111,78 +112,54 @@ def kill(cluster, record, end):
         wait_for(lambda: probes.first_after(moment), "a write after the leader stopped")
         time.sleep(SETTLE_S)
     finally:
-        record.add(load.finish())
-        probes.end(record)
+        history.add(load.finish())
+        probes.end(history)
     leader.kill()
     leader.start()
     leader.wait_ready()
     return leader, probes, moment
 
 
-def kills(cluster, record, count):
+def test_leader_crash(cluster, history, scale):
+    """After SIGKILL, a write to another node is acknowledged within 1 s (median) and 2 s (worst case)."""
+    count = scale(20, short=3)
     times = []
     for number in range(count):
-        leader, probes, moment = kill(cluster, record, lambda node: node.kill())
+        leader, probes, moment = stop_leader(cluster, history, lambda node: node.kill())
         times.append(probes.first_after(moment) - moment)
-        print(f"kill {number}: {leader.name}, {times[-1] * 1e3:.0f} ms", flush=True)
+        print(f"kill {number}: {leader.name}, {times[-1] * 1e3:.0f} ms")
     median, worst = statistics.median(times), max(times)
-    print(f"kill -9: median {median * 1e3:.0f} ms, worst {worst * 1e3:.0f} ms of {count}", flush=True)
-    check(median <= MEDIAN_MAX_S and worst <= WORST_MAX_S, "failover takes too long")
+    print(f"kill -9: median {median * 1e3:.0f} ms, worst {worst * 1e3:.0f} ms of {count}")
+    check_no_write_lost(cluster, history)
+    assert median <= MEDIAN_MAX_S
+    assert worst <= WORST_MAX_S
 
 
-def handovers(cluster, record, count):
+def test_leader_shutdown(cluster, history, scale):
+    """After SIGTERM, the other nodes go at most 200 ms without acknowledging a write."""
+    count = scale(5, short=1)
     gaps = []
     for number in range(count):
-        leader, probes, moment = kill(cluster, record, lambda node: node.process.terminate())
+        leader, probes, moment = stop_leader(cluster, history, lambda node: node.process.terminate())
         gaps.append(probes.longest_gap(moment))
-        print(f"handover {number}: {leader.name}, gap {gaps[-1] * 1e3:.0f} ms", flush=True)
-    print(f"SIGTERM: median gap {statistics.median(gaps) * 1e3:.0f} ms, worst {max(gaps) * 1e3:.0f} ms", flush=True)
-    check(max(gaps) <= HANDOVER_MAX_S, "the leadership transfer takes too long")
+        print(f"handover {number}: {leader.name}, gap {gaps[-1] * 1e3:.0f} ms")
+    print(f"SIGTERM: median gap {statistics.median(gaps) * 1e3:.0f} ms, worst {max(gaps) * 1e3:.0f} ms")
+    check_no_write_lost(cluster, history)
+    assert max(gaps) <= HANDOVER_MAX_S
 
 
 def terms(cluster):
     return {node.status("store.raft.term") for node in cluster.nodes}
 
 
-def steady(cluster, record, seconds):
+def test_full_load_causes_no_election(cluster, history, scale):
+    seconds = scale(600, short=5)
     before = terms(cluster)
-    load = Load(cluster, writers=64).start()
     deadline = time.monotonic() + seconds
-    while time.monotonic() < deadline:
-        time.sleep(1.0)
-        check(
-            terms(cluster) - {None} <= before, f"unexpected election under load: term {before} became {terms(cluster)}"
-        )
-    record.add(load.finish())
-    print(f"{seconds} s of full load, {len(record.acknowledged)} writes: still term {before}", flush=True)
-
-
-def scenario(args):
-    record = WriteHistory()
-    with Cluster(3, args.bin, flags=args.flag or []) as cluster:
-        cluster.start()
-        cluster.leader().execute(TABLE)
-        if args.kills:
-            kills(cluster, record, args.kills)
-        if args.handovers:
-            handovers(cluster, record, args.handovers)
-        if args.steady:
-            steady(cluster, record, args.steady)
-        summary = cluster.check_equal()
-        record.check(cluster.nodes)
-        print(f"{len(record.acknowledged)} acknowledged rows exist exactly once on every node; {summary}", flush=True)
-
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--kills", type=int, default=20)
-    parser.add_argument("--handovers", type=int, default=5)
-    parser.add_argument("--steady", type=int, default=0, metavar="SECONDS")
-    parser.add_argument("--bin", default=None)
-    parser.add_argument("--flag", action="append", help="an extra argument for quorlited (repeatable)")
-    args = parser.parse_args()
-    run_test("failover", lambda: scenario(args))
-
-
-if __name__ == "__main__":
-    main()
+    with Load(cluster, writers=64) as load:
+        while time.monotonic() < deadline:
+            time.sleep(1.0)
+            assert terms(cluster) - {None} <= before, "unexpected election under load"
+    history.add(load.finish())
+    print(f"{seconds} s of full load, {len(history.acknowledged)} writes")
+    check_no_write_lost(cluster, history)

@@ -1,30 +1,26 @@
-#!/usr/bin/env python3
 """Upgrades a three-node cluster under load from a pinned earlier build to the current build, one node at a time.
 
-usage: tests/cluster/upgrade [--bin PATH] [--profile release] [--baseline-bin PATH]
-
 The earlier build is the commit in tests/cluster/upgrade-baseline. It is extracted and built under
-target/upgrade-baseline, unless --baseline-bin names a server that is already built.
+target/upgrade-baseline, unless --upgrade-from=PATH names a server that is already built.
 
 Writes and interactive transactions run on every node throughout. While the builds differ, each build leads once, sends
 its database to a node of the other build, and takes part in a verification. No acknowledged write may be lost, and no
 node may be quarantined. Finally, the current build restores the encrypted log archive that the earlier build wrote.
 """
 
-import argparse
 import collections
 import http.client
 import io
-import os
 import pathlib
 import shutil
 import subprocess
-import sys
 import tarfile
 import threading
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
-from harness.cluster import BIN_DEFAULT, ROOT, Cluster, Violation, check, output, run_test, wait_for
+import pytest
+
+from harness.binaries import TARGET
+from harness.cluster import ROOT, Cluster, output, wait_for
 from harness.load import RETRY_DELAY_S, TABLE, Load
 from harness.operations import (
     TIMEOUT_S,
@@ -35,6 +31,9 @@ from harness.operations import (
     wait_until_archived,
     write_backup_config,
 )
+
+pytestmark = pytest.mark.upgrade
+
 
 BASELINE_FILE = pathlib.Path(__file__).resolve().with_name("upgrade-baseline")
 WRITERS = 6
@@ -48,19 +47,21 @@ SCHEMA = [
 ]
 
 
-def build_baseline(profile):
-    """Builds the pinned commit, and returns the path of its server."""
+@pytest.fixture(scope="module")
+def baseline(pytestconfig):
+    """The path of the earlier server."""
+    if path := pytestconfig.getoption("upgrade_from"):
+        return path.resolve()
     commit = BASELINE_FILE.read_text().strip()
-    directory = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "upgrade-baseline" / commit
+    directory = TARGET / "upgrade-baseline" / commit
     source = directory / "source"
     if not source.exists():
         found = subprocess.run(
             ["git", "cat-file", "-e", f"{commit}^{{commit}}"], cwd=ROOT, capture_output=True, text=True
         )
-        check(
-            found.returncode == 0,
+        assert found.returncode == 0, (
             f"could not find the baseline commit {commit} ({found.stderr.strip()}); in a shallow "
-            "clone, run `git fetch --unshallow`; without a clone, pass --baseline-bin",
+            "clone, run `git fetch --unshallow`; without a clone, pass --upgrade-from=PATH"
         )
         packed = subprocess.run(["git", "archive", commit], cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout
         # An interrupted extraction must not look complete to the next run.
@@ -69,24 +70,9 @@ def build_baseline(profile):
         with tarfile.open(fileobj=io.BytesIO(packed)) as archive:
             archive.extractall(partial)
         partial.rename(source)
-    built = subprocess.run(
-        [
-            "cargo",
-            "build",
-            "--locked",
-            "--profile",
-            profile,
-            "--package",
-            "quorlited",
-            "--bin",
-            "quorlited",
-            "--target-dir",
-            directory / "target",
-        ],
-        cwd=source,
-    )
-    check(built.returncode == 0, f"could not build the baseline in {source}")
-    return directory / "target" / ("debug" if profile == "dev" else profile) / "quorlited"
+    build = ["cargo", "build", "--locked", "--release", "--package", "quorlited", "--bin", "quorlited"]
+    subprocess.run([*build, "--target-dir", directory / "target"], cwd=source, check=True)
+    return directory / "target/release/quorlited"
 
 
 class Incrementer(threading.Thread):
@@ -128,6 +114,12 @@ class Workload:
         for incrementer in self.incrementers:
             incrementer.start()
 
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.load.stop.set()
+
     def wait_for_progress(self, step):
         """Fails unless every node accepts more writes and transactions."""
         targets = [
@@ -135,7 +127,7 @@ class Workload:
         ]
         for client, target in targets:
             wait_for(lambda: len(client.acknowledged) >= target, f"progress of {client.name} after: {step}", TIMEOUT_S)
-        print(step, flush=True)
+        print(step)
 
     def finish(self):
         """Stops the clients. Returns the history of the writes, and the keys of the acknowledged transactions."""
@@ -152,24 +144,16 @@ def check_content(nodes, writes, transactions):
         rows = node.query("SELECT k, value FROM increments ORDER BY value")
         counts = collections.Counter(key for key, _ in rows)
         wrong = sorted(key for key in transactions if counts[key] != 1)
-        check(
-            not wrong,
-            f"{node.name}: {len(wrong)} transactions are missing or duplicated, such as {wrong[:3]}",
-            Violation,
-        )
+        assert not wrong, f"{node.name}: {len(wrong)} transactions are missing or duplicated, such as {wrong[:3]}"
         counter = node.query("SELECT value FROM counter")[0][0]
-        check(
-            [value for _, value in rows] == list(range(1, counter + 1)),
-            f"{node.name}: an increment was lost",
-            Violation,
-        )
+        assert [value for _, value in rows] == list(range(1, counter + 1)), f"{node.name}: an increment was lost"
 
 
 def restart(node, binary):
     """Restarts `node` gracefully with the server `binary`."""
     check_not_quarantined(node)
     code = node.terminate()
-    check(code == 0, f"{node.name} exited with {code} on SIGTERM: {node.log_tail()}")
+    assert code == 0, f"{node.name} exited with {code} on SIGTERM: {node.log_tail()}"
     node.binary = str(binary)
     node.start().wait_ready(TIMEOUT_S)
 
@@ -192,9 +176,8 @@ def transfer_database(cluster, sender, receiver):
     term = sender.status("store.raft.term")
     receiver.start().wait_ready(TIMEOUT_S)
     wait_for(lambda: has_installed_snapshot(receiver), f"{receiver.name} to install a snapshot", TIMEOUT_S, poll_s=0.1)
-    check(
-        sender.status("store.raft.term") == term,
-        f"{sender.name} did not remain the leader, so it may not have sent the snapshot",
+    assert sender.status("store.raft.term") == term, (
+        f"{sender.name} did not remain the leader, so it may not have sent the snapshot"
     )
 
 
@@ -209,11 +192,7 @@ def check_restore(binary, config, content_hash, writes, transactions):
         (node,) = restored.nodes
         output(binary, "restore", "--from", config, node.data)
         restored.start(TIMEOUT_S)
-        check(
-            node.content_hash()[1] == content_hash,
-            f"the restore from {config.name} has another content hash",
-            Violation,
-        )
+        assert node.content_hash()[1] == content_hash, f"the restore from {config.name} has another content hash"
         check_content([node], writes, transactions)
 
 
@@ -238,63 +217,37 @@ def upgrade_under_load(cluster, current, workload):
     verify(cluster)
 
 
-def upgrade(baseline, current):
-    with Cluster(3, baseline) as cluster:
-        key = cluster.directory / "backup.key"
-        output(baseline, "backup", "key", key)
-        config = write_backup_config(cluster.directory / "backup.json", cluster.directory / "storage", key)
-        for node in cluster.nodes:
-            node.flags += ["-auto-backup", config]
-        cluster.start(TIMEOUT_S)
-        cluster.leader().execute(*SCHEMA)
+def test_rolling_upgrade(make_cluster, baseline, quorlited):
+    cluster = make_cluster(binary=baseline)
+    key = cluster.directory / "backup.key"
+    output(baseline, "backup", "key", key)
+    config = write_backup_config(cluster.directory / "backup.json", cluster.directory / "storage", key)
+    for node in cluster.nodes:
+        node.flags += ["-auto-backup", config]
+    cluster.start(TIMEOUT_S)
+    cluster.leader().execute(*SCHEMA)
 
-        workload = Workload(cluster)
+    with Workload(cluster) as workload:
         workload.wait_for_progress("the baseline runs on all nodes")
         verify(cluster)
-        old_writes, old_transactions = workload.finish()
-        wait_until_archived(cluster)
-        _, old_hash = cluster.leader().content_hash()
-        old_storage = shutil.copytree(cluster.directory / "storage", cluster.directory / "old-storage")
-        old_config = write_backup_config(cluster.directory / "old-backup.json", old_storage, key)
+    old_writes, old_transactions = workload.finish()
+    wait_until_archived(cluster)
+    _, old_hash = cluster.leader().content_hash()
+    old_storage = shutil.copytree(cluster.directory / "storage", cluster.directory / "old-storage")
+    old_config = write_backup_config(cluster.directory / "old-backup.json", old_storage, key)
 
-        workload = Workload(cluster)
-        upgrade_under_load(cluster, current, workload)
-        writes, transactions = workload.finish()
-        writes.add(old_writes)
-        transactions |= old_transactions
-        compared = cluster.check_equal()
-        check_content(cluster.nodes, writes, transactions)
-        for node in cluster.nodes:
-            check_not_quarantined(node)
-        print(
-            f"{len(writes.acknowledged)} writes and {len(transactions)} transactions on every node; {compared}",
-            flush=True,
-        )
+    with Workload(cluster) as workload:
+        upgrade_under_load(cluster, quorlited, workload)
+    writes, transactions = workload.finish()
+    writes.add(old_writes)
+    transactions |= old_transactions
+    compared = cluster.check_equal()
+    check_content(cluster.nodes, writes, transactions)
+    for node in cluster.nodes:
+        check_not_quarantined(node)
+    print(f"{len(writes.acknowledged)} writes and {len(transactions)} transactions on every node; {compared}")
 
-        check_restore(current, old_config, old_hash, old_writes, old_transactions)
-        wait_until_archived(cluster)
-        check_restore(current, config, cluster.leader().content_hash()[1], writes, transactions)
-        print("restored the archive from before and from after the upgrade", flush=True)
-
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--bin", type=pathlib.Path, default=BIN_DEFAULT, help="the server to upgrade to")
-    parser.add_argument(
-        "--baseline-bin", type=pathlib.Path, help="the server to upgrade from (default: build the pinned commit)"
-    )
-    parser.add_argument(
-        "--profile", default="release", help="the Cargo profile for the baseline, e.g. dev (default: release)"
-    )
-    args = parser.parse_args()
-
-    def scenario():
-        check(args.bin.exists(), f"{args.bin} does not exist; build it, or pass its path with --bin")
-        baseline = args.baseline_bin or build_baseline(args.profile)
-        upgrade(baseline.resolve(), args.bin.resolve())
-
-    run_test("upgrade", scenario)
-
-
-if __name__ == "__main__":
-    main()
+    check_restore(quorlited, old_config, old_hash, old_writes, old_transactions)
+    wait_until_archived(cluster)
+    check_restore(quorlited, config, cluster.leader().content_hash()[1], writes, transactions)
+    print("restored the archive from before and from after the upgrade")

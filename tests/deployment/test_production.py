@@ -1,10 +1,7 @@
-#!/usr/bin/env python3
 """Follows the production guide, the disaster recovery runbook and the upgrade page exactly as printed.
 
-usage: tests/deployment/production [--bin-dir DIR]
-
 Each machine is an empty Debian system with systemd, sshd and sudo, which systemd-nspawn boots in its own network
-namespace. The guide installs the .deb that is built from the binaries in DIR (default: target/release). Its commands run
+namespace. The guide installs the .deb that is built from the programs under test. Its commands run
 in one shell on a "workstation", and a real Prometheus uses its scrape configuration. Only Amazon S3 is emulated.
 The test then causes each failure of the runbook, up to the loss of all machines, and repairs it with the runbook's commands.
 Finally, it upgrades the cluster to a package with a higher version.
@@ -13,7 +10,6 @@ Requires root. Installs mmdebstrap, systemd-container and openssh-client if they
 namespaces, and in a cgroup that is removed afterward.
 """
 
-import argparse
 import json
 import os
 import pathlib
@@ -26,11 +22,14 @@ import tempfile
 import time
 import urllib.request
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
+import pytest
 
-from harness import emulators, tools
-from harness.cluster import ROOT, Failed, check, die_with_parent, output, run_test, wait_for
+from harness import tools
+from harness.cluster import ROOT, die_with_parent, output, wait_for
 from harness.pages import BLOCK, find_section_blocks, matches
+
+pytestmark = pytest.mark.deployment
+
 
 GUIDE = ROOT / "docs/operations/production.md"
 RUNBOOK = ROOT / "docs/operations/disaster-recovery.md"
@@ -93,12 +92,12 @@ def set_up_workstation(directory):
         output("mount", "--bind", source, target)
 
 
-def start_s3(directory):
+def start_s3(directory, moto):
     """Starts the S3 emulator under Amazon's host names, and creates the guide's bucket."""
     output("quorlited", "cert", directory / "s3", ",".join(["s3", *S3_NAMES]))
     spawn(
         [
-            emulators.install_moto(emulators.CACHE_DEFAULT),
+            moto,
             "--host",
             WORKSTATION_ADDRESS,
             "--port",
@@ -205,9 +204,9 @@ def wait_for_ssh(names):
 def follow_guide(directory):
     """Runs the guide's commands, and returns their output."""
     blocks = BLOCK.findall(GUIDE.read_text())
-    check(len(blocks) == GUIDE.read_text().count("```sh"), "could not extract all commands from the guide")
+    assert len(blocks) == GUIDE.read_text().count("```sh"), "could not extract all commands from the guide"
     transcript = run_blocks(blocks, directory)
-    print(f"{GUIDE.name}: {len(blocks)} blocks", flush=True)
+    print(f"{GUIDE.name}: {len(blocks)} blocks")
     return transcript
 
 
@@ -224,9 +223,9 @@ def run_blocks(blocks, parent):
     for number, (commands, expected) in enumerate(blocks):
         printed, errors = ((directory / f"{number}.{stream}").read_text() for stream in ("out", "err"))
         is_last = not (directory / f"{number + 1}.out").exists()
-        check(status == 0 or not is_last, f"exit status {status} in\n{commands}{printed}{errors}")
-        check(
-            not expected or matches(expected, printed), f"{commands}printed:\n{printed}{errors}\nexpected:\n{expected}"
+        assert status == 0 or not is_last, f"exit status {status} in\n{commands}{printed}{errors}"
+        assert not expected or matches(expected, printed), (
+            f"{commands}printed:\n{printed}{errors}\nexpected:\n{expected}"
         )
         transcript += printed + errors
     return transcript
@@ -287,12 +286,12 @@ def check_clusters():
             )
         )["nodes"]
         voters = sorted(node["id"] for node in nodes if node["voter"] and node["reachable"])
-        check(voters == list(ADDRESSES), f"{cluster} has the voters {voters}")
+        assert voters == list(ADDRESSES), f"{cluster} has the voters {voters}"
     for host in ADDRESSES:
         run_shell("cluster/clients/app.env", "-H", host, "-e", "INSERT INTO pet VALUES(1)")
     count = run_shell("cluster/clients/app.env", "--csv", "-e", "SELECT count(*) FROM pet").split()[-1]
-    check(count == str(1 + len(ADDRESSES)), f"the table has {count} rows")
-    check("pet" not in run_shell("shop/clients/app.env", "-e", ".tables"), "the clusters share their data")
+    assert count == str(1 + len(ADDRESSES)), f"the table has {count} rows"
+    assert "pet" not in run_shell("shop/clients/app.env", "-e", ".tables"), "the clusters share their data"
 
 
 def check_security(transcript):
@@ -305,25 +304,24 @@ def check_security(transcript):
         ("db/query?q=SELECT+1", monitor, "401"),
     ):
         status = fetch_status(f"https://db1.lan:4001/{path}", token)
-        check(status == expected, f"/{path} returned {status} instead of {expected}")
+        assert status == expected, f"/{path} returned {status} instead of {expected}"
     probe = subprocess.run(
         ["curl", "--silent", "--show-error", "--cacert", "cluster/ca.pem", "https://db1.lan:4002"],
         capture_output=True,
         text=True,
     )
-    check(
-        "certificate required" in probe.stderr, f"the Raft port accepts a client without a certificate: {probe.stderr}"
+    assert "certificate required" in probe.stderr, (
+        f"the Raft port accepts a client without a certificate: {probe.stderr}"
     )
 
     ca_key = pathlib.Path("cluster/ca.key").read_text().splitlines()[2]
     secrets = [app, monitor, read_secret("admin.password"), ca_key]
     for host in ADDRESSES:
         exposed = ssh(host, r"sudo find /etc/quorlite /etc/quorlite-shop -perm /077 -o ! -user quorlite")
-        check(not exposed, f"other users on {host} can read {exposed}")
+        assert not exposed, f"other users on {host} can read {exposed}"
         text = transcript + ssh(host, "sudo sh -c 'cat /etc/quorlite/*; journalctl --unit quorlited'")
-        check(
-            not any(secret in text for secret in secrets),
-            f"a secret is in the guide's output, or in a file or log on {host}",
+        assert not any(secret in text for secret in secrets), (
+            f"a secret is in the guide's output, or in a file or log on {host}"
         )
 
 
@@ -331,23 +329,23 @@ def check_rotation():
     """Checks that every node presents the certificate that the guide has issued last. Only db1.lan has restarted since."""
     for host in ADDRESSES:
         presented = ssl.get_server_certificate((host, 4001))
-        check(
-            presented in pathlib.Path("cluster/hosts", host, "node.pem").read_text(), f"{host} has an old certificate"
+        assert presented in pathlib.Path("cluster/hosts", host, "node.pem").read_text(), (
+            f"{host} has an old certificate"
         )
 
 
 def check_backups():
     """Checks that the backup is encrypted, and that the restore drill has recovered the guide's row."""
     names = re.findall(r"<Key>([^<]*_db\.sqlite\.gz)</Key>", output(*s3_command("?list-type=2")))
-    check(names, "the bucket contains no backup")
+    assert names, "the bucket contains no backup"
     start = output(*s3_command(f"/{names[0]}", "--range", "0-17"))
-    check(start == "age-encryption.org", "the backup is not encrypted")
+    assert start == "age-encryption.org", "the backup is not encrypted"
     spawn(["quorlited", "drill"], "drill.log")
     wait_for(
         lambda: succeeds("curl", "--fail", "localhost:4001/readyz"), "the restored node", START_TIMEOUT_S, poll_s=0.2
     )
     rows = output("quorlite", "--csv", "-e", "SELECT age FROM pet").split()
-    check(rows == ["age", "7"], f"the restored table contains {rows}")
+    assert rows == ["age", "7"], f"the restored table contains {rows}"
 
 
 def check_monitoring(directory):
@@ -380,19 +378,19 @@ def check_monitoring(directory):
         START_TIMEOUT_S,
         poll_s=0.5,
     )
-    check("QuorliteProblem" in json.dumps(fetch("rules")), "Prometheus has not loaded the alerts")
+    assert "QuorliteProblem" in json.dumps(fetch("rules")), "Prometheus has not loaded the alerts"
 
 
 def check_proxy():
     """Checks that the proxy requires the application's own token, and that it outlives the first node of its list."""
     shell = f"QUORLITE_TOKEN={read_secret('app.token')} quorlite --port 4000"
-    check(not succeeds("ssh", APPLICATION_HOST, "quorlite --port 4000 -e 'SELECT 1'"), "the proxy needs no credentials")
+    assert not succeeds("ssh", APPLICATION_HOST, "quorlite --port 4000 -e 'SELECT 1'"), "the proxy needs no credentials"
     ssh("db1.lan", "sudo systemctl stop quorlited")
     ssh(APPLICATION_HOST, f"{shell} -e 'INSERT INTO pet VALUES(42)'")
     ssh("db1.lan", "sudo timeout 120 systemctl start quorlited")
     count = run_shell("cluster/clients/app.env", "--csv", "-e", "SELECT count(*) FROM pet WHERE age = 42").split()[-1]
-    check(count == "1", f"the write through the proxy was applied {count} times")
-    check(not succeeds("ssh", APPLICATION_HOST, "cat /etc/quorlite-proxy/proxy.conf"), "every user can read the token")
+    assert count == "1", f"the write through the proxy was applied {count} times"
+    assert not succeeds("ssh", APPLICATION_HOST, "cat /etc/quorlite-proxy/proxy.conf"), "every user can read the token"
 
 
 def check_purge():
@@ -402,7 +400,7 @@ def check_purge():
         "sudo systemctl stop quorlited quorlited-shop && sudo rm -r /var/lib/quorlite/data && sudo apt-get purge --yes quorlite",
     )
     owner = ssh("db4.lan", "sudo stat --format %U /etc/quorlite/backup.key")
-    check(owner == "quorlite", f"after a purge, the backup key belongs to {owner}")
+    assert owner == "quorlite", f"after a purge, the backup key belongs to {owner}"
 
 
 def retire_added_host():
@@ -437,7 +435,7 @@ class Runbook:
             blocks.append((commands, expected))
             self.block_count += 1
         run_blocks(blocks, self.directory)
-        print(f"{RUNBOOK.name}: {heading}", flush=True)
+        print(f"{RUNBOOK.name}: {heading}")
 
     def execute(self, sql):
         return run_shell("cluster/clients/admin.env", "--csv", "-e", sql)
@@ -453,7 +451,7 @@ class Runbook:
             )
 
         wait_for(is_healthy, "three healthy nodes", START_TIMEOUT_S, poll_s=1.0)
-        check(self.read_data() == expected, f"the cluster has\n{self.read_data()}\ninstead of\n{expected}")
+        assert self.read_data() == expected, f"the cluster has\n{self.read_data()}\ninstead of\n{expected}"
 
     def write_and_archive(self, item):
         """Adds an order that is in no backup, but in the log archive and on every node. Returns the data."""
@@ -486,7 +484,7 @@ class Runbook:
         self.execute("INSERT INTO orders(item) VALUES('later')")
         self.follow("Undo a bad DELETE")
         items = self.execute("SELECT item FROM orders").split()
-        check(items == ["item", "leash", "bowl", "ball", "later"], f"the repaired table contains {items}")
+        assert items == ["item", "leash", "bowl", "ball", "later"], f"the repaired table contains {items}"
 
         for heading, lost in (
             ("Replace a node", ["db2.lan"]),
@@ -497,7 +495,7 @@ class Runbook:
             self.lose_machines(*lost)
             self.follow(heading)
             self.check_repaired(data)
-        check(self.block_count == self.page.count("```sh,ignore"), "some commands of the runbook were not run")
+        assert self.block_count == self.page.count("```sh,ignore"), "some commands of the runbook were not run"
 
 
 def build_next_package(directory):
@@ -525,13 +523,13 @@ def check_upgrade(runbook, directory):
     run_blocks([(". cluster/clients/admin.env\n", ""), *blocks], directory)
     for host in os.listdir("cluster/hosts"):
         process = "/proc/" + ssh(host, "systemctl show --property MainPID --value quorlited")
-        check(ssh(host, f"sudo sha256sum {process}/exe").startswith(checksum), f"{host} still runs the old server")
-        check("-auto-backup" in ssh(host, f"sudo cat {process}/cmdline"), f"{host} has lost its flags")
+        assert ssh(host, f"sudo sha256sum {process}/exe").startswith(checksum), f"{host} still runs the old server"
+        assert "-auto-backup" in ssh(host, f"sudo cat {process}/cmdline"), f"{host} has lost its flags"
     runbook.check_repaired(data)
-    print(f"{UPGRADES.name}: Rolling upgrade", flush=True)
+    print(f"{UPGRADES.name}: Rolling upgrade")
 
 
-def run_in_namespaces(directory, cgroup):
+def run_in_namespaces(directory, cgroup, moto):
     began = time.monotonic()
     for name in [
         name for name in os.environ if name.lower().endswith("_proxy") or name.startswith(("AWS_", "QUORLITE_"))
@@ -542,7 +540,7 @@ def run_in_namespaces(directory, cgroup):
     output("mount", "--bind", cgroups, "/sys/fs/cgroup")
     cgroup = "/sys/fs/cgroup" / cgroup.relative_to(cgroups)
     set_up_workstation(directory)
-    start_s3(directory)
+    start_s3(directory, moto)
     system = unpack_system(directory)
     for name in MACHINES:
         connect_machine(name)
@@ -563,7 +561,7 @@ def run_in_namespaces(directory, cgroup):
         runbook = Runbook(system, cgroup, directory)
         runbook.rehearse()
         check_upgrade(runbook, directory)
-    except Failed:
+    except AssertionError:
         for name in MACHINES:
             subprocess.run(["ssh", "-n", name, "sudo journalctl --unit 'quorlite*' --lines 15"])
         raise
@@ -574,7 +572,8 @@ def find_cgroup_mount():
     mounts = subprocess.run(
         ["findmnt", "--noheadings", "--types", "cgroup2", "--output", "TARGET"], capture_output=True, text=True
     )
-    check(mounts.stdout, "this machine cannot boot systemd in a container, because cgroup2 is not mounted")
+    if not mounts.stdout:
+        pytest.skip("requires cgroup2 to boot systemd in a container")
     return pathlib.Path(mounts.stdout.split()[0])
 
 
@@ -588,7 +587,6 @@ def download_tools():
     """Downloads everything that the test needs, because its namespaces have no route to other networks."""
     tools.install_debian_packages(TOOLS)
     tools.promtool()
-    emulators.install_moto(emulators.CACHE_DEFAULT)
     if not SYSTEM.exists():
         partial = SYSTEM.with_suffix(".part.tar")
         output(
@@ -602,50 +600,28 @@ def download_tools():
         partial.rename(SYSTEM)
 
 
-def run_scenario(bin_dir):
-    """Prepares the package, and runs this program again in new namespaces."""
-    check(os.geteuid() == 0, "must run as root to boot Debian")
+@pytest.fixture
+def cgroup(namespaces):
+    """A cgroup for the machines."""
+    path = find_cgroup_mount() / f"quorlite-production-{os.getpid()}"
+    try:
+        path.mkdir()
+    except OSError as error:
+        pytest.skip(f"requires a cgroup: {error}")
+    yield path
+    remove_cgroup(path)
+
+
+def test_guide_runbook_and_upgrade(quorlited, cgroup, tmp_path, monkeypatch):
+    """Only a new process can enter a PID namespace, so this test runs `run_in_namespaces` as a program."""
     download_tools()
-    with tempfile.TemporaryDirectory(prefix="quorlite-production-") as directory:
-        output(ROOT / "scripts/package", "--deb-only", "--bin-dir", bin_dir, "--out", f"{directory}/home")
-        cgroup = find_cgroup_mount() / os.path.basename(directory)
-        cgroup.mkdir()
-        try:
-            done = subprocess.run(
-                [
-                    "unshare",
-                    "--net",
-                    "--mount",
-                    "--pid",
-                    "--fork",
-                    "--kill-child",
-                    "--mount-proc",
-                    sys.executable,
-                    __file__,
-                    "--inside",
-                    directory,
-                    cgroup,
-                ],
-                env={**os.environ, "PATH": f"{bin_dir}:{os.environ['PATH']}"},
-                preexec_fn=die_with_parent,
-            )
-        finally:
-            remove_cgroup(cgroup)
-        if done.returncode != 0 and os.environ.get("KEEP"):
-            print(f"kept the machines and logs in {shutil.move(directory, directory + '-kept')}")
-        check(done.returncode == 0, "see the error above")
-
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--bin-dir", type=pathlib.Path, default=ROOT / "target/release")
-    parser.add_argument("--inside", type=pathlib.Path, nargs=2, help=argparse.SUPPRESS)
-    args = parser.parse_args()
-    if args.inside:
-        run_test("guide", lambda: run_in_namespaces(*args.inside))
-    else:
-        run_test("production", lambda: run_scenario(args.bin_dir.resolve()))
+    moto = tools.install_python_group("moto") / "moto_server"
+    output(ROOT / "scripts/package", "--deb-only", "--bin-dir", quorlited.parent, "--out", tmp_path / "home")
+    monkeypatch.setenv("PATH", str(quorlited.parent), prepend=os.pathsep)
+    unshare = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
+    command = [*unshare, sys.executable, "-u", __file__, tmp_path, cgroup, moto]
+    subprocess.run(command, check=True, preexec_fn=die_with_parent)
 
 
 if __name__ == "__main__":
-    main()
+    run_in_namespaces(*map(pathlib.Path, sys.argv[1:]))

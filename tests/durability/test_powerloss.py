@@ -1,0 +1,115 @@
+"""Simulates simultaneous power loss on all nodes of a real cluster under load.
+
+In each round, all nodes are killed at a random time, and disk.py rewrites each data directory to its state after a
+power loss. Even rounds drop all unsynced data, and odd rounds keep a random part. `quorlited check` must find no
+corruption. After a restart, every row acknowledged in any round must exist exactly once on every node, and all nodes
+must have the same content.
+"""
+
+import random
+import subprocess
+
+import pytest
+
+from harness.cluster import Failed, Violation, check
+from harness.load import TABLE, Load, WriteHistory, wait_for_load
+from harness.powerloss import disk
+
+ROUNDS = 20
+ACKNOWLEDGED_MIN = 50
+READY_S = 60.0
+
+
+class PowerLossCluster:
+    """A cluster whose nodes run on disks with simulated power loss."""
+
+    def __init__(self, cluster, seed, *, writers=33, strict=False, ignore_fsync=None):
+        self.cluster, self.writers, self.ignore_fsync = cluster, writers, ignore_fsync
+        self.rng = random.Random(seed)
+        library = disk.build(cluster.directory)
+        self.disks = {}
+        for node in self.cluster.nodes:
+            node_disk = disk.Disk(node.directory, library, ignore_fsync=ignore_fsync, strict=strict)
+            self.disks[node.name] = node_disk
+            node.data = node_disk.root / "data"
+            node.env = node_disk.env
+        self.record = WriteHistory()
+
+    def cut(self, number):
+        """Kills all nodes and cuts the power. Returns the mode, the bytes lost and the unsynced bytes kept."""
+        self.cluster.kill_all()
+        mode = "mix" if number % 2 else "drop"
+        seeds = [self.rng.randrange(2**32) for _ in self.disks]
+        counts = [node_disk.cut(mode, seed) for node_disk, seed in zip(self.disks.values(), seeds)]
+        return mode, sum(t["lost"] for t in counts), sum(t["kept"] for t in counts)
+
+    def check_directories(self):
+        """Checks that `quorlited check` finds no corruption after the power loss."""
+        for node in self.cluster.nodes:
+            args = [self.cluster.binary, "check", node.data]
+            done = subprocess.run(args, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=READY_S)
+            check(done.returncode == 0, f"check of {node.name}: {done.stdout[-1000:]}{done.stderr[-1000:]}", Violation)
+
+    def restart(self):
+        """Restarts all nodes. Failing to recover from the disk's contents is also a violation."""
+        try:
+            self.cluster.start(READY_S)
+        except Failed as error:
+            raise Violation(f"a node failed to restart: {error}") from error
+
+    def round(self, number):
+        """Cuts the power under load once, and verifies the recovered cluster."""
+        load = Load(self.cluster, self.writers).start()
+        try:
+            wait_for_load(load, ACKNOWLEDGED_MIN, random_more_s=2.0)
+            in_flight = load.in_flight()
+            self.cluster.kill_all()
+        finally:
+            record = load.finish()
+        self.record.add(record)
+        mode, lost, kept = self.cut(number)
+        print(
+            f"round {number}: {in_flight} in flight, {len(record.acknowledged)} acknowledged, {len(record.unknown)} "
+            f"unknown; {mode}: {lost} bytes lost, {kept} unsynced bytes kept"
+        )
+        if not self.ignore_fsync:
+            self.check_directories()
+        self.restart()
+        summary = self.cluster.check_equal()
+        self.record.check(self.cluster.nodes)
+        print(
+            f"round {number}: {len(self.record.acknowledged)} rows in total exist exactly once on every node; {summary}"
+        )
+
+    def run(self, rounds):
+        self.cluster.start().leader().execute(TABLE)
+        for number in range(rounds):
+            self.round(number)
+
+
+@pytest.mark.durability
+@pytest.mark.parametrize(
+    ("nodes", "writers", "strict"),
+    [
+        pytest.param(3, 33, False, id="three-nodes"),
+        pytest.param(3, 33, True, id="strict"),
+        pytest.param(1, 1, False, id="single-node"),
+    ],
+)
+def test_acknowledged_writes_survive(make_cluster, seed, scale, nodes, writers, strict):
+    PowerLossCluster(make_cluster(nodes), seed, writers=writers, strict=strict).run(scale(ROUNDS, short=2))
+
+
+@pytest.mark.selftest
+@pytest.mark.parametrize(
+    ("files", "flags"),
+    [
+        pytest.param("*.log", [], id="raft-log"),
+        pytest.param("*-wal", ["-raft-snap=200", "-raft-snap-int=200ms"], id="wal"),
+    ],
+)
+def test_missing_fsync_is_detected(make_cluster, seed, files, flags):
+    """If fsync reports success for some files without doing anything, the test must find a violation."""
+    with pytest.raises(Violation) as detected:
+        PowerLossCluster(make_cluster(flags=flags), seed, ignore_fsync=files).run(ROUNDS)
+    print(detected.value)
