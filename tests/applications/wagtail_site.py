@@ -14,16 +14,15 @@ PASSWORD = "correct horse"
 
 
 def load_project():
-    sys.path.insert(0, os.path.abspath("mysite"))
     os.environ["DJANGO_SETTINGS_MODULE"] = "mysite.settings.dev"
     django.setup()
 
 
 def set_up():
-    subprocess.run([pathlib.Path(sys.executable).with_name("wagtail"), "start", "mysite"], check=True)
+    subprocess.run([pathlib.Path(sys.executable).with_name("wagtail"), "start", "mysite", "."], check=True)
     # The project's settings import this file if it exists.
     databases = {"default": {"ENGINE": "quorlite.django", "NAME": DATABASE_URL}}
-    pathlib.Path("mysite/mysite/settings/local.py").write_text(f"DATABASES = {databases!r}\n")
+    pathlib.Path("mysite/settings/local.py").write_text(f"DATABASES = {databases!r}\n")
     load_project()
     assert django.db.connection.display_name == "Quorlite"
     call_command("migrate", verbosity=0)

@@ -11,7 +11,6 @@ import datetime
 import functools
 import json
 import multiprocessing
-import pathlib
 import random
 import statistics
 import sys
@@ -23,8 +22,6 @@ from django.core import signals
 from django.db import connection, models, transaction
 
 from harness.loadgen import ACCOUNTS
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "clients" / "python" / "src"))
 from quorlite.django import run_transaction
 
 settings.configure(DATABASES={"default": {**json.loads(sys.argv[1]), "CONN_MAX_AGE": None}}, USE_TZ=True)

@@ -20,6 +20,7 @@ CLONE_NEWNET = 0x40000000
 def pytest_addoption(parser):
     group = parser.getgroup("quorlite")
     group.addoption("--short", action="store_true", help="lower counts and durations; all checks still apply")
+    group.addoption("--debug-simulator", type=pathlib.Path, help="a debug build of quorlite-sim; skips its build")
     group.addoption("--seed", type=int, help="repeat a randomized test with the seed that it printed")
     group.addoption(
         "--upgrade-from", type=pathlib.Path, help="the earlier server for the upgrade test; skips its build"

@@ -1,7 +1,7 @@
 """Runs a test and its container engine in private namespaces and cgroups.
 
 Docker and Kubernetes expect to own a machine: they create bridges, firewall rules, mounts and cgroups, and change
-sysctls. `run_in_sandbox` therefore starts the test a second time, with its own network, mount, PID, UTS, IPC and cgroup
+sysctls. `run_in_sandbox` therefore runs the test as a program, with its own network, mount, PID, UTS, IPC and cgroup
 namespaces. Inside, the root file system, /sys and the global sysctls are read-only, and /etc, /run, /var/lib and
 /var/log are private. When the test exits, the kernel stops every process in the sandbox, and the original process
 removes the cgroups and files.
@@ -13,13 +13,14 @@ import contextlib
 import os
 import pathlib
 import shutil
-import signal
 import stat
 import subprocess
 import sys
 import tempfile
 
-from harness.cluster import LIBC, ROOT, Failed, check, die_with_parent, output, run_test, wait_for
+import pytest
+
+from harness.cluster import LIBC, ROOT, Failed, check, die_with_parent, output, wait_for
 
 # Holds the sandbox's scratch directory. It is set only inside the sandbox.
 SCRATCH_VAR = "QUORLITE_SANDBOX"
@@ -36,39 +37,12 @@ START_TIMEOUT_S = 300.0
 UNSUPPORTED = "this machine cannot run the test"
 
 
-def add_image_arguments(parser):
-    """Adds the options that select the container image to test."""
-    parser.add_argument(
-        "--bin-dir", type=pathlib.Path, default=ROOT / "target/release", help="package the binaries in this directory"
-    )
-    parser.add_argument("--image", type=pathlib.Path, help="use this image from scripts/package instead")
+def run_in_sandbox(install_tools, image, tmp_path, *args):
+    """Runs Python with `args` in a sandbox. That program must first create a `Sandbox`.
 
-
-def run_in_sandbox(name, args, install_tools, scenario):
-    """Runs `scenario(sandbox)` in a sandbox, and prints PASS or FAIL.
-
-    `args` holds the options of `add_image_arguments`. `install_tools` runs first, while the network is available. It
-    returns a directory of programs for PATH, and a directory whose files are added to /usr.
+    `install_tools` runs first, while the network is available. It returns a directory of programs for PATH, and a
+    directory whose files are added to /usr. After a failure, the logs are in `tmp_path`.
     """
-    if SCRATCH_VAR in os.environ:
-        scratch = pathlib.Path(os.environ[SCRATCH_VAR])
-        try:
-            scenario(Sandbox(scratch))
-        except Failed as error:
-            (scratch / "failure").write_text(str(error))
-            sys.exit(1)
-    else:
-        run_test(name, lambda: supervise(args, install_tools))
-
-
-def supervise(args, install_tools):
-    """Prepares the sandbox, runs this program in it, and cleans up."""
-    check(os.geteuid() == 0, f"{UNSUPPORTED}: namespaces and cgroups require root")
-    probe = subprocess.run([*UNSHARE, "--cgroup", "true"], capture_output=True, text=True)
-    check(probe.returncode == 0, f"{UNSUPPORTED}: {probe.stderr.strip()}")
-    # Exit through an exception, so that the cgroups are removed.
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, lambda *_: sys.exit("terminated"))
     with contextlib.ExitStack() as cleanup:
         cgroups = [cleanup.enter_context(temporary_cgroup(parent)) for parent in find_parent_cgroups()]
         programs, usr = install_tools()
@@ -79,10 +53,10 @@ def supervise(args, install_tools):
             (scratch / name).mkdir()
         (scratch / "programs").symlink_to(programs)
         (scratch / "usr").symlink_to(usr)
-        (scratch / "image.tar").symlink_to((args.image or build_image(args.bin_dir, scratch)).resolve())
+        (scratch / "image.tar").symlink_to(image)
         # The shell is the namespace's init process, and reaps the orphans of the container runtime.
         process = subprocess.Popen(
-            [*UNSHARE, "sh", "-c", '"$@"; exit', "sh", sys.executable, "-B", *sys.argv],
+            [*UNSHARE, "sh", "-c", '"$@"; exit', "sh", sys.executable, "-B", "-u", *args],
             env={**os.environ, SCRATCH_VAR: str(scratch)},
             preexec_fn=lambda: enter_cgroups(cgroups),
         )
@@ -92,22 +66,9 @@ def supervise(args, install_tools):
             process.kill()
             process.wait()
             wait_for(lambda: all(map(is_empty, cgroups)), "the sandbox's processes to exit", START_TIMEOUT_S)
-        if process.returncode != 0 and "KEEP" in os.environ:
-            logs = tempfile.mkdtemp(prefix="quorlite-sandbox-")
-            shutil.copytree(scratch / "log", logs, symlinks=True, dirs_exist_ok=True)
-            print(f"the logs are in {logs}")
-        failure = scratch / "failure"
-        check(
-            process.returncode == 0,
-            failure.read_text() if failure.exists() else f"the test exited with {process.returncode}",
-        )
-
-
-def build_image(bin_dir, scratch):
-    """Packages the binaries in `bin_dir`, and returns the path of the container image."""
-    output(ROOT / "scripts/package", "--bin-dir", bin_dir.resolve(), "--out", scratch / "packages")
-    (image,) = (scratch / "packages").glob("*-image-*")
-    return image
+        if process.returncode != 0:
+            shutil.copytree(scratch / "log", tmp_path / "log", symlinks=True)
+            pytest.fail(f"the sandbox exited with {process.returncode}; its logs are in {tmp_path}/log", pytrace=False)
 
 
 def is_cgroup_v2():
@@ -134,7 +95,7 @@ def find_parent_cgroups():
     for candidate in (path, *path.parents):
         if CONTROLLERS <= set((CGROUP_ROOT / candidate / "cgroup.subtree_control").read_text().split()):
             return [CGROUP_ROOT / candidate]
-    raise Failed(f"{UNSUPPORTED}: no cgroup delegates all of the controllers {', '.join(sorted(CONTROLLERS))}")
+    raise pytest.skip.Exception(f"no cgroup delegates all of the controllers {', '.join(sorted(CONTROLLERS))}")
 
 
 @contextlib.contextmanager
@@ -144,7 +105,7 @@ def temporary_cgroup(parent):
     try:
         cgroup.mkdir()
     except OSError as error:
-        raise Failed(f"{UNSUPPORTED}: could not create a cgroup: {error}") from None
+        pytest.skip(f"requires a cgroup: {error}")
     try:
         # With cgroup v1, a new cpuset has no CPUs.
         for name in ("cpuset.cpus", "cpuset.mems"):
@@ -179,9 +140,9 @@ def is_empty(cgroup):
 class Sandbox:
     """The inside of the sandbox. Creating it isolates the file system and sets up the network."""
 
-    def __init__(self, scratch):
+    def __init__(self):
         # A writable directory that is removed afterward.
-        self.scratch = scratch
+        self.scratch = scratch = pathlib.Path(os.environ[SCRATCH_VAR])
         self.image = scratch / "image.tar"
         self.daemons = {}
         try:
@@ -286,4 +247,4 @@ class Sandbox:
                     raise Failed(f"{UNSUPPORTED}: {name} exited with {process.returncode}: {log[-1000:]}")
             return subprocess.run(args, capture_output=True).returncode == 0
 
-        wait_for(has_succeeded, f"`{' '.join(args)}` to succeed; KEEP=1 keeps the logs", START_TIMEOUT_S, poll_s=1.0)
+        wait_for(has_succeeded, f"`{' '.join(args)}` to succeed", START_TIMEOUT_S, poll_s=1.0)

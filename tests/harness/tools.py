@@ -102,17 +102,6 @@ def install_rust_target(target):
     output("rustup", "target", "add", target)
 
 
-def with_packages(*packages):
-    """Re-executes this program in a virtual environment that has `packages`. Returns only in the new process."""
-    python = TOOLS / "python" / "bin" / "python3"
-    if sys.executable == str(python):
-        return
-    if not python.exists():
-        subprocess.run([sys.executable, "-m", "venv", TOOLS / "python"], check=True)
-    subprocess.run([python, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", *packages], check=True)
-    os.execv(python, [str(python), *sys.argv])
-
-
 def install_python_group(name):
     """Installs a dependency group of tests/pyproject.toml into target/tools, and returns the directory of its programs."""
     environment = TOOLS / f"python-{name}"
@@ -136,6 +125,7 @@ def helm():
     """Returns the path of Helm, and builds it from its Go module if it is not installed."""
     found = shutil.which("helm") or TOOLS / "helm"
     if not os.path.exists(found):
+        install_debian_packages({"go": "golang-go"})
         subprocess.run(["go", "install", HELM], check=True, env={**os.environ, "GOBIN": str(TOOLS)})
     return found
 

@@ -1,0 +1,148 @@
+"""Tests the web console in a browser, against a three-node cluster and a single node with authentication and HTTPS.
+Also tests EventSource through `quorlite proxy`, against a second three-node cluster with authentication.
+
+The console's tests/browser.js drives Debian's Chromium, and stops or restarts nodes by printing `kill n1` or `start n1`.
+CONSOLE_TESTS=TEXT runs only its tests whose names contain TEXT. SCREENSHOT_MINUTES=N also regenerates the images in
+docs/console after N minutes of traffic (the charts show the last 15 minutes).
+"""
+
+import contextlib
+import filecmp
+import json
+import os
+import subprocess
+
+import pytest
+
+from harness.cluster import ROOT, die_with_parent, free_ports
+from harness.tools import install_debian_packages
+
+CONSOLE = ROOT / "crates/http-api/console"
+TIMEOUT_S = 600
+
+
+def run_tool(*args):
+    result = subprocess.run(
+        args, cwd=CONSOLE, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=TIMEOUT_S
+    )
+    assert result.returncode == 0, f"{' '.join(args)}: {(result.stdout + result.stderr)[-3000:]}"
+
+
+def list_files(directory):
+    return sorted(path.relative_to(directory) for path in directory.rglob("*") if path.is_file())
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _install_packages():
+    install_debian_packages({"npm": "npm"})
+    run_tool("npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts")
+
+
+@pytest.fixture
+def chromium():
+    install_debian_packages({"chromium": "chromium"})
+
+
+@pytest.mark.quick
+def test_types():
+    run_tool("npx", "tsc", "--noEmit")
+
+
+@pytest.mark.quick
+def test_units():
+    run_tool("node", "tests/unit.js")
+
+
+@pytest.mark.quick
+@pytest.mark.api
+def test_committed_bundle_matches_the_source(tmp_path):
+    run_tool("node", "build.js", str(tmp_path))
+    names, hint = list_files(tmp_path), f"run `npm run build` in {CONSOLE}"
+    assert list_files(CONSOLE / "dist") == names, hint
+    _, different, errors = filecmp.cmpfiles(tmp_path, CONSOLE / "dist", names, shallow=False)
+    assert different + errors == [], hint
+
+
+def enable_log_archive(cluster):
+    """Enables log archiving to a local directory, for the point-in-time recovery tests."""
+    config = cluster.directory / "backup.json"
+    config.write_text(
+        json.dumps(
+            {
+                "type": "file",
+                "interval": "1h",
+                "continuous": True,
+                "delay": "50ms",
+                "sub": {"dir": str(cluster.directory / "bucket"), "name": "main.sqlite"},
+            }
+        )
+    )
+    for node in cluster.nodes:
+        node.flags += ["-auto-backup", config]
+
+
+@contextlib.contextmanager
+def run_proxy(cluster):
+    """Runs `quorlite proxy` without credentials of its own, starting on the leader. Yields the proxy's URL."""
+    [port] = free_ports(1)
+    hosts = ",".join(f"127.0.0.1:{node.http_port}" for node in [cluster.leader(), *cluster.followers()])
+    args = [cluster.binary.with_name("quorlite"), "proxy", "-l", f"127.0.0.1:{port}", "-H", hosts]
+    with subprocess.Popen(
+        args, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, preexec_fn=die_with_parent
+    ) as proxy:
+        try:
+            assert any("listening on" in line for line in proxy.stderr), "the proxy did not start"
+            yield f"http://127.0.0.1:{port}"
+        finally:
+            proxy.kill()
+
+
+def run_browser_tests(cluster, secured, proxied, proxy_url):
+    """Runs browser.js to completion, and kills or starts nodes when it requests that."""
+    nodes = {node.name: node for node in cluster.nodes}
+    urls = ",".join(f"{name}=http://127.0.0.1:{node.http_port}" for name, node in nodes.items())
+    secured_node = secured.nodes[0]
+    env = {
+        **os.environ,
+        "QUORLITE_NODES": urls,
+        "QUORLITE_SECURED": f"https://localhost:{secured_node.http_port}",
+        "QUORLITE_USER": ":".join(secured_node.user),
+        "QUORLITE_USERS": str(secured.directory / "users.json"),
+        "NODE_EXTRA_CA_CERTS": str(secured_node.ca),
+        "QUORLITE_PROXY": proxy_url,
+    }
+    browser = subprocess.Popen(
+        ["node", "tests/browser.js", os.environ.get("CONSOLE_TESTS", "")],
+        cwd=CONSOLE,
+        env=env,
+        text=True,
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+    )
+    try:
+        for line in browser.stdout:
+            verb, _, name = line.strip().partition(" ")
+            if verb == "kill":
+                (proxied.leader() if name == "proxied-leader" else nodes[name]).kill()
+            elif verb == "start":
+                nodes[name].start().wait_ready()
+            else:
+                print(line, end="")
+                continue
+            browser.stdin.write("done\n")
+            browser.stdin.flush()
+        assert browser.wait() == 0, "the browser tests failed"
+    finally:
+        browser.kill()
+
+
+@pytest.mark.api
+@pytest.mark.usefixtures("chromium")
+@pytest.mark.timeout(TIMEOUT_S + 60 * int(os.environ.get("SCREENSHOT_MINUTES") or 0), func_only=True)
+def test_in_browser(make_cluster):
+    cluster, secured, proxied = make_cluster(), make_cluster(1), make_cluster()
+    secured.use_tls_and_users()
+    enable_log_archive(cluster)
+    proxied.use_users()
+    with run_proxy(proxied.start()) as proxy_url:
+        run_browser_tests(cluster.start(), secured.start(), proxied, proxy_url)

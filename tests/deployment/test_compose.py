@@ -1,0 +1,138 @@
+"""Tests the container image and the Compose files in deploy/ on a real Docker engine.
+
+A node's data must survive recreating its container. A cluster must survive the loss of a node, and stop within Docker's
+default timeout.
+
+Requires root, micromamba and Debian's package repository. harness/sandbox.py isolates Docker from this machine.
+"""
+
+import os
+import pathlib
+import shutil
+import time
+
+import pytest
+
+from harness import tools
+from harness.cluster import ROOT, output
+from harness.sandbox import Sandbox, run_in_sandbox
+
+pytestmark = pytest.mark.containers
+
+
+DEBIAN_PACKAGES = ("docker.io", "iptables", "iproute2", "curl")
+FIRST_ROW = """quorlite -e "CREATE TABLE pet(nick TEXT)" -e "INSERT INTO pet VALUES('Momo')" """
+# The smallest Compose file that works for rqlite: no volume and no stable host name.
+MINIMAL_COMPOSE = 'services: {quorlite: {image: "quorlite:latest", ports: ["127.0.0.1:4001:4001"]}}'
+# The HTTP ports in deploy/compose-cluster.yaml.
+CLUSTER_PORTS = (4001, 4011, 4021)
+DOCKER_STOP_TIMEOUT_S = 10
+
+
+def install_tools():
+    return tools.install_conda_packages("docker", ["docker-compose"]), tools.unpack_debian_packages(
+        "docker", DEBIAN_PACKAGES
+    )
+
+
+def start_docker(sandbox):
+    """Starts the engine and loads the sandbox's image."""
+    # Debian creates this link only when the package is installed.
+    os.mkdir("/run/bin")
+    os.symlink("/usr/sbin/iptables-nft", "/run/bin/iptables")
+    os.environ["PATH"] = f"/run/bin:{os.environ['PATH']}"
+    plugins = pathlib.Path.home() / ".docker/cli-plugins"
+    plugins.mkdir(parents=True)
+    (plugins / "docker-compose").symlink_to(shutil.which("docker-compose"))
+    # Ignore the configuration of an engine that is installed on this machine.
+    shutil.rmtree("/etc/docker", ignore_errors=True)
+    sandbox.start_daemon("dockerd", "--exec-opt=native.cgroupdriver=cgroupfs", "--oom-score-adjust=0")
+    sandbox.wait_for_command("docker", "info")
+    output("docker", "load", "--quiet", "--input", sandbox.image)
+
+
+class Project:
+    """The containers of a Compose file."""
+
+    def __init__(self, file):
+        self.file = file
+
+    def run(self, *args):
+        return output("docker", "compose", "--file", self.file, *args)
+
+    def run_script(self, service, script):
+        """Runs a script in a container. Fails on a nonzero exit code."""
+        self.run("exec", "-T", service, "sh", "-ec", script)
+
+    def __enter__(self):
+        self.run("up", "--detach")
+        return self
+
+    def __exit__(self, *_):
+        self.run("down", "--volumes")
+
+
+def fetch(url):
+    """Repeats a request until it succeeds, and returns the response body."""
+    return output(
+        "curl", "--silent", "--show-error", "--fail", "--retry", "60", "--retry-delay", "1", "--retry-all-errors", url
+    )
+
+
+def check_row(port):
+    """Fails unless the node on `port` becomes ready and has the test row."""
+    fetch(f"localhost:{port}/readyz?sync")
+    counted = fetch(f"localhost:{port}/db/query?level=none&q=SELECT+count(*)+FROM+pet")
+    assert '"values":[[1]]' in counted, f"port {port} returned {counted}"
+
+
+def check_single_node(file):
+    with Project(file) as project:
+        fetch("localhost:4001/readyz")
+        project.run_script("quorlite", FIRST_ROW)
+        project.run_script("quorlite", 'healthcheck; test "$(id -u)" = 1000')
+        project.run("up", "--detach", "--force-recreate")
+        check_row(4001)
+    print(f"{file.name}: the data survived a new container")
+
+
+def check_cluster(file):
+    with Project(file) as project:
+        for port in CLUSTER_PORTS:
+            fetch(f"localhost:{port}/readyz")
+        project.run_script("n1", FIRST_ROW.replace("quorlite", "rqlite", 1))
+        project.run("kill", "n1")
+        for port in CLUSTER_PORTS[1:]:
+            check_row(port)
+        project.run("start", "n1")
+        check_row(CLUSTER_PORTS[0])
+
+        began = time.monotonic()
+        project.run("stop", "--timeout", DOCKER_STOP_TIMEOUT_S)
+        seconds = time.monotonic() - began
+        codes = output(
+            "docker", "inspect", "--format={{.State.ExitCode}}", *project.run("ps", "--all", "--quiet").split()
+        ).split()
+        assert codes == ["0"] * len(CLUSTER_PORTS), f"the nodes exited with {codes} after {seconds:.1f} s"
+        project.run("start")
+        for port in CLUSTER_PORTS:
+            check_row(port)
+    print(f"{file.name}: the cluster survived the loss of a node, and stopped in {seconds:.1f} s")
+
+
+def check_deployments(sandbox):
+    start_docker(sandbox)
+    minimal = sandbox.scratch / "minimal.yaml"
+    minimal.write_text(MINIMAL_COMPOSE)
+    check_single_node(ROOT / "deploy/compose.yaml")
+    check_single_node(minimal)
+    check_cluster(ROOT / "deploy/compose-cluster.yaml")
+
+
+@pytest.mark.usefixtures("namespaces")
+def test_compose_files(image, tmp_path):
+    run_in_sandbox(install_tools, image, tmp_path, __file__)
+
+
+if __name__ == "__main__":
+    check_deployments(Sandbox())

@@ -1,0 +1,293 @@
+"""Runs three nodes for 25 minutes, to find lost writes and resources that grow while the database does not.
+
+Clients on every node send single writes, both kinds of transaction, and reads. The writes have BLOB parameters, and
+the followers forward the reads, so small values arrive in large network buffers. Meanwhile the leader takes encrypted
+backups and archives its log, and the test repeats a cycle: verify the replicas, download a backup, and restart a node
+with SIGTERM or SIGKILL. The first node is never restarted, because a restart would hide a leak.
+
+Fails if an acknowledged write is lost or applied twice, a node exits or is quarantined, or the log archive does not
+restore the final state. Prints each node's memory, file descriptors and disk usage for each quarter of the run, and the
+warnings and errors in the logs. These are for a person to judge, and have no limits.
+"""
+
+import collections
+import contextlib
+import http.client
+import itertools
+import os
+import random
+import re
+import sqlite3
+import threading
+import time
+
+import pytest
+
+from harness.cluster import Cluster, output, wait_for
+from harness.operations import (
+    TIMEOUT_S,
+    Session,
+    check_not_quarantined,
+    make_leader,
+    verify,
+    wait_until_archived,
+    write_backup_config,
+)
+
+pytestmark = pytest.mark.soak
+
+
+ACCOUNTS = 20_000
+NOTES = 5_000
+READ_PARAMETER_BYTES_MAX = 30_000
+SAMPLE_INTERVAL_S = 2.0
+# Each client pauses between operations, so that the test can run in the background.
+PAUSE_S = 0.05
+SCHEMA = [
+    "CREATE TABLE account(id INTEGER PRIMARY KEY, balance INTEGER NOT NULL, details BLOB NOT NULL)",
+    "CREATE INDEX account_balance ON account(balance)",
+    f"WITH c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c LIMIT {ACCOUNTS}) INSERT INTO account SELECT x, 0, randomblob(900) FROM c",
+    "CREATE TABLE counter(client TEXT PRIMARY KEY, value INTEGER NOT NULL, token BLOB)",
+    # Each increment adds a note and deletes the oldest, so pages are freed and reused.
+    "CREATE TABLE note(id INTEGER PRIMARY KEY, data BLOB NOT NULL)",
+    f"WITH c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c LIMIT {NOTES}) INSERT INTO note SELECT x, randomblob(500) FROM c",
+    """CREATE TRIGGER rotate AFTER UPDATE ON counter BEGIN
+         INSERT INTO note(data) VALUES(randomblob(500));
+         DELETE FROM note WHERE id = (SELECT min(id) FROM note);
+       END""",
+]
+INCREMENT = "UPDATE counter SET value = value + 1, token = ? WHERE client = ? RETURNING value"
+TOTALS = "SELECT (SELECT sum(balance) FROM account), (SELECT count(*) FROM note)"
+
+
+class Client(threading.Thread):
+    """Repeats one kind of operation on one node, and counts the outcomes."""
+
+    def __init__(self, node, kind, stop):
+        super().__init__(name=f"{node.name}-{kind}", daemon=True)
+        self.session = Session(node)
+        self.stop = stop
+        self.completed = 0
+        self.failed = 0
+        self.violation = None
+
+    def run(self):
+        while not self.stop.wait(PAUSE_S):
+            try:
+                self.run_operation()
+                self.completed += 1
+            except (OSError, http.client.HTTPException):
+                self.failed += 1
+                self.session.reset()
+            except AssertionError as violation:
+                self.violation = violation
+                return
+
+
+class Reader(Client):
+    """Checks that no read sees part of a transaction."""
+
+    def run_operation(self):
+        if self.completed % 20:
+            # The default level is `weak`, so a follower forwards this read and its long parameter to the leader.
+            padding = "x" * random.randint(0, READ_PARAMETER_BYTES_MAX)
+            self.session.send(["SELECT *, length(?) FROM account WHERE id = ?", padding, random.randint(1, ACCOUNTS)])
+        else:
+            check_totals(self.name, self.session.send(TOTALS)["values"])
+
+
+class Writer(Client):
+    """Increments its own counter in every write, so each acknowledged value proves that the earlier writes exist."""
+
+    def __init__(self, node, kind, stop):
+        super().__init__(node, kind, stop)
+        self.kind = kind
+        self.value = 0
+        # The writes that were sent since `value` was acknowledged. Each may have been applied once.
+        self.unresolved = 0
+
+    def run_operation(self):
+        if self.kind == "autocommit":
+            self.unresolved += 1
+            value = self.increment()
+        else:
+            self.session.send(f"BEGIN {self.kind}")
+            for amount in (-7, 7):
+                self.session.send(
+                    [
+                        "UPDATE account SET balance = balance + ?, details = randomblob(900) WHERE id = ?",
+                        amount,
+                        random.randint(1, ACCOUNTS),
+                    ]
+                )
+            value = self.increment()
+            self.unresolved += 1
+            self.session.send("COMMIT")
+        self.check_value(value, self.value + 1)
+        self.value = value
+        self.unresolved = 0
+
+    def increment(self):
+        return self.session.send([INCREMENT, list(os.urandom(16)), self.name])["values"][0][0]
+
+    def check_value(self, value, lowest):
+        highest = self.value + self.unresolved
+        assert lowest <= value <= highest, f"the counter of {self.name} is {value}, not {lowest} to {highest}"
+
+
+def check_totals(source, rows):
+    assert [list(row) for row in rows] == [[0, NOTES]], f"{source}: the total balance and note count are {rows}"
+
+
+def check_counters(node, writers):
+    values = dict(node.query("SELECT client, value FROM counter"))
+    for writer in writers:
+        writer.check_value(values[writer.name], writer.value)
+    check_totals(node.name, node.query(TOTALS))
+
+
+def check_backup(cluster, writers):
+    """Downloads a backup, which must be intact and contain every write that was acknowledged before the request."""
+    acknowledged = {writer.name: writer.value for writer in writers}
+    response = cluster.leader().request("GET", "/db/backup", timeout_s=TIMEOUT_S)
+    assert response.status == 200, f"backup: {response.status} {response.body[:200]!r}"
+    path = cluster.directory / "downloaded.sqlite"
+    path.write_bytes(response.body)
+    with contextlib.closing(sqlite3.connect(path)) as backup:
+        assert backup.execute("PRAGMA integrity_check").fetchall() == [("ok",)], "the backup is corrupt"
+        check_totals("the backup", backup.execute(TOTALS).fetchall())
+        for name, value in backup.execute("SELECT client, value FROM counter"):
+            assert value >= acknowledged[name], f"the backup is missing writes of {name}"
+
+
+def disk_usage(directory):
+    """Returns the bytes that the files in `directory` occupy."""
+    total = 0
+    for path in directory.rglob("*"):
+        with contextlib.suppress(FileNotFoundError):
+            total += path.lstat().st_blocks * 512
+    return total
+
+
+class Quarter:
+    """Samples of each node's resource usage."""
+
+    def __init__(self):
+        self.samples = collections.defaultdict(lambda: collections.defaultdict(list))
+
+    def sample(self, node):
+        assert node.is_running(), f"{node.name} exited with {node.process.poll()}: {node.log_tail()}"
+        samples = self.samples[node.name]
+        samples["memory MB"].append(node.resident_kib() * 1024 // 10**6)
+        samples["descriptors"].append(len(os.listdir(f"/proc/{node.process.pid}/fd")))
+        with contextlib.suppress(FileNotFoundError):
+            samples["disk MB"].append(disk_usage(node.data) // 10**6)
+
+    def print(self):
+        for name, samples in self.samples.items():
+            cells = [
+                f"{what} {sorted(values)[len(values) // 2]} (peak {max(values)})" for what, values in samples.items()
+            ]
+            print(f"  {name}: median {', '.join(cells)}")
+
+
+def restart(cluster, cycle):
+    """Restarts the second or third node, as the leader or as a follower, with SIGTERM or SIGKILL."""
+    node = cluster.nodes[1 + cycle % 2]
+    leader = node if cycle % 3 else cluster.nodes[0]
+    make_leader(cluster, leader)
+    check_not_quarantined(node)
+    if cycle % 4 < 2:
+        code = node.terminate()
+        assert code == 0, f"{node.name} exited with {code} on SIGTERM: {node.log_tail()}"
+    else:
+        node.kill()
+    cluster.leader(TIMEOUT_S)
+    node.start().wait_ready(TIMEOUT_S)
+
+
+def check_progress(clients):
+    """Fails if a client has found a violation, or cannot complete another operation."""
+    for client, completed in [(client, client.completed) for client in clients]:
+        wait_for(lambda: client.violation or client.completed > completed, f"progress of {client.name}", TIMEOUT_S)
+        if client.violation:
+            raise client.violation
+
+
+def print_log_summary(nodes):
+    """Prints how often each warning and error was logged, without its fields."""
+    events = collections.Counter()
+    for node in nodes:
+        lines = node.log.read_text(errors="replace")
+        events.update(re.findall(r"\b((?:WARN|ERROR) .*?)(?: [\w.]+=.*)?$", lines, re.MULTILINE))
+    for event, count in events.most_common():
+        print(f"{count:6}  {event}")
+
+
+def check_restore(cluster, config, writers):
+    wait_until_archived(cluster)
+    with Cluster(1, cluster.binary) as restored:
+        (node,) = restored.nodes
+        output(cluster.binary, "restore", "--from", config, node.data)
+        restored.start(TIMEOUT_S)
+        assert node.content_hash()[1] == cluster.leader().content_hash()[1], "the restore has another content hash"
+        check_counters(node, writers)
+
+
+def test_soak(make_cluster, quorlited, scale, request):
+    duration_s = scale(25 * 60, short=10)
+    cycles_per_quarter = scale(6, short=1)
+    cluster = make_cluster()
+    key = cluster.directory / "backup.key"
+    storage = cluster.directory / "storage"
+    output(quorlited, "backup", "key", key)
+    config = write_backup_config(cluster.directory / "backup.json", storage, key, interval="2m", keep_last=2)
+    for node in cluster.nodes:
+        node.flags += ["-auto-backup", config]
+    cluster.start(TIMEOUT_S)
+
+    stop = threading.Event()
+    request.addfinalizer(stop.set)
+    kinds = ("autocommit", "IMMEDIATE", "CONCURRENT")
+    writers = [Writer(node, kind, stop) for node in cluster.nodes for kind in kinds]
+    clients = writers + [Reader(node, "reads", stop) for node in cluster.nodes]
+    cluster.leader().execute(*SCHEMA, *(["INSERT INTO counter VALUES(?, 0, NULL)", writer.name] for writer in writers))
+    cluster.wait_converged()
+    for client in clients:
+        client.start()
+
+    began = time.monotonic()
+    cycles = itertools.count(1)
+    for number in range(1, 5):
+        quarter = Quarter()
+        for cycle in itertools.islice(cycles, cycles_per_quarter):
+            verify(cluster)
+            check_backup(cluster, writers)
+            restart(cluster, cycle)
+            check_progress(clients)
+            cycle_end = began + duration_s * cycle / (4 * cycles_per_quarter)
+            while True:
+                for node in cluster.nodes:
+                    quarter.sample(node)
+                if time.monotonic() >= cycle_end:
+                    break
+                time.sleep(SAMPLE_INTERVAL_S)
+        print(
+            f"quarter {number}: {sum(writer.completed for writer in writers)} writes so far, "
+            f"backup storage {disk_usage(storage) // 10**6} MB"
+        )
+        quarter.print()
+
+    check_progress(clients)
+    stop.set()
+    for client in clients:
+        client.join()
+        if client.violation:
+            raise client.violation
+        print(f"{client.name}: {client.completed} completed, {client.failed} failed")
+    print_log_summary(cluster.nodes)
+    print(cluster.check_equal())
+    for node in cluster.nodes:
+        check_counters(node, writers)
+        check_not_quarantined(node)
+    check_restore(cluster, config, writers)
