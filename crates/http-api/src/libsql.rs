@@ -70,7 +70,7 @@ pub const ROUTES: &[ApiRoute] = &[
     json_route("/v3/cursor", Exactly, POST, Permission::Query, body_route!(handle_cursor)),
     json_route("/v1/execute", Exactly, POST, Permission::Query, body_route!(legacy::handle_execute)),
     json_route("/v1/batch", Exactly, POST, Permission::Query, body_route!(legacy::handle_batch)),
-    plain_route("/version", Exactly, GET, Permission::Public, Always(|_| Box::pin(async { Ok(legacy::version_response()) }))),
+    plain_route("/version", Exactly, GET, Permission::Public, Always(|request| Box::pin(async { Ok(legacy::version_response(request)) }))),
     plain_route("/v2", Exactly, GET, Permission::Public, Always(|_| Box::pin(async { Ok(version_probe_response("2")) }))),
     plain_route("/v3", Exactly, GET, Permission::Public, Always(|_| Box::pin(async { Ok(version_probe_response("3")) }))),
     plain_route("/health", Exactly, GET, Permission::Public, Always(|_| Box::pin(async { Ok(ApiResponse::empty(StatusCode::OK)) }))),

@@ -1503,15 +1503,22 @@ paths:
       tags: [libsql]
       summary: Show the server name and version
       operationId: version
-      responses: &version
-        "200": { $ref: "#/components/responses/Text" }
+      responses:
+        "200":
+          description: The server name and version.
+          headers:
+            X-Quorlite-Cluster-Id: { description: "The cluster ID, unless the node is starting or has not joined a cluster.", schema: { type: string } }
+          content:
+            text/plain: { schema: { type: string } }
         "405": { $ref: "#/components/responses/NotAllowed" }
   /v2:
     get:
       tags: [libsql]
       summary: Check whether Hrana version 2 is supported
       operationId: speaksV2
-      responses: *version
+      responses: &version
+        "200": { $ref: "#/components/responses/Text" }
+        "405": { $ref: "#/components/responses/NotAllowed" }
   /v3:
     get:
       tags: [libsql]

@@ -301,8 +301,8 @@ const CORS_REQUEST_HEADERS: &str = "Content-Type, Authorization, Idempotency-Key
      X-Quorlite-Key-Since, X-Quorlite-Proxy-Key, X-Quorlite-Session, X-Quorlite-Transaction";
 
 /// The response headers that scripts from an allowed origin may read.
-const CORS_RESPONSE_HEADERS: &str = "X-Quorlite-Durable, X-Quorlite-Index, X-Quorlite-Key-Since, X-Quorlite-Leader, X-Quorlite-Next, \
-     X-Quorlite-Session, X-Quorlite-Transaction, X-RQLITE-VERSION";
+const CORS_RESPONSE_HEADERS: &str = "X-Quorlite-Cluster-Id, X-Quorlite-Durable, X-Quorlite-Index, X-Quorlite-Key-Since, X-Quorlite-Leader, \
+     X-Quorlite-Next, X-Quorlite-Session, X-Quorlite-Transaction, X-RQLITE-VERSION";
 
 /// Handles one request. The future is boxed because the compiler cannot otherwise prove that it is `Send`.
 fn handle_request(

@@ -9,6 +9,7 @@
 
 use base64::Engine;
 use hyper::StatusCode;
+use hyper::header::{HeaderMap, HeaderValue};
 use memory::OutputBuffer;
 use protocol::request::Value;
 use serde::Deserialize;
@@ -47,8 +48,19 @@ enum PlainStatement {
 }
 
 /// Returns the server's name and version, which DBeaver displays.
-pub fn version_response() -> ApiResponse {
-    ApiResponse::text(StatusCode::OK, format!("Quorlite {VERSION}"))
+///
+/// A header contains the cluster ID, once the node has one. It needs no authentication, because a client checks it
+/// before it sends credentials to a discovered address.
+pub fn version_response(request: &ApiRequest) -> ApiResponse {
+    let backend = request.state.startup.backend();
+    let cluster_id = backend.map_or(0, |backend| backend.service.node().membership().cluster_id());
+    let mut headers = HeaderMap::new();
+    if cluster_id != 0 {
+        let value =
+            HeaderValue::try_from(format!("{cluster_id:016x}")).expect("hexadecimal digits are valid in a header");
+        headers.insert("x-quorlite-cluster-id", value);
+    }
+    ApiResponse::text(StatusCode::OK, format!("Quorlite {VERSION}")).with_headers(headers)
 }
 
 /// Handles `POST /`: runs the statements atomically and responds with plain JSON values.
