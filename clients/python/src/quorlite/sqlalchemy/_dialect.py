@@ -1,4 +1,4 @@
-"""The blocking dialects, `quorlite://` and `sqlite+quorlite://`.
+"""The dialects `quorlite://` and `sqlite+quorlite://`, and their variants for `create_async_engine`.
 
 The driver runs with `autocommit=False`. The isolation level selects what begins a transaction:
 
@@ -22,11 +22,12 @@ from typing import Any, cast
 from urllib.parse import urlencode
 
 from sqlalchemy import URL, Connection, exc, pool
-from sqlalchemy.dialects.sqlite.base import SQLiteCompiler, SQLiteDialect
+from sqlalchemy.dialects.sqlite.base import SQLiteCompiler, SQLiteDialect, SQLiteExecutionContext
 
 import quorlite
 from quorlite._page import Page, find_no_page
 from quorlite._settings import make_base_url
+from quorlite.sqlalchemy._async_adapter import AdaptedModule
 
 
 class QuorliteCompiler(SQLiteCompiler):
@@ -54,8 +55,6 @@ class QuorliteDialect(SQLiteDialect):
 
     @classmethod
     def get_async_dialect_cls(cls, url: URL) -> type[QuorliteDialect]:
-        from quorlite.sqlalchemy._async_dialect import AsyncQuorliteDialect
-
         return AsyncQuorliteDialect
 
     def create_connect_args(self, url: URL) -> tuple[list[str], dict[str, Any]]:
@@ -142,9 +141,43 @@ class SqliteSchemeDialect(QuorliteDialect):
 
     @classmethod
     def get_async_dialect_cls(cls, url: URL) -> type[QuorliteDialect]:
-        from quorlite.sqlalchemy._async_dialect import AsyncSqliteSchemeDialect
-
         return AsyncSqliteSchemeDialect
 
     def create_connect_args(self, url: URL) -> tuple[list[str], dict[str, Any]]:
         return super().create_connect_args(url.set(query={"foreign_keys": "false", **url.query}))
+
+
+class _AsyncExecutionContext(SQLiteExecutionContext):
+    def create_server_side_cursor(self) -> Any:
+        return self._dbapi_connection.cursor(server_side=True)
+
+
+class AsyncQuorliteDialect(QuorliteDialect):
+    """`QuorliteDialect` on `quorlite.aio`."""
+
+    driver = "aio"
+    is_async = True
+    has_terminate = True
+    supports_statement_cache = True
+    supports_server_side_cursors = True
+    execution_ctx_cls = _AsyncExecutionContext
+
+    @classmethod
+    def import_dbapi(cls) -> Any:
+        return AdaptedModule()
+
+    @classmethod
+    def get_pool_class(cls, url: URL) -> type[pool.Pool]:
+        return pool.AsyncAdaptedQueuePool
+
+    def get_driver_connection(self, connection: Any) -> Any:
+        return connection._connection
+
+    def do_terminate(self, dbapi_connection: Any) -> None:
+        dbapi_connection.driver_connection.terminate()
+
+
+class AsyncSqliteSchemeDialect(AsyncQuorliteDialect, SqliteSchemeDialect):
+    """`SqliteSchemeDialect` on `quorlite.aio`."""
+
+    supports_statement_cache = True

@@ -1,16 +1,13 @@
-"""The asyncio dialect, `quorlite+aio://`. `create_async_engine` also selects it for `quorlite://`."""
+"""Adapts `quorlite.aio` to the blocking DB-API that SQLAlchemy's asyncio dialects call."""
 
 from __future__ import annotations
 
 from typing import Any
 
-from sqlalchemy import URL, pool
 from sqlalchemy.connectors.asyncio import AsyncAdapt_dbapi_connection
-from sqlalchemy.dialects.sqlite.base import SQLiteExecutionContext
 from sqlalchemy.util import await_only
 
 import quorlite
-from quorlite.sqlalchemy._dialect import QuorliteDialect, SqliteSchemeDialect
 
 
 class _AdaptedConnection(AsyncAdapt_dbapi_connection):
@@ -49,7 +46,7 @@ class _AdaptedConnection(AsyncAdapt_dbapi_connection):
         await_only(self._connection.create_collation(*args))
 
 
-class _AdaptedModule:
+class AdaptedModule:
     """Presents `quorlite.aio` as a DB-API module."""
 
     def __getattr__(self, name: str) -> Any:
@@ -58,39 +55,3 @@ class _AdaptedModule:
     def connect(self, *args: Any, **options: Any) -> _AdaptedConnection:
         connect = options.pop("async_creator_fn", quorlite.aio.connect)
         return _AdaptedConnection(self, await_only(connect(*args, **options)))
-
-
-class _ExecutionContext(SQLiteExecutionContext):
-    def create_server_side_cursor(self) -> Any:
-        return self._dbapi_connection.cursor(server_side=True)
-
-
-class AsyncQuorliteDialect(QuorliteDialect):
-    """`QuorliteDialect` on `quorlite.aio`."""
-
-    driver = "aio"
-    is_async = True
-    has_terminate = True
-    supports_statement_cache = True
-    supports_server_side_cursors = True
-    execution_ctx_cls = _ExecutionContext
-
-    @classmethod
-    def import_dbapi(cls) -> Any:
-        return _AdaptedModule()
-
-    @classmethod
-    def get_pool_class(cls, url: URL) -> type[pool.Pool]:
-        return pool.AsyncAdaptedQueuePool
-
-    def get_driver_connection(self, connection: Any) -> Any:
-        return connection._connection
-
-    def do_terminate(self, dbapi_connection: Any) -> None:
-        dbapi_connection.driver_connection.terminate()
-
-
-class AsyncSqliteSchemeDialect(AsyncQuorliteDialect, SqliteSchemeDialect):
-    """`SqliteSchemeDialect` on `quorlite.aio`."""
-
-    supports_statement_cache = True
