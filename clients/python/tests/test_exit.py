@@ -89,6 +89,11 @@ PROGRAMS = {
     "gevent": "from gevent import monkey; monkey.patch_all(ssl=False); db = begin()",
     "multiprocessing": "import quorlite; run_child(lambda: globals().update(db=begin()))",
     "multiprocessing with a late import": "run_child(begin)",
+    "multiprocessing with an executor": """
+        from concurrent.futures import ThreadPoolExecutor
+        executor = ThreadPoolExecutor()
+        run_child(lambda: globals().update(db=executor.submit(begin).result()))
+    """,
     "inherited connection": """
         db = begin()
         db.rollback()

@@ -57,9 +57,24 @@ def _exit_child_process() -> None:
     if multiprocessing.get_start_method(allow_none=True) == "spawn":
         # This process is not forked, so it exits like any other.
         return
-    # `multiprocessing` waits for the process's threads only after the finalizers, and in the same way.
-    threading._shutdown()  # type: ignore[attr-defined]
+    if _list_other_threads():
+        # `multiprocessing` waits for the process's threads only after the finalizers. This thread cannot wait for them
+        # now, because some, such as the workers of a thread pool, end only after the main thread.
+        threading.Thread(target=_roll_back_after_other_threads, name="quorlite-exit", daemon=False).start()
+    else:
+        _roll_back_transactions()
+
+
+def _roll_back_after_other_threads() -> None:
+    while threads := _list_other_threads():
+        threads[0].join()
     _roll_back_transactions()
+
+
+def _list_other_threads() -> list[threading.Thread]:
+    """Returns the other threads that keep the process alive."""
+    others = (thread for thread in threading.enumerate() if thread is not threading.current_thread())
+    return [thread for thread in others if thread.is_alive() and not thread.daemon]
 
 
 def _call_at_child_exit(callback: Callable[[], None]) -> None:
