@@ -99,7 +99,7 @@ def test_search_sends_no_credentials_to_an_unverified_address(relayed, connect):
     with socket.create_server(("127.0.0.1", 0)) as stranger, contextlib.ExitStack() as stack:
         stranger.settimeout(30)
         urls = (follower.url, f"http://127.0.0.1:{stranger.getsockname()[1]}")
-        pool.set_members(pool.cluster_id, [{"id": url, "voter": True, "api_addr": url} for url in urls])
+        pool.set_members([{"id": url, "voter": True, "api_addr": url} for url in urls])
         db.execute("SELECT 1")
         # The second request is the health check for the first.
         for path in (b"/version", b"/readyz"):
@@ -140,9 +140,10 @@ def test_leader_with_another_scheme_or_cluster_is_not_followed(connect, relayed)
     follower, leader = relayed.followers[0], relayed.leader
     db = connect(follower.url, autocommit=True)
     pool = db._session._client.pool
-    for cluster_id, url in ((pool.cluster_id, leader.url.replace("http", "https")), ("another", leader.url)):
-        pool.set_members(cluster_id, [])
-        pool.set_members(cluster_id, [{"id": each, "voter": True, "api_addr": each} for each in (follower.url, url)])
+    for cluster_id, url in ((pool.cluster_id, leader.url.replace("http", "https")), (b"another", leader.url)):
+        pool.cluster_id = cluster_id
+        pool.set_members([])
+        pool.set_members([{"id": each, "voter": True, "api_addr": each} for each in (follower.url, url)])
         pool._leader_searched_at = -_nodes.DISCOVERY_INTERVAL_S
         check_stays(relayed, db, follower)
 

@@ -55,7 +55,6 @@ _FIRST_ATTEMPT = "X-Quorlite-Attempt: first\r\n"
 
 _PROBE_PATH = "/readyz?noleader"
 _MEMBERS_PATH = "/nodes?ver=2&nonvoters&timeout=2s"
-_CLUSTER_ID_PATH = "/status?key=store.cluster_id"
 
 _log = logging.getLogger("quorlite")
 
@@ -210,17 +209,18 @@ class FailoverClient:
         """Refreshes the discovered nodes. Keeps the known nodes after any failure, such as a missing permission."""
         node = self.pool.choose_node()
         with contextlib.suppress(AttemptError):
-            yield from self._verify(node, NODE_TIMEOUT_S)
-            cluster_id = yield from self._get_json(node, NODE_TIMEOUT_S, _CLUSTER_ID_PATH)
-            members = (yield from self._get_json(node, NODE_TIMEOUT_S, _MEMBERS_PATH)) if cluster_id else None
-            if members:
-                self.pool.set_members(cluster_id, members["nodes"])
+            if not node.is_listed:
+                yield from self._admit(node, NODE_TIMEOUT_S)
+            elif cluster_id := (yield from self._fetch_cluster_id(node, NODE_TIMEOUT_S)):
+                self.pool.cluster_id = cluster_id
+            if members := (yield from self._get_json(node, NODE_TIMEOUT_S, _MEMBERS_PATH)):
+                self.pool.set_members(members["nodes"])
 
     def check_leadership(self, node: Node) -> Operation[None]:
         """Makes the pool follow `node`, if it is the leader of the pool's cluster."""
         with contextlib.suppress(AttemptError):
             if (yield from self._get(node, NODE_TIMEOUT_S, "/version", _FIRST_ATTEMPT)).is_from_leader:
-                yield from self._verify(node, NODE_TIMEOUT_S)
+                yield from self._admit(node, NODE_TIMEOUT_S)
                 self.pool.record_role(node, is_leader=True)
 
     def check_recovery(self, listed: Node) -> Operation[None]:
@@ -268,7 +268,7 @@ class FailoverClient:
     def _attempt(self, request: Request, node: Node, timeout_s: float) -> Operation[Response]:
         """Returns a response with results. Raises `AttemptError` if there should be another attempt."""
         if not node.is_listed:
-            yield from self._verify(node, timeout_s)
+            yield from self._admit(node, timeout_s)
         if request.has_met_gateway_error:
             yield from self._probe(node, timeout_s)
         if request.may_commit and not request.may_have_run:
@@ -352,23 +352,26 @@ class FailoverClient:
         if not response.is_from_node:
             raise ConnectError(node, f"the gateway could not reach a node: {_describe(response)}")
 
-    def _verify(self, node: Node, timeout_s: float) -> Operation[None]:
+    def _admit(self, node: Node, timeout_s: float) -> Operation[None]:
         """Raises `ConnectError` unless `node` is listed, or belongs to the same cluster as the listed nodes.
 
         An advertised address such as `localhost:4001` can lead to a different cluster from the client's machine.
         """
-        if node.is_listed or node.is_verified:
+        if self.pool.is_admitted(node):
             return
         try:
-            cluster_id = yield from self._get_json(node, timeout_s, _CLUSTER_ID_PATH)
+            node.cluster_id = yield from self._fetch_cluster_id(node, timeout_s)
         except (ConnectTimeoutError, UnresponsiveError) as error:
             self.pool.skip(node)
             raise ConnectTimeoutError(node, "the discovered node did not respond") from error
         except ConnectionLostError as error:
             raise ConnectError(node, "the discovered node closed the connection") from error
-        if cluster_id != self.pool.cluster_id:
-            raise ConnectError(node, "the discovered node is starting, or belongs to another cluster")
-        node.is_verified = True
+        if not self.pool.is_admitted(node):
+            raise ConnectError(node, "the discovered node reports no cluster ID, or belongs to another cluster")
+
+    def _fetch_cluster_id(self, node: Node, timeout_s: float) -> Operation[bytes | None]:
+        response = yield from self._get(node, timeout_s, "/version")
+        return response.headers.get(b"x-quorlite-cluster-id")
 
     def _get(self, node: Node, timeout_s: float, path: str, headers: str = "") -> Operation[Response]:
         response = yield from self._http.request(node, timeout_s, path, None, headers)

@@ -23,7 +23,7 @@ HEALTH_CHECK_INTERVAL_S = 0.5
 # How often a waiting request looks at the result of the health check.
 _POLL_S = 0.1
 
-# The search for the leader and the health checks work without credentials.
+# Admission, the search for the leader and the health checks work without credentials.
 _ANONYMOUS_PATHS = ("/version", "/readyz")
 
 
@@ -284,7 +284,7 @@ def _encode_request(pool: NodePool, node: Node, path: str, body: bytes | None, h
     host = str(node.address).removesuffix(f":{HTTPS_PORT}" if settings.tls else ":80")
     head = f"{settings.prefix}{path} HTTP/1.1\r\nHost: {host}\r\n{headers}"
     # An advertised address such as localhost:4003 can lead to an unrelated server, which must not see the credentials.
-    if settings.authorization and (node.is_listed or node.is_verified or path not in _ANONYMOUS_PATHS):
+    if settings.authorization and (pool.is_admitted(node) or path not in _ANONYMOUS_PATHS):
         head += f"Authorization: {settings.authorization}\r\n"
     if body is None:
         return f"GET {head}\r\n".encode()

@@ -23,7 +23,7 @@ from quorlite._settings import Address, ClusterSettings, parse_address
 
 DISCOVERY_INTERVAL_S = 10.0
 
-# How long a discovered node is skipped if there seems to be no route to it, or if it belongs to another cluster.
+# How long a discovered node is skipped if there seems to be no route to it.
 _SKIP_S = 10.0
 
 # The time between two searches for the leader. It doubles with each search, up to the discovery interval.
@@ -48,8 +48,8 @@ class Node:
 
     address: Address
     is_listed: bool
-    # Whether a discovered node has proved, since its last failure, that it belongs to the cluster.
-    is_verified: bool = False
+    # The cluster ID that a discovered node has reported since its last failure.
+    cluster_id: bytes | None = None
     failed_at: float = -math.inf
     skipped_until: float = -math.inf
     health_check: HealthCheck | None = None
@@ -87,7 +87,8 @@ class NodePool:
         self.listed = tuple(Node(address, is_listed=True) for address in settings.addresses)
         self.current = self.local = self.listed[0]
         self.leader: Node | None = None
-        self.cluster_id: str | None = None
+        # The cluster ID that a listed node has reported.
+        self.cluster_id: bytes | None = None
         # The latest `X-Quorlite-Key-Since` that a node has sent. It can decrease, e.g. after a cluster is replaced.
         self.recent_index = 1
         self.index_received_at = -math.inf
@@ -107,6 +108,10 @@ class NodePool:
     def choose_node(self) -> Node:
         """Returns the node for new work."""
         return self.leader or self.current
+
+    def is_admitted(self, node: Node) -> bool:
+        """Returns whether `node` may receive SQL and credentials."""
+        return node.is_listed or (self.cluster_id is not None and node.cluster_id == self.cluster_id)
 
     def is_advertised_url(self, node: Node, url: str) -> bool:
         """Returns whether requests to `node` go directly to the node that advertises `url`."""
@@ -148,7 +153,7 @@ class NodePool:
     def fail_over_from(self, failed: Node, *, keeps_local_reads: bool = False) -> None:
         """Selects the node whose last failure is the oldest, unless another node has been selected already."""
         now = failed.failed_at = time.monotonic()
-        failed.is_verified = False
+        failed.cluster_id = None
         if self.leader is failed:
             self.leader = None
         nodes = (node for node in (*self.listed, *self._voters.values()) if node.skipped_until <= now)
@@ -169,7 +174,7 @@ class NodePool:
         self._next_discovery_at = time.monotonic() + DISCOVERY_INTERVAL_S
         return True
 
-    def set_members(self, cluster_id: str, members: Sequence[Mapping[str, Any]]) -> None:
+    def set_members(self, members: Sequence[Mapping[str, Any]]) -> None:
         """Replaces the discovered nodes with the voters in `members`, which is the list from `/nodes`."""
         nodes = (*self._voters.values(), *self.listed)
         known = {Address(node.address.host.lower(), node.address.port): node for node in nodes}
@@ -181,7 +186,7 @@ class NodePool:
             elif member["id"] in self._voters:
                 # An unreachable member is listed without a URL.
                 voters[member["id"]] = self._voters[member["id"]]
-        self.cluster_id, self._voters = cluster_id, voters
+        self._voters = voters
         discovered = tuple(node for node in voters.values() if not node.is_listed)
         # If no listed address belongs to a voter, the user may have chosen a gateway or a read replica on purpose.
         self._followed = self.listed + discovered if len(discovered) < len(voters) else self.listed
