@@ -63,6 +63,24 @@ def test_local_reads_stay_on_the_listed_node(relayed, connect, consistency):
     assert [request.relay for request in requests] == [follower]
 
 
+def test_read_only_transactions_and_pragmas_are_local_reads(relayed, connect):
+    follower = relayed.followers[0]
+    db = connect(follower.url, autocommit=True, consistency="none", freshness=60)
+    wait_for_leader(relayed, db)
+    with relayed.record() as requests:
+        db.executescript("PRAGMA table_info(t); BEGIN READONLY; SELECT * FROM t; COMMIT")
+    targets = {(request.relay, request.path.partition("&")[2]) for request in requests}
+    assert targets == {(follower, "level=none&freshness=60000ms&freshness_strict")}
+
+
+def test_default_level_is_sent(relayed, connect):
+    with relayed.record() as requests:
+        db = connect(relayed.leader.url, autocommit=True)
+        db.create_function("twice", 1, lambda n: 2 * n)
+        db.executescript("SELECT 1; PRAGMA table_info(t); BEGIN READONLY; COMMIT")
+    assert {request.path.partition("&")[2] for request in requests} == {"level=linearizable"}
+
+
 def test_local_reads_return_to_the_listed_node(relayed, connect):
     follower = relayed.followers[0]
     db = connect(follower.url, consistency="none")

@@ -39,7 +39,9 @@ def slow_down_expiration(monkeypatch):
 def list_min_indexes(requests):
     """Returns the `min_index` of each `READ` outside a transaction, or `None` if the read was linearizable."""
     paths = [request.path for request in requests if request.statements == [READ]]
-    matches = [re.fullmatch(r"/v3/cursor\?plain_rows(?:&level=weak&min_index=(\d+))?", each) for each in paths]
+    matches = [
+        re.fullmatch(r"/v3/cursor\?plain_rows&level=(?:linearizable|weak&min_index=(\d+))", each) for each in paths
+    ]
     return [match[1] and int(match[1]) for match in matches]
 
 

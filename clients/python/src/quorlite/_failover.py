@@ -305,7 +305,9 @@ class FailoverClient:
     def _exchange(self, request: Request, node: Node, timeout_s: float) -> Operation[Response]:
         """Sends `request` once. It then counts as having run, unless the connection could not be established."""
         headers = request.start_attempt(self.pool.recent_index)
-        path = request.path if request.min_index is None else f"{request.path}&level=weak&min_index={request.min_index}"
+        path = request.path
+        if request.min_index is not None:
+            path = path.replace("&level=linearizable", f"&level=weak&min_index={request.min_index}")
         # Set this in advance, so that it is also correct if the caller is canceled.
         had_run, request.may_have_run = request.may_have_run, True
         try:

@@ -17,6 +17,7 @@ from quorlite import _hrana
 from quorlite._effects import Operation
 from quorlite._failover import FailoverClient, Request
 from quorlite._nodes import BuiltIn
+from quorlite._settings import Settings
 
 # The list is needed only for a warning, so an unavailable cluster should not delay the registration for long.
 _LIST_RETRY_TIMEOUT_S = 1.0
@@ -46,8 +47,9 @@ _UNKNOWN_NAME_MESSAGES = {
 class Registry:
     """The registrations of one connection."""
 
-    def __init__(self, client: FailoverClient) -> None:
+    def __init__(self, client: FailoverClient, settings: Settings) -> None:
         self._client = client
+        self._settings = settings
         self._names: set[tuple[Namespace, str, int]] = set()
 
     def register(self, namespace: Namespace, name: str, argument_count: int, callback: object) -> Operation[None]:
@@ -84,8 +86,10 @@ class Registry:
         if pool.built_ins:
             return pool.built_ins
         body = _hrana.encode_pipeline(None, _hrana.encode_batch([_LIST_BUILT_INS], requires_transaction=False))
+        path = _hrana.add_consistency(_hrana.PIPELINE_PATH, self._settings.consistency)
+        request = Request(path, body, is_local=self._settings.reads_locally)
         try:
-            received = yield from self._client.send(Request(_hrana.PIPELINE_PATH, body), _LIST_RETRY_TIMEOUT_S)
+            received = yield from self._client.send(request, _LIST_RETRY_TIMEOUT_S)
             response = _hrana.parse_pipeline(received.body)
             if response.error:
                 raise response.error

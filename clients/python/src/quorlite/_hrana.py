@@ -27,7 +27,7 @@ from quorlite._settings import Consistency
 from quorlite._values import Column, InvalidText, Value
 
 PIPELINE_PATH = "/v3/pipeline?plain_rows"
-_CURSOR_PATH = "/v3/cursor?plain_rows"
+CURSOR_PATH = "/v3/cursor?plain_rows"
 
 # The server's limit is 32 MiB for the whole request, including the baton.
 _STEP_BYTES_MAX = 32 * 1024 * 1024 - 64 * 1024
@@ -46,11 +46,16 @@ _VALUE_OBJECT = re.compile(r'\{"(?:blob|text|real)":')
 _CACHED_LINE_BYTES_MAX = 8192
 
 
-def make_cursor_path(consistency: Consistency | None, freshness_s: float | None) -> str:
-    """Returns the path for queries. The server applies the consistency level only outside a transaction."""
-    path = _CURSOR_PATH if consistency in (None, "linearizable") else f"{_CURSOR_PATH}&level={consistency}"
+def add_consistency(path: str, consistency: Consistency | None, freshness_s: float | None = None) -> str:
+    """Appends the level, which the server applies to reads outside a transaction and to read-only transactions.
+
+    Even the default level is sent, because the node's `-default-read-level` may be weaker.
+    """
+    path = f"{path}&level={consistency or 'linearizable'}"
+    if freshness_s is None:
+        return path
     # To the server, 0 means that there is no limit.
-    return path if freshness_s is None else f"{path}&freshness={max(round(freshness_s * 1000), 1)}ms"
+    return f"{path}&freshness={max(round(freshness_s * 1000), 1)}ms&freshness_strict"
 
 
 def encode_step(sql: str, values: Sequence[Value] = ()) -> bytes:

@@ -69,6 +69,8 @@ class Batch:
 
     steps: Sequence[bytes] = field(repr=False)
     kind: BatchKind
+    # Whether the batch goes to the node for local reads, instead of the leader.
+    is_local: bool = False
     # How many nodes have failed while they were handling these steps.
     node_failures: int = 0
     # If set, receives the results.

@@ -99,10 +99,11 @@ class Session:
         # Unlike `total_changes()`, this needs no request, but does not include the changes of triggers.
         self.changed_rows = 0
         self.is_closed = False
-        self._reads_locally = settings.consistency in ("none", "auto")
+        self._reads_locally = settings.reads_locally
         self._client = FailoverClient(find_pool(settings.cluster), node_count=2 if self._reads_locally else 1)
-        self.registry = Registry(self._client)
-        self._cursor_path = _hrana.make_cursor_path(settings.consistency, settings.freshness)
+        self.registry = Registry(self._client, settings)
+        self._cursor_path = _hrana.add_consistency(_hrana.CURSOR_PATH, settings.consistency, settings.freshness)
+        self._pipeline_path = _hrana.add_consistency(_hrana.PIPELINE_PATH, settings.consistency, settings.freshness)
         self._state = _State.IDLE
         # The BEGIN of a transaction that has had no statement yet. The state is still `IDLE`.
         self._deferred_begin: bytes | None = None
@@ -152,8 +153,8 @@ class Session:
         try:
             if not pool.is_initialized:
                 yield from self._client.find_first_node(settings.retry_timeout)
-            batch = Batch([_hrana.encode_step(pragma) for pragma in pragmas], BatchKind.UNCOMMITTED)
-            yield from self._send_batch(batch, is_local=self._reads_locally)
+            steps = [_hrana.encode_step(pragma) for pragma in pragmas]
+            yield from self._send_batch(Batch(steps, BatchKind.UNCOMMITTED, is_local=self._reads_locally))
             if not pool.is_initialized and pool.can_discover:
                 yield from self._client.discover()
             pool.is_initialized = True
@@ -454,6 +455,7 @@ class Session:
         else:
             may_commit = kind is Kind.RELEASE and self._began_with_savepoint
         batch = Batch(steps, BatchKind.MAY_COMMIT if may_commit else BatchKind.UNCOMMITTED)
+        batch.is_local = is_autocommit and statement.can_run_locally and self._reads_locally
         step = (yield from self._run_with_replay(self._send_batch, batch))[-1]
         result = _hrana.parse_step_result(step)
         result.changes = step["affected_row_count"] if kind is Kind.DML else -1
@@ -510,7 +512,7 @@ class Session:
                 self._journal = None
         _log.info("replayed a lost transaction")
         # The batch may have crashed the lost node.
-        return (yield from send(Batch(batch.steps, batch.kind, node_failures=1)))
+        return (yield from send(Batch(batch.steps, batch.kind, batch.is_local, node_failures=1)))
 
     def _replay(self, journal: Journal) -> Operation[bool]:
         """Runs all but the last batch of `journal` in a new transaction. Rolls it back unless all results match."""
@@ -546,7 +548,8 @@ class Session:
                 yield from result.skip_rows()
             else:
                 # A RELEASE in the journal has succeeded without committing, so its savepoint is an inner one.
-                yield from self._send_batch(Batch(original.steps, BatchKind.UNCOMMITTED, fingerprint=fingerprint))
+                batch = Batch(original.steps, BatchKind.UNCOMMITTED, original.is_local, fingerprint=fingerprint)
+                yield from self._send_batch(batch)
         return self._state is _State.OPEN and fingerprint.matches(original.fingerprint)
 
     def _send_query(self, batch: Batch) -> Operation[Result]:
@@ -589,14 +592,14 @@ class Session:
             self._state = _State.ABORTED
         return error
 
-    def _send_batch(self, batch: Batch, *, is_local: bool = False) -> Operation[list[Mapping[str, Any]]]:
+    def _send_batch(self, batch: Batch) -> Operation[list[Mapping[str, Any]]]:
         """Runs the steps until one fails, and updates the state. Returns their raw results."""
         may_commit = batch.kind is BatchKind.MAY_COMMIT
         # An unconditional COMMIT is what lets the server look up the outcome of an earlier COMMIT.
         steps = _hrana.encode_batch(batch.steps, requires_transaction=self.in_transaction and not may_commit)
         body = _hrana.encode_pipeline(self._baton, steps)
         request = Request(
-            _hrana.PIPELINE_PATH, body, may_commit=may_commit, may_begin=not may_commit, is_local=is_local
+            self._pipeline_path, body, may_commit=may_commit, may_begin=not may_commit, is_local=batch.is_local
         )
         request.may_have_run = self._state is _State.IN_DOUBT
         response = _hrana.parse_pipeline((yield from self._send(request, batch)).body)

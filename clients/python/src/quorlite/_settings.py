@@ -135,6 +135,11 @@ class Settings:
     autocommit: bool | int
     detect_types: int
 
+    @property
+    def reads_locally(self) -> bool:
+        """Whether a node other than the leader may serve reads from its own copy of the database."""
+        return self.consistency in ("none", "auto")
+
 
 def parse_settings(url: str, keywords: Mapping[str, Any]) -> Settings:
     """Combines `url` with the keyword arguments, which take precedence. Raises `ProgrammingError` for invalid input."""

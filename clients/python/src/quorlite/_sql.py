@@ -73,6 +73,8 @@ class Statement:
     # Whether WITH or a byte order mark precedes the verb. `sqlite3` does not recognize such a statement as DML.
     has_prefix: bool
     is_for_update: bool
+    # Whether this is BEGIN READONLY or a PRAGMA that needs no transaction. Like a query, it can run on any node.
+    can_run_locally: bool = False
 
 
 def scan_statement(sql: str) -> Statement:
@@ -138,6 +140,7 @@ def _scan_tokens(sql: str, tokens: list[re.Match[str]]) -> Statement:
         parameters=_list_parameters(token[0] for token in tokens if token.lastgroup == "parameter"),
         has_prefix=words[0] == "WITH" or sql.startswith("\ufeff"),
         is_for_update=bool(pieces),
+        can_run_locally=_can_run_locally(kind, words),
     )
 
 
@@ -154,6 +157,12 @@ def _classify(words: list[str]) -> Kind:
         # Send the text unchanged, so that the server reports the syntax error.
         return Kind.STANDALONE
     return kind
+
+
+def _can_run_locally(kind: Kind, words: list[str]) -> bool:
+    if kind is Kind.BEGIN:
+        return "READONLY" in words
+    return kind is Kind.STANDALONE and words[0] == "PRAGMA"
 
 
 def _find_verb_after_ctes(words: list[str]) -> str:
