@@ -14,8 +14,8 @@ import (
 const (
 	discoveryInterval = 10 * time.Second
 
-	membersPath   = "/nodes?ver=2&nonvoters&timeout=2s"
-	clusterIDPath = "/status?key=store.cluster_id"
+	membersPath     = "/nodes?ver=2&nonvoters&timeout=2s"
+	clusterIDHeader = "X-Quorlite-Cluster-Id"
 )
 
 // Initialize selects a listed node and discovers the other nodes. After it has succeeded once, it does nothing.
@@ -97,11 +97,10 @@ func (c *Client) claimDiscovery() bool {
 // discover refreshes the discovered nodes. It keeps the known nodes after any failure, such as a missing permission.
 func (c *Client) discover(ctx context.Context) {
 	n := c.nodes.choose(&Route{})
-	if c.verify(ctx, n, nodeTimeoutFirst) != nil {
+	if c.admit(ctx, n, nodeTimeoutFirst) != nil {
 		return
 	}
-	var clusterID string
-	if c.getJSON(ctx, n, nodeTimeoutFirst, clusterIDPath, &clusterID) != nil || clusterID == "" {
+	if n.isListed && c.fetchClusterID(ctx, n, nodeTimeoutFirst) != nil {
 		return
 	}
 	var members struct {
@@ -121,7 +120,7 @@ func (c *Client) discover(ctx context.Context) {
 			voters = append(voters, voter{id: member.ID, address: c.parseAdvertisedURL(member.URL)})
 		}
 	}
-	c.nodes.setVoters(clusterID, voters)
+	c.nodes.setVoters(voters)
 }
 
 // parseAdvertisedURL returns the address in url, or "" if it is not usable.
@@ -134,23 +133,31 @@ func (c *Client) parseAdvertisedURL(url string) string {
 	return ""
 }
 
-// verify fails unless n is listed, or belongs to the same cluster as the listed nodes. An advertised address such as
-// localhost:4001 can lead to a different cluster from the client's machine.
-func (c *Client) verify(ctx context.Context, n *node, timeout time.Duration) *attemptError {
-	if c.nodes.isTrusted(n) {
+// admit fails unless n is listed, or belongs to the same cluster as the listed nodes. It must precede SQL and
+// credentials, because an advertised address such as localhost:4001 can lead to any program from the client's machine.
+func (c *Client) admit(ctx context.Context, n *node, timeout time.Duration) *attemptError {
+	if c.nodes.isAdmitted(n) {
 		return nil
 	}
-	var clusterID string
-	if failure := c.getJSON(ctx, n, timeout, clusterIDPath, &clusterID); failure != nil {
+	if failure := c.fetchClusterID(ctx, n, timeout); failure != nil {
 		if failure.isTimeout {
 			c.nodes.skip(n)
 		}
 		return failure
 	}
-	if !c.nodes.verify(n, clusterID) {
-		return n.errorf(notSent, "the discovered node belongs to another cluster")
+	if !c.nodes.isAdmitted(n) {
+		return n.errorf(notSent, "the discovered node reports no cluster ID, or belongs to another cluster")
 	}
 	return nil
+}
+
+// fetchClusterID requests the cluster ID of n, and records it.
+func (c *Client) fetchClusterID(ctx context.Context, n *node, timeout time.Duration) *attemptError {
+	resp, failure := c.roundTrip(ctx, n, timeout, message{path: "/version", isAnonymous: !n.isListed})
+	if failure == nil {
+		c.nodes.recordClusterID(n, resp.header.Get(clusterIDHeader))
+	}
+	return failure
 }
 
 func (c *Client) getJSON(ctx context.Context, n *node, timeout time.Duration, path string, value any) *attemptError {

@@ -25,7 +25,7 @@ func TestAllVotersAreDiscovered(t *testing.T) {
 		client.discover(t.Context())
 		var usable []string
 		for _, n := range client.nodes.voters {
-			if client.verify(t.Context(), n, nodeTimeoutFirst) == nil {
+			if client.admit(t.Context(), n, nodeTimeoutFirst) == nil {
 				usable = append(usable, n.address)
 			}
 		}
@@ -46,9 +46,8 @@ func startFakeNode(t *testing.T, clusterID, otherURL string) *fakeNode {
 		w.Header().Set("X-Quorlite-Next", "done")
 		switch r.URL.Path {
 		case "/version", "/readyz":
+			w.Header().Set(clusterIDHeader, clusterID)
 			fmt.Fprint(w, "Quorlite fake")
-		case "/status":
-			fmt.Fprintf(w, "%q", clusterID)
 		case "/nodes":
 			const members = `{"nodes": [{"id": "1", "voter": true}, {"id": "2", "voter": true, "api_addr": %q}]}`
 			fmt.Fprintf(w, members, otherURL)
@@ -67,6 +66,7 @@ func TestDiscoveredNodeMustBeUsable(t *testing.T) {
 	}{
 		{"same cluster", "a", "http", true, true},
 		{"other cluster", "b", "http", true, false},
+		{"no cluster ID", "", "http", true, false},
 		{"other scheme", "a", "https", true, false},
 		{"discovery disabled", "a", "http", false, false},
 	} {

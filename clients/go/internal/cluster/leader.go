@@ -24,12 +24,8 @@ func (c *Client) searchForLeader() {
 	}
 	for _, n := range c.nodes.claimLeaderSearch() {
 		c.startTask(func() {
-			// From this machine, an advertised address such as localhost:4003 can lead to any program. It receives the
-			// credentials only after it has identified itself as a leader.
-			request := versionRequest
-			request.isAnonymous = !n.isListed
-			head, err := c.probe(healthTarget{node: n, timeout: nodeTimeoutFirst}, request)
-			if err == nil && c.isLeader(n, head.Header) && c.verify(c.lifetime, n, nodeTimeoutFirst) == nil {
+			head, err := c.probe(healthTarget{node: n, timeout: nodeTimeoutFirst}, versionRequest)
+			if err == nil && c.isLeader(n, head.Header) && c.admit(c.lifetime, n, nodeTimeoutFirst) == nil {
 				c.nodes.recordLeader(n)
 			}
 		})

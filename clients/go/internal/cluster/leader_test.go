@@ -65,6 +65,10 @@ func (f *fakeCluster) respond(w http.ResponseWriter, r *http.Request, server int
 	if server == leader || server == gateway {
 		w.Header().Set("X-Quorlite-Leader", f.advertisedURL(leader))
 	}
+	w.Header().Set(clusterIDHeader, "same")
+	if server == leader && f.isLeaderForeign {
+		w.Header().Set(clusterIDHeader, "other")
+	}
 	switch path := strings.TrimPrefix(r.URL.Path, "/prefix"); {
 	case server == readReplica && f.isReplicaCutOff.Load():
 		w.Header().Set("X-Quorlite-Next", "retry")
@@ -75,10 +79,6 @@ func (f *fakeCluster) respond(w http.ResponseWriter, r *http.Request, server int
 		fmt.Fprint(w, server)
 	case f.deniesStatus:
 		w.WriteHeader(http.StatusUnauthorized)
-	case path == "/status" && server == leader && f.isLeaderForeign:
-		fmt.Fprint(w, `"other"`)
-	case path == "/status":
-		fmt.Fprint(w, `"same"`)
 	default:
 		var members []map[string]any
 		for i := range gateway {

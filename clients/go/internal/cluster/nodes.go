@@ -42,7 +42,7 @@ type node struct {
 	isListed bool
 
 	// The remaining fields are guarded by nodeSet.mu.
-	isVerified   bool // whether the node has proved, since its last failure, that it belongs to the cluster
+	clusterID    string // what a discovered node has reported since its last failure
 	failedAt     time.Time
 	skippedUntil time.Time
 }
@@ -59,7 +59,7 @@ type nodeSet struct {
 	mu             sync.Mutex
 	selected       *node            // the first listed node, until failover selects another node
 	voters         map[string]*node // by node ID
-	clusterID      string
+	clusterID      string           // what a listed node has reported
 	nextFailbackAt time.Time
 
 	// leader.go maintains these fields.
@@ -106,7 +106,7 @@ func (s *nodeSet) choose(route *Route) *node {
 func (s *nodeSet) failOverFrom(failed *node) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	failed.failedAt, failed.isVerified = time.Now(), false
+	failed.failedAt, failed.clusterID = time.Now(), ""
 	s.stopFollowingLocked(failed)
 	if s.selected == failed {
 		s.selectNextLocked()
@@ -169,23 +169,26 @@ func (s *nodeSet) skip(n *node) {
 	n.skippedUntil = time.Now().Add(skipDuration)
 }
 
-// isTrusted reports whether n can receive requests without a check of its cluster ID.
-func (s *nodeSet) isTrusted(n *node) bool {
+// isAdmitted reports whether n may receive SQL and credentials.
+func (s *nodeSet) isAdmitted(n *node) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return n.isListed || n.isVerified
+	return n.isListed || s.clusterID != "" && n.clusterID == s.clusterID
 }
 
-// verify records the cluster ID that n has reported, and returns whether it is the ID of the listed nodes.
-func (s *nodeSet) verify(n *node, clusterID string) bool {
+// recordClusterID records what n has reported, which is "" if it is starting. Only a listed node defines the cluster.
+func (s *nodeSet) recordClusterID(n *node, clusterID string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	n.isVerified = clusterID == s.clusterID
-	return n.isVerified
+	if !n.isListed {
+		n.clusterID = clusterID
+	} else if clusterID != "" {
+		s.clusterID = clusterID
+	}
 }
 
 // setVoters replaces the discovered nodes.
-func (s *nodeSet) setVoters(clusterID string, voters []voter) {
+func (s *nodeSet) setVoters(voters []voter) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	known := s.allLocked()
@@ -200,7 +203,7 @@ func (s *nodeSet) setVoters(clusterID string, voters []voter) {
 			updated[v.id] = s.voters[v.id]
 		}
 	}
-	s.clusterID, s.voters = clusterID, updated
+	s.voters = updated
 	if s.leader != nil && !s.mayFollowLocked(s.leader) {
 		s.stopFollowingLocked(s.leader)
 	}

@@ -50,7 +50,7 @@ func (c *Client) Send(ctx context.Context, req *Request, retryTimeout time.Durat
 
 // attempt sends req to n, after the checks that must precede it.
 func (c *Client) attempt(ctx context.Context, req *Request, n *node, timeout time.Duration) ([]byte, *attemptError) {
-	if failure := c.verify(ctx, n, timeout); failure != nil {
+	if failure := c.admit(ctx, n, timeout); failure != nil {
 		return nil, failure
 	}
 	if req.hasMetGatewayError {
