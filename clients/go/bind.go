@@ -28,7 +28,7 @@ func bindArguments(statements []sqltext.Statement, args []driver.NamedValue, c *
 			return nil, newError(codeTooBig, nil, fmt.Sprintf("the statement and its arguments need %d bytes, but a "+
 				"request is limited to 32 MiB; split the data into smaller values", len(encoded)))
 		}
-		calls = append(calls, call{statement: encoded, kind: statement.Kind})
+		calls = append(calls, call{statement: encoded, kind: statement.Kind, canRunLocally: statement.CanRunLocally})
 	}
 	return calls, nil
 }

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"quorlite/internal/cluster"
-	"quorlite/internal/hrana"
 )
 
 // Package net/url cannot parse a list of hosts. The scheme can be repeated before each host.
@@ -140,12 +139,13 @@ func (c *config) parseQuery(query string) error {
 // readsLocally reports whether a node other than the leader may serve queries from its own copy of the database.
 func (c *config) readsLocally() bool { return c.consistency == "none" || c.consistency == "auto" }
 
-// cursorPath returns the path for queries outside a transaction.
-func (c *config) cursorPath() string {
-	path := hrana.CursorPath + "&level=" + c.consistency
+// addConsistency appends the level, which applies to reads outside a transaction and to read-only transactions. Even
+// the default level is sent, because the node's -default-read-level may be weaker.
+func (c *config) addConsistency(path string) string {
+	path += "&level=" + c.consistency
 	if c.freshness != nil {
 		// To the server, 0 means that there is no limit.
-		path += fmt.Sprintf("&freshness=%dms", max(c.freshness.Milliseconds(), 1))
+		path += fmt.Sprintf("&freshness=%dms&freshness_strict", max(c.freshness.Milliseconds(), 1))
 	}
 	return path
 }

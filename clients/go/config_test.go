@@ -57,3 +57,18 @@ func TestInvalidURLIsExplainedButNotQuoted(t *testing.T) {
 		}
 	}
 }
+
+func TestLevelIsAlwaysSentAndFreshnessIsStrict(t *testing.T) {
+	for query, want := range map[string]string{
+		"":                             "&level=linearizable",
+		"consistency=none&freshness=2": "&level=none&freshness=2000ms&freshness_strict",
+	} {
+		c, err := parseConfig("http://a?"+query, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := c.addConsistency(""); got != want {
+			t.Errorf("%q: got %q, want %q", query, got, want)
+		}
+	}
+}

@@ -78,8 +78,8 @@ type Connector struct {
 //	client_cert    path to the client's certificate, for mutual TLS
 //	client_key     path to the client's key (default: in the certificate's file)
 //	discover       whether to follow the leader, and fail over to nodes that are not listed (default: true)
-//	consistency    linearizable (default), strong, weak, none or auto, for reads outside a transaction
-//	freshness      staleness limit for the levels none and auto
+//	consistency    linearizable (default), strong, weak, none or auto, for reads outside write transactions
+//	freshness      maximum age of the data at the levels none and auto
 //	retry_timeout  how long to resend a request after its first failure (default: 30)
 //	replay         whether to replay a transaction whose node was lost (default: true)
 //	timeout        how long a statement waits for the write lock (default: the server's 30)
@@ -112,7 +112,8 @@ func (c *Connector) connect(ctx context.Context) (*conn, error) {
 	}
 	for _, pragma := range c.config.setupPragmas() {
 		// Like a query, these PRAGMAs cannot commit, so their outcome is never unknown.
-		if _, err := s.send(ctx, &call{statement: hrana.EncodeStatement(pragma), kind: sqltext.Query}); err != nil {
+		setup := &call{statement: hrana.EncodeStatement(pragma), kind: sqltext.Query, canRunLocally: true}
+		if _, err := s.send(ctx, setup); err != nil {
 			// The application has not written this statement, and the server's message does not name it.
 			var e *Error
 			if errors.As(err, &e) {

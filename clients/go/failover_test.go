@@ -122,6 +122,17 @@ func TestNewWorkFollowsTheLeader(t *testing.T) {
 	if !isReceivedBy(follower, local, "/v3/cursor", "SELECT 1") {
 		t.Error("a local read has left the listed node")
 	}
+	for _, query := range []string{"PRAGMA table_info(t)", "BEGIN READONLY; SELECT 1; COMMIT"} {
+		if isReceivedBy(leader, local, "/v3/pipeline", query) {
+			t.Errorf("%s has left the listed node", query)
+		}
+	}
+	localTx, err := local.BeginTx(t.Context(), &sql.TxOptions{ReadOnly: true})
+	check(t, err)
+	if !isReceivedBy(follower, localTx, "/v3/pipeline", "SELECT 1") {
+		t.Error("a read-only transaction has left the listed node")
+	}
+	check(t, localTx.Commit())
 
 	waitForLeader(db)
 	tx, err := db.BeginTx(t.Context(), &sql.TxOptions{ReadOnly: true})

@@ -123,9 +123,11 @@ func (s *session) replay(ctx context.Context, j *journal) bool {
 	replayed.becomeIdle(j.baton)
 	if j.pendingBegin != nil {
 		replayed.state, replayed.pendingBegin = pending, j.pendingBegin
+		replayed.isReadOnly = s.isReadOnly
 	}
 	for _, entry := range j.entries {
-		c := call{statement: entry.call.statement, kind: entry.call.kind}
+		c := entry.call
+		c.nodeFailures = 0
 		if c.kind == sqltext.Release {
 			// This RELEASE has succeeded without ending the transaction, so it cannot commit.
 			c.kind = sqltext.Other

@@ -26,8 +26,9 @@ const (
 
 // A call is a statement with its arguments.
 type call struct {
-	statement hrana.Statement
-	kind      sqltext.Kind
+	statement     hrana.Statement
+	kind          sqltext.Kind
+	canRunLocally bool // see sqltext.Statement
 	// nodeFailures counts the nodes that have failed while they were handling the statement.
 	nodeFailures int
 }
@@ -179,11 +180,14 @@ func (s *session) mayCommit(c *call) bool {
 // send sends c once, apart from the resends of the retry contract, and updates the state.
 func (s *session) send(ctx context.Context, c *call) (*hrana.Result, error) {
 	req := &cluster.Request{
-		Path:         hrana.PipelinePath,
+		Path:         s.config.addConsistency(hrana.PipelinePath),
 		Body:         hrana.EncodePipeline(s.baton, s.pendingBegin, c.statement),
 		MayCommit:    s.mayCommit(c),
 		Route:        s.route,
 		NodeFailures: c.nodeFailures,
+	}
+	if s.state == idle && c.canRunLocally || s.state == pending && s.isReadOnly {
+		req.Route.IsLocalRead = s.config.readsLocally()
 	}
 	resp, err := sendPipeline(ctx, s.client, req, s.config.retryTimeout)
 	c.nodeFailures = req.NodeFailures

@@ -16,7 +16,7 @@ const resultBufferBytes = 32 << 20
 
 // streamQuery runs a query outside a transaction.
 func (s *session) streamQuery(ctx context.Context, c call) (rowSource, error) {
-	cursor, err := s.openCursor(ctx, s.config.cursorPath(), cluster.Route{IsLocalRead: s.config.readsLocally()}, c)
+	cursor, err := s.openCursor(ctx, cluster.Route{IsLocalRead: s.config.readsLocally()}, c)
 	if err != nil {
 		return nil, err
 	}
@@ -30,7 +30,7 @@ func (s *session) streamQuery(ctx context.Context, c call) (rowSource, error) {
 // the journal needs the whole result. The transaction therefore cannot be replayed anymore, and any error aborts it.
 func (s *session) streamLargeResult(ctx context.Context, c call) (rowSource, error) {
 	s.journal = nil
-	cursor, err := s.openCursor(ctx, hrana.CursorPath, s.route, c)
+	cursor, err := s.openCursor(ctx, s.route, c)
 	if err != nil {
 		s.abort(newRolledBackError(err))
 		rollBackInBackground(s.client, s.route, s.baton)
@@ -40,9 +40,10 @@ func (s *session) streamLargeResult(ctx context.Context, c call) (rowSource, err
 	return stream{Cursor: cursor, ctx: ctx}, nil
 }
 
-func (s *session) openCursor(ctx context.Context, path string, route cluster.Route, c call) (*hrana.Cursor, error) {
+func (s *session) openCursor(ctx context.Context, route cluster.Route, c call) (*hrana.Cursor, error) {
 	var cursor *hrana.Cursor
 	var cursorErr error
+	path := s.config.addConsistency(hrana.CursorPath)
 	req := &cluster.Request{Path: path, Body: hrana.EncodeCursor(s.baton, c.statement), Route: route}
 	req.Stream = func(body io.ReadCloser) error {
 		cursor, cursorErr = hrana.OpenCursor(body, s.config.resultBufferBytes)

@@ -44,6 +44,8 @@ type Statement struct {
 	// SQL is the text, without the final semicolon.
 	SQL  string
 	Kind Kind
+	// CanRunLocally is true for BEGIN READONLY and for a PRAGMA, which seldom writes. Like a query, they need no leader.
+	CanRunLocally bool
 	// Parameters has an element for each of SQLite's parameter numbers: the name without its prefix, or "" for a
 	// parameter such as ? or ?3.
 	Parameters []string
@@ -134,6 +136,8 @@ func skipKeywords(tokens []token, keywords ...string) []token {
 func newStatement(sql string, tokens []token) (Statement, error) {
 	start := tokens[0].start
 	s := Statement{SQL: sql[start:tokens[len(tokens)-1].end()], Kind: classify(tokens)}
+	isReadOnly := func(t token) bool { return t.is("READONLY") }
+	s.CanRunLocally = tokens[0].is("PRAGMA") || s.Kind == Begin && slices.ContainsFunc(tokens, isReadOnly)
 	indexesByName := map[string]int{}
 	for _, t := range tokens {
 		if !t.isParameter() {
