@@ -36,7 +36,7 @@ type config struct {
 	retryTimeout time.Duration
 	replay       bool
 	lockTimeout  *time.Duration
-	foreignKeys  bool
+	foreignKeys  *bool // nil adopts the cluster's setting
 
 	resultBufferBytes int // only tests change it
 
@@ -56,7 +56,7 @@ var parameters = map[string]func(c *config, text string) error{
 	"retry_timeout": func(c *config, text string) error { return parseSeconds(text, &c.retryTimeout) },
 	"replay":        func(c *config, text string) error { return parseBool(text, &c.replay) },
 	"timeout":       func(c *config, text string) error { return parseOptionalSeconds(text, &c.lockTimeout) },
-	"foreign_keys":  func(c *config, text string) error { return parseBool(text, &c.foreignKeys) },
+	"foreign_keys":  func(c *config, text string) error { return parseOptionalBool(text, &c.foreignKeys) },
 }
 
 func parseConfig(rawURL string, overrides []Option) (*config, error) {
@@ -150,19 +150,6 @@ func (c *config) addConsistency(path string) string {
 	return path
 }
 
-// setupPragmas returns the statements that a new session needs, where its settings differ from the server's defaults.
-func (c *config) setupPragmas() []string {
-	var pragmas []string
-	if !c.foreignKeys {
-		pragmas = append(pragmas, "PRAGMA foreign_keys=OFF")
-	}
-	if c.lockTimeout != nil {
-		timeoutMs := min(c.lockTimeout.Milliseconds(), math.MaxInt32)
-		pragmas = append(pragmas, fmt.Sprintf("PRAGMA busy_timeout=%d", timeoutMs))
-	}
-	return append(pragmas, c.standIn.Pragmas...)
-}
-
 func parseBool(text string, value *bool) error {
 	switch strings.ToLower(text) {
 	case "true", "1":
@@ -173,6 +160,11 @@ func parseBool(text string, value *bool) error {
 		return errors.New("expected true or false")
 	}
 	return nil
+}
+
+func parseOptionalBool(text string, value **bool) error {
+	*value = new(bool)
+	return parseBool(text, *value)
 }
 
 func parseConsistency(text string, value *string) error {

@@ -4,14 +4,10 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
-	"errors"
-	"fmt"
 	"io"
-	"sync/atomic"
+	"sync"
 
 	"quorlite/internal/cluster"
-	"quorlite/internal/hrana"
-	"quorlite/internal/sqltext"
 )
 
 // DriverName is the name of this driver for [sql.Open].
@@ -63,9 +59,9 @@ func OpenConn(url string, options ...Option) (driver.Conn, error) {
 type Connector struct {
 	config *config
 	client *cluster.Client
-	// initialBaton is the state of a new session with the URL's settings, or nil before the first connection. By
-	// default, database/sql keeps only two idle connections, so a busy application opens connections all the time.
-	initialBaton atomic.Pointer[string]
+	// initialBatons maps a list of setup PRAGMAs to the state of a session that has run them. By default, database/sql
+	// keeps only two idle connections, so a busy application opens connections all the time.
+	initialBatons sync.Map
 }
 
 // NewConnector validates url and the options, without connecting. The URL has this form:
@@ -83,7 +79,7 @@ type Connector struct {
 //	retry_timeout  how long to resend a request after its first failure (default: 30)
 //	replay         whether to replay a transaction whose node was lost (default: true)
 //	timeout        how long a statement waits for the write lock (default: the server's 30)
-//	foreign_keys   whether foreign keys are enforced (default: false, as in SQLite)
+//	foreign_keys   whether foreign keys are enforced (default: the cluster's setting when a connection opens)
 func NewConnector(url string, options ...Option) (*Connector, error) {
 	config, err := parseConfig(url, options)
 	if err != nil {
@@ -92,7 +88,7 @@ func NewConnector(url string, options ...Option) (*Connector, error) {
 	return &Connector{config: config, client: cluster.NewClient(config.cluster)}, nil
 }
 
-// Connect returns a new connection. Only the first connection contacts the cluster.
+// Connect returns a new connection. If the URL sets foreign_keys, only the first connection contacts the cluster.
 func (c *Connector) Connect(ctx context.Context) (driver.Conn, error) {
 	conn, err := c.connect(ctx)
 	if err != nil {
@@ -105,25 +101,10 @@ func (c *Connector) connect(ctx context.Context) (*conn, error) {
 	if err := c.client.Initialize(ctx, c.config.retryTimeout); err != nil {
 		return nil, c.config.standIn.convertError(newRequestError(ctx, err))
 	}
-	s := &session{client: c.client, config: c.config}
-	if baton := c.initialBaton.Load(); baton != nil {
-		s.becomeIdle(*baton)
-		return &conn{session: s}, nil
+	s, err := c.openSession(ctx)
+	if err != nil {
+		return nil, c.config.standIn.convertError(err)
 	}
-	for _, pragma := range c.config.setupPragmas() {
-		// Like a query, these PRAGMAs cannot commit, so their outcome is never unknown.
-		setup := &call{statement: hrana.EncodeStatement(pragma), kind: sqltext.Query, canRunLocally: true}
-		if _, err := s.send(ctx, setup); err != nil {
-			// The application has not written this statement, and the server's message does not name it.
-			var e *Error
-			if errors.As(err, &e) {
-				e.Message = fmt.Sprintf("could not set up the connection with %s: %s", pragma, e.Message)
-			}
-			return nil, c.config.standIn.convertError(err)
-		}
-	}
-	baton := s.baton
-	c.initialBaton.Store(&baton)
 	return &conn{session: s}, nil
 }
 

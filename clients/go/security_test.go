@@ -29,7 +29,8 @@ func startSecureNode(t *testing.T) (address, dir string) {
 		t.Fatalf("%v: %s", err, output)
 	}
 	users := fmt.Appendf(nil, `[{"username": "ada", "password": %q, "perms": ["query", "execute"]},
-		{"username": "app", "token_hash": "%x", "perms": ["query"]}]`, password, sha256.Sum256([]byte(token)))
+		{"username": "app", "token_hash": "%x", "perms": ["query"], "tables": ["t"]}]`,
+		password, sha256.Sum256([]byte(token)))
 	check(t, os.WriteFile(dir+"/users.json", users, 0o600))
 	node := testnode.Start(t, "-auth="+dir+"/users.json", "-http-verify-client", "-http-ca-cert="+dir+"/ca.pem",
 		"-http-cert="+dir+"/localhost.pem", "-http-key="+dir+"/localhost.key")

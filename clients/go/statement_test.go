@@ -50,6 +50,19 @@ func TestSessionPragmasLastForTheConnection(t *testing.T) {
 	wantNumbers(t, configured, "PRAGMA busy_timeout", 1500)
 }
 
+func TestNewConnectionAdoptsTheClustersForeignKeys(t *testing.T) {
+	node, db := start(t)
+	earlier, err := db.Conn(t.Context())
+	check(t, err)
+	defer earlier.Close()
+	node.Post(t, "/quorlite/settings", `{"foreign_keys": true}`)
+
+	_, err = db.Exec("CREATE TABLE child (n REFERENCES t (n)); INSERT INTO child VALUES (9)")
+	wantCode(t, err, 787)
+	wantNumbers(t, earlier, "PRAGMA foreign_keys", 0)
+	wantNumbers(t, open(t, node.URL+"?foreign_keys=false"), "PRAGMA foreign_keys", 0)
+}
+
 func TestNewConnectionStartsWithTheURLSettings(t *testing.T) {
 	relay, _ := startWithRelay(t)
 	db := open(t, relay.URL+"?timeout=1.5")

@@ -86,11 +86,10 @@ func TestGooseFunctions(t *testing.T) {
 	checkMigrated(t, db, goose.Up(db, "."))
 }
 
-// This migration depends on SQLite's default, because its PRAGMA has no effect in goose's transaction.
+// This migration needs a separate connection, because its PRAGMA has no effect in goose's transaction.
 func TestGooseRebuildsATableInATransaction(t *testing.T) {
 	t.Parallel()
-	db := open(t, quorlite.DriverName, testnode.Start(t).URL)
-	provider, err := goose.NewProvider(goose.DialectSQLite3, db, fstest.MapFS{
+	files := fstest.MapFS{
 		"1_create.sql": migrations["1_create.sql"],
 		"2_rebuild.sql": {Data: []byte(`-- +goose Up
 PRAGMA foreign_keys=OFF;
@@ -99,9 +98,16 @@ INSERT INTO new_parent SELECT * FROM parent;
 DROP TABLE parent;
 ALTER TABLE new_parent RENAME TO parent;
 `)},
-	})
-	check(t, err)
-	_, err = provider.Up(t.Context())
-	check(t, err)
+	}
+	migrate := func(url string) error {
+		provider, err := goose.NewProvider(goose.DialectSQLite3, open(t, quorlite.DriverName, url), files)
+		check(t, err)
+		_, err = provider.Up(t.Context())
+		return err
+	}
+	url := testnode.Start(t, "-fk").URL
+	check(t, migrate(wantMigrationAdvice(t, url, migrate(url))))
+	db := open(t, quorlite.DriverName, url)
+	wantNumber(t, db, "SELECT max(version_id) FROM goose_db_version", 2)
 	wantNumber(t, db, "SELECT count(*) FROM child", 1)
 }

@@ -68,8 +68,8 @@ func openGORM(t *testing.T, url string) *gorm.DB {
 func startLibrary(t *testing.T) (url string, db *gorm.DB) {
 	t.Helper()
 	t.Parallel()
-	url = testnode.Start(t).URL
-	db = openGORM(t, url+"?foreign_keys=true")
+	url = testnode.Start(t, "-fk").URL
+	db = openGORM(t, url)
 	check(t, db.AutoMigrate(&Author{}, &Book{}))
 	check(t, db.Create(&Author{Email: "ada@example.com", Name: "Ada", Books: []Book{{Title: "A"}, {Title: "B"}}}).Error)
 	return url, db
@@ -148,9 +148,7 @@ func TestAutoMigrateAltersATableWithChildRows(t *testing.T) {
 func TestAutoMigrateAddsAConstraintToATableWithChildRows(t *testing.T) {
 	url, db := startLibrary(t)
 	// SQLite would delete the books here. The server rejects the DROP TABLE instead.
-	if err := db.AutoMigrate(&constrainedAuthor{}); err == nil {
-		t.Error("the migration succeeded with foreign keys enabled, so the documentation is out of date")
-	}
+	url = wantMigrationAdvice(t, url, db.AutoMigrate(&constrainedAuthor{}))
 	wantRows(t, db, "books", 2)
 
 	check(t, openGORM(t, url).AutoMigrate(&constrainedAuthor{}))
@@ -163,7 +161,7 @@ func TestAutoMigrateAddsAConstraintToATableWithChildRows(t *testing.T) {
 
 func TestMigratorDropsAColumnOfATableWithChildRows(t *testing.T) {
 	url, db := startLibrary(t)
-	check(t, openGORM(t, url).Migrator().DropColumn(&Author{}, "Photo"))
+	check(t, openGORM(t, url+"?foreign_keys=false").Migrator().DropColumn(&Author{}, "Photo"))
 	if db.Migrator().HasColumn(&Author{}, "Photo") {
 		t.Error("the column was not dropped")
 	}

@@ -3,6 +3,7 @@ package tests
 
 import (
 	"database/sql"
+	"strings"
 	"testing"
 )
 
@@ -28,4 +29,13 @@ func wantNumber(t *testing.T, db *sql.DB, query string, want int) {
 	if got != want {
 		t.Fatalf("%s returned %d, want %d", query, got, want)
 	}
+}
+
+// wantMigrationAdvice checks that the server has rejected a DROP TABLE, and returns the URL that it advises.
+func wantMigrationAdvice(t *testing.T, url string, err error) string {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), "separate connection with foreign_keys=false") {
+		t.Fatalf("got the error %v", err)
+	}
+	return url + "?foreign_keys=false"
 }

@@ -118,13 +118,19 @@ func (n *Node) Requests(path string) int {
 // StepDown makes the leader transfer its leadership to another node.
 func (n *Node) StepDown(t *testing.T) {
 	t.Helper()
-	resp, err := client.Post(n.URL+"/leader?wait", "application/json", nil)
+	n.Post(t, "/leader?wait", "")
+}
+
+// Post sends a JSON body, and fails the test unless the node responds with status 200.
+func (n *Node) Post(t *testing.T, path, body string) {
+	t.Helper()
+	resp, err := client.Post(n.URL+path, "application/json", strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		t.Fatalf("could not transfer the leadership: %s", resp.Status)
+		t.Fatalf("%s responded with %s", path, resp.Status)
 	}
 }
 
