@@ -22,10 +22,10 @@ type arguments struct {
 	positional []driver.NamedValue
 }
 
-func newArguments(args []driver.NamedValue) (arguments, error) {
+func newArguments(args []driver.NamedValue, format timeFormat) (arguments, error) {
 	a := arguments{named: map[string]driver.Value{}}
 	for _, arg := range args {
-		value, err := toSQLiteValue(arg.Value)
+		value, err := toSQLiteValue(arg.Value, format)
 		switch {
 		case err != nil:
 			return arguments{}, fmt.Errorf("could not bind argument %d: %w", arg.Ordinal, err)

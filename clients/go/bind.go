@@ -13,7 +13,7 @@ import (
 // bindArguments encodes each statement with its arguments. It runs before the first statement is sent, so an invalid
 // argument has no partial effect.
 func bindArguments(statements []sqltext.Statement, args []driver.NamedValue, c *config) ([]call, error) {
-	arguments, err := newArguments(args)
+	arguments, err := newArguments(args, c.timeFormat)
 	if err != nil {
 		return nil, err
 	}

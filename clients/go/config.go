@@ -37,6 +37,7 @@ type config struct {
 	replay       bool
 	lockTimeout  *time.Duration
 	foreignKeys  *bool // nil adopts the cluster's setting
+	timeFormat   timeFormat
 
 	resultBufferBytes int // only tests change it
 
@@ -57,6 +58,7 @@ var parameters = map[string]func(c *config, text string) error{
 	"replay":        func(c *config, text string) error { return parseBool(text, &c.replay) },
 	"timeout":       func(c *config, text string) error { return parseOptionalSeconds(text, &c.lockTimeout) },
 	"foreign_keys":  func(c *config, text string) error { return parseOptionalBool(text, &c.foreignKeys) },
+	"time_format":   func(c *config, text string) error { return parseTimeFormat(text, &c.timeFormat) },
 }
 
 func parseConfig(rawURL string, overrides []Option) (*config, error) {
@@ -71,6 +73,7 @@ func parseConfig(rawURL string, overrides []Option) (*config, error) {
 		consistency:  "linearizable",
 		retryTimeout: 30 * time.Second,
 		replay:       true,
+		timeFormat:   utcFormat,
 
 		resultBufferBytes: resultBufferBytes,
 	}

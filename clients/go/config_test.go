@@ -43,6 +43,7 @@ func TestInvalidURLIsExplainedButNotQuoted(t *testing.T) {
 		"http://a?secret=secret":         "unknown parameter",
 		"http://a?consistency=secret":    "invalid consistency",
 		"http://a?replay=secret":         "invalid replay",
+		"http://a?time_format=secret":    "invalid time_format",
 		"http://a?timeout=-1":            "invalid timeout",
 		"http://a?retry_timeout=NaN":     "invalid retry_timeout",
 		"http://a?freshness=1":           "freshness requires",

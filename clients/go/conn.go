@@ -161,7 +161,7 @@ func (s *stmt) QueryContext(ctx context.Context, args []driver.NamedValue) (driv
 	if err != nil {
 		return nil, config.standIn.convertError(err)
 	}
-	return &rows{source: source, standIn: &config.standIn}, nil
+	return &rows{source: source, config: config}, nil
 }
 
 func (s *stmt) Exec(args []driver.Value) (driver.Result, error) {

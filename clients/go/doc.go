@@ -34,9 +34,10 @@
 //
 // # Values
 //
-// Values are converted as in github.com/mattn/go-sqlite3. A [time.Time] is stored as text with its UTC offset, and a
-// bool as 0 or 1. Columns that are declared as DATE, DATETIME or TIMESTAMP return a [time.Time], and columns that are
-// declared as BOOLEAN return a bool. Text that is not a time is returned as a string.
+// Values are converted as in github.com/mattn/go-sqlite3. However, a [time.Time] is stored as text in UTC, unless
+// time_format selects another format. A bool is stored as 0 or 1. Columns that are declared as DATE, DATETIME or
+// TIMESTAMP return a [time.Time], and columns that are declared as BOOLEAN return a bool. Text that is not a time is
+// returned as a string.
 //
 // Parameters can be positional (?, ?1), numbered ($1) or named (:id, @id, $id, with [sql.Named]). $2 binds the second
 // argument, wherever it appears.

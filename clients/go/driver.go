@@ -80,6 +80,7 @@ type Connector struct {
 //	replay         whether to replay a transaction whose node was lost (default: true)
 //	timeout        how long a statement waits for the write lock (default: the server's 30)
 //	foreign_keys   whether foreign keys are enforced (default: the cluster's setting when a connection opens)
+//	time_format    utc (default), or mattn or millis for a database that go-sqlite3 or xerial has written
 func NewConnector(url string, options ...Option) (*Connector, error) {
 	config, err := parseConfig(url, options)
 	if err != nil {

@@ -56,8 +56,8 @@ func discardRows(source rowSource) error {
 
 // rows converts the values of a rowSource for database/sql.
 type rows struct {
-	source  rowSource
-	standIn *StandIn
+	source rowSource
+	config *config
 }
 
 func (r *rows) Columns() []string {
@@ -70,12 +70,12 @@ func (r *rows) Columns() []string {
 
 func (r *rows) Next(dest []driver.Value) error {
 	if err := r.source.Next(dest); err != nil {
-		return r.standIn.convertError(err)
+		return r.config.standIn.convertError(err)
 	}
 	for i, column := range r.source.Columns() {
-		dest[i] = fromSQLiteValue(dest[i], column.DeclaredType)
-		if t, isTime := dest[i].(time.Time); isTime && r.standIn.Location != nil {
-			dest[i] = t.In(r.standIn.Location)
+		dest[i] = fromSQLiteValue(dest[i], column.DeclaredType, r.config.timeFormat)
+		if t, isTime := dest[i].(time.Time); isTime && r.config.standIn.Location != nil {
+			dest[i] = t.In(r.config.standIn.Location)
 		}
 	}
 	return nil

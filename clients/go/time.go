@@ -5,13 +5,59 @@ package quorlite
 // zero time, or an integer into a year after 9999.
 
 import (
+	"database/sql/driver"
+	"errors"
 	"regexp"
 	"strings"
 	"time"
 )
 
-// storedTimeLayout is the format in which a time.Time is stored. SQLite's date and time functions accept it.
-const storedTimeLayout = "2006-01-02 15:04:05.999999999-07:00"
+// A timeFormat is a value of the URL parameter time_format, which selects how a time.Time is stored.
+type timeFormat string
+
+const (
+	// utcFormat is what SQLite's CURRENT_TIMESTAMP and Django write. Each instant has one text, and the texts sort like
+	// the instants.
+	utcFormat timeFormat = "utc"
+	// mattnFormat is what go-sqlite3 writes: the wall time and its offset.
+	mattnFormat timeFormat = "mattn"
+	// millisFormat is what xerial's JDBC driver writes: Unix time in milliseconds.
+	millisFormat timeFormat = "millis"
+)
+
+func parseTimeFormat(text string, value *timeFormat) error {
+	switch format := timeFormat(text); format {
+	case utcFormat, mattnFormat, millisFormat:
+		*value = format
+		return nil
+	default:
+		return errors.New("expected utc, mattn or millis")
+	}
+}
+
+// encode returns the stored value for t.
+func (f timeFormat) encode(t time.Time) driver.Value {
+	switch {
+	case f == mattnFormat:
+		return t.Format("2006-01-02 15:04:05.999999999-07:00")
+	case f == millisFormat:
+		return t.UnixMilli()
+	case t.Nanosecond() == 0:
+		return t.UTC().Format("2006-01-02 15:04:05")
+	case t.Nanosecond()%1000 == 0:
+		return t.UTC().Format("2006-01-02 15:04:05.000000")
+	default:
+		return t.UTC().Format("2006-01-02 15:04:05.000000000")
+	}
+}
+
+// decodeInteger returns the time for a stored integer.
+func (f timeFormat) decodeInteger(timestamp int64) time.Time {
+	if f == millisFormat {
+		return time.UnixMilli(timestamp).UTC()
+	}
+	return fromUnixTime(timestamp)
+}
 
 // The Unix times of the start of the years 0 and 10000, which limit the range of SQLite's date and time functions.
 const (

@@ -65,3 +65,41 @@ func TestValueThatIsNotATimeIsUnchanged(t *testing.T) {
 		}
 	}
 }
+
+func TestStoredTimeFormats(t *testing.T) {
+	node, db := start(t)
+	exec(t, db, "CREATE TABLE event (at DATETIME)")
+	// In 1971, a number of milliseconds could also be a number of seconds.
+	second := time.Date(1971, 1, 1, 1, 0, 0, 0, time.FixedZone("", 3600))
+	for _, test := range []struct {
+		query    string
+		fraction time.Duration
+		want     any
+	}{
+		{"", 0, "1971-01-01 00:00:00"},
+		{"", 500 * time.Millisecond, "1971-01-01 00:00:00.500000"},
+		{"", 10 * time.Nanosecond, "1971-01-01 00:00:00.000000010"},
+		{"?time_format=mattn", 500 * time.Millisecond, "1971-01-01 01:00:00.5+01:00"},
+		{"?time_format=millis", 500 * time.Millisecond, int64(31_536_000_500)},
+	} {
+		written := second.Add(test.fraction)
+		var stored any
+		var read time.Time
+		row := open(t, node.URL+test.query).QueryRow("INSERT INTO event VALUES (?) RETURNING +at, at", written)
+		check(t, row.Scan(&stored, &read))
+		if stored != test.want || !read.Equal(written) {
+			t.Errorf("%q: %v was stored as %#v, and read as %v", test.query, written, stored, read)
+		}
+	}
+}
+
+func TestTimesCompareAsInstants(t *testing.T) {
+	_, db := start(t)
+	exec(t, db, "CREATE TABLE event (at DATETIME)")
+	var now time.Time
+	check(t, db.QueryRow("INSERT INTO event VALUES (CURRENT_TIMESTAMP) RETURNING at").Scan(&now))
+	summer, winter := time.FixedZone("CEST", 7200), time.FixedZone("CET", 3600)
+	exec(t, db, "INSERT INTO t SELECT count(*) FROM event WHERE at = ?1 AND ?1 < ?2",
+		now.In(summer), now.Add(time.Microsecond).In(winter))
+	wantTable(t, db, 1)
+}

@@ -13,7 +13,7 @@ import (
 )
 
 // toSQLiteValue converts an argument to nil, an int64, a float64, a string or a []byte.
-func toSQLiteValue(value driver.Value) (driver.Value, error) {
+func toSQLiteValue(value driver.Value, format timeFormat) (driver.Value, error) {
 	switch value := value.(type) {
 	case nil, int64, float64, string:
 		return value, nil
@@ -28,21 +28,21 @@ func toSQLiteValue(value driver.Value) (driver.Value, error) {
 		}
 		return int64(0), nil
 	case time.Time:
-		return value.Format(storedTimeLayout), nil
+		return format.encode(value), nil
 	default:
 		return nil, fmt.Errorf("unsupported type %T", value)
 	}
 }
 
 // fromSQLiteValue converts a stored value according to the declared type of its column, which is in upper case.
-func fromSQLiteValue(value driver.Value, declaredType string) driver.Value {
+func fromSQLiteValue(value driver.Value, declaredType string, format timeFormat) driver.Value {
 	switch value := value.(type) {
 	case int64:
 		if declaredType == "BOOLEAN" {
 			return value > 0
 		}
 		if isTimeType(declaredType) {
-			return fromUnixTime(value)
+			return format.decodeInteger(value)
 		}
 	case string:
 		if !isTimeType(declaredType) {

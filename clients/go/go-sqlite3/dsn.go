@@ -63,6 +63,7 @@ func parseDSN(dsn string) (string, quorlite.StandIn, error) {
 			"name, the password and the parameters")
 	}
 	t := translation{query: query, settings: quorlite.StandIn{ConvertError: newError}}
+	t.setDefault("time_format", "mattn")
 	if err := t.translateQuery(); err != nil {
 		return "", quorlite.StandIn{}, err
 	}

@@ -53,7 +53,8 @@ type pair struct {
 
 func newPair(t *testing.T) pair {
 	t.Parallel()
-	p := pair{t, open(t, quorlite.DriverName, testnode.Start(t).URL), open(t, "sqlite3", ":memory:")}
+	url := testnode.Start(t).URL + "?time_format=mattn"
+	p := pair{t, open(t, quorlite.DriverName, url), open(t, "sqlite3", ":memory:")}
 	p.remote.SetMaxOpenConns(1)
 	p.oracle.SetMaxOpenConns(1)
 	return p
