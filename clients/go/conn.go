@@ -99,6 +99,9 @@ func (c *conn) Ping(ctx context.Context) error {
 // of sql.DB.Exec, and the statements between them would otherwise be committed one by one.
 func (c *conn) IsValid() bool { return c.session.state != aborted }
 
+// AutoCommit reports whether no transaction is open.
+func (c *conn) AutoCommit() bool { return c.session.state == idle }
+
 // ResetSession keeps the session's PRAGMAs. Without this method, database/sql would discard the connection after a
 // canceled transaction.
 func (c *conn) ResetSession(context.Context) error { return nil }

@@ -38,7 +38,11 @@ type Error struct {
 }
 
 func newError(cause *quorlite.Error) error {
-	return Error{Code: ErrNo(cause.Code), ExtendedCode: ErrNoExtended(cause.ExtendedCode), cause: cause}
+	return Error{
+		Code:         ErrNo(cause.Code),
+		ExtendedCode: ErrNoExtended(cause.ExtendedCode),
+		cause:        addRegistrationHint(cause),
+	}
 }
 
 // Error returns the error message.
@@ -49,5 +53,5 @@ func (e Error) Error() string {
 	return e.cause.Error()
 }
 
-// Unwrap returns the [*quorlite.Error], so that [errors.Is] recognizes errors such as [quorlite.ErrOutcomeUnknown].
+// Unwrap leads to the [*quorlite.Error], so that [errors.Is] recognizes errors such as [quorlite.ErrOutcomeUnknown].
 func (e Error) Unwrap() error { return e.cause }
