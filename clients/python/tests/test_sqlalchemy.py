@@ -217,6 +217,17 @@ def register_functions(connection, _):
     connection.create_collation("reversed", lambda a, b: 0)
 
 
+def test_sqlite_scheme_adopts_the_clusters_foreign_keys(make_cluster):
+    (node,) = make_cluster(1).start().nodes
+    url = f"sqlite+quorlite://127.0.0.1:{node.http_port}"
+    engine, disabled = (create_engine(url + query, poolclass=NullPool) for query in ("", "?foreign_keys=false"))
+    with engine.connect() as earlier:
+        assert node.request("POST", "/quorlite/settings", {"foreign_keys": True}).status == 200
+        with engine.connect() as later, disabled.connect() as explicit:
+            values = [each.exec_driver_sql("PRAGMA foreign_keys").scalar() for each in (earlier, later, explicit)]
+    assert values == [0, 1, 0]
+
+
 @pytest.mark.parametrize(("query", "foreign_keys"), [("", 0), ("?foreign_keys=true", 1)])
 def test_sqlite_scheme(url, query, foreign_keys):
     def check(connection):

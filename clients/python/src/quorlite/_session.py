@@ -19,6 +19,7 @@ Invariants:
 import contextlib
 import copy
 import enum
+import json
 import logging
 import os
 import sqlite3
@@ -147,12 +148,15 @@ class Session:
     def open(self) -> Operation[None]:
         """Checks the credentials and applies the settings. The first session of a process also discovers the nodes."""
         pool, settings = self._client.pool, self.settings
-        pragmas = [f"PRAGMA foreign_keys={settings.foreign_keys:d}"]
-        if settings.timeout is not None:
-            pragmas.append(f"PRAGMA busy_timeout={min(round(settings.timeout * 1000), 2**31 - 1)}")
         try:
             if not pool.is_initialized:
                 yield from self._client.find_first_node(settings.retry_timeout)
+            foreign_keys = settings.foreign_keys
+            if foreign_keys is None:
+                foreign_keys = yield from _fetch_foreign_keys_setting(self._client, settings)
+            pragmas = [f"PRAGMA foreign_keys={foreign_keys:d}"]
+            if settings.timeout is not None:
+                pragmas.append(f"PRAGMA busy_timeout={min(round(settings.timeout * 1000), 2**31 - 1)}")
             steps = [_hrana.encode_step(pragma) for pragma in pragmas]
             yield from self._send_batch(Batch(steps, BatchKind.UNCOMMITTED, is_local=self._reads_locally))
             if not pool.is_initialized and pool.can_discover:
@@ -704,6 +708,23 @@ def _split_into_batches(steps: Iterable[bytes]) -> Iterator[list[bytes]]:
         raise
     if batch:
         yield batch
+
+
+def _fetch_foreign_keys_setting(client: FailoverClient, settings: Settings) -> Operation[bool]:
+    """Returns the cluster's setting. A libSQL stream cannot report it, because it starts with foreign keys on."""
+    # A strong read would append a log entry for each connection.
+    level = "linearizable" if settings.consistency == "strong" else settings.consistency
+    path = _hrana.add_consistency("/db/query?skip_statistics&sqlite_code", level)
+    request = Request(path, b'["PRAGMA foreign_keys"]', is_local=settings.reads_locally)
+    response = yield from client.send(request, settings.retry_timeout)
+    match json.loads(response.body):
+        case {"results": [{"values": [[value]]}]}:
+            return bool(value)
+        case {"results": [{"sqlite_code": "SQLITE_AUTH"}]}:
+            # A user who is restricted to some tables cannot read the setting, so keep the safe value.
+            return True
+        case {"error": reason} | {"results": [{"error": reason}]} | reason:
+            raise sqlite3.OperationalError(f"could not read the cluster's foreign_keys setting: {reason}")
 
 
 def _roll_back(client: FailoverClient, baton: str | None, node: Node | None = None) -> Operation[str | None]:

@@ -60,7 +60,8 @@ class Options(TypedDict, total=False):
     retry_timeout: float
     replay: bool
     timeout: float | None
-    foreign_keys: bool
+    # `None` adopts the cluster's setting when the connection opens.
+    foreign_keys: bool | None
     isolation_level: str | None
     autocommit: bool | int
     detect_types: int
@@ -130,7 +131,8 @@ class Settings:
     retry_timeout: float
     replay: bool
     timeout: float | None
-    foreign_keys: bool
+    # `None` adopts the cluster's setting when the connection opens.
+    foreign_keys: bool | None
     isolation_level: str | None
     autocommit: bool | int
     detect_types: int
@@ -165,6 +167,7 @@ def parse_settings(url: str, keywords: Mapping[str, Any]) -> Settings:
     if freshness is not None and consistency not in ("none", "auto"):
         raise sqlite3.ProgrammingError('freshness requires consistency="none" or "auto"')
     retry_timeout = _parse_seconds("retry_timeout", options)
+    foreign_keys = options.get("foreign_keys", True)
     return Settings(
         cluster=cluster,
         consistency=consistency,
@@ -172,7 +175,7 @@ def parse_settings(url: str, keywords: Mapping[str, Any]) -> Settings:
         retry_timeout=30.0 if retry_timeout is None else retry_timeout,
         replay=parse_bool("replay", options.get("replay", True)),
         timeout=_parse_seconds("timeout", options),
-        foreign_keys=parse_bool("foreign_keys", options.get("foreign_keys", True)),
+        foreign_keys=None if foreign_keys is None else parse_bool("foreign_keys", foreign_keys),
         isolation_level=options.get("isolation_level", ""),
         autocommit=options.get("autocommit", -1),
         detect_types=options.get("detect_types", 0),

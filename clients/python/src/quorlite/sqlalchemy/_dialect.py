@@ -134,7 +134,7 @@ class QuorliteDialect(SQLiteDialect):
 
 
 class SqliteSchemeDialect(QuorliteDialect):
-    """`sqlite+quorlite://`, for applications that check the scheme. Like a SQLite file, it ignores foreign keys."""
+    """`sqlite+quorlite://`, for applications that check the scheme. It adopts the cluster's `foreign_keys`."""
 
     driver = "quorlite"
     supports_statement_cache = True
@@ -144,7 +144,10 @@ class SqliteSchemeDialect(QuorliteDialect):
         return AsyncSqliteSchemeDialect
 
     def create_connect_args(self, url: URL) -> tuple[list[str], dict[str, Any]]:
-        return super().create_connect_args(url.set(query={"foreign_keys": "false", **url.query}))
+        arguments, options = super().create_connect_args(url)
+        if "foreign_keys" not in url.query:
+            options["foreign_keys"] = None
+        return arguments, options
 
 
 class _AsyncExecutionContext(SQLiteExecutionContext):
