@@ -23,6 +23,7 @@ use service::{Error, FailureKind, ResponseBody, TruncatedBody, WriteOutcome};
 use sql_syntax::StatementKind;
 use tokio::sync::mpsc;
 
+use crate::advice::update_advice;
 use crate::json::writer::{push_base64, push_string};
 use crate::libsql::message::{BASE64, StepCondition};
 
@@ -168,7 +169,7 @@ impl HranaError {
         };
         Self {
             extended_code: Some(code_name(error.code)),
-            ..Self::new(code, format!("{prefix}: {error}"))
+            ..Self::new(code, format!("{prefix}: {}", update_advice(&error.message)))
         }
     }
 

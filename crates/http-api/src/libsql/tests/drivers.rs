@@ -275,3 +275,45 @@ async fn pragma_write_lock_acquires_the_lock_in_an_open_transaction() {
         assert!(try_write().await, "{before}");
     }
 }
+
+#[tokio::test]
+async fn version_has_the_cluster_id_once_the_node_has_one() {
+    let server = TestServer::start_leader().await;
+    let expected: String = serde_json::from_str(&server.get("/status?key=store.cluster_id").await.body).unwrap();
+    let response = server.get("/version").await;
+    assert_eq!(response.header("x-quorlite-cluster-id"), Some(expected.as_str()));
+    for other in [TestServer::without_leader().await, TestServer::with_unopened_store()] {
+        assert_eq!(other.get("/version").await.header("x-quorlite-cluster-id"), None);
+    }
+}
+
+#[tokio::test]
+async fn no_endpoint_advises_deleting_the_rows_of_a_parent_table() {
+    let server = TestServer::start_leader().await;
+    let schema = [
+        "CREATE TABLE parent(id INTEGER PRIMARY KEY)",
+        "CREATE TABLE child(id REFERENCES parent ON DELETE CASCADE)",
+        "INSERT INTO parent VALUES(1)",
+        "INSERT INTO child VALUES(1)",
+    ];
+    run_on_stream(&server, &Value::Null, &schema).await;
+    let script = "PRAGMA foreign_keys=ON; DROP TABLE parent;";
+    let drop = make_execute_request("DROP TABLE parent");
+    let transaction = [make_execute_request("BEGIN"), drop.clone(), json!({ "type": "close" })];
+    for (path, body) in [
+        ("/db/execute", json!([script]).to_string()),
+        ("/db/execute?dry_run", json!([script]).to_string()),
+        ("/db/request", json!([script]).to_string()),
+        ("/db/load", script.to_owned()),
+        ("/", json!({ "statements": ["DROP TABLE parent"] }).to_string()),
+        ("/v3/pipeline", json!({ "requests": [drop] }).to_string()),
+        ("/v3/pipeline", json!({ "requests": transaction }).to_string()),
+    ] {
+        let body = server.post(path, &body).await.body;
+        assert!(
+            body.contains("separate connection with foreign_keys=false"),
+            "{path}: {body}"
+        );
+        assert!(!body.contains("rows first"), "{path}: {body}");
+    }
+}

@@ -1,0 +1,21 @@
+//! Replaces outdated advice in the error of a statement, before a client receives it.
+//!
+//! The message of a failed write is replicated: it is part of transaction digests and of the replies that are stored
+//! with idempotency keys. If two releases in one cluster used different words, their nodes would diverge (invariant
+//! D11). The state machine therefore keeps its original text.
+
+use std::borrow::Cow;
+
+/// Deleting the rows first would cascade to the child tables, which is what the error has just prevented.
+const REPLICATED_DROP_ADVICE: &str = "to keep those rows, send PRAGMA foreign_keys=OFF before DROP TABLE in the same \
+     request; otherwise delete this table's rows first";
+const DROP_ADVICE: &str = "to keep those rows, run the migration on a separate connection with foreign_keys=false, or \
+     send PRAGMA foreign_keys=OFF before the transaction begins (in the same request, if you use no session)";
+
+/// Returns `message` as a client should see it.
+pub fn update_advice(message: &str) -> Cow<'_, str> {
+    match message.split_once(REPLICATED_DROP_ADVICE) {
+        Some((before, after)) => format!("{before}{DROP_ADVICE}{after}").into(),
+        None => message.into(),
+    }
+}
