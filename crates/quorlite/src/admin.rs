@@ -268,7 +268,7 @@ pub fn run_settings_command(arguments: &SettingsArguments) -> anyhow::Result<Exi
         return Ok(ExitCode::SUCCESS);
     }
     print_line(&format!(
-        "{name}={} is now in effect for all new writes",
+        "{name}={} is now in effect for new requests and connections; open connections keep their setting",
         format_on_off(on)
     ))?;
     if on {

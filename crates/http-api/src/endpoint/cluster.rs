@@ -527,8 +527,8 @@ async fn handle_resync(request: &mut ApiRequest, service: &Service) -> HandlerRe
     }
 }
 
-const FOREIGN_KEYS_NOTICE: &str = "the setting takes effect on every node for all writes after the returned log index; existing rows are not \
-     checked for foreign key violations";
+const FOREIGN_KEYS_NOTICE: &str = "the setting takes effect on every node for all writes after the returned log index, but open connections \
+     of drivers keep their setting; existing rows are not checked for foreign key violations";
 const AUTO_BACKUPS_NOTICE: &str = "the setting takes effect on the leader from the next backup interval";
 const CHANGES_NOTICE: &str = "the setting takes effect on every node for all writes after the returned log index; using -cdc-config or \
      /db/changes enables change capture automatically";
