@@ -6,12 +6,14 @@
 //!                        └─ fail over ◄─ Retry: decides whether another attempt is safe, and when to make it
 //! ```
 
+mod admission;
 mod hint;
 mod nodes;
 mod retry;
 mod settings;
 mod timeout;
 
+pub use crate::admission::AdmissionError;
 pub use crate::hint::{CREDENTIALS_HINT, add_connection_hint, is_expired_certificate_error, is_tls_error};
 pub use crate::nodes::{MEMBERS_PATH, Member, NodePool, parse_members};
 pub use crate::retry::{

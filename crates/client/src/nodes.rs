@@ -2,7 +2,8 @@
 //!
 //! Configured nodes always stay in the pool. Other voters are discovered from the cluster's membership, and removed
 //! when they leave the cluster, because another cluster may reuse their addresses. A node that is merely reported as
-//! unreachable stays in the pool, because the reporting node may itself be partitioned.
+//! unreachable stays in the pool, because the reporting node may itself be partitioned. A discovered node must pass
+//! [`NodePool::admit`] before it is used.
 //!
 //! The health checks also reveal the leader. The pool follows it only if a configured address is the advertised address
 //! of a voter. Any other address may be a gateway or a read replica, which the user has chosen on purpose.
@@ -17,14 +18,15 @@ use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
-use futures_util::future::{join, join_all};
+use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
-use reqwest::header::{AUTHORIZATION, HeaderMap};
+use reqwest::header::{AUTHORIZATION, HeaderMap, HeaderValue};
 use reqwest::{Method, RequestBuilder, Response, StatusCode, Url};
 use serde::Deserialize;
 use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
 
+use crate::admission::{AdmissionError, CLUSTER_ID_HEADER, compare_cluster_ids};
 use crate::hint::{CREDENTIALS_HINT, add_connection_hint};
 use crate::retry::{ATTEMPT_HEADER, KEY_SINCE_HEADER, TransportError, is_from_node, is_gateway_error};
 use crate::settings::{ClientSettings, ConnectionTimeouts, SettingsError};
@@ -58,8 +60,6 @@ const DISCOVERY_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a log index is used for new idempotency keys. This is far below any practical retention period of keys.
 const KEY_SINCE_AGE_MAX: Duration = Duration::from_secs(5);
 
-/// The API path that returns the ID of a node's cluster.
-const CLUSTER_ID_PATH: &str = "status?key=store.cluster_id";
 /// The header in which the leader, and no other node, returns its own advertised URL.
 const LEADER_HEADER: &str = "x-quorlite-leader";
 
@@ -107,7 +107,7 @@ impl NodePool {
         self.nodes.borrow().current_host().to_owned()
     }
 
-    /// Returns the leader if [`Self::monitor`] has verified its address, and [`Self::current_host`] otherwise.
+    /// Returns the leader if [`Self::monitor`] has found it, and [`Self::current_host`] otherwise.
     pub fn leader_or_current_host(&self) -> String {
         let nodes = self.nodes.borrow();
         nodes.leader_host().unwrap_or_else(|| nodes.current_host()).to_owned()
@@ -251,13 +251,56 @@ impl NodePool {
         Ok(())
     }
 
-    /// Checks whether the current node runs Quorlite. `/version` requires no permission, and rqlite does not have it.
-    async fn check_is_quorlite(&self) -> bool {
-        let request = self.request(Method::GET, &self.url(&self.current_host(), "version"));
-        let Ok(response) = request.timeout(self.discovery_timeout()).send().await else {
-            return false;
-        };
-        response.bytes().await.is_ok_and(|body| body.starts_with(b"Quorlite "))
+    /// Fails unless `host` may receive SQL and credentials. A discovered node stays admitted until it fails.
+    pub async fn admit(&self, host: &str) -> Result<(), AdmissionError> {
+        if self
+            .nodes
+            .borrow()
+            .all
+            .iter()
+            .any(|node| node.host == host && node.is_admitted)
+        {
+            return Ok(());
+        }
+        self.check_cluster_id(host, &self.url(host, "version"), HEALTH_CHECK_TIMEOUT_MAX)
+            .await?;
+        self.nodes.send_modify(|nodes| nodes.record_admission(host));
+        Ok(())
+    }
+
+    /// Like [`Self::admit`], but does not rely on an earlier check, for a client that does not [monitor](Self::monitor)
+    /// its nodes. `version_url` is the URL of `/version` on `host`.
+    pub async fn check_cluster_id(
+        &self,
+        host: &str,
+        version_url: &str,
+        timeout: Duration,
+    ) -> Result<(), AdmissionError> {
+        if self.is_configured(host) {
+            return Ok(());
+        }
+        let request = self.anonymous_request(Method::GET, version_url).timeout(timeout);
+        let response = self.send(request).await.map_err(AdmissionError::Unreachable)?;
+        let reported = response.headers().get(CLUSTER_ID_HEADER).cloned();
+        // Reading the body lets the next request reuse the connection.
+        let _ = response.bytes().await;
+        compare_cluster_ids(self.nodes.borrow().cluster_id.as_ref(), reported.as_ref())
+    }
+
+    /// Learns the cluster ID from `host` if it is configured, and whether it runs Quorlite. `/version` requires no
+    /// permission, and rqlite does not have it.
+    pub async fn identify_cluster(&self, host: &str, timeout: Duration) -> reqwest::Result<()> {
+        if !self.is_configured(host) {
+            return Ok(());
+        }
+        let request = self.request(Method::GET, &self.url(host, "version"));
+        let response = request.timeout(timeout).send().await?;
+        if let Some(id) = response.headers().get(CLUSTER_ID_HEADER) {
+            self.nodes.send_modify(|nodes| nodes.set_cluster_id(id));
+        }
+        let is_quorlite = response.bytes().await?.starts_with(b"Quorlite ");
+        self.nodes.send_modify(|nodes| nodes.is_quorlite |= is_quorlite);
+        Ok(())
     }
 
     /// Fetches the cluster membership from the current node, and updates the pool. Returns the members, or `None` if
@@ -265,18 +308,22 @@ impl NodePool {
     pub async fn discover(&self, timeout: Duration) -> Option<Vec<Member>> {
         // The node must stop waiting for unreachable members well before this request times out.
         let path = format!("nodes?ver=2&nonvoters&timeout={}ms", timeout.as_millis() / 3);
-        let request = self.request(Method::GET, &self.url(&self.current_host(), &path));
-        let fetch = async {
-            let response = request.timeout(timeout).send().await.ok()?;
-            match response.status() {
-                StatusCode::OK => parse_members(&response.bytes().await.ok()?).ok(),
-                // The node may still be starting, so this response reveals nothing about the cluster.
-                status if status.is_server_error() => None,
-                // Typically the user is not authorized to list the members. Continue with only the configured nodes.
-                _ => Some(Vec::new()),
-            }
+        let host = self.current_host();
+        self.check_cluster_id(&host, &self.url(&host, "version"), timeout)
+            .await
+            .ok()?;
+        let request = self.request(Method::GET, &self.url(&host, &path));
+        let response = request.timeout(timeout).send().await.ok()?;
+        let members = match response.status() {
+            StatusCode::OK => parse_members(&response.bytes().await.ok()?).ok()?,
+            // The node may still be starting, so this response reveals nothing about the cluster.
+            status if status.is_server_error() => return None,
+            // Typically the user is not authorized to list the members. Continue with only the configured nodes.
+            _ => Vec::new(),
         };
-        fetch.await.inspect(|members| self.set_members(members))
+        self.identify_cluster(&host, timeout).await.ok()?;
+        self.set_members(&members);
+        Some(members)
     }
 
     /// Replaces the discovered nodes with the voters in `members`.
@@ -323,8 +370,12 @@ impl NodePool {
     /// Returns whether a node, as opposed to a gateway in front of it, responds at `host`. The node does not have to be
     /// ready.
     pub async fn reaches_node(&self, host: &str) -> bool {
+        let timeout = self.health_check_timeout(host);
+        let Ok(Ok(())) = tokio::time::timeout(timeout, self.admit(host)).await else {
+            return false;
+        };
         let request = self.request(Method::GET, &self.url(host, "readyz?noleader"));
-        let response = self.send(request.timeout(self.health_check_timeout(host))).await;
+        let response = self.send(request.timeout(timeout)).await;
         response.is_ok_and(|response| is_from_node(response.headers()))
     }
 
@@ -353,35 +404,7 @@ impl NodePool {
         tokio::select! {
             never = self.run_health_checks() => never,
             never = self.run_discovery(log) => never,
-            never = self.follow_leader() => never,
         }
-    }
-
-    /// Verifies each node that reports that it is the leader, and then selects it.
-    async fn follow_leader(&self) -> Infallible {
-        let mut nodes = self.nodes.subscribe();
-        loop {
-            let _ = nodes.wait_for(|nodes| !nodes.leader_candidates().is_empty()).await;
-            let candidates = nodes.borrow().leader_candidates();
-            for host in candidates {
-                if self.is_in_cluster(&host).await {
-                    self.nodes.send_modify(|nodes| nodes.record_verified_leader(&host));
-                }
-            }
-            if !nodes.borrow().leader_candidates().is_empty() {
-                tokio::time::sleep(STATUS_INTERVAL).await;
-            }
-        }
-    }
-
-    /// Returns whether `host` is configured, or belongs to the same cluster as the configured nodes. An advertised
-    /// address such as `localhost:4001` can lead to a different cluster from this machine.
-    async fn is_in_cluster(&self, host: &str) -> bool {
-        if self.is_configured(host) {
-            return true;
-        }
-        let expected = self.nodes.borrow().cluster_id.clone();
-        expected.is_some() && expected == self.fetch_cluster_id(host).await
     }
 
     fn is_configured(&self, host: &str) -> bool {
@@ -390,22 +413,6 @@ impl NodePool {
             .hosts
             .iter()
             .any(|configured| configured == host)
-    }
-
-    /// Remembers the ID of the current node's cluster, if that node is configured.
-    async fn refresh_cluster_id(&self) {
-        let host = self.current_host();
-        if self.is_configured(&host)
-            && let Some(id) = self.fetch_cluster_id(&host).await
-        {
-            self.nodes.send_modify(|nodes| nodes.cluster_id = Some(id));
-        }
-    }
-
-    async fn fetch_cluster_id(&self, host: &str) -> Option<String> {
-        let request = self.request(Method::GET, &self.url(host, CLUSTER_ID_PATH));
-        let response = request.timeout(self.health_check_timeout(host)).send().await.ok()?;
-        serde_json::from_slice(&response.error_for_status().ok()?.bytes().await.ok()?).ok()
     }
 
     /// Returns why `host` rejects this client's requests, if the likely cause is a mistake in the connection settings.
@@ -440,8 +447,7 @@ impl NodePool {
         let mut last_status = String::new();
         loop {
             if Instant::now() >= next_discovery
-                && let (Some(members), ()) =
-                    join(self.discover(self.discovery_timeout()), self.refresh_cluster_id()).await
+                && let Some(members) = self.discover(self.discovery_timeout()).await
             {
                 // An unreachable voter is listed without a URL. If that voter's host is not known from an earlier
                 // refresh, repeat the discovery after the next health check instead of waiting for
@@ -452,9 +458,6 @@ impl NodePool {
                     .all(|member| !member.voter || member.reachable || is_known(member))
                 {
                     next_discovery = Instant::now() + DISCOVERY_INTERVAL;
-                }
-                if !self.supports_idempotency_keys() && self.check_is_quorlite().await {
-                    self.nodes.send_modify(|nodes| nodes.is_quorlite = true);
                 }
                 let report = self.discovery_log_messages(&members);
                 if last_report != report {
@@ -557,6 +560,11 @@ impl NodePool {
     /// Requests `/readyz` from `host`, and records the latency of any response, whether the node is the leader, and the
     /// current node's log index.
     async fn probe_health(&self, host: &str, timeout: Duration) -> Health {
+        match self.admit(host).await {
+            Ok(()) => {}
+            Err(AdmissionError::Unreachable(error)) if error.is_timeout() => return Health::Unresponsive,
+            Err(_) => return Health::Unready,
+        }
         let request = self.add_credentials(self.slow_http().get(self.url(host, "readyz")));
         let request = request.header(&ATTEMPT_HEADER, "first");
         let started = Instant::now();
@@ -575,7 +583,12 @@ impl NodePool {
             if let Some(node) = nodes.all.iter_mut().find(|node| node.host == host) {
                 node.timeout.record_latency(latency);
             }
-            nodes.record_role(host, if is_leader { Role::ReportedLeader } else { Role::Other })
+            if is_leader {
+                nodes.record_leader(host);
+            } else {
+                nodes.stop_following(host);
+            }
+            false
         });
         // Another node, or a node that is not ready, may be far behind the leader.
         if response.status() == StatusCode::OK && host == self.current_host() {
@@ -605,28 +618,18 @@ fn is_recent(slow_at: &Instant) -> bool {
 enum Health {
     /// The node accepts requests, or has not been checked.
     Ready,
-    /// The node reports that it is not ready, or does not accept connections.
+    /// The node reports that it is not ready, does not accept connections, or has not been admitted.
     Unready,
     /// The health check timed out.
     Unresponsive,
-}
-
-/// What is known about a node's leadership.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Role {
-    /// The node is not the leader, or has failed since it last reported that it is.
-    Other,
-    /// The node's last health check reported that it is the leader, at the address that was checked.
-    ReportedLeader,
-    /// In addition, the node belongs to the cluster. At most one node has this role.
-    VerifiedLeader,
 }
 
 struct Node {
     host: String,
     is_configured: bool,
     health: Health,
-    role: Role,
+    /// Whether the node has passed [`NodePool::admit`] since its last failure.
+    is_admitted: bool,
     timeout: AdaptiveTimeout,
 }
 
@@ -636,7 +639,7 @@ impl Node {
             host,
             is_configured: false,
             health: Health::Ready,
-            role: Role::Other,
+            is_admitted: false,
             timeout: INITIAL_HEALTH_CHECK_TIMEOUT,
         }
     }
@@ -665,7 +668,9 @@ struct NodeList {
     /// The hosts of the cluster's voters, by node ID.
     voter_hosts: HashMap<String, String>,
     /// The cluster ID that a configured node has reported.
-    cluster_id: Option<String>,
+    cluster_id: Option<HeaderValue>,
+    /// The node that has most recently reported that it is the leader, unless it has failed or stepped down since.
+    leader: Option<String>,
     /// When each node was last slow to connect or respond, by the authority of its URL.
     slow_hosts: HashMap<String, Instant>,
     /// Whether a node has identified itself as Quorlite.
@@ -682,6 +687,7 @@ impl NodeList {
             current: 0,
             voter_hosts: HashMap::new(),
             cluster_id: None,
+            leader: None,
             slow_hosts: HashMap::new(),
             is_quorlite: false,
             key_since: None,
@@ -693,53 +699,46 @@ impl NodeList {
         &self.all[self.current].host
     }
 
-    /// Returns the nodes with `role` that may receive the requests for the leader.
-    fn followable_hosts(&self, role: Role) -> impl Iterator<Item = &str> {
+    /// Returns the leader, if requests may follow it.
+    fn leader_host(&self) -> Option<&str> {
+        let leader = self.all.iter().find(|node| Some(&node.host) == self.leader.as_ref())?;
         let is_configured_voter = |node: &Node| {
             let mut voters = self.voter_hosts.values();
             node.is_configured && voters.any(|voter| voter.eq_ignore_ascii_case(&node.host))
         };
         // A configured leader has itself proved that it is a voter at its advertised address.
-        let followable = self
-            .all
-            .iter()
-            .filter(move |node| node.role == role && (node.is_configured || self.all.iter().any(is_configured_voter)));
-        followable.map(|node| node.host.as_str())
+        (leader.is_configured || self.all.iter().any(is_configured_voter)).then_some(&leader.host)
     }
 
-    fn leader_host(&self) -> Option<&str> {
-        self.followable_hosts(Role::VerifiedLeader).next()
+    /// Replaces the previous leader, which may be frozen and unable to report the change.
+    fn record_leader(&mut self, host: &str) {
+        self.leader = Some(host.to_owned());
     }
 
-    /// Returns the nodes that must be verified before they are followed.
-    fn leader_candidates(&self) -> Vec<String> {
-        self.followable_hosts(Role::ReportedLeader).map(str::to_owned).collect()
+    fn stop_following(&mut self, host: &str) {
+        self.leader.take_if(|leader| leader == host);
     }
 
-    /// Records the role that `host` has reported. A leader stays verified. Returns whether the role changed.
-    fn record_role(&mut self, host: &str, role: Role) -> bool {
-        match self.all.iter_mut().find(|node| node.host == host) {
-            Some(node) if (node.role, role) != (Role::VerifiedLeader, Role::ReportedLeader) => {
-                std::mem::replace(&mut node.role, role) != role
+    /// Sets the expected cluster ID. It changes e.g. in a recovery from quorum loss, which leaves the old nodes behind.
+    fn set_cluster_id(&mut self, id: &HeaderValue) {
+        if self.cluster_id.replace(id.clone()).as_ref() != Some(id) {
+            for node in &mut self.all {
+                node.is_admitted = false;
             }
-            Some(_) | None => false,
         }
     }
 
-    /// Selects `host` as the leader, unless it has failed or stepped down during its verification. It replaces the
-    /// previous leader, which may be frozen and unable to report the change.
-    fn record_verified_leader(&mut self, host: &str) {
-        if self
-            .followable_hosts(Role::ReportedLeader)
-            .any(|candidate| candidate == host)
-        {
-            for node in &mut self.all {
-                node.role = if node.host == host {
-                    Role::VerifiedLeader
-                } else {
-                    Role::Other
-                };
-            }
+    fn record_admission(&mut self, host: &str) {
+        if let Some(node) = self.all.iter_mut().find(|node| node.host == host) {
+            node.is_admitted = true;
+        }
+    }
+
+    /// After a failure, another program may take over the node's address.
+    fn record_failure(&mut self, host: &str) {
+        self.stop_following(host);
+        if let Some(node) = self.all.iter_mut().find(|node| node.host == host) {
+            node.is_admitted = false;
         }
     }
 
@@ -754,7 +753,7 @@ impl NodeList {
         };
         let current = &self.all[self.current];
         if health != Health::Ready {
-            self.all[index].role = Role::Other;
+            self.record_failure(host);
         } else if current.health != Health::Ready || (self.all[index].is_configured && !current.is_configured) {
             self.current = index;
         }
@@ -762,7 +761,7 @@ impl NodeList {
     }
 
     fn fail_over_from(&mut self, host: &str) {
-        self.record_role(host, Role::Other);
+        self.record_failure(host);
         if self.current_host() == host {
             self.switch_to_next();
         }

@@ -26,8 +26,8 @@ use std::time::{Duration, Instant};
 
 use bytes::{Buf as _, Bytes};
 use client::{
-    AdaptiveTimeout, ClientSettings, ConnectionTimeouts, MEMBERS_PATH, NodePool, Scheme, add_connection_hint,
-    is_from_node, is_gateway_error, is_tls_error, parse_members,
+    AdaptiveTimeout, AdmissionError, ClientSettings, ConnectionTimeouts, MEMBERS_PATH, NodePool, Scheme,
+    add_connection_hint, is_from_node, is_gateway_error, is_tls_error, parse_members,
 };
 use reqwest::header::{CONTENT_TYPE, LOCATION};
 use tokio::runtime::Runtime;
@@ -107,6 +107,9 @@ impl ApiClient {
     pub fn fetch_members(&self) -> Result<Vec<Member>, ClientError> {
         let body = self.fetch(&OutgoingRequest::get(MEMBERS_PATH))?.text()?;
         let members = parse_members(body.as_bytes()).map_err(ClientError::Json)?;
+        let host = self.host();
+        let identify = self.nodes.identify_cluster(&host, self.nodes.settings().timeout);
+        self.block_on(None, async { Ok(identify.await?) })?;
         self.nodes.set_members(&members);
         Ok(members)
     }
@@ -148,14 +151,14 @@ impl ApiClient {
     }
 
     fn send_to_any_host(&self, request: &OutgoingRequest<'_>) -> Result<StreamedResponse<'_>, ClientError> {
-        if request.path.contains("://") {
-            return self.send_with_redirects(request, request.path.to_owned());
+        if let Some((scheme, rest)) = request.path.split_once("://") {
+            let host = rest.split_once('/').map_or(rest, |(host, _)| host);
+            return self.send_to_member(request, scheme, host);
         }
         let host_count = self.nodes.hosts().len();
         let mut last_error = ClientError::NoHostAvailable;
         for _ in 0..host_count {
-            let url = self.nodes.url(&self.host(), request.path);
-            match self.send_with_redirects(request, url) {
+            match self.send_to_current_host(request) {
                 Err(ClientError::Connect(reason)) if host_count > 1 => {
                     self.fail_over(&reason);
                     // This host is running, so the TLS error is the more useful explanation.
@@ -176,6 +179,52 @@ impl ApiClient {
             }
         }
         Err(last_error)
+    }
+
+    fn send_to_current_host(&self, request: &OutgoingRequest<'_>) -> Result<StreamedResponse<'_>, ClientError> {
+        let host = self.host();
+        match self.check_cluster_id(request, &host, &self.nodes.url(&host, "version"))? {
+            Ok(()) => self.send_with_redirects(request, self.nodes.url(&host, request.path)),
+            Err(error) => Err(ClientError::Connect(format!("{host}: {error}"))),
+        }
+    }
+
+    /// Sends an administrative request to the address that a member advertises.
+    fn send_to_member(
+        &self,
+        request: &OutgoingRequest<'_>,
+        scheme: &str,
+        host: &str,
+    ) -> Result<StreamedResponse<'_>, ClientError> {
+        self.check_encryption(request.path)?;
+        let error = match self.check_cluster_id(request, host, &format!("{scheme}://{host}/version"))? {
+            Ok(()) => return self.send_with_redirects(request, request.path.to_owned()),
+            Err(error) => error,
+        };
+        // rqlite, the previous release and a node that is starting report no cluster ID. The request contains no SQL, so
+        // they may receive it without the credentials.
+        if matches!(error, AdmissionError::Unidentified) {
+            let anonymous = self.nodes.anonymous_request(request.method.clone(), request.path);
+            let timeout = self.timeout_for(request);
+            let response = self.block_on(timeout, async { Ok(self.nodes.send(anonymous).await?) })?;
+            if response.status() != StatusCode::UNAUTHORIZED {
+                return Ok(StreamedResponse::new(self, response, timeout));
+            }
+        }
+        Err(ClientError::Connect(format!("{host}: {error}")))
+    }
+
+    /// Checks whether `host` may receive `request`. The outer error is [`ClientError::Interrupted`].
+    fn check_cluster_id(
+        &self,
+        request: &OutgoingRequest<'_>,
+        host: &str,
+        version_url: &str,
+    ) -> Result<Result<(), AdmissionError>, ClientError> {
+        let timeout = self.timeout_for(request).unwrap_or(self.nodes.settings().timeout);
+        self.block_on(None, async {
+            Ok(self.nodes.check_cluster_id(host, version_url, timeout).await)
+        })
     }
 
     /// Like [`Self::send`], but fails unless the response has status 200.
@@ -225,13 +274,18 @@ impl ApiClient {
         Err(ClientError::TooManyRedirects)
     }
 
-    fn send_once(&self, request: &OutgoingRequest<'_>, url: &str) -> Result<reqwest::Response, ClientError> {
+    fn check_encryption(&self, url: &str) -> Result<(), ClientError> {
         // Never send credentials or data in plaintext when the user requested TLS, even if a redirect or a node's
         // advertised address uses http.
         let is_encrypted = url.get(..8).is_some_and(|start| start.eq_ignore_ascii_case("https://"));
         if self.nodes.settings().endpoints.scheme == Scheme::Https && !is_encrypted {
             return Err(ClientError::Plaintext(url.split('?').next().unwrap_or(url).to_owned()));
         }
+        Ok(())
+    }
+
+    fn send_once(&self, request: &OutgoingRequest<'_>, url: &str) -> Result<reqwest::Response, ClientError> {
+        self.check_encryption(url)?;
         let mut builder = self.nodes.request(request.method.clone(), url);
         if let Some(state) = &request.session.state {
             builder = builder.header(SESSION_HEADER, state);
@@ -301,7 +355,7 @@ pub struct OutgoingRequest<'a> {
     /// HTTP method.
     pub method: Method,
     /// Path and query string, without the `--prefix` part or a leading slash. May also be an absolute URL, which
-    /// addresses one specific node.
+    /// addresses one specific node; such a request must have no body.
     pub path: &'a str,
     /// The request body.
     pub upload: Option<Upload>,

@@ -104,12 +104,9 @@ fn unreachable_member_keeps_its_host() {
 
 const VOTERS: [(&str, &str); 3] = [("1", "http://a:1"), ("2", "http://b:1"), ("3", "http://c:1")];
 
-/// Records that `host` has reported that it is the leader, and has been verified. Returns the host for SQL.
+/// Records that `host` has reported that it is the leader. Returns the host for SQL.
 fn elect(pool: &NodePool, host: &str) -> String {
-    pool.nodes.send_modify(|nodes| {
-        nodes.record_role(host, Role::ReportedLeader);
-        nodes.record_verified_leader(host);
-    });
+    pool.nodes.send_modify(|nodes| nodes.record_leader(host));
     pool.leader_or_current_host()
 }
 
@@ -142,7 +139,10 @@ fn only_the_advertised_url_counts_as_the_leaders() {
 fn requests_return_to_the_configured_node_when_the_leader_fails() {
     let failures: [fn(&mut NodeList) -> bool; 3] = [
         |nodes| nodes.record_health("b:1", Health::Unresponsive),
-        |nodes| nodes.record_role("b:1", Role::Other),
+        |nodes| {
+            nodes.stop_following("b:1");
+            true
+        },
         |nodes| {
             nodes.fail_over_from("b:1");
             true
@@ -154,12 +154,6 @@ fn requests_return_to_the_configured_node_when_the_leader_fails() {
         assert_eq!(elect(&pool, "b:1"), "b:1");
         pool.nodes.send_if_modified(fail);
         assert_eq!(pool.leader_or_current_host(), "a:1");
-        pool.nodes.send_modify(|nodes| nodes.record_verified_leader("b:1"));
-        assert_eq!(
-            pool.leader_or_current_host(),
-            "a:1",
-            "the verification is older than the failure"
-        );
     }
 }
 
@@ -183,15 +177,18 @@ fn an_election_does_not_move_requests_from_the_configured_node_permanently() {
     }
 }
 
-/// Starts a server that responds to every request with `cluster_id`. Returns its host.
-async fn serve_cluster_id(cluster_id: &'static str) -> String {
+/// Starts a server that responds to one request for each of `cluster_ids`. Returns its host.
+async fn serve_cluster_ids(cluster_ids: &'static [Option<&str>]) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let host = listener.local_addr().unwrap().to_string();
     tokio::spawn(async move {
-        loop {
+        for cluster_id in cluster_ids {
             let (mut socket, _) = listener.accept().await.unwrap();
             Request::read_async(&mut socket).await.unwrap();
-            let response = Response::new(200, cluster_id).with_header("Connection", "close");
+            let mut response = Response::new(200, "").with_header("Connection", "close");
+            if let Some(cluster_id) = cluster_id {
+                response = response.with_header(CLUSTER_ID_HEADER, cluster_id);
+            }
             socket.write_all(&response.encode()).await.unwrap();
         }
     });
@@ -199,19 +196,41 @@ async fn serve_cluster_id(cluster_id: &'static str) -> String {
 }
 
 #[tokio::test]
-async fn the_leader_of_another_cluster_fails_verification() {
-    let configured = serve_cluster_id("\"ours\"").await;
-    let foreign = serve_cluster_id("\"theirs\"").await;
+async fn a_discovered_node_is_admitted_until_it_fails() {
+    let configured = serve_cluster_ids(&[Some("ours")]).await;
+    let discovered = serve_cluster_ids(&[None, Some("ours"), Some("theirs")]).await;
     let pool = make_pool(&configured);
-    pool.refresh_cluster_id().await;
-    assert!(pool.is_in_cluster(&serve_cluster_id("\"ours\"").await).await);
+    set_voters(&pool, &[("1", ""), ("2", &format!("http://{discovered}"))]);
+    // Only a configured node determines the expected cluster.
+    for host in [&configured, &discovered] {
+        pool.identify_cluster(host, HEALTH_CHECK_TIMEOUT_MAX).await.unwrap();
+    }
+    pool.admit(&configured).await.unwrap();
+    assert!(matches!(
+        pool.admit(&discovered).await,
+        Err(AdmissionError::Unidentified)
+    ));
+    pool.admit(&discovered).await.unwrap();
+    pool.admit(&discovered).await.unwrap();
+    pool.fail_over_from(&discovered);
+    assert!(matches!(
+        pool.admit(&discovered).await,
+        Err(AdmissionError::OtherCluster)
+    ));
+}
 
-    // A failover to the foreign node does not make its cluster the expected one.
-    set_voters(&pool, &[("1", ""), ("2", &format!("http://{foreign}"))]);
-    pool.fail_over_from(&configured);
-    assert_eq!(pool.current_host(), foreign);
-    pool.refresh_cluster_id().await;
-    assert!(!pool.is_in_cluster(&foreign).await);
+#[tokio::test]
+async fn a_new_cluster_id_ends_earlier_admissions() {
+    let configured = serve_cluster_ids(&[Some("old"), Some("new")]).await;
+    let discovered = serve_cluster_ids(&[Some("old"), Some("old")]).await;
+    let pool = make_pool(&configured);
+    set_voters(&pool, &[("1", ""), ("2", &format!("http://{discovered}"))]);
+    for is_admitted in [true, false] {
+        pool.identify_cluster(&configured, HEALTH_CHECK_TIMEOUT_MAX)
+            .await
+            .unwrap();
+        assert_eq!(pool.admit(&discovered).await.is_ok(), is_admitted);
+    }
 }
 
 #[tokio::test]

@@ -205,9 +205,7 @@ impl Forwarder {
         request: &mut PendingRequest,
         retry: &mut Retry,
     ) -> Result<Response<NodeBody>, (AttemptFailure, Response<NodeBody>)> {
-        if request.takes_new_index(retry)
-            && let Err(reason) = self.refresh_index(host, retry).await
-        {
+        if let Err(reason) = self.prepare_attempt(host, request, retry).await {
             self.nodes.fail_over_from(host);
             return Err((AttemptFailure::NoEffect, unreachable_response(&reason)));
         }
@@ -238,11 +236,25 @@ impl Forwarder {
         Err(failed)
     }
 
-    /// Obtains a recent log index if necessary. An error describes why no node responded at `host`.
-    async fn refresh_index(&self, host: &str, retry: &mut Retry) -> Result<(), String> {
+    /// Admits `host`, and obtains a recent log index if necessary. An error describes why `host` is not usable.
+    async fn prepare_attempt(&self, host: &str, request: &mut PendingRequest, retry: &mut Retry) -> Result<(), String> {
+        let takes_new_index = request.takes_new_index(retry);
+        let prepare = async {
+            self.nodes
+                .admit(host)
+                .await
+                .map_err(|error| format!("{host}: {error}"))?;
+            if takes_new_index {
+                self.nodes
+                    .refresh_key_since(host)
+                    .await
+                    .map_err(|error| error.to_string())?;
+            }
+            Ok(())
+        };
         tokio::select! {
             biased;
-            refreshed = self.nodes.refresh_key_since(host) => refreshed.map_err(|error| error.to_string()),
+            prepared = prepare => prepared,
             since = self.nodes.wait_until_unresponsive(host, retry.time_remaining()) => {
                 retry.start_timeout(since);
                 Err(format!("{host}: the node is unresponsive"))
