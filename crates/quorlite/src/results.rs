@@ -67,14 +67,15 @@ pub trait ResultSink {
 ///
 /// # Errors
 ///
-/// [`ClientError::Request`] if the whole request failed, [`ClientError::Json`] if the response is malformed, or an I/O
-/// error from the sink or the connection.
+/// [`ClientError::from_failed_request`] if the whole request failed, [`ClientError::Json`] if the response is malformed,
+/// or an I/O error from the sink or the connection.
 pub fn parse_response(reader: impl Read, sink: &mut dyn ResultSink) -> Result<usize, ClientError> {
     let mut state = ParserState {
         sink,
         sink_error: None,
         result_count: 0,
         error: None,
+        error_code: None,
     };
     let mut json = serde_json::Deserializer::from_reader(BufReader::with_capacity(READ_BUFFER_BYTES, reader));
     let result = Seed(ResponseVisitor(&mut state)).deserialize(&mut json);
@@ -84,7 +85,7 @@ pub fn parse_response(reader: impl Read, sink: &mut dyn ResultSink) -> Result<us
     match (result, state.error) {
         (Err(error), _) if error.is_io() => Err(io::Error::from(error).into()),
         (Err(error), _) => Err(ClientError::Json(error)),
-        (Ok(()), Some(error)) => Err(ClientError::Request(error)),
+        (Ok(()), Some(error)) => Err(ClientError::from_failed_request(error, state.error_code.as_deref())),
         (Ok(()), None) => Ok(state.result_count),
     }
 }
@@ -97,6 +98,7 @@ struct ParserState<'s> {
     sink_error: Option<io::Error>,
     result_count: usize,
     error: Option<String>,
+    error_code: Option<String>,
 }
 
 impl ParserState<'_> {
@@ -136,6 +138,7 @@ impl<'de> Visitor<'de> for ResponseVisitor<'_, '_> {
             match key.as_str() {
                 "results" => map.next_value_seed(Seed(ResultsVisitor(self.0)))?,
                 "error" => self.0.error = map.next_value()?,
+                "code" => self.0.error_code = map.next_value()?,
                 _ => {
                     map.next_value::<IgnoredAny>()?;
                 }

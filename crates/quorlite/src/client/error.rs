@@ -47,6 +47,9 @@ pub enum ClientError {
     /// the complete error message.
     #[error("{0}")]
     Request(String),
+    /// The server reported that it could not determine whether a write has taken effect. Contains its message.
+    #[error("{0}")]
+    OutcomeUnknown(String),
     /// A response ended normally, but the backup in it is not provably complete. Contains the reason.
     #[error("the downloaded backup is incomplete: {0}; check the node and any proxy in front of it, and try again")]
     IncompleteBackup(String),
@@ -96,6 +99,30 @@ impl ClientError {
             },
             _ => ClientError::Status { status, body },
         }
+    }
+
+    /// Returns the error for a response whose body has the top-level fields `error` and `code`.
+    pub fn from_failed_request(message: String, code: Option<&str>) -> ClientError {
+        match code {
+            Some("outcome_unknown" | "key_expired") => ClientError::OutcomeUnknown(message),
+            Some(_) | None => ClientError::Request(message),
+        }
+    }
+
+    /// Returns whether a write whose request has failed with this error may still have taken effect.
+    pub fn is_outcome_unknown(&self) -> bool {
+        if let ClientError::Status { status, .. } = self {
+            // A gateway's status 503 is reported as a lost connection instead.
+            return status.is_server_error() && *status != StatusCode::SERVICE_UNAVAILABLE;
+        }
+        matches!(
+            self,
+            ClientError::ConnectionLost(_)
+                | ClientError::Timeout(_)
+                | ClientError::Interrupted
+                | ClientError::Json(_)
+                | ClientError::OutcomeUnknown(_)
+        )
     }
 
     /// Returns a function for `map_err` that attaches `path` to an I/O error.

@@ -186,7 +186,7 @@ impl Import<'_> {
             setup,
         };
         let batch = Batch::from_rows(&target, &mut rows, usize::MAX, None, &self.counter)?;
-        self.send_batch(session, &target, batch, 0)
+        session.warn_if_outcome_is_unknown("import", self.send_batch(session, &target, batch, 0))
     }
 
     /// Imports the rows into a staging table in several requests. Then renames the staging table, or copies its rows
@@ -207,12 +207,14 @@ impl Import<'_> {
         let result = self.fill_staging_table(session, &name, create).and_then(|()| {
             let from = syntax::quote_identifier(&name);
             let to = syntax::quote_identifier(table);
-            if is_new {
-                return run_atomically(session, &[&format!("ALTER TABLE {from} RENAME TO {to}")]);
-            }
-            let columns = self.plan.column_list();
-            let copy = format!("INSERT INTO {to}({columns}) SELECT {columns} FROM {from}");
-            run_atomically(session, &[&copy, &format!("DROP TABLE {from}")])
+            let outcome = if is_new {
+                run_atomically(session, &[&format!("ALTER TABLE {from} RENAME TO {to}")])
+            } else {
+                let columns = self.plan.column_list();
+                let copy = format!("INSERT INTO {to}({columns}) SELECT {columns} FROM {from}");
+                run_atomically(session, &[&copy, &format!("DROP TABLE {from}")])
+            };
+            session.warn_if_outcome_is_unknown("import", outcome)
         });
         if result.is_err() {
             // Drop the staging table, and report the original error even if that fails. `.doctor` and later imports

@@ -390,6 +390,21 @@ impl Session {
         }
     }
 
+    /// Returns the `outcome` of a write, after a warning if the write has failed but may have taken effect. `operation`
+    /// is a noun such as "statement".
+    pub fn warn_if_outcome_is_unknown<T>(
+        &self,
+        operation: &str,
+        outcome: Result<T, ClientError>,
+    ) -> Result<T, ClientError> {
+        if outcome.as_ref().is_err_and(ClientError::is_outcome_unknown) {
+            self.print_error(&format!(
+                "The {operation} may still have taken effect. Check the data before you retry the {operation}."
+            ))?;
+        }
+        outcome
+    }
+
     /// Reports the error in `outcome`, if any, with [`Self::report_statement_error`]. Ctrl-C and output errors are
     /// returned instead, because they end the input.
     pub fn report_unless_fatal(&mut self, outcome: Result<(), ClientError>) -> Result<(), ClientError> {

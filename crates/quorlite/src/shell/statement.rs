@@ -109,18 +109,11 @@ pub fn send_batch(session: &mut Session, batch: &StatementBatch<'_>) -> Result<R
         session.is_read_only_user = result.is_ok();
         return result;
     }
-    // If a write received no response, its outcome is unknown. The exception is a write inside an interactive
-    // transaction, because the shell then rolls the transaction back.
-    let is_outcome_unknown = session.transaction.token().is_none()
-        && matches!(
-            result,
-            Err(ClientError::Interrupted | ClientError::ConnectionLost(_) | ClientError::Timeout(_))
-        );
-    if is_outcome_unknown && !is_read {
-        session
-            .print_error("The statement may still have taken effect. Check the data before you retry the statement.")?;
+    // Inside an interactive transaction, the outcome is never unknown, because the shell rolls the transaction back.
+    if is_read || session.transaction.token().is_some() {
+        return result;
     }
-    result
+    session.warn_if_outcome_is_unknown("statement", result)
 }
 
 /// Returns the first syntax error in `batch`, without involving the writer.

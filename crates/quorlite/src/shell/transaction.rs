@@ -254,7 +254,7 @@ fn run_in_transaction(session: &mut Session, batch: &StatementBatch<'_>) -> Resu
             }
             return Err(ClientError::Request(error_message(&response)));
         }
-        Err(error @ (ClientError::Interrupted | ClientError::ConnectionLost(_) | ClientError::Timeout(_))) => {
+        Err(error) if error.is_outcome_unknown() => {
             if session.transaction.abort(&session.client, &error.to_string()) {
                 session.print_error("The transaction was rolled back because this statement received no response.")?;
             }
@@ -410,7 +410,8 @@ fn commit_buffered_transaction(session: &mut Session, open: &BufferedTransaction
         return Ok(());
     }
     if open.needs_load_endpoint() {
-        return load_buffered_transaction(session, open);
+        let outcome = load_buffered_transaction(session, open);
+        return session.warn_if_outcome_is_unknown("transaction", outcome);
     }
     // Send a plain BEGIN instead of the script's BEGIN statement. The transaction mode is irrelevant within a single
     // request, and SQLite cannot parse Quorlite's additional modes.
@@ -472,7 +473,10 @@ fn load_buffered_transaction(session: &mut Session, open: &BufferedTransaction) 
     let response = session.client.fetch(&request)?.json()?;
     session.schema.invalidate();
     match (response["error"].as_str(), response["results"][0]["error"].as_str()) {
-        (Some(error), _) => Err(ClientError::Request(error.to_owned())),
+        (Some(error), _) => Err(ClientError::from_failed_request(
+            error.to_owned(),
+            response["code"].as_str(),
+        )),
         (None, Some(error)) => Err(ClientError::Request(format!(
             "the transaction was rolled back: {error}"
         ))),

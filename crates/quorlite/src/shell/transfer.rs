@@ -128,7 +128,7 @@ pub fn boot_node(session: &mut Session, argument: &str) -> Result<(), ClientErro
     let request = OutgoingRequest::post("boot", upload)
         .with_timeout(RequestTimeout::None)
         .in_session(&session.transaction.headers);
-    let outcome = session.client.send(&request)?.error_for_status();
+    let outcome = session.client.fetch(&request);
     drop(progress);
     session.schema.invalidate();
     match outcome {
@@ -137,7 +137,7 @@ pub fn boot_node(session: &mut Session, argument: &str) -> Result<(), ClientErro
             let reason = format!("boot failed, status code: {}: {body}", status.as_u16());
             Err(ClientError::Request(reason))
         }
-        Err(error) => Err(error),
+        Err(error) => session.warn_if_outcome_is_unknown("boot", Err(error)),
     }
 }
 
