@@ -65,7 +65,6 @@ jobs:
       - run: scripts/install-test-env
       - run: QUORLITED=/usr/bin/quorlited target/venv/bin/pytest -m quick
       - run: tests/sql/dumps --bin /usr/bin/quorlited
-      - run: tests/contract/run --bin /usr/bin/quorlited
       - run: tests/clients/run --bin /usr/bin/quorlited
       - uses: actions/upload-artifact@v4
         with:

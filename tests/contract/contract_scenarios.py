@@ -1,30 +1,18 @@
-#!/usr/bin/env python3
-"""Runs the scenarios of the retry contract through a relay that injects faults.
+"""Runs the scenarios of the retry contract through a relay that injects faults. See README.md."""
 
-usage: tests/contract/run [--bin PATH] [--only TEXT] [-- COMMAND...]
-
-Tests the driver behind COMMAND, or else `quorlite proxy`, which must be next to `quorlited`. See README.md.
-"""
-
-import argparse
 import contextlib
 import pathlib
-import sys
 import time
-from concurrent.futures import ThreadPoolExecutor
 
+import pytest
 import tomllib
+from contract_faults import FaultInjector, restart
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent))
-from relay import Relay, restart  # noqa: E402
+from harness.cluster import Failed, check
 
-from clients import Driver, HttpThroughProxy, LibsqlThroughProxy  # noqa: E402
-from harness.cluster import BIN_DEFAULT, Cluster, Failed, check, run_test  # noqa: E402
-
+# What a scenario can require of a client.
+FEATURES = ("sessions", "replay", "no replay")
 RETRY_TIMEOUT_S = 15
-# The node would otherwise release a leaked write lock after 5 seconds, and hide the leak.
-FLAGS = ("-txn-lock-idle-timeout", "5m", "-txn-lock-timeout", "5m")
 STEP_FIELDS = {
     "sql",
     "by_other_client",
@@ -103,7 +91,7 @@ def run_scenario(scenario, client, node):
     retry_timeout_s = scenario.get("retry_timeout_s", RETRY_TIMEOUT_S)
     should_replay = scenario.get("requires") != "no replay"
     disk = fill_disk(node) if scenario.get("is_disk_full") else contextlib.nullcontext()
-    with disk, Relay(node) as relay, client.connect(relay.ports, retry_timeout_s, should_replay) as execute:
+    with disk, FaultInjector(node) as relay, client.connect(relay.ports, retry_timeout_s, should_replay) as execute:
         for step in scenario["steps"]:
             try:
                 run_step(step, execute, relay)
@@ -113,46 +101,10 @@ def run_scenario(scenario, client, node):
     check(table == scenario["table"], f"the table contains {table}")
 
 
-def count_failures(client, scenarios, node):
-    """Runs the scenarios that apply to `client`, and prints the failures."""
-    scenarios = [each for each in scenarios if "requires" not in each or each["requires"] in client.features]
-    failures = 0
-    for scenario in scenarios:
-        try:
-            run_scenario(scenario, client, node)
-        except Failed as error:
-            failures += 1
-            print(f"  FAIL {client.name}: {scenario['name']}: {error}", flush=True)
-    print(f"  {client.name}: {len(scenarios) - failures} of {len(scenarios)} scenarios passed", flush=True)
-    return failures
-
-
-def run_contract(options):
-    scenarios = tomllib.loads((HERE / "scenarios.toml").read_text())["scenario"]
-    unknown = {each["requires"] for each in scenarios if "requires" in each} - set(Driver.features)
-    check(not unknown, f"unknown requirements: {unknown}")
-    scenarios = [each for each in scenarios if options.only in each["name"]]
-    check(scenarios, f"no scenario's name contains {options.only!r}")
-    shell = options.bin.with_name("quorlite")
-    clients = [Driver(options.command)] if options.command else [LibsqlThroughProxy(shell), HttpThroughProxy(shell)]
-
-    def test(client):
-        with Cluster(1, options.bin, FLAGS) as cluster:
-            return count_failures(client, scenarios, cluster.start().nodes[0])
-
-    # The scenarios mostly wait for timeouts, so test the clients at the same time.
-    with ThreadPoolExecutor(len(clients)) as threads:
-        failures = sum(threads.map(test, clients))
-    check(not failures, f"{failures} scenarios failed")
-
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--bin", type=pathlib.Path, default=BIN_DEFAULT, help="the quorlited to test")
-    parser.add_argument("--only", default="", metavar="TEXT", help="run only the scenarios whose names contain TEXT")
-    parser.add_argument("command", nargs="*", help="the program that runs a driver")
-    options = parser.parse_args()
-    run_test("contract", lambda: run_contract(options))
-
-
-main()
+def for_each_scenario(features=FEATURES):
+    """Parametrizes the argument `scenario` of a test with the scenarios that apply to a client with `features`."""
+    scenarios = tomllib.loads(pathlib.Path(__file__).with_name("scenarios.toml").read_text())["scenario"]
+    unknown = {*features, *(each["requires"] for each in scenarios if "requires" in each)} - set(FEATURES)
+    check(not unknown, f"unknown features: {unknown}")
+    scenarios = [each for each in scenarios if "requires" not in each or each["requires"] in features]
+    return pytest.mark.parametrize("scenario", scenarios, ids=lambda scenario: scenario["name"])

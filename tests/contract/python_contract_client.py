@@ -1,10 +1,9 @@
-"""Runs the commands of tests/contract on the driver. The argument is `blocking` or `asyncio`."""
+"""Runs the commands of tests/contract on the Python driver. The argument is `blocking` or `asyncio`."""
 
 import asyncio
+import inspect
 import json
 import sys
-
-from support import BlockingFacade
 
 import quorlite
 
@@ -18,18 +17,21 @@ OUTCOMES = {
 
 def main():
     loop, db = asyncio.new_event_loop(), None
+    module = quorlite.aio if sys.argv[1] == "asyncio" else quorlite
+
+    def finish(result):
+        return loop.run_until_complete(result) if inspect.isawaitable(result) else result
+
     for line in sys.stdin:
         reply = {"outcome": "ok"}
         try:
             match json.loads(line):
-                case {"connect": url} if sys.argv[1] == "asyncio":
-                    db = BlockingFacade(loop, loop.run_until_complete(quorlite.aio.connect(url, autocommit=True)))
                 case {"connect": url}:
-                    db = quorlite.connect(url, autocommit=True)
+                    db = finish(module.connect(url, autocommit=True))
                 case {"execute": sql}:
-                    reply["rows"] = db.execute(sql).fetchall()
+                    reply["rows"] = finish(finish(db.execute(sql)).fetchall())
                 case {"close": True}:
-                    db.close()
+                    finish(db.close())
         except quorlite.Error as error:
             reply = {"outcome": OUTCOMES.get(type(error), "error"), "message": str(error)}
         print(json.dumps(reply), flush=True)

@@ -1,4 +1,4 @@
-"""An HTTP relay that presents one node at two addresses, injects faults, and records the attempts of a request.
+"""Presents one node at two addresses, injects faults, and records the attempts of a request.
 
 A client takes the addresses for two nodes of a cluster. The relay closes every connection after one response, so a
 fault never hits a connection that the client has kept from an earlier request. README.md lists the faults.
@@ -6,14 +6,13 @@ fault never hits a connection that the client has kept from an earlier request. 
 
 import collections
 import contextlib
-import http.client
 import json
 import signal
-import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from harness.cluster import Cluster, Response, free_ports, wait_for
+from harness.cluster import Cluster, Response, wait_for
+from harness.relay import Relay, format_response, read_request
 
 Attempt = collections.namedtuple("Attempt", "port path body key mark number key_since")
 
@@ -36,12 +35,11 @@ NEXT_STEPS = {
 NODE_STARTER = ThreadPoolExecutor(1)
 
 
-class Relay:
+class FaultInjector:
     """Relays two ports to `node`. As a context manager, stops listening at the end."""
 
     def __init__(self, node):
         self.node = node
-        self.ports = free_ports(2)
         # The requests that contained the SQL of the current step.
         self.attempts = []
         # The `X-Quorlite-Key-Since` of the latest fault `node-412`.
@@ -51,17 +49,18 @@ class Relay:
         self._planned_outage, self._outage, self._outage_s = None, None, None
         self._frozen_ports = set()
         self._step_ended = threading.Event()
-        self._listeners = []
         self._lock = threading.RLock()
         self._is_node_up = threading.Event()
         self._is_node_up.set()
-        self._listen()
+        self._listed = [Relay(handler=self._serve) for _ in range(2)]
+        self.ports = [relay.port for relay in self._listed]
 
     def __enter__(self):
         return self
 
     def __exit__(self, *_):
-        self._stop_listening()
+        for relay in self._listed:
+            relay.close()
 
     @contextlib.contextmanager
     def inject(self, step):
@@ -85,51 +84,32 @@ class Relay:
             return
         self._outage, self._planned_outage = self._planned_outage, None
         if self._outage == "refuse":
-            self._stop_listening()
+            for relay in self._listed:
+                relay.refuse()
         if self._outage_s:
             threading.Timer(self._outage_s, self._end_outage).start()
 
     def _end_outage(self):
         with self._lock:
             if self._outage == "refuse":
-                self._listen()
+                for relay in self._listed:
+                    relay.listen()
             self._outage = None
 
-    def _listen(self):
-        self._listeners = [socket.create_server(("127.0.0.1", port)) for port in self.ports]
-        for listener, port in zip(self._listeners, self.ports):
-            threading.Thread(target=self._accept, args=(listener, port), daemon=True).start()
+    def _serve(self, relay, sock):
+        with sock.makefile("rb") as stream:
+            request = read_request(stream)
+        if request is None:
+            return
+        fault, is_outage = self._choose_fault(relay.port, request.path, request.headers, request.body)
+        sock.sendall(self._apply(fault, request.headers, lambda: None if is_outage else self._forward(request)))
 
-    def _stop_listening(self):
-        for listener in self._listeners:
-            # Unlike `close`, this wakes the thread in `accept`.
-            listener.shutdown(socket.SHUT_RDWR)
-            listener.close()
-        self._listeners = []
-
-    def _accept(self, listener, port):
-        with contextlib.suppress(OSError):
-            while True:
-                threading.Thread(target=self._serve, args=(listener.accept()[0], port), daemon=True).start()
-
-    def _serve(self, client, port):
-        with client, client.makefile("rb") as stream, contextlib.suppress(OSError, http.client.HTTPException):
-            if not (line := stream.readline()):
-                return
-            method, path, _ = line.decode().split()
-            headers = http.client.parse_headers(stream)
-            body = stream.read(int(headers.get("Content-Length", 0)))
-
-            def forward():
-                # A client takes a closed connection for another crash, so a slow restart must not be visible to it.
-                if path.startswith("/readyz") and not self._is_node_up.is_set():
-                    return self._make_error("node-503", headers)
-                self._is_node_up.wait()
-                kept = {name: value for name, value in headers.items() if name.lower() not in HOP_BY_HOP_HEADERS}
-                return self.node.request(method, path, body or None, kept)
-
-            fault, is_outage = self._choose_fault(port, path, headers, body)
-            client.sendall(self._apply(fault, headers, (lambda: None) if is_outage else forward))
+    def _forward(self, request):
+        # A client takes a closed connection for another crash, so a slow restart must not be visible to it.
+        if request.path.startswith("/readyz") and not self._is_node_up.is_set():
+            return self._make_error("node-503", request.headers)
+        self._is_node_up.wait()
+        return self.node.request(request.method, request.path, request.body or None, drop_hop_by_hop(request.headers))
 
     def _choose_fault(self, port, path, headers, body):
         """Returns the fault for a request, and whether the request must not reach the node because of an outage."""
@@ -160,15 +140,15 @@ class Relay:
             return b""
         if fault == "no-quorum":
             with suspend_quorum(self.node):
-                return format_response(forward())
+                return encode_response(forward())
         response = None if fault in STATUSES_WITHOUT_EFFECT else forward()
         if fault == "freeze":
             step_ended.wait()
         if fault in ("lose", "freeze"):
             return b""
         if fault in ("none", "truncate"):
-            return format_response(response)[: -10 if fault == "truncate" else None]
-        return format_response(self._make_error(fault, headers))
+            return encode_response(response)[: -10 if fault == "truncate" else None]
+        return encode_response(self._make_error(fault, headers))
 
     def _make_error(self, fault, request_headers):
         sender, status = fault.split("-")
@@ -209,8 +189,9 @@ def suspend_quorum(node):
         wait_for(is_only_member, "the removal of the second voter", poll_s=0.2)
 
 
-def format_response(response):
-    headers = {name: value for name, value in response.headers.items() if name.lower() not in HOP_BY_HOP_HEADERS}
-    headers |= {"Content-Length": len(response.body), "Connection": "close"}
-    lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
-    return f"HTTP/1.1 {response.status} Relayed\r\n{lines}\r\n".encode() + response.body
+def drop_hop_by_hop(headers):
+    return {name: value for name, value in headers.items() if name.lower() not in HOP_BY_HOP_HEADERS}
+
+
+def encode_response(response):
+    return format_response(response.status, {**drop_hop_by_hop(response.headers), "Connection": "close"}, response.body)

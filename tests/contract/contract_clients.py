@@ -1,7 +1,6 @@
 """The clients that the scenarios run against.
 
-A client has a `name`, the `features` that scenarios can require, and a context manager `connect`. That yields a
-function, which executes one statement and returns a `Reply`.
+A client has a context manager `connect`. That yields a function, which executes one statement and returns a `Reply`.
 """
 
 import collections
@@ -31,13 +30,17 @@ OUTCOMES_BY_CODE = {
 class Driver:
     """One of our drivers, behind a program that follows the protocol in README.md."""
 
-    features = ("sessions", "replay", "no replay")
-    name = "driver"
-
     def __init__(self, command):
         self.process = subprocess.Popen(
             command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, preexec_fn=die_with_parent
         )
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        with self.process:
+            self.process.kill()
 
     @contextlib.contextmanager
     def connect(self, ports, retry_timeout_s, should_replay):
@@ -59,9 +62,6 @@ class Driver:
 
 class LibsqlThroughProxy:
     """A libSQL client that never retries, connected to `quorlite proxy`."""
-
-    features = ("sessions", "no replay")
-    name = "proxy, /v3/pipeline"
 
     def __init__(self, shell):
         self.shell = shell
@@ -88,9 +88,6 @@ class LibsqlThroughProxy:
 
 class HttpThroughProxy:
     """A client of `/db/request` that never retries and has no session, connected to `quorlite proxy`."""
-
-    features = ()
-    name = "proxy, /db/request"
 
     def __init__(self, shell):
         self.shell = shell
