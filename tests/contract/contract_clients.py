@@ -16,6 +16,8 @@ Reply = collections.namedtuple("Reply", "outcome rows message", defaults=([], ""
 
 # A statement that takes longer than this is considered to hang.
 TIMEOUT_S = 20
+# The node ignores the credentials. They show which requests would reveal a password.
+CREDENTIALS = "ada:secret"
 
 OUTCOMES_BY_STATUS = {422: "unknown", 502: "unknown", 503: "unavailable", 504: "unknown"}
 OUTCOMES_BY_CODE = {
@@ -45,16 +47,17 @@ class Driver:
     @contextlib.contextmanager
     def connect(self, ports, retry_timeout_s, should_replay):
         hosts = ",".join(f"127.0.0.1:{port}" for port in ports)
-        reply = self.send(connect=f"http://{hosts}?retry_timeout={retry_timeout_s}&replay={json.dumps(should_replay)}")
+        url = f"http://{CREDENTIALS}@{hosts}?retry_timeout={retry_timeout_s}&replay={json.dumps(should_replay)}"
+        reply = self.send(connect=url)
         check(reply.outcome == "ok", f"could not connect: {reply.message}")
         try:
-            yield lambda sql: self.send(execute=sql)
+            yield lambda sql, timeout_s: self.send(timeout_s, execute=sql)
         finally:
             self.send(close=True)
 
-    def send(self, **command):
+    def send(self, timeout_s=TIMEOUT_S, **command):
         print(json.dumps(command), file=self.process.stdin, flush=True)
-        check(select.select([self.process.stdout], [], [], TIMEOUT_S)[0], f"no reply within {TIMEOUT_S} s")
+        check(select.select([self.process.stdout], [], [], timeout_s)[0], f"no reply within {timeout_s} s")
         line = self.process.stdout.readline()
         check(line, "the driver's program has exited")
         return Reply(**json.loads(line))
@@ -70,9 +73,10 @@ class LibsqlThroughProxy:
     def connect(self, ports, retry_timeout_s, _should_replay):
         baton = None
 
-        def execute(sql):
+        def execute(sql, timeout_s):
             nonlocal baton
-            response = post("/v3/pipeline", {"baton": baton, "requests": [{"type": "execute", "stmt": {"sql": sql}}]})
+            body = {"baton": baton, "requests": [{"type": "execute", "stmt": {"sql": sql}}]}
+            response = post("/v3/pipeline", body, timeout_s)
             if response.status != 200:
                 return describe_status(response)
             baton, (result,) = response.json()["baton"], response.json()["results"]
@@ -94,8 +98,8 @@ class HttpThroughProxy:
 
     @contextlib.contextmanager
     def connect(self, ports, retry_timeout_s, _should_replay):
-        def execute(sql):
-            response = post("/db/request", [sql])
+        def execute(sql, timeout_s):
+            response = post("/db/request", [sql], timeout_s)
             if response.status != 200:
                 return describe_status(response)
             if response.error:
@@ -124,15 +128,17 @@ def start_proxy(shell, ports, retry_timeout_s):
         first,
         "-a",
         second,
+        "-u",
+        CREDENTIALS,
         "--retry-timeout",
         f"{retry_timeout_s * 1000:.0f}ms",
     ]
     process = subprocess.Popen(args, stderr=subprocess.PIPE, text=True, preexec_fn=die_with_parent)
-    connection = Connection(port, TIMEOUT_S)
 
-    def post(path, body):
+    def post(path, body, timeout_s=TIMEOUT_S):
         try:
-            response = connection.request("POST", path, body)
+            with contextlib.closing(Connection(port, timeout_s)) as connection:
+                response = connection.request("POST", path, body)
         except OSError as error:
             raise Failed(f"no response from the proxy: {error}") from error
         # Only a gateway's final status is passed on. Anything else must look like the response of a node.
@@ -151,6 +157,5 @@ def start_proxy(shell, ports, retry_timeout_s):
         threading.Thread(target=process.stderr.read, daemon=True).start()
         yield post
     finally:
-        connection.close()
         process.kill()
         process.wait()

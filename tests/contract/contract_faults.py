@@ -12,17 +12,19 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 from harness.cluster import Cluster, Response, wait_for
-from harness.relay import Relay, format_response, read_request
+from harness.relay import Relay, drop_packets, format_response, read_request
 
 Attempt = collections.namedtuple("Attempt", "port path body key mark number key_since")
 
-HOP_BY_HOP_HEADERS = ("connection", "content-length", "transfer-encoding")
+CLUSTER_ID_HEADER = "X-Quorlite-Cluster-Id"
+HOP_BY_HOP_HEADERS = ("connection", "content-length", "expect", "transfer-encoding")
 
 # With these statuses, a node or a gateway reports that it did not run the request.
 STATUSES_WITHOUT_EFFECT = ("node-401", "node-412", "node-503", "gateway-429")
-ERROR_CODES = {"node-412": "key_expired", "node-422": "TRANSACTION_UNKNOWN"}
+ERROR_CODES = {"node-412": "key_expired", "node-422": "TRANSACTION_UNKNOWN", "node-200": "outcome_unknown"}
 # The `X-Quorlite-Next` of each status, for a first attempt and for a resend.
 NEXT_STEPS = {
+    "node-200": ("resend-here", "resend-here"),
     "node-401": ("done", "unknown"),
     "node-412": ("refresh", "refresh"),
     "node-422": ("unknown", "unknown"),
@@ -36,10 +38,20 @@ NODE_STARTER = ThreadPoolExecutor(1)
 
 
 class FaultInjector:
-    """Relays two ports to `node`. As a context manager, stops listening at the end."""
+    """Relays two listed ports to `node`, and a third that a client can discover.
 
-    def __init__(self, node):
+    As a context manager, stops listening at the end.
+    """
+
+    def __init__(self, node, discovered=None):
         self.node = node
+        # What the discovered address pretends to be, or None if the node advertises no other member.
+        self.discovered = discovered
+        # The paths of the requests with SQL or credentials that reached the discovered address before a matching ID.
+        self.leaks = []
+        self.identity_checks = 0
+        self._has_matched = False
+        self._discovered_after_fault = None
         # The requests that contained the SQL of the current step.
         self.attempts = []
         # The `X-Quorlite-Key-Since` of the latest fault `node-412`.
@@ -53,13 +65,14 @@ class FaultInjector:
         self._is_node_up = threading.Event()
         self._is_node_up.set()
         self._listed = [Relay(handler=self._serve) for _ in range(2)]
+        self._unlisted = Relay(handler=self._serve)
         self.ports = [relay.port for relay in self._listed]
 
     def __enter__(self):
         return self
 
     def __exit__(self, *_):
-        for relay in self._listed:
+        for relay in (*self._listed, self._unlisted):
             relay.close()
 
     @contextlib.contextmanager
@@ -69,6 +82,8 @@ class FaultInjector:
             self._sql, self.attempts, self.unused_faults = step["sql"].encode(), [], list(step.get("faults", []))
             self._planned_outage, self._outage_s = step.get("outage"), step.get("outage_s")
             self._step_ended = threading.Event()
+            self._discovered_after_fault = step.get("discovered_after_fault")
+            self.discovered = step.get("discovered", self.discovered)
             self._start_outage_if_due()
         try:
             yield
@@ -80,7 +95,7 @@ class FaultInjector:
                 self._step_ended.set()
 
     def _start_outage_if_due(self):
-        if self.unused_faults or not self._planned_outage:
+        if (self.unused_faults and not self._discovered_after_fault) or not self._planned_outage:
             return
         self._outage, self._planned_outage = self._planned_outage, None
         if self._outage == "refuse":
@@ -101,15 +116,49 @@ class FaultInjector:
             request = read_request(stream)
         if request is None:
             return
+        if relay is self._unlisted and not self._has_matched and (request.body or "Authorization" in request.headers):
+            self.leaks.append(request.path)
+        step_ended = self._step_ended
         fault, is_outage = self._choose_fault(relay.port, request.path, request.headers, request.body)
-        sock.sendall(self._apply(fault, request.headers, lambda: None if is_outage else self._forward(request)))
+        if fault == "blackhole":
+            drop_packets(sock)
+            self._forward(relay, request)
+            step_ended.wait()
+            return
+        if "Expect" in request.headers and not is_outage:
+            sock.sendall(b"HTTP/1.1 100 Continue\r\n\r\n")
+        sock.sendall(self._apply(fault, request.headers, lambda: None if is_outage else self._forward(relay, request)))
 
-    def _forward(self, request):
+    def _forward(self, relay, request):
         # A client takes a closed connection for another crash, so a slow restart must not be visible to it.
         if request.path.startswith("/readyz") and not self._is_node_up.is_set():
             return self._make_error("node-503", request.headers)
         self._is_node_up.wait()
-        return self.node.request(request.method, request.path, request.body or None, drop_hop_by_hop(request.headers))
+        headers = drop_hop_by_hop(request.headers)
+        response = self.node.request(request.method, request.path, request.body or None, headers)
+        if self.discovered and request.path.startswith("/nodes"):
+            (member,) = response.json()["nodes"]
+            members = [{**member, "id": each.address, "api_addr": each.url} for each in (*self._listed, self._unlisted)]
+            response.body = json.dumps({"nodes": members}).encode()
+        if relay is self._unlisted:
+            self._forge_identity(request, response)
+        return response
+
+    def _forge_identity(self, request, response):
+        """Changes a response of the discovered address according to `self.discovered`."""
+        cluster_id = {
+            "same cluster": response.headers[CLUSTER_ID_HEADER],
+            "other cluster": "0123456789abcdef",
+            "no cluster ID": None,
+        }[self.discovered]
+        # A leader attracts requests even while the listed addresses work.
+        del response.headers["X-Quorlite-Leader"], response.headers[CLUSTER_ID_HEADER]
+        response.headers["X-Quorlite-Leader"] = self._unlisted.url
+        if request.path == "/version":
+            self.identity_checks += 1
+            self._has_matched |= self.discovered == "same cluster"
+            if cluster_id:
+                response.headers[CLUSTER_ID_HEADER] = cluster_id
 
     def _choose_fault(self, port, path, headers, body):
         """Returns the fault for a request, and whether the request must not reach the node because of an outage."""
@@ -118,9 +167,11 @@ class FaultInjector:
             if is_attempt:
                 names = ("Proxy-Key", "Attempt", "Attempt-Number", "Key-Since")
                 self.attempts.append(Attempt(port, path, body, *(headers[f"X-Quorlite-{name}"] for name in names)))
-            if self._outage or port in self._frozen_ports:
+            if (self._outage and port in self.ports) or port in self._frozen_ports:
                 return self._outage or "freeze", True
             fault = self.unused_faults.pop(0) if is_attempt and self.unused_faults else "none"
+            if fault != "none" and self._discovered_after_fault:
+                self.discovered = self._discovered_after_fault
             if fault == "freeze":
                 self._frozen_ports.add(port)
             self._start_outage_if_due()
@@ -146,8 +197,10 @@ class FaultInjector:
             step_ended.wait()
         if fault in ("lose", "freeze"):
             return b""
-        if fault in ("none", "truncate"):
-            return encode_response(response)[: -10 if fault == "truncate" else None]
+        if fault == "none":
+            return encode_response(response)
+        if fault.startswith("truncate"):
+            return truncate_response(encode_response(response), fault)
         return encode_response(self._make_error(fault, headers))
 
     def _make_error(self, fault, request_headers):
@@ -195,3 +248,13 @@ def drop_hop_by_hop(headers):
 
 def encode_response(response):
     return format_response(response.status, {**drop_hop_by_hop(response.headers), "Connection": "close"}, response.body)
+
+
+def truncate_response(data, fault):
+    status_line = data[: data.index(b"\n") + 1]
+    return {
+        "truncate": data[:-10],
+        "truncate-status": status_line,
+        # Without a length, this could pass for a successful response with an empty body.
+        "truncate-headers": status_line + b"X-Quorlite-Next: done\r\n",
+    }[fault]

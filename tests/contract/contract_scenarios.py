@@ -6,12 +6,13 @@ import time
 
 import pytest
 import tomllib
+from contract_clients import TIMEOUT_S
 from contract_faults import FaultInjector, restart
 
 from harness.cluster import Failed, check
 
 # What a scenario can require of a client.
-FEATURES = ("sessions", "replay", "no replay")
+FEATURES = ("sessions", "replay", "no replay", "discovery", "sockets")
 RETRY_TIMEOUT_S = 15
 STEP_FIELDS = {
     "sql",
@@ -25,6 +26,9 @@ STEP_FIELDS = {
     "rows",
     "attempts",
     "second_node",
+    "discovered",
+    "discovered_after_fault",
+    "timeout_s",
 }
 
 
@@ -66,7 +70,7 @@ def run_step(step, execute, relay):
         index_min = relay.node.applied()
         time.sleep(step["idle_s"])
     with relay.inject(step):
-        reply = execute(step["sql"])
+        reply = execute(step["sql"], step.get("timeout_s", TIMEOUT_S))
     check(reply.outcome == step.get("outcome", "ok"), f"the outcome was {reply.outcome} {reply.message}")
     check(step.get("message", "") in (reply.message or ""), f"the message was {reply.message}")
     check(reply.rows == step.get("rows", reply.rows), f"the rows were {reply.rows}")
@@ -91,12 +95,15 @@ def run_scenario(scenario, client, node):
     retry_timeout_s = scenario.get("retry_timeout_s", RETRY_TIMEOUT_S)
     should_replay = scenario.get("requires") != "no replay"
     disk = fill_disk(node) if scenario.get("is_disk_full") else contextlib.nullcontext()
-    with disk, FaultInjector(node) as relay, client.connect(relay.ports, retry_timeout_s, should_replay) as execute:
+    relay = FaultInjector(node, scenario.get("discovered"))
+    with relay, disk, client.connect(relay.ports, retry_timeout_s, should_replay) as execute:
         for step in scenario["steps"]:
             try:
                 run_step(step, execute, relay)
             except Failed as error:
                 raise Failed(f"{step['sql']}: {error}") from error
+    check(not relay.leaks, f"the discovered address received SQL or credentials: {relay.leaks}")
+    check(relay.identity_checks or not relay.discovered, "the client never checked the discovered address")
     table = [n for (n,) in node.query("SELECT n FROM t ORDER BY n", level="linearizable")]
     check(table == scenario["table"], f"the table contains {table}")
 
