@@ -3,7 +3,8 @@
 usage: compare.py DIRECTORY SUITE...
 
 Every test that passes on SQLite must pass on Quorlite, unless KNOWN_FAILURES gives a reason. A test that SQLite skips
-must not fail. The output of each run is written to DIRECTORY. `../tests/run --suite` calls this program.
+must not fail. The output of each run is written to DIRECTORY. The group `python` of the system tests
+calls this program.
 """
 
 import json

@@ -1,0 +1,57 @@
+"""The Python driver passes the test suites of SQLAlchemy, Alembic and Django, and works with the newest Django.
+
+Each of those projects' tests that passes on SQLite must pass on Quorlite, unless clients/python/suites/compare.py gives
+a reason.
+"""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+
+import pytest
+
+from harness.cluster import ROOT, output
+from harness.tools import install_conda_packages
+
+pytestmark = pytest.mark.python
+
+PACKAGE = ROOT / "clients/python"
+PINS = (PACKAGE / "tests/requirements.txt").read_text()
+NEWEST_DJANGO = "Django==6.1.4"
+
+
+def find_python_312():
+    if sys.version_info >= (3, 12):
+        return sys.executable
+    found = shutil.which("python3.12")
+    # A version manager such as pyenv puts programs in PATH that fail unless their version is selected.
+    if found and subprocess.run([found, "--version"], capture_output=True).returncode == 0:
+        return found
+    return install_conda_packages("python3.12", ["python=3.12"]) / "python"
+
+
+def install_package(venv, interpreter, pins):
+    """Creates the environment `venv` with the package and the requirements `pins`, and returns its Python."""
+    uv = [sys.executable, "-m", "uv", "--system-certs"]
+    python, requirements = venv / "bin/python", venv / "requirements.txt"
+    output(*uv, "venv", "--seed", "--python", interpreter, venv)
+    requirements.write_text(pins)
+    output(*uv, "pip", "install", "--python", python, "--requirement", requirements, PACKAGE)
+    return python
+
+
+def run_in_package(quorlited, *args):
+    subprocess.run(args, cwd=PACKAGE, env={**os.environ, "QUORLITED": str(quorlited)}, check=True)
+
+
+@pytest.mark.parametrize("suite", ["sqlalchemy", "django"])
+def test_suite(quorlited, tmp_path, suite):
+    python = install_package(tmp_path / "venv", sys.executable, PINS)
+    run_in_package(quorlited, python, "suites/compare.py", ROOT / "target/python/suites", suite)
+
+
+def test_newest_django(quorlited, tmp_path):
+    python = install_package(tmp_path / "venv", find_python_312(), re.sub("(?m)^Django==.*", NEWEST_DJANGO, PINS))
+    run_in_package(quorlited, python, "-m", "pytest", "--quiet", "-k", "django")
