@@ -136,7 +136,7 @@ class FaultInjector:
         self._is_node_up.wait()
         headers = drop_hop_by_hop(request.headers)
         response = self.node.request(request.method, request.path, request.body or None, headers)
-        if self.discovered and request.path.startswith("/nodes"):
+        if self.discovered and request.path.startswith("/nodes?ver=2"):
             (member,) = response.json()["nodes"]
             members = [{**member, "id": each.address, "api_addr": each.url} for each in (*self._listed, self._unlisted)]
             response.body = json.dumps({"nodes": members}).encode()
