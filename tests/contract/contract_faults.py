@@ -9,6 +9,7 @@ import contextlib
 import json
 import signal
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 from harness.cluster import Cluster, Response, wait_for
@@ -93,6 +94,13 @@ class FaultInjector:
                 self._frozen_ports.clear()
                 self._end_outage()
                 self._step_ended.set()
+
+    def stay_idle(self, step):
+        """Lets the step's idle period pass. The discovered address is down, and then has a new owner."""
+        self._unlisted.refuse()
+        time.sleep(step["idle_s"])
+        self.discovered, self._has_matched = step.get("discovered", self.discovered), False
+        self._unlisted.listen()
 
     def _start_outage_if_due(self):
         if (self.unused_faults and not self._discovered_after_fault) or not self._planned_outage:

@@ -2,7 +2,6 @@
 
 import contextlib
 import pathlib
-import time
 
 import pytest
 import tomllib
@@ -68,7 +67,7 @@ def run_step(step, execute, relay):
     index_min = 0
     if "idle_s" in step:
         index_min = relay.node.applied()
-        time.sleep(step["idle_s"])
+        relay.stay_idle(step)
     with relay.inject(step):
         reply = execute(step["sql"], step.get("timeout_s", TIMEOUT_S))
     check(reply.outcome == step.get("outcome", "ok"), f"the outcome was {reply.outcome} {reply.message}")

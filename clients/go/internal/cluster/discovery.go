@@ -100,8 +100,10 @@ func (c *Client) discover(ctx context.Context) {
 	if c.admit(ctx, n, nodeTimeoutFirst) != nil {
 		return
 	}
-	if n.isListed && c.fetchClusterID(ctx, n, nodeTimeoutFirst) != nil {
-		return
+	if n.isListed {
+		if _, failure := c.getVersion(ctx, n, nodeTimeoutFirst); failure != nil {
+			return
+		}
 	}
 	var members struct {
 		Nodes []struct {
@@ -136,10 +138,10 @@ func (c *Client) parseAdvertisedURL(url string) string {
 // admit fails unless n is listed, or belongs to the same cluster as the listed nodes. It must precede SQL and
 // credentials, because an advertised address such as localhost:4001 can lead to any program from the client's machine.
 func (c *Client) admit(ctx context.Context, n *node, timeout time.Duration) *attemptError {
-	if c.nodes.isAdmitted(n) {
+	if c.nodes.isAdmitted(n) && !c.nodes.isIdle(n) {
 		return nil
 	}
-	if failure := c.fetchClusterID(ctx, n, timeout); failure != nil {
+	if _, failure := c.getVersion(ctx, n, timeout); failure != nil {
 		if failure.isTimeout {
 			c.nodes.skip(n)
 		}
@@ -149,15 +151,6 @@ func (c *Client) admit(ctx context.Context, n *node, timeout time.Duration) *att
 		return n.errorf(notSent, "the discovered node reports no cluster ID, or belongs to another cluster")
 	}
 	return nil
-}
-
-// fetchClusterID requests the cluster ID of n, and records it.
-func (c *Client) fetchClusterID(ctx context.Context, n *node, timeout time.Duration) *attemptError {
-	resp, failure := c.roundTrip(ctx, n, timeout, message{path: "/version", isAnonymous: !n.isListed})
-	if failure == nil {
-		c.nodes.recordClusterID(n, resp.header.Get(clusterIDHeader))
-	}
-	return failure
 }
 
 func (c *Client) getJSON(ctx context.Context, n *node, timeout time.Duration, path string, value any) *attemptError {

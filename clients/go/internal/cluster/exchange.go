@@ -21,8 +21,6 @@ type message struct {
 	header http.Header
 	body   []byte
 	stream func(io.ReadCloser) error // see Request.Stream
-
-	isAnonymous bool // omits the credentials
 }
 
 // An exchange is one HTTP request to one node, and the body of its response.
@@ -147,7 +145,9 @@ func (c *Client) newHTTPRequest(ctx context.Context, n *node, msg message) (*htt
 		req.Host = strings.TrimSuffix(n.address, ":80")
 	}
 	maps.Copy(req.Header, msg.header)
-	if c.config.Authorization != "" && !msg.isAnonymous {
+	// Only these two requests can precede the admission of a discovered node.
+	isAnonymous := msg.path == "/version" && !n.isListed || msg.path == "/readyz" && !c.nodes.isAdmitted(n)
+	if c.config.Authorization != "" && !isAnonymous {
 		req.Header.Set("Authorization", c.config.Authorization)
 	}
 	return req, nil

@@ -140,7 +140,6 @@ func (c *Client) probe(target healthTarget, msg message) (*http.Response, error)
 	ctx, cancel := context.WithTimeout(c.lifetime, target.timeout)
 	defer cancel()
 	ctx = withDialOptions(ctx, dialOptions{timeout: target.timeout, peer: target.peer})
-	msg.isAnonymous = !c.nodes.isAdmitted(target.node)
 	req, err := c.newHTTPRequest(ctx, target.node, msg)
 	if err != nil {
 		return nil, err

@@ -13,6 +13,10 @@ import (
 // skipDuration is how long a discovered node is excluded from failover if there seems to be no route to it.
 const skipDuration = 10 * time.Second
 
+// admissionIdleMax is how long a discovered node stays admitted without a response. An idle client does not notice a
+// failure, after which another cluster can take over the address.
+const admissionIdleMax = 5 * time.Second
+
 // failbackInterval is the time between two checks of the listed nodes that failover has left.
 const failbackInterval = time.Second
 
@@ -43,6 +47,7 @@ type node struct {
 
 	// The remaining fields are guarded by nodeSet.mu.
 	clusterID    string // what a discovered node has reported since its last failure
+	respondedAt  time.Time
 	failedAt     time.Time
 	skippedUntil time.Time
 }
@@ -176,12 +181,25 @@ func (s *nodeSet) isAdmitted(n *node) bool {
 	return n.isListed || s.clusterID != "" && n.clusterID == s.clusterID
 }
 
+// isIdle reports whether the admission of a discovered node must be renewed before its next request.
+func (s *nodeSet) isIdle(n *node) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !n.isListed && time.Since(n.respondedAt) > admissionIdleMax
+}
+
+func (s *nodeSet) recordResponse(n *node) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n.respondedAt = time.Now()
+}
+
 // recordClusterID records what n has reported, which is "" if it is starting. Only a listed node defines the cluster.
 func (s *nodeSet) recordClusterID(n *node, clusterID string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !n.isListed {
-		n.clusterID = clusterID
+		n.clusterID, n.respondedAt = clusterID, time.Now()
 	} else if clusterID != "" {
 		s.clusterID = clusterID
 	}

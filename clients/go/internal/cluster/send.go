@@ -12,7 +12,7 @@ import (
 // indexAgeMax is how long a log index is used for new writes. It is far below any practical retention of keys.
 const indexAgeMax = 5 * time.Second
 
-// versionRequest needs no permission. Its response contains a log index, and identifies a leader.
+// versionRequest needs no permission. Its response contains the cluster ID and a log index, and identifies a leader.
 var versionRequest = message{path: "/version", header: http.Header{"X-Quorlite-Attempt": {"first"}}}
 
 // Send sends req until a node responds with results, and returns the body of that response. With [Request.Stream], it
@@ -80,6 +80,7 @@ func (c *Client) sendOnce(ctx context.Context, req *Request, n *node, timeout ti
 		return nil, failure
 	}
 	c.recordIndex(resp)
+	c.nodes.recordResponse(n)
 	c.recordRole(n, resp)
 	req.recordResponse(resp)
 	if !resp.hasResults() {
@@ -113,13 +114,17 @@ func (c *Client) refreshIndex(ctx context.Context, n *node, timeout time.Duratio
 	return failure
 }
 
-// getVersion sends versionRequest, and records the log index in the response.
+// getVersion sends versionRequest, and records the cluster ID and the log index in the response.
 func (c *Client) getVersion(ctx context.Context, n *node, timeout time.Duration) (*response, *attemptError) {
 	resp, failure := c.roundTrip(ctx, n, timeout, versionRequest)
-	if failure == nil {
+	if failure != nil {
+		return nil, failure
+	}
+	c.nodes.recordClusterID(n, resp.header.Get(clusterIDHeader))
+	if c.nodes.isAdmitted(n) {
 		c.recordIndex(resp)
 	}
-	return resp, failure
+	return resp, nil
 }
 
 func (c *Client) loadIndex() (index uint64, receivedAt time.Time) {

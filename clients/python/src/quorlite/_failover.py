@@ -46,6 +46,8 @@ _NODE_FAILURE_BACKOFF_S = 0.1
 NODE_FAILURES_MAX = 2
 # How long a log index is used for new writes. This is far below any practical retention period of keys.
 _INDEX_AGE_MAX_S = 5.0
+# An idle client does not notice a failure, after which another cluster can take over the address of a discovered node.
+_ADMISSION_IDLE_MAX_S = 5.0
 
 _GATEWAY_FAILURE_STATUSES = (502, 503, 504)
 
@@ -211,7 +213,7 @@ class FailoverClient:
         with contextlib.suppress(AttemptError):
             if not node.is_listed:
                 yield from self._admit(node, NODE_TIMEOUT_S)
-            elif cluster_id := (yield from self._fetch_cluster_id(node, NODE_TIMEOUT_S)):
+            elif cluster_id := (yield from self._get(node, NODE_TIMEOUT_S, "/version")).cluster_id:
                 self.pool.cluster_id = cluster_id
             if members := (yield from self._get_json(node, NODE_TIMEOUT_S, _MEMBERS_PATH)):
                 self.pool.set_members(members["nodes"])
@@ -318,6 +320,7 @@ class FailoverClient:
             request.may_have_run = had_run or not isinstance(error, ConnectError)
             request.node_failures += isinstance(error, ConnectionLostError)
             raise
+        node.responded_at = time.monotonic()
         self._record_index(response)
         self.pool.record_role(node, is_leader=response.is_from_leader)
         return response
@@ -359,21 +362,20 @@ class FailoverClient:
 
         An advertised address such as `localhost:4001` can lead to a different cluster from the client's machine.
         """
-        if self.pool.is_admitted(node):
+        is_idle = time.monotonic() - node.responded_at > _ADMISSION_IDLE_MAX_S
+        if node.is_listed or (self.pool.is_admitted(node) and not is_idle):
             return
         try:
-            node.cluster_id = yield from self._fetch_cluster_id(node, timeout_s)
+            response = yield from self._get(node, timeout_s, "/version", _FIRST_ATTEMPT)
         except (ConnectTimeoutError, UnresponsiveError) as error:
             self.pool.skip(node)
             raise ConnectTimeoutError(node, "the discovered node did not respond") from error
         except ConnectionLostError as error:
             raise ConnectError(node, "the discovered node closed the connection") from error
+        node.cluster_id, node.responded_at = response.cluster_id, time.monotonic()
         if not self.pool.is_admitted(node):
             raise ConnectError(node, "the discovered node reports no cluster ID, or belongs to another cluster")
-
-    def _fetch_cluster_id(self, node: Node, timeout_s: float) -> Operation[bytes | None]:
-        response = yield from self._get(node, timeout_s, "/version")
-        return response.headers.get(b"x-quorlite-cluster-id")
+        self._record_index(response)
 
     def _get(self, node: Node, timeout_s: float, path: str, headers: str = "") -> Operation[Response]:
         response = yield from self._http.request(node, timeout_s, path, None, headers)

@@ -23,9 +23,6 @@ HEALTH_CHECK_INTERVAL_S = 0.5
 # How often a waiting request looks at the result of the health check.
 _POLL_S = 0.1
 
-# Admission, the search for the leader and the health checks work without credentials.
-_ANONYMOUS_PATHS = ("/version", "/readyz")
-
 
 class AttemptError(Exception):
     """A request received no complete response. The message starts with the node's address."""
@@ -160,6 +157,11 @@ class Response:
         return url is not None and self._client.pool.is_advertised_url(self.node, url.decode("latin-1"))
 
     @property
+    def cluster_id(self) -> bytes | None:
+        """The cluster ID in a response to `/version`, unless the node is starting."""
+        return self.headers.get(b"x-quorlite-cluster-id")
+
+    @property
     def index(self) -> int | None:
         """A log index that covers everything that the request has read or written, if the node has reported one."""
         index = self.headers.get(b"x-quorlite-index", b"")
@@ -284,7 +286,9 @@ def _encode_request(pool: NodePool, node: Node, path: str, body: bytes | None, h
     host = str(node.address).removesuffix(f":{HTTPS_PORT}" if settings.tls else ":80")
     head = f"{settings.prefix}{path} HTTP/1.1\r\nHost: {host}\r\n{headers}"
     # An advertised address such as localhost:4003 can lead to an unrelated server, which must not see the credentials.
-    if settings.authorization and (pool.is_admitted(node) or path not in _ANONYMOUS_PATHS):
+    # Only these two requests can precede its admission.
+    is_anonymous = (path == "/version" and not node.is_listed) or (path == "/readyz" and not pool.is_admitted(node))
+    if settings.authorization and not is_anonymous:
         head += f"Authorization: {settings.authorization}\r\n"
     if body is None:
         return f"GET {head}\r\n".encode()

@@ -50,6 +50,7 @@ class Node:
     is_listed: bool
     # The cluster ID that a discovered node has reported since its last failure.
     cluster_id: bytes | None = None
+    responded_at: float = -math.inf
     failed_at: float = -math.inf
     skipped_until: float = -math.inf
     health_check: HealthCheck | None = None
