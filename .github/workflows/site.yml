@@ -24,7 +24,9 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
-      - run: cargo xtask site
+      - run: scripts/install-test-env
+      - name: Build the site and check its links
+        run: target/venv/bin/pytest tests/docs/test_links.py
       - uses: actions/upload-pages-artifact@v3
         with:
           path: target/site/book

@@ -2,14 +2,13 @@
 //!
 //! The pages that git tracks are copied with their directory layout intact, so that relative links keep working. mdBook
 //! then renders the copies. The table of contents is generated from the index pages for users and for contributors.
-//! Finally, every internal link is checked.
+//! `tests/docs/test_links.py` checks the links of the result.
 //!
 //! ```text
-//!  *.md, docs, deploy, examples ──copy──► target/site/source ──mdBook──► target/site/book ──► link check
+//!  *.md, docs, deploy, examples ──copy──► target/site/source ──mdBook──► target/site/book
 //! ```
 
 use anyhow::{Context as _, Result, ensure};
-use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Component, Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -44,7 +43,7 @@ enable = false
 ///
 /// # Errors
 ///
-/// Fails if mdBook cannot be installed, if it reports an error, or if a link is broken.
+/// Fails if mdBook cannot be installed, or if it reports an error.
 #[expect(clippy::print_stdout, reason = "the path of the site is this command's output")]
 pub fn build(root: &Path) -> Result<()> {
     let site = root.join("target/site");
@@ -61,8 +60,6 @@ pub fn build(root: &Path) -> Result<()> {
     fs::write(site.join("book.toml"), BOOK_CONFIG).context("could not write book.toml")?;
     let mut mdbook = Command::new(find_or_install_mdbook(root)?);
     run_command(mdbook.arg("build").arg(&site))?;
-    let broken = find_broken_links(&site.join("book"))?;
-    ensure!(broken.is_empty(), "found broken links:\n{}", broken.join("\n"));
     println!("{}", site.join("book/index.html").display());
     Ok(())
 }
@@ -142,56 +139,6 @@ fn run_command(command: &mut Command) -> Result<()> {
         .with_context(|| format!("could not start {command:?}"))?;
     ensure!(status.success(), "{command:?} failed: {status}");
     Ok(())
-}
-
-/// Returns the internal links whose target file or fragment does not exist.
-fn find_broken_links(book: &Path) -> Result<Vec<String>> {
-    let mut pages = BTreeMap::new();
-    read_pages(book, &mut pages)?;
-    let mut broken = Vec::new();
-    for (path, text) in &pages {
-        for target in link_targets(text) {
-            let (file, fragment) = target.split_once('#').unwrap_or((target, ""));
-            let file = if file.is_empty() {
-                path.clone()
-            } else {
-                resolve_link(path, file)
-            };
-            let has_fragment = || {
-                pages
-                    .get(&file)
-                    .is_none_or(|page| page.contains(&format!("id=\"{fragment}\"")))
-            };
-            if !file.is_file() || (!fragment.is_empty() && !has_fragment()) {
-                let page = path.strip_prefix(book).unwrap_or(path);
-                broken.push(format!("{}: {target}", page.display()));
-            }
-        }
-    }
-    Ok(broken)
-}
-
-fn read_pages(dir: &Path, pages: &mut BTreeMap<PathBuf, String>) -> Result<()> {
-    for entry in fs::read_dir(dir).context("could not list the site's files")? {
-        let path = entry.context("could not list the site's files")?.path();
-        if path.is_dir() {
-            read_pages(&path, pages)?;
-        } else if path.extension().is_some_and(|end| end == "html") && !path.ends_with("404.html") {
-            let text = fs::read_to_string(&path).with_context(|| format!("could not read {}", path.display()))?;
-            pages.insert(path, text);
-        }
-    }
-    Ok(())
-}
-
-/// Returns the targets of a page's links and images, except those on other sites.
-fn link_targets(page: &str) -> impl Iterator<Item = &str> {
-    let values_after =
-        |attribute: &'static str| page.split(attribute).skip(1).filter_map(|rest| rest.split('"').next());
-    let is_internal = |target: &&str| !target.is_empty() && !target.contains(':');
-    values_after(" href=\"")
-        .chain(values_after(" src=\""))
-        .filter(is_internal)
 }
 
 fn resolve_link(page: &Path, link: &str) -> PathBuf {

@@ -8,7 +8,6 @@
 //!
 //! Each rule is a function from a [`Tree`] to a list of findings, so it can be tested on a small in-memory tree.
 
-mod anchors;
 mod citations;
 mod code;
 mod cycles;
@@ -50,7 +49,6 @@ pub fn run(root: &Path) -> Result<()> {
 
 fn run_all_rules(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
-    findings.extend(anchors::check(tree));
     findings.extend(citations::check(tree));
     findings.extend(cycles::check(tree));
     findings.extend(layers::check(tree));

@@ -319,31 +319,6 @@ fn undeclared_modules_are_reported() {
     );
 }
 
-#[test]
-fn links_to_headings_must_resolve() {
-    let page = (
-        "docs/a.md",
-        "# A\n\n## No leader, yet\n<a id=\"x\"></a>\n[b](#no-leader-yet)\n",
-    );
-    let alerts = ("deploy/alerts.yaml", "  runbook: docs/a.md#x\n");
-    assert_no_findings(&[
-        page,
-        alerts,
-        ("README.md", "[a](docs/a.md#no-leader-yet) [a](docs/a.md#a)\n"),
-    ]);
-    assert_no_findings(&[page, ("docs/b/c.md", "[a](../a.md#x) [web](https://a.example/#y)\n")]);
-    assert_finding(
-        &[page, ("docs/b.md", "[a](a.md#b)\n")],
-        "docs/b.md:1",
-        "no heading for #b",
-    );
-    assert_finding(
-        &[page, ("deploy/alerts.yaml", "runbook: docs/a.md#y\n")],
-        "deploy/alerts.yaml:1",
-        "#y",
-    );
-}
-
 /// Returns the import cycles among `files`, whose paths are relative to the source directory of `sqlite`.
 fn find_cycles(files: &[(&str, &str)]) -> Vec<String> {
     let paths: Vec<String> = files
