@@ -370,8 +370,11 @@ class Cluster:
     exit.
     """
 
+    # Under pytest, its temporary directory. The files of a cluster remain there after a failure.
+    scratch_dir = None
+
     def __init__(self, size=3, binary=None, flags=(), env_for_node=None, directory=None):
-        self.directory = pathlib.Path(directory or tempfile.mkdtemp(prefix="quorlite-test-"))
+        self.directory = pathlib.Path(directory or tempfile.mkdtemp(prefix="quorlite-test-", dir=Cluster.scratch_dir))
         self.binary = pathlib.Path(binary or BIN_DEFAULT).resolve()
         check(self.binary.exists(), f"{self.binary} does not exist; build it, or pass its path with --bin")
         ports = free_ports(2 * size)
@@ -441,7 +444,7 @@ class Cluster:
 
     def __exit__(self, kind, error, trace):
         self.kill_all()
-        if kind is None or os.environ.get("KEEP") is None:
+        if kind is None or not Cluster.scratch_dir:
             shutil.rmtree(self.directory, ignore_errors=True)
         return False
 

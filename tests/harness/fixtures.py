@@ -48,6 +48,11 @@ def seed(pytestconfig):
     return value
 
 
+@pytest.fixture(scope="session", autouse=True)
+def _keep_failed_clusters(tmp_path_factory):
+    Cluster.scratch_dir = tmp_path_factory.getbasetemp()
+
+
 @pytest.fixture
 def make_cluster(quorlited, tmp_path):
     """Creates a `Cluster` without starting it, e.g. `make_cluster(5, flags=["-fk"])`.
