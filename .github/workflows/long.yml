@@ -13,11 +13,13 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # The groups in tests/README.md that suit a shared runner. The others enforce limits on latency or memory, or
-        # need systemd.
+        # Every long group in pytest.ini, except for these, which need a dedicated machine:
+        # - cluster: limits pauses to 200 ms, and compares the tail latency of two runs.
+        # - large_data: needs 10 GB of disk space in addition to the build, and an idle disk.
+        # - performance: compares the throughput of two runs, and instruction counts that depend on the CPU model.
         group:
-          [simulator, simulator-debug, mutations, chaos, selftest, upgrade, fuzz, sanitizers, api, clients, python,
-           containers, platforms, docs]
+          [api, applications, backup, chaos, clients, containers, deployment, docs, durability, fuzz, java, mutations,
+           overload, platforms, python, robustness, sanitizers, selftest, simulator, simulator_debug, soak, upgrade]
     runs-on: ubuntu-24.04
     timeout-minutes: 75
     container:
@@ -29,6 +31,5 @@ jobs:
           # The upgrade group builds an earlier commit.
           fetch-depth: 0
       - uses: ./.github/actions/setup
-      - if: matrix.group == 'containers'
-        uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v2
       - run: .ci/run --long ${{ matrix.group }}

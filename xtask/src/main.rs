@@ -1,6 +1,6 @@
 //! Development tasks for this repository, run as `cargo xtask TASK`.
 
-mod ci;
+mod fix;
 mod site;
 mod tidy;
 
@@ -12,8 +12,6 @@ use std::process::ExitCode;
 #[derive(Parser)]
 #[command(bin_name = "cargo xtask")]
 enum Task {
-    /// Run rustfmt, tidy, Clippy, the tests, rustdoc and cargo-deny without modifying any source files.
-    Ci,
     /// Apply Clippy's automatic fixes, and format the code with rustfmt.
     Fix,
     /// Check the repository's rules for layering, file headers, names, vocabulary and citations.
@@ -32,8 +30,7 @@ fn run() -> Result<()> {
     let task = Task::parse();
     let root = workspace_root()?;
     match task {
-        Task::Ci => ci::run_checks(&root),
-        Task::Fix => ci::apply_fixes(&root),
+        Task::Fix => fix::run(&root),
         Task::Tidy => tidy::run(&root),
         Task::Site => site::build(&root),
     }

@@ -1,5 +1,5 @@
 //! Checks that the simulator detects each mutation, which disables one safeguard. These tests take several minutes, so
-//! `cargo test` omits them. Run them with `tests/run mutations`, which also runs the mutations of linearizable reads in
+//! `cargo test` omits them. Run them with `pytest -m mutations`, which also runs the mutations of linearizable reads in
 //! the tests of `store`.
 
 use std::process::{Command, Output};
