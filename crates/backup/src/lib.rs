@@ -17,7 +17,7 @@
 //!  search, executor                           read what the planner selects
 //!  repository                                 reads and writes the objects
 //!  listing, retention, planner, heads         pure functions of the catalog
-//!  catalog, names                             what the location contains
+//!  log, catalog, names                        what the location contains
 //!  local_database, download                   the source of an upload, and the decoding of a download
 //!  storage                                    buckets and directories, with their credentials and encryption
 //!  status, reports                            the state of the tasks, and their results
@@ -44,6 +44,7 @@ mod executor;
 mod heads;
 mod listing;
 mod local_database;
+mod log;
 mod names;
 mod offline;
 mod operations;

@@ -6,8 +6,8 @@ use store::history::Origin;
 
 use crate::catalog::Catalog;
 use crate::heads::{self, Selector};
+use crate::log::Access;
 use crate::names::{Backup, BackupKind};
-use crate::planner::log::Access;
 use crate::planner::target::Target;
 use crate::planner::{self, Plan, Planner};
 use crate::reports::{ListedBackup, ListedGap, ListedHistory, ListedRange, Listing, PlanSummary};
@@ -82,7 +82,7 @@ fn describe_history(planner: &Planner<'_>, summary: &mut Vec<String>) -> ListedH
     let continued = new_clusters.last().and_then(|it| it.parent);
     let continued = continued.and_then(|parent| catalog.histories.cluster_of(parent.timeline));
     let parent = timeline.map(|it| it.history).filter(|id| *id != end.id).or(continued);
-    let log_bytes = |log: &planner::log::Log<'_>| {
+    let log_bytes = |log: &crate::log::Log<'_>| {
         let backups = log.backups.iter().map(|backup| backup.bytes);
         backups
             .chain(log.legs.iter().map(|leg| leg.run.stored_bytes))

@@ -41,8 +41,8 @@ use crate::executor::{Reader, Restored};
 use crate::heads::{self, Selector};
 use crate::listing::{format_id, summarize_plan};
 use crate::local_database::{create_scratch_dir, database_bytes};
+use crate::log::Access;
 use crate::names::{Backup, BackupKind, Record};
-use crate::planner::log::Access;
 use crate::planner::target::Target;
 use crate::planner::{self, Plan, Planner};
 use crate::reports::{

@@ -11,7 +11,6 @@
 //! A restore is a state of its history too. Until the restored cluster has stored a backup, that state is planned as the
 //! state from which it was restored.
 
-pub(crate) mod log;
 pub(crate) mod target;
 
 use sqlite::clock::SKEW_MAX_US;
@@ -21,8 +20,8 @@ use store::node::archive::{MonotonicRange, RecoveryTarget};
 use crate::catalog::{Catalog, DatabasePosition};
 use crate::error::{Rejection, RejectionReason};
 use crate::heads::{self, HistoryEnd, Selector};
+use crate::log::{Access, Leg, Log, Stretch};
 use crate::names::{Backup, BackupKind};
-use crate::planner::log::{Access, Leg, Log, Stretch};
 use crate::planner::target::Target;
 use crate::timestamp::format_rfc3339;
 

@@ -24,11 +24,11 @@ use crate::catalog::{Catalog, CorruptObjects, Export, Inventory};
 use crate::download::download;
 use crate::error::Error;
 use crate::heads;
+use crate::log::Leg;
 use crate::names::{
     Backup, DATA_DIR, LOG_DIR, Location, MANIFESTS_DIR, RECORDS_DIR, Record, Segment, format_path, identify_release,
     parse_stamped_name,
 };
-use crate::planner::log::Leg;
 use crate::retention::{Expired, Step};
 use crate::storage::Destination;
 use crate::storage::object::{Chunks, Digest, ListedObject, single_chunk};

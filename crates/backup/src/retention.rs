@@ -13,8 +13,8 @@ use store::history::{History, Origin, Point};
 
 use crate::catalog::{Catalog, Export};
 use crate::heads;
+use crate::log::Access;
 use crate::names::{Backup, BackupKind, Location, Record, Segment, format_stamped_name};
-use crate::planner::log::Access;
 use crate::planner::target::Target;
 use crate::planner::{Goal, Plan, Planner};
 

@@ -13,7 +13,7 @@ use store::node::archive::ArchiveSegment;
 
 use crate::error::{Error, RejectionReason};
 use crate::executor::Reader;
-use crate::planner::log::Leg;
+use crate::log::Leg;
 use crate::planner::target::Target;
 use crate::planner::{self, Planner};
 use crate::reports::{FoundEntry, Progress, SearchGap, SearchGapKind, SearchReport, SearchRequest, Stage};

@@ -11,8 +11,8 @@ use store::node::archive::RecoveryTarget;
 
 use crate::catalog::{Catalog, CorruptObjects, DatabasePosition, Inventory};
 use crate::heads::{self, HistoryEnd};
+use crate::log::Access;
 use crate::names::{Backup, BackupKind, LOG_DIR, Location, RECORDS_DIR, Record, Segment, format_path};
-use crate::planner::log::Access;
 use crate::planner::target::Target;
 use crate::planner::{Plan, Planner};
 use crate::retention::{Expired, Step};
