@@ -27,6 +27,7 @@ use common::{Backoff, duration};
 use futures_util::TryStreamExt;
 use metrics::{Counter, Registry};
 use protocol::entry::{LoadChunk, LoadFormat};
+use protocol::history as wire;
 use protocol::request::ReadLevel;
 use service::Service;
 use sqlite::DatabaseOptions;
@@ -35,7 +36,7 @@ use sqlite::system_tables::{SystemTableStatus, read_status};
 use store::Node;
 use store::error::WriteOutcome;
 use store::events::{Event, EventKind};
-use store::history::{Origin, Point, RestoreRecord, Timeline};
+use store::history::{HistoryId, Origin, Point, RestoreRecord, Timeline};
 use store::jobs::{JobKind, JobPhase};
 use store::member::Leadership;
 use store::node::ReadRequest;
@@ -49,13 +50,13 @@ use crate::config::AutoRestore;
 use crate::download::save_database;
 use crate::error::{Error, RejectionReason};
 use crate::executor::Reader;
-use crate::heads::{self, Selector};
+use crate::heads;
 use crate::local_database::create_scratch_dir;
 use crate::names::{Backup, BackupKind, Location, parse_stamped_name};
 use crate::planner::Plan;
-use crate::planner::target::Target;
 use crate::reports::{Progress, RestoreRequest, Stage};
 use crate::repository::Settings;
+use crate::target::{Selector, Target};
 
 #[cfg(test)]
 mod tests;
@@ -396,12 +397,12 @@ async fn download_plain_file(
     if let (Some(error), Location::Configured) = (listing_error, source.location) {
         check_has_no_log(config, path, &error).await?;
     }
-    let timeline = Timeline {
+    let timeline = wire::Timeline {
         origin: Origin::Restore.into(),
-        history: source.point.timeline,
-        parent: Some(source.point),
-        source: Some(source.point),
-        ..Timeline::default()
+        history: HistoryId::for_timeline(source.point.timeline).0,
+        parent: Some(source.point.into()),
+        source: Some(source.point.into()),
+        ..wire::Timeline::default()
     };
     let foreign_keys = None;
     Ok(RestoreRecord { timeline, foreign_keys })
@@ -465,7 +466,7 @@ pub(crate) async fn plan_restore(config: &AutoRestore) -> Result<Source<'_>, Err
     let reader = reader.open().await?;
     let plan = reader.plan().map_err(|rejection| {
         let heads = heads::list_heads(&reader.catalog);
-        let lines = Vec::from_iter(heads.iter().map(|head| format!("\"history\": \"{:016x}\"", head.id)));
+        let lines = Vec::from_iter(heads.iter().map(|head| format!("\"history\": \"{}\"", head.id)));
         match rejection.reason {
             RejectionReason::Empty => storage_error(config, ErrorKind::NotFound, rejection.message),
             RejectionReason::SeveralHeads | RejectionReason::NoMatch if !lines.is_empty() => Error::Invalid(format!(
@@ -483,23 +484,23 @@ pub(crate) async fn plan_restore(config: &AutoRestore) -> Result<Source<'_>, Err
 fn check_setting_is_current(reader: &Reader<'_>, plan: &Plan) -> Result<(), Error> {
     let catalog = &reader.catalog;
     let was_restored = |timeline: &Timeline| {
-        let is_source = |source: Point| {
-            source.index == plan.last.index && catalog.histories.log(source).contains(plan.backup.point)
-        };
+        let is_source =
+            |source: Point| source.index == plan.last.index && catalog.tree.log(source).contains(plan.backup.point);
         // The record of a restore expires eventually, but a foreign file does not.
-        let inherits_id =
-            plan.backup.kind == BackupKind::Foreign && timeline.cluster != 0 && timeline.history == plan.last.timeline;
+        let inherits_id = plan.backup.kind == BackupKind::Foreign
+            && timeline.cluster.is_some()
+            && timeline.history == HistoryId::for_timeline(plan.last.timeline);
         timeline.source.is_some_and(is_source) || inherits_id
     };
     let problem = match &reader.target {
-        Target::Backup(name) if catalog.histories.timelines().any(was_restored) => format!(
+        Target::Backup(name) if catalog.tree.timelines().any(was_restored) => format!(
             "{name} has already been restored, and the history may contain newer writes; to restore the newest state, \
              name {}",
             catalog.name
         ),
         _ if plan.history.is_head() => return Ok(()),
         _ => format!(
-            "history {:016x} has been retired; remove or change the setting that selects it",
+            "history {} has been retired; remove or change the setting that selects it",
             plan.history.id
         ),
     };

@@ -8,13 +8,13 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
 
-use store::history::{Histories, Lineage, Origin, Point, Timeline};
+use store::history::{HistoryId, Lineage, Point, Timeline, TimelineId, TimelineTree};
 use store::node::backup::Revision;
 
+use crate::error::{Rejection, RejectionReason};
 use crate::names::{
-    Backup, BackupKind, DATA_DIR, LOG_DIR, Location, MANIFESTS_DIR, RECORDS_DIR, Record, Segment, format_path,
+    Backup, BackupKind, DATA_DIR, LOG_DIR, Location, MANIFESTS_DIR, RECORDS_DIR, Record, Segment, Trust, format_path,
     parse_stamped_name,
 };
 
@@ -43,9 +43,9 @@ pub(crate) struct Catalog {
     /// The stored records, by name.
     pub records: BTreeMap<String, Record>,
     /// The timelines of the records, of the foreign files and of `database`.
-    pub histories: Histories,
-    /// The latest retirement of each timeline: the index, and the time in microseconds since the Unix epoch.
-    pub retirements: BTreeMap<u64, (u64, i64)>,
+    pub tree: TimelineTree,
+    /// The latest retirement of each timeline.
+    pub retirements: BTreeMap<TimelineId, Retirement>,
     pub backups: BTreeSet<Backup>,
     /// The backups whose file is missing or corrupt.
     pub lost: BTreeSet<Backup>,
@@ -64,6 +64,20 @@ pub(crate) struct Catalog {
     merged_count: usize,
 }
 
+/// Retires the histories that end on one timeline, at or before `index`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Retirement {
+    pub index: u64,
+    pub time_us: i64,
+}
+
+/// The states `first..=last`, which `timeline` has stored.
+pub(crate) struct StoredStates {
+    pub timeline: TimelineId,
+    pub first: u64,
+    pub last: u64,
+}
+
 /// The file with the configured name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Export {
@@ -79,18 +93,18 @@ pub(crate) enum Export {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct DatabasePosition {
     /// The end of the database's history, or `None` if it has stored nothing.
-    pub head: Option<Point>,
+    pub end: Option<Point>,
     pub index: u64,
     /// The time of the last write.
     pub clock_us: i64,
-    /// A time at which the database had all committed writes, or 0 if none is known.
-    pub confirmed_us: i64,
+    /// A time at which the database had all committed writes, if one is known.
+    pub confirmed_us: Option<i64>,
 }
 
 impl DatabasePosition {
-    pub fn new(revision: &Revision, confirmed_us: i64) -> Self {
+    pub fn new(revision: &Revision, confirmed_us: Option<i64>) -> Self {
         Self {
-            head: revision.lineage.head(),
+            end: revision.lineage.head().map(Point::from),
             index: revision.index,
             clock_us: revision.clock_us,
             confirmed_us,
@@ -106,6 +120,67 @@ pub(crate) struct Run {
     pub stored_bytes: u64,
     pub is_corrupt: bool,
     segment_count: u64,
+    /// Within a history that branches off before the run ends, the last entry that belongs to that history.
+    pub cut_after: Option<u64>,
+}
+
+impl Run {
+    /// Returns the index of the state to which the first entry applies.
+    pub fn start(&self) -> u64 {
+        self.span.first - 1
+    }
+
+    /// Returns the index of the last entry, after any cut.
+    pub fn last(&self) -> u64 {
+        self.cut_after.unwrap_or(self.span.last)
+    }
+
+    /// Returns the time of the last write. No name shows the time of a cut, so the start of the run then has to do.
+    pub fn end_us(&self) -> i64 {
+        match self.cut_after {
+            None => self.span.end_us,
+            Some(_) => self.span.start_us,
+        }
+    }
+
+    /// Returns the part of the run up to the entry `index`.
+    pub fn up_to(mut self, index: u64) -> Self {
+        if index < self.last() {
+            self.cut_after = Some(index);
+        }
+        self
+    }
+
+    /// Returns what runs must have in common to be merged.
+    fn merge_group(&self) -> impl Ord + use<> {
+        (self.span.timeline, self.span.key, self.is_corrupt)
+    }
+
+    /// Sorts runs by their first entry, and a compacted segment before its originals.
+    fn log_order(&self) -> impl Ord + use<> {
+        (self.span.first, Reverse(self.span.last), Reverse(self.span.end_us))
+    }
+
+    /// Adds `next` if this run contains its entries, or if they follow without crossing one of the `boundaries`. Returns
+    /// whether `next` was added.
+    fn try_merge(&mut self, next: &Self, boundaries: &BTreeSet<u64>) -> bool {
+        if next.merge_group() != self.merge_group() {
+            return false;
+        }
+        if next.span.last > self.span.last {
+            let is_contiguous = next.start() == self.span.last && next.span.start_us >= self.span.end_us;
+            let crosses_boundary = boundaries.range(self.span.first..next.span.last).next().is_some();
+            if !is_contiguous || crosses_boundary || self.segment_count + next.segment_count > RUN_SEGMENTS_MAX {
+                return false;
+            }
+            self.span.last = next.span.last;
+            self.span.end_us = next.span.end_us;
+            self.span.entry_bytes = self.span.entry_bytes.saturating_add(next.span.entry_bytes);
+            self.segment_count += next.segment_count;
+        }
+        self.stored_bytes = self.stored_bytes.saturating_add(next.stored_bytes);
+        true
+    }
 }
 
 /// The objects of a location, except for the log, before they are related to each other.
@@ -129,23 +204,29 @@ impl Inventory {
     /// Adds an object of the directory `dir` of the repository, or a file next to the repository if `dir` is empty.
     pub fn add_object(&mut self, dir: &str, name: &str, bytes: u64) {
         let catalog = &mut self.catalog;
-        let parsed = match dir {
-            RECORDS_DIR => Record::parse(name).map(|record| catalog.add_record(record)),
-            MANIFESTS_DIR => Backup::parse_manifest_name(name).map(|backup| catalog.add_backup(backup)),
-            DATA_DIR => Backup::parse_data_name(name).map(|backup| {
-                self.data.insert(name.to_owned(), Backup { bytes, ..backup });
-            }),
+        match dir {
+            RECORDS_DIR => match Record::parse(name) {
+                Some(record) => catalog.add_record(record),
+                None => catalog.add_unknown(dir, name),
+            },
+            MANIFESTS_DIR => match Backup::parse_manifest_name(name) {
+                Some(backup) => catalog.add_backup(backup),
+                None => catalog.add_unknown(dir, name),
+            },
+            DATA_DIR => match Backup::parse_data_name(name) {
+                Some(backup) => {
+                    self.data.insert(name.to_owned(), Backup { bytes, ..backup });
+                }
+                None => catalog.add_unknown(dir, name),
+            },
+            _ if name == catalog.name => catalog.export = Export::Unread(bytes),
             _ => {
-                if name == catalog.name {
-                    catalog.export = Export::Unread(bytes);
-                } else if let Some((stamp, _)) = parse_stamped_name(name).filter(|(_, rest)| *rest == catalog.name) {
+                if let Some((stamp, rest)) = parse_stamped_name(name)
+                    && rest == catalog.name
+                {
                     self.stamped.insert(stamp, bytes);
                 }
-                return;
             }
-        };
-        if parsed.is_none() {
-            catalog.add_unknown(dir, name);
         }
     }
 
@@ -162,6 +243,7 @@ impl Inventory {
                 catalog.lost.insert(*backup);
             }
         }
+        // The remaining files have no manifest. A timestamped file is foreign, unless an upload has claimed its name.
         for record in catalog.records.values() {
             if let Record::Claim { stamp, .. } = record {
                 self.stamped.remove(stamp);
@@ -190,9 +272,13 @@ impl Inventory {
                 });
             }
         }
-        let is_corrupt =
-            |it: &&Backup| corrupt.contains(&it.file_path(&name)) || corrupt.contains(&it.manifest_path(&name));
-        catalog.lost.extend(catalog.backups.iter().filter(is_corrupt));
+        if !corrupt.is_empty() {
+            for backup in &catalog.backups {
+                if corrupt.contains(&backup.file_path(&name)) || corrupt.contains(&backup.manifest_path(&name)) {
+                    catalog.lost.insert(*backup);
+                }
+            }
+        }
         catalog
     }
 }
@@ -205,11 +291,15 @@ impl Catalog {
 
     fn learn_record(&mut self, record: Record) {
         match record {
-            Record::Timeline(timeline) => self.histories.add_timeline(timeline),
-            Record::Repair(repair) => self.histories.add_repair(repair),
+            Record::Timeline(timeline) => self.tree.add_timeline(timeline),
+            Record::Repair(repair) => self.tree.add_repair(repair),
             Record::Retirement { end, time_us } => {
-                let latest = self.retirements.entry(end.timeline).or_insert((end.index, time_us));
-                *latest = (end.index, time_us).max(*latest);
+                let retirement = Retirement {
+                    index: end.index,
+                    time_us,
+                };
+                let latest = self.retirements.entry(end.timeline).or_insert(retirement);
+                *latest = retirement.max(*latest);
             }
             Record::Claim { .. } => {}
         }
@@ -217,13 +307,7 @@ impl Catalog {
 
     pub fn add_backup(&mut self, backup: Backup) {
         if backup.kind == BackupKind::Foreign {
-            let id = backup.point.timeline;
-            self.histories.add_timeline(Timeline {
-                id,
-                history: id,
-                origin: Origin::Founding.into(),
-                ..Timeline::default()
-            });
+            self.tree.add_timeline(Timeline::foreign(backup.point.timeline));
         }
         self.backups.insert(backup);
     }
@@ -246,6 +330,7 @@ impl Catalog {
             stored_bytes: bytes,
             is_corrupt: !corrupt.is_empty() && corrupt.contains(&segment.path(&self.name)),
             segment_count: 1,
+            cut_after: None,
         });
         if self.runs.len() >= self.merged_count + UNMERGED_SEGMENTS_MAX {
             self.merge_runs();
@@ -256,41 +341,68 @@ impl Catalog {
         // File managers and network file systems leave hidden files.
         if !name.starts_with('.') {
             let path = format_path(&self.name, dir, name);
-            self.unknown = self.unknown.take().into_iter().chain([path]).min();
+            if self.unknown.as_ref().is_none_or(|first| path < *first) {
+                self.unknown = Some(path);
+            }
         }
     }
 
     /// Merges contiguous runs. A run never extends across a backup or a branch, unless a single segment does, so that
     /// the times and sizes on both sides of those points stay known.
     pub fn merge_runs(&mut self) {
-        let branches = self.histories.timelines().filter_map(|timeline| timeline.parent);
-        let points = branches.chain(self.backups.iter().map(|backup| backup.point));
-        let boundaries: BTreeSet<u64> = points.map(|point| point.index).collect();
-        let group = |run: &Run| (run.span.timeline, run.span.key, run.is_corrupt);
-        let position = |run: &Run| (run.span.first, Reverse((run.span.last, run.span.end_us)));
-        self.runs.sort_by_key(|run| (group(run), position(run)));
-        self.runs.dedup_by(|next, run| {
-            if group(next) != group(run) {
-                return false;
+        let mut boundaries = BTreeSet::new();
+        for timeline in self.tree.timelines() {
+            if let Some(parent) = timeline.parent {
+                boundaries.insert(parent.index);
             }
-            if next.span.last > run.span.last {
-                let continues = next.span.first == run.span.last + 1
-                    && next.span.start_us >= run.span.end_us
-                    && run.segment_count + next.segment_count <= RUN_SEGMENTS_MAX
-                    && boundaries.range(run.span.first..next.span.last).next().is_none();
-                if !continues {
-                    return false;
-                }
-                run.span.last = next.span.last;
-                run.span.end_us = next.span.end_us;
-                run.span.entry_bytes = run.span.entry_bytes.saturating_add(next.span.entry_bytes);
-                run.segment_count += next.segment_count;
-            }
-            run.stored_bytes = run.stored_bytes.saturating_add(next.stored_bytes);
-            true
-        });
-        self.runs.sort_by_key(|run| (run.span.timeline, position(run)));
+        }
+        for backup in &self.backups {
+            boundaries.insert(backup.point.index);
+        }
+        self.runs.sort_by_key(|run| (run.merge_group(), run.log_order()));
+        self.runs.dedup_by(|next, run| run.try_merge(next, &boundaries));
+        self.runs.sort_by_key(|run| (run.span.timeline, run.log_order()));
         self.merged_count = self.runs.len();
+    }
+
+    /// Returns the backups that the timeline of `end` has stored up to that state.
+    pub fn backups_up_to(&self, end: Point) -> impl Iterator<Item = &Backup> {
+        let lowest = Backup::new(Point { index: 0, ..end }, i64::MIN);
+        self.backups
+            .range(lowest..)
+            .take_while(move |backup| backup.point <= end)
+    }
+
+    /// Returns the runs that the timeline of `end` has stored, cut after that state.
+    pub fn runs_up_to(&self, end: Point) -> Vec<Run> {
+        let first = self.runs.partition_point(|run| run.span.timeline < end.timeline);
+        let mut runs = Vec::new();
+        for run in &self.runs[first..] {
+            if run.span.timeline != end.timeline || run.span.first > end.index {
+                break;
+            }
+            runs.push(run.up_to(end.index));
+        }
+        runs
+    }
+
+    /// Returns the end of the history of the running node's database, unless that history has not begun.
+    pub fn database_end(&self) -> Option<Point> {
+        self.database?.end
+    }
+
+    /// Returns the retirement that applies to a history that ends at `end`.
+    pub fn find_retirement(&self, end: Point) -> Option<Retirement> {
+        let retirement = *self.retirements.get(&end.timeline)?;
+        (end.index <= retirement.index).then_some(retirement)
+    }
+
+    /// Returns the history ID in the record of `timeline`. Several branches can inherit the same ID.
+    pub fn inherited_history_id(&self, timeline: TimelineId) -> HistoryId {
+        match self.tree.timeline(timeline) {
+            Some(timeline) => timeline.history,
+            None => HistoryId::for_timeline(timeline),
+        }
     }
 
     /// Returns whether the location contains objects of Quorlite, as opposed to only foreign files.
@@ -300,22 +412,31 @@ impl Catalog {
     }
 
     /// Returns whether `timeline` represents foreign files.
-    pub fn is_foreign(&self, timeline: u64) -> bool {
-        self.histories.cluster_of(timeline) == Some(0)
+    pub fn is_foreign(&self, timeline: TimelineId) -> bool {
+        self.tree
+            .timeline(timeline)
+            .is_some_and(|timeline| timeline.cluster.is_none())
     }
 
-    /// Returns whether `backup` may contain wrong data, because its database was corrupt or had to be repaired later.
-    pub fn is_suspect(&self, backup: &Backup) -> bool {
-        backup.is_suspect || self.histories.is_suspect(backup.point)
+    /// A backup is suspect if its database was known to be wrong, or had to be repaired later.
+    pub fn trust_of(&self, backup: &Backup) -> Trust {
+        if self.tree.is_suspect(backup.point) {
+            Trust::Suspect
+        } else {
+            backup.trust
+        }
     }
 
     /// Returns the hash of the only backup that has `bytes` bytes, if another file is unlikely to have that size by
     /// chance. That holds for a large file that is compressed or encrypted, but not for a plain SQLite file.
     fn find_hash_by_size(&self, bytes: u64) -> Option<u128> {
-        let mut hashes = self.backups.iter().filter(|it| it.bytes == bytes).map(|it| it.hash);
-        let hash = hashes.next().filter(|hash| *hash != 0)?;
-        let is_distinctive = bytes >= DISTINCTIVE_BYTES_MIN && !bytes.is_multiple_of(PAGE_BYTES_MIN);
-        (is_distinctive && hashes.all(|other| other == hash)).then_some(hash)
+        if bytes < DISTINCTIVE_BYTES_MIN || bytes.is_multiple_of(PAGE_BYTES_MIN) {
+            return None;
+        }
+        let mut same_size = self.backups.iter().filter(|backup| backup.bytes == bytes);
+        let first = same_size.next()?;
+        let is_unique = same_size.all(|other| other.hash == first.hash);
+        if is_unique { first.known_hash() } else { None }
     }
 
     /// Returns whether the file with the configured name has not been read, and cannot be the export of a backup.
@@ -325,16 +446,23 @@ impl Catalog {
 
     /// Returns the latest backup of which the file with the configured name is known to be a copy.
     pub fn find_exported(&self) -> Option<&Backup> {
-        let copies = self.backups.iter().filter(|it| self.export == Export::Hashed(it.hash));
+        let copies = self
+            .backups
+            .iter()
+            .filter(|backup| self.export == Export::Hashed(backup.hash));
         copies.max_by_key(|backup| backup.taken_us)
     }
 
     /// Returns the backup that users call `name`.
-    pub fn find_backup(&self, name: &str) -> Option<&Backup> {
-        if name == self.name {
-            return self.find_exported();
-        }
-        self.backups.iter().find(|backup| backup.file_name(&self.name) == name)
+    pub fn find_backup(&self, name: &str) -> Result<&Backup, Rejection> {
+        let found = if name == self.name {
+            self.find_exported()
+        } else {
+            self.backups.iter().find(|backup| backup.file_name(&self.name) == name)
+        };
+        found.ok_or_else(|| {
+            RejectionReason::NoMatch.reject(format!("there is no backup called {name:?} at {}", self.location))
+        })
     }
 
     /// Returns the name under which `backup` is shown to users.
@@ -346,15 +474,24 @@ impl Catalog {
         }
     }
 
-    /// Returns the stored states, as ranges of indexes with the timeline that has stored them.
-    pub fn list_stored_states(&self) -> impl Iterator<Item = (u64, RangeInclusive<u64>)> {
-        let backups = self.backups.iter().map(|it| (it.point.timeline, it.point.index));
-        let restores = self.histories.timelines().filter(|it| it.source.is_some());
-        let states = backups.chain(restores.map(|it| (it.id, it.first_index)));
-        // The empty database at entry 0 is only the start of a replay. It is never the newest state.
-        let states = states.filter(|(_, index)| *index > 0);
-        let spans = self.runs.iter().map(|run| run.span);
-        let runs = spans.map(|span| (span.timeline, span.first..=span.last));
-        states.map(|(timeline, index)| (timeline, index..=index)).chain(runs)
+    /// Returns the states of all backups, restores and runs.
+    pub fn list_stored_states(&self) -> Vec<StoredStates> {
+        let mut states = Vec::new();
+        let mut add = |timeline, first, last| states.push(StoredStates { timeline, first, last });
+        for backup in &self.backups {
+            // The empty database is only the start of a replay. It is never the newest state.
+            if !backup.is_initial() {
+                add(backup.point.timeline, backup.point.index, backup.point.index);
+            }
+        }
+        for timeline in self.tree.timelines() {
+            if timeline.source.is_some() {
+                add(timeline.id, timeline.first_index, timeline.first_index);
+            }
+        }
+        for run in &self.runs {
+            add(run.span.timeline, run.span.first, run.span.last);
+        }
+        states
     }
 }

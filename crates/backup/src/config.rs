@@ -16,13 +16,13 @@ use common::config_file::{self, ConfigObject, ConfigResult};
 use tracing::warn;
 
 use crate::error::Error;
-use crate::heads::Selector;
 use crate::names::parse_stamped_name;
 use crate::repository::Repository;
 use crate::retention::Retention;
 use crate::storage::Destination;
 use crate::storage::directory::Directory;
 use crate::storage::encryption::EncryptionKey;
+use crate::target::Selector;
 
 #[cfg(test)]
 mod tests;

@@ -9,12 +9,13 @@ use std::path::{Path, PathBuf};
 
 use futures_util::stream::BoxStream;
 use futures_util::{StreamExt, TryStreamExt, stream};
+use protocol::history::Timeline;
 use service::CancelOnDrop;
 use sqlite::extensions::Extensions;
 use sqlite::transfer::load;
 use sqlite::{DatabaseOptions, QueryCancelToken};
 use store::environment::Runner;
-use store::history::{Origin, Point, RestoreRecord, Timeline};
+use store::history::{Origin, Point, RestoreRecord, TimelineId};
 use store::node::archive::{ArchiveReplay, ArchiveSegment, ReplayStop};
 use store::node::backup::Revision;
 use store::{BuiltIn, LocalExtension};
@@ -24,15 +25,14 @@ use crate::blocking::run_blocking;
 use crate::catalog::{Catalog, CorruptObjects, DatabasePosition};
 use crate::download::save_database;
 use crate::error::{Error, Rejection};
-use crate::heads::Selector;
 use crate::listing;
-use crate::log::{Access, Leg};
+use crate::log::Access;
 use crate::names::{Backup, BackupKind, Segment};
-use crate::planner::target::Target;
 use crate::planner::{self, Plan, Planner};
 use crate::reports::{Listing, Progress, RestorePoint, RestoreRequest, Stage};
 use crate::repository::{MISSING_REASON, Repository, Settings, expect_object};
 use crate::storage::encryption::EncryptionKey;
+use crate::target::{Selector, Target, format_qualified_index};
 use crate::timestamp::format_rfc3339;
 
 /// Maximum number of log segments to prefetch. Most segments are small, so request latency dominates the download time.
@@ -48,9 +48,12 @@ pub(crate) struct Reader<'r> {
     pub selector: Selector,
     pub target: Target,
     pub access: Access,
-    /// The revision of the running node's database, and a time at which it had all committed writes (or 0). `None` if
-    /// there is no such database, or if it has never been written to.
-    pub database: Option<(Revision, i64)>,
+    /// Whether to skip the integrity check and the recorded hashes.
+    is_forced: bool,
+    /// The running node's database. `None` if there is no such database, or if it has never been written to.
+    pub database: Option<Revision>,
+    /// A time at which that database had all committed writes, if one is known.
+    pub confirmed_us: Option<i64>,
     pub catalog: Catalog,
     pub corrupt: CorruptObjects,
 }
@@ -94,9 +97,11 @@ impl<'r> Reader<'r> {
             target: target.map_err(Error::Invalid)?,
             access: Access {
                 keys: Some(repository.destination.list_key_ids(EncryptionKey::has_secret)),
-                is_forced: request.is_forced,
+                accepts_suspect: request.is_forced,
             },
+            is_forced: request.is_forced,
             database: None,
+            confirmed_us: None,
             catalog: Catalog::default(),
             corrupt: CorruptObjects::new(),
         })
@@ -120,8 +125,8 @@ impl<'r> Reader<'r> {
 
     pub async fn reload(&mut self) -> Result<(), Error> {
         self.catalog = self.repository.read_catalog(&self.corrupt).await?;
-        if let Some((revision, confirmed_us)) = &self.database {
-            let position = DatabasePosition::new(revision, *confirmed_us);
+        if let Some(revision) = &self.database {
+            let position = DatabasePosition::new(revision, self.confirmed_us);
             self.catalog.set_database(&revision.lineage, position);
         }
         Ok(())
@@ -147,10 +152,11 @@ impl<'r> Reader<'r> {
     ) -> Result<Restored, Error> {
         let dir = dir.join("replay");
         let mut exact = self.clone();
-        exact.access.is_forced = false;
+        exact.is_forced = false;
+        exact.access.accepts_suspect = false;
         match exact.rebuild(plan.clone(), &dir, extensions, progress).await {
             // `--force` accepts a replay whose hashes differ only if no other backup gives the exact state.
-            Err(Error::Invalid(reason)) if self.access.is_forced => {
+            Err(Error::Invalid(reason)) if self.is_forced => {
                 warn!(reason, "repeating the forced restore without comparing hashes");
                 self.clone().rebuild(plan.clone(), &dir, extensions, progress).await
             }
@@ -174,7 +180,7 @@ impl<'r> Reader<'r> {
                 Ok(restored) => return Ok(Restored { warnings, ..restored }),
                 Err(Error::Corrupt { object, reason }) => (object, reason),
                 // The database may have been corrupt when the backup was taken, so try one other backup.
-                Err(error @ Error::Invalid(_)) if !plan.legs.is_empty() && replay_error.is_none() => {
+                Err(error @ Error::Invalid(_)) if !plan.runs.is_empty() && replay_error.is_none() => {
                     let reason = format!("could not be replayed ({error})");
                     replay_error = Some(error);
                     (plan.backup.file_path(&self.catalog.name), reason)
@@ -203,7 +209,7 @@ impl<'r> Reader<'r> {
         let mut settings = self.download(&plan.backup, &database.backup_path(), progress).await?;
         // The hash of a backup also matches if the database was already corrupt. Without an alternative, the check is
         // left to whatever loads the result.
-        if !self.access.is_forced && self.has_alternative(plan) {
+        if !self.is_forced && self.has_alternative(plan) {
             progress.set(Stage::Checking);
             let validated = database.validate_backup(settings.clone().unwrap_or_default()).await?;
             if let Err(sqlite::Error::InvalidDatabase(reason)) = validated {
@@ -211,7 +217,7 @@ impl<'r> Reader<'r> {
             }
         }
         let (mut index, mut clock_us) = (plan.backup.point.index, 0);
-        if !plan.legs.is_empty() {
+        if !plan.runs.is_empty() {
             progress.set(Stage::Replaying { index });
             let replay = database.open_backup(ArchiveReplay::begin).await?;
             if replay.index() != index {
@@ -223,27 +229,26 @@ impl<'r> Reader<'r> {
             settings = Some(Settings::of(&revision));
             database.replay = Some(replay);
         }
-        let end = plan.history.point;
+        let end = plan.history.end;
         let origin = if plan.history.is_own {
             Origin::Rewind
         } else {
             Origin::Restore
         };
-        let continued = self.catalog.histories.timeline(end.timeline);
         let timeline = Timeline {
             origin: origin.into(),
-            history: continued.map_or(end.timeline, |it| it.history),
-            parent: Some(end),
-            source: Some(Point { index, ..plan.last }),
+            history: self.catalog.inherited_history_id(end.timeline).0,
+            parent: Some(end.into()),
+            source: Some(Point { index, ..plan.last }.into()),
             ..Timeline::default()
         };
         let foreign_keys = settings.as_ref().map(|settings| settings.foreign_keys);
-        let index = if plan.cluster == 0 { 0 } else { index };
+        let index = if plan.writer.is_none() { 0 } else { index };
         Ok(Restored {
             point: RestorePoint {
                 index,
                 time: format_rfc3339(if clock_us == 0 { plan.backup.clock_us } else { clock_us }),
-                at: format!("{:016x}:{index}", plan.cluster),
+                at: format_qualified_index(plan.writer, index),
             },
             backup: self.catalog.format_name(&plan.backup),
             settings,
@@ -259,7 +264,7 @@ impl<'r> Reader<'r> {
         let mut catalog = self.catalog.clone();
         catalog.lost.insert(plan.backup);
         let planner = Planner::new(&catalog, plan.history, self.access.clone());
-        planner.plan_goal(plan.goal).is_ok()
+        planner.replan(plan.goal).is_ok()
     }
 
     /// Saves `backup` to `path`, and returns the settings in its manifest.
@@ -275,7 +280,7 @@ impl<'r> Reader<'r> {
         let digest = saved.map_err(|error| expect_object(error, &object))?;
         match manifest {
             Some((settings, sha256)) if sha256 == digest.to_hex() => Ok(Some(settings)),
-            None if backup.hash == 0 || backup.hash == digest.to_prefix() => Ok(None),
+            None if backup.known_hash().is_none_or(|hash| hash == digest.to_prefix()) => Ok(None),
             _ => Err(Error::corrupt(object, "does not match its SHA-256")),
         }
     }
@@ -287,18 +292,18 @@ impl<'r> Reader<'r> {
         progress: &Progress,
     ) -> Result<ArchiveReplay, Error> {
         let until = plan.until;
-        for leg in &plan.legs {
-            let last = leg.last.min(plan.last.index);
+        for run in &plan.runs {
+            let last = run.last().min(plan.last.index);
             if last <= replay.index() {
                 continue;
             }
-            let needed = Leg { last, ..*leg };
-            let segments = self.repository.list_leg(&needed, replay.index(), &self.corrupt).await?;
+            let needed = run.up_to(last);
+            let segments = self.repository.list_run(&needed, replay.index(), &self.corrupt).await?;
             let mut segments = self.fetch_segments(segments);
             while let Some(mut segment) = segments.try_next().await? {
-                let (timeline, index) = (segment.timeline, segment.range().1);
+                let (timeline, index) = (TimelineId(segment.timeline), segment.range().1);
                 segment.truncate_after(last);
-                if self.access.is_forced || self.catalog.histories.is_suspect(Point { timeline, index }) {
+                if self.is_forced || self.catalog.tree.is_suspect(Point { timeline, index }) {
                     segment.discard_hashes();
                 }
                 let applied = run_blocking(move || Ok((replay.apply(&segment, until), replay)));

@@ -17,7 +17,7 @@
 //!  search, executor                           read what the planner selects
 //!  repository                                 reads and writes the objects
 //!  listing, retention, planner, heads         pure functions of the catalog
-//!  log, catalog, names                        what the location contains
+//!  log, catalog, names, target                what the location contains, and what a user requests
 //!  local_database, download                   the source of an upload, and the decoding of a download
 //!  storage                                    buckets and directories, with their credentials and encryption
 //!  status, reports                            the state of the tasks, and their results
@@ -56,6 +56,7 @@ mod scheduler;
 mod search;
 pub mod status;
 mod storage;
+mod target;
 mod text_filter;
 mod timestamp;
 

@@ -2,20 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use store::history::Origin;
-
 use crate::catalog::Catalog;
-use crate::heads::{self, Selector};
-use crate::log::Access;
-use crate::names::{Backup, BackupKind};
-use crate::planner::target::Target;
+use crate::heads;
+use crate::log::{Access, Log};
+use crate::names::{Backup, BackupKind, Trust};
 use crate::planner::{self, Plan, Planner};
 use crate::reports::{ListedBackup, ListedGap, ListedHistory, ListedRange, Listing, PlanSummary};
+use crate::target::{Selector, Target};
 use crate::timestamp::format_rfc3339;
 
 pub(crate) fn list(catalog: &Catalog, access: &Access) -> Listing {
-    let mut ends = heads::list_ends(catalog);
-    ends.sort_by_key(|end| (end.retired_us.is_some(), !end.is_own, end.id));
+    let mut ends = heads::list_histories(catalog);
+    ends.sort_by_key(|end| (!end.is_head(), !end.is_own, end.id));
     let mut histories = Vec::new();
     let mut backups = BTreeMap::new();
     let mut summary = Vec::new();
@@ -56,10 +54,10 @@ pub(crate) fn list(catalog: &Catalog, access: &Access) -> Listing {
 
 pub(crate) fn summarize_plan(catalog: &Catalog, plan: &Plan) -> PlanSummary {
     let backup = catalog.format_name(&plan.backup);
-    let replays_log = !plan.legs.is_empty();
+    let replays_log = !plan.runs.is_empty();
     let log = if replays_log { " and the log archive" } else { "" };
     PlanSummary {
-        history: format_id(plan.history.id),
+        history: plan.history.id.to_string(),
         is_own: plan.history.is_own,
         at: plan.format_target(),
         description: format!("{}, from backup {backup}{log}", plan.describe_target()),
@@ -68,34 +66,28 @@ pub(crate) fn summarize_plan(catalog: &Catalog, plan: &Plan) -> PlanSummary {
     }
 }
 
-pub(crate) fn format_id(id: u64) -> String {
-    format!("{id:016x}")
-}
-
 /// Describes a history, and adds its lines to `summary`.
 fn describe_history(planner: &Planner<'_>, summary: &mut Vec<String>) -> ListedHistory {
     let catalog = planner.catalog;
     let end = planner.history;
-    let timeline = catalog.histories.timeline(end.point.timeline);
-    let timelines = planner.logs.iter().flat_map(|log| log.timelines());
-    let new_clusters = timelines.filter(|it| matches!(it.origin(), Origin::Restore | Origin::Recovery));
-    let continued = new_clusters.last().and_then(|it| it.parent);
-    let continued = continued.and_then(|parent| catalog.histories.cluster_of(parent.timeline));
-    let parent = timeline.map(|it| it.history).filter(|id| *id != end.id).or(continued);
-    let log_bytes = |log: &crate::log::Log<'_>| {
-        let backups = log.backups.iter().map(|backup| backup.bytes);
-        backups
-            .chain(log.legs.iter().map(|leg| leg.run.stored_bytes))
-            .fold(0, u64::saturating_add)
+    let timeline = catalog.tree.timeline(end.end.timeline);
+    let timelines = planner.logs.iter().flat_map(|log| &log.timelines);
+    let takeover = timelines.rev().find(|timeline| timeline.replaces_cluster());
+    let continued = takeover
+        .and_then(|timeline| catalog.tree.cluster_of(timeline.parent?.timeline))
+        .map(|id| id.to_string());
+    let parent = match timeline {
+        Some(timeline) if timeline.history != end.id => Some(timeline.history.to_string()),
+        _ => continued.clone(),
     };
     let mut history = ListedHistory {
-        id: format_id(end.id),
-        state: if end.retired_us.is_some() { "retired" } else { "head" },
+        id: end.id.to_string(),
+        state: if !end.is_head() { "retired" } else { "head" },
         is_own: end.is_own,
-        is_foreign: catalog.is_foreign(end.point.timeline),
-        cluster_id: timeline.map(|it| it.cluster).filter(|id| *id != 0).map(format_id),
-        parent: parent.filter(|id| *id != 0).map(format_id),
-        bytes: planner.logs.iter().map(log_bytes).fold(0, u64::saturating_add),
+        is_foreign: catalog.is_foreign(end.end.timeline),
+        cluster_id: catalog.tree.cluster_of(end.end.timeline).map(|id| id.to_string()),
+        parent: parent.clone(),
+        bytes: planner.logs.iter().map(Log::stored_bytes).fold(0, u64::saturating_add),
         ranges: Vec::new(),
         gaps: Vec::new(),
     };
@@ -117,25 +109,25 @@ fn describe_history(planner: &Planner<'_>, summary: &mut Vec<String>) -> ListedH
 }
 
 fn add_ranges(planner: &Planner<'_>, history: &mut ListedHistory, summary: &mut Vec<String>) {
-    let ranges = planner.list_ranges();
+    let ranges = planner.list_restorable_ranges();
     for (number, range) in ranges.iter().enumerate() {
         let log = &planner.logs[range.log];
-        let format_index = |index| planner.format_index(range.log, index);
+        let format_index = |index| planner.format_index(log, index);
         history.ranges.push(ListedRange {
             first: format_index(range.first),
             last: format_index(range.last),
-            from: format_rfc3339(range.from_us),
+            from: format_rfc3339(range.start_us),
             until: format_rfc3339(range.until_us),
         });
         // Without a log archive, the ranges would only repeat the backups.
-        let has_log = !log.legs.is_empty() || log.backups.iter().any(|backup| backup.is_replayable);
+        let has_log = !log.runs.is_empty() || log.backups.iter().any(|backup| backup.is_replayable);
         if has_log || !log.backups.iter().any(|backup| backup.point.index == range.first) {
             summary.push(format!("  restorable: {}", planner.describe_range(range)));
         }
         let next = ranges.get(number + 1).filter(|next| next.log == range.log);
-        let stored_end = log.stretches.last().map_or(0, |newest| newest.last);
+        let stored_end = log.ranges.last().map_or(0, |newest| newest.last);
         let gap_end = next.map_or(stored_end, |next| next.first - 1);
-        let has_writes = next.is_none_or(|next| next.from_us != range.from_us);
+        let has_writes = next.is_none_or(|next| next.start_us != range.start_us);
         if gap_end > range.last && has_writes {
             let [first, last] = [range.last + 1, gap_end].map(format_index);
             summary.extend(has_log.then(|| format!("  gap: entries {first} to {last}")));
@@ -156,7 +148,7 @@ fn describe_backup(catalog: &Catalog, backup: &Backup, history: &str) -> ListedB
         },
         bytes: backup.bytes,
         kind: backup.kind.name(),
-        is_suspect: catalog.is_suspect(backup),
+        is_suspect: catalog.trust_of(backup) == Trust::Suspect,
         is_missing: catalog.lost.contains(backup),
     }
 }

@@ -5,6 +5,7 @@ use store::problems::ProblemKind;
 use tempfile::TempDir;
 
 use crate::error::Error;
+use crate::names::Trust;
 
 /// Name prefix of the temporary directories that are created next to a node's databases. The node deletes any leftover
 /// directories with this prefix at its next startup.
@@ -22,11 +23,15 @@ pub(crate) fn database_bytes(node: &Node) -> u64 {
     std::fs::metadata(node.status().database).map_or(0, |metadata| metadata.len())
 }
 
-/// Returns false if this node's database is known to be corrupt, or to differ from another replica.
-pub(crate) fn is_database_trusted(node: &Node) -> bool {
+/// This node's database is suspect if it is known to be corrupt, or to differ from another replica.
+pub(crate) fn database_trust(node: &Node) -> Trust {
     let problems = node.monitor().problems().list();
     let has_diverged = problems.iter().any(|it| it.name == ProblemKind::ReplicaDiverged.name());
-    node.status().health.corruption.is_none() && !has_diverged
+    if has_diverged || node.status().health.corruption.is_some() {
+        Trust::Suspect
+    } else {
+        Trust::Trusted
+    }
 }
 
 /// Returns whether automatic backups are enabled for the cluster.

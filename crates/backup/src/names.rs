@@ -16,7 +16,7 @@
 use std::str::Split;
 
 use chrono::{DateTime, NaiveDateTime};
-use store::history::{Lineage, Origin, Point, Repair, Timeline};
+use store::history::{ClusterId, HistoryId, Lineage, Origin, Point, Repair, Timeline, TimelineId};
 use store::node::archive::release_versions;
 use store::node::backup::Revision;
 
@@ -42,6 +42,12 @@ const STAMP_LENGTH: usize = 14;
 /// The end of the year 9999, after which a time would need more digits.
 const TIME_MAX_US: i64 = 253_402_300_799_999_999;
 
+/// How a name encodes that a timeline has no parent or no source.
+const ABSENT_POINT: Point = Point {
+    timeline: TimelineId(0),
+    index: 0,
+};
+
 const ORIGIN_NAMES: [(Origin, &str); 5] = [
     (Origin::Election, "election"),
     (Origin::Founding, "founding"),
@@ -64,9 +70,8 @@ pub(crate) enum Record {
 }
 
 /// Why a backup was stored.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum BackupKind {
-    #[default]
     Scheduled,
     Requested,
     /// The scheduler needed the backup to keep the newest state restorable.
@@ -77,10 +82,17 @@ pub(crate) enum BackupKind {
     Foreign,
 }
 
+/// Whether a database, or a backup of it, can be relied on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Trust {
+    Trusted,
+    /// The database is corrupt, or differs from another replica.
+    Suspect,
+}
+
 /// Where the file of a backup is.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Location {
-    #[default]
     Data,
     /// Under a timestamped name. The number is the timestamp in seconds since the Unix epoch.
     Stamped(u64),
@@ -91,7 +103,7 @@ pub(crate) enum Location {
 }
 
 /// A copy of the whole database. Backups sort by position.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Backup {
     pub point: Point,
     /// When the copy began, in microseconds since the Unix epoch. Also serves as a serial number.
@@ -102,8 +114,8 @@ pub(crate) struct Backup {
     pub location: Location,
     /// Whether the file has the internal tables, without which no log entries can be applied to it.
     pub is_replayable: bool,
-    /// Whether the database was known to be corrupt or diverged.
-    pub is_suspect: bool,
+    /// What was known about the database during the backup. The catalog also considers later repairs.
+    pub trust: Trust,
     /// The ID of the encryption key, or 0 if the backup is not encrypted.
     pub key: u32,
     /// Identifies the releases of Quorlite and SQLite that took the backup.
@@ -117,10 +129,10 @@ pub(crate) struct Backup {
 }
 
 /// The log entries `first..=last`, among which timestamps do not jump backward.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Segment {
     /// The timeline of the leader that stored the entries. They belong to that timeline or to its ancestors.
-    pub timeline: u64,
+    pub timeline: TimelineId,
     pub first: u64,
     pub last: u64,
     /// See [`Backup::key`].
@@ -142,23 +154,26 @@ impl Record {
         let mut records = Vec::new();
         for timeline in &lineage.timelines {
             let time_us = timeline.started_us;
-            let retire = |end| Self::Retirement { end, time_us };
-            records.extend(timeline.replaces.map(retire));
-            records.push(Self::Timeline(Timeline {
-                replaces: None,
-                ..*timeline
-            }));
+            if let Some(end) = timeline.replaces.map(Point::from) {
+                records.push(Self::Retirement { end, time_us });
+            }
+            let timeline = Timeline::from(*timeline);
+            records.push(Self::Timeline(timeline));
             // Foreign files never expire, so they must stay out of the heads after the restore's record has expired.
-            if !timeline.continues_log() {
-                records.extend(timeline.parent.map(retire));
+            if !timeline.continues_log()
+                && let Some(end) = timeline.parent
+            {
+                records.push(Self::Retirement { end, time_us });
             }
         }
-        records.extend(lineage.repairs.iter().copied().map(Self::Repair));
+        for repair in &lineage.repairs {
+            records.push(Self::Repair((*repair).into()));
+        }
         records
     }
 
     /// Returns the ID of the timeline that the record is about.
-    pub fn timeline(&self) -> u64 {
+    pub fn timeline(&self) -> TimelineId {
         match self {
             Self::Timeline(timeline) => timeline.id,
             Self::Repair(Repair { after: point, .. })
@@ -170,20 +185,17 @@ impl Record {
     pub fn name(&self) -> String {
         let fields = match self {
             Self::Timeline(timeline) => {
-                let origin = ORIGIN_NAMES.iter().find(|(origin, _)| *origin == timeline.origin());
-                let [parent, source] = [timeline.parent, timeline.source].map(Option::unwrap_or_default);
+                let origin = ORIGIN_NAMES.iter().find(|(origin, _)| *origin == timeline.origin);
                 format!(
-                    "{}-{:016x}-{:016x}-{:016x}-{}-{}-{:016x}-{}-{:016x}-{}-{}",
+                    "{}-{}-{:016x}-{:016x}-{}-{}-{}-{}-{}",
                     origin.map_or("", |(_, name)| name),
                     timeline.history,
-                    timeline.cluster,
+                    ClusterId::encode(timeline.cluster),
                     timeline.node,
                     timeline.term,
                     timeline.first_index,
-                    parent.timeline,
-                    parent.index,
-                    source.timeline,
-                    source.index,
+                    format_optional_point(timeline.parent),
+                    format_optional_point(timeline.source),
                     format_time(timeline.started_us)
                 )
             }
@@ -191,7 +203,7 @@ impl Record {
             Self::Retirement { end, time_us } => format!("retired-{}-{}", end.index, format_time(*time_us)),
             Self::Claim { point, stamp, time_us } => format!("claim-{}-{stamp}-{}", point.index, format_time(*time_us)),
         };
-        format!("{:016x}-{VERSION}-{fields}.json", self.timeline())
+        format!("{}-{VERSION}-{fields}.json", self.timeline())
     }
 
     pub fn path(&self, configured: &str) -> String {
@@ -200,7 +212,7 @@ impl Record {
 
     pub fn parse(name: &str) -> Option<Self> {
         let mut fields = Fields::new(name, ".json")?;
-        let id = fields.read_hex()?;
+        let id = TimelineId(fields.read_hex()?);
         fields.expect_version()?;
         let point = |index| Point { timeline: id, index };
         let record = match fields.0.next()? {
@@ -220,16 +232,15 @@ impl Record {
             },
             origin => Self::Timeline(Timeline {
                 id,
-                origin: ORIGIN_NAMES.iter().find(|(_, name)| *name == origin)?.0.into(),
-                history: fields.read_hex()?,
-                cluster: fields.read_hex()?,
+                origin: ORIGIN_NAMES.iter().find(|(_, name)| *name == origin)?.0,
+                history: HistoryId(fields.read_hex()?),
+                cluster: ClusterId::decode(fields.read_hex()?),
                 node: fields.read_hex()?,
                 term: fields.read_number()?,
                 first_index: fields.read_number()?,
-                parent: Some(fields.read_point()?).filter(|parent| parent.timeline != 0),
-                source: Some(fields.read_point()?).filter(|source| source.timeline != 0),
+                parent: Some(fields.read_point()?).filter(|parent| parent.timeline != ABSENT_POINT.timeline),
+                source: Some(fields.read_point()?).filter(|source| source.timeline != ABSENT_POINT.timeline),
                 started_us: fields.read_time()?,
-                replaces: None,
             }),
         };
         fields.finish(record)
@@ -254,6 +265,34 @@ impl BackupKind {
 }
 
 impl Backup {
+    /// Describes a scheduled backup of which nothing else is known yet.
+    pub fn new(point: Point, taken_us: i64) -> Self {
+        Self {
+            point,
+            taken_us,
+            clock_us: 0,
+            kind: BackupKind::Scheduled,
+            location: Location::Data,
+            is_replayable: false,
+            trust: Trust::Trusted,
+            key: 0,
+            release: 0,
+            content: 0,
+            bytes: 0,
+            hash: 0,
+        }
+    }
+
+    /// Returns whether this is the empty database before a cluster's first write.
+    pub fn is_initial(&self) -> bool {
+        self.point.index == 0
+    }
+
+    /// Returns the hash, unless the backup is a foreign file that has not been read.
+    pub fn known_hash(&self) -> Option<u128> {
+        (self.hash != 0).then_some(self.hash)
+    }
+
     /// Returns the name of the backup's file, without its directory. `configured` is the configured backup name.
     pub fn file_name(&self, configured: &str) -> String {
         match self.location {
@@ -291,7 +330,7 @@ impl Backup {
 
     fn serial_name(&self) -> String {
         let Point { timeline, index } = self.point;
-        format!("{timeline:016x}-{index:020}-{}", format_time(self.taken_us))
+        format!("{timeline}-{index:020}-{}", format_time(self.taken_us))
     }
 
     pub fn manifest_name(&self) -> String {
@@ -305,7 +344,7 @@ impl Backup {
             self.kind.name(),
             self.clock_us.max(0),
             u8::from(self.is_replayable),
-            u8::from(self.is_suspect),
+            u8::from(self.trust == Trust::Suspect),
             self.key,
             self.release,
             self.content,
@@ -335,7 +374,10 @@ impl Backup {
             },
             clock_us: fields.read_number()?,
             is_replayable: fields.read_number::<u8>()? == 1,
-            is_suspect: fields.read_number::<u8>()? == 1,
+            trust: match fields.read_number::<u8>()? {
+                1 => Trust::Suspect,
+                _ => Trust::Trusted,
+            },
             key: fields.read_hex()?,
             release: fields.read_hex()?,
             content: fields.read_hex()?,
@@ -351,40 +393,31 @@ impl Backup {
             return Some(Self::foreign(Location::Preserved, u128::from_str_radix(hash, 16).ok()?));
         }
         let mut fields = Fields::new(name, "")?;
-        let backup = Self {
-            point: fields.read_point()?,
-            taken_us: fields.read_time()?,
-            ..Self::default()
-        };
+        let backup = Self::new(fields.read_point()?, fields.read_time()?);
         fields.finish(backup)
     }
 
     /// Describes a foreign file that has or had the configured name. Nothing shows how such files relate to each other,
     /// so each is a history of its own, which its `hash` identifies.
     pub fn foreign(location: Location, hash: u128) -> Self {
+        let timeline = TimelineId((hash >> 64) as u64);
         Self {
-            point: Point {
-                timeline: (hash >> 64) as u64,
-                index: 1,
-            },
             kind: BackupKind::Foreign,
             location,
             hash,
-            ..Self::default()
+            ..Self::new(Point { timeline, index: 1 }, 0)
         }
     }
 
     /// Describes a foreign timestamped file. All of them form one history, in the order of their timestamps.
     pub fn foreign_stamped(configured: &str, stamp: u64) -> Self {
-        let timeline = Digest::of(configured.as_bytes()).to_id();
+        let timeline = TimelineId(Digest::of(configured.as_bytes()).to_id());
         let time_us = stamp_to_us(stamp);
         Self {
-            point: Point { timeline, index: stamp },
-            taken_us: time_us,
             clock_us: time_us,
             kind: BackupKind::Foreign,
             location: Location::Stamped(stamp),
-            ..Self::default()
+            ..Self::new(Point { timeline, index: stamp }, time_us)
         }
     }
 }
@@ -392,7 +425,7 @@ impl Backup {
 impl Segment {
     pub fn name(&self) -> String {
         format!(
-            "{:020}-{}-{:016x}-{VERSION}-{:08x}-{:016x}-{}-{}-{}.gz",
+            "{:020}-{}-{}-{VERSION}-{:08x}-{:016x}-{}-{}-{}.gz",
             self.last,
             self.first,
             self.timeline,
@@ -412,7 +445,7 @@ impl Segment {
         let mut fields = Fields::new(name, ".gz")?;
         let last = fields.read_number().filter(|last| *last < u64::MAX)?;
         let first = fields.read_number().filter(|first| (1..=last).contains(first))?;
-        let timeline = fields.read_hex()?;
+        let timeline = TimelineId(fields.read_hex()?);
         fields.expect_version()?;
         let segment = Self {
             timeline,
@@ -463,6 +496,11 @@ pub(crate) fn parse_stamped_name(name: &str) -> Option<(u64, &str)> {
     (format_stamped_name(seconds, rest) == name).then_some((seconds, rest))
 }
 
+fn format_optional_point(point: Option<Point>) -> String {
+    let Point { timeline, index } = point.unwrap_or(ABSENT_POINT);
+    format!("{timeline}-{index}")
+}
+
 fn stamp_to_us(stamp: u64) -> i64 {
     i64::try_from(stamp).unwrap_or(i64::MAX).saturating_mul(1_000_000)
 }
@@ -494,7 +532,7 @@ impl<'n> Fields<'n> {
 
     fn read_point(&mut self) -> Option<Point> {
         Some(Point {
-            timeline: self.read_hex()?,
+            timeline: TimelineId(self.read_hex()?),
             index: self.read_number()?,
         })
     }

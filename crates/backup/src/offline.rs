@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use protocol::Position;
-use store::history::{History, Point, RestoreRecord};
+use store::history::{ClusterId, Point, RestoreRecord, TimelinePath};
 use store::node::archive::ArchiveReplay;
 use store::{BuiltIn, LocalExtension};
 
@@ -11,14 +11,13 @@ use crate::catalog::CorruptObjects;
 use crate::config::{self, AutoBackup};
 use crate::error::Error;
 use crate::executor::Reader;
-use crate::heads::{self, Selector};
-use crate::listing::format_id;
+use crate::heads;
 use crate::log::Access;
 use crate::planner::Planner;
-use crate::planner::target::Target;
 use crate::reports::{Listing, Progress, RestorePoint, RestoreRequest, SearchReport, SearchRequest};
 use crate::repository::{Repository, Settings};
 use crate::search::search;
+use crate::target::{Selector, Target};
 
 /// A repository that is only read.
 pub struct Offline(Repository);
@@ -83,7 +82,7 @@ impl Offline {
             record: restored.record,
             settings: restored.settings,
             point: restored.point,
-            history: format_id(plan.history.id),
+            history: plan.history.id.to_string(),
             warnings: restored.warnings,
         })
     }
@@ -110,13 +109,14 @@ pub async fn fetch_archive_end(path: &Path, cluster: u64) -> Result<Option<Archi
         return Ok(None);
     }
     let catalog = config.repository.read_catalog(&CorruptObjects::new()).await?;
-    let is_in_cluster = |end: &Point| catalog.histories.cluster_of(end.timeline) == Some(cluster);
-    let has_cluster = |history: &History| history.ends().iter().any(is_in_cluster);
-    let end = heads::select_where(&catalog, &heads::list_ends(&catalog), has_cluster)?;
-    let end = end.ok_or_else(|| Error::Invalid(format!("{} contains nothing of this cluster", catalog.location)))?;
-    let planner = Planner::new(&catalog, end, Access::default());
+    let is_in_cluster = |end: &Point| catalog.tree.cluster_of(end.timeline) == Some(ClusterId(cluster));
+    let has_cluster = |path: &TimelinePath| path.ends().iter().any(is_in_cluster);
+    let history = heads::select_where(&catalog, &heads::list_histories(&catalog), has_cluster)?;
+    let history =
+        history.ok_or_else(|| Error::Invalid(format!("{} contains nothing of this cluster", catalog.location)))?;
+    let planner = Planner::new(&catalog, history, Access::default());
     let index = planner.plan_target(&Target::Newest)?.last.index;
-    if !is_in_cluster(&end.point) {
+    if !is_in_cluster(&history.end) {
         let reason = "another cluster has continued this cluster's history";
         return Err(Error::Invalid(reason.to_owned()));
     }
@@ -124,6 +124,6 @@ pub async fn fetch_archive_end(path: &Path, cluster: u64) -> Result<Option<Archi
     let term = log.timeline_at(index).map_or(0, |timeline| timeline.term);
     Ok(Some(ArchiveEnd {
         position: Position { term, index },
-        time_us: log.stretches.last().map_or(0, |newest| newest.end_us),
+        time_us: log.ranges.last().map_or(0, |newest| newest.end_us),
     }))
 }

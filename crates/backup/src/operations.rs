@@ -38,12 +38,11 @@ use crate::catalog::Catalog;
 use crate::config::AutoBackup;
 use crate::error::{self, RejectionReason};
 use crate::executor::{Reader, Restored};
-use crate::heads::{self, Selector};
-use crate::listing::{format_id, summarize_plan};
+use crate::heads;
+use crate::listing::summarize_plan;
 use crate::local_database::{create_scratch_dir, database_bytes};
 use crate::log::Access;
 use crate::names::{Backup, BackupKind, Record};
-use crate::planner::target::Target;
 use crate::planner::{self, Plan, Planner};
 use crate::reports::{
     DrillReport, Listing, PlanSummary, Progress, RestorePoint, RestoreReport, RestoreRequest, SearchReport,
@@ -51,6 +50,7 @@ use crate::reports::{
 };
 use crate::search::search;
 use crate::status::BackupStatus;
+use crate::target::{Selector, Target};
 use crate::timestamp::now_us;
 
 #[cfg(test)]
@@ -167,14 +167,14 @@ impl Backups {
         let time_us = now_us();
         let read = ReadRequest::new(ReadLevel::Linearizable, LEADER_WAIT_MAX);
         let confirmed = tokio::time::timeout(LEADER_WAIT_MAX, node.reader().confirm_read(read)).await;
-        let confirmed_us = if matches!(confirmed, Ok(Ok(_))) { time_us } else { 0 };
+        reader.confirmed_us = matches!(confirmed, Ok(Ok(_))).then_some(time_us);
         let revision = node.backups().fetch_revision().await?;
         let deadline = Instant::now() + ARCHIVE_WAIT_MAX;
-        reader.database = (!revision.is_pristine).then_some((revision, confirmed_us));
+        reader.database = (!revision.is_pristine).then_some(revision);
         let mut reader = reader.open().await?;
         while self.is_archiving()
             && Instant::now() < deadline
-            && let Some((revision, _)) = &mut reader.database
+            && let Some(revision) = &mut reader.database
         {
             let archive = self.status.current_state().and_then(|state| state.archive);
             if has_latest_write(&reader.catalog) || archive.is_some_and(|archive| archive.error.is_some()) {
@@ -198,7 +198,7 @@ impl Backups {
         let node = self.service.node();
         let guard = self.restore_lock.lock().await;
         // The size after decompression is unknown, so assume that it is similar to the size of the current database.
-        let copies = if plan.legs.is_empty() { 1 } else { DISK_SPACE_FACTOR };
+        let copies = if plan.runs.is_empty() { 1 } else { DISK_SPACE_FACTOR };
         check_disk_space(node, copies.saturating_mul(database_bytes(node).max(plan.backup.bytes)))?;
         let dir = create_scratch_dir(node)?;
         let extensions = node.storage().extensions();
@@ -247,20 +247,20 @@ impl Backups {
         let Reader {
             repository, catalog, ..
         } = self.open(caller, &RestoreRequest::default(), Selector::Only).await?;
-        let ends = heads::list_ends(&catalog);
+        let histories = heads::list_histories(&catalog);
         // A cluster ID could select the history that has continued that cluster, so only the exact ID is accepted.
-        let Some(end) = ends.iter().find(|end| format_id(end.id) == history) else {
+        let Some(selected) = histories.iter().find(|listed| listed.id.to_string() == history) else {
             let reason = format!("there is no history with the ID {history:?}; quorlite backup list shows the IDs");
             return Err(reject(reason));
         };
-        if end.is_own {
+        if selected.is_own {
             return Err(reject(
                 "this is the cluster's own history; to replace it, restore another history",
             ));
         }
-        if end.is_head() {
+        if selected.is_head() {
             let time_us = now_us();
-            for end in heads::list_retirements(&catalog, &ends, end) {
+            for end in heads::list_retirements(&catalog, &histories, selected) {
                 repository.put_record(&Record::Retirement { end, time_us }).await?;
             }
         }
@@ -384,9 +384,9 @@ impl Backups {
         report: &mut DrillReport,
         progress: &Progress,
     ) -> Result<(), Error> {
-        report.history = Some(format_id(plan.history.id));
+        report.history = Some(plan.history.id.to_string());
         if let Target::Backup(name) = &reader.target {
-            if reader.catalog.find_backup(name) != Some(&plan.backup) {
+            if reader.catalog.find_backup(name) != Ok(&plan.backup) {
                 return Err(reject(format!("{name} is missing, corrupt or suspect")));
             }
         } else if self.is_archiving() && plan.history.is_own && !has_latest_write(&reader.catalog) {
@@ -492,7 +492,7 @@ impl Backups {
         // Once the restore has been recorded, it survives the loss of the cluster.
         self.notify_leader(caller, BackupPurpose::Refresh, String::new()).await;
         Ok(RestoreReport {
-            history: format_id(plan.history.id),
+            history: plan.history.id.to_string(),
             restore_point: restored.point,
             backup: restored.backup,
             index,
@@ -622,12 +622,12 @@ fn has_latest_write(catalog: &Catalog) -> bool {
 /// Returns whether `reader` requests the cluster's own history, and no backup other than the start of its newest state.
 fn selects_own_newest_state(reader: &Reader<'_>) -> bool {
     let catalog = &reader.catalog;
-    let is_own = heads::select(catalog, &heads::list_ends(catalog), reader.selector).is_ok_and(|end| end.is_own);
+    let is_own = heads::select(catalog, &heads::list_histories(catalog), reader.selector).is_ok_and(|end| end.is_own);
     let Target::Backup(name) = &reader.target else {
         return is_own;
     };
     let newest = planner::plan(catalog, Selector::Own, &Target::Newest, &reader.access);
-    is_own && newest.is_ok_and(|newest| catalog.find_backup(name) == Some(&newest.backup))
+    is_own && newest.is_ok_and(|newest| catalog.find_backup(name) == Ok(&newest.backup))
 }
 
 /// Sends a request to the leader's scheduler, and returns the index of the resulting backup, if there is one.

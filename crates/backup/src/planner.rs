@@ -11,50 +11,41 @@
 //! A restore is a state of its history too. Until the restored cluster has stored a backup, that state is planned as the
 //! state from which it was restored.
 
-pub(crate) mod target;
+mod time;
 
-use sqlite::clock::SKEW_MAX_US;
-use store::history::Point;
+use store::history::{ClusterId, Point};
 use store::node::archive::{MonotonicRange, RecoveryTarget};
 
-use crate::catalog::{Catalog, DatabasePosition};
+use crate::catalog::{Catalog, DatabasePosition, Run};
 use crate::error::{Rejection, RejectionReason};
-use crate::heads::{self, HistoryEnd, Selector};
-use crate::log::{Access, Leg, Log, Stretch};
-use crate::names::{Backup, BackupKind};
-use crate::planner::target::Target;
+use crate::heads::{self, History};
+use crate::log::{Access, BaseFilter, Log, Range};
+use crate::names::{Backup, BackupKind, Trust};
+use crate::target::{AnyId, Selector, Target, format_qualified_index};
 use crate::timestamp::format_rfc3339;
 
-/// How to rebuild a state: download `backup`, and replay `legs` up to `until`.
+/// Maximum number of restorable ranges that a rejection lists.
+const ALTERNATIVES_MAX: usize = 3;
+
+/// How to rebuild a state: download `backup`, and replay `runs` up to `until`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Plan {
-    pub history: HistoryEnd,
-    /// What was requested, in a form that means the same state in a later catalog.
+    pub history: History,
     pub goal: Goal,
     pub backup: Backup,
-    pub legs: Vec<Leg>,
+    pub runs: Vec<Run>,
     pub until: RecoveryTarget,
     /// The last state that the replay can reach. Unless the goal is a time, it is the restored state.
     pub last: Point,
-    /// The ID of the cluster or timeline that wrote that state, or 0 for a foreign file.
-    pub cluster: u64,
+    /// The cluster or the timeline that wrote that state, or `None` for a foreign file.
+    pub writer: Option<AnyId>,
 }
 
+/// A target in a form that means the same state in a later catalog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Goal {
     State(Point),
     Time(i64),
-}
-
-/// States of one log that can all be restored.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct RestorableRange {
-    /// The position of the log in [`Planner::logs`].
-    pub log: usize,
-    pub first: u64,
-    pub last: u64,
-    pub from_us: i64,
-    pub until_us: i64,
 }
 
 /// Plans the restore of `target` in the history that `selector` means.
@@ -64,81 +55,86 @@ pub(crate) fn plan(catalog: &Catalog, selector: Selector, target: &Target, acces
 }
 
 /// Selects the history for `target`. Fails if an object that cannot be understood could change the result.
-pub(crate) fn select_history(catalog: &Catalog, selector: Selector, target: &Target) -> Result<HistoryEnd, Rejection> {
-    let ends = heads::list_ends(catalog);
-    let selected = match (selector, target) {
-        (Selector::Only | Selector::Own, Target::Backup(name)) => {
-            return select_by_backup(catalog, &ends, find_backup(catalog, name)?);
-        }
-        _ => heads::select(catalog, &ends, selector),
-    };
+pub(crate) fn select_history(catalog: &Catalog, selector: Selector, target: &Target) -> Result<History, Rejection> {
+    let histories = heads::list_histories(catalog);
+    if let (Selector::Only | Selector::Own, Target::Backup(name)) = (selector, target) {
+        return select_by_backup(catalog, &histories, catalog.find_backup(name)?);
+    }
+    let selected = heads::select(catalog, &histories, selector);
     // A running node knows the end of its own history, and an explicit target does not depend on the end.
-    let is_unaffected = match (selector, &selected) {
-        (Selector::Own, Ok(end)) => end.is_own,
-        (Selector::Named(_), Ok(end)) => end.is_own || *target != Target::Newest,
+    let is_certain = match (selector, &selected) {
+        (Selector::Own, Ok(history)) => history.is_own,
+        (Selector::Named(_), Ok(history)) => history.is_own || *target != Target::Newest,
         _ => false,
     };
-    let is_orphan = |end: &&HistoryEnd| end.is_head() && catalog.histories.timeline(end.point.timeline).is_none();
-    let problem = match (&catalog.unknown, ends.iter().find(is_orphan)) {
-        _ if is_unaffected => return selected,
-        (Some(path), _) => format!("{path}, which has an unknown format; use the release that stored it"),
-        (None, Some(orphan)) => format!("objects without a timeline record ({:016x})", orphan.id),
-        (None, None) => return selected,
-    };
-    Err(RejectionReason::Unrestorable.reject(format!(
-        "the newest state is unknown, because {} contains {problem}; to restore an earlier state, specify both the \
-         history and the target, as shown in the list of backups",
-        catalog.location
-    )))
+    if !is_certain && let Some(objects) = describe_unknown_objects(catalog, &histories) {
+        return Err(RejectionReason::Unrestorable.reject(format!(
+            "the newest state is unknown, because {} contains {objects}; to restore an earlier state, specify both the \
+             history and the target, as shown in the list of backups",
+            catalog.location
+        )));
+    }
+    selected
 }
 
-fn find_backup<'c>(catalog: &'c Catalog, name: &str) -> Result<&'c Backup, Rejection> {
-    let missing =
-        || RejectionReason::NoMatch.reject(format!("there is no backup called {name:?} at {}", catalog.location));
-    catalog.find_backup(name).ok_or_else(missing)
+/// Describes the objects that could continue any history, if there are any.
+fn describe_unknown_objects(catalog: &Catalog, histories: &[History]) -> Option<String> {
+    if let Some(path) = &catalog.unknown {
+        return Some(format!(
+            "{path}, which has an unknown format; use the release that stored it"
+        ));
+    }
+    for history in histories {
+        if history.is_head() && catalog.tree.timeline(history.end.timeline).is_none() {
+            return Some(format!("objects without a timeline record ({})", history.id));
+        }
+    }
+    None
 }
 
-fn select_by_backup(catalog: &Catalog, ends: &[HistoryEnd], backup: &Backup) -> Result<HistoryEnd, Rejection> {
-    let own = heads::find_own(catalog, ends).filter(|own| catalog.histories.history(own.point).contains(backup.point));
-    let found = match own {
-        Some(own) => Some(own),
-        None => heads::select_where(catalog, ends, |history| history.contains(backup.point))?,
-    };
+fn select_by_backup(catalog: &Catalog, histories: &[History], backup: &Backup) -> Result<History, Rejection> {
+    if let Some(own) = heads::find_own(catalog, histories)
+        && catalog.tree.path(own.end).contains(backup.point)
+    {
+        return Ok(own);
+    }
+    let found = heads::select_where(catalog, histories, |path| path.contains(backup.point))?;
     found.ok_or_else(|| RejectionReason::NoMatch.reject("the backup contains only the empty database"))
 }
 
 /// Plans within one history.
 pub(crate) struct Planner<'c> {
     pub catalog: &'c Catalog,
-    pub history: HistoryEnd,
+    pub history: History,
     pub access: Access,
     /// Oldest first, and never empty.
     pub logs: Vec<Log<'c>>,
 }
 
 impl<'c> Planner<'c> {
-    pub fn new(catalog: &'c Catalog, history: HistoryEnd, access: Access) -> Self {
-        let logs = catalog.histories.logs(history.point).into_iter().rev();
-        let mut logs = Vec::from_iter(logs.map(|log| Log::new(catalog, log)));
-        // An idle database still has the newest stored state.
-        if history.is_own
-            && let Some(database) = catalog.database
-            && let Some(newest) = logs.last_mut().and_then(|log| log.stretches.last_mut())
-            && (newest.last >= database.index || newest.end_us == database.clock_us)
-        {
-            newest.until_us = newest.until_us.max(database.confirmed_us);
-        }
-        Self {
+    pub fn new(catalog: &'c Catalog, history: History, access: Access) -> Self {
+        let logs = Log::list(catalog, history.end);
+        let mut planner = Self {
             catalog,
             history,
             access,
             logs,
+        };
+        // An idle database still has the newest stored state.
+        if planner.has_latest_write()
+            && let Some(database) = catalog.database
+            && let Some(confirmed_us) = database.confirmed_us
+            && let Some(log) = planner.logs.last_mut()
+            && let Some(newest) = log.ranges.last_mut()
+        {
+            newest.until_us = newest.until_us.max(confirmed_us);
         }
+        planner
     }
 
     /// Returns a planner for the history of the running node's database, unless that history has not begun.
     pub fn for_own_history(catalog: &'c Catalog, access: Access) -> Option<Self> {
-        let history = heads::find_own(catalog, &heads::list_ends(catalog))?;
+        let history = heads::find_own(catalog, &heads::list_histories(catalog))?;
         Some(Self::new(catalog, history, access))
     }
 
@@ -146,240 +142,167 @@ impl<'c> Planner<'c> {
         &self.logs[self.logs.len() - 1]
     }
 
-    /// Returns the position of the running node's database, if that database is writing to the log at `position`.
-    pub fn find_live_position(&self, position: usize) -> Option<DatabasePosition> {
-        let is_live = self.history.is_own && position == self.logs.len() - 1;
-        is_live.then_some(self.catalog.database?)
+    /// Returns the position of the running node's database, if that database is writing to `log`.
+    pub fn find_live_position(&self, log: &Log<'_>) -> Option<DatabasePosition> {
+        let is_live = self.history.is_own && log.number == self.latest_log().number;
+        if is_live { self.catalog.database } else { None }
     }
 
-    /// Returns whether all writes of the running node's database are stored.
+    /// Returns whether this history has stored all writes of the running node's database.
     pub fn has_latest_write(&self) -> bool {
-        let newest = self.latest_log().stretches.last().zip(self.catalog.database);
-        newest.is_some_and(|(newest, database)| newest.last >= database.index || newest.end_us == database.clock_us)
+        let log = self.latest_log();
+        match (log.ranges.last(), self.find_live_position(log)) {
+            (Some(newest), Some(database)) => newest.last >= database.index || newest.end_us == database.clock_us,
+            _ => false,
+        }
     }
 
+    /// Returns the newest stored state, unless that is the empty database before the first write.
+    pub fn find_newest_state(&self) -> Option<Point> {
+        let log = self.latest_log();
+        let index = log.last_stored_index()?;
+        (index > 0).then_some(log.point(index))
+    }
+
+    /// Plans `target`. A rejection lists what can be restored instead.
     pub fn plan_target(&self, target: &Target) -> Result<Plan, Rejection> {
         let planned = match target {
-            Target::Newest => match self.latest_log().stretches.last().filter(|newest| newest.last > 0) {
-                Some(newest) => self.plan_goal(Goal::State(self.latest_log().point(newest.last))),
-                None => Err(RejectionReason::Empty.reject(format!("there is no backup at {}", self.catalog.location))),
-            },
-            Target::Time(time_us) => self.plan_goal(Goal::Time(*time_us)),
-            Target::Index { cluster, index } => self
-                .find_log(*cluster, *index)
-                .and_then(|log| self.plan_goal(Goal::State(self.logs[log].point(*index)))),
-            Target::Backup(name) => self.plan_backup(find_backup(self.catalog, name)?),
+            Target::Newest => self.plan_newest(),
+            Target::Time(time_us) => self.plan_time(*time_us),
+            Target::Index { writer, index } => self.plan_index(*writer, *index),
+            Target::Backup(name) => self.plan_backup(self.catalog.find_backup(name)?),
         };
         planned.map_err(|rejection| self.add_alternatives(rejection))
     }
 
-    /// Plans the goal of an earlier plan.
+    /// Like [`Self::plan_target`], for the goal of an earlier plan.
     pub fn replan(&self, goal: Goal) -> Result<Plan, Rejection> {
-        self.plan_goal(goal)
-            .map_err(|rejection| self.add_alternatives(rejection))
+        let planned = match goal {
+            Goal::State(point) => self.plan_state(point),
+            Goal::Time(time_us) => self.plan_time(time_us),
+        };
+        planned.map_err(|rejection| self.add_alternatives(rejection))
     }
 
-    pub fn plan_goal(&self, goal: Goal) -> Result<Plan, Rejection> {
-        let plan = match goal {
-            Goal::State(point) => {
-                let log = self.find_log_of(point)?;
-                self.plan_state(log, point.index, RecoveryTarget::Index(point.index), &|_| true)?
-            }
-            Goal::Time(time_us) => self.plan_time(time_us)?,
-        };
-        Ok(Plan { goal, ..plan })
+    pub fn plan_state(&self, point: Point) -> Result<Plan, Rejection> {
+        let log = self.find_log_of(point)?;
+        let plan = self.plan_replay(log, point.index, RecoveryTarget::Index(point.index), BaseFilter::Any)?;
+        Ok(Plan {
+            goal: Goal::State(point),
+            ..plan
+        })
+    }
+
+    fn plan_newest(&self) -> Result<Plan, Rejection> {
+        match self.find_newest_state() {
+            Some(point) => self.plan_state(point),
+            None => Err(RejectionReason::Empty.reject(format!("there is no backup at {}", self.catalog.location))),
+        }
+    }
+
+    fn plan_index(&self, writer: Option<AnyId>, index: u64) -> Result<Plan, Rejection> {
+        self.plan_state(self.find_log(writer, index)?.point(index))
     }
 
     /// Prefers `backup` itself to other ways to the same state.
     fn plan_backup(&self, backup: &Backup) -> Result<Plan, Rejection> {
         let index = backup.point.index;
         let log = self.find_log_of(backup.point)?;
-        let plan = self.plan_state(log, index, RecoveryTarget::Index(index), &|other| other == backup);
-        plan.or_else(|_| self.plan_goal(Goal::State(backup.point)))
-    }
-
-    fn find_log_of(&self, point: Point) -> Result<usize, Rejection> {
-        let log = self.logs.iter().position(|log| log.history.contains(point));
-        let problem = "is after the last known position, or belongs to another history";
-        log.ok_or_else(|| RejectionReason::Unrestorable.reject(format!("entry {} {problem}", point.index)))
-    }
-
-    /// Returns the position of the only log that has an entry `index`, whether or not that entry is stored.
-    pub fn find_log(&self, cluster: Option<u64>, index: u64) -> Result<usize, Rejection> {
-        let has_entry = |position: &usize| {
-            let log = &self.logs[*position];
-            let first = log.timelines().next().map_or(0, |first| match first.parent {
-                Some(parent) if first.continues_log() => parent.index,
-                Some(_) => first.first_index,
-                None => 0,
-            });
-            let stored = log.stretches.last().map(|newest| newest.last);
-            let applied = self.find_live_position(*position).map(|database| database.index);
-            let is_in_cluster = cluster.is_none_or(|id| log.timelines().any(|it| it.cluster == id || it.id == id));
-            is_in_cluster && !log.is_foreign() && first <= index && Some(index) <= stored.max(applied)
-        };
-        match Vec::from_iter((0..self.logs.len()).filter(has_entry))[..] {
-            [log] => Ok(log),
-            [] => Err(RejectionReason::Unrestorable.reject(format!(
-                "entry {index} is before the start or after the last known position of this history"
-            ))),
-            ref logs => {
-                let choices = logs
-                    .iter()
-                    .map(|log| format!("{:016x}:{index}", self.identify_writer(*log, index)));
-                Err(RejectionReason::Ambiguous.reject(format!(
-                    "entry {index} occurs more than once, because indexes start over after a restore; specify {}",
-                    Vec::from_iter(choices).join(" or ")
-                )))
-            }
-        }
-    }
-
-    /// Returns the ID that selects the log at `position` for `index`: the ID of the cluster that wrote the entry, or the
-    /// ID of its timeline if the cluster has been restored from another of its own branches.
-    fn identify_writer(&self, position: usize, index: u64) -> u64 {
-        let Some(writer) = self.logs[position].timeline_at(index) else {
-            return 0;
-        };
-        let has_cluster = |log: &&Log<'_>| log.timelines().any(|it| it.cluster == writer.cluster);
-        let is_shared = writer.cluster != 0 && self.logs.iter().filter(has_cluster).count() > 1;
-        if is_shared { writer.id } else { writer.cluster }
-    }
-
-    /// Formats an index of the log at `position` in the way that every command accepts.
-    pub fn format_index(&self, position: usize, index: u64) -> String {
-        let is_ambiguous = || {
-            self.find_log(None, index)
-                .is_err_and(|it| it.reason == RejectionReason::Ambiguous)
-        };
-        if self.logs.len() > 1 && (position < self.logs.len() - 1 || is_ambiguous()) {
-            format!("{:016x}:{index}", self.identify_writer(position, index))
-        } else {
-            index.to_string()
-        }
+        let plan = self.plan_replay(log, index, RecoveryTarget::Index(index), BaseFilter::Only(backup));
+        plan.or_else(|_| self.plan_state(backup.point))
     }
 
     fn plan_time(&self, time_us: i64) -> Result<Plan, Rejection> {
-        let (position, stretch) = self.find_stretch(time_us)?;
-        // The replay must see the first write after the target, or else reach the end of the stretch.
-        let legs = self.logs[position].legs.iter();
-        let legs = legs.filter(|leg| (stretch.first..stretch.last).contains(&leg.start()) && leg.end_us() > time_us);
-        let last = legs.map(|leg| leg.last).min().unwrap_or(stretch.last);
-        let range = MonotonicRange {
-            first: stretch.first + 1,
+        let mut ranges = Vec::new();
+        for log in &self.logs {
+            ranges.extend_from_slice(&log.ranges);
+        }
+        let range = time::find_range(&ranges, time_us, self.catalog.now_us)?;
+        let log = &self.logs[range.log];
+        // The replay must see the first write after the target, or else reach the end of the range.
+        let mut last = range.last;
+        for run in &log.runs {
+            if (range.first..range.last).contains(&run.start()) && run.end_us() > time_us {
+                last = last.min(run.last());
+            }
+        }
+        let entries = MonotonicRange {
+            first: range.first + 1,
             end: last.saturating_add(1),
         };
-        let precedes = |backup: &Backup| backup.point.index <= stretch.first || backup.clock_us <= time_us;
-        self.plan_state(position, last, RecoveryTarget::TimeIn(time_us, range), &precedes)
+        let until = RecoveryTarget::TimeIn(time_us, entries);
+        let plan = self.plan_replay(log, last, until, BaseFilter::NotAfter { range, time_us })?;
+        Ok(Plan {
+            goal: Goal::Time(time_us),
+            ..plan
+        })
     }
 
-    /// Returns the only stretch that contains `time_us`, and the position of its log.
-    fn find_stretch(&self, time_us: i64) -> Result<(usize, Stretch), Rejection> {
-        let logs = self.logs.iter().enumerate();
-        let all = Vec::from_iter(logs.flat_map(|(position, log)| log.stretches.iter().map(move |it| (position, *it))));
-        // Each match is the number of a stretch, whether the time is in the gap after it, and when the match ends.
-        let mut matches = Vec::new();
-        for (number, (_, stretch)) in all.iter().enumerate() {
-            let next_us = all.get(number + 1).map(|(_, next)| next.start_us);
-            let next_us = next_us.filter(|next_us| *next_us >= stretch.end_us);
-            if time_us < stretch.start_us || next_us.is_some_and(|next_us| time_us >= next_us) {
-                continue;
-            }
-            if time_us <= stretch.until_us {
-                matches.push((number, false, stretch.end_us));
-            } else if let Some(next_us) = next_us {
-                matches.push((number, true, next_us));
-            }
-        }
-        // A match that ends in the future comes from a clock that was ahead. It covers only the time until the clock was
-        // corrected, or it would make every later time ambiguous.
-        let present_us = self.catalog.now_us.saturating_add(SKEW_MAX_US);
-        if let Some(&(kept, ..)) = matches.last().filter(|(.., end_us)| *end_us <= present_us) {
-            matches
-                .retain(|(number, _, end_us)| *end_us <= present_us || all[*number].1.start_us > all[kept].1.start_us);
-        }
-        let may_be_corrected = |number: usize| {
-            all[number..].windows(2).any(|pair| {
-                let ((position, earlier), (next_position, next)) = (pair[0], pair[1]);
-                let has_gap = position == next_position && next.first > earlier.last;
-                next.start_us < earlier.end_us && (has_gap || next.start_us <= time_us)
-            })
-        };
-        let time = format_rfc3339(time_us);
-        let problem = match matches[..] {
-            [(number, false, end_us)] if end_us <= present_us || !may_be_corrected(number) => return Ok(all[number]),
-            [(_, false, _)] => "in a gap, or after the last known position, because a leader's clock was ahead",
-            [_] => "in a gap",
-            [] if time_us > present_us => "in the future",
-            [] if all.first().is_none_or(|(_, first)| time_us < first.start_us) => "before the start of this history",
-            [] => "after the last known position",
-            _ => {
-                return Err(RejectionReason::Ambiguous.reject(format!(
-                    "time {time} occurs more than once, because a leader's clock was set back; search for the write, \
-                     and specify its index"
-                )));
-            }
-        };
-        Err(RejectionReason::Unrestorable.reject(format!("time {time} is {problem}")))
-    }
-
-    /// Plans a replay of the log at `position` from a backup that `is_wanted` accepts, which may have to reach `last`.
-    fn plan_state(
+    /// Plans a replay of `log` that stops at `until`, and that may have to reach the entry `last`.
+    fn plan_replay(
         &self,
-        position: usize,
+        log: &Log<'_>,
         last: u64,
         until: RecoveryTarget,
-        is_wanted: &dyn Fn(&Backup) -> bool,
+        filter: BaseFilter<'_>,
     ) -> Result<Plan, Rejection> {
-        let log = &self.logs[position];
         let goal = Goal::State(log.point(last));
-        let Some(backup) = log.find_base(last, &self.access, is_wanted) else {
-            let restore = log.restores.iter().find(|restore| {
-                let is_too_late = matches!(until, RecoveryTarget::TimeIn(time_us, _) if time_us < restore.started_us);
-                restore.first_index == last && !is_too_late
-            });
-            // The source must precede the restore, or corrupt records could cause endless recursion.
-            let is_earlier = |source: &Point| {
-                self.find_log_of(*source)
-                    .is_ok_and(|it| (it, source.index) < (position, last))
-            };
-            return match restore.and_then(|restore| restore.source).filter(is_earlier) {
-                Some(source) => self.plan_goal(Goal::State(source)).map(|plan| Plan { goal, ..plan }),
-                None => Err(self.explain_missing_base(position, last, is_wanted)),
+        let Some(backup) = log.find_base(last, &self.access, filter) else {
+            return match self.find_restored_source(log, last, until) {
+                Some(source) => Ok(Plan {
+                    goal,
+                    ..self.plan_state(source)?
+                }),
+                None => Err(self.explain_missing_base(log, last, filter)),
             };
         };
-        let is_needed = |leg: &Leg| backup.point.index < last.min(leg.last) && leg.start() < last;
+        let mut runs = Vec::new();
+        for run in log.readable_runs(&self.access) {
+            if run.start() < last && backup.point.index < last.min(run.last()) {
+                runs.push(*run);
+            }
+        }
         Ok(Plan {
             history: self.history,
             goal,
             backup: *backup,
-            legs: log.readable_legs(&self.access).copied().filter(is_needed).collect(),
+            runs,
             until,
             last: log.point(last),
-            cluster: self.identify_writer(position, last),
+            writer: self.identify_writer(log, last),
         })
     }
 
-    fn explain_missing_base(&self, position: usize, index: u64, is_wanted: &dyn Fn(&Backup) -> bool) -> Rejection {
-        let log = &self.logs[position];
-        let is_reachable = |keys| {
-            log.find_base(index, &Access { keys, is_forced: true }, is_wanted)
-                .is_some()
-        };
-        let entry = format!("entry {}", self.format_index(position, index));
-        if is_reachable(self.access.keys.clone()) {
+    /// If the entry `index` is a restore that `until` includes, returns the state that it restored.
+    fn find_restored_source(&self, log: &Log<'_>, index: u64, until: RecoveryTarget) -> Option<Point> {
+        let restore = log.restores.iter().find(|restore| restore.first_index == index)?;
+        if matches!(until, RecoveryTarget::TimeIn(time_us, _) if time_us < restore.started_us) {
+            return None;
+        }
+        let source = restore.source?;
+        // The source must precede the restore, or corrupt records could cause endless recursion.
+        let source_log = self.find_log_of(source).ok()?;
+        (source_log.position(source.index) < log.position(index)).then_some(source)
+    }
+
+    fn explain_missing_base(&self, log: &Log<'_>, index: u64, filter: BaseFilter<'_>) -> Rejection {
+        let entry = format!("entry {}", self.format_index(log, index));
+        let mut relaxed = self.access.clone();
+        relaxed.accepts_suspect = true;
+        if log.find_base(index, &relaxed, filter).is_some() {
             return RejectionReason::Unrestorable.reject(format!(
                 "{entry} can be reached only from a suspect backup, whose database was corrupt or had diverged; to \
                  accept it, add --force"
             ));
         }
-        if is_reachable(None) {
+        relaxed.keys = None;
+        if log.find_base(index, &relaxed, filter).is_some() {
             return RejectionReason::MissingKey.reject(format!(
                 "{entry} needs another key; `key_file` must contain the secret key (AGE-SECRET-KEY-1…) that encrypted \
                  the objects, and must not be set if they are not encrypted"
             ));
         }
-        let problem = if log.stretches.last().is_none_or(|newest| newest.last < index) {
+        let problem = if log.last_stored_index().is_none_or(|last| last < index) {
             "after the last known position"
         } else if log.restores.is_empty() && log.backups.first().is_none_or(|first| first.point.index > index) {
             "before the start of this history"
@@ -390,76 +313,169 @@ impl<'c> Planner<'c> {
     }
 
     fn add_alternatives(&self, mut rejection: Rejection) -> Rejection {
-        const RANGES_MAX: usize = 3;
-        let ranges = self.list_ranges();
-        let latest = &ranges[ranges.len().saturating_sub(RANGES_MAX)..];
-        if !latest.is_empty() {
-            let described = Vec::from_iter(latest.iter().map(|range| self.describe_range(range)));
-            rejection.message = format!("{}; restorable: {}", rejection.message, described.join(", "));
+        let ranges = self.list_restorable_ranges();
+        let mut alternatives = Vec::new();
+        for range in &ranges[ranges.len().saturating_sub(ALTERNATIVES_MAX)..] {
+            alternatives.push(self.describe_range(range));
+        }
+        if !alternatives.is_empty() {
+            rejection.message = format!("{}; restorable: {}", rejection.message, alternatives.join(", "));
         }
         rejection
     }
 
-    /// Returns exactly the states that have a plan, in order.
-    pub fn list_ranges(&self) -> Vec<RestorableRange> {
-        let logs = (0..self.logs.len()).filter(|position| !self.logs[*position].is_foreign());
-        logs.flat_map(|position| self.list_ranges_of(position)).collect()
+    fn find_log_of(&self, point: Point) -> Result<&Log<'c>, Rejection> {
+        for log in &self.logs {
+            if log.path.contains(point) {
+                return Ok(log);
+            }
+        }
+        Err(RejectionReason::Unrestorable.reject(format!(
+            "entry {} is after the last known position, or belongs to another history",
+            point.index
+        )))
     }
 
-    fn list_ranges_of(&self, position: usize) -> Vec<RestorableRange> {
-        let log = &self.logs[position];
-        let replayable = log.find_replayable_ranges(&self.access);
-        let is_usable = |it: &&&Backup| {
-            log.is_readable(it, &self.access) && (self.access.is_forced || !self.catalog.is_suspect(it))
-        };
-        let backups = log.backups.iter().filter(is_usable).map(|backup| {
-            let index = backup.point.index;
-            let continues = |(first, last): &&(u64, u64)| backup.is_replayable && (*first..=*last).contains(&index);
-            let last = replayable.iter().find(continues).map_or(index, |(_, last)| *last);
-            (index, last, backup.clock_us)
-        });
-        let restores = log
-            .restores
-            .iter()
-            .map(|it| (it.first_index, it.first_index, it.started_us));
-        let restores = restores.filter(|(index, ..)| self.plan_goal(Goal::State(log.point(*index))).is_ok());
-        let mut ranges = Vec::from_iter(backups.chain(restores));
-        ranges.sort_unstable();
-        ranges.dedup_by(|next, range| {
-            let overlaps = next.0 <= range.1;
-            if overlaps {
-                range.1 = range.1.max(next.1);
+    /// Returns the only log that has an entry `index` of `writer`, whether or not that entry is stored.
+    pub fn find_log(&self, writer: Option<AnyId>, index: u64) -> Result<&Log<'c>, Rejection> {
+        let mut logs = self.list_logs_with_entry(index);
+        if let Some(id) = writer {
+            logs.retain(|log| has_cluster(log, id.as_cluster()) || has_timeline(log, id));
+        }
+        match logs[..] {
+            [log] => Ok(log),
+            [] => Err(RejectionReason::Unrestorable.reject(format!(
+                "entry {index} is before the start or after the last known position of this history"
+            ))),
+            _ => {
+                let mut choices = Vec::new();
+                for log in logs {
+                    choices.push(format_qualified_index(self.identify_writer(log, index), index));
+                }
+                Err(RejectionReason::Ambiguous.reject(format!(
+                    "entry {index} occurs more than once, because indexes start over after a restore; specify {}",
+                    choices.join(" or ")
+                )))
             }
-            overlaps
-        });
-        let to_range = |(first, last, from_us)| {
-            let stretch = log.stretches.binary_search_by_key(&last, |stretch| stretch.last).ok();
-            let leg_end_us = || log.legs.iter().find(|leg| leg.last == last).map(Leg::end_us);
-            let until_us = stretch.map(|number| log.stretches[number].until_us).or_else(leg_end_us);
-            RestorableRange {
-                log: position,
-                first,
-                last,
-                from_us,
-                until_us: until_us.unwrap_or(from_us),
+        }
+    }
+
+    fn list_logs_with_entry(&self, index: u64) -> Vec<&Log<'c>> {
+        let mut logs = Vec::new();
+        for log in &self.logs {
+            let applied_index = self.find_live_position(log).map(|database| database.index);
+            if let Some(last_index) = log.last_stored_index().max(applied_index)
+                && (log.first_index()..=last_index).contains(&index)
+                && !log.is_foreign()
+            {
+                logs.push(log);
             }
-        };
-        ranges.into_iter().map(to_range).collect()
+        }
+        logs
+    }
+
+    /// Returns the ID that selects `log` for `index`: the ID of the cluster that wrote the entry, or the ID of its
+    /// timeline if the cluster has been restored from another of its own branches.
+    fn identify_writer(&self, log: &Log<'_>, index: u64) -> Option<AnyId> {
+        let timeline = log.timeline_at(index)?;
+        let cluster = timeline.cluster?;
+        for other in &self.logs {
+            if other.number != log.number && has_cluster(other, cluster) {
+                return Some(AnyId(timeline.id.0));
+            }
+        }
+        Some(AnyId(cluster.0))
+    }
+
+    /// Formats an index of `log` in the way that every command accepts.
+    pub fn format_index(&self, log: &Log<'_>, index: u64) -> String {
+        if log.number == self.latest_log().number && self.list_logs_with_entry(index).len() <= 1 {
+            index.to_string()
+        } else {
+            format_qualified_index(self.identify_writer(log, index), index)
+        }
+    }
+
+    /// Returns exactly the states that have a plan, in order.
+    pub fn list_restorable_ranges(&self) -> Vec<Range> {
+        let mut ranges = Vec::<Range>::new();
+        for log in self.logs.iter().filter(|log| !log.is_foreign()) {
+            for next in self.list_reachable_states(log) {
+                match ranges.last_mut() {
+                    Some(range) if range.log == next.log && next.first <= range.last => {
+                        range.last = range.last.max(next.last)
+                    }
+                    _ => ranges.push(next),
+                }
+            }
+        }
+        for range in &mut ranges {
+            set_end_times(range, &self.logs[range.log]);
+        }
+        ranges
+    }
+
+    /// Returns the states that each usable backup and each restore reaches, in order, and without their end times.
+    fn list_reachable_states(&self, log: &Log<'_>) -> Vec<Range> {
+        let mut ranges = Vec::new();
+        let mut replayable_end = 0;
+        for backup in &log.backups {
+            let is_accepted = self.access.accepts_suspect || self.catalog.trust_of(backup) == Trust::Trusted;
+            if !is_accepted || !log.is_readable(backup, &self.access) {
+                continue;
+            }
+            let mut range = log.range_of_state(backup.point.index, backup.clock_us);
+            if backup.is_replayable {
+                // All backups up to the next gap reach the same state.
+                if range.first >= replayable_end {
+                    replayable_end = *log.find_replayable_around(range.first, &self.access).end();
+                }
+                range.last = replayable_end;
+            }
+            ranges.push(range);
+        }
+        for restore in &log.restores {
+            if self.plan_state(log.point(restore.first_index)).is_ok() {
+                ranges.push(log.range_of_state(restore.first_index, restore.started_us));
+            }
+        }
+        ranges.sort_by_key(|range| (range.first, range.last, range.start_us));
+        ranges
     }
 
     /// Describes a range, e.g. `entries 0 to 2318 (2026-12-01T09:00:00.000000Z to 2026-12-01T10:15:00.000000Z)`.
-    pub fn describe_range(&self, range: &RestorableRange) -> String {
-        let [first, last] = [range.first, range.last].map(|index| self.format_index(range.log, index));
-        let entries = if first == last {
-            format!("entry {first}")
-        } else {
-            format!("entries {first} to {last}")
-        };
-        format!(
-            "{entries} ({} to {})",
-            format_rfc3339(range.from_us),
+    pub fn describe_range(&self, range: &Range) -> String {
+        let log = &self.logs[range.log];
+        let first = self.format_index(log, range.first);
+        let times = format!(
+            "{} to {}",
+            format_rfc3339(range.start_us),
             format_rfc3339(range.until_us)
-        )
+        );
+        if range.first == range.last {
+            format!("entry {first} ({times})")
+        } else {
+            format!("entries {first} to {} ({times})", self.format_index(log, range.last))
+        }
+    }
+}
+
+fn has_cluster(log: &Log<'_>, cluster: ClusterId) -> bool {
+    log.timelines.iter().any(|timeline| timeline.cluster == Some(cluster))
+}
+
+fn has_timeline(log: &Log<'_>, id: AnyId) -> bool {
+    log.timelines.iter().any(|timeline| timeline.id == id.as_timeline())
+}
+
+/// Copies the end times of a restorable range from the stored range or the run that ends with the same entry.
+fn set_end_times(range: &mut Range, log: &Log<'_>) {
+    if let Ok(number) = log.ranges.binary_search_by_key(&range.last, |stored| stored.last) {
+        range.end_us = log.ranges[number].end_us;
+        range.until_us = log.ranges[number].until_us;
+    } else if let Some(run) = log.runs.iter().find(|run| run.last() == range.last) {
+        range.end_us = run.end_us();
+        range.until_us = run.end_us();
     }
 }
 
@@ -468,7 +484,7 @@ impl Plan {
     pub fn format_target(&self) -> String {
         match self.goal {
             Goal::Time(time_us) => format_rfc3339(time_us),
-            Goal::State(_) => format!("{:016x}:{}", self.cluster, self.last.index),
+            Goal::State(_) => format_qualified_index(self.writer, self.last.index),
         }
     }
 
@@ -479,6 +495,6 @@ impl Plan {
             Goal::Time(time_us) => format!("the state at {}", format_rfc3339(time_us)),
             Goal::State(_) => format!("entry {}", self.last.index),
         };
-        format!("{state} of history {:016x}", self.history.id)
+        format!("{state} of history {}", self.history.id)
     }
 }

@@ -20,14 +20,13 @@ use store::node::archive::{ArchiveSegment, release_versions};
 use store::node::backup::Revision;
 
 use crate::blocking::run_blocking;
-use crate::catalog::{Catalog, CorruptObjects, Export, Inventory};
+use crate::catalog::{Catalog, CorruptObjects, Export, Inventory, Run};
 use crate::download::download;
 use crate::error::Error;
 use crate::heads;
-use crate::log::Leg;
 use crate::names::{
-    Backup, DATA_DIR, LOG_DIR, Location, MANIFESTS_DIR, RECORDS_DIR, Record, Segment, format_path, identify_release,
-    parse_stamped_name,
+    Backup, DATA_DIR, LOG_DIR, Location, MANIFESTS_DIR, RECORDS_DIR, Record, Segment, Trust, format_path,
+    identify_release, parse_stamped_name,
 };
 use crate::retention::{Expired, Step};
 use crate::storage::Destination;
@@ -277,19 +276,22 @@ impl Repository {
     }
 
     /// Stores `body` as the file of `backup`, and then the manifest. Returns `backup` with the fields that describe the
-    /// file. `is_trusted` is called after the upload, during which corruption may be found.
+    /// file. `check_trust` is called after the upload, during which corruption may be found.
     pub async fn put_backup(
         &self,
         backup: Backup,
         body: Chunks<'_>,
         settings: Settings,
-        is_trusted: impl FnOnce() -> bool,
+        check_trust: impl FnOnce() -> Trust,
     ) -> Result<Backup, Error> {
         let file = backup.file_path(self.name());
         // Until the upload is complete, the size is an estimate.
         let (bytes, digest) = self.destination.put(&file, body, backup.bytes).await?;
         let backup = Backup {
-            is_suspect: backup.is_suspect || !is_trusted(),
+            trust: match backup.trust {
+                Trust::Trusted => check_trust(),
+                Trust::Suspect => Trust::Suspect,
+            },
             key: self.destination.key_id(),
             release: identify_release(),
             bytes,
@@ -351,7 +353,7 @@ impl Repository {
         }
         let decoded = run_blocking(move || ArchiveSegment::from_bytes(bytes.into()).map_err(std::io::Error::other));
         match decoded.await {
-            Ok(it) if (it.timeline, it.range()) == (segment.timeline, (segment.first, segment.last)) => Ok(it),
+            Ok(it) if (it.timeline, it.range()) == (segment.timeline.0, (segment.first, segment.last)) => Ok(it),
             Ok(_) => Err(mismatch()),
             Err(error) => Err(Error::corrupt(path, format!("cannot be decoded: {error}"))),
         }
@@ -363,10 +365,10 @@ impl Repository {
         objects.try_filter_map(|object| future::ok(Segment::parse(&object.name)))
     }
 
-    /// Lists the fewest segments that contain the entries of `leg` after entry `after`, in log order.
-    pub async fn list_leg(&self, leg: &Leg, after: u64, corrupt: &CorruptObjects) -> Result<Vec<Segment>, Error> {
-        let after = after.max(leg.start());
-        let span = leg.run.span;
+    /// Lists the fewest segments that contain the entries of `run` after entry `after`, in log order.
+    pub async fn list_run(&self, run: &Run, after: u64, corrupt: &CorruptObjects) -> Result<Vec<Segment>, Error> {
+        let after = after.max(run.start());
+        let span = run.span;
         let mut segments = Vec::<Segment>::new();
         let mut listed = self.list_segments(after + 1);
         while let Some(segment) = listed.try_next().await? {
@@ -379,7 +381,7 @@ impl Repository {
             let reached = segments.last().map_or(after, |earlier| earlier.last);
             if segment.first <= reached + 1 && segment.last > reached {
                 segments.push(segment);
-                if segment.last >= leg.last {
+                if segment.last >= run.last() {
                     return Ok(segments);
                 }
             }

@@ -9,14 +9,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use store::history::{History, Origin, Point};
+use store::history::{Lineage, Point, TimelineId, TimelinePath};
 
 use crate::catalog::{Catalog, Export};
-use crate::heads;
-use crate::log::Access;
-use crate::names::{Backup, BackupKind, Location, Record, Segment, format_stamped_name};
-use crate::planner::target::Target;
-use crate::planner::{Goal, Plan, Planner};
+use crate::heads::{self, History, HistoryStatus};
+use crate::log::{Access, Position};
+use crate::names::{Backup, BackupKind, Location, Record, Segment, Trust, format_stamped_name};
+use crate::planner::Planner;
 
 const DAY_US: i64 = 24 * 3600 * 1_000_000;
 
@@ -43,14 +42,21 @@ pub(crate) struct Retention {
 pub(crate) struct Expired {
     /// Files in `data/` that an interrupted upload or deletion has left.
     incomplete: Vec<Backup>,
-    /// Claims that an interrupted upload or deletion has left, each with whether its file is incomplete.
-    claims: Vec<(Record, bool)>,
+    claims: Vec<LeftoverClaim>,
     pub backups: Vec<Backup>,
     /// The histories whose segments may be deleted.
-    deletable: Vec<History>,
+    deletable: Vec<TimelinePath>,
     needs: Needs,
     /// Oldest first, so that no timeline loses the record that continues it.
     records: Vec<Record>,
+}
+
+/// A claim that an interrupted upload or deletion has left.
+#[derive(Debug)]
+struct LeftoverClaim {
+    record: Record,
+    /// The path of the claimed file, unless a manifest or another upload uses that file.
+    unused_file: Option<String>,
 }
 
 /// One step of a deletion.
@@ -68,23 +74,116 @@ pub(crate) enum Step {
 #[derive(Debug, Default)]
 struct Needs {
     backups: BTreeSet<Backup>,
-    /// Each element represents the entries of a history after an index.
-    entries: Vec<(History, u64)>,
+    entries: Vec<NeededEntries>,
+}
+
+/// The entries on `path` after the index `after`.
+#[derive(Debug)]
+struct NeededEntries {
+    path: TimelinePath,
+    after: u64,
 }
 
 impl Needs {
+    /// Keeps every state up to `end`.
     fn add_history(&mut self, catalog: &Catalog, end: Point) {
-        let history = catalog.histories.history(end);
-        self.backups
-            .extend(catalog.backups.iter().filter(|it| history.contains(it.point)));
-        self.entries.push((history, 0));
+        let path = catalog.tree.path(end);
+        for end in path.ends() {
+            self.backups.extend(catalog.backups_up_to(*end));
+        }
+        self.entries.push(NeededEntries { path, after: 0 });
     }
 
-    fn add_plan(&mut self, catalog: &Catalog, plan: &Plan) {
+    /// Keeps the objects from which the state `point` is restored, if it can be restored.
+    fn add_state(&mut self, planner: &Planner<'_>, point: Point) {
+        let Ok(plan) = planner.plan_state(point) else { return };
         self.backups.insert(plan.backup);
-        if !plan.legs.is_empty() {
-            self.entries
-                .push((catalog.histories.log(plan.last), plan.backup.point.index));
+        if !plan.runs.is_empty() {
+            self.entries.push(NeededEntries {
+                path: planner.catalog.tree.log(plan.last),
+                after: plan.backup.point.index,
+            });
+        }
+    }
+
+    /// Keeps every state from `cutoff` on.
+    fn add_states_since(&mut self, planner: &Planner<'_>, cutoff: Cutoff) {
+        for log in &planner.logs[cutoff.position.log..] {
+            for backup in &log.backups {
+                if Cutoff::at(log.number, backup) >= cutoff {
+                    self.backups.insert(**backup);
+                }
+            }
+            let mut after = 0;
+            if log.number == cutoff.position.log {
+                after = cutoff.position.index;
+                // The oldest needed backup may not be replayable, if it was taken without `continuous`.
+                self.add_state(planner, log.point(after.saturating_add(1)));
+            }
+            self.entries.push(NeededEntries {
+                path: log.path.clone(),
+                after,
+            });
+            for timeline in &log.timelines {
+                if log.position(timeline.first_index) >= cutoff.position
+                    && let Some(source) = timeline.source
+                {
+                    self.add_state(planner, source);
+                }
+            }
+        }
+    }
+
+    /// Keeps what the restores and recoveries of the grace period have used or replaced.
+    fn add_recent_restores(&mut self, planner: &Planner<'_>) {
+        for log in &planner.logs {
+            for timeline in &log.timelines {
+                if !is_in_grace_period(planner, timeline.started_us) {
+                    continue;
+                }
+                if let Some(source) = timeline.source {
+                    self.add_state(planner, source);
+                }
+                if timeline.replaces_cluster()
+                    && let Some(parent) = timeline.parent
+                {
+                    self.add_history(planner.catalog, parent);
+                }
+            }
+        }
+    }
+
+    fn contains_segment(&self, segment: &Segment) -> bool {
+        for needed in &self.entries {
+            if let Some(end) = needed.path.end_of(segment.timeline)
+                && segment.first <= end
+                && segment.last.min(end) > needed.after
+            {
+                return true;
+            }
+        }
+        false
+    }
+}
+
+/// The place of the oldest backup to keep. Several backups can have the same position.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Cutoff {
+    position: Position,
+    taken_us: i64,
+}
+
+impl Cutoff {
+    const KEEP_EVERYTHING: Self = Self {
+        position: Position { log: 0, index: 0 },
+        taken_us: i64::MIN,
+    };
+
+    fn at(log: usize, backup: &Backup) -> Self {
+        let index = backup.point.index;
+        Self {
+            position: Position { log, index },
+            taken_us: backup.taken_us,
         }
     }
 }
@@ -93,161 +192,268 @@ impl Expired {
     /// Returns the steps of the deletion, in an order that may be interrupted anywhere.
     pub fn list_steps(&self, catalog: &Catalog) -> Vec<Step> {
         let name = &catalog.name;
-        let remove_record = |record: &Record| Step::Remove(record.path(name));
-        let mut steps = Vec::from_iter(self.incomplete.iter().map(|file| Step::Remove(file.file_path(name))));
-        for (claim, is_incomplete) in &self.claims {
-            if let (Record::Claim { stamp, .. }, true) = (claim, is_incomplete) {
-                steps.push(Step::Remove(format_stamped_name(*stamp, name)));
+        let mut steps = Vec::new();
+        for file in &self.incomplete {
+            steps.push(Step::Remove(file.file_path(name)));
+        }
+        for claim in &self.claims {
+            if let Some(path) = &claim.unused_file {
+                steps.push(Step::Remove(path.clone()));
             }
-            steps.push(remove_record(claim));
+            steps.push(Step::Remove(claim.record.path(name)));
         }
         for backup in &self.backups {
             let claim = backup.deletion_claim();
-            steps.extend(claim.map(Step::Claim));
-            steps.extend([backup.manifest_path(name), backup.file_path(name)].map(Step::Remove));
-            steps.extend(claim.as_ref().map(remove_record));
+            if let Some(claim) = claim {
+                steps.push(Step::Claim(claim));
+            }
+            steps.push(Step::Remove(backup.manifest_path(name)));
+            steps.push(Step::Remove(backup.file_path(name)));
+            if let Some(claim) = claim {
+                steps.push(Step::Remove(claim.path(name)));
+            }
         }
-        let mut first_entries = catalog.runs.iter().map(|run| Segment {
-            last: run.span.first,
-            ..run.span
-        });
-        if first_entries.any(|entry| self.contains_segment(&entry)) {
-            steps.push(Step::RemoveSegments);
+        for run in &catalog.runs {
+            let first_entry = Segment {
+                last: run.span.first,
+                ..run.span
+            };
+            if self.contains_segment(&first_entry) {
+                steps.push(Step::RemoveSegments);
+                break;
+            }
         }
-        steps.extend(self.records.iter().map(remove_record));
+        for record in &self.records {
+            steps.push(Step::Remove(record.path(name)));
+        }
         steps
     }
 
     /// Returns whether `segment` has expired.
     pub fn contains_segment(&self, segment: &Segment) -> bool {
-        let is_needed = |(history, after): &(History, u64)| {
-            let end = history.end_of(segment.timeline);
-            end.is_some_and(|end| segment.first <= end && end.min(segment.last) > *after)
-        };
         let last = Point {
             timeline: segment.timeline,
             index: segment.last,
         };
-        self.deletable.iter().any(|history| history.contains(last)) && !self.needs.entries.iter().any(is_needed)
+        self.may_delete(last) && !self.needs.contains_segment(segment)
     }
-}
 
-impl Retention {
-    /// Returns what the leader of `catalog.database` may delete. `interval` is the time between scheduled backups, and
-    /// `lineage` has the timelines whose records the leader would store again.
-    pub fn select_expired(self, catalog: &Catalog, interval: Duration, lineage: &[u64]) -> Expired {
-        let mut expired = Expired::default();
-        let ends = heads::list_ends(catalog);
-        let Some(own) = ends.iter().find(|end| end.is_own && end.is_head()) else {
-            return expired;
-        };
-        let planner = Planner::new(catalog, *own, Access::default());
-        select_leftovers(&planner, &mut expired);
-        // Without a plan for the newest state, any older object may be the best that is left.
-        let Ok(newest) = planner.plan_target(&Target::Newest) else {
-            return expired;
-        };
-        if self == Self::default() || catalog.unknown.is_some() {
-            return expired;
-        }
-        let is_recent = |time_us| is_in_grace_period(&planner, time_us);
-        expired.needs = self.find_own_needs(&planner, interval);
-        expired.needs.add_plan(catalog, &newest);
-        for end in &ends {
-            if end.is_own || end.retired_us.is_some_and(|time_us| !is_recent(time_us)) {
-                expired.deletable.push(catalog.histories.history(end.point));
+    fn may_delete(&self, point: Point) -> bool {
+        self.deletable.iter().any(|path| path.contains(point))
+    }
+
+    /// Allows deletions from the cluster's own history and from long retired histories, and keeps all others.
+    fn classify_histories(&mut self, planner: &Planner<'_>, histories: &[History]) {
+        let catalog = planner.catalog;
+        for history in histories {
+            let is_deletable = match history.status {
+                HistoryStatus::Head => history.is_own,
+                HistoryStatus::Retired { time_us } => !is_in_grace_period(planner, time_us),
+            };
+            if is_deletable {
+                self.deletable.push(catalog.tree.path(history.end));
                 continue;
             }
             #[cfg(test)]
             if mutation::is_active(mutation::Mutation::ExpireSharedBackups) {
                 continue;
             }
-            expired.needs.add_history(catalog, end.point);
+            self.needs.add_history(catalog, history.end);
         }
-        let is_expired = |backup: &&Backup| {
-            let may_be_exported =
-                catalog.find_exported() == Some(backup) || catalog.export == Export::Unread(backup.bytes);
-            expired.deletable.iter().any(|history| history.contains(backup.point))
-                && !expired.needs.backups.contains(backup)
-                && !may_be_exported
+    }
+
+    fn select_backups(&mut self, planner: &Planner<'_>) {
+        let catalog = planner.catalog;
+        let exported = catalog.find_exported();
+        for backup in &catalog.backups {
+            if backup.kind == BackupKind::Foreign
+                || !self.may_delete(backup.point)
+                || self.needs.backups.contains(backup)
+            {
+                continue;
+            }
+            // Without its backup, the export would look like a foreign file.
+            let may_be_exported = exported == Some(backup) || catalog.export == Export::Unread(backup.bytes);
+            let can_undo_restore = backup.kind == BackupKind::Undo && is_in_grace_period(planner, backup.taken_us);
+            if !may_be_exported && !can_undo_restore {
+                self.backups.push(*backup);
+            }
+        }
+    }
+
+    /// Selects what interrupted uploads and deletions have left. `is_abandoned` receives an upload's state and start time.
+    fn select_leftovers(&mut self, catalog: &Catalog, is_abandoned: impl Fn(Point, i64) -> bool) {
+        for file in &catalog.incomplete {
+            if is_abandoned(file.point, file.taken_us) {
+                self.incomplete.push(*file);
+            }
+        }
+        let mut used_stamps = BTreeSet::new();
+        for backup in &catalog.backups {
+            // A claimed file is never foreign.
+            if let Location::Stamped(stamp) = backup.location
                 && backup.kind != BackupKind::Foreign
-                && (backup.kind != BackupKind::Undo || !is_recent(backup.taken_us))
+            {
+                used_stamps.insert(stamp);
+            }
+        }
+        for record in catalog.records.values() {
+            if let Record::Claim { point, stamp, time_us } = *record
+                && !is_abandoned(point, time_us)
+            {
+                used_stamps.insert(stamp);
+            }
+        }
+        for record in catalog.records.values().copied() {
+            if let Record::Claim { point, stamp, time_us } = record
+                && is_abandoned(point, time_us)
+            {
+                let unused_file = (!used_stamps.contains(&stamp)).then(|| format_stamped_name(stamp, &catalog.name));
+                self.claims.push(LeftoverClaim { record, unused_file });
+            }
+        }
+    }
+
+    /// Selects the records of the oldest timelines, as long as they have no objects left, so that the catalog does not
+    /// grow with past elections.
+    fn select_records(&mut self, catalog: &Catalog, lineage: &Lineage) {
+        let in_use = self.list_timelines_in_use(catalog, lineage);
+        let mut expired_timelines = BTreeSet::new();
+        for path in &self.deletable {
+            for end in path.ends() {
+                let Some(timeline) = catalog.tree.timeline(end.timeline) else {
+                    continue;
+                };
+                // Foreign files stay, and their retirement keeps them from becoming a head.
+                if catalog.is_foreign(timeline.id) && catalog.find_retirement(*end).is_some() {
+                    continue;
+                }
+                if in_use.contains(&timeline.id) {
+                    break;
+                }
+                if expired_timelines.insert(timeline.id) {
+                    self.records.push(Record::Timeline(*timeline));
+                }
+            }
+        }
+        for record in catalog.records.values() {
+            if matches!(record, Record::Repair(_) | Record::Retirement { .. })
+                && expired_timelines.contains(&record.timeline())
+            {
+                self.records.push(*record);
+            }
+        }
+    }
+
+    /// Returns the timelines that are still needed after the selected objects have been deleted.
+    fn list_timelines_in_use(&self, catalog: &Catalog, lineage: &Lineage) -> BTreeSet<TimelineId> {
+        let mut in_use = BTreeSet::new();
+        let deleted: BTreeSet<&Backup> = self.backups.iter().chain(&self.incomplete).collect();
+        for backup in catalog.backups.iter().chain(&catalog.incomplete) {
+            if !deleted.contains(backup) {
+                in_use.insert(backup.point.timeline);
+            }
+        }
+        for run in &catalog.runs {
+            if !self.contains_segment(&run.span) {
+                in_use.insert(run.span.timeline);
+            }
+        }
+        // The leader would store these records again.
+        for timeline in &lineage.timelines {
+            in_use.insert(TimelineId(timeline.id));
+        }
+        // A retained state needs the record of its timeline, even if another timeline has stored the state.
+        for needed in &self.needs.entries {
+            for end in needed.path.ends() {
+                if end.index >= needed.after {
+                    in_use.insert(end.timeline);
+                }
+            }
+        }
+        in_use
+    }
+}
+
+impl Retention {
+    /// Returns what the leader of `catalog.database`, which has `lineage`, may delete. `interval` is the time between
+    /// scheduled backups. The leader must not be uploading a backup.
+    pub fn select_expired(self, catalog: &Catalog, interval: Duration, lineage: &Lineage) -> Expired {
+        let mut expired = Expired::default();
+        let histories = heads::list_histories(catalog);
+        let Some(own) = histories.iter().find(|history| history.is_own && history.is_head()) else {
+            return expired;
         };
-        expired.backups = catalog.backups.iter().filter(is_expired).copied().collect();
-        expired.records = select_expired_records(catalog, &expired, lineage);
+        let planner = Planner::new(catalog, *own, Access::default());
+        let own_path = catalog.tree.path(Point::end_of(own.end.timeline));
+        expired.select_leftovers(catalog, |point, started_us| {
+            let is_old = catalog.now_us.saturating_sub(started_us) > ABANDONED_UPLOAD_AGE_US;
+            point.timeline == own.end.timeline || (is_old && own_path.contains(point))
+        });
+        // Without a plan for the newest state, any older object may be the best that is left.
+        if self == Self::default() || catalog.unknown.is_some() || planner.plan_state(own.end).is_err() {
+            return expired;
+        }
+        expired.needs.add_state(&planner, own.end);
+        expired
+            .needs
+            .add_states_since(&planner, self.find_cutoff(&planner, interval));
+        expired.needs.add_recent_restores(&planner);
+        expired.classify_histories(&planner, &histories);
+        expired.select_backups(&planner);
+        expired.select_records(catalog, lineage);
         expired
     }
 
-    /// Returns what the cluster's own history needs.
-    fn find_own_needs(self, planner: &Planner<'_>, interval: Duration) -> Needs {
+    fn find_cutoff(self, planner: &Planner<'_>, interval: Duration) -> Cutoff {
         let catalog = planner.catalog;
-        let mut needs = Needs::default();
-        let oldest = self.find_oldest_needed_backup(planner, interval);
-        let (first_log, first_index, _) = oldest;
-        for (position, log) in planner.logs.iter().enumerate() {
-            let after = if position == first_log { first_index } else { 0 };
-            if position >= first_log {
-                let is_needed = |backup: &&Backup| (position, backup.point.index, backup.taken_us) >= oldest;
-                needs.backups.extend(log.backups.iter().copied().filter(is_needed));
-                needs.entries.push((log.history.clone(), after));
-            }
-            // The oldest needed backup may not be replayable, if it was taken without `continuous`.
-            let next = planner.plan_goal(Goal::State(log.point(after.saturating_add(1))));
-            if let (Ok(plan), true) = (next, position == first_log) {
-                needs.add_plan(catalog, &plan);
-            }
-            for timeline in log.timelines() {
-                let is_recent = is_in_grace_period(planner, timeline.started_us);
-                let is_retained = (position, timeline.first_index) >= (first_log, first_index);
-                if (is_recent || is_retained)
-                    && let Some(source) = timeline.source
-                    && let Ok(plan) = planner.plan_goal(Goal::State(source))
+        let mut candidates = Vec::new();
+        let mut regular_candidates = Vec::new();
+        for log in &planner.logs {
+            for backup in &log.backups {
+                // A suspect or lost backup cannot replace an older backup. Nor can the state before a restore, because no
+                // log can be applied to it.
+                if matches!(backup.kind, BackupKind::Undo | BackupKind::Foreign)
+                    || catalog.trust_of(backup) == Trust::Suspect
+                    || catalog.lost.contains(backup)
                 {
-                    needs.add_plan(catalog, &plan);
+                    continue;
                 }
-                let is_new_cluster = matches!(timeline.origin(), Origin::Restore | Origin::Recovery);
-                if is_new_cluster
-                    && is_recent
-                    && let Some(ancestor) = timeline.parent
-                {
-                    needs.add_history(catalog, ancestor);
+                candidates.push(Cutoff::at(log.number, backup));
+                if backup.kind.is_regular() {
+                    regular_candidates.push(Cutoff::at(log.number, backup));
                 }
             }
         }
-        needs
+        let mut cutoffs = Vec::new();
+        if let Some(count) = self.last {
+            cutoffs.push(find_cutoff_by_count(&regular_candidates, count));
+        }
+        if let Some(days) = self.days {
+            cutoffs.push(find_cutoff_by_age(&candidates, days, interval));
+        }
+        cutoffs.into_iter().min().unwrap_or(Cutoff::KEEP_EVERYTHING)
     }
+}
 
-    /// Returns the first backup to keep: the position of its log, its index and its time.
-    fn find_oldest_needed_backup(self, planner: &Planner<'_>, interval: Duration) -> (usize, u64, i64) {
-        let logs = planner.logs.iter().enumerate();
-        let all = logs.flat_map(|(position, log)| log.backups.iter().map(move |backup| (position, *backup)));
-        // A suspect or lost backup cannot replace an older backup. Nor can the state before a restore, because no
-        // log can be applied to it.
-        let can_anchor = |(_, backup): &(usize, &Backup)| {
-            !matches!(backup.kind, BackupKind::Undo | BackupKind::Foreign)
-                && !planner.catalog.is_suspect(backup)
-                && !planner.catalog.lost.contains(backup)
-        };
-        let backups = Vec::from_iter(all.filter(can_anchor));
-        let by_last = self.last.map(|count| {
-            let mut regular = (0..backups.len())
-                .rev()
-                .filter(|number| backups[*number].1.kind.is_regular());
-            regular.nth(usize::try_from(count).unwrap_or(usize::MAX).saturating_sub(1))
-        });
-        let by_days = self.days.map(|days| {
-            let period_us = DAY_US.saturating_mul(i64::try_from(days).unwrap_or(i64::MAX));
-            let interval_us = i64::try_from(interval.as_micros()).unwrap_or(i64::MAX);
-            let times_us = Vec::from_iter(backups.iter().map(|(_, backup)| backup.taken_us));
-            let ages_us = compute_ages_us(&times_us, period_us.max(interval_us.saturating_mul(2)));
-            ages_us.iter().rposition(|age_us| *age_us >= period_us)
-        });
-        // A rule that finds no such backup keeps everything.
-        let oldest = by_last.into_iter().chain(by_days).min().flatten();
-        let oldest = oldest.map(|number| backups[number]);
-        oldest.map_or((0, 0, i64::MIN), |(position, backup)| {
-            (position, backup.point.index, backup.taken_us)
-        })
+/// Returns the oldest of the last `count` candidates.
+fn find_cutoff_by_count(candidates: &[Cutoff], count: u64) -> Cutoff {
+    let newer_count = usize::try_from(count).unwrap_or(usize::MAX).saturating_sub(1);
+    *candidates
+        .iter()
+        .nth_back(newer_count)
+        .unwrap_or(&Cutoff::KEEP_EVERYTHING)
+}
+
+/// Returns the newest candidate that is at least `days` old.
+fn find_cutoff_by_age(candidates: &[Cutoff], days: u64, interval: Duration) -> Cutoff {
+    let period_us = DAY_US.saturating_mul(i64::try_from(days).unwrap_or(i64::MAX));
+    let interval_us = i64::try_from(interval.as_micros()).unwrap_or(i64::MAX);
+    let times_us: Vec<i64> = candidates.iter().map(|candidate| candidate.taken_us).collect();
+    let ages_us = compute_ages_us(&times_us, period_us.max(interval_us.saturating_mul(2)));
+    match ages_us.iter().rposition(|age_us| *age_us >= period_us) {
+        Some(number) => candidates[number],
+        None => Cutoff::KEEP_EVERYTHING,
     }
 }
 
@@ -280,77 +486,4 @@ fn compute_ages_us(times_us: &[i64], step_max_us: i64) -> Vec<i64> {
         ages_us[number - 1] = ages_us[number].saturating_add(elapsed_us);
     }
     ages_us
-}
-
-/// Finds what the cluster's interrupted uploads and deletions have left. The leader is not uploading a backup itself.
-fn select_leftovers(planner: &Planner<'_>, expired: &mut Expired) {
-    let catalog = planner.catalog;
-    let own = planner.history.point;
-    let history = catalog.histories.history(Point { index: u64::MAX, ..own });
-    let is_abandoned = |point: Point, time_us: i64| {
-        point.timeline == own.timeline
-            || history.contains(point) && catalog.now_us.saturating_sub(time_us) > ABANDONED_UPLOAD_AGE_US
-    };
-    let files = catalog.incomplete.iter().copied();
-    expired.incomplete = files.filter(|file| is_abandoned(file.point, file.taken_us)).collect();
-    let claims = Vec::from_iter(catalog.records.values().filter_map(|record| match *record {
-        Record::Claim { point, stamp, time_us } => Some((*record, stamp, is_abandoned(point, time_us))),
-        _ => None,
-    }));
-    for (claim, stamp, _) in claims.iter().filter(|(.., is_abandoned)| *is_abandoned) {
-        let is_in_use = catalog
-            .backups
-            .iter()
-            .any(|it| it.location == Location::Stamped(*stamp))
-            || claims
-                .iter()
-                .any(|(_, other, is_abandoned)| other == stamp && !is_abandoned);
-        expired.claims.push((*claim, !is_in_use));
-    }
-}
-
-/// Returns the records of the oldest timelines, as long as they have no objects left, so that the catalog does not grow
-/// with past elections.
-fn select_expired_records(catalog: &Catalog, expired: &Expired, lineage: &[u64]) -> Vec<Record> {
-    let deleted: BTreeSet<&Backup> = expired.backups.iter().collect();
-    let backups = catalog.backups.iter().filter(|backup| !deleted.contains(backup));
-    let files = catalog
-        .incomplete
-        .iter()
-        .filter(|file| !expired.incomplete.contains(file));
-    let runs = catalog.runs.iter().filter(|run| !expired.contains_segment(&run.span));
-    let mut in_use = BTreeSet::from_iter(backups.chain(files).map(|backup| backup.point.timeline));
-    in_use.extend(runs.map(|run| run.span.timeline).chain(lineage.iter().copied()));
-    // A retained state needs the record of its timeline, even if another timeline has stored the state.
-    for (history, after) in &expired.needs.entries {
-        let ends = history.ends().iter().filter(|end| end.index >= *after);
-        in_use.extend(ends.map(|end| end.timeline));
-    }
-    let mut gone = BTreeSet::new();
-    let mut records = Vec::new();
-    for history in &expired.deletable {
-        for end in history.ends() {
-            let Some(timeline) = catalog.histories.timeline(end.timeline) else {
-                continue;
-            };
-            let is_retired = catalog
-                .retirements
-                .get(&end.timeline)
-                .is_some_and(|(index, _)| *index >= end.index);
-            if catalog.is_foreign(end.timeline) && is_retired {
-                continue;
-            }
-            if in_use.contains(&end.timeline) {
-                break;
-            }
-            if gone.insert(end.timeline) {
-                records.push(Record::Timeline(*timeline));
-            }
-        }
-    }
-    let is_obsolete = |record: &Record| {
-        matches!(record, Record::Repair(_) | Record::Retirement { .. }) && gone.contains(&record.timeline())
-    };
-    records.extend(catalog.records.values().copied().filter(is_obsolete));
-    records
 }

@@ -11,6 +11,7 @@
 
 mod backups;
 mod counters;
+mod head_watch;
 mod log;
 mod session;
 mod upload;

@@ -11,12 +11,12 @@
 use futures_util::TryStreamExt;
 use store::node::archive::ArchiveSegment;
 
+use crate::catalog::Run;
 use crate::error::{Error, RejectionReason};
 use crate::executor::Reader;
-use crate::log::Leg;
-use crate::planner::target::Target;
 use crate::planner::{self, Planner};
 use crate::reports::{FoundEntry, Progress, SearchGap, SearchGapKind, SearchReport, SearchRequest, Stage};
+use crate::target::Target;
 use crate::text_filter::TextFilter;
 use crate::timestamp::{format_rfc3339, format_utc, parse_time};
 
@@ -66,8 +66,8 @@ async fn search_once(reader: &Reader<'_>, request: &SearchRequest, progress: &Pr
     let history = planner::select_history(&reader.catalog, reader.selector, &reader.target)?;
     let planner = Planner::new(&reader.catalog, history, reader.access.clone());
     let window = find_window(&planner, request, &reader.target)?;
-    let legs = list_legs(&planner, &window)?;
-    let sizes = legs.iter().map(|(_, leg)| leg.run.span.entry_bytes);
+    let runs = list_runs(&planner, &window)?;
+    let sizes = runs.iter().map(|(_, run)| run.span.entry_bytes);
     let total_bytes = sizes.fold(0, u64::saturating_add);
     let mut search = Search {
         planner: &planner,
@@ -78,21 +78,21 @@ async fn search_once(reader: &Reader<'_>, request: &SearchRequest, progress: &Pr
         next: window.end,
         bytes: 0,
     };
-    'legs: for (position, leg) in legs {
-        if search.next < (position, leg.run.span.first) {
+    'runs: for (position, run) in runs {
+        if search.next < (position, run.span.first) {
             continue;
         }
-        let mut segments = reader.repository.list_leg(&leg, 0, &reader.corrupt).await?;
+        let mut segments = reader.repository.list_run(&run, 0, &reader.corrupt).await?;
         segments.retain(|it| window.overlaps(it.start_us, it.end_us) && (position, it.first) <= search.next);
         segments.reverse();
         let mut segments = reader.fetch_segments(segments);
         while let Some(mut segment) = segments.try_next().await? {
-            segment.truncate_after(leg.last);
+            segment.truncate_after(run.last());
             search.add_segment(position, &segment, request.count_max)?;
             let bytes = search.bytes.min(total_bytes);
             progress.set(Stage::Searching { bytes, total_bytes });
             if search.found.len() > request.count_max {
-                break 'legs;
+                break 'runs;
             }
         }
     }
@@ -112,9 +112,9 @@ async fn search_once(reader: &Reader<'_>, request: &SearchRequest, progress: &Pr
 fn find_window(planner: &Planner<'_>, request: &SearchRequest, target: &Target) -> Result<Window, Error> {
     let latest = (planner.logs.len() - 1, u64::MAX);
     let (end, until_us) = match *target {
-        Target::Index { cluster, index } => match planner.find_log(cluster, index) {
-            Ok(position) => ((position, index), i64::MAX),
-            Err(rejection) if rejection.reason == RejectionReason::Ambiguous || cluster.is_some() => {
+        Target::Index { writer, index } => match planner.find_log(writer, index) {
+            Ok(log) => ((log.number, index), i64::MAX),
+            Err(rejection) if rejection.reason == RejectionReason::Ambiguous || writer.is_some() => {
                 return Err(rejection.into());
             }
             Err(_) => ((latest.0, index), i64::MAX),
@@ -123,15 +123,15 @@ fn find_window(planner: &Planner<'_>, request: &SearchRequest, target: &Target) 
         Target::Newest | Target::Backup(_) => (latest, i64::MAX),
     };
     let since_us = if request.since.is_empty() {
-        let legs = planner.logs[..=end.0].iter().enumerate();
-        let mut legs = legs.flat_map(|(position, log)| log.legs.iter().map(move |leg| (position, leg)));
-        let last = legs.rfind(|(position, leg)| (*position, leg.start()) < end);
+        let runs = planner.logs[..=end.0].iter().enumerate();
+        let mut runs = runs.flat_map(|(position, log)| log.runs.iter().map(move |run| (position, run)));
+        let last = runs.rfind(|(position, run)| (*position, run.start()) < end);
         // A run that extends beyond the last index does not show the time of that index, so include all of it.
-        let end_us = last.map_or(0, |(position, leg)| {
-            if (position, leg.last) > end {
-                leg.run.span.start_us
+        let end_us = last.map_or(0, |(position, run)| {
+            if (position, run.last()) > end {
+                run.span.start_us
             } else {
-                leg.end_us()
+                run.end_us()
             }
         });
         end_us.min(until_us).saturating_sub(DEFAULT_WINDOW_US)
@@ -145,26 +145,26 @@ fn find_window(planner: &Planner<'_>, request: &SearchRequest, target: &Target) 
     })
 }
 
-/// Returns the legs that overlap `window`, newest first, each with the position of its log.
-fn list_legs(planner: &Planner<'_>, window: &Window) -> Result<Vec<(usize, Leg)>, Error> {
-    let mut legs = Vec::new();
+/// Returns the runs that overlap `window`, newest first, each with the position of its log.
+fn list_runs(planner: &Planner<'_>, window: &Window) -> Result<Vec<(usize, Run)>, Error> {
+    let mut runs = Vec::new();
     let mut lacks_key = false;
     for (position, log) in planner.logs[..=window.end.0].iter().enumerate() {
-        let is_wanted = |leg: &&Leg| {
-            window.overlaps(leg.run.span.start_us, leg.run.span.end_us) && leg.start() < window.last_index(position)
+        let is_wanted = |run: &&Run| {
+            window.overlaps(run.span.start_us, run.span.end_us) && run.start() < window.last_index(position)
         };
-        let has_other_key = |leg: &Leg| !planner.access.has_key(leg.run.span.key);
-        lacks_key |= log.legs.iter().filter(is_wanted).any(has_other_key);
-        let readable = log.readable_legs(&planner.access).filter(is_wanted);
-        legs.extend(readable.map(|leg| (position, *leg)));
+        let has_other_key = |run: &Run| !planner.access.has_key(run.span.key);
+        lacks_key |= log.runs.iter().filter(is_wanted).any(has_other_key);
+        let readable = log.readable_runs(&planner.access).filter(is_wanted);
+        runs.extend(readable.map(|run| (position, *run)));
     }
-    if lacks_key && legs.is_empty() {
+    if lacks_key && runs.is_empty() {
         let message = "the log archive needs another key; `key_file` must contain the secret key (AGE-SECRET-KEY-1…) \
              that encrypted it, and must not be set if it is not encrypted";
         return Err(RejectionReason::MissingKey.reject(message).into());
     }
-    legs.sort_by_key(|(position, leg)| std::cmp::Reverse((*position, leg.last)));
-    Ok(legs)
+    runs.sort_by_key(|(position, run)| std::cmp::Reverse((*position, run.last())));
+    Ok(runs)
 }
 
 struct Search<'s> {
@@ -200,7 +200,7 @@ impl Search<'_> {
             }
             self.found.push(FoundEntry {
                 index: entry.index,
-                position: self.planner.format_index(position, entry.index),
+                position: self.planner.format_index(&self.planner.logs[position], entry.index),
                 time: format_rfc3339(time_us),
                 text: described.text.chars().take(TEXT_CHARACTERS_MAX).collect(),
                 has_error: described.has_error,
@@ -214,8 +214,8 @@ impl Search<'_> {
 fn find_gaps(planner: &Planner<'_>, position: usize, window: &Window) -> Vec<SearchGap> {
     let log = &planner.logs[position];
     // Foreign files have no log, so none of their entries are missing.
-    let stretches = if log.is_foreign() { &[][..] } else { &log.stretches };
-    let restore = log.restores.first().filter(|restore| !restore.continues_log());
+    let ranges = if log.is_foreign() { &[][..] } else { &log.ranges };
+    let restore = log.initial_restore();
     // The last examined state, and the time of its last write.
     let mut end = restore.map_or((0, i64::MIN), |restore| (restore.first_index, restore.started_us));
     let mut gaps = Vec::new();
@@ -228,19 +228,19 @@ fn find_gaps(planner: &Planner<'_>, position: usize, window: &Window) -> Vec<Sea
             *end = next;
         }
     };
-    if let Some(first) = stretches.first() {
+    if let Some(first) = ranges.first() {
         skip_to(&mut end, (first.first, first.start_us), SearchGapKind::BeforeArchive);
     }
-    for leg in log.readable_legs(&planner.access) {
-        skip_to(&mut end, (leg.start(), leg.run.span.start_us), SearchGapKind::Missing);
-        if leg.last > end.0 {
-            end = (leg.last, leg.end_us());
+    for run in log.readable_runs(&planner.access) {
+        skip_to(&mut end, (run.start(), run.span.start_us), SearchGapKind::Missing);
+        if run.last() > end.0 {
+            end = (run.last(), run.end_us());
         }
     }
-    if let Some(newest) = stretches.last() {
+    if let Some(newest) = ranges.last() {
         skip_to(&mut end, (newest.last, newest.end_us), SearchGapKind::Missing);
     }
-    if let Some(database) = planner.find_live_position(position) {
+    if let Some(database) = planner.find_live_position(log) {
         let applied = (database.index, database.clock_us);
         skip_to(&mut end, applied, SearchGapKind::NotArchivedYet);
     }
@@ -265,7 +265,8 @@ fn describe_gap(
             format_utc(before.1)
         ),
     };
-    let [first_text, last_text] = [before.0 + 1, last.0].map(|index| planner.format_index(position, index));
+    let [first_text, last_text] =
+        [before.0 + 1, last.0].map(|index| planner.format_index(&planner.logs[position], index));
     SearchGap {
         kind,
         first_index: before.0 + 1,

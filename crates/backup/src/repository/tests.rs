@@ -7,14 +7,15 @@ use std::time::{Duration, SystemTime};
 
 use common::config_file::ConfigObject;
 use serde_json::json;
+use store::history::{Point, TimelineId};
 
 use crate::executor::Reader;
-use crate::heads::Selector;
-use crate::names::{Backup, BackupKind};
+use crate::names::{Backup, Trust};
 use crate::reports::RestoreRequest;
 use crate::repository::{Repository, Settings};
 use crate::storage::Destination;
 use crate::storage::object::single_chunk;
+use crate::target::Selector;
 
 const NAME: &str = "main.gz";
 
@@ -25,13 +26,13 @@ fn open_repository(dir: &Path) -> Repository {
 
 /// Stores a backup that consists of `content`, and exports it with a constant modification time.
 async fn export(dir: &Path, content: Vec<u8>) -> Backup {
-    let backup = Backup {
-        taken_us: content[0].into(),
-        kind: BackupKind::Scheduled,
-        ..Backup::default()
+    let point = Point {
+        timeline: TimelineId(1),
+        index: 1,
     };
+    let backup = Backup::new(point, content[0].into());
     let repository = open_repository(dir);
-    let stored = repository.put_backup(backup, single_chunk(content), Settings::default(), || true);
+    let stored = repository.put_backup(backup, single_chunk(content), Settings::default(), || Trust::Trusted);
     let backup = stored.await.unwrap();
     repository.export(&backup, None, |body| body).await.unwrap();
     let file = File::options().write(true).open(dir.join(NAME)).unwrap();
@@ -55,12 +56,12 @@ async fn export_is_downloaded_only_if_its_size_does_not_identify_it() {
         (&[large + 1, large + 1], true),
     ] {
         let dir = tempfile::tempdir().unwrap();
-        let mut latest = Backup::default();
+        let mut latest = None;
         for (byte, size) in (1..).zip(sizes) {
-            latest = export(dir.path(), vec![byte; *size]).await;
+            latest = Some(export(dir.path(), vec![byte; *size]).await);
         }
         let repository = open_repository(dir.path());
-        assert_eq!(find_exported(&repository).await, latest, "{sizes:?}");
+        assert_eq!(find_exported(&repository).await, latest.unwrap(), "{sizes:?}");
         let received_bytes = repository.destination.received_bytes.load(Relaxed);
         assert_eq!(received_bytes > 0, is_downloaded, "{sizes:?}");
     }

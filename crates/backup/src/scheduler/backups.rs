@@ -10,6 +10,7 @@ use std::time::{Duration, SystemTime};
 use service::Service;
 use service::message::{BackupPurpose, TakeBackupRequest};
 use store::events::{Event, EventKind};
+use store::history::ClusterId;
 use store::node::backup::Revision;
 use store::problems::Watchdog;
 use tokio::time::Instant;
@@ -18,24 +19,30 @@ use tracing::{info, warn};
 use crate::catalog::{Catalog, Export};
 use crate::error::{Error, RejectionReason};
 use crate::heads;
-use crate::local_database::{auto_backups_enabled, is_database_trusted};
-use crate::names::{Backup, BackupKind, Location, Record, identify_content};
+use crate::local_database::{auto_backups_enabled, database_trust};
+use crate::names::{Backup, BackupKind, Location, Trust, identify_content};
 use crate::planner::Planner;
-use crate::planner::target::Target;
 use crate::retention::Retention;
+use crate::scheduler::head_watch::HeadWatch;
 use crate::scheduler::session::{DELETION_RETRY_DELAY, Notice, Session, View};
 use crate::scheduler::upload::Uploader;
 use crate::status::CompletedBackup;
+use crate::target::Target;
 use crate::timestamp::to_system_time;
 
 /// Minimum delay after a failure. A slow attempt is followed by a delay of its own duration, up to the backup interval.
 const RETRY_DELAY_MIN: Duration = Duration::from_secs(5);
 
-/// Minimum time between two checks for other histories while the log is being uploaded.
-const HEAD_CHECK_INTERVAL: Duration = Duration::from_secs(5);
-
 const DISABLED_MESSAGE: &str =
     "automatic backups are turned off; turn them on with: quorlite settings set auto_backups=on";
+
+/// When the next scheduled backup is due.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Schedule {
+    /// The catalog, which shows the time of the last backup, has not been read.
+    Unknown,
+    DueAt(Instant),
+}
 
 /// The outcome of an export.
 #[derive(PartialEq, Eq)]
@@ -54,14 +61,9 @@ pub(super) struct BackupTaker<'s> {
     formed_at: SystemTime,
     /// The [`Backup::content`] of this process's last scheduled or requested backup, in any term.
     uploaded_content: &'s AtomicU64,
-    /// When the next scheduled backup is due, or `None` until the catalog has been read.
-    due: Option<Instant>,
+    schedule: Schedule,
     retry_at: Instant,
-    head_check_due: Instant,
-    /// The records that the last check for other histories found, without the claims.
-    checked_records: Vec<Record>,
-    /// When the records last changed, and when to read the catalog again because of that change.
-    recheck: Option<(Instant, Instant)>,
+    head_watch: HeadWatch,
     deletion_retry_at: Instant,
     /// The version of the catalog on which `latest`, `lacks_plan` and the notices are based.
     reviewed_version: u64,
@@ -86,11 +88,9 @@ impl<'s> BackupTaker<'s> {
             uploader: Uploader::new(session, watchdog),
             formed_at,
             uploaded_content,
-            due: None,
+            schedule: Schedule::Unknown,
             retry_at: Instant::now(),
-            head_check_due: Instant::now(),
-            checked_records: Vec::new(),
-            recheck: None,
+            head_watch: HeadWatch::new(),
             deletion_retry_at: Instant::now(),
             reviewed_version: 0,
             latest: None,
@@ -125,8 +125,11 @@ impl<'s> BackupTaker<'s> {
                 // An error means that the client has disconnected.
                 waiter.send(outcome.clone()).ok();
             }
-            let next_tick = Instant::now() + tick;
-            wake_at = self.due.map_or(next_tick, |due| due.min(next_tick)).max(self.retry_at);
+            wake_at = Instant::now() + tick;
+            if let Schedule::DueAt(due) = self.schedule {
+                wake_at = wake_at.min(due);
+            }
+            wake_at = wake_at.max(self.retry_at);
         }
     }
 
@@ -176,9 +179,11 @@ impl<'s> BackupTaker<'s> {
         if self.session.has_notice(Notice::Retention) && self.deletion_retry_at <= started {
             self.remove_expired_objects().await;
         }
-        if self.due.is_some_and(|due| due <= started) {
+        if let Schedule::DueAt(due) = self.schedule
+            && due <= started
+        {
             self.take_regular_backup(BackupKind::Scheduled).await?;
-            self.due = Some(started + self.session.config.interval);
+            self.schedule = Schedule::DueAt(started + self.session.config.interval);
         }
         Ok(())
     }
@@ -188,7 +193,7 @@ impl<'s> BackupTaker<'s> {
         let session = self.session;
         let revision = self.session.fetch_revision(self.watchdog).await?;
         // A backup must become overdue even if the storage cannot be read.
-        if self.due.is_some() {
+        if self.schedule != Schedule::Unknown {
             self.update_status(&revision);
         } else if !revision.is_pristine {
             let since = Some(SystemTime::now());
@@ -203,25 +208,35 @@ impl<'s> BackupTaker<'s> {
             self.review_own_history(&view.catalog, &revision);
             self.reviewed_version = view.version;
         }
-        let start = self
-            .latest
-            .map_or(self.formed_at, |latest| to_system_time(latest.taken_us));
-        // A start in the future comes from a wrong clock, and must not postpone backups.
-        let delay = start
-            .elapsed()
-            .map_or(Duration::ZERO, |age| session.config.interval.saturating_sub(age));
-        self.due.get_or_insert(Instant::now() + delay);
+        if self.schedule == Schedule::Unknown {
+            self.schedule = Schedule::DueAt(Instant::now() + self.find_initial_delay());
+        }
         self.update_status(&revision);
         Ok(view
             .extra_reason
             .or(self.lacks_plan.then_some("the newest state has no usable backup")))
     }
 
+    /// Returns the time until the first scheduled backup of this term.
+    fn find_initial_delay(&self) -> Duration {
+        let start = match self.latest {
+            Some(latest) => to_system_time(latest.taken_us),
+            None => self.formed_at,
+        };
+        match start.elapsed() {
+            Ok(age) => self.session.config.interval.saturating_sub(age),
+            // A start in the future comes from a wrong clock, and must not postpone backups.
+            Err(_) => Duration::ZERO,
+        }
+    }
+
     fn update_status(&mut self, revision: &Revision) {
         let latest_at = self.latest.map(|latest| to_system_time(latest.taken_us));
         let start = latest_at.unwrap_or(self.formed_at);
-        let is_unchanged =
-            revision.is_pristine || self.latest.is_some_and(|it| it.content == identify_content(revision));
+        let is_unchanged = revision.is_pristine
+            || self
+                .latest
+                .is_some_and(|latest| latest.content == identify_content(revision));
         if is_unchanged {
             self.unchanged_at = Some(SystemTime::now());
         }
@@ -245,26 +260,7 @@ impl<'s> BackupTaker<'s> {
     async fn check_for_other_histories(&mut self, revision: &Revision) -> Result<(), Error> {
         let repository = self.session.repository();
         let mut view = self.session.lock(revision).await?;
-        if view.has_uploaded && Instant::now() >= self.head_check_due {
-            view.has_uploaded = false;
-            self.head_check_due = Instant::now() + HEAD_CHECK_INTERVAL;
-            let is_lasting = |record: &Record| !matches!(record, Record::Claim { .. });
-            let mut stored = repository.list_records().await?;
-            stored.retain(is_lasting);
-            let now = Instant::now();
-            if !view.catalog.records.values().filter(|it| is_lasting(it)).eq(&stored) {
-                self.recheck = Some((now, now));
-            } else if stored != self.checked_records {
-                self.recheck = Some((now, now + HEAD_CHECK_INTERVAL));
-            }
-            self.checked_records = stored;
-            // A head can appear without a new record: another timeline stores its first backup, or the original of a clone
-            // continues the timeline from which the clone branched off. So read the catalog again at growing intervals.
-            if let Some((changed_at, due)) = self.recheck.as_mut().filter(|(_, due)| *due <= Instant::now()) {
-                *due = Instant::now() + changed_at.elapsed();
-                view.read_at = None;
-            }
-        }
+        self.head_watch.check(repository, &mut view).await?;
         if view.catalog.has_unknown_export() {
             drop(view);
             self.watchdog.suspend_during(repository.hash_export()).await?;
@@ -276,8 +272,7 @@ impl<'s> BackupTaker<'s> {
     async fn review_heads(&self, view: &mut View, revision: &Revision) -> Result<(), Error> {
         let mut heads = heads::list_heads(&view.catalog);
         let planner = Planner::for_own_history(&view.catalog, self.session.access());
-        let has_stored =
-            planner.is_some_and(|it| it.latest_log().stretches.last().is_some_and(|newest| newest.last > 0));
+        let has_stored = planner.is_some_and(|planner| planner.find_newest_state().is_some());
         if has_stored && !heads.iter().any(|head| head.is_own) {
             // An idle cluster leaves no trace, so a clone looks like its successor. A new timeline proves otherwise. A
             // leader that really has been replaced cannot commit one.
@@ -306,14 +301,14 @@ impl<'s> BackupTaker<'s> {
             .map(|path| format!("{path} has an unknown format, so restores are rejected"));
         if let Some(planner) = Planner::for_own_history(catalog, access.clone()) {
             let log = planner.latest_log();
-            let is_own = |it: &Backup| catalog.histories.cluster_of(it.point.timeline) == Some(revision.cluster_id);
-            let latest = log
-                .backups
-                .iter()
+            let cluster = Some(ClusterId(revision.cluster_id));
+            let mut regular = log.backups.iter().copied().filter(|backup| backup.kind.is_regular());
+            let latest = regular.rfind(|backup| catalog.tree.cluster_of(backup.point.timeline) == cluster);
+            // A backup is current only if it was taken in the database's present condition.
+            let trust = database_trust(self.session.node);
+            self.latest = latest
                 .copied()
-                .rfind(|it| is_own(it) && it.kind.is_regular());
-            let is_usable = |it: &&Backup| log.is_readable(it, &access) && catalog.is_suspect(it) == access.is_forced;
-            self.latest = latest.filter(is_usable).copied();
+                .filter(|backup| log.is_readable(backup, &access) && catalog.trust_of(backup) == trust);
             let newest = planner.plan_target(&Target::Newest);
             // A foreign file does not record the settings with which it was restored.
             let lacks_plan = match &newest {
@@ -321,7 +316,7 @@ impl<'s> BackupTaker<'s> {
                 Err(rejection) => rejection.reason != RejectionReason::Empty,
             };
             self.lacks_plan = lacks_plan && self.session.config.archive_delay.is_none();
-            if newest.is_ok_and(|plan| catalog.is_suspect(&plan.backup)) {
+            if newest.is_ok_and(|plan| catalog.trust_of(&plan.backup) == Trust::Suspect) {
                 problem = Some("the newest state can be restored only from a suspect backup".to_owned());
             }
         }
@@ -344,9 +339,9 @@ impl<'s> BackupTaker<'s> {
         }
         // A requested backup is taken even if nothing has changed, because the last one may be corrupt.
         let content = identify_content(&revision);
-        let is_trusted = is_database_trusted(node);
+        let trust = database_trust(node);
         let is_current =
-            |it: &Backup| kind == BackupKind::Scheduled && it.content == content && it.is_suspect != is_trusted;
+            |backup: &Backup| kind == BackupKind::Scheduled && backup.content == content && backup.trust == trust;
         let published = match self.latest.filter(is_current) {
             Some(latest) => self.publish_unchanged(latest, &revision).await,
             None => self.upload_and_publish(kind).await,
@@ -369,11 +364,12 @@ impl<'s> BackupTaker<'s> {
             });
         });
         self.session.set_notice(Notice::FailedDrill, None);
-        if !backup.is_suspect && (self.session.config.is_timestamped || self.export(backup).await? != Exported::Blocked)
+        if backup.trust == Trust::Trusted
+            && (self.session.config.is_timestamped || self.export(backup).await? != Exported::Blocked)
         {
             self.count_upload(&backup).await?;
         }
-        self.due = Some(started + self.session.config.interval);
+        self.schedule = Schedule::DueAt(started + self.session.config.interval);
         self.remove_expired_objects().await;
         self.review().await?;
         Ok(backup.point.index)
@@ -384,7 +380,7 @@ impl<'s> BackupTaker<'s> {
         let session = self.session;
         let view = session.lock(revision).await?;
         let is_published = session.config.is_timestamped
-            || latest.is_suspect
+            || latest.trust == Trust::Suspect
             || view.catalog.export == Export::Hashed(latest.hash)
             || has_other_quorlite_head(&view.catalog);
         drop(view);
@@ -451,7 +447,11 @@ impl<'s> BackupTaker<'s> {
     /// Deletes what has expired. A failure is reported as a problem, and is retried.
     async fn remove_expired_objects(&mut self) {
         self.deletion_retry_at = Instant::now() + DELETION_RETRY_DELAY;
-        let error = self.try_remove_expired_objects().await.err().map(|it| it.to_string());
+        let error = self
+            .try_remove_expired_objects()
+            .await
+            .err()
+            .map(|error| error.to_string());
         if let Some(error) = &error {
             self.session.metrics.deletions_failed.inc();
             warn!(error, "could not delete expired backups");
@@ -463,7 +463,7 @@ impl<'s> BackupTaker<'s> {
         let Session { config, node, .. } = self.session;
         let (catalog, revision) = self.read_fresh_catalog().await?;
         // The old backups of a corrupt database may be its only intact copies.
-        if !is_database_trusted(node) || !auto_backups_enabled(node).await? {
+        if database_trust(node) == Trust::Suspect || !auto_backups_enabled(node).await? {
             return Ok(());
         }
         let mut retention = config.retention;
@@ -471,8 +471,7 @@ impl<'s> BackupTaker<'s> {
         if retention == Retention::default() && !config.is_timestamped && config.archive_delay.is_none() {
             retention.last = Some(1);
         }
-        let lineage = Vec::from_iter(revision.lineage.timelines.iter().map(|timeline| timeline.id));
-        let expired = retention.select_expired(&catalog, config.interval, &lineage);
+        let expired = retention.select_expired(&catalog, config.interval, &revision.lineage);
         let steps = expired.list_steps(&catalog);
         let removing = config.repository.remove_expired(&expired, &steps);
         let removed = self.watchdog.suspend_during(removing).await;
@@ -487,5 +486,5 @@ impl<'s> BackupTaker<'s> {
 
 fn has_other_quorlite_head(catalog: &Catalog) -> bool {
     let mut heads = heads::list_heads(catalog).into_iter();
-    heads.any(|head| !head.is_own && !catalog.is_foreign(head.point.timeline))
+    heads.any(|head| !head.is_own && !catalog.is_foreign(head.end.timeline))
 }

@@ -10,7 +10,7 @@
 use std::time::{Duration, SystemTime};
 
 use futures_util::{StreamExt, stream};
-use store::history::Point;
+use store::history::{HistoryId, Point, TimelineId};
 use store::member::Leadership;
 use store::node::archive::{ArchiveSegment, NextSegment, VerifiedContent};
 use store::node::backup::Revision;
@@ -20,11 +20,12 @@ use tracing::{info, warn};
 
 use crate::catalog::CorruptObjects;
 use crate::error::Error;
-use crate::local_database::{create_scratch_dir, database_bytes, is_database_trusted};
-use crate::names::{Backup, BackupKind, Segment, identify_release};
+use crate::local_database::{create_scratch_dir, database_bytes, database_trust};
+use crate::log::Log;
+use crate::names::{Backup, BackupKind, Segment, Trust, identify_release};
 use crate::planner::Planner;
 use crate::repository::{Settings, compress};
-use crate::scheduler::session::{DELETION_RETRY_DELAY, Notice, Session, View};
+use crate::scheduler::session::{Cursor, DELETION_RETRY_DELAY, Notice, Session, View};
 use crate::status::LogArchiveStatus;
 use crate::timestamp::now_us;
 
@@ -43,10 +44,49 @@ const COMPACTION_COUNT: usize = 300;
 /// which can be replayed within seconds.
 const LOG_BYTES_MIN: u64 = 16 * 1024 * 1024;
 
+/// How far the log has been archived.
+#[derive(Clone, Copy)]
+enum ArchiveState {
+    /// The end of the stored log is unknown, or there is no state yet from which the log could start.
+    Starting,
+    /// The log is stored up to the cursor, and later entries may exist.
+    Behind(Cursor),
+    /// There is nothing to do until the catalog or the applied index changes.
+    CaughtUp {
+        cursor: Cursor,
+        catalog_version: u64,
+        applied_index: u64,
+    },
+}
+
+impl ArchiveState {
+    fn cursor(self) -> Option<Cursor> {
+        match self {
+            Self::Starting => None,
+            Self::Behind(cursor) | Self::CaughtUp { cursor, .. } => Some(cursor),
+        }
+    }
+
+    fn stored_index(self) -> Option<u64> {
+        Some(self.cursor()?.index)
+    }
+
+    fn is_caught_up_with(self, view: &View, revision: &Revision) -> bool {
+        match self {
+            Self::CaughtUp {
+                catalog_version,
+                applied_index,
+                ..
+            } => catalog_version == view.version && applied_index == revision.index,
+            Self::Starting | Self::Behind(_) => false,
+        }
+    }
+}
+
 /// The state of the stored log, according to the catalog.
 #[derive(Clone, Copy, Default)]
 struct Assessment {
-    history: u64,
+    history: Option<HistoryId>,
     /// The index of the backup from which the entries after the cursor can be restored, if necessary with `--force`.
     base_index: Option<u64>,
     is_restorable: bool,
@@ -64,12 +104,9 @@ struct SmallSegments {
 
 pub(super) struct LogUploader<'s> {
     session: &'s Session<'s>,
-    /// The ID of the timeline with which the log began after a restore. It is 0 once that is no longer known.
-    restore: u64,
-    /// The end of the stored log: an index, and the time of the last write at or before it.
-    cursor: Option<(u64, i64)>,
-    /// The version of the catalog and the applied index after the last tick that left nothing to do.
-    settled: Option<(u64, u64)>,
+    /// The timeline with which the log began after a restore, as long as the database records it.
+    restore: Option<TimelineId>,
+    state: ArchiveState,
     assessment: Assessment,
     small: SmallSegments,
     /// Compacted segments that could not be deleted.
@@ -83,9 +120,8 @@ impl<'s> LogUploader<'s> {
     pub fn new(session: &'s Session<'s>, watchdog: &'s Watchdog) -> Self {
         Self {
             session,
-            restore: 0,
-            cursor: None,
-            settled: None,
+            restore: None,
+            state: ArchiveState::Starting,
             assessment: Assessment::default(),
             small: SmallSegments::default(),
             undeleted: Vec::new(),
@@ -139,26 +175,22 @@ impl<'s> LogUploader<'s> {
             if revision.is_pristine {
                 return Ok(());
             }
-            let mut stored = (self.settled == Some((view.version, revision.index))).then_some(revision.index);
-            if stored.is_none() {
+            if !self.state.is_caught_up_with(&view, &revision) {
                 let revision = session.ensure_timeline(&mut view, revision).await?;
-                match self.advance(&mut view, &revision).await? {
-                    Step::Continue => continue,
-                    Step::Wait => {}
-                    Step::Reached(index) => stored = Some(index),
-                }
-                self.settled = stored.map(|index| (view.version, index));
+                let step = self.advance(&mut view, &revision).await?;
+                self.state = match (step, self.state.cursor()) {
+                    (Step::Continue, _) => continue,
+                    (_, None) => ArchiveState::Starting,
+                    (Step::Wait, Some(cursor)) => ArchiveState::Behind(cursor),
+                    (Step::Reached(applied_index), Some(cursor)) => ArchiveState::CaughtUp {
+                        cursor,
+                        catalog_version: view.version,
+                        applied_index,
+                    },
+                };
             }
             drop(view);
-            self.update_status(|status| {
-                status.history = Some(self.assessment.history);
-                status.index = stored.unwrap_or(self.cursor.map_or(0, |(index, _)| index));
-                status.restorable_until = match stored {
-                    _ if !self.assessment.is_restorable => None,
-                    Some(_) => Some(now),
-                    None => status.restorable_until,
-                };
-            });
+            self.publish_state(now);
             if !self.undeleted.is_empty() && self.deleted_at.elapsed() >= DELETION_RETRY_DELAY {
                 self.remove_originals().await;
             }
@@ -166,17 +198,37 @@ impl<'s> LogUploader<'s> {
         }
     }
 
+    /// Updates the status. `checked_at` precedes the moment at which the applied index was read.
+    fn publish_state(&self, checked_at: SystemTime) {
+        self.update_status(|status| {
+            status.history = self.assessment.history.map(|id| id.0);
+            if let ArchiveState::CaughtUp { applied_index, .. } = self.state {
+                status.index = applied_index;
+                status.restorable_until = Some(checked_at);
+            } else {
+                status.index = self.state.stored_index().unwrap_or(0);
+            }
+            if !self.assessment.is_restorable {
+                status.restorable_until = None;
+            }
+        });
+    }
+
     /// Uploads at most one segment.
     async fn advance(&mut self, view: &mut View, revision: &Revision) -> Result<Step, Error> {
-        let restore = revision.lineage.timelines.iter().rfind(|it| !it.continues_log());
-        let restore = restore.map_or(0, |timeline| timeline.id);
-        if self.cursor.is_none() || self.restore != restore {
-            self.cursor = self.resume(view, revision).await?;
+        let restore = revision
+            .lineage
+            .timelines
+            .iter()
+            .rfind(|timeline| !timeline.continues_log());
+        let restore = restore.map(|timeline| TimelineId(timeline.id));
+        if matches!(self.state, ArchiveState::Starting) || self.restore != restore {
+            self.state = self.resume(view, revision).await?;
             self.restore = restore;
             self.small = SmallSegments::default();
         }
         self.assess(view, revision);
-        let Some((index, clock_us)) = self.cursor else {
+        let Some(Cursor { index, clock_us }) = self.state.cursor() else {
             return Ok(self.skip_gap(view));
         };
         let archive = self.session.node.archive();
@@ -188,7 +240,7 @@ impl<'s> LogUploader<'s> {
         };
         let is_latest = segment.clock_us.is_some();
         // Another timeline has begun, which must be recorded first.
-        if Some(segment.timeline) != revision.point().map(|point| point.timeline) {
+        if Some(TimelineId(segment.timeline)) != revision.point().map(|point| point.timeline) {
             return Ok(Step::Wait);
         }
         // The log must reach every backup, so that a restore can bypass that backup if it is corrupt.
@@ -211,33 +263,20 @@ impl<'s> LogUploader<'s> {
         })
     }
 
-    /// Finds the end of the stored log. Returns `None` if the log cannot be archived until there is a backup.
-    async fn resume(&self, view: &mut View, revision: &Revision) -> Result<Option<(u64, i64)>, Error> {
-        let stored = Planner::for_own_history(&view.catalog, self.session.access()).and_then(|planner| {
-            let log = planner.latest_log();
-            // A run in which this history branches off does not show the time of the branch, so repeat its entries.
-            let legs = log.legs.iter().map(|leg| match leg.run.span {
-                span if leg.last == span.last => (span.last, span.end_us),
-                span => (leg.start(), span.start_us),
-            });
-            let base = log.backups.iter().rfind(|backup| backup.is_replayable);
-            let restored = log.restores.first().filter(|it| !it.continues_log());
-            let base = base.map(|backup| (backup.point.index, backup.clock_us));
-            legs.max()
-                .or(base)
-                .or(restored.map(|it| (it.first_index, it.started_us)))
-        });
-        let start = match stored {
-            Some(start) => Some(start),
+    /// Finds the end of the stored log, or starts the log of a new cluster.
+    async fn resume(&self, view: &mut View, revision: &Revision) -> Result<ArchiveState, Error> {
+        let planner = Planner::for_own_history(&view.catalog, self.session.access());
+        let cursor = match planner.and_then(|planner| find_stored_end(planner.latest_log())) {
+            Some(cursor) => Some(cursor),
             None => self.store_initial_backup(view, revision).await?,
         };
-        info!(index = start.map(|(index, _)| index), "resuming log archiving");
-        Ok(start)
+        info!(index = cursor.map(|cursor| cursor.index), "resuming log archiving");
+        Ok(cursor.map_or(ArchiveState::Starting, ArchiveState::Behind))
     }
 
     /// Stores the empty database at entry 0, and returns that index and its time. Returns `None` if the Raft log does not
     /// reach from there to the first write.
-    async fn store_initial_backup(&self, view: &mut View, revision: &Revision) -> Result<Option<(u64, i64)>, Error> {
+    async fn store_initial_backup(&self, view: &mut View, revision: &Revision) -> Result<Option<Cursor>, Error> {
         let node = self.session.node;
         let scratch = create_scratch_dir(node)?;
         let database = node.archive().build_initial_backup(scratch.path().to_owned()).await?;
@@ -249,21 +288,19 @@ impl<'s> LogUploader<'s> {
         };
         let repository = self.session.repository();
         let backup = Backup {
-            point: Point { index: 0, ..point },
-            taken_us: now_us(),
             // No earlier time is part of the history.
             clock_us: first_write_us - 1,
             kind: BackupKind::Extra,
             is_replayable: true,
-            ..Backup::default()
+            ..Backup::new(Point { index: 0, ..point }, now_us())
         };
         let (body, _) = compress(|| database).await?;
         let backup = repository
-            .put_backup(backup, body, Settings::default(), || true)
+            .put_backup(backup, body, Settings::default(), || Trust::Trusted)
             .await?;
         view.catalog.add_backup(backup);
         view.version += 1;
-        Ok(Some((0, backup.clock_us)))
+        Ok(Some(Cursor::at(&backup)))
     }
 
     async fn find_first_write_time_us(&self) -> Result<Option<i64>, Error> {
@@ -285,13 +322,13 @@ impl<'s> LogUploader<'s> {
         let planner = Planner::for_own_history(&view.catalog, self.session.access());
         let backups = planner.iter().flat_map(|planner| &planner.latest_log().backups);
         let bases = backups.filter(|backup| backup.is_replayable);
-        let starts = bases.map(|it| (it.point.index, it.clock_us)).chain(view.started_backup);
-        let after = self.cursor.map(|(index, _)| index);
-        let Some(next) = starts.filter(|(index, _)| Some(*index) > after).min() else {
+        let starts = bases.map(|base| Cursor::at(base)).chain(view.started_backup);
+        let after = self.state.stored_index();
+        let Some(next) = starts.filter(|start| Some(start.index) > after).min() else {
             view.extra_reason = Some("log entries were discarded or replaced before they were archived");
             return Step::Wait;
         };
-        self.cursor = Some(next);
+        self.state = ArchiveState::Behind(next);
         Step::Continue
     }
 
@@ -302,25 +339,25 @@ impl<'s> LogUploader<'s> {
             return;
         };
         let log = planner.latest_log();
-        let base = log.find_base_for_archiving(self.cursor.map_or(u64::MAX, |(index, _)| index), &access);
+        let base = log.find_base_for_archiving(self.state.stored_index().unwrap_or(u64::MAX), &access);
         let is_outgrown = |base: &Backup| {
-            let later = log.legs.iter().filter(|leg| leg.start() >= base.point.index);
-            let bytes = later.map(|leg| leg.run.span.entry_bytes).fold(0, u64::saturating_add);
+            let later = log.runs.iter().filter(|run| run.start() >= base.point.index);
+            let bytes = later.map(|run| run.span.entry_bytes).fold(0, u64::saturating_add);
             bytes > LOG_BYTES_MIN && bytes > database_bytes(self.session.node)
         };
         let reason = match base {
             None => Some("the log archive has no usable backup"),
             // A newer backup would be suspect.
-            Some(_) if access.is_forced => None,
+            Some(_) if access.accepts_suspect => None,
             Some(base) if base.point.index < revision.lineage.last_repair_index() => Some("a node was repaired"),
             // This release may apply the earlier entries differently.
             Some(base) if base.release != identify_release() => Some("the release has changed"),
             Some(base) => is_outgrown(base).then_some("the log has outgrown the database"),
         };
         self.assessment = Assessment {
-            history: planner.history.id,
+            history: Some(planner.history.id),
             base_index: base.map(|base| base.point.index),
-            is_restorable: base.is_some_and(|base| !view.catalog.is_suspect(base)),
+            is_restorable: base.is_some_and(|base| view.catalog.trust_of(base) == Trust::Trusted),
         };
         view.extra_reason = reason;
     }
@@ -328,13 +365,13 @@ impl<'s> LogUploader<'s> {
     /// Uploads the entries after the cursor, whose time is `clock_us`, and returns the last index that was uploaded.
     async fn upload(&mut self, view: &mut View, clock_us: i64, mut content: ArchiveSegment) -> Result<u64, Error> {
         let (start_us, end_us) = content.truncate_at_clock_regression(clock_us)?;
-        if !is_database_trusted(self.session.node) {
+        if database_trust(self.session.node) == Trust::Suspect {
             content.discard_hashes();
         }
         let destination = &self.session.repository().destination;
         let (first, last) = content.range();
         let mut segment = Segment {
-            timeline: content.timeline,
+            timeline: TimelineId(content.timeline),
             first,
             last,
             key: destination.key_id(),
@@ -355,7 +392,7 @@ impl<'s> LogUploader<'s> {
         view.catalog.merge_runs();
         view.version += 1;
         view.has_uploaded = true;
-        self.cursor = Some((last, end_us));
+        self.state = ArchiveState::Behind(Cursor::new(last, end_us));
         self.add_small_segment(segment, revision, content_hashes);
         Ok(last)
     }
@@ -417,7 +454,7 @@ impl<'s> LogUploader<'s> {
             return Ok(());
         }
         let content = ArchiveSegment {
-            timeline: segment.timeline,
+            timeline: segment.timeline.0,
             revision: small.revision,
             content_hashes: small.content_hashes,
             ..content
@@ -440,6 +477,23 @@ impl<'s> LogUploader<'s> {
             .set_notice(Notice::Compaction, error.map(|error| error.to_string()));
         self.undeleted.is_empty()
     }
+}
+
+/// Returns the state after which the archiving of `log` continues.
+fn find_stored_end(log: &Log<'_>) -> Option<Cursor> {
+    let ends = log.runs.iter().map(|run| match run.cut_after {
+        None => Cursor::new(run.span.last, run.span.end_us),
+        // A run in which this history branches off does not show the time of the branch, so repeat its entries.
+        Some(_) => Cursor::new(run.start(), run.span.start_us),
+    });
+    if let Some(end) = ends.max() {
+        return Some(end);
+    }
+    if let Some(base) = log.backups.iter().rfind(|backup| backup.is_replayable) {
+        return Some(Cursor::at(base));
+    }
+    let restore = log.initial_restore()?;
+    Some(Cursor::new(restore.first_index, restore.started_us))
 }
 
 /// The outcome of [`LogUploader::advance`].

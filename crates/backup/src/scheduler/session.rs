@@ -15,9 +15,9 @@ use tokio::time::Instant;
 use crate::catalog::{Catalog, CorruptObjects, DatabasePosition};
 use crate::config::AutoBackup;
 use crate::error::Error;
-use crate::local_database::is_database_trusted;
+use crate::local_database::database_trust;
 use crate::log::Access;
-use crate::names::Record;
+use crate::names::{Backup, Record, Trust};
 use crate::repository::Repository;
 use crate::scheduler::counters::SchedulerMetrics;
 use crate::status::BackupStatus;
@@ -58,8 +58,26 @@ pub(super) struct View {
     pub has_uploaded: bool,
     /// Why the log archive needs an extra backup, if it does.
     pub extra_reason: Option<&'static str>,
-    /// The index and the clock of the last backup that was started. After a gap, the log continues from there.
-    pub started_backup: Option<(u64, i64)>,
+    /// The state in the backup that is being uploaded. After a gap, the log continues from there.
+    pub started_backup: Option<Cursor>,
+}
+
+/// A state after which the log can be archived.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Cursor {
+    pub index: u64,
+    /// The time of the last write at or before `index`.
+    pub clock_us: i64,
+}
+
+impl Cursor {
+    pub fn new(index: u64, clock_us: i64) -> Self {
+        Self { index, clock_us }
+    }
+
+    pub fn at(backup: &Backup) -> Self {
+        Self::new(backup.point.index, backup.clock_us)
+    }
 }
 
 /// A cause of `last_error`.
@@ -114,7 +132,7 @@ impl<'s> Session<'s> {
     pub fn access(&self) -> Access {
         Access {
             keys: Some(vec![self.repository().destination.key_id()]),
-            is_forced: !is_database_trusted(self.node),
+            accepts_suspect: database_trust(self.node) == Trust::Suspect,
         }
     }
 
@@ -179,11 +197,11 @@ impl<'s> Session<'s> {
         // The other half may have begun a timeline while the caller was waiting for the view.
         let newer = view.revision.take().filter(|known| known.index > revision.index);
         let revision = view.revision.insert(newer.unwrap_or_else(|| revision.clone())).clone();
-        let position = DatabasePosition::new(&revision, 0);
+        let position = DatabasePosition::new(&revision, None);
         view.catalog.set_database(&revision.lineage, position);
         for record in Record::list_for(&revision.lineage) {
             // A repair or a retirement matters only as long as its timeline does.
-            let is_relevant = view.catalog.histories.timeline(record.timeline()).is_some();
+            let is_relevant = view.catalog.tree.timeline(record.timeline()).is_some();
             if !is_relevant || view.catalog.records.contains_key(&record.name()) {
                 continue;
             }

@@ -14,10 +14,10 @@ use tokio::time::Instant;
 use tracing::{info, warn};
 
 use crate::error::Error;
-use crate::local_database::{database_bytes, is_database_trusted};
-use crate::names::{Backup, BackupKind, Location, identify_content};
+use crate::local_database::{database_bytes, database_trust};
+use crate::names::{Backup, BackupKind, Location, Trust, identify_content};
 use crate::repository::Settings;
-use crate::scheduler::session::Session;
+use crate::scheduler::session::{Cursor, Session};
 use crate::storage::object::single_chunk;
 use crate::timestamp::now_us;
 
@@ -49,32 +49,32 @@ impl<'s> Uploader<'s> {
     /// Stores a backup, and adds it to the session's catalog.
     pub async fn upload(&mut self, kind: BackupKind) -> Result<Backup, Error> {
         let session = self.session;
-        let Session { config, node, .. } = session;
+        let node = session.node;
         let revision = node.backups().fetch_revision().await?;
         let mut view = session.lock(&revision).await?;
         session.ensure_timeline(&mut view, revision).await?;
         drop(view);
-        let mut backup = Backup {
-            taken_us: now_us(),
-            kind,
-            // The state before a restore is never replayed, so an unfinished load need not block it.
-            is_replayable: config.archive_delay.is_some() && kind != BackupKind::Undo,
-            is_suspect: !is_database_trusted(node),
-            bytes: database_bytes(node),
-            ..Backup::default()
-        };
+        let taken_us = now_us();
+        let trust = database_trust(node);
         let watchdog = self.watchdog;
         // Vacuuming a large database takes minutes.
-        let copy = watchdog.suspend_during(self.start_copy(&backup)).await?;
-        backup.point = match copy.revision.point() {
+        let copy = watchdog.suspend_during(self.start_copy(kind, trust)).await?;
+        let point = match copy.revision.point() {
             Some(point) if node.archive().leads_timeline(&copy.revision.lineage) => point,
             _ => return Err(Error::Invalid(LEADER_CHANGED_MESSAGE.to_owned())),
         };
-        backup.clock_us = copy.revision.clock_us;
-        backup.content = identify_content(&copy.revision);
+        let backup = Backup {
+            kind,
+            trust,
+            is_replayable: self.is_replayable(kind),
+            clock_us: copy.revision.clock_us,
+            content: identify_content(&copy.revision),
+            bytes: database_bytes(node),
+            ..Backup::new(point, taken_us)
+        };
         let mut view = session.lock(&copy.revision).await?;
         if backup.is_replayable {
-            view.started_backup = Some((backup.point.index, backup.clock_us));
+            view.started_backup = Some(Cursor::at(&backup));
         }
         drop(view);
         let stored = self.store(backup, copy).await;
@@ -94,10 +94,15 @@ impl<'s> Uploader<'s> {
         Ok(backup)
     }
 
-    async fn start_copy(&mut self, backup: &Backup) -> Result<BackupStream, Error> {
+    /// The state before a restore is never replayed, so an unfinished load need not block its backup.
+    fn is_replayable(&self, kind: BackupKind) -> bool {
+        self.session.config.archive_delay.is_some() && kind != BackupKind::Undo
+    }
+
+    async fn start_copy(&mut self, kind: BackupKind, trust: Trust) -> Result<BackupStream, Error> {
         let Session { config, node, .. } = self.session;
         // VACUUM can fail on a corrupt database, and would discard pages from which data can still be salvaged.
-        let is_vacuumed = config.is_vacuumed && backup.kind.is_regular() && !backup.is_suspect;
+        let is_vacuumed = config.is_vacuumed && kind.is_regular() && trust == Trust::Trusted;
         let format = if is_vacuumed {
             BackupFormat::Compact
         } else {
@@ -108,7 +113,7 @@ impl<'s> Uploader<'s> {
             tables: Vec::new(),
             compress: config.is_compressed,
         };
-        let started = if backup.is_replayable {
+        let started = if self.is_replayable(kind) {
             stream_base_backup(node, &request).await
         } else {
             stream_local_backup(node, request.clone()).await
@@ -141,7 +146,7 @@ impl<'s> Uploader<'s> {
         let (node, repository) = (session.node, session.repository());
         let started = Instant::now();
         let mut claim = None;
-        if session.config.is_timestamped && backup.kind.is_regular() && !backup.is_suspect {
+        if session.config.is_timestamped && backup.kind.is_regular() && backup.trust == Trust::Trusted {
             let (record, stamp) = repository.claim_name(backup.point).await?;
             claim = Some(record);
             backup.location = Location::Stamped(stamp);
@@ -164,8 +169,8 @@ impl<'s> Uploader<'s> {
                 info!(name, sent, "backup in progress");
             }
         });
-        let is_trusted = || is_database_trusted(node);
-        let stored = repository.put_backup(backup, body.boxed(), Settings::of(&copy.revision), is_trusted);
+        let check_trust = || database_trust(node);
+        let stored = repository.put_backup(backup, body.boxed(), Settings::of(&copy.revision), check_trust);
         let backup = stored.await?;
         if let Some(claim) = claim {
             repository.release_claim(&claim).await;

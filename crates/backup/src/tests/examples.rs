@@ -3,14 +3,16 @@
 
 use std::time::Duration;
 
+use store::history::{HistoryId, TimelineId};
+
 use crate::catalog::{Catalog, CorruptObjects};
-use crate::heads::{self, Selector};
+use crate::heads;
 use crate::listing;
 use crate::log::Access;
-use crate::names::{BackupKind, Record, Segment};
-use crate::planner::target::Target;
+use crate::names::{BackupKind, Record, Segment, Trust};
 use crate::planner::{self, Plan};
 use crate::retention::Retention;
+use crate::target::{AnyId, Selector, Target};
 use crate::tests::model::{DAY_US, NAME, SECOND_US, World};
 
 const KEEP_WEEK: Retention = Retention {
@@ -47,13 +49,7 @@ fn pass_a_day(world: &mut World, cluster: usize, retention: Retention) {
     world.now_us += DAY_US;
     world.back_up(cluster, BackupKind::Scheduled, usize::MAX);
     let catalog = world.catalog_of(cluster);
-    let lineage = Vec::from_iter(
-        world.clusters[cluster]
-            .lineage()
-            .timelines
-            .iter()
-            .map(|timeline| timeline.id),
-    );
+    let lineage = world.clusters[cluster].lineage();
     let expired = retention.select_expired(&catalog, Duration::from_secs(3600), &lineage);
     for step in expired.list_steps(&catalog) {
         while !world.perform(&expired, &step) {}
@@ -115,10 +111,7 @@ fn unknown_formats_and_objects_without_a_timeline_are_rejected() {
     write_and_archive(&mut world, 0);
     world.elect(0);
     write_and_archive(&mut world, 0);
-    let record = format!(
-        "/timelines/{:016x}",
-        world.clusters[0].lineage().head().unwrap().timeline
-    );
+    let record = format!("/timelines/{}", world.clusters[0].timeline());
     let path = world
         .objects
         .keys()
@@ -142,10 +135,13 @@ fn suspect_backups_and_other_keys_are_used_only_if_allowed() {
             &catalog,
             Selector::Only,
             &Target::Newest,
-            &Access { keys, is_forced: true },
+            &Access {
+                keys,
+                accepts_suspect: true,
+            },
         )
     };
-    assert!(plan_with(None).unwrap().backup.is_suspect);
+    assert_eq!(plan_with(None).unwrap().backup.trust, Trust::Suspect);
     assert!(
         plan_with(Some(vec![7]))
             .unwrap_err()
@@ -160,14 +156,14 @@ fn restore_is_the_newest_state_and_makes_indexes_ambiguous() {
     write_and_archive(&mut world, 0);
     let target = world.clusters[0].last();
     write_and_archive(&mut world, 0);
-    let id = heads::list_ends(&world.catalog())[0].id;
+    let id = heads::list_histories(&world.catalog())[0].id;
     let restore = plan(&world.catalog(), Selector::Only, &target.to_target()).unwrap();
     world.install(0, &restore, false);
     world.store_records(0);
     assert_eq!(restore_newest(&world), target.content);
     write_and_archive(&mut world, 0);
     assert_eq!(restore_newest(&world), world.clusters[0].last().content);
-    assert_eq!(heads::list_ends(&world.catalog())[0].id, id);
+    assert_eq!(heads::list_histories(&world.catalog())[0].id, id);
     assert_rejected(
         &world.catalog(),
         &Target::parse("3").unwrap(),
@@ -181,7 +177,7 @@ fn history_ids_survive_elections_and_a_retired_history_that_grows_is_a_head_agai
     write_and_archive(&mut world, 0);
     world.clone_cluster(0);
     let list_ids = |world: &World| {
-        let mut ids = Vec::from_iter(heads::list_ends(&world.catalog()).iter().map(|end| end.id));
+        let mut ids = Vec::from_iter(heads::list_histories(&world.catalog()).iter().map(|end| end.id));
         ids.sort_unstable();
         ids
     };
@@ -192,7 +188,7 @@ fn history_ids_survive_elections_and_a_retired_history_that_grows_is_a_head_agai
         write_and_archive(&mut world, cluster);
     }
     assert_eq!((ids.len(), &ids), (2, &list_ids(&world)));
-    let clone = heads::list_ends(&world.catalog_of(1))
+    let clone = heads::list_histories(&world.catalog_of(1))
         .into_iter()
         .find(|end| end.is_own)
         .unwrap();
@@ -206,11 +202,12 @@ fn history_ids_survive_elections_and_a_retired_history_that_grows_is_a_head_agai
 fn id_from_before_a_branch_never_selects_the_abandoned_branch() {
     let mut world = World::new(12);
     let find_end = |world: &World, cluster| {
-        let ends = heads::list_ends(&world.catalog_of(cluster));
+        let ends = heads::list_histories(&world.catalog_of(cluster));
         ends.into_iter().find(|end| end.is_own).unwrap()
     };
-    let restore =
-        |world: &World, id| plan(&world.catalog(), Selector::Named(id), &Target::Newest).map(|it| world.replay(&it));
+    let restore = |world: &World, id: HistoryId| {
+        plan(&world.catalog(), Selector::Named(AnyId(id.0)), &Target::Newest).map(|it| world.replay(&it))
+    };
     write_and_archive(&mut world, 0);
     world.clone_cluster(0);
     (0..2).for_each(|cluster| write_and_archive(&mut world, cluster));
@@ -240,11 +237,11 @@ fn lost_record_does_not_revive_an_earlier_state_of_a_retired_history() {
     let mut world = World::new(10);
     write_and_archive(&mut world, 0);
     world.elect(0);
-    let link = world.clusters[0].lineage().head().unwrap().timeline;
+    let link = world.clusters[0].timeline();
     world.elect(0);
     write_and_archive(&mut world, 0);
-    world.retire(&heads::list_ends(&world.catalog())[0]);
-    let record = format!("/timelines/{link:016x}-v1-election");
+    world.retire(&heads::list_histories(&world.catalog())[0]);
+    let record = format!("/timelines/{link}-v1-election");
     world.objects.retain(|path, _| !path.contains(&record));
     assert_rejected(&world.catalog(), &Target::Newest, "only retired histories");
 }
@@ -256,7 +253,7 @@ fn backup_after_the_branch_point_does_not_revive_a_retired_clone() {
     world.write(0);
     world.clone_cluster(0);
     world.store_records(1);
-    world.retire(&heads::list_ends(&world.catalog())[0]);
+    world.retire(&heads::list_histories(&world.catalog())[0]);
     world.write(0);
     world.back_up(0, BackupKind::Scheduled, usize::MAX);
     assert_eq!(restore_newest(&world), world.clusters[0].last().content);
@@ -313,7 +310,7 @@ fn ancestors_and_retired_histories_expire_after_a_week() {
     world.install(0, &restore, false);
     world.found();
     write_and_archive(&mut world, 1);
-    let other = heads::list_ends(&world.catalog_of(1))
+    let other = heads::list_histories(&world.catalog_of(1))
         .into_iter()
         .find(|end| end.is_own)
         .unwrap();
@@ -323,12 +320,12 @@ fn ancestors_and_retired_histories_expire_after_a_week() {
         let catalog = world.catalog();
         assert_eq!(plan(&catalog, Selector::Only, &ancestor).is_ok(), day < 8, "day {day}");
         assert_eq!(
-            plan(&catalog, Selector::Named(other.id), &Target::Newest).is_ok(),
+            plan(&catalog, Selector::Named(AnyId(other.id.0)), &Target::Newest).is_ok(),
             day < 8,
             "day {day}"
         );
     }
-    assert_eq!(heads::list_ends(&world.catalog()).len(), 1);
+    assert_eq!(heads::list_histories(&world.catalog()).len(), 1);
 }
 
 /// Invariant 8.
@@ -357,7 +354,12 @@ fn catalog_of_an_uncompacted_log_stays_small() {
         let segment = Segment {
             first: index,
             last: index,
-            ..Segment::default()
+            timeline: TimelineId(1),
+            key: 0,
+            entry_bytes: 0,
+            start_us: 0,
+            end_us: 0,
+            hash: 0,
         };
         catalog.add_log_object(&segment.name(), 1, &CorruptObjects::new());
         assert!(catalog.runs.len() < 10_000);

@@ -9,13 +9,13 @@ use mutation::Mutation;
 use store::history::Point;
 
 use crate::catalog::{Catalog, CorruptObjects};
-use crate::heads::{self, HistoryEnd, Selector};
+use crate::heads::{self, History, list_heads};
 use crate::listing;
 use crate::log::Access;
-use crate::names::BackupKind;
-use crate::planner::target::Target;
+use crate::names::{BackupKind, Trust};
 use crate::planner::{self, Goal, Planner};
 use crate::retention::Retention;
+use crate::target::{AnyId, Selector, Target};
 use crate::tests::model::{DAY_US, Entry, NAME, SECOND_US, World};
 
 /// The environment variable that makes a test run with a planted bug.
@@ -93,8 +93,8 @@ fn check_histories(mut check: impl FnMut(World) -> usize) {
 }
 
 /// Returns the newest state, each index and a time after each write, with the content that they restore, if any.
-fn restore_all(world: &World, catalog: &Catalog, end: HistoryEnd, entries: &[Entry]) -> Vec<(Target, Option<u64>)> {
-    let planner = Planner::new(catalog, end, Access::default());
+fn restore_all(world: &World, catalog: &Catalog, history: History, entries: &[Entry]) -> Vec<(Target, Option<u64>)> {
+    let planner = Planner::new(catalog, history, Access::default());
     let writes = entries.iter().filter(|entry| entry.is_write);
     let times = writes.flat_map(|entry| [entry.clock_us, entry.clock_us + SECOND_US].map(Target::Time));
     let targets = [Target::Newest]
@@ -126,9 +126,9 @@ fn restore_gives_exactly_the_target_or_is_rejected() {
     check_histories(|world| {
         let catalog = world.catalog();
         let mut cases = 0;
-        for end in heads::list_ends(&catalog) {
-            let entries = world.list_entries(end.point);
-            for (target, content) in restore_all(&world, &catalog, end, &entries) {
+        for history in heads::list_histories(&catalog) {
+            let entries = world.list_entries(history.end);
+            for (target, content) in restore_all(&world, &catalog, history, &entries) {
                 let Some(content) = content else { continue };
                 let is_right = match target {
                     Target::Time(time_us) => was_current(&entries, content, time_us),
@@ -158,10 +158,12 @@ fn default_restore_contains_every_stored_write_or_is_rejected() {
         };
         let entries = world.list_entries(state);
         assert_eq!(world.replay(&plan), entries.last().unwrap().content);
-        let retired = heads::list_ends(&catalog)
+        let retired = heads::list_histories(&catalog)
             .into_iter()
-            .filter(|end| end.retired_us.is_some());
-        let known = retired.flat_map(|end| world.list_entries(end.point)).chain(entries);
+            .filter(|history| !history.is_head());
+        let known = retired
+            .flat_map(|history| world.list_entries(history.end))
+            .chain(entries);
         let known = BTreeSet::from_iter(known.map(|entry| entry.id));
         let files = catalog
             .backups
@@ -184,19 +186,19 @@ fn default_restore_contains_every_stored_write_or_is_rejected() {
 fn corrupt_or_removed_object_never_changes_a_result() {
     check_histories(|mut world| {
         let catalog = world.catalog();
-        let ends = heads::list_ends(&catalog);
-        if ends.is_empty() {
+        let histories = heads::list_histories(&catalog);
+        if histories.is_empty() {
             return 0;
         }
-        let end = ends[world.random.below(ends.len())];
+        let history = histories[world.random.below(histories.len())];
         let heads = list_heads(&catalog);
-        let entries = world.list_entries(end.point);
+        let entries = world.list_entries(history.end);
         let restore_default = |catalog: &Catalog| {
             let plan = planner::plan(catalog, Selector::Only, &Target::Newest, &Access::default());
             plan.ok().map(|plan| world.replay(&plan))
         };
         let default = restore_default(&catalog);
-        let before = restore_all(&world, &catalog, end, &entries);
+        let before = restore_all(&world, &catalog, history, &entries);
         let mut random = world.random.clone();
         for _ in 0..4 {
             let path = world.objects.keys().nth(random.below(world.objects.len())).unwrap();
@@ -207,41 +209,44 @@ fn corrupt_or_removed_object_never_changes_a_result() {
                 &corrupt,
             );
             // The loss of the newest objects of a head looks like an earlier end.
-            let find_newest = |catalog: &Catalog, end: HistoryEnd| {
-                let planner = Planner::new(catalog, end, Access::default());
-                planner.latest_log().stretches.last().map(|newest| newest.last)
+            let find_newest = |catalog: &Catalog, history: History| {
+                let planner = Planner::new(catalog, history, Access::default());
+                planner.latest_log().ranges.last().map(|newest| newest.last)
             };
-            let ends_earlier = |end: &HistoryEnd| is_removed && find_newest(&after, *end) < find_newest(&catalog, *end);
+            let ends_earlier =
+                |history: &History| is_removed && find_newest(&after, *history) < find_newest(&catalog, *history);
             // A head that has stored nothing since it branched off consists only of its records.
-            let new_ends = heads::list_ends(&after);
-            let has_vanished = |end: &HistoryEnd| {
-                let is_record_of = |point: &Point| path.contains(&format!("/timelines/{:016x}", point.timeline));
-                let history = catalog.histories.history(end.point);
-                new_ends.iter().all(|other| other.point.timeline != end.point.timeline)
-                    && (is_record_of(&end.point) || default.is_none() && history.ends().iter().any(is_record_of))
+            let new_histories = heads::list_histories(&after);
+            let has_vanished = |history: &History| {
+                let is_record_of = |point: &Point| path.contains(&format!("/timelines/{}", point.timeline));
+                let timelines = catalog.tree.path(history.end);
+                new_histories
+                    .iter()
+                    .all(|other| other.end.timeline != history.end.timeline)
+                    && (is_record_of(&history.end) || default.is_none() && timelines.ends().iter().any(is_record_of))
             };
             let was_newest = heads.iter().any(|head| ends_earlier(head) || has_vanished(head));
             let new_default = restore_default(&after);
             // Without its claim or manifest, a timestamped file looks like a backup of rqlite.
             let new_heads = list_heads(&after);
-            let looks_foreign = heads.is_empty() && new_heads.iter().all(|it| after.is_foreign(it.point.timeline));
+            let looks_foreign = heads.is_empty() && new_heads.iter().all(|it| after.is_foreign(it.end.timeline));
             // A retirement is the newest object of its history. Without it, that history's true end is a head again.
-            let is_retirement_of = |end: &HistoryEnd| path.contains(&format!("{:016x}-v1-retired", end.point.timeline));
+            let is_retirement_of = |history: &History| path.contains(&format!("{}-v1-retired", history.end.timeline));
             let was_retirement =
-                heads.is_empty() && ends.iter().any(is_retirement_of) && new_heads.iter().all(is_retirement_of);
+                heads.is_empty() && histories.iter().any(is_retirement_of) && new_heads.iter().all(is_retirement_of);
             assert!(
                 was_newest || looks_foreign || was_retirement || new_default.is_none() || new_default == default,
                 "{path} changed the default from {default:?} to {new_default:?}"
             );
-            for ((target, old), (_, new)) in before.iter().zip(restore_all(&world, &after, end, &entries)) {
+            for ((target, old), (_, new)) in before.iter().zip(restore_all(&world, &after, history, &entries)) {
                 let is_right = match (target, old, new) {
                     (_, _, None) => true,
-                    (Target::Newest, ..) => new == *old || ends_earlier(&end),
+                    (Target::Newest, ..) => new == *old || ends_earlier(&history),
                     // The time was ambiguous, and one of its meanings has vanished.
                     (Target::Time(time_us), None, Some(new)) => was_current(&entries, new, *time_us),
                     // The time occurred twice, and only the newest object showed that.
-                    (Target::Time(time_us), Some(_), Some(new)) if world.has_wrong_clock && ends_earlier(&end) => {
-                        let newest = (entries.last().unwrap().log, find_newest(&after, end));
+                    (Target::Time(time_us), Some(_), Some(new)) if world.has_wrong_clock && ends_earlier(&history) => {
+                        let newest = (entries.last().unwrap().log, find_newest(&after, history));
                         let is_newest = |it: &Entry| (it.log, Some(it.index)) == newest && it.content == new;
                         entries.iter().any(is_newest) || was_current(&entries, new, *time_us)
                     }
@@ -258,9 +263,9 @@ fn corrupt_or_removed_object_never_changes_a_result() {
 #[test]
 fn another_head_turns_the_default_restore_into_a_rejection() {
     check_histories(|mut world| {
-        if !heads::list_ends(&world.catalog())
+        if !heads::list_histories(&world.catalog())
             .iter()
-            .any(|end| end.retired_us.is_none())
+            .any(|history| history.is_head())
         {
             return 0;
         }
@@ -283,9 +288,13 @@ fn plans_do_not_depend_on_the_order_of_the_listing() {
         world.random = random;
         let shuffled = world.build_catalog(paths.iter(), &CorruptObjects::new());
         let describe = |catalog: &Catalog| {
-            let plans = heads::list_ends(catalog).into_iter().map(|end| {
-                let planner = Planner::new(catalog, end, Access::default());
-                (end, planner.plan_target(&Target::Newest), planner.list_ranges())
+            let plans = heads::list_histories(catalog).into_iter().map(|history| {
+                let planner = Planner::new(catalog, history, Access::default());
+                (
+                    history,
+                    planner.plan_target(&Target::Newest),
+                    planner.list_restorable_ranges(),
+                )
             });
             Vec::from_iter(plans)
         };
@@ -299,16 +308,19 @@ fn plans_do_not_depend_on_the_order_of_the_listing() {
 fn target_is_listed_exactly_if_it_has_a_plan() {
     check_histories(|world| {
         let catalog = world.catalog();
-        let ends = heads::list_ends(&catalog);
-        for end in &ends {
-            assert_eq!(heads::select(&catalog, &ends, Selector::Named(end.id)), Ok(*end));
-            let planner = Planner::new(&catalog, *end, Access::default());
-            let ranges = planner.list_ranges();
-            for entry in world.list_entries(end.point) {
+        let histories = heads::list_histories(&catalog);
+        for history in &histories {
+            assert_eq!(
+                heads::select(&catalog, &histories, Selector::Named(AnyId(history.id.0))),
+                Ok(*history)
+            );
+            let planner = Planner::new(&catalog, *history, Access::default());
+            let ranges = planner.list_restorable_ranges();
+            for entry in world.list_entries(history.end) {
                 let is_listed = ranges
                     .iter()
                     .any(|it| it.log == entry.log && (it.first..=it.last).contains(&entry.index));
-                let printed = Target::parse(&planner.format_index(entry.log, entry.index)).unwrap();
+                let printed = Target::parse(&planner.format_index(&planner.logs[entry.log], entry.index)).unwrap();
                 assert_eq!(
                     planner.plan_target(&entry.to_target()).is_ok(),
                     is_listed,
@@ -317,23 +329,17 @@ fn target_is_listed_exactly_if_it_has_a_plan() {
                 assert!(!is_listed || planner.plan_target(&printed) == planner.plan_target(&entry.to_target()));
             }
         }
-        ends.len()
+        histories.len()
     });
-}
-
-fn list_heads(catalog: &Catalog) -> Vec<HistoryEnd> {
-    let mut ends = heads::list_ends(catalog);
-    ends.retain(|end| end.retired_us.is_none());
-    ends
 }
 
 /// Returns the end of each head, with the result of each target.
 fn restore_heads(world: &World) -> BTreeMap<Point, Vec<(Target, Option<u64>)>> {
     let catalog = world.catalog();
-    let restore = |end: HistoryEnd| {
+    let restore = |history: History| {
         (
-            end.point,
-            restore_all(world, &catalog, end, &world.list_entries(end.point)),
+            history.end,
+            restore_all(world, &catalog, history, &world.list_entries(history.end)),
         )
     };
     list_heads(&catalog).into_iter().map(restore).collect()
@@ -354,10 +360,10 @@ fn compaction_preserves_every_target_wherever_it_crashes() {
         let after = restore_heads(&world);
         assert!(after.keys().eq(before.keys()), "the compaction changed the heads");
         let catalog = world.catalog();
-        let compacted = world.clusters[0].lineage().head().unwrap().timeline;
+        let compacted = world.clusters[0].timeline();
         for (head, results) in after {
             // A segment in which another history branches off no longer shows when that happened.
-            let branch = catalog.histories.history(head).end_of(compacted);
+            let branch = catalog.tree.path(head).end_of(compacted);
             let mut spans = catalog.runs.iter().map(|run| run.span);
             let is_cut = branch.is_some_and(|index| {
                 spans.any(|span| span.timeline == compacted && (span.first..span.last).contains(&index))
@@ -397,7 +403,7 @@ fn retention_keeps_what_any_head_needs_wherever_it_crashes() {
         };
         let catalog = world.catalog_of(cluster);
         let lineage = world.clusters[cluster].lineage();
-        let own = lineage.head().unwrap();
+        let own = Point::from(lineage.head().unwrap());
         let oldest_retained = find_oldest_retained_entry(&world, &catalog, retention);
         let entries = world.list_entries(own);
         let is_retained = |target: &Target| {
@@ -407,7 +413,6 @@ fn retention_keeps_what_any_head_needs_wherever_it_crashes() {
             *target == Target::Newest || retained.any(|entry| entry.to_target() == *target)
         };
         let before = restore_heads(&world);
-        let lineage = Vec::from_iter(lineage.timelines.iter().map(|timeline| timeline.id));
         let expired = retention.select_expired(&catalog, Duration::from_secs(3600), &lineage);
         let steps = expired.list_steps(&catalog);
         let listing = listing::list(&catalog, &Access::default()).summary;
@@ -417,7 +422,7 @@ fn retention_keeps_what_any_head_needs_wherever_it_crashes() {
                 is_complete = world.perform(&expired, step);
                 let heads = list_heads(&world.catalog());
                 assert!(
-                    heads.iter().map(|end| &end.point).eq(before.keys()),
+                    heads.iter().map(|history| &history.end).eq(before.keys()),
                     "{step:?} changed the heads\nbefore: {listing:#?}\nafter: {:#?}",
                     listing::list(&world.catalog(), &Access::default()).summary
                 );
@@ -444,7 +449,7 @@ fn retention_keeps_what_any_head_needs_wherever_it_crashes() {
 /// Returns the log and the index from which on `retention` promises to keep the states of the cluster's own history.
 fn find_oldest_retained_entry(world: &World, catalog: &Catalog, retention: Retention) -> (usize, u64) {
     let planner = Planner::for_own_history(catalog, Access::default()).unwrap();
-    let entries = world.list_entries(planner.history.point);
+    let entries = world.list_entries(planner.history.end);
     if let Some(days) = retention.days {
         // With wrong clocks, only the true time could tell which states are recent.
         let since_us = if world.has_wrong_clock {
@@ -457,7 +462,8 @@ fn find_oldest_retained_entry(world: &World, catalog: &Catalog, retention: Reten
     }
     let logs = planner.logs.iter().enumerate();
     let backups = logs.flat_map(|(position, log)| log.backups.iter().map(move |backup| (position, *backup)));
-    let regular = Vec::from_iter(backups.filter(|(_, backup)| backup.kind.is_regular() && !backup.is_suspect));
+    let regular =
+        Vec::from_iter(backups.filter(|(_, backup)| backup.kind.is_regular() && backup.trust == Trust::Trusted));
     let oldest = regular.iter().rev().nth(retention.last.unwrap() as usize - 1);
     oldest.map_or((0, 0), |(position, backup)| (*position, backup.point.index))
 }

@@ -6,16 +6,17 @@
 
 use std::collections::BTreeMap;
 
-use store::history::{Lineage, Origin, Point, Timeline};
+use protocol::history::{self as wire, Timeline};
+use store::history::{Lineage, Origin, Point, TimelineId};
 use store::node::archive::RecoveryTarget;
 
 use crate::catalog::{Catalog, CorruptObjects, DatabasePosition, Inventory};
-use crate::heads::{self, HistoryEnd};
+use crate::heads::{self, History};
 use crate::log::Access;
-use crate::names::{Backup, BackupKind, LOG_DIR, Location, RECORDS_DIR, Record, Segment, format_path};
-use crate::planner::target::Target;
+use crate::names::{Backup, BackupKind, LOG_DIR, Location, RECORDS_DIR, Record, Segment, Trust, format_path};
 use crate::planner::{Plan, Planner};
 use crate::retention::{Expired, Step};
+use crate::target::{AnyId, Target};
 
 pub(super) const NAME: &str = "db.gz";
 pub(super) const SECOND_US: i64 = 1_000_000;
@@ -73,8 +74,8 @@ impl Cluster {
         *self.entries.last().unwrap()
     }
 
-    fn timeline(&self) -> u64 {
-        self.timelines.last().unwrap().id
+    pub fn timeline(&self) -> TimelineId {
+        TimelineId(self.timelines.last().unwrap().id)
     }
 
     pub fn lineage(&self) -> Lineage {
@@ -96,7 +97,7 @@ pub(super) struct World {
     /// The stored objects, by path. A backup's file has one entry, and a record has none.
     pub objects: BTreeMap<String, Vec<Entry>>,
     /// For each timeline, the history of its cluster when the timeline ended.
-    truth: BTreeMap<u64, Vec<Entry>>,
+    truth: BTreeMap<TimelineId, Vec<Entry>>,
 }
 
 impl World {
@@ -175,7 +176,7 @@ impl World {
             ..last
         });
         if let Some(timeline) = cluster.timelines.last() {
-            self.truth.insert(timeline.id, cluster.entries.clone());
+            self.truth.insert(TimelineId(timeline.id), cluster.entries.clone());
         }
     }
 
@@ -214,7 +215,7 @@ impl World {
         let index = cluster.last().index;
         let previous = cluster.timelines.last().copied();
         let continued = Timeline {
-            parent: previous.map(|it| Point { timeline: it.id, index }),
+            parent: previous.map(|it| wire::Point { timeline: it.id, index }),
             history: previous.map_or(cluster.id, |it| it.history),
             ..Timeline::default()
         };
@@ -265,9 +266,9 @@ impl World {
         let Some(planner) = Planner::for_own_history(&catalog, Access::default()) else {
             return;
         };
-        let entries = self.list_entries(planner.history.point);
+        let entries = self.list_entries(planner.history.end);
         let entry = entries[self.random.below(entries.len())];
-        let is_head = heads::list_ends(&catalog).contains(&planner.history);
+        let is_head = heads::list_histories(&catalog).contains(&planner.history);
         if let (Ok(plan), true) = (planner.plan_target(&entry.to_target()), is_head) {
             let is_in_place = self.random.below(2) == 0;
             self.install(position, &plan, is_in_place);
@@ -275,12 +276,12 @@ impl World {
     }
 
     pub fn install(&mut self, position: usize, plan: &Plan, is_in_place: bool) {
-        let end = plan.history.point;
+        let end = plan.history.end;
         let content = self.replay(plan);
         let timeline = Timeline {
             history: self.clusters[position].timelines.last().unwrap().history,
-            parent: (!is_in_place).then_some(end),
-            source: Some(plan.last),
+            parent: (!is_in_place).then_some(end.into()),
+            source: Some(plan.last.into()),
             ..Timeline::default()
         };
         if is_in_place {
@@ -308,17 +309,17 @@ impl World {
     }
 
     fn retire_any(&mut self) {
-        let ends = heads::list_ends(&self.catalog());
+        let ends = heads::list_histories(&self.catalog());
         if !ends.is_empty() {
             let end = ends[self.random.below(ends.len())];
             self.retire(&end);
         }
     }
 
-    pub fn retire(&mut self, end: &HistoryEnd) {
+    pub fn retire(&mut self, end: &History) {
         let catalog = self.catalog();
         let time_us = self.now_us;
-        for end in heads::list_retirements(&catalog, &heads::list_ends(&catalog), end) {
+        for end in heads::list_retirements(&catalog, &heads::list_histories(&catalog), end) {
             self.put_record(&Record::Retirement { end, time_us });
         }
     }
@@ -335,18 +336,17 @@ impl World {
     }
 
     fn describe_backup(&mut self, cluster: usize, entry: Entry, kind: BackupKind) -> Backup {
+        let point = Point {
+            timeline: self.clusters[cluster].timeline(),
+            index: entry.index,
+        };
         Backup {
-            point: Point {
-                timeline: self.clusters[cluster].timeline(),
-                index: entry.index,
-            },
-            taken_us: self.clock_us(cluster),
             clock_us: entry.clock_us,
             kind,
             is_replayable: self.is_continuous && kind != BackupKind::Undo,
             bytes: FILE_BYTES,
             hash: self.random.next().into(),
-            ..Backup::default()
+            ..Backup::new(point, self.clock_us(cluster))
         }
     }
 
@@ -385,7 +385,7 @@ impl World {
         let mut entry = self.clusters[cluster].last();
         entry.content = CORRUPT_CONTENT;
         let mut backup = self.describe_backup(cluster, entry, BackupKind::Scheduled);
-        backup.is_suspect = true;
+        backup.trust = Trust::Suspect;
         self.put_backup(&backup, entry, usize::MAX);
     }
 
@@ -406,14 +406,14 @@ impl World {
                 .copied()
                 .filter(|it| it.log == last.log),
         );
-        let legs = log.legs.iter().map(|leg| {
-            if leg.last == leg.run.span.last {
-                leg.last
+        let runs = log.runs.iter().map(|run| {
+            if run.last() == run.span.last {
+                run.last()
             } else {
-                leg.start()
+                run.start()
             }
         });
-        let after = legs.max().unwrap_or(entries[0].index);
+        let after = runs.max().unwrap_or(entries[0].index);
         if log.find_base_for_archiving(after, &planner.access).is_none() {
             let entry = if after == 0 { entries[0] } else { last };
             let backup = self.describe_backup(cluster, entry, BackupKind::Extra);
@@ -431,7 +431,7 @@ impl World {
     }
 
     /// Stores a segment, and returns its end time.
-    fn put_segment(&mut self, timeline: u64, start_us: i64, entries: &[Entry]) -> i64 {
+    fn put_segment(&mut self, timeline: TimelineId, start_us: i64, entries: &[Entry]) -> i64 {
         let last = entries.last().unwrap();
         let segment = Segment {
             timeline,
@@ -439,7 +439,9 @@ impl World {
             last: last.index,
             start_us,
             end_us: last.clock_us,
-            ..Segment::default()
+            key: 0,
+            entry_bytes: 0,
+            hash: 0,
         };
         self.objects.insert(segment.path(NAME), entries.to_vec());
         last.clock_us
@@ -516,10 +518,10 @@ impl World {
         let lineage = self.clusters[cluster].lineage();
         let last = self.clusters[cluster].last();
         let position = DatabasePosition {
-            head: lineage.head(),
+            end: lineage.head().map(Point::from),
             index: last.index,
             clock_us: last.clock_us,
-            confirmed_us: self.now_us,
+            confirmed_us: Some(self.now_us),
         };
         catalog.set_database(&lineage, position);
         catalog
@@ -537,13 +539,13 @@ impl World {
     pub fn replay(&self, plan: &Plan) -> u64 {
         let mut state = self.objects[&plan.backup.file_path(NAME)][0];
         let log_dir = format_path(NAME, LOG_DIR, "");
-        for leg in &plan.legs {
+        for run in &plan.runs {
             // Parsing the names would take most of the time of the tests.
-            let infix = format!("-{:016x}-v1-", leg.run.span.timeline);
+            let infix = format!("-{}-v1-", run.span.timeline);
             let log = self.objects.range(log_dir.clone()..);
             let segments = log.take_while(|(path, _)| path.starts_with(&log_dir));
             let segments = Vec::from_iter(segments.filter(|(path, _)| path.contains(&infix)));
-            while state.index < leg.last.min(plan.last.index) {
+            while state.index < run.last().min(plan.last.index) {
                 let mut entries = segments.iter().flat_map(|(_, entries)| *entries);
                 let entry = *entries
                     .find(|entry| entry.index == state.index + 1)
@@ -571,7 +573,7 @@ impl World {
 impl Entry {
     pub fn to_target(self) -> Target {
         Target::Index {
-            cluster: Some(self.cluster),
+            writer: Some(AnyId(self.cluster)),
             index: self.index,
         }
     }

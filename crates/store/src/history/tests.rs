@@ -2,13 +2,15 @@
 
 use apply::lineage::{begin_timeline, end_timeline, record_repair};
 use protocol::Position;
+use protocol::history::{Timeline, TimelineStart};
 
-use crate::history::{Histories, Lineage, Origin, Point, Timeline, TimelineStart};
+use crate::history::{Lineage, Origin, Point, TimelineId, TimelineTree};
 
 const CLUSTER: u64 = 100;
 const NEW_CLUSTER: u64 = 200;
 
 fn point(timeline: u64, index: u64) -> Point {
+    let timeline = TimelineId(timeline);
     Point { timeline, index }
 }
 
@@ -32,20 +34,20 @@ fn elect(before: &Lineage, id: u64, cluster: u64, index: u64) -> Lineage {
     lineage
 }
 
-fn combine(lineages: &[&Lineage]) -> Histories {
-    let mut histories = Histories::default();
+fn combine(lineages: &[&Lineage]) -> TimelineTree {
+    let mut tree = TimelineTree::default();
     for lineage in lineages {
-        histories.add_lineage(lineage);
+        tree.add_lineage(lineage);
     }
-    histories
+    tree
 }
 
 #[test]
 fn clone_descends_only_from_the_entries_before_its_election() {
     let first = elect(&Lineage::default(), 1, CLUSTER, 1);
     let clone = elect(&first, 2, CLUSTER, 41);
-    let histories = combine(&[&clone]);
-    let history = histories.history(clone.head().unwrap());
+    let tree = combine(&[&clone]);
+    let history = tree.path(clone.head().unwrap().into());
     let contained = [point(1, 40), point(1, 41), point(9, 1)].map(|point| history.contains(point));
     assert_eq!(contained, [true, false, false]);
     assert_eq!(clone.timelines[1].history, CLUSTER);
@@ -53,15 +55,16 @@ fn clone_descends_only_from_the_entries_before_its_election() {
 
 #[test]
 fn restore_begins_a_new_log() {
-    let mut histories = combine(&[&elect(&elect(&Lineage::default(), 1, CLUSTER, 1), 2, CLUSTER, 41)]);
-    histories.add_timeline(Timeline {
+    let mut tree = combine(&[&elect(&elect(&Lineage::default(), 1, CLUSTER, 1), 2, CLUSTER, 41)]);
+    let timeline = Timeline {
         id: 3,
         cluster: NEW_CLUSTER,
         origin: Origin::Restore.into(),
-        parent: Some(point(2, 30)),
+        parent: Some(point(2, 30).into()),
         ..Timeline::default()
-    });
-    let logs = histories.logs(point(3, 7));
+    };
+    tree.add_timeline(timeline.into());
+    let logs = tree.logs(point(3, 7));
     let ends: Vec<&[Point]> = logs.iter().map(|log| log.ends()).collect();
     assert_eq!(ends, [&[point(3, 7)][..], &[point(1, 30), point(2, 30)]]);
 }
@@ -70,20 +73,21 @@ fn restore_begins_a_new_log() {
 fn repair_makes_only_earlier_states_of_that_node_suspect() {
     let mut lineage = elect(&elect(&Lineage::default(), 1, CLUSTER, 1), 2, CLUSTER, 41);
     record_repair(&mut lineage, 2, 60);
-    let histories = combine(&[&lineage]);
-    let suspects = [point(1, 40), point(2, 0), point(2, 59), point(2, 60)].map(|point| histories.is_suspect(point));
+    let tree = combine(&[&lineage]);
+    let suspects = [point(1, 40), point(2, 0), point(2, 59), point(2, 60)].map(|point| tree.is_suspect(point));
     assert_eq!(suspects, [false, false, true, false]);
 }
 
 #[test]
 fn cycle_in_corrupt_records_ends_the_history() {
-    let mut histories = Histories::default();
+    let mut tree = TimelineTree::default();
     for (id, parent) in [(1, 2), (2, 1)] {
-        histories.add_timeline(Timeline {
+        let timeline = Timeline {
             id,
-            parent: Some(point(parent, 5)),
+            parent: Some(point(parent, 5).into()),
             ..Timeline::default()
-        });
+        };
+        tree.add_timeline(timeline.into());
     }
-    assert_eq!(histories.history(point(1, 9)).ends().len(), 2);
+    assert_eq!(tree.path(point(1, 9)).ends().len(), 2);
 }

@@ -138,7 +138,7 @@ impl Archive {
                 .filter(|state_hash| state_hash.kind == HashKind::Range);
             Ok(NextSegment::Segment(ArchiveSegment {
                 version: SEGMENT_FORMAT_VERSION,
-                timeline: revision.point().map_or(0, |point| point.timeline),
+                timeline: revision.point().map_or(0, |point| point.timeline.0),
                 clock_us: is_latest.then_some(revision.clock_us),
                 revision: if is_latest { revision.id } else { String::new() },
                 entries,

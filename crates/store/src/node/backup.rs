@@ -28,7 +28,7 @@ use crate::error::Error;
 use crate::executor::Executor;
 use crate::health::ReplicaHealth;
 pub use crate::health::report::BackupReport;
-use crate::history::{Lineage, Point};
+use crate::history::{Lineage, Point, TimelineId};
 use crate::jobs::{Job, JobKind, JobPhase};
 use crate::member::ClusterMember;
 use crate::node::components::Components;
@@ -442,7 +442,7 @@ impl Revision {
     /// Returns the point that identifies this state in a storage location, or `None` if no timeline is open.
     pub fn point(&self) -> Option<Point> {
         Some(Point {
-            timeline: self.lineage.open_timeline()?.id,
+            timeline: TimelineId(self.lineage.open_timeline()?.id),
             index: self.index,
         })
     }

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use sqlite::QueryCancelToken;
 use store::environment::Runner;
-use store::history::{Histories, Point};
+use store::history::{Point, TimelineId, TimelineTree};
 use store::node::archive::{
     ArchiveReplay, ArchiveSegment, ArchivedEntry, MonotonicRange, NextSegment, RecoveryTarget, ReplayStop,
 };
@@ -45,7 +45,7 @@ const FINAL_POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// An in-memory log archive: base backups, and the log entries that follow the first one without a gap.
 #[derive(Default)]
 pub struct Archive {
-    histories: Histories,
+    tree: TimelineTree,
     /// The contents of the database files, oldest first.
     base_backups: Vec<Upload<Vec<u8>>>,
     /// The highest write timestamp since timestamps last jumped backward (a clock regression), in microseconds since
@@ -174,11 +174,11 @@ impl Archive {
         if !leader.process.is_alive() {
             return None;
         }
-        let head = lineage.head()?;
-        let is_first = self.histories.timeline(lineage.timelines.first()?.id).is_none();
-        self.histories.add_lineage(&lineage);
+        let head = Point::from(lineage.head()?);
+        let is_first = self.tree.timeline(TimelineId(lineage.timelines.first()?.id)).is_none();
+        self.tree.add_lineage(&lineage);
         // A recovery from quorum loss can discard archived entries.
-        if self.end().is_some_and(|end| !self.histories.log(head).contains(end)) {
+        if self.end().is_some_and(|end| !self.tree.log(head).contains(end)) {
             self.start_over();
         }
         if is_first && self.base_backups.is_empty() {
@@ -205,7 +205,7 @@ impl Archive {
 
     fn start_over(&mut self) {
         *self = Self {
-            histories: std::mem::take(&mut self.histories),
+            tree: std::mem::take(&mut self.tree),
             ..Self::default()
         };
     }
@@ -250,7 +250,7 @@ impl Archive {
                 NextSegment::Segment(mut segment) => {
                     let (start_us, end_us) = segment.truncate_at_clock_regression(self.latest_us).ok()?;
                     let (first, index) = segment.range();
-                    let timeline = self.histories.timeline(segment.timeline)?.id;
+                    let timeline = self.tree.timeline(TimelineId(segment.timeline))?.id;
                     let point = Point { timeline, index };
                     self.clock_regressions
                         .extend((start_us < self.latest_us).then_some(first));
@@ -271,7 +271,7 @@ impl Archive {
             statuses.any(|status| status.peer.id.0 == node && status.health.resyncs > resyncs)
         };
         let may_be_wrong = distrust == Distrust::Undetected && upload.exposure.is_some_and(|it| !has_resynced(it));
-        !self.histories.is_suspect(upload.point) && !may_be_wrong
+        !self.tree.is_suspect(upload.point) && !may_be_wrong
     }
 
     /// Checks that replays from the first and from the last trusted base backup produce `expected`, which is a log index

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use protocol::entry::SettingsChange;
+use protocol::history::{Timeline, TimelineStart};
 
 use crate::error::Error;
-use crate::history::{Lineage, Timeline, TimelineStart};
+use crate::history::Lineage;
 use crate::node::archive::Archive;
 
 /// Timeout for committing the start of a timeline. The entry can be queued behind a long write.
