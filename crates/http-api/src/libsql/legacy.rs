@@ -55,9 +55,9 @@ pub fn version_response(request: &ApiRequest) -> ApiResponse {
     let backend = request.state.startup.backend();
     let cluster_id = backend.map_or(0, |backend| backend.service.node().membership().cluster_id());
     let mut headers = HeaderMap::new();
-    if cluster_id != 0 {
-        let value =
-            HeaderValue::try_from(format!("{cluster_id:016x}")).expect("hexadecimal digits are valid in a header");
+    if cluster_id != 0
+        && let Ok(value) = HeaderValue::try_from(format!("{cluster_id:016x}"))
+    {
         headers.insert("x-quorlite-cluster-id", value);
     }
     ApiResponse::text(StatusCode::OK, format!("Quorlite {VERSION}")).with_headers(headers)
