@@ -3,16 +3,42 @@ package quorlite.jdbc;
 import java.sql.Connection;
 import java.sql.ResultSet;
 import java.sql.SQLException;
+import java.sql.SQLWarning;
+import java.sql.Statement;
+import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
+import quorlite.jdbc.cluster.Cancellation;
 import quorlite.jdbc.errors.SqlState;
+import quorlite.jdbc.session.Batch;
 import quorlite.jdbc.session.BoundStatement;
+import quorlite.jdbc.session.RowSource;
+import quorlite.jdbc.session.Script;
+import quorlite.jdbc.session.StatementResult;
 import quorlite.jdbc.sqltext.SqlStatement;
+import quorlite.jdbc.sqltext.StatementKind;
 
 /** A statement that receives its SQL with each execution. The SQL can contain several statements. */
-class QuorliteStatement extends StatementExecution {
+class QuorliteStatement extends JdbcObject implements Statement {
+    private final Connection connection;
+    private final SessionHandle handle;
+    private final List<BoundStatement> batch = new ArrayList<>();
+    private volatile Cancellation latest = Cancellation.never();
+    private volatile boolean isClosed;
+    private QuorliteResultSet resultSet;
+    private long updateCount = -1;
+    private GeneratedKeys keys = GeneratedKeys.NONE;
+
+    private int queryTimeoutSeconds;
+    private long maxRows;
+    private int fetchSize;
+    private boolean isPoolable;
+    private boolean isClosedOnCompletion;
+
     QuorliteStatement(Connection connection, SessionHandle handle) {
-        super(connection, handle);
+        this.connection = connection;
+        this.handle = handle;
     }
 
     /** Prepares the SQL that the application has passed to one of this class's methods. */
@@ -87,5 +113,295 @@ class QuorliteStatement extends StatementExecution {
     @Override
     public void addBatch(String sql) throws SQLException {
         addToBatch(parse(sql));
+    }
+
+    /** Runs statements, and returns whether the last of them has a result set. */
+    final boolean runAny(List<BoundStatement> statements) throws SQLException {
+        StatementResult result = runScript(statements);
+        if (mayReturnRows(statements) && !result.rows().columns().isEmpty()) {
+            openResultSet(result);
+            return true;
+        }
+        recordUpdate(result);
+        return false;
+    }
+
+    final ResultSet runQuery(List<BoundStatement> statements) throws SQLException {
+        if (!mayReturnRows(statements)) {
+            throw SqlState.MISUSE.exception("the statement returns no rows; use executeUpdate");
+        }
+        openResultSet(runScript(statements));
+        return resultSet;
+    }
+
+    final long runUpdate(List<BoundStatement> statements) throws SQLException {
+        if (statements.size() == 1 && statements.get(0).kind() == StatementKind.QUERY) {
+            throw SqlState.MISUSE.exception("the statement is a query; use executeQuery");
+        }
+        recordUpdate(runScript(statements));
+        return updateCount;
+    }
+
+    final void addToBatch(List<BoundStatement> statements) throws SQLException {
+        checkOpen();
+        StatementKind kind = statements.size() == 1 ? statements.get(0).kind() : null;
+        if (kind == null || kind == StatementKind.QUERY || kind.isTransactionControl()) {
+            throw SqlState.MISUSE.exception("each entry of a batch must be one statement, which is not a query and "
+                    + "does not begin or end a transaction");
+        }
+        batch.add(statements.get(0));
+    }
+
+    @Override
+    public void clearBatch() {
+        batch.clear();
+    }
+
+    @Override
+    public long[] executeLargeBatch() throws SQLException {
+        List<BoundStatement> statements = List.copyOf(batch);
+        batch.clear();
+        List<StatementResult> results = run((session, cancellation) -> Batch.run(session, statements, cancellation));
+        keys = GeneratedKeys.fromResults(results);
+        return Batch.toCounts(results);
+    }
+
+    @Override
+    public int[] executeBatch() throws SQLException {
+        return Arrays.stream(executeLargeBatch())
+                .mapToInt(QuorliteStatement::toInt)
+                .toArray();
+    }
+
+    @Override
+    public ResultSet getResultSet() throws SQLException {
+        checkOpen();
+        return resultSet;
+    }
+
+    @Override
+    public long getLargeUpdateCount() throws SQLException {
+        checkOpen();
+        return updateCount;
+    }
+
+    @Override
+    public int getUpdateCount() throws SQLException {
+        return toInt(getLargeUpdateCount());
+    }
+
+    /** Returns false, because only the last statement of a script has a result. */
+    @Override
+    public boolean getMoreResults() throws SQLException {
+        checkOpen();
+        discardResult();
+        return false;
+    }
+
+    @Override
+    public boolean getMoreResults(int current) throws SQLException {
+        if (current == KEEP_CURRENT_RESULT) {
+            throw SqlState.unsupported("keeping several results open");
+        }
+        return getMoreResults();
+    }
+
+    @Override
+    public ResultSet getGeneratedKeys() throws SQLException {
+        checkOpen();
+        return new QuorliteResultSet(this, RowSource.of(keys.columns(), keys.rows()), 0, () -> {});
+    }
+
+    /** Stops the running execution, or the arrival of its rows. Any thread can call this method. */
+    @Override
+    public void cancel() {
+        latest.cancel();
+    }
+
+    @Override
+    public Connection getConnection() {
+        return connection;
+    }
+
+    @Override
+    public boolean isClosed() {
+        return isClosed || handle.isClosed();
+    }
+
+    @Override
+    public void close() {
+        isClosed = true;
+        batch.clear();
+        discardResult();
+    }
+
+    static int toInt(long count) {
+        return (int) Math.min(count, Integer.MAX_VALUE);
+    }
+
+    final void checkOpen() throws SQLException {
+        if (isClosed()) {
+            throw SqlState.MISUSE.exception("the statement is closed");
+        }
+    }
+
+    @Override
+    public void setQueryTimeout(int seconds) throws SQLException {
+        checkNotNegative(seconds, "the timeout");
+        queryTimeoutSeconds = seconds;
+    }
+
+    @Override
+    public int getQueryTimeout() {
+        return queryTimeoutSeconds;
+    }
+
+    @Override
+    public void setLargeMaxRows(long max) throws SQLException {
+        checkNotNegative(max, "the number of rows");
+        maxRows = max;
+    }
+
+    @Override
+    public long getLargeMaxRows() {
+        return maxRows;
+    }
+
+    @Override
+    public void setMaxRows(int max) throws SQLException {
+        setLargeMaxRows(max);
+    }
+
+    @Override
+    public int getMaxRows() {
+        return (int) Math.min(maxRows, Integer.MAX_VALUE);
+    }
+
+    /** Has no effect, because a large result is always streamed. */
+    @Override
+    public void setFetchSize(int rows) throws SQLException {
+        checkNotNegative(rows, "the fetch size");
+        fetchSize = rows;
+    }
+
+    @Override
+    public int getFetchSize() {
+        return fetchSize;
+    }
+
+    @Override
+    public void setFetchDirection(int direction) throws SQLException {
+        if (direction != ResultSet.FETCH_FORWARD) {
+            throw SqlState.unsupported("this fetch direction");
+        }
+    }
+
+    @Override
+    public int getFetchDirection() {
+        return ResultSet.FETCH_FORWARD;
+    }
+
+    @Override
+    public void setMaxFieldSize(int max) throws SQLException {
+        if (max != 0) {
+            throw SqlState.unsupported("a maximum field size");
+        }
+    }
+
+    @Override
+    public int getMaxFieldSize() {
+        return 0;
+    }
+
+    @Override
+    public void setPoolable(boolean poolable) {
+        isPoolable = poolable;
+    }
+
+    @Override
+    public boolean isPoolable() {
+        return isPoolable;
+    }
+
+    @Override
+    public void closeOnCompletion() {
+        isClosedOnCompletion = true;
+    }
+
+    @Override
+    public boolean isCloseOnCompletion() {
+        return isClosedOnCompletion;
+    }
+
+    /** Has no effect, because the driver does not translate JDBC's escape syntax. */
+    @Override
+    public void setEscapeProcessing(boolean enable) {}
+
+    @Override
+    public void setCursorName(String name) throws SQLException {
+        throw SqlState.unsupported("a named cursor");
+    }
+
+    @Override
+    public int getResultSetType() {
+        return ResultSet.TYPE_FORWARD_ONLY;
+    }
+
+    @Override
+    public int getResultSetConcurrency() {
+        return ResultSet.CONCUR_READ_ONLY;
+    }
+
+    @Override
+    public int getResultSetHoldability() {
+        return ResultSet.HOLD_CURSORS_OVER_COMMIT;
+    }
+
+    @Override
+    public SQLWarning getWarnings() {
+        return null;
+    }
+
+    @Override
+    public void clearWarnings() {}
+
+    private static boolean mayReturnRows(List<BoundStatement> statements) {
+        return !statements.isEmpty()
+                && statements.get(statements.size() - 1).source().mayReturnRows();
+    }
+
+    private StatementResult runScript(List<BoundStatement> statements) throws SQLException {
+        return run((session, cancellation) -> Script.run(session, statements, cancellation));
+    }
+
+    private <T> T run(SessionHandle.Task<T> task) throws SQLException {
+        handle.checkOpen();
+        checkOpen();
+        discardResult();
+        keys = GeneratedKeys.NONE;
+        latest = handle.newCancellation(Duration.ofSeconds(getQueryTimeout()));
+        return handle.call(latest, task);
+    }
+
+    private void openResultSet(StatementResult result) {
+        keys = GeneratedKeys.fromRowIds(List.of(result));
+        resultSet = new QuorliteResultSet(this, result.rows(), getLargeMaxRows(), () -> {
+            isClosed |= isCloseOnCompletion() && resultSet != null;
+        });
+    }
+
+    private void recordUpdate(StatementResult result) throws SQLException {
+        updateCount = result.updateCount();
+        keys = GeneratedKeys.fromResults(List.of(result));
+    }
+
+    private void discardResult() {
+        // The field is cleared first, because only the application's own close() counts for closeOnCompletion.
+        QuorliteResultSet discarded = resultSet;
+        resultSet = null;
+        updateCount = -1;
+        if (discarded != null) {
+            discarded.close();
+        }
     }
 }
