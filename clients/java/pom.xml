@@ -16,6 +16,10 @@
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
+    <!-- The tests need a server, so only the profile `integration` compiles and runs them. -->
+    <maven.test.skip>true</maven.test.skip>
+    <tests.notCompiled>**/frameworks/**</tests.notCompiled>
+    <tests.selected>quorlite/tests/*Test.java</tests.selected>
   </properties>
 
   <!-- Both libraries are relocated into the jar. They are optional so that applications do not inherit them. -->
@@ -63,11 +67,19 @@
             <arg>-Xlint:all,-serial</arg>
             <arg>-Xdoclint:all,-missing</arg>
           </compilerArgs>
+          <proc>none</proc>
+          <testExcludes>
+            <testExclude>${tests.notCompiled}</testExclude>
+          </testExcludes>
         </configuration>
       </plugin>
       <plugin>
         <artifactId>maven-surefire-plugin</artifactId>
         <version>3.5.4</version>
+        <configuration>
+          <!-- Failsafe runs the tests instead, against the finished jar. -->
+          <skip>true</skip>
+        </configuration>
       </plugin>
       <plugin>
         <artifactId>maven-jar-plugin</artifactId>
@@ -167,7 +179,7 @@
           <java>
             <includes>
               <include>src/main/java/**/*.java</include>
-              <include>tests/src/**/*.java</include>
+              <include>src/test/java/**/*.java</include>
             </includes>
             <palantirJavaFormat>
               <version>2.80.0</version>
@@ -181,4 +193,154 @@
       </plugin>
     </plugins>
   </build>
+
+  <profiles>
+    <!-- `mvn verify -Pintegration` tests the driver against the server in the environment variable QUORLITED. -->
+    <profile>
+      <id>integration</id>
+      <properties>
+        <maven.test.skip>false</maven.test.skip>
+      </properties>
+      <!-- The versions that are not stated below are Spring Boot's. -->
+      <dependencyManagement>
+        <dependencies>
+          <dependency>
+            <groupId>org.springframework.boot</groupId>
+            <artifactId>spring-boot-dependencies</artifactId>
+            <version>4.2.1</version>
+            <type>pom</type>
+            <scope>import</scope>
+          </dependency>
+        </dependencies>
+      </dependencyManagement>
+      <dependencies>
+        <dependency>
+          <groupId>org.xerial</groupId>
+          <artifactId>sqlite-jdbc</artifactId>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>com.zaxxer</groupId>
+          <artifactId>HikariCP</artifactId>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>tools.jackson.core</groupId>
+          <artifactId>jackson-databind</artifactId>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>org.junit.jupiter</groupId>
+          <artifactId>junit-jupiter</artifactId>
+          <scope>test</scope>
+        </dependency>
+      </dependencies>
+      <build>
+        <plugins>
+          <plugin>
+            <artifactId>maven-failsafe-plugin</artifactId>
+            <version>3.5.4</version>
+            <executions>
+              <execution>
+                <goals>
+                  <goal>integration-test</goal>
+                  <goal>verify</goal>
+                </goals>
+              </execution>
+            </executions>
+            <configuration>
+              <!-- Mistakes with time zones are invisible in UTC. -->
+              <argLine>-Duser.timezone=Europe/Berlin</argLine>
+              <includes>
+                <include>${tests.selected}</include>
+              </includes>
+              <failIfNoTests>true</failIfNoTests>
+              <redirectTestOutputToFile>true</redirectTestOutputToFile>
+              <useModulePath>false</useModulePath>
+              <systemPropertyVariables>
+                <junit.jupiter.execution.timeout.default>10m</junit.jupiter.execution.timeout.default>
+              </systemPropertyVariables>
+            </configuration>
+          </plugin>
+          <plugin>
+            <artifactId>maven-dependency-plugin</artifactId>
+            <version>3.8.1</version>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+
+    <!-- `mvn verify -Pintegration,frameworks` runs the slow tests instead, which include the example application. -->
+    <profile>
+      <id>frameworks</id>
+      <properties>
+        <maven.compiler.parameters>true</maven.compiler.parameters>
+        <tests.notCompiled>nothing</tests.notCompiled>
+        <tests.selected>**/frameworks/*Test.java</tests.selected>
+      </properties>
+      <dependencies>
+        <dependency>
+          <groupId>org.springframework.boot</groupId>
+          <artifactId>spring-boot-starter-data-jpa</artifactId>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>org.springframework.boot</groupId>
+          <artifactId>spring-boot-starter-flyway</artifactId>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>org.hibernate.orm</groupId>
+          <artifactId>hibernate-community-dialects</artifactId>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>org.postgresql</groupId>
+          <artifactId>postgresql</artifactId>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>org.liquibase</groupId>
+          <artifactId>liquibase-core</artifactId>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>org.mybatis</groupId>
+          <artifactId>mybatis</artifactId>
+          <version>3.5.19</version>
+          <scope>test</scope>
+        </dependency>
+        <!-- Later series require Java 21. -->
+        <dependency>
+          <groupId>org.jooq</groupId>
+          <artifactId>jooq</artifactId>
+          <version>3.19.40</version>
+          <scope>test</scope>
+        </dependency>
+      </dependencies>
+      <build>
+        <testResources>
+          <testResource>
+            <directory>../../examples/java/src/main/resources</directory>
+          </testResource>
+        </testResources>
+        <plugins>
+          <plugin>
+            <artifactId>maven-compiler-plugin</artifactId>
+            <executions>
+              <execution>
+                <id>default-testCompile</id>
+                <configuration>
+                  <compileSourceRoots>
+                    <root>${project.basedir}/src/test/java</root>
+                    <root>${project.basedir}/../../examples/java/src/main/java</root>
+                  </compileSourceRoots>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+  </profiles>
 </project>

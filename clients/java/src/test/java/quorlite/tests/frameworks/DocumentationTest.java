@@ -4,7 +4,6 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -12,6 +11,8 @@ import java.util.List;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.springframework.util.FileSystemUtils;
 import quorlite.tests.support.Programs;
 import quorlite.tests.support.TestNode;
 
@@ -35,11 +36,16 @@ class DocumentationTest {
     }
 
     @Test
-    void commandsWork() throws Exception {
+    void commandsWork(@TempDir Path clone) throws Exception {
+        // The commands would otherwise replace the jar that these tests are using.
+        for (String path :
+                List.of("clients/java/src", "clients/java/pom.xml", "examples/java/src", "examples/java/pom.xml")) {
+            FileSystemUtils.copyRecursively(Programs.REPOSITORY.resolve(path), clone.resolve(path));
+        }
         try (TestNode node = TestNode.start()) {
-            // The tests run in a copy of the repository's Java directories.
+
             var shell = new ProcessBuilder("bash", "-ec", String.join("", findBlocks("sh,ignore")))
-                    .directory(new File("../../.."));
+                    .directory(clone.toFile());
             shell.environment().put("SPRING_DATASOURCE_URL", node.url());
             List<String> expected = findBlocks("");
             assertEquals(1, expected.size());

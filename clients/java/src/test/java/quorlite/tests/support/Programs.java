@@ -10,8 +10,9 @@ import java.util.concurrent.Future;
 
 /** Runs other programs. */
 public final class Programs {
-    public static final String QUORLITED = Objects.requireNonNull(System.getenv("QUORLITED"), "use tests/run");
-    public static final Path REPOSITORY = Path.of(System.getenv("QUORLITE_ROOT"));
+    public static final String QUORLITED =
+            Objects.requireNonNull(System.getenv("QUORLITED"), "set QUORLITED to the absolute path of the server");
+    public static final Path REPOSITORY = Path.of("../..").toAbsolutePath().normalize();
     public static final String JAVA =
             Path.of(System.getProperty("java.home"), "bin", "java").toString();
 
