@@ -38,7 +38,7 @@ public final class ClusterClient {
                     return;
                 } catch (AttemptException failure) {
                     checkNotCanceled(cancellation);
-                    mayRecover |= failure.isTimeout;
+                    mayRecover |= failure.isTimeout();
                     retrier.recordFailure(failure);
                     nodes.failOverFrom(node);
                 }
@@ -93,7 +93,7 @@ public final class ClusterClient {
 
     /** Sends a request to one node, after the checks that must precede it. */
     private byte[] attempt(Request request, Target target) throws AttemptException {
-        discovery.verify(target);
+        discovery.admit(target);
         if (request.hasMetGatewayError) {
             // A gateway reports a node that is down like a node that has just crashed. If the request itself were used
             // to find out, one restart would count as any number of node failures.
@@ -110,6 +110,9 @@ public final class ClusterClient {
             }
         }
         Response response = sendOnce(request, target);
+        if (response.rejectsExpectation()) {
+            response = sendOnce(request, target);
+        }
         if (response.step() == Step.REFRESH) {
             // This is normal for a read after a long idle period. The response has supplied a recent index.
             response = sendOnce(request, target);
@@ -126,6 +129,7 @@ public final class ClusterClient {
             response = transport.roundTrip(target, request.startAttempt(index.get()), request.reader);
         } catch (AttemptException failure) {
             request.recordStep(failure.step);
+            request.hasMissedReceipt |= failure.timeout == AttemptException.Timeout.RECEIPT;
             throw failure;
         }
         index.record(response);

@@ -1,22 +1,21 @@
 package quorlite.jdbc.cluster;
 
 import com.fasterxml.jackson.core.JsonParser;
-import com.fasterxml.jackson.core.JsonToken;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import quorlite.jdbc.http.Address;
-import quorlite.jdbc.http.HttpSettings;
 import quorlite.jdbc.http.Message;
 import quorlite.jdbc.json.Json;
 
 /** Finds the voters that are not listed, the leader, and listed nodes that have recovered. It is thread-safe. */
 final class Discovery {
-    /** Needs no permission. Its response contains a log index, and identifies a leader. */
+    /** Needs no permission. Its response contains a log index and the cluster ID, and identifies a leader. */
     static final Message VERSION_REQUEST = new Message("/version", Map.of("X-Quorlite-Attempt", "first"), null);
 
     private static final long INTERVAL_NS = TimeUnit.SECONDS.toNanos(10);
@@ -61,19 +60,24 @@ final class Discovery {
 
     /**
      * Fails unless the node is listed, or belongs to the same cluster as the listed nodes. An advertised address such
-     * as localhost:4001 can lead to a different cluster from the client's machine.
+     * as localhost:4001 can lead to a different cluster from the client's machine, so it receives no SQL and no
+     * credentials before this check.
      */
-    void verify(Target target) throws AttemptException {
+    void admit(Target target) throws AttemptException {
         Node node = target.node();
-        if (node.isTrusted()) {
+        // If the node has closed its connections, another program may have taken its address since the last check.
+        if (node.isListed || node.isVerified && node.hasRespondedRecently() && transport.hasIdleConnection(node)) {
             return;
         }
+        nodes.revoke(node);
         try {
-            if (!nodes.verify(node, requestClusterId(target))) {
-                throw AttemptException.notSent(node, "the discovered node belongs to another cluster");
+            String clusterId = requestClusterId(target);
+            if (!nodes.verify(node, clusterId)) {
+                String problem = clusterId.isEmpty() ? "did not report a cluster ID" : "belongs to another cluster";
+                throw AttemptException.notSent(node, "the discovered node " + problem);
             }
         } catch (AttemptException e) {
-            if (e.isTimeout) {
+            if (e.isTimeout()) {
                 nodes.skip(node);
             }
             throw e;
@@ -95,15 +99,12 @@ final class Discovery {
     }
 
     private void followIfLeader(Node node) {
-        // From this machine, an advertised address such as localhost:4003 can lead to any program. It receives the
-        // credentials only after it has identified itself as a leader.
-        HttpSettings http = node.isListed ? settings.http() : settings.http().withoutCredentials();
-        Optional<Response> response = Probe.of(node).send(http, VERSION_REQUEST);
+        Optional<Response> response = Probe.of(node).send(settings.http(), versionRequestFor(node));
         if (response.isEmpty() || !isLeader(node, response.get())) {
             return;
         }
         try {
-            verify(new Target(node, Retrier.NODE_TIMEOUT_FIRST, Cancellation.never()));
+            admit(new Target(node, Retrier.NODE_TIMEOUT_FIRST, Cancellation.never()));
             nodes.recordLeader(node);
         } catch (AttemptException e) {
             // Following the leader is only an optimization, and a later request starts another search.
@@ -121,32 +122,28 @@ final class Discovery {
     private void refreshVoters(Cancellation cancellation) {
         var target = new Target(nodes.choose(Route.LEADER).node, Retrier.NODE_TIMEOUT_FIRST, cancellation);
         try {
-            verify(target);
-            nodes.setVoters(requestClusterId(target), requestVoters(target));
+            admit(target);
+            if (target.node().isListed) {
+                nodes.setClusterId(requestClusterId(target));
+            }
+            nodes.setVoters(requestVoters(target));
         } catch (AttemptException e) {
             // Keep the known nodes. The user may not have the permission `status`.
         }
     }
 
+    /** Returns "" if the node is starting, or is not a Quorlite node. */
     private String requestClusterId(Target target) throws AttemptException {
-        return requestJson(target, "/status?key=store.cluster_id", parser -> {
-            if (!parser.hasToken(JsonToken.VALUE_STRING) || parser.getText().isEmpty()) {
-                throw new IOException("the cluster ID is missing");
-            }
-            return parser.getText();
-        });
+        return transport.probe(target, versionRequestFor(target.node())).header("x-quorlite-cluster-id");
+    }
+
+    /** A gateway at a listed address may require the credentials. */
+    private static Message versionRequestFor(Node node) {
+        return node.isListed ? VERSION_REQUEST : VERSION_REQUEST.anonymous();
     }
 
     private Map<String, Optional<Address>> requestVoters(Target target) throws AttemptException {
-        var members = new ArrayList<Map<String, String>>();
-        requestJson(target, "/nodes?ver=2&nonvoters&timeout=2s", parser -> {
-            Json.readFields(parser, name -> {
-                if (name.equals("nodes")) {
-                    Json.readElements(parser, () -> members.add(Json.readScalars(parser)));
-                }
-            });
-            return members;
-        });
+        List<Map<String, String>> members = requestMembers(target);
         var voters = new LinkedHashMap<String, Optional<Address>>();
         for (Map<String, String> member : members) {
             // The only node of a single-node cluster is already known.
@@ -157,18 +154,21 @@ final class Discovery {
         return voters;
     }
 
-    private interface Decoder<T> {
-        T decode(JsonParser parser) throws IOException;
-    }
-
-    private <T> T requestJson(Target target, String path, Decoder<T> decoder) throws AttemptException {
+    private List<Map<String, String>> requestMembers(Target target) throws AttemptException {
+        String path = "/nodes?ver=2&nonvoters&timeout=2s";
         Response response = transport.probe(target, Message.get(path));
         String problem = "unexpected response to " + path + ": ";
         if (response.status() != 200) {
             throw AttemptException.notSent(target.node(), problem + response.describe());
         }
         try (JsonParser parser = Json.parse(response.body())) {
-            return decoder.decode(parser);
+            var members = new ArrayList<Map<String, String>>();
+            Json.readFields(parser, name -> {
+                if (name.equals("nodes")) {
+                    Json.readElements(parser, () -> members.add(Json.readScalars(parser)));
+                }
+            });
+            return members;
         } catch (IOException e) {
             throw AttemptException.notSent(target.node(), problem + e.getMessage());
         }

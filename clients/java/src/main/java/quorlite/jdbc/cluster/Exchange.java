@@ -5,6 +5,7 @@ import java.io.InputStream;
 import java.net.InetAddress;
 import java.net.SocketTimeoutException;
 import java.nio.channels.ClosedChannelException;
+import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicReference;
@@ -19,7 +20,7 @@ import quorlite.jdbc.http.ResponseHead;
  * One HTTP request to one node, and the body of its response.
  *
  * <p>An exchange has no deadline, because the request may be waiting for the write lock or running a long statement.
- * Instead, the node must pass health checks for as long as the exchange makes no progress.
+ * Instead, the node must pass health checks for as long as the exchange makes no progress. See also {@link Receipts}.
  */
 final class Exchange extends InputStream implements Watchdog.Watched {
     private final Target target;
@@ -34,7 +35,10 @@ final class Exchange extends InputStream implements Watchdog.Watched {
     /** The start of the current read or write, or null if the exchange is not waiting for the node. */
     private volatile Long waitingSinceNs;
 
-    private volatile boolean isUnresponsive;
+    /** Null if the receipt is not timed. */
+    private volatile Duration receiptTimeout;
+    /** Why the watchdog has given up on the node, or null. */
+    private volatile AttemptException timeoutFailure;
 
     // Only the watchdog uses these fields: a health check, and the wait that it belongs to.
     private CompletableFuture<HealthChecks.Health> check;
@@ -52,6 +56,7 @@ final class Exchange extends InputStream implements Watchdog.Watched {
         Address address = target.node().address;
         Optional<HttpConnection> idle = pool.take(address);
         HttpConnection http = idle.orElseGet(() -> new HttpConnection(settings, address));
+        receiptTimeout = target.node().receipts.timeoutFor(message);
         connection.set(http);
         watchdog.add(this);
         if (idle.isEmpty()) {
@@ -102,6 +107,11 @@ final class Exchange extends InputStream implements Watchdog.Watched {
             abort();
             return;
         }
+        if (isReceiptOverdue()) {
+            timeoutFailure = AttemptException.withoutReceipt(target.node());
+            abort();
+            return;
+        }
         Long since = waitingSinceNs;
         if (since == null || System.nanoTime() - since < HealthChecks.INTERVAL.toNanos()) {
             return;
@@ -111,11 +121,11 @@ final class Exchange extends InputStream implements Watchdog.Watched {
             checkedWaitNs = since;
         }
         if (check.isDone()) {
-            isUnresponsive = check.join() == HealthChecks.Health.DOWN;
-            check = null;
-            if (isUnresponsive) {
+            if (check.join() == HealthChecks.Health.DOWN) {
+                timeoutFailure = AttemptException.unresponsive(target.node());
                 abort();
             }
+            check = null;
         }
     }
 
@@ -127,11 +137,19 @@ final class Exchange extends InputStream implements Watchdog.Watched {
     AttemptException classify(IOException error) {
         Node node = target.node();
         if (peer != null) {
-            return isUnresponsive ? AttemptException.unresponsive(node) : AttemptException.connectionLost(node, error);
+            return timeoutFailure != null ? timeoutFailure : AttemptException.connectionLost(node, error);
         }
         return error instanceof SocketTimeoutException
                 ? AttemptException.connectTimeout(node, target.timeout())
                 : AttemptException.notSent(node, AttemptException.describe(error));
+    }
+
+    private boolean isReceiptOverdue() {
+        HttpConnection http = connection.get();
+        // The target's timeout allows for the network's delay, and grows each time that it expires.
+        return http != null
+                && receiptTimeout != null
+                && http.timeWithoutReceipt().compareTo(receiptTimeout.plus(target.timeout())) > 0;
     }
 
     private void abort() {

@@ -37,7 +37,7 @@ final class HealthChecks {
         }
         Background.run(() -> {
             try {
-                Health health = requestReadiness(check);
+                Health health = requestReadiness(check, target.node());
                 result.complete(health);
                 if (health != Health.DOWN) {
                     // Share the result, so that the rate of checks does not depend on the number of requests.
@@ -50,9 +50,10 @@ final class HealthChecks {
         return result;
     }
 
-    private Health requestReadiness(Probe check) {
+    private Health requestReadiness(Probe check, Node node) {
+        Message request = Message.get("/readyz");
         // Any response shows that the node is running, even status 401.
-        return check.send(settings, Message.get("/readyz"))
+        return check.send(settings, node.isTrusted() ? request : request.anonymous())
                 .map(response -> response.status() >= 500 ? Health.NOT_READY : Health.HEALTHY)
                 .orElse(Health.DOWN);
     }

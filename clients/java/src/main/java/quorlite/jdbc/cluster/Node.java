@@ -1,11 +1,16 @@
 package quorlite.jdbc.cluster;
 
+import java.util.concurrent.TimeUnit;
 import quorlite.jdbc.http.Address;
 
-/** One address of the cluster. Only its {@link NodeSet} changes the fields. */
+/** One address of the cluster. */
 final class Node {
+    /** An idle client does not notice that another cluster has taken over an address. */
+    private static final long SILENCE_MAX_NS = TimeUnit.SECONDS.toNanos(5);
+
     final Address address;
     final boolean isListed;
+    final Receipts receipts = new Receipts();
 
     /** Whether the node has proved, since its last failure, that it belongs to the cluster. */
     volatile boolean isVerified;
@@ -13,6 +18,8 @@ final class Node {
     volatile long lastFailure;
     /** The node is excluded from failover until this time. */
     volatile long skippedUntilNs = System.nanoTime();
+
+    private volatile long respondedAtNs = System.nanoTime();
 
     private Node(Address address, boolean isListed) {
         this.address = address;
@@ -30,6 +37,14 @@ final class Node {
     /** Returns whether the node can receive requests without a check of its cluster ID. */
     boolean isTrusted() {
         return isListed || isVerified;
+    }
+
+    void recordResponse() {
+        respondedAtNs = System.nanoTime();
+    }
+
+    boolean hasRespondedRecently() {
+        return System.nanoTime() - respondedAtNs < SILENCE_MAX_NS;
     }
 
     boolean isSkipped() {

@@ -93,14 +93,27 @@ final class NodeSet {
         discovered.skippedUntilNs = System.nanoTime() + SKIP_NS;
     }
 
+    /** Withholds the credentials from a discovered node until {@link #verify} succeeds again. */
+    void revoke(Node node) {
+        node.isVerified = false;
+    }
+
     /** Records the cluster ID that a node has reported, and returns whether it is the ID of the listed nodes. */
     synchronized boolean verify(Node node, String reportedClusterId) {
         node.isVerified = reportedClusterId.equals(clusterId);
         return node.isVerified;
     }
 
+    /** Records the ID that a listed node has reported, if any. It changes if the cluster is replaced. */
+    synchronized void setClusterId(String reported) {
+        if (!reported.isEmpty() && !reported.equals(clusterId)) {
+            clusterId = reported;
+            all().forEach(node -> node.isVerified = false);
+        }
+    }
+
     /** Replaces the discovered nodes. An unreachable voter has no address, and keeps its last known address. */
-    synchronized void setVoters(String newClusterId, Map<String, Optional<Address>> addressesById) {
+    synchronized void setVoters(Map<String, Optional<Address>> addressesById) {
         var updated = new LinkedHashMap<String, Node>();
         addressesById.forEach((id, address) -> {
             Node node = address.map(this::findOrCreate).orElse(votersById.get(id));
@@ -108,7 +121,7 @@ final class NodeSet {
                 updated.put(id, node);
             }
         });
-        clusterId = newClusterId;
+
         votersById = updated;
         if (leader != null && !mayFollow(leader)) {
             stopFollowing(leader);

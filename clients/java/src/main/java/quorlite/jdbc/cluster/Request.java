@@ -2,6 +2,7 @@ package quorlite.jdbc.cluster;
 
 import java.io.IOException;
 import java.io.InputStream;
+import java.util.HashMap;
 import java.util.Map;
 import java.util.UUID;
 import quorlite.jdbc.http.Message;
@@ -27,6 +28,8 @@ public final class Request {
 
     Route route;
     boolean hasMetGatewayError;
+    /** The receipt is timed only once, so that a gateway that delays it cannot interrupt every attempt. */
+    boolean hasMissedReceipt;
 
     private final String path;
     private final byte[] body;
@@ -91,11 +94,14 @@ public final class Request {
             keySince = recentIndex;
         }
         // With Idempotency-Key, the server would continue a write after it is canceled.
-        var headers = Map.of(
+        var headers = new HashMap<>(Map.of(
                 "X-Quorlite-Proxy-Key", key,
                 "X-Quorlite-Key-Since", keySince,
                 "X-Quorlite-Attempt", mark,
-                "X-Quorlite-Attempt-Number", Integer.toString(attempts++));
+                "X-Quorlite-Attempt-Number", Integer.toString(attempts++)));
+        if (!hasMissedReceipt && route.node.receipts.areAccepted()) {
+            headers.put("Expect", "100-continue");
+        }
         return new Message(path, headers, body);
     }
 

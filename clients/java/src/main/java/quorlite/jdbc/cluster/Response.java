@@ -28,6 +28,10 @@ record Response(ResponseHead head, byte[] body) {
         return !header("x-quorlite-next").isEmpty();
     }
 
+    boolean rejectsExpectation() {
+        return status() == 417 && !isFromNode();
+    }
+
     boolean hasResults() {
         return status() == 200 && step() == Step.DONE;
     }

@@ -49,7 +49,7 @@ final class Retrier {
 
     void recordFailure(AttemptException failure) {
         lastFailures.put(failure.node, failure.getMessage());
-        if (failure.isTimeout) {
+        if (failure.isTimeout()) {
             nodeTimeoutsMs.put(failure.node, 2 * nodeTimeout(failure.node).toMillis());
         }
     }

@@ -30,6 +30,8 @@ final class Transport {
         boolean isStreamed = false;
         try {
             var start = new Response(exchange.send(settings, message), new byte[0]);
+            target.node().recordResponse();
+            target.node().receipts.record(message, start);
             if (reader == null || !start.hasResults()) {
                 return new Response(start.head(), exchange.readAllBytes());
             }
@@ -43,6 +45,10 @@ final class Transport {
                 exchange.close();
             }
         }
+    }
+
+    boolean hasIdleConnection(Node node) {
+        return pool.hasConnection(node.address);
     }
 
     void close() {

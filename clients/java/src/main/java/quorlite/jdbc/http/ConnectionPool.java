@@ -32,6 +32,13 @@ public final class ConnectionPool {
         return Optional.empty();
     }
 
+    /** Returns whether {@link #take} would return a connection now. */
+    public boolean hasConnection(Address address) {
+        Optional<HttpConnection> idle = take(address);
+        idle.ifPresent(connection -> release(address, connection));
+        return idle.isPresent();
+    }
+
     /** Keeps a connection for a later request if possible, and otherwise closes it. */
     public void release(Address address, HttpConnection connection) {
         if (!connection.isReusable() || !connectionsTo(address).offerFirst(new Idle(connection, System.nanoTime()))) {

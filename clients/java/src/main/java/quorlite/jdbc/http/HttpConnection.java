@@ -23,6 +23,7 @@ import org.apache.hc.core5.http.ClassicHttpResponse;
 import org.apache.hc.core5.http.ContentType;
 import org.apache.hc.core5.http.Header;
 import org.apache.hc.core5.http.HttpException;
+import org.apache.hc.core5.http.HttpStatus;
 import org.apache.hc.core5.http.Method;
 import org.apache.hc.core5.http.config.Http1Config;
 import org.apache.hc.core5.http.impl.DefaultConnectionReuseStrategy;
@@ -50,10 +51,14 @@ public final class HttpConnection implements AutoCloseable {
 
     private final HttpSettings settings;
     private final Address address;
-    private final DefaultBHttpClientConnection http = new DefaultBHttpClientConnection(HTTP_CONFIG);
+    private final DefaultBHttpClientConnection http = new DefaultBHttpClientConnection(
+            HTTP_CONFIG, null, null, null, null, null, unused -> new StrictResponseParser());
 
     private volatile SocketChannel channel;
     private volatile boolean isClosed;
+    /** The last progress of a request whose receipt the peer has not confirmed yet, and otherwise null. */
+    private volatile Long unconfirmedSinceNs;
+
     private InetAddress peer;
     private InputStream body;
     private boolean isKeptAlive;
@@ -122,13 +127,25 @@ public final class HttpConnection implements AutoCloseable {
         return peer;
     }
 
+    /** Returns how long the request has made no progress, or zero once the peer has responded in any way. */
+    public Duration timeWithoutReceipt() {
+        Long since = unconfirmedSinceNs;
+        return since == null ? Duration.ZERO : Duration.ofNanos(System.nanoTime() - since);
+    }
+
     /** Sends a request, and waits for the start of the response. Read the rest with {@link #readBody}. */
     public ResponseHead send(Message message) throws IOException {
         ClassicHttpRequest request = newRequest(message);
         isBodyComplete = false;
+        unconfirmedSinceNs = System.nanoTime();
         try {
             boolean isSent = tryToWrite(request);
             ClassicHttpResponse response = http.receiveResponseHeader();
+            unconfirmedSinceNs = null;
+            boolean hadReceipt = response.getCode() == HttpStatus.SC_CONTINUE;
+            while (response.getCode() < HttpStatus.SC_OK) {
+                response = http.receiveResponseHeader();
+            }
             http.receiveResponseEntity(response);
             body = response.getEntity() == null
                     ? InputStream.nullInputStream()
@@ -140,7 +157,7 @@ public final class HttpConnection implements AutoCloseable {
             for (Header header : response.getHeaders()) {
                 headers.put(header.getName().toLowerCase(Locale.ROOT), header.getValue());
             }
-            return new ResponseHead(response.getCode(), headers);
+            return new ResponseHead(response.getCode(), headers, hadReceipt);
         } catch (HttpException e) {
             throw new IOException("invalid HTTP message: " + e.getMessage(), e);
         }
@@ -151,7 +168,7 @@ public final class HttpConnection implements AutoCloseable {
         Method method = content == null ? Method.GET : Method.POST;
         var request = new BasicClassicHttpRequest(method.name(), null, null, settings.pathPrefix() + message.path());
         request.addHeader("Host", settings.hostHeader(address));
-        if (settings.authorization() != null) {
+        if (settings.authorization() != null && !message.isAnonymous()) {
             request.addHeader("Authorization", settings.authorization());
         }
         message.headers().forEach(request::addHeader);
@@ -162,6 +179,7 @@ public final class HttpConnection implements AutoCloseable {
                 // The JDK copies each write to a native buffer of the same size, which the thread then keeps.
                 for (int start = 0; start < content.length; start += BUFFER_BYTES) {
                     out.write(content, start, Math.min(BUFFER_BYTES, content.length - start));
+                    unconfirmedSinceNs = System.nanoTime();
                 }
             }));
         }

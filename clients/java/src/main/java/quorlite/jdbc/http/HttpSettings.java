@@ -13,11 +13,6 @@ public record HttpSettings(TlsFiles tls, String pathPrefix, String authorization
         return tls == null ? "http" : "https";
     }
 
-    /** Returns the settings for an address that may not belong to the cluster. */
-    public HttpSettings withoutCredentials() {
-        return new HttpSettings(tls, pathPrefix, null);
-    }
-
     /** Omits a default port, because some gateways compare the header with a host name that has no port. */
     String hostHeader(Address address) {
         String text = address.toString();

@@ -6,6 +6,7 @@ import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicReference;
@@ -19,12 +20,29 @@ public final class Relay implements AutoCloseable {
         void run() throws Exception;
     }
 
+    /** What the relay does with {@code Expect: 100-continue}. */
+    public enum Receipts {
+        FORWARD,
+        OMIT,
+        REJECT
+    }
+
+    private static final String RECEIPT = "HTTP/1.1 100 Continue\r\n\r\n";
+    private static final String REJECTION =
+            "HTTP/1.1 417 Expectation Failed\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
+
+    public volatile Receipts receipts = Receipts.FORWARD;
+    /** Delays each part of a request, of at most 64 KiB. */
+    public volatile Duration uploadDelay = Duration.ZERO;
+
     private record Fault(String pattern, long responseBytes, Action action) {}
 
     private final ServerSocket listener = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
     private final StringBuffer sent = new StringBuffer();
     private final AtomicReference<Fault> fault = new AtomicReference<>();
     private final List<Socket> clients = new CopyOnWriteArrayList<>();
+
+    private final List<Socket> dropped = new CopyOnWriteArrayList<>();
 
     public Relay(TestNode node) throws IOException {
         Wait.inBackground(() -> {
@@ -63,6 +81,11 @@ public final class Relay implements AutoCloseable {
         fault.set(new Fault(pattern, 0, action));
     }
 
+    /** Discards everything that arrives on the open connections, as a NAT does after it has forgotten them. */
+    public void dropConnections() {
+        dropped.addAll(clients);
+    }
+
     public void closeConnections() throws IOException {
         for (Socket client : clients) {
             client.close();
@@ -79,13 +102,21 @@ public final class Relay implements AutoCloseable {
         }
     }
 
-    private Void forwardRequests(Socket client, Socket server, AtomicReference<Fault> activeFault) throws IOException {
+    private Void forwardRequests(Socket client, Socket server, AtomicReference<Fault> activeFault) throws Exception {
         try (client;
                 server) {
             var buffer = new byte[1 << 16];
             for (int count; (count = client.getInputStream().read(buffer)) >= 0; ) {
                 String text = new String(buffer, 0, count, StandardCharsets.ISO_8859_1);
                 sent.append(text);
+                if (dropped.contains(client)) {
+                    continue;
+                }
+                if (receipts == Receipts.REJECT && text.contains("Expect:")) {
+                    client.getOutputStream().write(REJECTION.getBytes(StandardCharsets.US_ASCII));
+                    continue;
+                }
+                Thread.sleep(uploadDelay.toMillis());
                 Fault planned = fault.get();
                 if (planned != null && text.contains(planned.pattern()) && fault.compareAndSet(planned, null)) {
                     activeFault.set(planned);
@@ -102,12 +133,22 @@ public final class Relay implements AutoCloseable {
             var buffer = new byte[1 << 16];
             long forwardedBytes = 0;
             for (int count; (count = server.getInputStream().read(buffer)) >= 0; ) {
+                // A fault applies to the final response, so that the node has run the request.
+                int start = new String(buffer, 0, count, StandardCharsets.ISO_8859_1).startsWith(RECEIPT)
+                        ? RECEIPT.length()
+                        : 0;
+                if (receipts == Receipts.FORWARD) {
+                    client.getOutputStream().write(buffer, 0, start);
+                }
+                int length = count - start;
                 Fault active = activeFault.get();
-                if (active != null && (forwardedBytes += count) > active.responseBytes()) {
+                if (active != null && forwardedBytes + length > active.responseBytes()) {
+                    client.getOutputStream().write(buffer, start, (int) (active.responseBytes() - forwardedBytes));
                     active.action().run();
                     break;
                 }
-                client.getOutputStream().write(buffer, 0, count);
+                forwardedBytes += active == null ? 0 : length;
+                client.getOutputStream().write(buffer, start, length);
             }
         }
         return null;
