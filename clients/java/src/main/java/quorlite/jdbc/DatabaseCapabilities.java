@@ -5,7 +5,7 @@ import java.sql.ResultSet;
 import java.sql.RowIdLifetime;
 
 /** The constant properties of SQLite and of the driver. A limit of 0 means that there is no known limit. */
-abstract class DatabaseCapabilities extends UnsupportedMetaDataMethods {
+abstract class DatabaseCapabilities extends EmptyCatalogMethods {
     @Override
     public boolean supportsTransactionIsolationLevel(int level) {
         return level != Connection.TRANSACTION_NONE;
@@ -292,7 +292,7 @@ abstract class DatabaseCapabilities extends UnsupportedMetaDataMethods {
 
     @Override
     public boolean generatedKeyAlwaysReturned() {
-        return true;
+        return false;
     }
 
     @Override

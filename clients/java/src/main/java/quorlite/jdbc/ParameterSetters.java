@@ -19,19 +19,27 @@ import java.sql.SQLType;
 import java.sql.SQLXML;
 import java.sql.Time;
 import java.sql.Timestamp;
+import java.sql.Types;
 import java.util.Calendar;
+import java.util.Set;
 import quorlite.jdbc.errors.SqlState;
 import quorlite.jdbc.values.Arguments;
+import quorlite.jdbc.values.DecimalFormat;
 import quorlite.jdbc.values.LegacyTimes;
 import quorlite.jdbc.values.TimeFormat;
 
-/** The setters of a prepared statement. The class of a value decides how it is stored, so target types are ignored. */
+/** The setters of a prepared statement. The class of a value decides how it is stored. */
 abstract class ParameterSetters extends QuorliteStatement implements PreparedStatement {
+    private static final Set<Integer> TEXT_TYPES =
+            Set.of(Types.CHAR, Types.VARCHAR, Types.LONGVARCHAR, Types.NCHAR, Types.NVARCHAR, Types.LONGNVARCHAR);
+
     private final TimeFormat timeFormat;
+    private final DecimalFormat decimalFormat;
 
     ParameterSetters(Connection connection, SessionHandle handle) {
         super(connection, handle);
         timeFormat = handle.connector.settings().timeFormat();
+        decimalFormat = handle.connector.settings().decimalFormat();
     }
 
     /** Sets a parameter to a stored value. */
@@ -119,12 +127,13 @@ abstract class ParameterSetters extends QuorliteStatement implements PreparedSta
 
     @Override
     public void setObject(int number, Object value, int targetSqlType) throws SQLException {
-        setObject(number, value);
+        DecimalFormat format = TEXT_TYPES.contains(targetSqlType) ? DecimalFormat.TEXT : decimalFormat;
+        setStored(number, Arguments.toStored(value, timeFormat, format));
     }
 
     @Override
     public void setObject(int number, Object value) throws SQLException {
-        setStored(number, Arguments.toStored(value, timeFormat));
+        setStored(number, Arguments.toStored(value, timeFormat, decimalFormat));
     }
 
     @Override
@@ -194,7 +203,7 @@ abstract class ParameterSetters extends QuorliteStatement implements PreparedSta
 
     @Override
     public void setObject(int number, Object value, int targetSqlType, int scaleOrLength) throws SQLException {
-        setObject(number, value);
+        setObject(number, value, targetSqlType);
     }
 
     @Override
@@ -250,12 +259,12 @@ abstract class ParameterSetters extends QuorliteStatement implements PreparedSta
 
     @Override
     public void setObject(int number, Object value, SQLType targetSqlType) throws SQLException {
-        setObject(number, value);
+        setObject(number, value, targetSqlType.getVendorTypeNumber());
     }
 
     @Override
     public void setObject(int number, Object value, SQLType targetSqlType, int scaleOrLength) throws SQLException {
-        setObject(number, value);
+        setObject(number, value, targetSqlType);
     }
 
     @Deprecated

@@ -4,11 +4,8 @@ import java.sql.Connection;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.time.Duration;
-import java.util.List;
 import quorlite.jdbc.catalog.KeyCatalog;
 import quorlite.jdbc.catalog.TableCatalog;
-import quorlite.jdbc.hrana.Column;
-import quorlite.jdbc.session.RowSource;
 
 /** Describes the database and its schema. No method begins a transaction. SQLite has no catalogs and no schemas. */
 final class QuorliteDatabaseMetaData extends DatabaseCapabilities {
@@ -88,12 +85,12 @@ final class QuorliteDatabaseMetaData extends DatabaseCapabilities {
 
     @Override
     public ResultSet getCatalogs() {
-        return toResultSet(RowSource.of(Column.named("TABLE_CAT"), List.of()));
+        return noRows("TABLE_CAT");
     }
 
     @Override
     public ResultSet getSchemas() {
-        return toResultSet(RowSource.of(Column.named("TABLE_SCHEM", "TABLE_CATALOG"), List.of()));
+        return noRows("TABLE_SCHEM TABLE_CATALOG");
     }
 
     @Override
@@ -154,9 +151,5 @@ final class QuorliteDatabaseMetaData extends DatabaseCapabilities {
             String childTable)
             throws SQLException {
         return toResultSet(keys.listForeignKeys(parentTable, childTable));
-    }
-
-    private static ResultSet toResultSet(RowSource rows) {
-        return new QuorliteResultSet(null, rows, 0, () -> {});
     }
 }

@@ -35,7 +35,7 @@ public final class QuorliteDriver implements Driver {
     /** Creates a driver. All instances are equivalent. */
     public QuorliteDriver() {}
 
-    /** Opens a connection. It contacts the cluster only if no other connection with the same settings is open. */
+    /** Opens a connection, which adopts the cluster's current setting for foreign keys unless it has its own. */
     @Override
     public Connection connect(String url, Properties properties) throws SQLException {
         if (!acceptsURL(url)) {

@@ -74,12 +74,12 @@ final class QuorlitePreparedStatement extends ParameterSetters {
     }
 
     @Override
-    public ParameterMetaData getParameterMetaData() throws SQLException {
-        throw SqlState.unsupported("PreparedStatement.getParameterMetaData");
+    public ParameterMetaData getParameterMetaData() {
+        return new QuorliteParameterMetaData(arguments.length);
     }
 
     @Override
-    List<BoundStatement> parse(String sql, String... keyColumns) throws SQLException {
+    List<BoundStatement> parse(String sql, String returning) throws SQLException {
         throw SqlState.MISUSE.exception("a PreparedStatement cannot run other SQL; use a Statement");
     }
 

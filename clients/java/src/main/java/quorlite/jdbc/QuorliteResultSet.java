@@ -28,6 +28,7 @@ import quorlite.jdbc.values.TypedValues;
 final class QuorliteResultSet extends LabelGetters {
     private final Statement statement;
     private final RowSource source;
+    private final ResultSetMetaData metadata;
     private final long maxRows;
     private final Runnable onClose;
 
@@ -50,6 +51,7 @@ final class QuorliteResultSet extends LabelGetters {
     QuorliteResultSet(Statement statement, RowSource source, long maxRows, Runnable onClose) {
         this.statement = statement;
         this.source = source;
+        this.metadata = new QuorliteResultSetMetaData(source);
         this.maxRows = maxRows == 0 ? Long.MAX_VALUE : maxRows;
         this.onClose = onClose;
     }
@@ -71,10 +73,12 @@ final class QuorliteResultSet extends LabelGetters {
 
     private Object getStored(int number) throws SQLException {
         checkOpen();
-        if (row == null) {
+        // As with xerial's sqlite-jdbc, a getter before the first next() reads the first row.
+        Object[] current = rowNumber == 0 ? peek() : row;
+        if (current == null) {
             throw SqlState.INVALID_CURSOR_STATE.exception("the result set is not on a row; check the result of next()");
         }
-        Object stored = row[toIndex(number, row.length, "column")];
+        Object stored = current[toIndex(number, current.length, "column")];
         wasNull = stored == null;
         return stored;
     }
@@ -102,7 +106,7 @@ final class QuorliteResultSet extends LabelGetters {
     @Override
     public ResultSetMetaData getMetaData() throws SQLException {
         checkOpen();
-        return new QuorliteResultSetMetaData(source.columns(), row == null ? peek() : row);
+        return metadata;
     }
 
     @Override

@@ -1,22 +1,23 @@
 package quorlite.jdbc;
 
-import java.sql.JDBCType;
 import java.sql.ResultSetMetaData;
 import java.sql.SQLException;
 import java.util.List;
 import quorlite.jdbc.hrana.Column;
+import quorlite.jdbc.session.RowSource;
 import quorlite.jdbc.values.DeclaredType;
-import quorlite.jdbc.values.StoredValues;
+import quorlite.jdbc.values.ResultType;
 
-/** Describes the columns of a result. An expression has no declared type, so a sample row decides its type. */
+/** Describes the columns of a result. */
 final class QuorliteResultSetMetaData extends JdbcObject implements ResultSetMetaData {
     private final List<Column> columns;
-    private final Object[] sample;
+    private final RowSource source;
+    /** Null until it is needed, because most callers read only the labels. */
+    private List<ResultType> types;
 
-    /** @param sample null if the result has no further rows */
-    QuorliteResultSetMetaData(List<Column> columns, Object[] sample) {
-        this.columns = columns;
-        this.sample = sample == null ? new Object[columns.size()] : sample;
+    QuorliteResultSetMetaData(RowSource source) {
+        this.columns = source.columns();
+        this.source = source;
     }
 
     @Override
@@ -36,23 +37,17 @@ final class QuorliteResultSetMetaData extends JdbcObject implements ResultSetMet
 
     @Override
     public int getColumnType(int column) throws SQLException {
-        return declaredType(column).toResultType(sample[toIndex(column)]).getVendorTypeNumber();
+        return resultType(column).jdbcType().getVendorTypeNumber();
     }
 
     @Override
     public String getColumnTypeName(int column) throws SQLException {
-        String declared = declaredType(column).name();
-        if (!declared.isEmpty()) {
-            return declared;
-        }
-        Object value = sample[toIndex(column)];
-        return value == null ? "NUMERIC" : StoredValues.storageClass(value);
+        return resultType(column).name();
     }
 
     @Override
     public String getColumnClassName(int column) throws SQLException {
-        Object value = StoredValues.toObject(sample[toIndex(column)]);
-        return (value == null ? Object.class : value.getClass()).getName();
+        return resultType(column).objectClass().getName();
     }
 
     @Override
@@ -67,7 +62,7 @@ final class QuorliteResultSetMetaData extends JdbcObject implements ResultSetMet
 
     @Override
     public boolean isSigned(int column) throws SQLException {
-        return declaredType(column).toCatalogType() != JDBCType.VARCHAR || sample[toIndex(column)] instanceof Number;
+        return resultType(column).isNumeric();
     }
 
     /** Returns "", because the protocol does not report the origin of a column. */
@@ -129,6 +124,29 @@ final class QuorliteResultSetMetaData extends JdbcObject implements ResultSetMet
     @Override
     public boolean isDefinitelyWritable(int column) {
         return false;
+    }
+
+    private ResultType resultType(int column) throws SQLException {
+        if (types == null) {
+            types = inspectRows();
+        }
+        return types.get(toIndex(column));
+    }
+
+    private List<ResultType> inspectRows() throws SQLException {
+        List<ResultType> found = columns.stream()
+                .map(column -> new ResultType(column.declaredType()))
+                .toList();
+        RowSource buffered = source.rereadBuffer();
+        for (Object[] row = buffered.next(); row != null; row = buffered.next()) {
+            for (int i = 0; i < row.length; i++) {
+                found.get(i).include(row[i]);
+            }
+        }
+        if (source.exceedsBuffer()) {
+            found.forEach(ResultType::includeUnseenRows);
+        }
+        return found;
     }
 
     private DeclaredType declaredType(int column) throws SQLException {

@@ -3,11 +3,9 @@ package quorlite.jdbc;
 import java.sql.Array;
 import java.sql.CallableStatement;
 import java.sql.Connection;
-import java.sql.PreparedStatement;
 import java.sql.SQLException;
 import java.sql.SQLXML;
 import java.sql.Struct;
-import java.util.Map;
 import quorlite.jdbc.errors.SqlState;
 
 /** The methods of a connection that the driver does not implement, such as those for stored procedures. */
@@ -23,19 +21,9 @@ abstract class UnsupportedConnectionMethods extends JdbcObject implements Connec
     }
 
     @Override
-    public void setTypeMap(Map<String, Class<?>> map) throws SQLException {
-        throw SqlState.unsupported("Connection.setTypeMap");
-    }
-
-    @Override
     public CallableStatement prepareCall(
             String sql, int resultSetType, int resultSetConcurrency, int resultSetHoldability) throws SQLException {
         throw SqlState.unsupported("Connection.prepareCall");
-    }
-
-    @Override
-    public PreparedStatement prepareStatement(String sql, int[] columnIndexes) throws SQLException {
-        throw SqlState.unsupported("Connection.prepareStatement");
     }
 
     @Override

@@ -46,8 +46,8 @@ abstract class UnsupportedResultSetMethods extends JdbcObject implements ResultS
     }
 
     @Override
-    public String getCursorName() throws SQLException {
-        throw SqlState.unsupported("ResultSet.getCursorName");
+    public String getCursorName() {
+        return null;
     }
 
     @Override
@@ -86,18 +86,18 @@ abstract class UnsupportedResultSetMethods extends JdbcObject implements ResultS
     }
 
     @Override
-    public boolean rowUpdated() throws SQLException {
-        throw SqlState.unsupported("ResultSet.rowUpdated");
+    public boolean rowUpdated() {
+        return false;
     }
 
     @Override
-    public boolean rowInserted() throws SQLException {
-        throw SqlState.unsupported("ResultSet.rowInserted");
+    public boolean rowInserted() {
+        return false;
     }
 
     @Override
-    public boolean rowDeleted() throws SQLException {
-        throw SqlState.unsupported("ResultSet.rowDeleted");
+    public boolean rowDeleted() {
+        return false;
     }
 
     @Override

@@ -17,6 +17,8 @@ import java.sql.SQLException;
 import java.sql.Statement;
 import java.sql.Time;
 import java.sql.Timestamp;
+import java.time.LocalTime;
+import java.time.ZonedDateTime;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
@@ -104,7 +106,7 @@ class DifferentialTest {
                 unexplained.add("%s: %s instead of %s".formatted(key, ours.get(key), xerial.get(key)));
             }
         }
-        for (String line : Files.readAllLines(Path.of("differences.txt"))) {
+        for (String line : Files.readAllLines(Path.of("src/test/differences.txt"))) {
             if (!line.isBlank() && !line.startsWith("#") && !unexplained.removeIf(each -> each.matches(line))) {
                 unexplained.add("no longer a difference: " + line);
             }
@@ -128,6 +130,7 @@ class DifferentialTest {
             }
             observeBatch();
             observeValues();
+            observeJavaTime();
             observeCatalog();
             return observations;
         }
@@ -218,6 +221,19 @@ class DifferentialTest {
                             "time " + time,
                             () -> List.of(row.getObject(1), row.getTimestamp(1), row.getDate(1), row.getTime(1)));
                 }
+            }
+        }
+
+        private void observeJavaTime() {
+            var time = ZonedDateTime.parse("2024-07-01T13:14:15.5+02:00[Europe/Berlin]");
+            for (Object value : List.of(
+                    time,
+                    time.toInstant(),
+                    time.toOffsetDateTime(),
+                    time.toLocalDateTime(),
+                    time.toLocalDate(),
+                    LocalTime.NOON)) {
+                observe("time " + value, () -> Sql.column(connection, "SELECT ?", value));
             }
         }
 

@@ -40,6 +40,13 @@ class FailoverTest {
                     return leader.sqlRequests() > before;
                 });
                 assertTrue(reaches(local, listed));
+                long before = leader.sqlRequests();
+                local.setReadOnly(true);
+                local.setAutoCommit(false);
+                local.getMetaData().getTables(null, null, null, null);
+                assertTrue(reaches(local, listed));
+                local.setAutoCommit(true);
+                assertEquals(before, leader.sqlRequests());
 
                 listed.kill();
                 assertEquals(List.of(1), Sql.column(local, "SELECT 1"));
@@ -78,8 +85,7 @@ class FailoverTest {
         String voter = "{\"id\": \"%1$d\", \"voter\": true, \"api_addr\": \"http://127.0.0.1:%1$d\"}";
         String voters = voter.formatted(follower.getAddress().getPort()) + ","
                 + voter.formatted(program.getAddress().getPort());
-        Map<String, String> bodies =
-                Map.of("/version", "Quorlite 0", "/status", "\"id\"", "/nodes", "{\"nodes\": [" + voters + "]}");
+        Map<String, String> bodies = Map.of("/version", "Quorlite 0", "/nodes", "{\"nodes\": [" + voters + "]}");
         follower.createContext("/", exchange -> {
             exchange.getResponseHeaders().add("X-Quorlite-Next", "done");
             exchange.sendResponseHeaders(200, 0);

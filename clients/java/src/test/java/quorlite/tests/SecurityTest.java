@@ -60,6 +60,19 @@ class SecurityTest {
         }
     }
 
+    @Test
+    void acceptsAUserWhoIsRestrictedToTables() throws Exception {
+        Path users = Files.writeString(directory.resolve("restricted.json"), """
+                [{"username": "ada", "password": "a", "perms": ["all"]},
+                 {"username": "app", "password": "b", "perms": ["query"], "tables": ["t"]}]""");
+        try (TestNode node = TestNode.start("-auth=" + users);
+                Connection owner = Sql.connect(node.url().replace("//", "//ada:a@"));
+                Connection restricted = Sql.connect(node.url().replace("//", "//app:b@"))) {
+            Sql.update(owner, "CREATE TABLE t AS SELECT 1 AS v");
+            assertEquals(List.of(1), Sql.column(restricted, "SELECT v FROM t"));
+        }
+    }
+
     private static TestNode startSecureNode(Path users) throws Exception {
         issueCertificate("127.0.0.1");
         return TestNode.start(

@@ -5,6 +5,8 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import com.zaxxer.hikari.HikariDataSource;
+import java.sql.Connection;
 import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.sql.SQLException;
@@ -13,6 +15,7 @@ import java.sql.Statement;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
+import quorlite.jdbc.QuorliteDriver;
 import quorlite.tests.support.NodeFixture;
 import quorlite.tests.support.Sql;
 
@@ -69,7 +72,6 @@ class StatementTest extends NodeFixture {
                 () -> connection.prepareCall("{call p()}"),
                 () -> connection.createStatement(ResultSet.TYPE_SCROLL_INSENSITIVE, ResultSet.CONCUR_READ_ONLY),
                 () -> connection.prepareStatement("SELECT 1", ResultSet.TYPE_FORWARD_ONLY, ResultSet.CONCUR_UPDATABLE),
-                () -> connection.getMetaData().getProcedures(null, null, null),
                 rows::previous,
                 () -> rows.updateInt(1, 2))) {
             assertThrows(SQLFeatureNotSupportedException.class, call);
@@ -97,10 +99,11 @@ class StatementTest extends NodeFixture {
         statement.executeQuery("SELECT 1");
         ResultSet rows = statement.executeQuery(Sql.generate(5, "n"));
         assertTrue(rows.isBeforeFirst());
-        Sql.assertFails("24000", () -> rows.getInt(1));
+        assertEquals(1, rows.getInt(1));
         assertTrue(rows.next() && rows.isFirst() && !rows.isLast());
         assertTrue(rows.next() && rows.isLast() && rows.getInt("N") == 2);
         assertTrue(!rows.next() && rows.isAfterLast() && !rows.next());
+        Sql.assertFails("24000", () -> rows.getInt(1));
         assertFalse(statement.isClosed());
         rows.close();
         assertTrue(statement.isClosed());
@@ -113,5 +116,22 @@ class StatementTest extends NodeFixture {
         assertTrue(rows.isClosed());
         assertFalse(connection.isValid(0));
         Sql.assertFails("08003", connection::createStatement);
+    }
+
+    @Test
+    void keepsAPooledConnectionAfterAnUnsupportedCall() throws SQLException {
+        try (var pool = new HikariDataSource()) {
+            pool.setJdbcUrl(node.url());
+            pool.setDriverClassName(QuorliteDriver.class.getName());
+            try (Connection pooled = pool.getConnection()) {
+                assertThrows(SQLFeatureNotSupportedException.class, pooled::createSQLXML);
+                assertEquals(
+                        2,
+                        pooled.prepareStatement("SELECT ?, ?")
+                                .getParameterMetaData()
+                                .getParameterCount());
+                assertFalse(pooled.getMetaData().getProcedures(null, null, null).next());
+            }
+        }
     }
 }

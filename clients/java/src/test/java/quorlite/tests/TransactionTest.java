@@ -11,10 +11,12 @@ import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.SQLTransactionRollbackException;
 import java.sql.Savepoint;
+import java.sql.Statement;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 import quorlite.jdbc.QuorliteDriver;
 import quorlite.tests.support.NodeFixture;
 import quorlite.tests.support.Sql;
@@ -115,6 +117,23 @@ class TransactionTest extends NodeFixture {
         relay.loseResponse("SELECT 7", () -> {});
         Sql.assertFails("40001", () -> Sql.column(connection, "SELECT 7"));
         Sql.assertFails("40001", () -> Sql.column(connection, "SELECT 8"));
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"DROP TABLE t", "PRAGMA user_version = 1", "BEGIN; DELETE FROM t; COMMIT"})
+    void readOnlyAppliesInAutocommitMode(String write) throws SQLException {
+        connection.setReadOnly(true);
+        Sql.column(connection, "SELECT 1");
+        assertEquals(1, takeRequestCount());
+        Sql.assertFails("25006", () -> Sql.update(connection, write));
+        Statement batch = connection.createStatement();
+        batch.addBatch("DELETE FROM t");
+        Sql.assertFails("25006", batch::executeBatch);
+        connection.setReadOnly(false);
+        connection.setAutoCommit(false);
+        Sql.update(connection, INSERT, 1);
+        connection.commit();
+        assertCommitted(1);
     }
 
     @Test

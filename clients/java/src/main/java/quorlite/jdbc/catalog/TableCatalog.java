@@ -62,10 +62,10 @@ public final class TableCatalog {
             rows.addRow()
                     .set("TABLE_NAME", column[0])
                     .set("COLUMN_NAME", column[1])
-                    .set("DATA_TYPE", type.toCatalogType().getVendorTypeNumber().longValue())
+                    .set("DATA_TYPE", type.toJdbcType().getVendorTypeNumber().longValue())
                     .set("TYPE_NAME", type.name())
                     .set("COLUMN_SIZE", type.precision() == 0 ? UNLIMITED_SIZE : type.precision())
-                    .set("DECIMAL_DIGITS", type.scale())
+                    .set("DECIMAL_DIGITS", hasUnlimitedScale(type) ? null : Long.valueOf(type.scale()))
                     .set("NUM_PREC_RADIX", 10)
                     .set("NULLABLE", isNullable ? DatabaseMetaData.columnNullable : DatabaseMetaData.columnNoNulls)
                     .set("COLUMN_DEF", column[4])
@@ -93,16 +93,34 @@ public final class TableCatalog {
                 TYPE_NAME DATA_TYPE PRECISION LITERAL_PREFIX LITERAL_SUFFIX CREATE_PARAMS NULLABLE CASE_SENSITIVE
                 SEARCHABLE UNSIGNED_ATTRIBUTE FIXED_PREC_SCALE AUTO_INCREMENT LOCAL_TYPE_NAME MINIMUM_SCALE
                 MAXIMUM_SCALE SQL_DATA_TYPE SQL_DATETIME_SUB NUM_PREC_RADIX""");
-        for (JDBCType type : List.of(JDBCType.INTEGER, JDBCType.REAL, JDBCType.VARCHAR, JDBCType.BLOB)) {
+        for (JDBCType type : List.of(JDBCType.BIGINT, JDBCType.DOUBLE, JDBCType.VARCHAR, JDBCType.BLOB)) {
             rows.addRow()
-                    .set("TYPE_NAME", type == JDBCType.VARCHAR ? "TEXT" : type.name())
+                    .set("TYPE_NAME", toStorageClass(type))
                     .set("DATA_TYPE", type.getVendorTypeNumber().longValue())
                     .set("NULLABLE", DatabaseMetaData.typeNullable)
                     .set("CASE_SENSITIVE", type == JDBCType.VARCHAR ? 1 : 0)
                     .set("SEARCHABLE", DatabaseMetaData.typeSearchable)
-                    .set("AUTO_INCREMENT", type == JDBCType.INTEGER ? 1 : 0)
+                    .set("AUTO_INCREMENT", type == JDBCType.BIGINT ? 1 : 0)
                     .set("NUM_PREC_RADIX", 10);
         }
         return rows.build();
+    }
+
+    /** A scale of 0 would make a tool read these columns as integers. */
+    private static boolean hasUnlimitedScale(DeclaredType type) {
+        return switch (type.toJdbcType()) {
+            case DOUBLE -> true;
+            case DECIMAL, NUMERIC -> type.precision() == 0;
+            default -> false;
+        };
+    }
+
+    private static String toStorageClass(JDBCType type) {
+        return switch (type) {
+            case BIGINT -> "INTEGER";
+            case DOUBLE -> "REAL";
+            case VARCHAR -> "TEXT";
+            default -> "BLOB";
+        };
     }
 }

@@ -30,8 +30,7 @@ public enum SqlState {
     OUTCOME_UNKNOWN("08007", SQLNonTransientConnectionException::new),
     /** The write or the commit has timed out, and may have been applied. */
     OUTCOME_UNKNOWN_AFTER_TIMEOUT("08007", SQLTimeoutException::new),
-    /** The driver does not implement a part of JDBC. */
-    NOT_SUPPORTED("0A000", SQLFeatureNotSupportedException::new),
+
     /** A value, a statement or a result exceeds a size limit. */
     TOO_LARGE("22001", SQLDataException::new),
     /** A number does not fit in the requested type. */
@@ -54,7 +53,7 @@ public enum SqlState {
     INVALID_CURSOR_STATE("24000", SQLNonTransientException::new),
     /** The call is not allowed in the current state of the transaction. */
     INVALID_TRANSACTION_STATE("25000", SQLNonTransientException::new),
-    /** A write in a read-only transaction. */
+    /** A write on a read-only connection. */
     READ_ONLY("25006", SQLNonTransientException::new),
     /** The credentials are invalid, or a permission is missing. */
     UNAUTHORIZED("28000", SQLInvalidAuthorizationSpecException::new),
@@ -72,6 +71,8 @@ public enum SqlState {
     CANCELED("HY008", SQLException::new),
     /** The application has called a method incorrectly. */
     MISUSE("HY010", SQLNonTransientException::new),
+    /** The driver does not implement a part of JDBC. HikariCP would discard the connection after the usual 0A000. */
+    NOT_SUPPORTED("HYC00", SQLFeatureNotSupportedException::new),
     /** The statement has exceeded its timeout, and has committed nothing. */
     TIMEOUT("HYT00", SQLTimeoutException::new),
     /** A write was executed, but its result is not available. The standard leaves this class to implementations. */

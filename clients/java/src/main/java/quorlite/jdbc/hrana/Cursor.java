@@ -7,9 +7,8 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
-import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.List;
-import java.util.Queue;
 import quorlite.jdbc.json.Json;
 
 /**
@@ -28,7 +27,8 @@ import quorlite.jdbc.json.Json;
 public final class Cursor {
     private final InputStream body;
     private final JsonParser parser;
-    private final Queue<Object[]> buffered = new ArrayDeque<>();
+    private final List<Object[]> buffered = new ArrayList<>();
+    private int nextBufferedIndex;
 
     private String baton;
     private List<Column> columns = List.of();
@@ -78,6 +78,11 @@ public final class Cursor {
         return unfinishedStatements > 1;
     }
 
+    /** Returns the rows that {@link #open} has read. */
+    public List<Object[]> bufferedRows() {
+        return buffered;
+    }
+
     /** Adds the columns and the buffered rows to a hash. */
     public void addTo(MessageDigest digest) {
         digest.update(columns.toString().getBytes(StandardCharsets.UTF_8));
@@ -91,7 +96,7 @@ public final class Cursor {
      * @throws IOException if the response is truncated
      */
     public Object[] next() throws IOException {
-        return buffered.isEmpty() ? readRow() : buffered.remove();
+        return nextBufferedIndex < buffered.size() ? buffered.get(nextBufferedIndex++) : readRow();
     }
 
     /** Ends the request. The server stops a query that is still running. Any thread can call this method. */

@@ -7,7 +7,21 @@ import quorlite.jdbc.hrana.Column;
 import quorlite.jdbc.hrana.StepResult;
 
 /** The rows of a result that has arrived completely. */
-record BufferedRows(List<Column> columns, StepResult.Reader reader) implements RowSource {
+record BufferedRows(StepResult result, StepResult.Reader reader) implements RowSource {
+    BufferedRows(StepResult result) {
+        this(result, result.openReader());
+    }
+
+    @Override
+    public List<Column> columns() {
+        return result.columns();
+    }
+
+    @Override
+    public RowSource rereadBuffer() {
+        return new BufferedRows(result);
+    }
+
     @Override
     public Object[] next() throws SQLException {
         try {

@@ -4,6 +4,7 @@ import java.util.ArrayList;
 import java.util.List;
 import quorlite.jdbc.hrana.Requests;
 import quorlite.jdbc.hrana.StepResult;
+import quorlite.jdbc.sqltext.SqlStatement;
 import quorlite.jdbc.sqltext.StatementKind;
 import quorlite.jdbc.sqltext.TransactionMode;
 
@@ -27,6 +28,12 @@ record Call(List<BoundStatement> statements, StatementKind kind, TransactionMode
 
     static Call of(BoundStatement statement) {
         return new Call(List.of(statement), statement.kind(), null, Form.BUFFERED);
+    }
+
+    /** Sets a PRAGMA that is safe to repeat. Like a query, it never has an unknown outcome. */
+    static Call setting(String assignment) {
+        var pragma = new SqlStatement("PRAGMA " + assignment, StatementKind.QUERY, 0, false, null);
+        return of(new BoundStatement(pragma, Requests.statement(pragma.sql())));
     }
 
     static Call streamed(BoundStatement query) {

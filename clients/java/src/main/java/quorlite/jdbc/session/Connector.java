@@ -1,20 +1,21 @@
 package quorlite.jdbc.session;
 
+import java.io.IOException;
 import java.sql.SQLException;
+import java.util.ArrayList;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import quorlite.jdbc.cluster.Cancellation;
 import quorlite.jdbc.cluster.ClusterClient;
 import quorlite.jdbc.cluster.RequestException;
+import quorlite.jdbc.cluster.Route;
 import quorlite.jdbc.errors.SqlState;
 import quorlite.jdbc.settings.Settings;
-import quorlite.jdbc.sqltext.StatementKind;
 
 /**
  * What the open connections with equal settings share: the list of nodes and the HTTP connections. It is thread-safe.
  *
- * <p>A connection is only a session state, which any node can continue. It therefore remains usable after a failover,
- * and only the first connection of a pool contacts the cluster.
+ * <p>A connection is only a session state, which any node can continue. It therefore remains usable after a failover.
  */
 public final class Connector {
     private static final Map<Settings, Connector> IN_USE = new ConcurrentHashMap<>();
@@ -23,8 +24,8 @@ public final class Connector {
     private final ClusterClient client;
     /** Is changed only while {@link #IN_USE} computes the entry for this connector. */
     private int users;
-    /** The state of a new session with the settings of the URL, or null before the first connection. */
-    private volatile String initialBaton;
+
+    private volatile boolean isInitialized;
 
     private volatile String sqliteVersion;
 
@@ -56,10 +57,22 @@ public final class Connector {
 
     /** Returns a new session in autocommit mode. */
     public Session openSession(Cancellation cancellation) throws SQLException {
-        if (initialBaton == null) {
-            initialBaton = connect(cancellation);
+        if (!isInitialized) {
+            initialize(cancellation);
         }
-        return new Session(settings, newStream());
+        Boolean requested = settings.enforcesForeignKeys();
+        boolean enforcesForeignKeys = requested == null ? requestForeignKeys(cancellation) : requested;
+        var pragmas = new ArrayList<String>();
+        pragmas.add("foreign_keys=" + (enforcesForeignKeys ? "ON" : "OFF"));
+        if (settings.lockTimeout() != null) {
+            pragmas.add("busy_timeout=" + Math.min(settings.lockTimeout().toMillis(), Integer.MAX_VALUE));
+        }
+        pragmas.addAll(settings.pragmas());
+        HranaStream stream = newStream();
+        for (String assignment : pragmas) {
+            stream.send(Call.setting(assignment), 0, cancellation).throwIfFailed();
+        }
+        return new Session(settings, stream);
     }
 
     /** Returns the server's version of SQLite, e.g. 3.53.0. Only the first call sends a request. */
@@ -77,29 +90,31 @@ public final class Connector {
     }
 
     private HranaStream newStream() {
-        return new HranaStream(client, settings, initialBaton);
+        return new HranaStream(client, settings, null);
     }
 
-    /** Finds a node, and returns the baton of a new session. That also checks the credentials. */
-    private String connect(Cancellation cancellation) throws SQLException {
+    private void initialize(Cancellation cancellation) throws SQLException {
         try {
             client.initialize(settings.retryTimeout(), cancellation);
         } catch (RequestException e) {
             throw Failure.of(SqlState.CANNOT_CONNECT, "CANTOPEN", "could not connect: " + e.getMessage())
                     .toException();
         }
-        HranaStream stream = newStream();
-        runPragma(stream, "PRAGMA foreign_keys=" + (settings.enforcesForeignKeys() ? "ON" : "OFF"), cancellation);
-        if (settings.lockTimeout() != null) {
-            long timeoutMs = Math.min(settings.lockTimeout().toMillis(), Integer.MAX_VALUE);
-            runPragma(stream, "PRAGMA busy_timeout=" + timeoutMs, cancellation);
-        }
-        return stream.baton();
+        isInitialized = true;
     }
 
-    private static void runPragma(HranaStream stream, String sql, Cancellation cancellation) throws SQLException {
-        // Like a query, these PRAGMAs cannot commit, so their outcome is never unknown.
-        stream.send(Call.of(BoundStatement.of(sql)).withKind(StatementKind.QUERY), 0, cancellation)
-                .throwIfFailed();
+    private boolean requestForeignKeys(Cancellation cancellation) throws SQLException {
+        // The level strong would append to the log for each new connection.
+        String level = settings.consistency().equals("strong") ? "linearizable" : settings.consistency();
+        Route route = settings.readsLocally() ? Route.LOCAL_READ : Route.LEADER;
+        try {
+            return ForeignKeySetting.decode(
+                    client.send(ForeignKeySetting.newRequest(level, route), settings.retryTimeout(), cancellation));
+        } catch (RequestException e) {
+            throw Failure.fromRequest(e, cancellation).toException();
+        } catch (IOException e) {
+            throw SqlState.GENERAL.exception("could not read the cluster's foreign_keys setting: " + e.getMessage()
+                    + "; set foreign_keys in the URL");
+        }
     }
 }

@@ -122,22 +122,31 @@ final class HranaStream {
     }
 
     private Request newPipelineRequest(Call call) {
+        String path = addConsistency(Requests.PIPELINE_PATH);
         return mayCommit(call)
-                ? Request.committing(Requests.PIPELINE_PATH, call.encode(baton), route)
-                : Request.nonCommitting(Requests.PIPELINE_PATH, call.encode(baton), route);
+                ? Request.committing(path, call.encode(baton), selectRoute(call))
+                : Request.nonCommitting(path, call.encode(baton), selectRoute(call));
     }
 
     private Request newCursorRequest(Call call, StreamedRows rows) {
         Request.BodyReader reader = body -> rows.fillBuffer(body, call.stepCount());
-        if (!isOutsideTransaction(call)) {
-            return Request.streaming(Requests.CURSOR_PATH, call.encode(baton), route, reader);
+        return Request.streaming(addConsistency(Requests.CURSOR_PATH), call.encode(baton), selectRoute(call), reader);
+    }
+
+    /** Every request names its level, because the node's default may be weaker. Write transactions ignore it. */
+    private String addConsistency(String path) {
+        String withLevel = path + "&level=" + settings.consistency();
+        if (settings.freshness() == null) {
+            return withLevel;
         }
-        String path = Requests.CURSOR_PATH + "&level=" + settings.consistency();
-        if (settings.freshness() != null) {
-            // To the server, 0 means that there is no limit.
-            path += "&freshness=" + Math.max(settings.freshness().toMillis(), 1) + "ms";
-        }
-        return Request.streaming(path, call.encode(baton), settings.readsLocally() ? Route.LOCAL_READ : route, reader);
+        // To the server, 0 means that there is no limit.
+        return withLevel + "&freshness=" + Math.max(settings.freshness().toMillis(), 1) + "ms&freshness_strict";
+    }
+
+    private Route selectRoute(Call call) {
+        boolean isRead =
+                call.beginMode() == null ? !call.kind().isWrite() : call.beginMode() == TransactionMode.READONLY;
+        return state == State.IDLE && isRead && settings.readsLocally() ? Route.LOCAL_READ : route;
     }
 
     private Outcome handlePipeline(Call call, Request request, PipelineResponse response) {

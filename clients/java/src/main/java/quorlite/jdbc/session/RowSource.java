@@ -14,6 +14,14 @@ public interface RowSource extends AutoCloseable {
     /** Returns the next row. Returns null only if the result is complete. */
     Object[] next() throws SQLException;
 
+    /** Returns the rows that had arrived when the statement returned, including those that were already read. */
+    RowSource rereadBuffer();
+
+    /** Returns whether further rows may follow those of {@link #rereadBuffer}. */
+    default boolean exceedsBuffer() {
+        return false;
+    }
+
     /** Discards the remaining rows. */
     @Override
     default void close() {}
@@ -38,6 +46,11 @@ public interface RowSource extends AutoCloseable {
             @Override
             public List<Column> columns() {
                 return columns;
+            }
+
+            @Override
+            public RowSource rereadBuffer() {
+                return of(columns, rows);
             }
 
             @Override

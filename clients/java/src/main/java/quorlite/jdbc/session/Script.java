@@ -40,7 +40,7 @@ public final class Script {
             }
             throw mayHaveCommitted ? forbidRepetition(e) : e;
         }
-        return new StatementResult(last.rows(), updateCount, last.insertedRowId());
+        return new StatementResult(last.rows(), updateCount, last.lastInsertRowId());
     }
 
     private static SQLException forbidRepetition(SQLException error) {

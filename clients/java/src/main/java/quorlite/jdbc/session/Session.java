@@ -23,10 +23,15 @@ public final class Session {
     /** Null in autocommit mode. */
     private TransactionMode implicitMode;
 
+    private boolean isReadOnly;
+    /** Whether the driver has turned on {@code PRAGMA query_only}. */
+    private boolean isQueryOnly;
+
     Session(Settings settings, HranaStream stream) {
         this.shouldReplay = settings.shouldReplay();
         this.lockTracker = new LockTracker(settings.cluster().addresses());
         this.stream = stream;
+        this.isReadOnly = settings.isReadOnly();
     }
 
     /**
@@ -36,6 +41,11 @@ public final class Session {
      */
     public void setImplicitMode(TransactionMode mode) {
         implicitMode = mode;
+    }
+
+    /** Makes writes fail. Call it only outside a transaction. */
+    public void setReadOnly(boolean readOnly) {
+        isReadOnly = readOnly;
     }
 
     /** Returns whether a transaction has begun, and the application has not ended it yet. */
@@ -138,12 +148,28 @@ public final class Session {
     /** Sends a call, with a BEGIN if the session needs one. */
     Outcome send(Call call, Cancellation cancellation) {
         Call complete = addImplicitBegin(call);
+        if (needsQueryOnlyChange(complete)) {
+            Outcome changed = stream.send(Call.setting("query_only=" + isReadOnly), 0, cancellation);
+            if (changed.failure() != null) {
+                return changed;
+            }
+            isQueryOnly = isReadOnly;
+        }
         if (!isAborted()) {
             lockTracker.beforeCall(complete);
         }
         Outcome outcome = sendWithReplay(complete, cancellation);
         lockTracker.afterCall(stream.state());
         return outcome;
+    }
+
+    /** Spring changes the mode around each read-only transaction, so calls that cannot write avoid the request. */
+    private boolean needsQueryOnlyChange(Call call) {
+        if (isQueryOnly == isReadOnly || isInTransaction()) {
+            return false;
+        }
+        TransactionMode mode = call.beginMode();
+        return mode == null ? call.kind() != StatementKind.QUERY : mode != TransactionMode.READONLY;
     }
 
     private Call addImplicitBegin(Call call) {

@@ -20,6 +20,7 @@ final class StreamedRows implements RowSource {
     private final Cancellation cancellation;
     private Cursor cursor;
     private Failure failure;
+    private boolean exceedsBuffer;
     private volatile boolean isClosed;
 
     StreamedRows(Cancellation cancellation) {
@@ -32,7 +33,8 @@ final class StreamedRows implements RowSource {
         if (cursor.error() != null && cursor.error().reasonCode().equals("LEADER_LOST")) {
             throw new IOException(cursor.error().message());
         }
-        if (isArriving()) {
+        exceedsBuffer = isArriving();
+        if (exceedsBuffer) {
             cancellation.stopTimer();
         }
     }
@@ -49,6 +51,16 @@ final class StreamedRows implements RowSource {
     @Override
     public List<Column> columns() {
         return cursor.columns();
+    }
+
+    @Override
+    public RowSource rereadBuffer() {
+        return RowSource.of(columns(), cursor.bufferedRows());
+    }
+
+    @Override
+    public boolean exceedsBuffer() {
+        return exceedsBuffer;
     }
 
     @Override

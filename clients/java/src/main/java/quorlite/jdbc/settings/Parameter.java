@@ -15,18 +15,19 @@ public enum Parameter {
     CLIENT_KEY(null, "path to the client's key, unless it is in the certificate's file"),
     CONSISTENCY(
             "linearizable",
-            "the consistency level of queries outside a transaction",
+            "the consistency level of reads outside a write transaction",
             "linearizable",
             "strong",
             "weak",
             "none",
             "auto"),
+    DECIMAL_FORMAT("number", "how BigDecimal and BigInteger are bound", "number", "text"),
     DISCOVER("true", "whether to follow the leader, and to use nodes that are not listed", "true", "false"),
-    FOREIGN_KEYS("false", "whether foreign keys are enforced", "true", "false"),
+    FOREIGN_KEYS(null, "whether foreign keys are enforced; defaults to the cluster's setting", "true", "false"),
     FRESHNESS(null, "staleness limit in seconds for the consistency levels none and auto"),
     REPLAY("true", "whether to replay a transaction whose node was lost", "true", "false"),
     RETRY_TIMEOUT("30", "how many seconds to resend a request after its first failure"),
-    TIME_FORMAT("iso", "how the date and time types of java.sql are stored", "iso", "millis"),
+    TIME_FORMAT("utc", "how dates and times are stored", "utc", "mattn", "millis"),
     TIMEOUT(null, "how many seconds a statement waits for the write lock"),
     TLS("false", "whether to use HTTPS", "true", "false");
 

@@ -3,7 +3,7 @@ package quorlite.jdbc.settings;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.Arrays;
-import java.util.EnumMap;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -15,35 +15,34 @@ final class ParameterValues {
     /** About 30 years, which fits in a number of nanoseconds. */
     private static final double SECONDS_MAX = 1e9;
 
-    private final Map<Parameter, String> values = new EnumMap<>(Parameter.class);
+    final XerialProperties xerial;
+    private final Map<String, String> values = new HashMap<>();
 
     ParameterValues(Map<String, String> query, Properties properties) throws SQLException {
         List<String> keys =
                 Arrays.stream(Parameter.values()).map(Parameter::key).toList();
         // Unknown properties are ignored, because tools pass the properties of other drivers.
-        if (!keys.containsAll(query.keySet())) {
+        if (!query.keySet().stream().allMatch(key -> keys.contains(key) || XerialProperties.isKnown(key))) {
             throw SqlState.INVALID_SETTING.exception("unknown parameter in the URL; expected one of "
                     + String.join(", ", keys) + "; pass credentials as the properties user and password");
         }
-        for (Parameter parameter : Parameter.values()) {
-            // getProperty ignores a value that is not a String, such as Boolean.TRUE for tls.
-            Object property = properties.get(parameter.key());
-            String fallback = property == null
-                    ? properties.getProperty(parameter.key(), parameter.defaultValue)
-                    : property.toString();
-            values.put(parameter, query.getOrDefault(parameter.key(), fallback));
-        }
+        properties.stringPropertyNames().forEach(key -> values.put(key, properties.getProperty(key)));
+        // getProperty ignores a value that is not a String, such as Boolean.TRUE for tls.
+        properties.forEach((key, value) -> values.put(key.toString(), value.toString()));
+        values.putAll(query);
+        xerial = new XerialProperties(Map.copyOf(values));
+        xerial.translate().forEach(values::putIfAbsent);
     }
 
     /** Returns null if the parameter is absent or empty. */
     String getText(Parameter parameter) {
-        String text = values.get(parameter);
+        String text = get(parameter);
         return text == null || text.isEmpty() ? null : text;
     }
 
     /** Returns one of the parameter's choices, in lower case. */
     String getChoice(Parameter parameter) throws SQLException {
-        String choice = values.get(parameter).toLowerCase(Locale.ROOT);
+        String choice = get(parameter).toLowerCase(Locale.ROOT);
         if (!parameter.choices.contains(choice)) {
             throw newInvalidException(parameter, "one of " + String.join(", ", parameter.choices));
         }
@@ -51,16 +50,12 @@ final class ParameterValues {
     }
 
     boolean getBoolean(Parameter parameter) throws SQLException {
-        return switch (values.get(parameter)) {
-            case "1" -> true;
-            case "0" -> false;
-            default -> getChoice(parameter).equals("true");
-        };
+        return XerialProperties.parseBoolean(parameter.key(), get(parameter));
     }
 
     /** Returns null if the parameter is absent. */
     Duration getSeconds(Parameter parameter) throws SQLException {
-        String text = values.get(parameter);
+        String text = get(parameter);
         if (text == null) {
             return null;
         }
@@ -68,6 +63,10 @@ final class ParameterValues {
             throw newInvalidException(parameter, "a number of seconds that is not negative");
         }
         return Duration.ofNanos(Math.round(Math.min(Double.parseDouble(text), SECONDS_MAX) * 1e9));
+    }
+
+    private String get(Parameter parameter) {
+        return values.getOrDefault(parameter.key(), parameter.defaultValue);
     }
 
     private static SQLException newInvalidException(Parameter parameter, String expected) {

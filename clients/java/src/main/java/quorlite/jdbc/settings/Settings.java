@@ -3,6 +3,7 @@ package quorlite.jdbc.settings;
 import java.io.IOException;
 import java.sql.SQLException;
 import java.time.Duration;
+import java.util.List;
 import java.util.Locale;
 import java.util.Properties;
 import quorlite.jdbc.cluster.ClusterSettings;
@@ -10,6 +11,7 @@ import quorlite.jdbc.errors.SqlState;
 import quorlite.jdbc.http.HttpSettings;
 import quorlite.jdbc.http.TlsFiles;
 import quorlite.jdbc.sqltext.TransactionMode;
+import quorlite.jdbc.values.DecimalFormat;
 import quorlite.jdbc.values.TimeFormat;
 
 /**
@@ -20,6 +22,8 @@ import quorlite.jdbc.values.TimeFormat;
  * @param user empty for a token, and if there are no credentials
  * @param freshness null if there is no limit
  * @param lockTimeout null for the server's default
+ * @param enforcesForeignKeys null for the cluster's setting
+ * @param pragmas further assignments for each new session
  */
 public record Settings(
         String url,
@@ -31,8 +35,11 @@ public record Settings(
         Duration lockTimeout,
         TransactionMode transactionMode,
         TimeFormat timeFormat,
+        DecimalFormat decimalFormat,
         boolean shouldReplay,
-        boolean enforcesForeignKeys) {
+        Boolean enforcesForeignKeys,
+        boolean isReadOnly,
+        List<String> pragmas) {
 
     /** Returns whether a URL is meant for this driver. It may still be invalid. */
     public static boolean hasOwnScheme(String url) {
@@ -55,8 +62,11 @@ public record Settings(
                 values.getSeconds(Parameter.TIMEOUT),
                 TransactionMode.valueOf(values.getChoice(Parameter.BEGIN).toUpperCase(Locale.ROOT)),
                 TimeFormat.valueOf(values.getChoice(Parameter.TIME_FORMAT).toUpperCase(Locale.ROOT)),
+                DecimalFormat.valueOf(values.getChoice(Parameter.DECIMAL_FORMAT).toUpperCase(Locale.ROOT)),
                 values.getBoolean(Parameter.REPLAY),
-                values.getBoolean(Parameter.FOREIGN_KEYS));
+                values.getText(Parameter.FOREIGN_KEYS) == null ? null : values.getBoolean(Parameter.FOREIGN_KEYS),
+                values.xerial.isReadOnly(),
+                values.xerial.listPragmas());
         if (settings.freshness() != null && !settings.readsLocally()) {
             throw SqlState.INVALID_SETTING.exception("freshness requires consistency=none or consistency=auto");
         }

@@ -6,7 +6,6 @@ import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
-import java.util.stream.Collectors;
 import quorlite.jdbc.errors.SqlState;
 
 /**
@@ -56,13 +55,13 @@ public record SqlStatement(
     }
 
     /** Adds a RETURNING clause to an INSERT that has none. Returns any other statement unchanged. */
-    public SqlStatement returning(List<String> columns) {
-        if (kind != StatementKind.INSERT || hasReturning || columns.isEmpty()) {
+    public SqlStatement returning(String expressions) {
+        if (kind != StatementKind.INSERT || hasReturning || expressions.isEmpty()) {
             return this;
         }
-        String names = columns.stream().map(SqlStatement::quote).collect(Collectors.joining(", "));
+
         // To the application, the statement still has no result set.
-        return new SqlStatement(sql + " RETURNING " + names, kind, parameterCount, false, null);
+        return new SqlStatement(sql + " RETURNING " + expressions, kind, parameterCount, false, null);
     }
 
     private static SqlStatement fromTokens(String sql, List<Token> tokens) throws SQLException {

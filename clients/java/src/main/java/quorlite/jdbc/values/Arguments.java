@@ -8,6 +8,7 @@ import java.math.BigInteger;
 import java.sql.Blob;
 import java.sql.Clob;
 import java.sql.SQLException;
+import java.time.DateTimeException;
 import java.time.Instant;
 import java.time.LocalDate;
 import java.time.LocalDateTime;
@@ -16,6 +17,7 @@ import java.time.OffsetDateTime;
 import java.time.OffsetTime;
 import java.time.ZoneOffset;
 import java.time.ZonedDateTime;
+import java.time.temporal.Temporal;
 import java.util.Calendar;
 import java.util.UUID;
 import quorlite.jdbc.errors.SqlState;
@@ -25,16 +27,24 @@ public final class Arguments {
     /** The length for a stream that is read to its end. */
     public static final long UNKNOWN_LENGTH = -1;
 
+    private static final BigDecimal INTEGER_MIN = BigDecimal.valueOf(Long.MIN_VALUE);
+    private static final BigDecimal INTEGER_MAX = BigDecimal.valueOf(Long.MAX_VALUE);
+
     private Arguments() {}
 
     /** Converts a value as for {@code setObject}. */
-    public static Object toStored(Object value, TimeFormat timeFormat) throws SQLException {
+    public static Object toStored(Object value, TimeFormat timeFormat, DecimalFormat decimalFormat)
+            throws SQLException {
         if (value == null || value instanceof String || value instanceof Long || value instanceof Double) {
             return value;
         } else if (value instanceof Integer || value instanceof Short || value instanceof Byte) {
             return ((Number) value).longValue();
         } else if (value instanceof Float real) {
             return real.doubleValue();
+        } else if (value instanceof BigDecimal decimal) {
+            return decimalFormat == DecimalFormat.TEXT ? decimal.toString() : toNumber(decimal);
+        } else if (value instanceof BigInteger integer) {
+            return toStored(new BigDecimal(integer), timeFormat, decimalFormat);
         } else if (value instanceof Boolean flag) {
             return flag ? 1L : 0L;
         } else if (value instanceof byte[] bytes) {
@@ -47,8 +57,15 @@ public final class Arguments {
             return readBytes(blob.getBinaryStream(), UNKNOWN_LENGTH);
         } else if (value instanceof Clob clob) {
             return readText(clob.getCharacterStream(), UNKNOWN_LENGTH);
+        } else if (value instanceof Temporal time) {
+            return timeFormat == TimeFormat.MILLIS ? time.toString() : formatTime(time, timeFormat);
+        } else if (value instanceof CharSequence
+                || value instanceof Character
+                || value instanceof UUID
+                || value instanceof Enum) {
+            return value.toString();
         }
-        return toText(value);
+        throw SqlState.unsupported("a parameter of " + value.getClass());
     }
 
     /** Reads exactly {@code length} bytes. Returns null for a null stream. */
@@ -87,7 +104,34 @@ public final class Arguments {
         return text.toString();
     }
 
-    private static String toText(Object value) throws SQLException {
+    /** A value with decimal places stays a real even if they are zero, so that {@code 5 / 2.00} is 2.5. */
+    private static Object toNumber(BigDecimal decimal) throws SQLException {
+        if (decimal.scale() <= 0 && decimal.compareTo(INTEGER_MIN) >= 0 && decimal.compareTo(INTEGER_MAX) <= 0) {
+            return decimal.longValue();
+        }
+        double real = Double.parseDouble(decimal.toString());
+        if (Double.isInfinite(real) || StoredValues.toShortestDecimal(real).compareTo(decimal) != 0) {
+            throw SqlState.OUT_OF_RANGE.exception("the number cannot be stored exactly as a 64-bit integer or real; "
+                    + "round it to 15 significant digits, or bind a string for a TEXT column");
+        }
+        return real;
+    }
+
+    private static String formatInstant(OffsetDateTime time, TimeFormat format) {
+        return format == TimeFormat.MATTN
+                ? IsoTime.formatWithOffset(time)
+                : IsoTime.format(time.withOffsetSameInstant(ZoneOffset.UTC).toLocalDateTime());
+    }
+
+    private static String formatTime(Temporal value, TimeFormat format) throws SQLException {
+        try {
+            return formatTimeInRange(value, format);
+        } catch (DateTimeException e) {
+            throw SqlState.OUT_OF_RANGE.exception("could not convert a time to UTC: " + e.getMessage());
+        }
+    }
+
+    private static String formatTimeInRange(Temporal value, TimeFormat format) throws SQLException {
         if (value instanceof LocalTime time) {
             return IsoTime.format(time);
         } else if (value instanceof LocalDateTime time) {
@@ -95,18 +139,12 @@ public final class Arguments {
         } else if (value instanceof OffsetTime time) {
             return IsoTime.format(time);
         } else if (value instanceof OffsetDateTime time) {
-            return IsoTime.format(time);
+            return formatInstant(time, format);
         } else if (value instanceof ZonedDateTime time) {
-            return IsoTime.format(time.toOffsetDateTime());
+            return formatInstant(time.toOffsetDateTime(), format);
         } else if (value instanceof Instant instant) {
-            return IsoTime.format(instant.atOffset(ZoneOffset.UTC));
-        } else if (value instanceof LocalDate
-                || value instanceof BigDecimal
-                || value instanceof BigInteger
-                || value instanceof CharSequence
-                || value instanceof Character
-                || value instanceof UUID
-                || value instanceof Enum) {
+            return formatInstant(instant.atOffset(ZoneOffset.UTC), format);
+        } else if (value instanceof LocalDate) {
             return value.toString();
         }
         throw SqlState.unsupported("a parameter of " + value.getClass());

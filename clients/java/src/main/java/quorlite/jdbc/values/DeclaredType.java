@@ -16,6 +16,8 @@ import java.util.stream.Stream;
 public record DeclaredType(String name, int precision, int scale) {
     private static final Pattern SIZE = Pattern.compile("\\(\\s*(\\d{1,9})\\s*(?:,\\s*(\\d{1,9})\\s*)?\\)");
 
+    private static final Pattern INTEGER_NAME = Pattern.compile("\\b(TINY|SMALL|MEDIUM|BIG|U)?INT(EGER|\\d*)\\b");
+
     /** Parses a type as SQLite reports it. */
     public static DeclaredType parse(String text) {
         String name = text.split("\\(", 2)[0].strip().toUpperCase(Locale.ROOT);
@@ -27,45 +29,34 @@ public record DeclaredType(String name, int precision, int scale) {
         return new DeclaredType(name, Integer.parseInt(size.group(1)), scale);
     }
 
-    /** Returns the type of a result's column. If the name is not conclusive, a stored value from the column decides. */
-    public JDBCType toResultType(Object sample) {
-        boolean isWide = sample instanceof Long integer && integer != integer.intValue();
+    /**
+     * Returns the type that the name suggests, or OTHER. Every integer column can contain 64 bits, and every real is a
+     * double. JDBC's INTEGER and REAL would make a framework read only 32 bits.
+     */
+    public JDBCType toJdbcType() {
+        if (INTEGER_NAME.matcher(name).find()) {
+            return JDBCType.BIGINT;
+        } else if (containsAny("CHAR", "CLOB", "TEXT")) {
+            return JDBCType.VARCHAR;
+        } else if (containsAny("BLOB", "BINARY", "BYTEA")) {
+            return JDBCType.BLOB;
+        } else if (containsAny("REAL", "FLOA", "DOUB")) {
+            return JDBCType.DOUBLE;
+        } else if (containsAny("TIMESTAMP", "DATETIME")) {
+            return JDBCType.TIMESTAMP;
+        }
         return switch (name) {
-            case "BOOLEAN",
-                    "BIGINT",
-                    "DECIMAL",
-                    "REAL",
-                    "FLOAT",
-                    "DOUBLE",
-                    "CHAR",
-                    "CLOB",
-                    "BLOB",
-                    "DATE",
-                    "TIME",
-                    "TIMESTAMP" -> JDBCType.valueOf(name);
-            case "TINYINT", "SMALLINT" -> isWide ? JDBCType.BIGINT : JDBCType.valueOf(name);
-            case "DATETIME" -> JDBCType.TIMESTAMP;
-            default ->
-                switch (StoredValues.storageClass(sample)) {
-                    case "INTEGER" -> isWide ? JDBCType.BIGINT : JDBCType.INTEGER;
-                    case "REAL" -> JDBCType.DOUBLE;
-                    case "TEXT" -> JDBCType.VARCHAR;
-                    case "BLOB" -> JDBCType.BLOB;
-                    default -> name.isEmpty() ? JDBCType.NUMERIC : toCatalogType();
-                };
+            case "BOOL", "BOOLEAN" -> JDBCType.BOOLEAN;
+            case "DEC", "DECIMAL" -> JDBCType.DECIMAL;
+            case "NUM", "NUMBER", "NUMERIC", "MONEY" -> JDBCType.NUMERIC;
+            case "DATE" -> JDBCType.DATE;
+            case "TIME" -> JDBCType.TIME;
+            case "UUID", "JSON", "STRING" -> JDBCType.VARCHAR;
+            default -> JDBCType.OTHER;
         };
     }
 
-    /**
-     * Returns the type of a table's column. It is one of only three types, as with xerial's sqlite-jdbc, so that
-     * Hibernate's schema validation accepts the same schemas.
-     */
-    public JDBCType toCatalogType() {
-        if (name.contains("INT") || name.contains("BOOL")) {
-            return JDBCType.INTEGER;
-        }
-        return Stream.of("REAL", "FLOA", "DOUB", "DEC", "NUM").anyMatch(name::contains)
-                ? JDBCType.FLOAT
-                : JDBCType.VARCHAR;
+    private boolean containsAny(String... parts) {
+        return Stream.of(parts).anyMatch(name::contains);
     }
 }

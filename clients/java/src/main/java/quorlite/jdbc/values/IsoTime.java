@@ -8,28 +8,28 @@ import java.time.OffsetDateTime;
 import java.time.OffsetTime;
 import java.time.ZoneOffset;
 import java.time.format.DateTimeFormatter;
-import java.time.format.DateTimeFormatterBuilder;
-import java.time.temporal.ChronoField;
 import java.util.Locale;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * A date and a time as ISO 8601 text, e.g. {@code 2024-02-29 13:14:15.5+01:00}. That is also the Go driver's format.
+ * A date and a time as ISO 8601 text, e.g. {@code 2024-02-29 13:14:15.500000}.
  *
  * @param offset null if the text has none
  */
 record IsoTime(LocalDateTime local, ZoneOffset offset) {
-    /** Always has seconds, and omits trailing zeros, so that equal times have equal text. */
-    private static final DateTimeFormatter TIME = new DateTimeFormatterBuilder()
-            .appendPattern("HH:mm:ss")
-            .appendFraction(ChronoField.NANO_OF_SECOND, 0, 9, true)
-            .toFormatter(Locale.ROOT);
+    private static final DateTimeFormatter SECONDS = newFormatter("HH:mm:ss");
+    private static final DateTimeFormatter MICROSECONDS = newFormatter("HH:mm:ss.SSSSSS");
+    private static final DateTimeFormatter NANOSECONDS = newFormatter("HH:mm:ss.SSSSSSSSS");
 
-    /** Ignores digits beyond nanoseconds. */
+    /** Ignores digits beyond nanoseconds, and a zone's name after the offset, as in +01:00[Europe/Berlin]. */
     private static final Pattern PATTERN = Pattern.compile("(?<date>[-+]?\\d{4,9}-\\d\\d-\\d\\d)?"
             + "(?:(?:^|[T ])(?<time>\\d\\d:\\d\\d(?::\\d\\d(?:\\.\\d{1,9})?)?)(?:(?<=\\.\\d{9})\\d+)?"
-            + " ?(?<offset>Z|[-+]\\d\\d(?::?\\d\\d){0,2})?)?");
+            + " ?(?:(?<offset>Z|[-+]\\d\\d(?::?\\d\\d){0,2})(?:\\[[^]]+])?)?)?");
+
+    static boolean matches(String text) {
+        return !text.isEmpty() && PATTERN.matcher(text).matches();
+    }
 
     /** Parses a date, a time or both. A missing date is 1970-01-01, as in {@link java.sql.Time}. */
     static IsoTime parse(String text) {
@@ -44,8 +44,12 @@ record IsoTime(LocalDateTime local, ZoneOffset offset) {
                 match.group("offset") == null ? null : ZoneOffset.of(match.group("offset")));
     }
 
+    /** Uses the fewest of 0, 6 and 9 fractional digits, so that equal times have equal text in every client. */
     static String format(LocalTime time) {
-        return TIME.format(time);
+        if (time.getNano() == 0) {
+            return SECONDS.format(time);
+        }
+        return (time.getNano() % 1000 == 0 ? MICROSECONDS : NANOSECONDS).format(time);
     }
 
     static String format(LocalDateTime time) {
@@ -56,14 +60,20 @@ record IsoTime(LocalDateTime local, ZoneOffset offset) {
         return format(time.toLocalTime()) + format(time.getOffset());
     }
 
-    static String format(OffsetDateTime time) {
+    /** Implements {@link TimeFormat#MATTN}. */
+    static String formatWithOffset(OffsetDateTime time) {
         // SQLite cannot read an offset with seconds, which many zones had before 1900.
         boolean hasSeconds = time.getOffset().getTotalSeconds() % 60 != 0;
         OffsetDateTime readable = hasSeconds ? time.withOffsetSameInstant(ZoneOffset.UTC) : time;
-        return format(readable.toLocalDateTime()) + format(readable.getOffset());
+        return readable.toLocalDate() + " " + DateTimeFormatter.ISO_LOCAL_TIME.format(readable)
+                + format(readable.getOffset());
     }
 
     private static String format(ZoneOffset offset) {
         return offset.equals(ZoneOffset.UTC) ? "+00:00" : offset.getId();
+    }
+
+    private static DateTimeFormatter newFormatter(String pattern) {
+        return DateTimeFormatter.ofPattern(pattern, Locale.ROOT);
     }
 }

@@ -24,12 +24,15 @@ import quorlite.jdbc.errors.SqlState;
  * <p>These types use the Julian calendar before 1582, unlike {@code java.time}. The conversions therefore use a
  * {@link GregorianCalendar}, so that {@code Date.valueOf("0001-01-01")} is stored as that text.
  *
- * <p>Each {@code calendar} provides the time zone, and is null for the JVM's time zone.
+ * <p>Each {@code calendar} provides the time zone. If it is null, a timestamp is in UTC, and a date or a time of day
+ * keeps its wall time in the JVM's time zone.
  */
 public final class LegacyTimes {
+    private static final TimeZone UTC = TimeZone.getTimeZone("UTC");
+
     private LegacyTimes() {}
 
-    /** Returns the stored value. A timestamp includes its offset, so that it is the same instant for every reader. */
+    /** Returns the stored value. */
     public static Object toStored(java.util.Date value, Calendar calendar, TimeFormat format) throws SQLException {
         if (value == null) {
             return null;
@@ -37,9 +40,10 @@ public final class LegacyTimes {
         if (format == TimeFormat.MILLIS) {
             return value.getTime();
         }
+        boolean isWallTime = value instanceof Date || value instanceof Time;
         OffsetDateTime time;
         try {
-            time = toFields(value.getTime(), zoneOf(calendar));
+            time = toFields(value.getTime(), isWallTime ? zoneOf(calendar) : timestampZoneOf(calendar));
         } catch (DateTimeException e) {
             throw SqlState.INVALID_CAST.exception("could not convert a date to ISO 8601: " + e.getMessage());
         }
@@ -49,13 +53,16 @@ public final class LegacyTimes {
         if (value instanceof Time) {
             return IsoTime.format(time.toLocalTime());
         }
-        return IsoTime.format(value instanceof Timestamp timestamp ? time.withNano(timestamp.getNanos()) : time);
+        if (value instanceof Timestamp timestamp) {
+            time = time.withNano(timestamp.getNanos());
+        }
+        return format == TimeFormat.MATTN ? IsoTime.formatWithOffset(time) : IsoTime.format(time.toLocalDateTime());
     }
 
     /** Converts a stored value. Text without an offset is a time in the calendar's time zone. */
     public static Timestamp toTimestamp(Object stored, Calendar calendar) throws SQLException {
         return StoredTimes.convert(stored, "Timestamp", Timestamp::new, time -> {
-            var timestamp = new Timestamp(toMillis(time, zoneOf(calendar)));
+            var timestamp = new Timestamp(toMillis(time, timestampZoneOf(calendar)));
             timestamp.setNanos(time.local().getNano());
             return timestamp;
         });
@@ -75,6 +82,10 @@ public final class LegacyTimes {
         return StoredTimes.convert(stored, "Time", Time::new, time -> {
             return new Time(toMillis(toLocal(time, zone).with(LocalDate.EPOCH), zone));
         });
+    }
+
+    private static TimeZone timestampZoneOf(Calendar calendar) {
+        return calendar == null ? UTC : calendar.getTimeZone();
     }
 
     private static TimeZone zoneOf(Calendar calendar) {

@@ -6,6 +6,7 @@ import java.time.Instant;
 import java.time.LocalDateTime;
 import java.time.OffsetDateTime;
 import java.time.ZoneId;
+import java.time.ZoneOffset;
 import java.util.function.Function;
 import java.util.function.LongFunction;
 import java.util.regex.Pattern;
@@ -38,12 +39,14 @@ final class StoredTimes {
         }
     }
 
-    /** Keeps any offset in the text. Text without an offset is a time in the JVM's time zone. */
+    static boolean isTime(Object stored) {
+        return stored instanceof Long || stored instanceof String text && IsoTime.matches(text);
+    }
+
+    /** Keeps any offset in the text. Text without an offset is in UTC. */
     static OffsetDateTime toOffsetDateTime(Object stored) throws SQLException {
         return convert(stored, "OffsetDateTime", StoredTimes::fromMillis, time -> {
-            return time.local()
-                    .atZone(time.offset() == null ? ZoneId.systemDefault() : time.offset())
-                    .toOffsetDateTime();
+            return time.local().atOffset(time.offset() == null ? ZoneOffset.UTC : time.offset());
         });
     }
 

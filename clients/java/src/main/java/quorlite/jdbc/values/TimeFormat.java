@@ -1,9 +1,11 @@
 package quorlite.jdbc.values;
 
-/** How {@link java.util.Date} and its subclasses in {@code java.sql} are stored. Both formats are always readable. */
+/** How dates and times are stored. All formats are always readable. */
 public enum TimeFormat {
-    /** Text that SQLite's date and time functions accept. */
-    ISO,
-    /** Milliseconds since 1970, which is the default of xerial's sqlite-jdbc. */
+    /** As in SQLite and Django: an instant is in UTC and has no suffix, so that the text sorts in the order of time. */
+    UTC,
+    /** As in mattn's go-sqlite3: an instant keeps its offset, and its fraction has no trailing zeros. */
+    MATTN,
+    /** As in xerial's sqlite-jdbc: milliseconds since 1970, and {@code toString()} for the types of java.time. */
     MILLIS
 }

@@ -87,6 +87,17 @@ public final class TestNode implements AutoCloseable {
         }
     }
 
+    /** Changes a cluster setting, e.g. {@code foreign_keys=on}. */
+    public void set(String setting) throws Exception {
+        Programs.run(
+                Path.of(Programs.QUORLITED).resolveSibling("quorlite").toString(),
+                "settings",
+                "-H",
+                address,
+                "set",
+                setting);
+    }
+
     public boolean isLeader() {
         return get("/status?key=store.raft.state").contains("Leader");
     }
