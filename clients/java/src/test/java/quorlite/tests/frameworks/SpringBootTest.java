@@ -2,10 +2,12 @@ package quorlite.tests.frameworks;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import bank.Accounts;
 import bank.Application;
 import bank.Bank;
+import bank.Teller;
 import java.sql.Connection;
 import java.util.ArrayList;
 import java.util.List;
@@ -20,12 +22,13 @@ import org.springframework.boot.SpringApplication;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.dao.ConcurrencyFailureException;
 import quorlite.tests.support.Programs;
+import quorlite.tests.support.Relay;
 import quorlite.tests.support.Sql;
 import quorlite.tests.support.TestCluster;
 import quorlite.tests.support.TestNode;
 import quorlite.tests.support.Wait;
 
-/** Runs examples/java, which sets only the URL and the driver class, on a new cluster with the default flags. */
+/** Runs examples/java on a new cluster with the default flags. */
 class SpringBootTest {
     private static final int THREADS = 4;
     private static final int INCREMENTS = 100;
@@ -69,6 +72,20 @@ class SpringBootTest {
                     2, cluster.nodes.stream().mapToLong(TestNode::sqlRequests).sum() - before);
         } finally {
             System.clearProperty("com.zaxxer.hikari.aliveBypassWindowMs");
+        }
+    }
+
+    @Test
+    void retriesATransactionThatHadNoEffect() throws Exception {
+        try (var relay = new Relay(cluster.leader());
+                var application = SpringApplication.run(
+                        Application.class, "--spring.datasource.url=" + relay.url() + "?discover=false&replay=false")) {
+            relay.loseResponse("update account", () -> {});
+            assertThrows(
+                    ConcurrencyFailureException.class,
+                    () -> application.getBean(Bank.class).deposit("ada", 1));
+            relay.loseResponse("update account", () -> {});
+            assertEquals(101, application.getBean(Teller.class).deposit("ada", 1));
         }
     }
 
