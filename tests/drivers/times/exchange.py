@@ -1,15 +1,30 @@
-"""Stores a timestamp with the Python driver, and prints each client's timestamp in microseconds since 1970."""
+"""The Django client of test_times.py, which describes its arguments."""
 
 import datetime
 import sys
 
-import quorlite
+import django
+from django.conf import settings
+from django.db import models
 
-EPOCH = datetime.datetime.fromtimestamp(0, datetime.timezone.utc)
+url, action, *instants = sys.argv[1:]
+settings.configure(DATABASES={"default": {"ENGINE": "quorlite.django", "NAME": url}}, TIME_ZONE="Europe/Berlin")
+django.setup()
 
-connection = quorlite.connect(sys.argv[1], autocommit=True)
-local = datetime.datetime(2024, 7, 1, 13, 14, 15, 123456)
-connection.execute("INSERT INTO event VALUES ('python', ?)", [local.astimezone().isoformat(" ")])
-connection.execute("INSERT INTO event VALUES ('python-naive', ?)", [local.isoformat(" ")])
-for client, text in connection.execute("SELECT client, at FROM event ORDER BY client"):
-    print(client, (datetime.datetime.fromisoformat(text).astimezone() - EPOCH) // datetime.timedelta(microseconds=1))
+
+class Event(models.Model):
+    client = models.TextField()
+    at = models.DateTimeField()
+
+    class Meta:
+        app_label = "times"
+        db_table = "event"
+
+
+for text in instants:
+    instant = datetime.datetime.fromisoformat(text).astimezone()
+    if action == "store":
+        Event.objects.create(client="django", at=instant)
+    else:
+        for event in Event.objects.filter(at=instant).order_by("client"):
+            print(event.client, event.at.isoformat())

@@ -1,7 +1,7 @@
-module quorlite/java/timestamps
+module quorlite/tests/times
 
 go 1.24
 
 require quorlite v0.0.0
 
-replace quorlite => ../../../go
+replace quorlite => ../../../clients/go
