@@ -2,9 +2,11 @@ package quorlite.tests.frameworks;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.Timestamp;
 import java.util.List;
@@ -22,6 +24,8 @@ import org.apache.ibatis.session.ExecutorType;
 import org.apache.ibatis.session.SqlSession;
 import org.apache.ibatis.session.SqlSessionFactoryBuilder;
 import org.apache.ibatis.transaction.jdbc.JdbcTransactionFactory;
+import org.flywaydb.core.Flyway;
+import org.flywaydb.core.api.FlywayException;
 import org.jooq.DSLContext;
 import org.jooq.SQLDialect;
 import org.jooq.exception.IntegrityConstraintViolationException;
@@ -31,8 +35,9 @@ import org.junit.jupiter.api.io.TempDir;
 import quorlite.jdbc.QuorliteDriver;
 import quorlite.tests.support.NodeFixture;
 import quorlite.tests.support.Sql;
+import quorlite.tests.support.TestNode;
 
-/** Liquibase, jOOQ and MyBatis work without a plugin or a configured dialect. */
+/** Flyway, Liquibase, jOOQ and MyBatis work without a plugin or a configured dialect. */
 class LibraryTest extends NodeFixture {
     public static class Item {
         public Long id;
@@ -82,6 +87,29 @@ class LibraryTest extends NodeFixture {
     }
 
     @Test
+    void flywayRebuildsAParentTableAsTheErrorAdvises(@TempDir Path directory) throws Exception {
+        Files.writeString(directory.resolve("V1__create.sql"), """
+                CREATE TABLE parent (id INTEGER PRIMARY KEY);
+                CREATE TABLE child (parent REFERENCES parent ON DELETE CASCADE);
+                INSERT INTO parent VALUES (1);
+                INSERT INTO child VALUES (1);""");
+        Files.writeString(directory.resolve("V2__rebuild.sql"), """
+                CREATE TABLE new_parent (id INTEGER PRIMARY KEY, name TEXT NOT NULL);
+                INSERT INTO new_parent SELECT id, 'ada' FROM parent;
+                DROP TABLE parent;
+                ALTER TABLE new_parent RENAME TO parent;""");
+        try (TestNode enforcing = TestNode.start("-fk");
+                Connection application = enforcing.connect()) {
+            String message = assertThrows(FlywayException.class, () -> migrate(enforcing.url(), directory))
+                    .getMessage();
+            assertTrue(message.contains("separate connection with foreign_keys=false"), message);
+            migrate(enforcing.url() + "?foreign_keys=false", directory);
+            assertEquals(List.of("ada"), Sql.column(application, "SELECT name FROM child JOIN parent ON parent = id"));
+            Sql.assertFails("23503", () -> Sql.update(application, "INSERT INTO child VALUES (2)"));
+        }
+    }
+
+    @Test
     void jooq() throws SQLException {
         DSLContext jooq = DSL.using(connection);
         assertEquals(SQLDialect.SQLITE, jooq.dialect());
@@ -120,5 +148,14 @@ class LibraryTest extends NodeFixture {
             assertEquals(items.get(1).v, mapper.find(2).v);
         }
         pool.forceCloseAll();
+    }
+
+    private static void migrate(String url, Path directory) {
+        Flyway.configure()
+                .driver(QuorliteDriver.class.getName())
+                .dataSource(url, null, null)
+                .locations("filesystem:" + directory)
+                .load()
+                .migrate();
     }
 }
