@@ -78,7 +78,7 @@ func TestNewConnectionStartsWithTheURLSettings(t *testing.T) {
 func TestConsistencySettingsAreSent(t *testing.T) {
 	relay, _ := startWithRelay(t)
 	wantNumbers(t, open(t, relay.URL+"?consistency=none&freshness=90"), "SELECT 7", 7)
-	if uri := relay.Requests("SELECT 7")[0].URI; !strings.HasSuffix(uri, "&level=none&freshness=90000ms") {
+	if uri := relay.Requests("SELECT 7")[0].URI; !strings.HasSuffix(uri, "&level=none&freshness=90000ms&freshness_strict") {
 		t.Errorf("the request went to %s", uri)
 	}
 }
