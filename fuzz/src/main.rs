@@ -1,5 +1,5 @@
 //! Runs libFuzzer on the target in `tests/tools/fuzz-targets` that the `TARGET` environment variable names. Use
-//! `tests/robustness/fuzz` to start it.
+//! `tests/robustness/test_fuzz.py` to start it.
 #![no_main]
 
 use std::cell::Cell;

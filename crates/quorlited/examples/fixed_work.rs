@@ -1,4 +1,4 @@
-//! A deterministic workload whose CPU instructions are counted by `tests/performance/instructions`.
+//! A deterministic workload whose CPU instructions are counted by `tests/performance/test_instructions.py`.
 //!
 //! Runs a complete node, from the socket to SQLite and back, on a single thread. Log entries are flushed and applied
 //! inline, and timers run in virtual time, so that neither thread scheduling nor the machine's speed affects the count.

@@ -1,4 +1,4 @@
-//! Deliberate bugs that `tests/robustness/sanitizers` must detect. Only that program compiles and runs them.
+//! Deliberate bugs that `tests/robustness/test_sanitizers.py` must detect. Only that program compiles and runs them.
 //!
 //! In both tests, the invalid access happens in SQLite's own code and not in a function of the C library, which the
 //! sanitizers would intercept anyway. A report therefore proves that the C code is instrumented.

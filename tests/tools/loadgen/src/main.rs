@@ -2,7 +2,7 @@
 //! `scripts/release`. They start it through `tests/harness/loadgen.py`. For example, `loadgen load 127.0.0.1:4001 write:64`
 //! inserts rows over 64 connections. Operators use `quorlite bench` instead.
 //!
-//! Absolute numbers depend mostly on the hardware, so `tests/performance/benchmark` compares Quorlite with other
+//! Absolute numbers depend mostly on the hardware, so `tests/performance/benchmark.py` compares Quorlite with other
 //! systems on the same machine. For that purpose, this program also provides a proxy that adds network delay, and the
 //! baselines: the disk and plain SQLite.
 
@@ -18,7 +18,7 @@ use std::time::Duration;
 use clap::Parser;
 use patched_sqlite as _;
 
-/// Generate load for tests and benchmarks. To run the whole benchmark, use tests/performance/benchmark.
+/// Generate load for tests and benchmarks. To run the whole benchmark, use tests/performance/benchmark.py.
 #[derive(Parser)]
 #[command(name = "loadgen")]
 enum Command {

@@ -1,6 +1,6 @@
 # Starts the cluster of docs/operations/production.md, with TLS and authentication, and loads the administrator's
 # settings. A page sources this file in a hidden block. Each machine is a directory, on which stand-ins for ssh, sudo and
-# systemctl operate. tests/deployment/production uses real machines instead.
+# systemctl operate. tests/deployment/test_production.py uses real machines instead.
 
 cat >"$PAGE/bin/ssh" <<'END'
 #!/bin/sh

@@ -105,7 +105,7 @@ drizzle() {
 }
 
 # Replaces Cargo, because the test has already built the programs. Like Cargo, `cargo run` puts only the server into
-# target/release, and `cargo build` adds the shell. tests/deployment/readme-tour runs the same pages with the real
+# target/release, and `cargo build` adds the shell. tests/docs/test_readme_tour.py runs the same pages with the real
 # Cargo.
 cargo() {
   mkdir -p target/release
