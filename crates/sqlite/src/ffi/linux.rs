@@ -1,39 +1,9 @@
-//! The calls that only Linux has: idle scheduling, asynchronous writeback, and control over glibc's allocator.
+//! The calls that only Linux has: asynchronous writeback, and control over glibc's allocator.
 #![allow(unsafe_code)]
 
 use std::fs::File;
 use std::io;
 use std::os::fd::AsRawFd;
-
-/// `IOPRIO_WHO_PROCESS`, the first argument of `ioprio_set(2)`. With this value, the second argument is a thread ID,
-/// where 0 is the calling thread.
-const IOPRIO_WHO_PROCESS: libc::c_int = 1;
-
-/// The lowest I/O priority in the best-effort class.
-const IOPRIO_BEST_EFFORT_LOWEST: libc::c_int = (2 << 13) | 7;
-
-/// Gives the calling thread the `SCHED_IDLE` policy, so that it gets almost no CPU time while other threads are ready
-/// to run.
-///
-/// The thread keeps a best-effort I/O priority. The idle I/O priority that `SCHED_IDLE` implies can delay a read for
-/// seconds, and other threads that need the same page would have to wait for that read too.
-///
-/// Source: `SCHED_IDLE` in `sched(7)`; `ioprio_set(2)`.
-pub(crate) fn set_idle_scheduling_policy() -> io::Result<()> {
-    // SAFETY: the call takes three integers and accesses no memory.
-    let status = unsafe { libc::syscall(libc::SYS_ioprio_set, IOPRIO_WHO_PROCESS, 0, IOPRIO_BEST_EFFORT_LOWEST) };
-    if status != 0 {
-        return Err(io::Error::last_os_error());
-    }
-    let parameters = libc::sched_param { sched_priority: 0 };
-    // SAFETY: a thread ID of 0 selects the calling thread, and the kernel reads `parameters` only during the call.
-    let result = unsafe { libc::sched_setscheduler(0, libc::SCHED_IDLE, &raw const parameters) };
-    if result == 0 {
-        Ok(())
-    } else {
-        Err(io::Error::last_os_error())
-    }
-}
 
 /// Starts asynchronous writeback of a range of `file`. Unlike an fsync, this call does not make the data durable.
 ///

@@ -3,11 +3,6 @@
 use std::fs::File;
 use std::io;
 
-/// Does nothing, because macOS has no `SCHED_IDLE` scheduling policy.
-pub(crate) fn set_idle_scheduling_policy() -> io::Result<()> {
-    Ok(())
-}
-
 /// Does nothing, because macOS has no `sync_file_range`. The next fsync writes the range.
 pub(crate) fn start_writeback(_: &File, _: u64, _: u64) -> io::Result<()> {
     Ok(())

@@ -34,7 +34,6 @@ use parking_lot::Mutex;
 use rustix::process::{getpid, getpriority_process, setpriority_process};
 
 use crate::clock::MonotonicClock;
-use crate::ffi;
 
 #[cfg(test)]
 mod tests {
@@ -276,12 +275,9 @@ pub enum BackgroundWork {
     /// Long queries that a client is waiting for. Gets a third of the CPU share of a thread that serves requests or
     /// applies entries.
     Query,
-    /// Database transfers between nodes. Gets a tenth of the CPU share of a thread that serves requests or applies
-    /// entries.
+    /// Database transfers and verifications. Gets a tenth of the CPU share of a thread that serves requests or
+    /// applies entries.
     Transfer,
-    /// Work that is not urgent. Gets almost no CPU time unless a CPU is otherwise idle, so the thread may be starved
-    /// for long periods.
-    Idle,
 }
 
 thread_local! {
@@ -315,10 +311,6 @@ fn set_priority(work: BackgroundWork) -> io::Result<()> {
     let niceness = match work {
         BackgroundWork::Query => 5,
         BackgroundWork::Transfer => 10,
-        // A sandbox may reject `SCHED_IDLE`. In that case, fall through to a nice value of 19, which is the closest
-        // alternative.
-        BackgroundWork::Idle if ffi::platform::set_idle_scheduling_policy().is_ok() => return Ok(()),
-        BackgroundWork::Idle => 19,
     };
     // Use the main thread as the baseline, since its priority is never lowered. This thread may have inherited an
     // already lowered priority from its parent.

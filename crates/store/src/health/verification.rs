@@ -236,8 +236,7 @@ struct RangeJob {
     /// The result of the preceding ranges, or `None` if this node does not have it.
     previous: Option<ChainLink>,
     progress: Arc<ScanProgress>,
-    /// Cancel the scan at idle priority and the scan that replaces it if it is starved.
-    cancel_tokens: [QueryCancelToken; 2],
+    cancel: QueryCancelToken,
 }
 
 /// What the scan of a range has found.
@@ -273,8 +272,6 @@ struct State {
     /// When a range last ended, or when the process started.
     active_at: Option<Instant>,
     logged_at: Option<Instant>,
-    /// True if a range of this pass got too little CPU time at idle priority.
-    is_starved: bool,
 }
 
 impl Verifier {
@@ -366,7 +363,6 @@ impl Verifier {
         }
         let pass_index = if entry.pass_index == 0 { index } else { entry.pass_index };
         if entry.previous_index == 0 && known.is_none_or(|pass| pass.index < pass_index) {
-            state.is_starved = false;
             state.logged_at = None;
             state.record.pass = Some(Pass {
                 index: pass_index,
@@ -386,7 +382,7 @@ impl Verifier {
             entry: entry.clone(),
             previous,
             progress: Arc::default(),
-            cancel_tokens: Default::default(),
+            cancel: QueryCancelToken::new(),
         };
         state.cancel_range();
         state.running = Some(job.clone());
@@ -520,7 +516,7 @@ impl State {
 
     fn cancel_range(&mut self) {
         if let Some(job) = self.running.take() {
-            job.cancel_tokens.iter().for_each(QueryCancelToken::cancel);
+            job.cancel.cancel();
             self.active_at = Some(Instant::now());
         }
     }

@@ -28,8 +28,7 @@ use tokio::sync::mpsc;
 use crate::conditions::{Conditions, delay, relay_frames};
 use crate::disk_stalls::{Stall, StallingDisk};
 
-/// How long a test waits for a condition before it fails. On a busy machine, a verification at idle CPU priority may
-/// get no CPU time for a while before it is retried at a higher priority.
+/// How long a test waits for a condition before it fails.
 pub const TIMEOUT: Duration = Duration::from_secs(120);
 
 pub const POLL_INTERVAL: Duration = Duration::from_millis(5);

@@ -10,8 +10,7 @@
 //!
 //! * The hashes describe the state immediately after the entry, regardless of batch boundaries.
 //! * A scan has no deadline. It ends early only if it is canceled.
-//! * A range runs at idle CPU priority. If that starves it, it starts again at the priority of database transfers, and
-//!   the rest of the pass keeps that priority.
+//! * A range runs at the CPU priority of database transfers.
 //! * The verification thread only reads, and takes no locks that other threads wait for, because a low-priority thread
 //!   may be descheduled at any time.
 
@@ -35,12 +34,6 @@ use crate::database::Databases;
 use crate::environment::{ClockMonitor, Runner};
 use crate::error::{Error, error_chain};
 use crate::health::corruption::KnownCorruption;
-
-/// A scan at idle priority counts as starved if it makes fewer than [`IDLE_READS_MIN`] reads in this interval.
-const STARVATION_INTERVAL: Duration = Duration::from_secs(10);
-
-/// With 4 KiB pages, this is 1 MB/s, at which a pass over 100 GB would take several days.
-const IDLE_READS_MIN: u64 = 2_500;
 
 /// Where the scan of a range records its results.
 pub(crate) struct ScanResults {
@@ -90,24 +83,10 @@ pub(crate) async fn start_range(
         results,
         job,
     });
-    // A thread cannot raise its own priority, and a starved thread would be slow to hand over its snapshot. A scan at
-    // idle priority therefore needs a second snapshot at the same index for the thread that may replace it.
-    let uses_idle_priority = runner == Runner::Threads && !verifier.state.lock().is_starved;
-    let claims = scan
-        .job
-        .cancel_tokens
-        .each_ref()
-        .map(|cancel| claim_wal(databases, cancel));
+    let cancel = scan.job.cancel.clone();
+    let claim = claim_wal(databases, &cancel);
     let databases = databases.clone();
-    let [idle_cancel, cancel] = scan.job.cancel_tokens.clone();
-    let pinned = runner.run_blocking(move || {
-        let idle = uses_idle_priority.then(|| pin_snapshot(&databases, &idle_cancel));
-        Ok((
-            idle.transpose()?.map(|(idle, _)| idle),
-            pin_snapshot(&databases, &cancel)?,
-        ))
-    });
-    let (idle, (snapshot, bytes)) = match pinned.await {
+    let (snapshot, bytes) = match runner.run_blocking(move || pin_snapshot(&databases, &cancel)).await {
         Ok(Ok(pinned)) => pinned,
         Ok(Err(error)) => return scan.finish(Err(error)),
         Err(error) => return debug!(%error, "could not start verification"),
@@ -120,10 +99,10 @@ pub(crate) async fn start_range(
         return scan.finish(result);
     }
     tokio::spawn(async move {
-        if let Err(error) = scan.run_in_background(idle, snapshot).await {
+        if let Err(error) = scan.run_in_background(snapshot).await {
             warn!(%error, "could not verify database");
         }
-        drop(claims);
+        drop(claim);
     });
 }
 
@@ -159,62 +138,27 @@ struct RangeScan {
 }
 
 impl RangeScan {
-    /// Scans `idle` at idle priority if it is given, and `snapshot` if not or if that scan is starved. Records the result.
-    async fn run_in_background(
-        self: Arc<Self>,
-        idle: Option<ContentSnapshot>,
-        snapshot: ContentSnapshot,
-    ) -> Result<(), Error> {
+    /// Scans `snapshot` on a separate thread, and records the result.
+    async fn run_in_background(self: Arc<Self>, snapshot: ContentSnapshot) -> Result<(), Error> {
         let scan = self.clone();
         Runner::Threads.run_blocking(move || scan.save_attempt()).await?;
-        let scanned_at_idle = match idle {
-            Some(idle) => self.scan_unless_starved(idle).await?,
-            None => None,
-        };
-        let (unused, (scanned, result)) = match scanned_at_idle {
-            Some(scanned) => (Some(snapshot), scanned),
-            None => (None, self.scan_on_thread(snapshot, BackgroundWork::Transfer).await?),
-        };
+        let (snapshot, result) = self.scan_on_thread(snapshot).await?;
         Runner::Threads
             .run_blocking(move || {
-                drop((unused, scanned));
+                drop(snapshot);
                 self.finish(result);
             })
             .await
     }
 
-    async fn scan_unless_starved(&self, snapshot: ContentSnapshot) -> Result<Option<ScannedSnapshot>, Error> {
-        let mut scanned = pin!(self.scan_on_thread(snapshot, BackgroundWork::Idle));
-        loop {
-            let reads_before = self.job.progress.reads();
-            if let Ok(scanned) = timeout(STARVATION_INTERVAL, &mut scanned).await {
-                return scanned.map(Some);
-            }
-            if self.job.progress.reads() - reads_before < IDLE_READS_MIN {
-                let index = self.job.index;
-                info!(
-                    index,
-                    "verification is too slow at idle CPU priority; retrying at higher priority"
-                );
-                self.job.cancel_tokens[0].cancel();
-                self.results.verifier.state.lock().is_starved = true;
-                return Ok(None);
-            }
-        }
-    }
-
-    async fn scan_on_thread(
-        &self,
-        snapshot: ContentSnapshot,
-        priority: BackgroundWork,
-    ) -> Result<ScannedSnapshot, Error> {
+    async fn scan_on_thread(&self, snapshot: ContentSnapshot) -> Result<ScannedSnapshot, Error> {
         let job = self.job.clone();
         let (done, scanned) = oneshot::channel();
         let thread = thread::Builder::new().name("verify".to_owned()).stack_size(STACK_BYTES);
         let started = thread.spawn(move || {
-            lower_thread_priority(priority);
+            lower_thread_priority(BackgroundWork::Transfer);
             let result = job.scan(&snapshot);
-            // The receiver is dropped if this thread was starved, or when the node stops.
+            // The receiver is dropped when the node stops.
             let _ = done.send((snapshot, result));
         });
         started.map_err(Error::io("could not spawn verification thread".to_owned()))?;

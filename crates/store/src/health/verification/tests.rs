@@ -60,7 +60,7 @@ fn new_entry_or_new_database_cancels_the_running_range() {
     assert!(verifier.is_running(&second));
     verifier.set_generation(2);
     for job in [first, second] {
-        assert!(job.cancel_tokens.iter().all(sqlite::QueryCancelToken::is_cancelled));
+        assert!(job.cancel.is_cancelled());
         assert_eq!(verifier.extend_chain(&job, &make_result(1, None), 0), None);
     }
 }

@@ -40,24 +40,3 @@ fn inherited_priority_is_not_lowered_twice() {
     // A thread cannot raise its inherited priority.
     assert_eq!(child_niceness.join().unwrap(), [(before + 10).min(19); 2]);
 }
-
-#[test]
-fn idle_work_uses_sched_idle() {
-    let policy = || {
-        let stat = std::fs::read_to_string("/proc/thread-self/stat").unwrap();
-        // The scheduling policy is field 41 of the thread's `stat` file; see proc(5). Field 2, the command name, may
-        // contain spaces, so count from the parenthesis that ends it.
-        let after = stat.rsplit_once(')').unwrap().1;
-        after.split_whitespace().nth(38).unwrap().to_owned()
-    };
-    let idle = thread::spawn(move || {
-        lower_thread_priority(BackgroundWork::Idle);
-        policy()
-    });
-    assert_eq!(idle.join().unwrap(), libc::SCHED_IDLE.to_string());
-    assert_ne!(
-        policy(),
-        libc::SCHED_IDLE.to_string(),
-        "other threads should be unaffected"
-    );
-}
