@@ -55,6 +55,7 @@ mod runtime;
 pub(crate) mod server;
 pub(crate) mod snapshot;
 mod start;
+mod startup;
 pub(crate) mod state_machine;
 mod status;
 pub(crate) mod successor;

@@ -41,8 +41,9 @@ use crate::raft::floors::Floors;
 use crate::raft::leadership::NO_CANDIDATE;
 use crate::raft::messages::{self, ControlRequestKind, ControlResponseKind, VoteRequestMessage, VoteResponseMessage};
 use crate::raft::node::{RaftNode, ServerMetricsWatcher};
-use crate::raft::pre_vote::{Ballot, ElectionBasis, PreVote, StartupPhase};
+use crate::raft::pre_vote::{Ballot, ElectionBasis, PreVote};
 use crate::raft::proposal::{RaftMetrics, TypeConfig};
+use crate::raft::startup::{Startup, StartupPhase};
 use crate::raft::transfer::LeadershipTransfers;
 use crate::raft::{control, heartbeats, membership};
 
@@ -61,21 +62,8 @@ struct CampaignState {
     postponed_at: Option<Instant>,
     /// See [`Elections::set_election_delay`].
     delay: Duration,
-    /// Whether this process has been the leader.
-    has_led: bool,
-    /// See [`Config::waits_to_lead_alone`].
-    waits_to_lead_alone: bool,
-    /// When a candidate with a more up-to-date log last requested a pre-vote.
-    surpassed_at: Option<Instant>,
     /// See [`Elections::outdated_voters`].
     outdated_voters: Vec<String>,
-}
-
-impl CampaignState {
-    fn record_leadership(&mut self) {
-        self.has_led = true;
-        self.surpassed_at = None;
-    }
 }
 
 /// Runs this node's campaigns, and responds to the campaigns of other nodes.
@@ -83,7 +71,7 @@ pub(crate) struct Elections {
     node: Arc<RaftNode>,
     transfers: Arc<LeadershipTransfers>,
     random: Arc<dyn Random>,
-    started_at: Instant,
+    startup: Startup,
     campaign: Mutex<CampaignState>,
 }
 
@@ -98,11 +86,8 @@ impl Elections {
             node,
             transfers,
             random,
-            started_at: Instant::now(),
-            campaign: Mutex::new(CampaignState {
-                waits_to_lead_alone: config.waits_to_lead_alone,
-                ..CampaignState::default()
-            }),
+            startup: Startup::new(config),
+            campaign: Mutex::default(),
         }
     }
 
@@ -111,7 +96,7 @@ impl Elections {
         let mut changes = self.node.raft.server_metrics();
         loop {
             let result = if self.node.with_metrics(membership::is_openraft_leader) {
-                self.campaign.lock().record_leadership();
+                self.startup.record_leadership();
                 heartbeats::lead(&self.node, &self.transfers, &mut changes).await
             } else {
                 ElectionTimer::new(&self).run(&mut changes).await
@@ -137,7 +122,7 @@ impl Elections {
 
     /// Ends the wait that [`Config::waits_to_lead_alone`] requests. Returns whether this node has elected itself.
     pub(crate) async fn allow_leading_alone(&self) -> bool {
-        let was_waiting = std::mem::take(&mut self.campaign.lock().waits_to_lead_alone);
+        let was_waiting = self.startup.allow_leading_alone();
         if !was_waiting || self.has_live_leader() {
             return false;
         }
@@ -171,23 +156,13 @@ impl Elections {
         self.node.is_leader(Leadership::Elected) || self.lease_end() > Some(Instant::now())
     }
 
-    /// Returns whether this node is the only voter in its log, but must not elect itself, because the log may be a copy
-    /// from before the other voters joined.
+    /// Returns whether this node is the only voter in its log, but must not elect itself yet.
     fn is_held_back(&self) -> bool {
-        let is_only_voter = self.node.with_metrics(membership::is_only_voter);
-        let campaign = self.campaign.lock();
-        let is_surpassed = campaign
-            .surpassed_at
-            .is_some_and(|at| at.elapsed() < self.node.timeouts.stall);
-        is_only_voter && (campaign.waits_to_lead_alone || is_surpassed)
+        self.node.with_metrics(membership::is_only_voter) && !self.startup.may_lead_alone()
     }
 
     fn startup_phase(&self) -> StartupPhase {
-        let has_led = self.campaign.lock().has_led;
-        if has_led || self.node.last_leader_contact().at.is_some() {
-            return StartupPhase::Over;
-        }
-        StartupPhase::after(self.started_at.elapsed(), &self.node.timeouts)
+        self.startup.phase(self.node.last_leader_contact().at)
     }
 
     /// Requests the voters' pre-votes, and returns the responses. The read replicas receive the request too, because
@@ -274,7 +249,7 @@ impl Elections {
         let last_log = self.node.storage.last_position();
         let is_busy = self.has_live_leader() || self.node.election_end() > Some(Instant::now());
         if request.last_log > last_log {
-            self.campaign.lock().surpassed_at = Some(Instant::now());
+            self.startup.record_better_candidate();
         }
         let granted = !is_busy && request.last_log >= last_log;
         if granted {

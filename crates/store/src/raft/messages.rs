@@ -17,8 +17,8 @@ use protocol::Position;
 use crate::health::report::HealthReport;
 use crate::raft::codec::{self, VoteMessage};
 use crate::raft::floors::Floor;
-use crate::raft::pre_vote::StartupPhase;
 use crate::raft::proposal::{AppendResult, TypeConfig, Vote, log_id, position};
+use crate::raft::startup::StartupPhase;
 use crate::raft::terms::TermStart;
 
 /// The first frame of every stream.

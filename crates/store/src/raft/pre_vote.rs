@@ -11,40 +11,12 @@
 //! therefore also gives the other voters a moment to start before it supports any candidate ([`StartupPhase`]).
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use protocol::Position;
 
 use crate::raft::cluster_membership::ClusterMembership;
 use crate::raft::floors::Floors;
-use crate::raft::timeouts::Timeouts;
-
-/// Restricts which candidates, including itself, a node supports until it has had its first leader. The discriminants
-/// are part of the wire format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
-#[repr(i32)]
-pub(crate) enum StartupPhase {
-    /// There is no restriction.
-    Over = 0,
-    /// Every voter must respond to the candidate, and no member may have a more up-to-date log.
-    WaitingForVoters = 1,
-    /// No member may respond with a more up-to-date log. This phase must end too, because that member may be unable to
-    /// win. Even a read replica counts, because it may have been promoted after the candidate's log was copied.
-    Yielding = 2,
-}
-
-impl StartupPhase {
-    /// Returns the phase of a node that started `elapsed` ago.
-    pub(super) fn after(elapsed: Duration, timeouts: &Timeouts) -> Self {
-        if elapsed < timeouts.startup_wait() {
-            Self::WaitingForVoters
-        } else if elapsed < timeouts.stall {
-            Self::Yielding
-        } else {
-            Self::Over
-        }
-    }
-}
+use crate::raft::startup::StartupPhase;
 
 /// One member's response to a pre-vote.
 #[derive(Clone, Copy, Debug)]
