@@ -146,7 +146,7 @@ impl Node {
             state: components.state.clone(),
             closing: opened.closing,
         });
-        components.consensus.elections.elect_if_only_voter().await;
+        components.consensus.elections.start().await;
         start_proposer(components, inner.storage.log_space.clone());
         let handles = TaskHandles {
             writer: inner.writer.clone(),

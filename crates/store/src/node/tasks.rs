@@ -37,7 +37,7 @@ use crate::node::tasks::spawner::Spawner;
 use crate::node::tasks::sqlite_versions::VersionMonitor;
 use crate::node::tasks::write_limits::WriteLimits;
 use crate::node::writer::Writer;
-use crate::raft::{Consensus, RaftNode, election};
+use crate::raft::{Consensus, RaftNode};
 use crate::supervisor::restart_on_panic;
 
 mod change_capture;
@@ -115,7 +115,6 @@ fn start_raft_tasks(consensus: &Consensus) {
     tokio::spawn(restart_on_panic("raft-monitor", move || {
         stop_on_raft_exit(monitored.clone())
     }));
-    tokio::spawn(election::stop_if_identity_in_use(consensus.node.clone()));
     let elections = consensus.elections.clone();
     tokio::spawn(restart_on_panic("heartbeats", move || elections.clone().run_timer()));
 }

@@ -54,6 +54,10 @@ const BACKOFF_DOUBLINGS_MAX: u32 = 3;
 /// run eventually, because it may have the only complete log.
 pub(crate) const RELUCTANT_ELECTION_TIMEOUTS: u32 = 10;
 
+/// How long an only voter waits for a response from its own address before it elects itself. Some networks silently drop
+/// a machine's connections to its own public address.
+const IDENTITY_CHECK_WAIT_MAX: Duration = Duration::from_secs(2);
+
 /// The state that this node's campaigns share with its handling of other nodes' pre-votes.
 #[derive(Debug, Default)]
 struct CampaignState {
@@ -91,6 +95,30 @@ impl Elections {
         }
     }
 
+    /// Starts to check this node's identity, and elects the node if it is the only voter. Call this once, before
+    /// [`Self::run_timer`].
+    ///
+    /// An only voter with other members is elected only after the check. If it is a clone, its first heartbeat would
+    /// stop all members that have later entries from the original.
+    pub(crate) async fn start(self: &Arc<Self>) {
+        let identity_check = tokio::spawn(stop_if_identity_in_use(self.node.clone()));
+        let has_other_members = self.node.membership().ids().any(|id| id != self.node.id.0);
+        if !has_other_members || !self.node.with_metrics(membership::is_only_voter) {
+            return self.elect_if_only_voter().await;
+        }
+        self.startup.begin_identity_check();
+        // Do not wait here. The check normally reaches this process, which responds only once the node is open.
+        let elections = self.clone();
+        tokio::spawn(async move {
+            // After a timeout, the check continues in the background.
+            let _ = tokio::time::timeout(IDENTITY_CHECK_WAIT_MAX, identity_check).await;
+            elections.startup.end_identity_check();
+            if elections.node.check_running().is_ok() && !elections.has_live_leader() {
+                elections.elect_if_only_voter().await;
+            }
+        });
+    }
+
     /// Runs for election when the leader is silent, and sends heartbeats after winning. Returns when Raft stops.
     pub(crate) async fn run_timer(self: Arc<Self>) {
         let mut changes = self.node.raft.server_metrics();
@@ -108,7 +136,7 @@ impl Elections {
     }
 
     /// Starts an election immediately if this node is the only voter, instead of waiting for the election timeout.
-    pub(crate) async fn elect_if_only_voter(&self) {
+    async fn elect_if_only_voter(&self) {
         if !self.node.membership().voter_ids().eq([self.node.id.0]) || self.is_held_back() {
             return;
         }
@@ -441,7 +469,7 @@ fn may_run_for_election(metrics: &RaftMetrics) -> bool {
 /// Stops this node if another process responds at this node's address with this node's identity. One of the two
 /// processes is then running on a copy of the data directory. This process must not vote, or the same member could
 /// vote twice in one term.
-pub(crate) async fn stop_if_identity_in_use(node: Arc<RaftNode>) {
+async fn stop_if_identity_in_use(node: Arc<RaftNode>) {
     fault!(KeepIdentity, return);
     let me = node.with_metrics(|metrics| {
         let record = metrics.membership_config.membership().get_node(&node.id.0)?;

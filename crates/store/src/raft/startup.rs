@@ -39,6 +39,8 @@ struct State {
     has_led: bool,
     /// See [`Config::waits_to_lead_alone`].
     waits_to_lead_alone: bool,
+    /// Whether this node is still looking for another process with its identity.
+    is_checking_identity: bool,
     /// When a candidate with a more up-to-date log last requested a pre-vote.
     surpassed_at: Option<Instant>,
 }
@@ -68,11 +70,19 @@ impl Startup {
     }
 
     /// Returns whether this node may elect itself if it is the only voter in its log. That log may be a copy from before
-    /// the other voters joined.
+    /// the other voters joined, or the original of the copy may still be running.
     pub(super) fn may_lead_alone(&self) -> bool {
         let state = self.state.lock();
         let is_surpassed = state.surpassed_at.is_some_and(|at| at.elapsed() < self.timeouts.stall);
-        !state.waits_to_lead_alone && !is_surpassed
+        !state.waits_to_lead_alone && !state.is_checking_identity && !is_surpassed
+    }
+
+    pub(super) fn begin_identity_check(&self) {
+        self.state.lock().is_checking_identity = true;
+    }
+
+    pub(super) fn end_identity_check(&self) {
+        self.state.lock().is_checking_identity = false;
     }
 
     /// Ends the wait that [`Config::waits_to_lead_alone`] requests. Returns whether this node was waiting.

@@ -483,3 +483,35 @@ async fn idle_cluster_does_not_rewrite_its_floors() {
     sleep(30 * SECOND).await;
     assert_eq!(identify_files(), before);
 }
+
+#[tokio::test(start_paused = true)]
+async fn clone_of_the_only_voter_stops_before_it_leads() {
+    let mut fixture = Fixture::form(&["a"]).await;
+    fixture.add_member("r", false).await;
+    fixture.take_copy("a");
+    fixture.insert(LOST_IDS).await;
+    let network = &fixture.cluster.network;
+    // The response takes longer than the election timeout.
+    network.set_fault("a:4002", Some(Fault::Slow(SECOND * 3 / 2)));
+    let clone = reopen_with_runner(Runner::Inline, fixture.configs["a"].clone(), network).await;
+    // The address still leads to the original.
+    network.register(&fixture.node("a"));
+    let cause = timeout(TIMEOUT, clone.wait_stopped()).await.expect("a stop");
+    assert!(cause.to_string().contains("with this node's identity"), "{cause}");
+    assert!(timeout(5 * SECOND, fixture.node("r").wait_stopped()).await.is_err());
+    fixture.insert([6]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_voter_waits_at_most_two_seconds_for_its_identity_check() {
+    let mut fixture = Fixture::form(&["a"]).await;
+    fixture.add_member("r", false).await;
+    for (fault, seconds) in [(None, 0), (Some(Fault::Hangs), 2)] {
+        fixture.stop(&["a"]).await;
+        fixture.cluster.network.set_fault("a:4002", fault);
+        let started_at = Instant::now();
+        fixture.start("a").await;
+        fixture.cluster.leader().await;
+        assert_eq!(started_at.elapsed().as_secs(), seconds);
+    }
+}
