@@ -181,6 +181,7 @@ impl PeerClient {
                 PeerResponseKind::Done(_) => return Ok(address),
                 PeerResponseKind::Redirect(leader) => address = leader.address,
                 PeerResponseKind::NoLeader(_) => return Err(Error::NoLeader),
+                PeerResponseKind::OutdatedLeader(_) => return Err(Error::OutdatedLeader(address)),
                 PeerResponseKind::Postponed(_) => return Err(Error::JoinPostponed),
                 other => return Err(unexpected_response_error(&address, other).into()),
             }
@@ -609,6 +610,7 @@ fn unexpected_response_error(address: &str, response: PeerResponseKind) -> PeerE
         | PeerResponseKind::Description(_)
         | PeerResponseKind::Activity(_)
         | PeerResponseKind::Done(_)
+        | PeerResponseKind::OutdatedLeader(_)
         | PeerResponseKind::Postponed(_)
         | PeerResponseKind::Released(_)
         | PeerResponseKind::Head(_)

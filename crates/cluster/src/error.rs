@@ -16,6 +16,12 @@ pub enum Error {
     /// The leader cannot add this node until its running write has ended.
     #[error("the leader is executing a long write")]
     JoinPostponed,
+    /// The leader at this address lacks an entry that is committed on this node.
+    #[error(
+        "the leader at {0} is missing writes that are committed on this node, and may have started from an old copy of \
+         its data directory; keep this node's data, and start the other voters (docs/operations/disaster-recovery.md)"
+    )]
+    OutdatedLeader(String),
     /// A peer was unreachable or rejected the request.
     #[error(transparent)]
     Peer(#[from] PeerError),
@@ -132,11 +138,11 @@ impl fmt::Display for OtherCluster {
 }
 
 impl Error {
-    /// Returns whether a join failed only because the cluster is unreachable or has no leader, as opposed to having
-    /// rejected this node.
+    /// Returns whether a join failed only because the cluster is unreachable or has no usable leader, as opposed to
+    /// having rejected this node.
     pub(crate) fn is_cluster_unavailable(&self) -> bool {
         match self {
-            Self::NoLeader | Self::Peer(PeerError::NoResponse { .. }) => true,
+            Self::NoLeader | Self::OutdatedLeader(_) | Self::Peer(PeerError::NoResponse { .. }) => true,
             Self::Peer(error @ PeerError::Unreachable { .. }) => error.incompatibility_reason().is_none(),
             _ => false,
         }

@@ -248,6 +248,7 @@ pub fn make_join_request(node: &Node, voter: bool) -> JoinRequest {
         voter,
         settings: node.writer().initial_settings().clone(),
         former: node.membership().former_member().map(Into::into),
+        committed: node.membership().committed_position(),
     }
 }
 
@@ -330,6 +331,8 @@ pub enum JoinOutcome {
     NoLeader,
     /// The leader is still executing a write, or has just added a conflicting node. The request must be repeated.
     Postponed,
+    /// This node is the leader, but lacks an entry that is committed on the joining node.
+    OutdatedLeader,
     /// The join was rejected. Contains the reason.
     Rejected(String),
 }
@@ -338,6 +341,7 @@ pub enum JoinOutcome {
 ///
 /// ```text
 ///  not the leader ──► redirect
+///  the node has a committed entry that this leader lacks ──► reject; the node retries
 ///  not a member, and different settings that affect results ──► reject
 ///  same name, address or data directory as another incarnation ──► is that member alive? ──yes──► reject
 ///                                                                    └──no──► the store replaces it
@@ -387,6 +391,13 @@ pub async fn validate_join(node: &Node, client: &PeerClient, join: &JoinRequest)
     };
     if leader.id != node.peer().id {
         return Err(JoinOutcome::Redirect(leader));
+    }
+    // Admitting such a node would stop it, although it may be able to form a quorum with other intact voters.
+    if let Some(committed) = &join.committed
+        && node.membership().leads_without(committed)
+    {
+        warn!(node = %peer, entry = %committed.position, "join rejected because this leader is missing a committed entry");
+        return Err(JoinOutcome::OutdatedLeader);
     }
     // A member may be restarted with different flags, which is how the cluster's extensions are changed.
     let is_member = node.membership().members().iter().any(|member| member.peer == peer);

@@ -29,6 +29,7 @@ use service::activity::{ActivityRequest, NodeActivity};
 use service::message::ForwardedRequest;
 use service::peers::{NodeDescription, PeerRecord};
 use service::{Credentials, Error, Permission};
+use store::member::CommittedPosition;
 
 use crate::secret::SecretRecord;
 
@@ -111,6 +112,9 @@ pub struct JoinRequest {
     /// because the directory was moved to another host.
     #[prost(message, optional, tag = "4")]
     pub former: Option<PeerRecord>,
+    /// The node's last committed entry. Missing if the node is new, or runs an earlier release.
+    #[prost(message, optional, tag = "5")]
+    pub committed: Option<CommittedPosition>,
 }
 
 /// Announces a node that is waiting to bootstrap a cluster.
@@ -164,7 +168,7 @@ pub struct PeerResponse {
     /// The response, or `None` if this release does not recognize it.
     #[prost(
         oneof = "PeerResponseKind",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 13, 14, 15, 20"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 13, 14, 15, 16, 20"
     )]
     pub kind: Option<PeerResponseKind>,
     /// The ID of the corresponding request.
@@ -219,6 +223,9 @@ pub enum PeerResponseKind {
     /// The join has waited for a running write, and had no effect. The joining node repeats its request.
     #[prost(message, tag = "15")]
     Postponed(Done),
+    /// The join had no effect, because the leader lacks [`JoinRequest::committed`]. Another leader may accept it.
+    #[prost(message, tag = "16")]
+    OutdatedLeader(Done),
     /// The response to an [`ActivityRequest`].
     #[prost(message, boxed, tag = "20")]
     Activity(Box<NodeActivity>),

@@ -584,6 +584,7 @@ impl From<JoinOutcome> for PeerResponseKind {
             JoinOutcome::Joined(_) => Self::Done(Done {}),
             JoinOutcome::Redirect(leader) => Self::Redirect((&leader).into()),
             JoinOutcome::Postponed => Self::Postponed(Done {}),
+            JoinOutcome::OutdatedLeader => Self::OutdatedLeader(Done {}),
             JoinOutcome::NoLeader => Self::NoLeader(Done {}),
             JoinOutcome::Rejected(message) => Self::rejected(message),
         }

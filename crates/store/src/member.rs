@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use protocol::Position;
+
 /// A node's identity in Raft. It is random, fsynced to the data directory before its first use, and never reused.
 ///
 /// This is not the user-assigned node ID (`-node-id`), which is the `name` of a [`Peer`]. A node whose data directory
@@ -118,4 +120,18 @@ pub enum Role {
     Candidate,
     /// Raft has stopped on this node.
     Shutdown,
+}
+
+/// The last entry that a node knows to be committed. A leader without that entry must not admit the node.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub struct CommittedPosition {
+    /// The cluster that has committed the entry.
+    #[prost(fixed64, tag = "1")]
+    pub cluster_id: u64,
+    /// The entry's term and index.
+    #[prost(message, required, tag = "2")]
+    pub position: Position,
+    /// Identifies the leadership that wrote the entry, if it is known. An old copy can lead a term for the second time.
+    #[prost(fixed64, optional, tag = "3")]
+    pub leadership_id: Option<u64>,
 }

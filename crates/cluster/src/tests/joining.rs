@@ -53,6 +53,7 @@ fn make_voter_join_request(peer: &Peer) -> JoinRequest {
         voter: true,
         settings: ClusterSettings::default(),
         former: None,
+        committed: None,
     }
 }
 
@@ -323,4 +324,20 @@ async fn leaving_node_is_removed_by_the_leader() {
         .unwrap();
     assert_eq!(member_names(&leader), ["n1"]);
     assert_eq!(leader.count_received("remove"), 1);
+}
+
+#[tokio::test]
+async fn leader_that_lacks_a_committed_entry_rejects_the_join_as_retryable() {
+    let (leader, followers) = start_cluster(1).await;
+    let mut request = join::make_join_request(&followers[0].node, true);
+    send_join(&followers[0], leader.address(), &request).await.unwrap();
+
+    request.committed.as_mut().unwrap().position.index += 1000;
+    let error = send_join(&followers[0], leader.address(), &request).await.unwrap_err();
+    assert!(matches!(error, Error::OutdatedLeader(_)), "{error}");
+    assert!(error.is_cluster_unavailable());
+
+    // The positions of different clusters cannot be compared.
+    request.committed.as_mut().unwrap().cluster_id ^= 1;
+    send_join(&followers[0], leader.address(), &request).await.unwrap();
 }

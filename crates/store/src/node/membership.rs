@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use crate::database::Databases;
 use crate::environment::Random;
 use crate::error::Error;
-use crate::member::{AddMemberOutcome, ClusterMember, Leadership, Peer, RemovalPolicy};
+use crate::member::{AddMemberOutcome, ClusterMember, CommittedPosition, Leadership, Peer, RemovalPolicy};
 use crate::node::components::Components;
 use crate::node::extensions;
 use crate::node::write_lock::WriteLock;
@@ -136,6 +136,20 @@ impl Membership {
     /// Returns [`Error::Membership`] with a hint on how to fix the mismatch.
     pub fn check_joiner(&self, joiner: &ClusterSettings) -> Result<(), Error> {
         extensions::check_joiner(self.databases.extensions(), joiner)
+    }
+
+    /// Returns the last entry that this node knows to be committed, or `None` on a new node.
+    pub fn committed_position(&self) -> Option<CommittedPosition> {
+        self.raft_node.evidence.describe_committed(self.cluster_id())
+    }
+
+    /// Returns whether this node leads the cluster that has `committed` an entry, but provably lacks that entry. This
+    /// node has then started from an old copy of its data directory, or has been deposed.
+    pub fn leads_without(&self, committed: &CommittedPosition) -> bool {
+        let Some(term) = self.raft_node.leader_term(Leadership::Elected) else {
+            return false;
+        };
+        committed.cluster_id == self.cluster_id() && self.raft_node.evidence.excludes(term, committed)
     }
 
     /// Returns the cluster ID, or 0 if this node is not in a cluster.

@@ -24,6 +24,7 @@ use tracing::warn;
 
 use crate::environment::Runner;
 use crate::error::{Error, error_chain};
+use crate::member::CommittedPosition;
 use crate::raft::floors::{Floor, Floors};
 use crate::raft::log_check::LogLoss;
 use crate::raft::proposal::{RaftMetrics, position};
@@ -256,6 +257,46 @@ impl Evidence {
         entries.find(|entry| entry.term < term)
     }
 
+    /// Returns the last local entry that is known to be committed.
+    fn find_last_committed(&self, floors: &Floors) -> Option<Position> {
+        let is_in_log = |entry: &Position| self.log.position_at(entry.index) == Some(*entry);
+        let floor = floors.positions().filter(is_in_log).max();
+        let status = self.log.status();
+        status
+            .committed
+            .max(status.purged)
+            .max(self.applied_at_start)
+            .max(floor)
+    }
+
+    /// Describes the last committed entry of this node, whose cluster is `cluster_id`.
+    pub(crate) fn describe_committed(&self, cluster_id: u64) -> Option<CommittedPosition> {
+        let state = self.state.lock();
+        let position = self.find_last_committed(&state.floors)?;
+        let start = state.terms.history(position.term).next();
+        Some(CommittedPosition {
+            cluster_id,
+            position,
+            leadership_id: start.map(|start| start.leadership_id),
+        })
+    }
+
+    /// Returns whether the history of this node, which must have been elected in `term`, provably lacks `committed`.
+    pub(crate) fn excludes(&self, term: u64, committed: &CommittedPosition) -> bool {
+        let entry = committed.position;
+        let status = self.log.status();
+        let last_index = status.last.or(status.purged).map_or(0, |last| last.index);
+        let has_other_entry = self.log.position_at(entry.index).is_some_and(|own| own != entry);
+        if entry.term > term || entry.index > last_index || has_other_entry {
+            return true;
+        }
+        let history = self.describe_history(term, TERMS_MAX);
+        let reuses_term = |start: &TermStart| {
+            start.term == entry.term && committed.leadership_id.is_some_and(|id| id != start.leadership_id)
+        };
+        history.iter().any(reuses_term) || terms::find_excluding_start(&history, entry).is_some()
+    }
+
     /// Checks that a leader's `history` contains the entries that are committed on this node, and then remembers it.
     ///
     /// The check needs no confirmation from a quorum. Whichever node is elected in a term has every entry that was
@@ -271,18 +312,13 @@ impl Evidence {
         };
         let mut state = self.state.lock();
         let is_in_log = |entry: &Position| self.log.position_at(entry.index) == Some(*entry);
-        let floor = state.floors.positions().filter(is_in_log).max();
+        let committed = self.find_last_committed(&state.floors);
         // Read the vote last, so that it is at least as recent as every commit that is compared.
         let status = self.log.status();
         if log_storage::voted_term(&status).is_ok_and(|voted| voted > term) {
             // openraft rejects the requests of this leader.
             return Ok(());
         }
-        let committed = status
-            .committed
-            .max(status.purged)
-            .max(self.applied_at_start)
-            .max(floor);
         if let Some(entry) = committed.filter(|entry| entry.term <= term)
             && let Some(start) = terms::find_excluding_start(history, entry)
         {

@@ -515,3 +515,21 @@ async fn only_voter_waits_at_most_two_seconds_for_its_identity_check() {
         assert_eq!(started_at.elapsed().as_secs(), seconds);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn old_copy_recognizes_a_committed_position_that_it_lacks() {
+    // The position is from an earlier term than the copy's, from a reused term, or from a later term.
+    for restarts in [0, 1, 3] {
+        let mut fixture = abandon_rows_on_replica(restarts).await;
+        let lost = fixture.node("r").membership().committed_position().expect("a position");
+        fixture.stop(&["r"]).await;
+        let copy = fixture.start("a").await;
+        let shared = copy.membership().committed_position().expect("a position");
+        for ids in [100..101, 101..120] {
+            fixture.insert(ids).await;
+            fixture.purge_logs().await;
+            assert!(copy.membership().leads_without(&lost), "{restarts} restarts");
+            assert!(!copy.membership().leads_without(&shared), "{restarts} restarts");
+        }
+    }
+}

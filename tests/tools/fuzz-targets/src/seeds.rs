@@ -394,6 +394,7 @@ fn sample_peer_requests() -> impl Iterator<Item = PeerRequestKind> {
             voter: true,
             settings: sample_settings(),
             former: peer.clone(),
+            committed: None,
         }),
         PeerRequestKind::Notify(NotifyRequest { peer, expect: 3 }),
         PeerRequestKind::Reserve(attempt),
