@@ -86,6 +86,9 @@ pub(crate) struct HealthReport {
     pub release: String,
     #[prost(message, required, tag = "25")]
     pub fitness: Fitness,
+    /// The other voters that did not respond to the node's latest round of requests.
+    #[prost(fixed64, repeated, tag = "26")]
+    pub unreachable_voters: Vec<u64>,
     #[prost(message, required, tag = "40")]
     pub backup: BackupReport,
 }
@@ -266,6 +269,18 @@ impl PeerReports {
     pub(crate) fn voters(&self) -> impl Iterator<Item = NodeId> {
         let voters = self.members.iter().filter(|member| member.is_active_voter());
         voters.map(|member| member.peer.id)
+    }
+
+    /// Returns the voters that did not respond to `me`, which is this node.
+    pub(crate) fn list_unreachable_voters(&self, me: NodeId) -> Vec<u64> {
+        let silent = self.voters().filter(|id| *id != me && self.get(*id).is_none());
+        silent.map(|id| id.0).collect()
+    }
+
+    /// Returns whether `peer` reported that it can connect to a quorum, but not to the voter `target`.
+    pub(crate) fn is_cut_off_from(&self, peer: NodeId, target: NodeId) -> bool {
+        self.get(peer)
+            .is_some_and(|report| report.fitness.reaches_quorum && report.unreachable_voters.contains(&target.0))
     }
 
     /// Returns the name of `node`, or its identity if it is not a member.

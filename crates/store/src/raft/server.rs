@@ -184,6 +184,7 @@ impl PeerServer {
             entry_memory_max: self.databases.options().limits.entry_memory_max,
             apply_time_max_ms: state.applier.apply_time_max_ms(),
             opened_at_index: state.applier.opened_at_index(),
+            unreachable_voters: self.node.health.peers().list_unreachable_voters(self.node.id),
             request_crashes: self.crash_guard.request_crashes(),
             ..self.node.health.report()
         }

@@ -37,6 +37,8 @@ pub(crate) enum Problem {
     DiskStalled,
     /// The node has paused applying entries, e.g. because its disk is full or an extension is missing.
     ApplyPaused,
+    /// A quorum of other voters cannot connect to the node, so they cannot forward requests to it.
+    Unreachable,
     DiskFull,
     ReplicationStalled,
 }
@@ -73,6 +75,7 @@ impl TransferReason {
             Self::Problem(Problem::Blocked) => "this node is blocked on a log entry",
             Self::Problem(Problem::DiskStalled) => "an fsync on this node does not return",
             Self::Problem(Problem::ApplyPaused) => "this node cannot apply log entries",
+            Self::Problem(Problem::Unreachable) => "the other voters cannot connect to this node",
             Self::Problem(Problem::DiskFull) => "this node's disk is nearly full",
             Self::Problem(Problem::ReplicationStalled) => "replication to a quorum makes no progress",
             Self::Priority { .. } => "another voter has a higher priority",
@@ -118,6 +121,7 @@ fn is_eligible(reason: TransferReason, candidate: &Candidate) -> bool {
         TransferReason::Problem(Problem::Blocked) => {
             candidate.is_reachable && !candidate.is_blocked && fitness != Fitness::default()
         }
+        TransferReason::Problem(Problem::Unreachable) => is_ready && fitness.reaches_quorum,
         TransferReason::Problem(Problem::DiskFull) => is_ready && fitness.has_disk_headroom,
         TransferReason::Problem(Problem::DiskStalled | Problem::ApplyPaused | Problem::ReplicationStalled) => is_ready,
         TransferReason::Priority { own_priority } => {

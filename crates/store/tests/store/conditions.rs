@@ -40,6 +40,8 @@ pub struct Conditions {
     pub slow_appliers: BTreeMap<String, Instant>,
     /// The nodes that accept connections but cannot open or keep their own, as with a wrong egress policy.
     pub unable_to_dial: BTreeSet<String>,
+    /// The first node cannot open or keep connections to the second, as with a missing firewall rule.
+    pub blocked_dials: BTreeSet<[String; 2]>,
     /// The nodes with a small volume, and how many bytes their logs can fill.
     pub log_capacities: BTreeMap<String, u64>,
     /// How far the wall clock of each node is ahead.
@@ -54,6 +56,10 @@ impl Conditions {
             .get(name)
             .map(|until| until.duration_since(Instant::now()));
         hang.unwrap_or_default() + self.fsync_time.max(Duration::from_millis(1))
+    }
+
+    fn can_dial(&self, names: &[String; 2]) -> bool {
+        !self.unable_to_dial.contains(&names[0]) && !self.blocked_dials.contains(names)
     }
 
     fn latency(&self, names: &[String; 2]) -> Duration {
@@ -82,7 +88,7 @@ pub async fn relay_frames(
 ) -> io::Result<Duplex> {
     let round_trip = conditions.lock().round_trip;
     delay(HANDSHAKE_ROUND_TRIPS * round_trip).await;
-    let can_dial = !conditions.lock().unable_to_dial.contains(&names[0]);
+    let can_dial = conditions.lock().can_dial(&names);
     if !can_dial || !conditions.lock().delivers(&names, 0) {
         delay(CONNECT_TIMEOUT).await;
         return Err(io::ErrorKind::TimedOut.into());
@@ -90,17 +96,17 @@ pub async fn relay_frames(
     let (tx, outgoing) = mpsc::channel(QUEUED_FRAMES_MAX);
     let (incoming, rx) = mpsc::channel(QUEUED_FRAMES_MAX);
     let [from, to] = names.clone();
-    let dialer = from.clone();
-    tokio::spawn(forward(conditions.clone(), names, dialer.clone(), outgoing, direct.tx));
-    tokio::spawn(forward(conditions, [to, from], dialer, direct.rx, incoming));
+    let dial = names.clone();
+    tokio::spawn(forward(conditions.clone(), names, dial.clone(), outgoing, direct.tx));
+    tokio::spawn(forward(conditions, [to, from], dial, direct.rx, incoming));
     Ok(Duplex::new(tx, rx))
 }
 
-/// Forwards one direction of a stream that `dialer` opened. As in TCP, a lost frame blocks all later frames.
+/// Forwards one direction of a stream that `dial[0]` opened. As in TCP, a lost frame blocks all later frames.
 async fn forward(
     conditions: Arc<Mutex<Conditions>>,
     names: [String; 2],
-    dialer: String,
+    dial: [String; 2],
     mut from: mpsc::Receiver<Bytes>,
     to: mpsc::Sender<Bytes>,
 ) {
@@ -111,7 +117,7 @@ async fn forward(
     let send = async move {
         let mut is_blocked = false;
         while let Some(frame) = from.recv().await {
-            is_blocked |= conditions.lock().unable_to_dial.contains(&dialer);
+            is_blocked |= !conditions.lock().can_dial(&dial);
             is_blocked |= !conditions.lock().delivers(names, frame.len());
             let transmission_time = conditions.lock().large_frame_time;
             if frame.len() > SMALL_FRAME_BYTES_MAX {

@@ -466,3 +466,45 @@ async fn removed_leader_hands_over_before_it_stops_raft() {
     sleep(2 * SECOND).await;
     assert_eq!(removed.status().role, Role::Shutdown);
 }
+
+fn block_dials(cluster: &Cluster, dials: &[[&str; 2]]) {
+    cluster.network.conditions.lock().blocked_dials = dials.iter().map(|names| names.map(String::from)).collect();
+}
+
+#[tokio::test(start_paused = true)]
+async fn leader_that_accepts_no_connections_gives_way_until_it_is_reachable() {
+    let cluster = form_cluster(|config| config.leader_priority = i64::from(config.name == "a")).await;
+    block_dials(&cluster, &[["b", "a"], ["c", "a"]]);
+    sleep(25 * SECOND).await;
+    let new = cluster.leader().await;
+    assert_ne!(new.peer().name, "a");
+    execute_ok(&new, &["INSERT INTO t VALUES(1, 0)"]).await;
+
+    // The new leader can reach the preferred voter again, but the third voter cannot.
+    let term = new.status().term;
+    let third = if new.peer().name == "b" { "c" } else { "b" };
+    block_dials(&cluster, &[[third, "a"]]);
+    sleep(100 * SECOND).await;
+    assert_eq!(new.status().term, term);
+
+    block_dials(&cluster, &[]);
+    sleep(80 * SECOND).await;
+    assert_eq!(leader_name(&cluster).await, "a");
+}
+
+#[tokio::test(start_paused = true)]
+async fn leader_stays_unless_a_connected_quorum_persistently_cannot_reach_it() {
+    let cluster = form_cluster(|_| {}).await;
+    let term = cluster.nodes[0].status().term;
+    for (dials, seconds) in [
+        (&[["b", "a"], ["c", "a"]][..], 6),
+        (&[["b", "a"]], 30),
+        (&[["b", "a"], ["c", "a"], ["b", "c"]], 30),
+    ] {
+        block_dials(&cluster, dials);
+        sleep(seconds * SECOND).await;
+        block_dials(&cluster, &[]);
+        sleep(15 * SECOND).await;
+        assert_eq!(cluster.nodes[0].status().term, term, "{dials:?}");
+    }
+}

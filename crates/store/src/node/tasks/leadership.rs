@@ -25,7 +25,7 @@ use tracing::{info, warn};
 
 use crate::error::Error;
 use crate::health::ReplicaHealth;
-use crate::health::report::Fitness;
+use crate::health::report::{Fitness, PeerReports};
 use crate::member::{Leadership, NodeId};
 use crate::node::admission::Admission;
 use crate::node::components::Components;
@@ -96,6 +96,8 @@ pub(super) struct LeadershipRule {
     priority: i64,
     /// Since when this node has been healthy and in contact with a leader and a quorum.
     healthy_since: Option<Instant>,
+    /// Since when [`is_unreachable_for_quorum`] has been true for this node.
+    unreachable_since: Option<Instant>,
     /// This node's problem, and since when it has had it.
     problem: Option<(Problem, Instant)>,
     /// Set if this node gave way because it could not replicate: when the cluster last had no leader that replicates.
@@ -124,6 +126,7 @@ impl LeadershipRule {
             membership,
             priority: components.config.leader_priority,
             healthy_since: None,
+            unreachable_since: None,
             problem: None,
             on_probation_since: None,
             necessary_attempts: RetrySchedule::new(RETRY_DELAY_MIN, PROBATION_TIME),
@@ -138,6 +141,8 @@ impl LeadershipRule {
         let raft_node = &self.raft_node;
         let now = Instant::now();
         let peers = self.health.peers();
+        let is_unreachable = is_unreachable_for_quorum(raft_node.id(), status, &peers);
+        self.unreachable_since = is_unreachable.then(|| self.unreachable_since.unwrap_or(now));
         let problem = self.find_problem(condition);
         if problem != self.problem.map(|(problem, _)| problem) {
             self.problem = problem.map(|problem| (problem, now));
@@ -155,8 +160,10 @@ impl LeadershipRule {
             && !self.membership.is_leaving();
         let has_responded = |id| id == raft_node.id().0 || peers.fitness(NodeId(id)).is_some();
         let reaches_quorum = status.membership.is_quorum(has_responded);
-        self.healthy_since =
-            (is_healthy && leader.is_some() && reaches_quorum).then(|| self.healthy_since.unwrap_or(now));
+        // Taking over by priority must not cut off the clients of even one voter.
+        let is_reachable = !peers.voters().any(|voter| peers.is_cut_off_from(voter, raft_node.id()));
+        let is_connected = leader.is_some() && reaches_quorum && is_reachable;
+        self.healthy_since = (is_healthy && is_connected).then(|| self.healthy_since.unwrap_or(now));
         let healthy_for = self.healthy_since.map_or(Duration::ZERO, |at| at.elapsed());
         *self.health.fitness.lock() = Fitness {
             priority: self.priority,
@@ -198,7 +205,7 @@ impl LeadershipRule {
         let problem = self.problem.map(|(problem, _)| problem);
         let can_vote = |id: u64| {
             if id == raft_node.id().0 {
-                return problem != Some(Problem::DiskStalled);
+                return !matches!(problem, Some(Problem::DiskStalled | Problem::Unreachable));
             }
             let fitness = self.health.peers().fitness(NodeId(id)).unwrap_or_default();
             raft_node.links.is_reachable(id) && !fitness.is_fsync_slow
@@ -208,7 +215,7 @@ impl LeadershipRule {
             Some((Problem::Quarantined | Problem::Blocked, _)) => true,
             Some((Problem::DiskFull | Problem::ApplyPaused, since)) => since.elapsed() >= FULL_DISK_DELAY,
             // Without a quorum that can fsync its votes, the cluster would be left without any leader.
-            Some((Problem::DiskStalled, _)) => status.membership.is_quorum(can_vote),
+            Some((Problem::DiskStalled | Problem::Unreachable, _)) => status.membership.is_quorum(can_vote),
             Some((Problem::ReplicationStalled, _)) => {
                 self.on_probation_since.is_none() && status.membership.is_quorum(can_vote)
             }
@@ -238,11 +245,14 @@ impl LeadershipRule {
     }
 
     fn find_problem(&self, condition: LocalCondition) -> Option<Problem> {
+        // The reports lag behind, e.g. after this node has restarted.
+        let unreachable_for = self.unreachable_since.map_or(Duration::ZERO, |at| at.elapsed());
         let problems = [
             (Problem::Quarantined, self.health.is_quarantined()),
             (Problem::Blocked, self.state.apply_wait.blocked_index().is_some()),
             (Problem::DiskStalled, condition.is_disk_stalled),
             (Problem::ApplyPaused, self.state.apply_wait.reason().is_some()),
+            (Problem::Unreachable, unreachable_for >= self.raft_node.timeouts.stall),
             (Problem::DiskFull, condition.is_disk_full),
             (Problem::ReplicationStalled, condition.is_replication_stalled),
         ];
@@ -275,6 +285,20 @@ impl LeadershipRule {
         };
         timeouts * raft_node.timeouts.lease(raft_node.voter_latency())
     }
+}
+
+/// Returns whether a quorum of voters cannot connect to `me`, although one of them has connections to and from the rest.
+/// For example, a firewall that blocks only incoming connections does not keep `me` from winning elections.
+fn is_unreachable_for_quorum(me: NodeId, status: &RaftStatus, peers: &PeerReports) -> bool {
+    let cut_off: Vec<NodeId> = peers
+        .voters()
+        .filter(|voter| peers.is_cut_off_from(*voter, me))
+        .collect();
+    let are_connected = |one, other| !peers.is_cut_off_from(one, other) && !peers.is_cut_off_from(other, one);
+    cut_off.iter().any(|successor| {
+        let could_follow = |id| cut_off.contains(&NodeId(id)) && are_connected(NodeId(id), *successor);
+        status.membership.is_quorum(could_follow)
+    })
 }
 
 /// Transfers leadership to the best successor, and logs a failure.
