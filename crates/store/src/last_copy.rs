@@ -1,4 +1,4 @@
-//! Keeps a node from starting again while it may hold the last copy of acknowledged writes.
+//! Keeps a node from starting again while it may hold the last copy of acknowledged writes (invariant D15).
 //!
 //! Suppose that an operator starts a voter from an old volume snapshot, and that this voter helps elect a leader that is
 //! missing committed entries. A node that still has those entries stops when it notices the conflict. If a service
@@ -15,7 +15,9 @@ use std::path::{Path, PathBuf};
 use common::state_file::{self, StateFileFormat};
 use prost::Message;
 
+use crate::config::Config;
 use crate::error::{Error, error_chain};
+use crate::member::{NodeId, Peer};
 
 const LAST_COPY_FILE: &str = "last-copy";
 pub(crate) const LAST_COPY_FORMAT: StateFileFormat = StateFileFormat {
@@ -32,6 +34,12 @@ pub(crate) struct LastCopyRecord {
     /// A description of the conflict between the two logs.
     #[prost(string, tag = "2")]
     conflict: String,
+    /// The node's name and address, or empty if an earlier release wrote the file. A node that was removed from the
+    /// cluster has no other record of its name.
+    #[prost(string, tag = "3")]
+    name: String,
+    #[prost(string, tag = "4")]
+    address: String,
 }
 
 /// The `last-copy` file of one data directory.
@@ -45,18 +53,17 @@ impl LastCopyFile {
         Self { dir: dir.to_owned() }
     }
 
-    /// Durably records that the leader of the cluster `cluster_id` has lost entries, and returns the message for the
-    /// operator. The message also reports if the file could not be written. Blocks for two fsyncs.
-    pub(crate) fn record(&self, cluster_id: u64, conflict: String) -> String {
-        let record = LastCopyRecord { cluster_id, conflict };
-        let message = self.describe(&record);
-        match LAST_COPY_FORMAT.write(&self.path(), &record) {
-            Ok(()) => message,
-            Err(error) => format!(
-                "{message}; do not restart this node, because the stop could not be recorded: {}",
-                error_chain(&error)
-            ),
-        }
+    /// Returns the ID of the cluster in which the node has stopped, if a stop is recorded.
+    pub(crate) fn read_cluster_id(&self) -> Result<Option<u64>, Error> {
+        let record = LAST_COPY_FORMAT.read::<LastCopyRecord>(&self.path())?;
+        Ok(record.map(|record| record.cluster_id))
+    }
+
+    /// Returns the node `id` with the name and the address at which it has stopped, if they are recorded.
+    pub(crate) fn read_peer(&self, id: NodeId) -> Result<Option<Peer>, Error> {
+        let record = LAST_COPY_FORMAT.read::<LastCopyRecord>(&self.path())?;
+        let record = record.filter(|record| !record.name.is_empty());
+        Ok(record.map(|LastCopyRecord { name, address, .. }| Peer { id, name, address }))
     }
 
     /// Returns the message for the operator if a stop is recorded.
@@ -91,7 +98,7 @@ impl LastCopyFile {
     }
 
     fn describe(&self, record: &LastCopyRecord) -> String {
-        let dir = self.dir.display();
+        let dir = quote_for_shell(&self.dir);
         format!(
             "the leader has lost acknowledged writes, and this node may have their last copy: {}; first save a copy \
              of {dir}; to keep the writes, recover the cluster from this node with \
@@ -100,4 +107,53 @@ impl LastCopyFile {
             record.conflict
         )
     }
+}
+
+/// Writes the `last-copy` file of a running node.
+pub(crate) struct LastCopyWriter {
+    file: LastCopyFile,
+    name: String,
+    address: String,
+}
+
+impl LastCopyWriter {
+    pub(crate) fn new(config: &Config) -> Self {
+        Self {
+            file: LastCopyFile::new(&config.dir),
+            name: config.name.clone(),
+            address: config.address.clone(),
+        }
+    }
+
+    /// Durably records that the leader of the cluster `cluster_id` has lost entries, and returns the message for the
+    /// operator. The message also reports if the file could not be written. Blocks for two fsyncs.
+    pub(crate) fn record(&self, cluster_id: u64, conflict: String) -> String {
+        let record = LastCopyRecord {
+            cluster_id,
+            conflict,
+            name: self.name.clone(),
+            address: self.address.clone(),
+        };
+        let message = self.file.describe(&record);
+        match LAST_COPY_FORMAT.write(&self.file.path(), &record) {
+            Ok(()) => message,
+            Err(error) => format!(
+                "{message}; do not restart this node, because the stop could not be recorded: {}",
+                error_chain(&error)
+            ),
+        }
+    }
+}
+
+/// Formats `dir` as a shell argument that is valid in any working directory.
+fn quote_for_shell(dir: &Path) -> String {
+    let absolute = std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
+    let text = absolute.display().to_string();
+    if text
+        .chars()
+        .all(|character| character.is_alphanumeric() || "/._-".contains(character))
+    {
+        return text;
+    }
+    format!("'{}'", text.replace('\'', r"'\''"))
 }

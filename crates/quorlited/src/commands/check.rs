@@ -13,7 +13,7 @@ use cluster::bootstrap;
 use parking_lot::{Mutex, MutexGuard};
 use serde_json::{Value, json};
 use store::error::error_chain;
-use store::recovery::check::{CheckFinding, CheckListener, CheckSeverity, CheckedComponent};
+use store::recovery::check::{CheckFinding, CheckListener, CheckSeverity, CheckedComponent, choose_remedy};
 
 const RESERVATION_FILE_REMEDY: &str = "restore the file from a copy, or move the data directory elsewhere and rejoin the cluster with an empty \
      directory";
@@ -94,6 +94,8 @@ fn check_and_report(dir: &Path, is_json: bool) -> ExitCode {
         )
     } else if code == EXIT_NOT_CHECKED {
         writeln!(io::stderr(), "{summary}")
+    } else if let Some(remedy) = choose_remedy(&reporter.findings()) {
+        writeln!(out, "remedy: {remedy}\n{summary}")
     } else {
         writeln!(out, "{summary}")
     };
@@ -162,7 +164,7 @@ fn severity_label(severity: CheckSeverity) -> &'static str {
     }
 }
 
-/// Formats a finding as one line, followed by a second line if it has a remedy.
+/// Formats a finding as one line.
 fn format_finding(finding: &CheckFinding) -> String {
     let mut line = format!(
         "{:<8} {:<11} ",
@@ -175,9 +177,6 @@ fn format_finding(finding: &CheckFinding) -> String {
         (None, _) => {}
     }
     line += &finding.text;
-    if let Some(remedy) = &finding.remedy {
-        line += &format!("\n{:>20} {remedy}", "remedy:");
-    }
     line
 }
 

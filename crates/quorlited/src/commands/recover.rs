@@ -23,7 +23,7 @@ use backup::{ArchiveEnd, fetch_archive_end, format_utc};
 use common::config_file::{ConfigObject, ConfigResult};
 use serde_json::{Value, json};
 use store::Position;
-use store::member::{ClusterMember, RecoveryMember};
+use store::member::{ClusterMember, Peer, RecoveryMember};
 use store::recovery::new_membership::{self, RecoveryPreview};
 
 use crate::config::split_address;
@@ -72,13 +72,13 @@ async fn recover_single_node(arguments: &RecoverArguments) -> anyhow::Result<()>
         None => None,
     };
     let RecoveryPreview {
-        id, members, discarded, ..
+        node: me,
+        members,
+        discarded,
+        ..
     } = preview;
-    let me = members.iter().find(|member| member.peer.id == id);
-    let me =
-        me.ok_or_else(|| anyhow::anyhow!("the data directory does not list this node as a member of the cluster"))?;
     let mut out = io::stdout().lock();
-    write!(out, "{}", format_data_loss_warning(me, &members))?;
+    write!(out, "{}", format_data_loss_warning(&me, &members))?;
     if let Some((first, last)) = discarded {
         writeln!(
             out,
@@ -96,13 +96,13 @@ async fn recover_single_node(arguments: &RecoverArguments) -> anyhow::Result<()>
         io::stdin().lock().read_line(&mut input)?;
         anyhow::ensure!(input.trim() == "yes", "recovery was not confirmed with \"yes\"");
     }
-    let path = write_peers_file(dir, &me.peer.name, &me.peer.address, discarded.map(|(first, _)| first))?;
+    let path = write_peers_file(dir, &me.name, &me.address, discarded.map(|(first, _)| first))?;
     writeln!(
         out,
         "Wrote {}. Now start the node at its previous address, {}, with or without -join. It will run as a \
          single-node cluster that other nodes can join.",
         path.display(),
-        me.peer.address
+        me.address
     )?;
     Ok(())
 }
@@ -136,20 +136,20 @@ async fn compare_with_archive(config: &Path, survivor: &RecoveryPreview) -> Opti
 }
 
 /// Lists the members that will be removed, and explains what data may be lost.
-fn format_data_loss_warning(me: &ClusterMember, members: &[ClusterMember]) -> String {
+fn format_data_loss_warning(me: &Peer, members: &[ClusterMember]) -> String {
     let mut text = format!(
         "Node {} will become the only member of its cluster. These members will be removed:\n",
-        me.peer.name
+        me.name
     );
-    for member in members.iter().filter(|member| member.peer.id != me.peer.id) {
+    for member in members.iter().filter(|member| member.peer.id != me.id) {
         let kind = if member.voter { "voter" } else { "read replica" };
         text.push_str(&format!("  {} at {}, {kind}\n", member.peer.name, member.peer.address));
     }
     text.push_str(
         "
 Any writes that this node has not received will be lost, including acknowledged writes. A node can be behind if it was
-slow or down while the others were running. If several nodes survive, choose the node with the highest last log entry
-(see quorlited check).
+slow or down while the others were running. If several nodes survive, choose the node whose last entry has the highest
+term, and then the highest index (see quorlited check).
 
 Make sure that the other nodes cannot restart. This node will reject them, but a majority of them could continue as the
 old cluster and accept writes. Keep their data until you have confirmed that nothing is missing from this node.

@@ -69,6 +69,7 @@ async fn killed_node_passes_the_check() {
         assert!(out.contains(line), "{line}: {out}");
     }
     assert!(out.contains("records 0.0 to 1."), "{out}");
+    assert!(out.contains("last entry: term 1, index "), "{out}");
     assert!(!out.contains("CORRUPT"), "{out}");
     assert!(out.ends_with("is intact\n"), "{out}");
     assert_node_starts(&dir, &addresses).await;
@@ -158,4 +159,14 @@ async fn check_prints_help_and_usage_errors() {
         assert!(output.contains(text), "{args:?}: {output}");
     }
     assert!(!Path::new("nowhere").exists());
+}
+
+#[tokio::test]
+async fn several_corruptions_have_one_remedy() {
+    let (_temp_dir, dir, _) = create_killed_node_dir().await;
+    flip_bit(&dir.join("log/0000000000000001.log"), b"a row that can be found", 3);
+    flip_bit(&dir.join("identity"), b"127.0.0.1", 0);
+    let (_, out, _) = run_check(&dir);
+    assert_eq!(out.matches("CORRUPT").count(), 2, "{out}");
+    assert_eq!(out.matches("remedy:").count(), 1, "{out}");
 }

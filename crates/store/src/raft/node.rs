@@ -21,7 +21,7 @@ use tracing::warn;
 
 use crate::error::{Error, error_chain};
 use crate::health::ReplicaHealth;
-use crate::last_copy::LastCopyFile;
+use crate::last_copy::LastCopyWriter;
 use crate::member::{ClusterMember, Leadership, NodeId, Peer, Role};
 use crate::raft::cluster_membership::ClusterMembership;
 use crate::raft::codec::VoteMessage;
@@ -57,7 +57,7 @@ pub(crate) struct RaftNode {
     pub(super) log_check: LogConsistencyCheck,
     pub evidence: Arc<Evidence>,
     /// Locked because several requests can reveal a loss at the same time.
-    pub(super) last_copy: Mutex<LastCopyFile>,
+    pub(super) last_copy: Mutex<LastCopyWriter>,
     pub storage: LogStorage,
     /// Held while the leader executes and appends a batch of writes. Any other entry would interrupt the batch, so the
     /// membership changes that are not urgent take this lock too.

@@ -13,7 +13,7 @@ use crate::environment::Environment;
 use crate::error::{Error, error_chain};
 use crate::executor::Executor;
 use crate::health::ReplicaHealth;
-use crate::last_copy::LastCopyFile;
+use crate::last_copy::LastCopyWriter;
 use crate::member::NodeId;
 use crate::raft::compaction::LogCompaction;
 use crate::raft::contact::LeaderContact;
@@ -108,7 +108,7 @@ impl Consensus {
             contact: LeaderContact::default(),
             log_check,
             evidence: network.evidence.clone(),
-            last_copy: Mutex::new(LastCopyFile::new(&config.dir)),
+            last_copy: Mutex::new(LastCopyWriter::new(config)),
             storage,
             execution_lock: tokio::sync::Mutex::default(),
             links: network.links.clone(),

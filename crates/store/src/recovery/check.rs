@@ -299,12 +299,14 @@ fn check_log(dir: &Path, salt: Option<u64>, listener: &dyn CheckListener) -> Res
             intact_finding(CheckedComponent::Log, "recycled segment, kept for reuse").with_file(&log_dir.join(name)),
         );
     }
+    let last = checked.last.or(checked.purged);
     let at = |position: Option<Position>| position.map_or("none".to_owned(), |at| at.index.to_string());
     let text = format!(
-        "{} segments; last purged index: {}, last index: {}, commit index: {}, term of the last vote: {}",
+        "{} segments; last purged index: {}, last term: {}, last index: {}, commit index: {}, term of the last vote: {}",
         checked.segments.len(),
         at(checked.purged),
-        at(checked.last),
+        last.map_or("none".to_owned(), |at| at.term.to_string()),
+        at(last),
         at(checked.committed),
         vote_term.map_or("unknown".to_owned(), |term| term.to_string())
     );
@@ -648,17 +650,20 @@ fn check_consistency(
 
 /// Describes where the log ends relative to the database.
 fn describe_log_end(applied: Option<Position>, log: &CheckedLog) -> String {
-    let applied = applied.map_or(0, |at| at.index);
-    let last = log.last.map_or(0, |at| at.index);
+    let applied = applied.unwrap_or_default();
+    let last = log.last.or(log.purged).unwrap_or_default();
     if last >= applied {
         format!(
-            "the log is {} entries ahead of the database and ends at entry {last}",
-            last - applied
+            "the log is {} entries ahead of the database; last entry: term {}, index {}",
+            last.index.saturating_sub(applied.index),
+            last.term,
+            last.index
         )
     } else {
         format!(
-            "the log ends at entry {last}, but the database has applied entry {applied}; at the next startup, the \
-             log will restart after entry {applied}"
+            "the log ends at entry {last}, behind the database; at the next startup, the log will restart after the \
+             last entry: term {}, index {}",
+            applied.term, applied.index
         )
     }
 }
@@ -701,4 +706,13 @@ fn corrupt_finding(component: CheckedComponent, text: impl Into<String>, remedy:
         remedy: Some(remedy.to_owned()),
         ..CheckFinding::new(component, CheckSeverity::Corrupt, text)
     }
+}
+
+/// Returns the one remedy to recommend for all `findings`. Rebuilding the indexes is enough only if nothing else is
+/// corrupt, whereas each other remedy includes the option to replace the whole directory.
+pub fn choose_remedy(findings: &[CheckFinding]) -> Option<&str> {
+    let remedies = || findings.iter().filter_map(|finding| finding.remedy.as_deref());
+    remedies()
+        .find(|remedy| *remedy != REBUILD_INDEXES_HINT)
+        .or_else(|| remedies().next())
 }

@@ -45,6 +45,7 @@ use crate::config::Config;
 use crate::database::Databases;
 use crate::environment::{Runner, open_log_disk};
 use crate::error::Error;
+use crate::last_copy::LastCopyFile;
 use crate::member::{ClusterMember, NodeId, Peer, RecoveryMember};
 use crate::raft::{ClusterMembership, log_storage};
 use crate::recovery::identity::{self, NodeIdentity};
@@ -83,13 +84,16 @@ pub(crate) async fn force_new_membership(
         return Ok(identity);
     };
     let discard_from = find_pending_discard(members, log, end);
-    if discard_from.is_none() && has_exact_members(&last, members) {
+    // Only a new cluster ID ends a last-copy stop, even if this node is already the only voter in its own log.
+    let has_one_voter = members.iter().filter(|member| member.voter).count() == 1;
+    let ends_stop = has_one_voter && LastCopyFile::new(&config.dir).read_cluster_id()? == Some(last.cluster_id());
+    if discard_from.is_none() && !ends_stop && has_exact_members(&last, members) {
         info!("skipping recovery because the requested membership is already in effect");
         return Ok(identity);
     }
     ensure_this_node_is_listed(members, config)?;
     if let Some(reason) = quarantine
-        && members.iter().filter(|member| member.voter).count() == 1
+        && has_one_voter
     {
         let what = format!(
             "contains a corrupt or diverged database, and there would be no other voter to resync from; recover the \
@@ -247,8 +251,8 @@ fn make_membership_record(
 
 /// What an operator needs to know about a stopped node before recovering the cluster from it.
 pub struct RecoveryPreview {
-    /// The node's identity.
-    pub id: NodeId,
+    /// The node itself.
+    pub node: Peer,
     /// The last members that the node knows about.
     pub members: Vec<ClusterMember>,
     /// The first and last of the log entries that the recovery would discard, or `None` if it would discard nothing.
@@ -294,8 +298,9 @@ pub fn preview_recovery(dir: &Path, discard_from: Option<u64>) -> Result<Recover
         Some(former) if !last.contains(identity.id) => NodeId(former.id),
         _ => identity.id(),
     };
+    let node = LastCopyFile::new(dir).read_peer(id)?.or_else(|| last.peer(id.0));
     Ok(RecoveryPreview {
-        id,
+        node: node.ok_or_else(|| invalid_data_dir(dir, "does not list this node as a member of the cluster"))?,
         members: last.members(),
         cluster_id: last.cluster_id(),
         last: end.unwrap_or_default(),

@@ -279,8 +279,8 @@ async fn membership_of_stopped_node_is_read_from_its_log() {
     // Simulate a power failure after which the database is older than the log.
     std::fs::remove_dir_all(&db).expect("removed");
     std::fs::rename(&old, &db).expect("renamed");
-    let new_membership::RecoveryPreview { id, members, .. } =
+    let new_membership::RecoveryPreview { node, members, .. } =
         new_membership::preview_recovery(&config.dir, None).expect("a stopped node");
     let names: Vec<&str> = members.iter().map(|member| member.peer.name.as_str()).collect();
-    assert_eq!((id, names), (first.peer().id, vec!["a", "b"]));
+    assert_eq!((node.id, names), (first.peer().id, vec!["a", "b"]));
 }

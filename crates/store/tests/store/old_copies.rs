@@ -9,6 +9,7 @@ use protocol::request::ReadLevel;
 use store::config::Config;
 use store::environment::Runner;
 use store::member::Leadership;
+use store::recovery::new_membership::preview_recovery;
 use store::{Error, Node, StopCause};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -17,7 +18,7 @@ use crate::crashes::copy_dir;
 use crate::recovery::make_recovery_voters;
 use crate::support::{
     Cluster, Fault, TIMEOUT, config, execute_ok, installed_snapshots, list_problems, open_with_runner, query, read_ids,
-    reopen_with_runner, transfer_leadership_ok, wait_for,
+    remove_member_ok, reopen_with_runner, transfer_leadership_ok, wait_for,
 };
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -123,6 +124,17 @@ impl Fixture {
         assert_eq!(read_ids(&self.node(name)).await, LOST_IDS);
         self.stop(&[name]).await;
         self.assert_start_fails(self.configs[name].clone()).await;
+    }
+
+    /// Does what `quorlited recover --single-node` does, and asserts that the node then leads with the rows [`LOST_IDS`].
+    async fn assert_recovers_alone(&mut self, name: &str) {
+        let config = self.configs.get_mut(name).expect("a known node");
+        let preview = preview_recovery(&config.dir, None).expect("a stopped node");
+        config.recovery = make_recovery_voters(&[&preview.node.name]);
+        let node = self.start(name).await;
+        node.wait_ready(TIMEOUT).await.expect("ready");
+        assert_eq!(read_ids(&node).await, LOST_IDS);
+        execute_ok(&node, &["DELETE FROM t"]).await;
     }
 
     async fn assert_start_fails(&self, config: Config) {
@@ -532,4 +544,36 @@ async fn old_copy_recognizes_a_committed_position_that_it_lacks() {
             assert!(!copy.membership().leads_without(&shared), "{restarts} restarts");
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn recovery_ends_the_stop_of_a_node_that_is_the_only_member_in_its_log() {
+    let mut fixture = Fixture::form(&["a"]).await;
+    fixture.take_copy("a");
+    fixture.add_member("b", true).await;
+    fixture.add_member("c", true).await;
+    sleep(EVIDENCE_DELAY).await;
+    fixture.stop(&["a", "b", "c"]).await;
+    fixture.start("a").await;
+    fixture.insert(LOST_IDS).await;
+    fixture.start("b").await;
+    fixture.start("c").await;
+    fixture.assert_keeps_last_copy("a").await;
+    fixture.assert_recovers_alone("a").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn recovery_ends_the_stop_of_a_removed_node() {
+    let mut fixture = Fixture::form(&["a", "b", "c"]).await;
+    fixture.take_copy("b");
+    fixture.take_copy("c");
+    fixture.insert(LOST_IDS).await;
+    remove_member_ok(&fixture.node("a"), "a").await;
+    sleep(EVIDENCE_DELAY).await;
+    assert_eq!(fixture.node("a").membership().members().len(), 2);
+    fixture.stop(&["c"]).await;
+    continue_without_a(&mut fixture, [100]).await;
+    fixture.start("a").await;
+    fixture.assert_keeps_last_copy("a").await;
+    fixture.assert_recovers_alone("a").await;
 }
