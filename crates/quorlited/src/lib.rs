@@ -7,6 +7,7 @@ pub mod commands;
 pub mod config;
 mod extensions;
 pub mod flags;
+pub mod logging;
 mod problems;
 pub mod process;
 mod process_metrics;

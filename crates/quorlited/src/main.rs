@@ -7,7 +7,7 @@ use quorlited::allocator::ServerAllocator;
 use quorlited::commands::Command;
 use quorlited::config::Config;
 use quorlited::flags::{self, FlagError, HELP_HINT, HELP_INTRO};
-use quorlited::{process, server};
+use quorlited::{logging, process, server};
 
 #[global_allocator]
 static ALLOCATOR: ServerAllocator = ServerAllocator;
@@ -57,10 +57,12 @@ fn main() -> ExitCode {
         Ok(config) => config,
         Err(config_error) => return print_stderr(&config_error.to_string(), EXIT_FAILURE),
     };
-    match server::run(config) {
+    let result = server::run(config);
+    logging::finish(result.as_ref().err());
+    match result {
         Ok(()) => ExitCode::SUCCESS,
-        Err(error) if server::is_last_copy_error(&error) => print_stderr(&format!("fatal: {error}"), EXIT_LAST_COPY),
-        Err(error) => print_stderr(&format!("fatal: {error}"), EXIT_FAILURE),
+        Err(error) if server::is_last_copy_error(&error) => ExitCode::from(EXIT_LAST_COPY),
+        Err(_) => ExitCode::from(EXIT_FAILURE),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Operating system integration: the clock, random numbers, resource limits, logging, signals, systemd notifications
+//! Operating system integration: the clock, random numbers, resource limits, signals, systemd notifications
 //! and the command line.
 
 use std::fs::File;
@@ -15,14 +15,8 @@ use rustix::process::{Resource, getrlimit, setrlimit};
 use serde_json::Value;
 use store::environment::crash_guard::CrashGuard;
 use store::environment::{Clock, HostMachine, Random};
-use store::supervisor;
 use tokio::signal::unix::{Signal, SignalKind, signal};
-use tracing::level_filters::LevelFilter;
-use tracing::{Level, info, warn};
-use tracing_subscriber::Layer;
-use tracing_subscriber::filter::Targets;
-use tracing_subscriber::layer::SubscriberExt;
-use tracing_subscriber::util::{SubscriberInitExt, TryInitError};
+use tracing::{info, warn};
 
 mod platform;
 
@@ -138,39 +132,6 @@ pub fn block_on<T>(future: impl Future<Output = T>) -> io::Result<T> {
     let output = runtime.block_on(future);
     runtime.shutdown_background();
     Ok(output)
-}
-
-/// Starts logging to standard error at the given `-raft-log-level`, and installs the panic hook that counts panics.
-///
-/// Quorlite's own INFO messages, such as leader changes, are logged at every level except `ERROR`. The Raft library
-/// logs one level less verbosely than requested (e.g. only errors at `WARN`), because the library logs routine events
-/// such as lost connections at a high severity.
-///
-/// # Errors
-///
-/// Fails if a logger is already installed.
-pub fn start_logging(level: &str) -> Result<(), TryInitError> {
-    supervisor::install_panic_counter();
-    let (server_level, raft_level) = log_levels(level);
-    let filter = Targets::new()
-        .with_default(server_level)
-        .with_target("openraft", raft_level);
-    let lines = tracing_subscriber::fmt::layer()
-        .with_writer(io::stderr)
-        .with_ansi(false)
-        .with_filter(filter);
-    tracing_subscriber::registry().with(lines).try_init()
-}
-
-/// Returns the log levels for Quorlite and for the Raft library. An unrecognized `level` is treated as the default,
-/// `WARN`.
-fn log_levels(level: &str) -> (Level, LevelFilter) {
-    match level {
-        "ERROR" => (Level::ERROR, LevelFilter::OFF),
-        "INFO" => (Level::INFO, LevelFilter::WARN),
-        "DEBUG" => (Level::DEBUG, LevelFilter::INFO),
-        _ => (Level::INFO, LevelFilter::ERROR),
-    }
 }
 
 /// The name of the signal that service managers send to stop a process.

@@ -12,6 +12,8 @@ use store::config::Config;
 use store::environment::free_disk_bytes;
 use store::supervisor::panic_counts;
 
+use crate::logging;
+
 /// Registers the collector. `tls_ports` contains the acceptors of the ports that use TLS, by port name.
 pub fn register(
     registry: &Registry,
@@ -51,6 +53,11 @@ fn report_process(scrape: &mut Scrape<'_>) {
     );
     let open_files = std::fs::read_dir("/dev/fd").map_or(0, Iterator::count);
     scrape.gauge("process_open_fds", "Number of open file descriptors.", open_files);
+    scrape.counter(
+        "quorlite_dropped_log_lines_total",
+        "Total number of log lines that were dropped because standard error was blocked.",
+        logging::count_dropped_lines(),
+    );
     let panics = panic_counts();
     scrape.counter(
         "quorlite_panics_total",

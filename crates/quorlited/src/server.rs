@@ -68,7 +68,7 @@ use crate::process::{
     raise_open_file_limit,
 };
 use crate::process_metrics;
-use crate::{allocator, extensions};
+use crate::{allocator, extensions, logging};
 
 /// Timeout for closing the store at shutdown. Closing waits for the write that is being applied, and without a timeout
 /// a long-running write could delay the exit for hours.
@@ -108,7 +108,7 @@ struct RunningServer {
 
 /// Runs the server until it receives a shutdown signal or fails. An error's message already includes its causes.
 pub fn run(mut config: Config) -> Result<()> {
-    process::start_logging(&config.log_level)?;
+    logging::start(&config.log_level)?;
     if !config.is_ephemeral {
         return process::block_on(run_quorlited(config))?;
     }
@@ -759,8 +759,7 @@ fn format_shell_command(http: &HttpConfig) -> String {
 fn log_startup(config: &Config) {
     // The first line that an `-ephemeral` node prints must be its URL.
     if !config.is_ephemeral {
-        // Keep starting even if standard output is closed.
-        let _ = writeln!(io::stdout(), "quorlite {VERSION}: SQLite, replicated");
+        logging::print_banner(format!("quorlite {VERSION}: SQLite, replicated"));
     }
     info!(
         version = VERSION,
