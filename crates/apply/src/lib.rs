@@ -33,6 +33,7 @@ mod hooks;
 mod idempotency;
 pub mod lineage;
 pub mod publisher;
+pub mod read_pause;
 pub mod recovery_hints;
 mod replica;
 mod settings;
@@ -40,7 +41,6 @@ pub mod staging;
 pub mod state_hash;
 mod status;
 mod transaction;
-pub mod transaction_pause;
 
 pub use crate::applier::load::BOOT_FILE_HINT;
 pub use crate::applier::pipeline::{BatchStep, Batching};

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use apply::GenerationSwitch;
-use apply::transaction_pause::TransactionPause;
+use apply::read_pause::ReadPause;
 use parking_lot::Mutex;
 use sqlite::{
     DatabaseOptions, Extensions, FileRemover, ForkPool, Generation, GenerationStore, MonotonicClock, PendingGeneration,
@@ -41,7 +41,7 @@ pub struct Databases {
     generations: Mutex<GenerationStore>,
     readers: Arc<ReaderPool>,
     forks: Arc<ForkPool>,
-    transaction_pause: Arc<TransactionPause>,
+    read_pause: Arc<ReadPause>,
     options: DatabaseOptions,
     compresses_transfers: bool,
     /// The disk space that readers of whole databases and slow clients may use.
@@ -96,7 +96,7 @@ impl Databases {
                 config.transactions.open_max.saturating_add(1),
                 clock,
             )),
-            transaction_pause: Arc::default(),
+            read_pause: Arc::default(),
             readers,
             options,
             compresses_transfers: config.compresses_databases,
@@ -150,8 +150,8 @@ impl Databases {
     }
 
     /// Returns the pause that delays new forks while a checkpoint waits for the open forks.
-    pub(crate) fn transaction_pause(&self) -> &Arc<TransactionPause> {
-        &self.transaction_pause
+    pub(crate) fn read_pause(&self) -> &Arc<ReadPause> {
+        &self.read_pause
     }
 
     /// Creates an empty directory for the next generation.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use sqlite::{ForkPool, ReaderPool};
 
-use crate::transaction_pause::TransactionPause;
+use crate::read_pause::ReadPause;
 
 /// Default WAL size that triggers a checkpoint, in frames (8 MiB with 4 KiB pages). The WAL, which crash recovery must
 /// read, normally stays within a few times this size.
@@ -35,7 +35,7 @@ pub struct CheckpointOptions {
     /// The forks of interactive transactions, whose snapshots prevent the WAL from restarting.
     pub forks: Option<Arc<ForkPool>>,
     /// Delays new transactions.
-    pub pause: Arc<TransactionPause>,
+    pub pause: Arc<ReadPause>,
 }
 
 impl Default for CheckpointOptions {

@@ -5,7 +5,7 @@
 //!
 //! | WAL | Response |
 //! | --- | --- |
-//! | oversized | Delay new transactions until the open ones finish ([`crate::transaction_pause`]), or retry later. |
+//! | oversized | Delay new transactions until the open ones finish ([`crate::read_pause`]), or retry later. |
 //! | twice as large | Also abort transactions that have been open for [`ABORT_AGE_MIN`]. |
 //! | oversized, and the disk is nearly full | Abort all transactions if a pause has not helped. |
 

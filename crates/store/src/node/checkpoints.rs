@@ -45,9 +45,9 @@ impl Checkpoints {
     }
 
     /// Delays a transaction that is about to take its snapshot, if a checkpoint is waiting for the open transactions to
-    /// finish. See [`apply::transaction_pause`].
-    pub(super) async fn wait_for_transaction_pause(&self) {
-        let pause = self.databases.transaction_pause();
+    /// finish. See [`apply::read_pause`].
+    pub(super) async fn wait_for_read_pause(&self) {
+        let pause = self.databases.read_pause();
         if !pause.is_active() {
             return;
         }
@@ -58,7 +58,7 @@ impl Checkpoints {
             tokio::spawn(async move {
                 let databases = &checkpoints.databases;
                 let quarantine = &checkpoints.health.quarantine;
-                while databases.transaction_pause().is_active() && !quarantine.is_active() {
+                while databases.read_pause().is_active() && !quarantine.is_active() {
                     if !databases.forks().has_open_snapshots() {
                         checkpoints.finish().await;
                     }

@@ -259,7 +259,7 @@ fn checkpoint_options(config: &Config, databases: &Databases, runner: Runner) ->
         },
         readers: Some(databases.readers()),
         forks: Some(databases.forks()),
-        pause: databases.transaction_pause().clone(),
+        pause: databases.read_pause().clone(),
     }
 }
 

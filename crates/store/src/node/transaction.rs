@@ -689,7 +689,7 @@ impl InteractiveTransaction {
                 if options.starts_at_head {
                     transactions.raft_node.wait_applied(log_end, remaining()).await?
                 } else {
-                    transactions.checkpoints.wait_for_transaction_pause().await
+                    transactions.checkpoints.wait_for_read_pause().await
                 }
                 transactions.open_fork(options).await?
             }

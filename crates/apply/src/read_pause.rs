@@ -24,14 +24,14 @@ const PAUSE_MAX: Duration = Duration::from_millis(100);
 
 /// The state that the apply thread shares with the transactions that it delays.
 #[derive(Default)]
-pub struct TransactionPause {
+pub struct ReadPause {
     /// When the latest pause expires, or `None` if it has ended early.
     expires_at: watch::Sender<Option<Instant>>,
     /// Whether the latest pause has delayed a transaction.
     has_waiter: AtomicBool,
 }
 
-impl TransactionPause {
+impl ReadPause {
     pub(crate) fn begin(&self) {
         self.has_waiter.store(false, Ordering::Relaxed);
         self.expires_at.send_replace(Some(Instant::now() + PAUSE_MAX));
