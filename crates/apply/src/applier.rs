@@ -332,7 +332,9 @@ impl Applier {
         }
         // A checkpoint makes the applied entries durable; see `make_durable`.
         self.checkpoints
-            .advance(&mut self.database.writer, || self.changes.flush())
+            .advance(&mut self.database.writer, || self.changes.flush())?;
+        self.status.report_wal_oversized(self.checkpoints.is_wal_held());
+        Ok(())
     }
 
     /// Updates [`ApplyStatus::is_wal_pinned`]. Must be called periodically.

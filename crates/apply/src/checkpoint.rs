@@ -25,12 +25,11 @@
 //! A restarted WAL reuses its file. A large write such as VACUUM makes that file *oversized*, so the restart also
 //! truncates it. The restart of an oversized WAL does not wait for the next write, which a full disk might reject.
 //!
-//! Interactive transactions can prevent the restart; see [`transactions`].
-//!
-//! Reads are never delayed or aborted here (invariant D10). If they overlap, an oversized WAL restarts once writes stop
-//! for as long as two reads take.
+//! Overlapping reads can prevent the restart indefinitely. Once the WAL is oversized, new reads are therefore briefly
+//! delayed ([`crate::read_pause`]). Long interactive transactions are eventually aborted; see [`transactions`].
 
 mod options;
+mod pauses;
 mod transactions;
 
 use std::mem;
@@ -39,6 +38,7 @@ use std::thread::{self, JoinHandle};
 use sqlite::{CheckpointProgress, Checkpointer, DatabaseWriter, Error, WalPosition};
 use tracing::warn;
 
+use crate::checkpoint::pauses::PauseSchedule;
 use crate::checkpoint::transactions::TransactionPolicy;
 
 pub use crate::checkpoint::options::{BackfillMode, CheckpointOptions, DEFAULT_THRESHOLD_FRAMES};
@@ -48,6 +48,8 @@ pub use crate::checkpoint::options::{BackfillMode, CheckpointOptions, DEFAULT_TH
 const FINISH_FRAMES_MAX: u32 = 256;
 /// Maximum number of frames that the writer copies itself when backfills are not catching up.
 const FORCED_FINISH_FRAMES_MAX: u32 = 4096;
+/// Maximum number of frames that the writer copies itself during a pause, which leaves little time for backfills.
+const PAUSED_FINISH_FRAMES_MAX: u32 = 16_384;
 /// If backfills are not catching up when the WAL reaches this multiple of the checkpoint threshold, the writer copies
 /// any number of frames itself. With the server's default threshold, this is 256 MiB.
 const BACKPRESSURE_WAL_FACTOR: u32 = 64;
@@ -91,6 +93,7 @@ struct WalCycle {
     retry_at_frames: u32,
     /// Whether the latest call could not finish a checkpoint because commits were pending.
     needs_empty_pipeline: bool,
+    pauses: PauseSchedule,
     transactions: TransactionPolicy,
 }
 
@@ -185,28 +188,56 @@ impl Checkpoints {
         if matches!(self.worker, Worker::Backfilling { .. }) {
             return Ok(false);
         }
+        let is_oversized = self.is_oversized();
         let Self { options, cycle, .. } = self;
         if !options.pause.is_active() {
             let is_backing_off = cycle.frames < cycle.retry_at_frames;
-            let is_oversized = cycle.frames > options.wal_frames_max();
             if !is_due || (is_backing_off && !is_oversized) {
                 return Ok(false);
             }
             if cycle.idle_calls == 0 && !is_backing_off {
                 cycle.transactions.limit_growth(options, cycle.frames);
             }
-            if is_oversized && options.has_open_forks() {
-                let progress = CheckpointProgress {
-                    log_frames: cycle.frames,
-                    backfilled: cycle.backfilled,
-                };
-                if !cycle.transactions.try_pause(options, progress) && self.is_disk_space_low {
-                    cycle.transactions.free_disk_space(options, cycle.frames);
-                }
+            if !is_oversized || !self.try_pause() {
+                return Ok(true);
             }
         }
-        // During a pause, wait for the open transactions. A backfill would still be running when they finish.
-        Ok(!(options.pause.is_active() && options.has_open_forks()))
+        self.cycle.pauses.observe_wal(self.cycle.frames);
+        // During a pause, wait for the open reads. A backfill would still be running when they finish.
+        let has_open_reads = self.options.has_open_reads();
+        if has_open_reads {
+            self.options.pause.record_open_reads();
+        }
+        Ok(!has_open_reads)
+    }
+
+    /// Begins a pause if that may let the oversized WAL restart, and returns whether it has begun. Otherwise aborts the
+    /// open transactions if the disk is nearly full.
+    fn try_pause(&mut self) -> bool {
+        let Self { options, cycle, .. } = self;
+        // Inline queries are not tracked. Unlike a backup, they let each attempt copy almost the whole WAL.
+        let is_nearly_copied = cycle.frames.saturating_sub(cycle.backfilled) <= options.threshold_frames;
+        let may_have_inline_reads = cycle.retry_at_frames > 0 && cycle.idle_calls == 0 && is_nearly_copied;
+        let progress = CheckpointProgress {
+            log_frames: cycle.frames,
+            backfilled: cycle.backfilled,
+        };
+        if (options.has_open_reads() || may_have_inline_reads) && cycle.pauses.try_begin(&options.pause, progress) {
+            return true;
+        }
+        if self.is_disk_space_low && cycle.frames > options.wal_frames_max() && options.has_open_forks() {
+            cycle.transactions.free_disk_space(options, cycle.frames);
+        }
+        false
+    }
+
+    fn is_oversized(&self) -> bool {
+        self.cycle.frames > self.options.wal_frames_max()
+    }
+
+    /// Returns whether the WAL is oversized, although a checkpoint has been attempted.
+    pub(crate) fn is_wal_held(&self) -> bool {
+        self.is_oversized() && self.cycle.retry_at_frames > 0
     }
 
     fn observe_wal(&mut self, position: WalPosition) {
@@ -241,7 +272,7 @@ impl Checkpoints {
             self.is_executing_ahead && !is_idle && !self.is_disk_space_low && cycle.last_backfill_frames.is_none();
         let factor = if is_deferred { BUSY_LEADER_WAL_FACTOR } else { 1 };
         cycle.frames >= self.options.scale_threshold(factor).max(cycle.retry_at_frames)
-            || (is_idle && cycle.frames > self.options.wal_frames_max())
+            || (is_idle && self.is_oversized())
     }
 
     /// Copies frames to the database file, on this thread if few remain, and otherwise with a backfill.
@@ -249,9 +280,10 @@ impl Checkpoints {
         self.options.close_idle_snapshots();
         let remaining = self.cycle.frames.saturating_sub(self.cycle.backfilled);
         // If writes have added many frames during a backfill, another backfill would not help much. Pause the writer for
-        // longer instead, and finish the checkpoint now. Do the same while new transactions are waiting.
-        let is_urgent = self.cycle.last_backfill_frames.is_some() || self.options.pause.is_active();
-        let remaining_max = if is_urgent {
+        // longer instead, and finish the checkpoint now.
+        let remaining_max = if self.options.pause.is_active() {
+            PAUSED_FINISH_FRAMES_MAX
+        } else if self.cycle.last_backfill_frames.is_some() {
             FORCED_FINISH_FRAMES_MAX
         } else {
             FINISH_FRAMES_MAX
@@ -344,6 +376,8 @@ impl Checkpoints {
         if self.cycle.frames > frames_max && is_complete && !checkpointer.has_wal_readers() {
             writer.restart_wal()?;
             self.options.pause.end();
+        } else {
+            self.options.pause.record_failed_restart();
         }
         self.worker = Worker::Idle(checkpointer);
         // The next transaction restarts the WAL, unless a reader still needs it. In that case, wait for the WAL to grow

@@ -26,6 +26,7 @@ pub struct ApplyStatus {
     schema_changed_index: AtomicU64,
     has_seen_corruption: AtomicBool,
     is_wal_pinned: AtomicBool,
+    is_wal_oversized: AtomicBool,
 }
 
 /// When this process last applied a VACUUM, and when it last applied a whole-database ANALYZE.
@@ -111,6 +112,11 @@ impl ApplyStatus {
         self.has_seen_corruption.swap(false, Ordering::Relaxed)
     }
 
+    /// Returns whether the WAL is oversized, and a checkpoint has failed to restart it.
+    pub fn is_wal_oversized(&self) -> bool {
+        self.is_wal_oversized.load(Ordering::Relaxed)
+    }
+
     /// Returns whether readers in other processes keep the WAL from restarting.
     pub fn is_wal_pinned(&self) -> bool {
         self.is_wal_pinned.load(Ordering::Relaxed)
@@ -178,6 +184,10 @@ impl ApplyStatus {
             "ANALYZE" => self.last_maintenance.lock().analyze = Some(Instant::now()),
             _ => {}
         }
+    }
+
+    pub(crate) fn report_wal_oversized(&self, is_oversized: bool) {
+        self.is_wal_oversized.store(is_oversized, Ordering::Relaxed);
     }
 
     pub(crate) fn report_wal_pinned(&self, is_pinned: bool) {

@@ -32,7 +32,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use protocol::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
-use store::Node;
+use store::{Node, ReadLength};
 
 use self::encoder::{result_too_large_error, total_value_bytes};
 use self::query::ConfirmedRead;
@@ -54,9 +54,10 @@ mod tests;
 pub(crate) async fn run<E: ResultEncoder>(
     reads: &Arc<Reads>,
     node: &Node,
-    query: ConfirmedRead<'_>,
+    mut query: ConfirmedRead<'_>,
     encoder: impl Fn() -> E,
 ) -> Result<ResponseBody, Error> {
+    query.wait_for_pause(node, ReadLength::Inline).await;
     let mut inline_sink = SingleChunkSink {
         encoder: encoder(),
         has_stopped: false,

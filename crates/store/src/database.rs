@@ -149,7 +149,7 @@ impl Databases {
         self.forks.clone()
     }
 
-    /// Returns the pause that delays new forks while a checkpoint waits for the open forks.
+    /// Returns the pause that delays new reads while a checkpoint waits for the open reads.
     pub(crate) fn read_pause(&self) -> &Arc<ReadPause> {
         &self.read_pause
     }

@@ -43,6 +43,7 @@ pub use crate::raft::large_entries::SMALL_COMMAND_BYTES_MAX;
 pub use crate::raft::latency::register_write_stage;
 pub use crate::raft::testing::{MessageKind, reencode};
 pub use crate::state::StopCause;
+pub use apply::read_pause::ReadLength;
 pub use protocol::Position;
 pub use sqlite::LocalExtension;
 pub use sqlite::disk::{reserve_free_space, try_claim_space};

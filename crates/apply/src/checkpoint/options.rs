@@ -34,7 +34,7 @@ pub struct CheckpointOptions {
     pub readers: Option<Arc<ReaderPool>>,
     /// The forks of interactive transactions, whose snapshots prevent the WAL from restarting.
     pub forks: Option<Arc<ForkPool>>,
-    /// Delays new transactions.
+    /// Delays new queries and transactions.
     pub pause: Arc<ReadPause>,
 }
 
@@ -65,6 +65,11 @@ impl CheckpointOptions {
         if let Some(readers) = &self.readers {
             readers.release_idle_snapshots();
         }
+    }
+
+    /// Returns whether a transaction or a query other than an inline query is running.
+    pub(super) fn has_open_reads(&self) -> bool {
+        self.has_open_forks() || self.readers.as_ref().is_some_and(|readers| readers.has_leases())
     }
 
     pub(super) fn has_open_forks(&self) -> bool {

@@ -1,4 +1,4 @@
-//! Delays or aborts the interactive transactions that prevent the WAL from restarting.
+//! Aborts the interactive transactions that prevent the WAL from restarting.
 //!
 //! The snapshots of interactive transactions can prevent the restart indefinitely, even if each transaction is short.
 //! The response depends on how large the WAL has become:
@@ -12,8 +12,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use sqlite::CheckpointProgress;
-use tracing::{debug, warn};
+use tracing::warn;
 
 use crate::checkpoint::options::CheckpointOptions;
 
@@ -23,9 +22,6 @@ use crate::checkpoint::options::CheckpointOptions;
 const TRANSACTION_ABORT_WAL_FACTOR: u32 = 16;
 /// How long a transaction must have been open before it is aborted because of the WAL's size.
 const ABORT_AGE_MIN: Duration = Duration::from_secs(10);
-/// If the WAL did not restart during a pause, the next pause begins after the WAL has grown by this multiple of the
-/// checkpoint threshold.
-const PAUSE_RETRY_WAL_FACTOR: u32 = 2;
 
 /// What has been done about transactions since the WAL last restarted.
 #[derive(Default)]
@@ -33,8 +29,6 @@ pub(super) struct TransactionPolicy {
     /// WAL size after the latest large write. Only growth beyond this size aborts transactions, because a transaction
     /// that began after the large write did not cause the earlier growth.
     large_write_end_frames: u32,
-    /// The progress of the checkpoint when the latest pause began.
-    last_pause: Option<CheckpointProgress>,
     /// WAL size when transactions were last aborted to free disk space.
     disk_abort_frames: u32,
 }
@@ -55,26 +49,6 @@ impl TransactionPolicy {
         if frames.saturating_sub(self.large_write_end_frames) >= options.scale_threshold(TRANSACTION_ABORT_WAL_FACTOR) {
             abort_transactions(options, ABORT_AGE_MIN);
         }
-    }
-
-    /// Begins a pause, unless it is too early for another one. Returns whether a pause has begun.
-    pub(super) fn try_pause(&mut self, options: &CheckpointOptions, progress: CheckpointProgress) -> bool {
-        // If no frame could be copied since the previous pause, a long transaction, read or backup still has the same
-        // snapshot open, and another pause would not help.
-        let should_retry = |last: CheckpointProgress| {
-            progress.log_frames.saturating_sub(last.log_frames) >= options.scale_threshold(PAUSE_RETRY_WAL_FACTOR)
-                && progress.backfilled > last.backfilled
-        };
-        if !self.last_pause.is_none_or(should_retry) {
-            return false;
-        }
-        debug!(
-            frames = progress.log_frames,
-            "delaying new transactions so that the WAL can restart"
-        );
-        self.last_pause = Some(progress);
-        options.pause.begin();
-        true
     }
 
     /// Aborts all transactions, because the disk is nearly full and the WAL, which has `frames` frames, is oversized.

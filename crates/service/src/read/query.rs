@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use protocol::request::Statement;
 use protocol::rows::RowSink;
 use sqlite::{QueryCancelToken, QueryOptions, SqlClass};
-use store::Node;
+use store::{Node, ReadLength};
 use tracing::error;
 
 use crate::caller::Caller;
@@ -19,6 +19,14 @@ pub(crate) struct ConfirmedRead<'c> {
     /// levels.
     pub index: u64,
     pub caller: &'c Caller,
+}
+
+impl ConfirmedRead<'_> {
+    /// Waits while `node` pauses new reads of this `length`. The wait does not count toward the read's `db_timeout`.
+    pub(super) async fn wait_for_pause(&mut self, node: &Node, length: ReadLength) {
+        let delay = node.storage().wait_for_read_pause(length, self.caller.timeout).await;
+        self.options.deadline = self.options.deadline.and_then(|deadline| deadline.checked_add(delay));
+    }
 }
 
 /// How the statements of a request must be executed.

@@ -22,7 +22,7 @@ use protocol::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
 use sqlite::read::scheduler;
 use sqlite::{QueryCancelToken, QueryOptions};
 use store::environment::Runner;
-use store::{Node, SpillFile};
+use store::{Node, ReadLength, SpillFile};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::error::{SendTimeoutError, TrySendError};
 use tokio::sync::{Semaphore, mpsc, oneshot};
@@ -55,17 +55,20 @@ const STALLED_CLIENT_MESSAGE: &str = "timed out waiting for the client to read t
 pub(super) async fn run<E: ResultEncoder>(
     reads: &Arc<Reads>,
     node: &Node,
-    query: ConfirmedRead<'_>,
+    mut query: ConfirmedRead<'_>,
     encoder: E,
 ) -> Result<ResponseBody, Error> {
+    query.wait_for_pause(node, ReadLength::Unbounded).await;
     let cancel = CancelOnDrop(QueryCancelToken::new());
     let id = node.proposal_queue().next_query_id();
     let registered = reads
         .queries
-        .register(id, query.statements, query.caller, cancel.0.clone());
+        .register(id, mem::take(&mut query.statements), query.caller, cancel.0.clone());
     let registered = registered.ok_or_else(|| read_error(sqlite::Error::Busy))?;
     let running = Arc::clone(&registered.query);
     let permit = reads.admit(query.options.deadline).await?;
+    // A pause may have begun while this read was waiting for a thread.
+    query.wait_for_pause(node, ReadLength::Unbounded).await;
     let (tx, start) = oneshot::channel();
     let sink = ChunkSink {
         metered: MeteredEncoder::new(encoder),

@@ -226,6 +226,13 @@ impl ReaderPool {
         self.current_pool().state.lock().open
     }
 
+    /// Returns whether a reader of the current generation is checked out, and may therefore have a snapshot open.
+    pub fn has_leases(&self) -> bool {
+        let pool = self.current_pool();
+        let state = pool.state.lock();
+        state.open > state.idle.len()
+    }
+
     /// Returns the pool's limits.
     pub fn options(&self) -> &ReaderPoolOptions {
         &self.options

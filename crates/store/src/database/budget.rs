@@ -13,7 +13,7 @@
 //! work is canceled, and the node reports a problem. Scans that pin the WAL are revoked before all other claims, because
 //! a scan is much cheaper to repeat than a transfer.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -61,6 +61,8 @@ struct BudgetState {
 struct Usage {
     /// The pinned WAL file, and the smallest size that it has had since it was pinned.
     wal: Option<(PathBuf, u64)>,
+    /// Describes the work that pins the WAL, e.g. `a backup`.
+    wal_holder: &'static str,
     /// The growth of the pinned WAL at the last measurement.
     wal_bytes: u64,
     log_bytes: u64,
@@ -183,6 +185,13 @@ impl DiskBudget {
         }
     }
 
+    /// Describes the work that pins the WAL.
+    pub(crate) fn list_wal_holders(&self) -> BTreeSet<&'static str> {
+        let state = self.state.lock();
+        let pinning = state.claims.values().filter(|usage| usage.wal.is_some());
+        pinning.map(|usage| usage.wal_holder).collect()
+    }
+
     /// Returns whether a claim was revoked within the last [`PROBLEM_DURATION`].
     pub(crate) fn was_exceeded_recently(&self) -> bool {
         let exceeded_at = self.state.lock().exceeded_at;
@@ -244,11 +253,15 @@ impl DiskClaim {
     }
 
     /// Counts the growth of the WAL of `generation` from now on, because the work keeps a snapshot of it open.
-    pub(crate) fn pin_wal(&self, generation: &Generation) {
+    /// `holder` describes the work for an operator.
+    pub(crate) fn pin_wal(&self, generation: &Generation, holder: &'static str) {
         let mut path = generation.database().into_os_string();
         path.push("-wal");
         let bytes = file_bytes(path.as_ref());
-        self.update(|usage| usage.wal = Some((path.into(), bytes)));
+        self.update(|usage| {
+            usage.wal = Some((path.into(), bytes));
+            usage.wal_holder = holder;
+        });
     }
 
     /// Records that the work has closed its snapshot.

@@ -206,7 +206,7 @@ pub(crate) fn open_snapshot(
 ) -> Result<BackupSnapshot, sqlite::Error> {
     let generation = databases.current();
     let claim = databases.budget.claim(cancel.clone());
-    claim.pin_wal(&generation);
+    claim.pin_wal(&generation, "a backup");
     let job = match kind {
         BackupKind::Sql(_) => databases.jobs.begin(JobKind::Dump, None),
         BackupKind::File(_) | BackupKind::Compact | BackupKind::Archive => databases.jobs.begin(JobKind::Backup, None),

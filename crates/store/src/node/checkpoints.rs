@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use apply::Applier;
+use apply::read_pause::ReadLength;
 use tokio::sync::watch;
+use tokio::time::{Instant, timeout};
 
 use crate::database::Databases;
 use crate::error::error_chain;
@@ -18,7 +20,7 @@ use crate::state::NodeState;
 /// keep an oversized WAL from restarting.
 const WAL_HEADROOM_BYTES: u64 = 16 * 1024 * 1024;
 
-/// How often a checkpoint is attempted while it delays new transactions.
+/// How often a checkpoint is attempted while it delays new reads.
 const PAUSE_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Wakes the apply thread to finish a WAL checkpoint.
@@ -44,29 +46,32 @@ impl Checkpoints {
         }
     }
 
-    /// Delays a transaction that is about to take its snapshot, if a checkpoint is waiting for the open transactions to
-    /// finish. See [`apply::read_pause`].
-    pub(super) async fn wait_for_read_pause(&self) {
+    /// Delays a read that is about to take its snapshot, if a checkpoint is waiting for the open reads to finish (see
+    /// [`apply::read_pause`]). Returns the delay, which leaves the read at least half of its `request_timeout`.
+    pub(super) async fn wait_for_read_pause(&self, length: ReadLength, request_timeout: Duration) -> Duration {
         let pause = self.databases.read_pause();
-        if !pause.is_active() {
-            return;
+        if !pause.delays(length) {
+            return Duration::ZERO;
         }
         if pause.add_waiter() {
-            // The last open transaction may end without a write, in which case nothing wakes the apply thread. Use a
+            // The last open read may end without a write, in which case nothing wakes the apply thread. Use a
             // task, because the error of a checkpoint must not be lost if this request is canceled (invariant D5).
             let checkpoints = self.clone();
             tokio::spawn(async move {
                 let databases = &checkpoints.databases;
                 let quarantine = &checkpoints.health.quarantine;
                 while databases.read_pause().is_active() && !quarantine.is_active() {
-                    if !databases.forks().has_open_snapshots() {
+                    if !databases.forks().has_open_snapshots() && !databases.readers().has_leases() {
                         checkpoints.finish().await;
                     }
                     tokio::time::sleep(PAUSE_POLL_INTERVAL).await;
                 }
             });
         }
-        pause.wait().await;
+        let started_at = Instant::now();
+        // The read proceeds in either case. The box keeps this future small for the reads that do not wait.
+        let _ = Box::pin(timeout(request_timeout / 2, pause.wait(length))).await;
+        started_at.elapsed()
     }
 
     /// Lets the apply thread finish checkpoints and delete obsolete staging files between batches.

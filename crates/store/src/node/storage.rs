@@ -4,7 +4,9 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread::JoinHandle;
+use std::time::Duration;
 
+use apply::read_pause::ReadLength;
 use net::BoxFuture;
 use parking_lot::Mutex;
 use raft_log::Log;
@@ -17,6 +19,7 @@ use crate::environment::Runner;
 use crate::error::Error;
 use crate::executor::Executor;
 use crate::node::backup::BackupSource;
+use crate::node::checkpoints::Checkpoints;
 use crate::node::components::Components;
 use crate::node::disk_space::ReclaimableSpace;
 use crate::node::log_space::LogSpace;
@@ -36,6 +39,7 @@ pub struct Storage {
     pub(super) log_space: Arc<LogSpace>,
     pub(super) backups: BackupSource,
     pub(crate) executor: Executor,
+    checkpoints: Checkpoints,
     log: Log,
     pub(crate) databases: Arc<Databases>,
     runner: Runner,
@@ -50,6 +54,7 @@ impl Storage {
             log_space: Arc::new(LogSpace::new(components)),
             backups: BackupSource::new(components),
             executor: components.executor.clone(),
+            checkpoints: Checkpoints::new(components),
             log: components.log.clone(),
             databases: components.databases.clone(),
             runner: components.environment.runner,
@@ -78,6 +83,12 @@ impl Storage {
     /// hangs, and is therefore not part of [`Node::status`](super::Node::status).
     pub fn measure_disk_budget(&self) -> DiskBudgetStatus {
         self.databases.budget.status()
+    }
+
+    /// Waits while new reads of this `length` are paused so that the WAL can restart (invariant D10), but for at most
+    /// half of `request_timeout`. Returns how long it has waited.
+    pub async fn wait_for_read_pause(&self, length: ReadLength, request_timeout: Duration) -> Duration {
+        self.checkpoints.wait_for_read_pause(length, request_timeout).await
     }
 
     /// Returns the database directory. It also contains the temporary files that buffer data for slow clients.

@@ -26,6 +26,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use apply::read_pause::ReadLength;
 use memory::{Exhausted, Reservation, Share};
 use net::BoxFuture;
 use prost::Message;
@@ -687,9 +688,12 @@ impl InteractiveTransaction {
                 // The holder of the write lock is not paused. The transactions that the pause waits for may need the
                 // lock, and the holder's own snapshot is released before the next write is executed.
                 if options.starts_at_head {
-                    transactions.raft_node.wait_applied(log_end, remaining()).await?
+                    transactions.raft_node.wait_applied(log_end, remaining()).await?;
                 } else {
-                    transactions.checkpoints.wait_for_read_pause().await
+                    transactions
+                        .checkpoints
+                        .wait_for_read_pause(ReadLength::Unbounded, remaining())
+                        .await;
                 }
                 transactions.open_fork(options).await?
             }

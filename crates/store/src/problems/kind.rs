@@ -190,8 +190,9 @@ problem_kinds! {
         "check the node's disk; if it is this slow by design, raise -raft-heartbeat-timeout",
     }
     WalPinned("wal_pinned", Warning, 10) {
-        "an outside reader is pinning the WAL",
-        "find the process with `lsof DATA_DIR/db.sqlite`, and end its read transaction or stop it",
+        "a reader is pinning the WAL",
+        "let the reader finish, or end it; /quorlite/queries lists the queries, and `lsof DATA_DIR/db.sqlite` the other \
+         processes",
     }
     DiskLow("disk_low", Warning, 0) {
         "disk space is running low",

@@ -1,17 +1,18 @@
-//! Tests how overlapping transactions let the WAL restart, in virtual time.
+//! Tests how overlapping queries and transactions let the WAL restart, in virtual time.
 #![expect(clippy::expect_used, reason = "test helpers may panic")]
 
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use protocol::request::{ReadLevel, RequestKind, SessionCounters, Statement};
+use protocol::request::{RequestKind, SessionCounters, Statement};
+use sqlite::{ContentSnapshot, QueryCancelToken, ReaderLease, SnapshotLimits};
 use store::config::Config;
 use store::environment::Runner;
 use store::node::transaction::{CommitOutcome, InteractiveTransaction, TransactionMode};
-use store::{Error, Node};
+use store::{Error, Node, ReadLength};
 use tokio::time::{Instant, sleep};
 
-use crate::support::{Cluster, TIMEOUT, execute_ok, query};
+use crate::support::{Cluster, TIMEOUT, execute_ok};
 use crate::transactions::make_commit_key;
 
 /// A sixteenth of the default checkpoint threshold. The writes in these tests are scaled down with it.
@@ -58,7 +59,7 @@ async fn open_transaction(node: &Node, mode: TransactionMode) -> InteractiveTran
 #[tokio::test(start_paused = true)]
 async fn short_overlapping_transactions_succeed_and_keep_the_wal_small() {
     use TransactionMode::{Concurrent, Deferred, Read, Write};
-    // In the second workload, the queue for the write lock takes longer than a pause.
+    // In the second workload, transactions queue for the write lock.
     for modes in [[Concurrent, Concurrent, Read, Read], [Deferred, Deferred, Read, Write]] {
         let (cluster, node) = form_node().await;
         let run_client = async |client: usize| {
@@ -91,14 +92,14 @@ async fn transaction_that_outlasts_the_pause_is_aborted_only_after_ten_seconds()
     while wal_file_bytes(&cluster) < ABORT_WAL_BYTES + 2 * THRESHOLD_BYTES {
         execute_ok(&node, &[LARGE_WRITE]).await;
         let started_at = Instant::now();
-        query(&node, "SELECT 1", ReadLevel::None).await.expect("a read");
-        assert_eq!(started_at.elapsed(), Duration::ZERO, "a read was delayed");
+        node.storage().wait_for_read_pause(ReadLength::Inline, TIMEOUT).await;
+        assert_eq!(started_at.elapsed(), Duration::ZERO, "an inline query was delayed");
         open_transaction(&node, TransactionMode::Read).await;
         delays.push(started_at.elapsed().as_millis());
     }
     // Timers are rounded up to the next millisecond.
     delays.retain(|delay| *delay > 50);
-    assert!(matches!(delays[..], [..=101]), "{delays:?}");
+    assert!(matches!(delays[..], [..=1001]), "{delays:?}");
     run(&mut long, "SELECT count(*) FROM t")
         .await
         .expect("a short transaction");
@@ -113,4 +114,106 @@ async fn transaction_that_outlasts_the_pause_is_aborted_only_after_ten_seconds()
     run(&mut short, "SELECT count(*) FROM t")
         .await
         .expect("a short transaction");
+}
+
+/// Acts like a query that runs until the result is dropped. A real query would take no virtual time.
+async fn start_query(node: &Node) -> (ContentSnapshot, ReaderLease) {
+    node.storage().wait_for_read_pause(ReadLength::Unbounded, TIMEOUT).await;
+    let reader = node.reader().pool().check_out(TIMEOUT).expect("a reader");
+    let limits = SnapshotLimits {
+        age_max: Duration::MAX,
+        cancel: QueryCancelToken::new(),
+    };
+    (node.reader().pool().pin_content(limits).expect("a snapshot"), reader)
+}
+
+/// Runs three clients that repeat queries of the given `duration` without a gap.
+async fn repeat_queries(node: &Node, duration: Duration) {
+    let run_client = async |client: u32| {
+        sleep(duration * client / 3).await;
+        loop {
+            let _query = start_query(node).await;
+            sleep(duration).await;
+        }
+    };
+    join_all((0..3).map(run_client)).await;
+}
+
+/// What happened during [`write_during_queries`].
+#[derive(Debug, Default)]
+struct Observed {
+    wal_bytes_max: u64,
+    pauses: usize,
+}
+
+/// Writes ten times per second for half a minute, while queries of the given `duration` overlap.
+async fn write_during_queries(cluster: &Cluster, node: &Node, duration: Duration) -> Observed {
+    let mut observed = Observed::default();
+    let write = async {
+        for _ in 0..300 {
+            let started_at = Instant::now();
+            execute_ok(node, &[LARGE_WRITE]).await;
+            assert!(started_at.elapsed() < Duration::from_millis(50), "a write was delayed");
+            observed.wal_bytes_max = observed.wal_bytes_max.max(wal_file_bytes(cluster));
+            sleep(Duration::from_millis(100)).await;
+        }
+    };
+    let count_pauses = async {
+        loop {
+            let delay = node.storage().wait_for_read_pause(ReadLength::Unbounded, TIMEOUT).await;
+            assert!(delay <= Duration::from_millis(1001), "{delay:?}");
+            observed.pauses += usize::from(!delay.is_zero());
+            sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        () = write => {}
+        () = count_pauses => {}
+        () = repeat_queries(node, duration) => {}
+    }
+    observed
+}
+
+#[tokio::test(start_paused = true)]
+async fn short_overlapping_queries_keep_the_wal_small() {
+    let (cluster, node) = form_node().await;
+    let observed = write_during_queries(&cluster, &node, Duration::from_millis(300)).await;
+    assert!(observed.wal_bytes_max < 11 * THRESHOLD_BYTES, "{observed:?}");
+    assert_eq!(node.monitor().list_problems(), []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn pauses_back_off_while_the_queries_outlast_them() {
+    let (cluster, node) = form_node().await;
+    let observed = write_during_queries(&cluster, &node, Duration::from_secs(3)).await;
+    assert!((2..=4).contains(&observed.pauses), "{observed:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn long_query_causes_one_pause_and_a_problem() {
+    let (cluster, node) = form_node().await;
+    let long = start_query(&node).await;
+    let observed = write_during_queries(&cluster, &node, Duration::from_millis(300)).await;
+    assert_eq!(observed.pauses, 1);
+    let problems = node.monitor().list_problems();
+    assert!(
+        problems[0].description.ends_with("held by a running query"),
+        "{problems:?}"
+    );
+
+    drop(long);
+    sleep(Duration::from_secs(30)).await;
+    assert!(wal_file_bytes(&cluster) <= 8 * THRESHOLD_BYTES);
+    assert_eq!(node.monitor().list_problems(), []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn snapshot_of_a_backup_causes_one_pause() {
+    let (cluster, node) = form_node().await;
+    // Unlike a query, a backup has no lease.
+    let (_snapshot, lease) = start_query(&node).await;
+    drop(lease);
+    let observed = write_during_queries(&cluster, &node, Duration::from_millis(300)).await;
+    assert_eq!(observed.pauses, 1);
 }

@@ -131,7 +131,7 @@ fn create_table_and_forks(fixture: &mut Fixture, clock: MonotonicClock) -> Arc<F
 /// Runs five iterations of the maintenance loop, in virtual time.
 async fn run_maintenance(fixture: &mut Fixture) {
     for _ in 0..5 {
-        tokio::time::advance(Duration::from_millis(100)).await;
+        tokio::time::advance(Duration::from_millis(500)).await;
         fixture.applier().checkpoints.wait_for_backfill();
         fixture.applier().advance_checkpoint().unwrap();
     }

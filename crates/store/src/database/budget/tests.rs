@@ -35,9 +35,9 @@ fn only_the_largest_claim_is_revoked() {
     let tokens = [QueryCancelToken::new(), QueryCancelToken::new()];
     let [old, new] = tokens.clone().map(|token| budget.claim(token));
     grow_wal(5000);
-    old.pin_wal(generations.current());
+    old.pin_wal(generations.current(), "a test");
     grow_wal(5600);
-    new.pin_wal(generations.current());
+    new.pin_wal(generations.current(), "a test");
     grow_wal(5900);
     new.set_log_bytes(100);
     budget.enforce();
@@ -74,7 +74,7 @@ fn snapshot_is_spilled_when_the_wal_is_large_or_the_budget_is_running_out() {
     let dir = tempfile::tempdir().unwrap();
     let generations = GenerationStore::open(dir.path()).unwrap();
     let claim = make_budget(dir.path(), 0, 1000).claim(QueryCancelToken::new());
-    claim.pin_wal(generations.current());
+    claim.pin_wal(generations.current(), "a test");
     assert!(!claim.should_spill(1), "the WAL has not grown");
     std::fs::write(generations.current().dir().join("db.sqlite-wal"), [0; 100]).unwrap();
     let decisions = [100, 101, 550, 551, 650, 651].map(|bytes| claim.should_spill(bytes));
@@ -89,7 +89,7 @@ fn scan_is_revoked_before_a_larger_transfer() {
     let transfer = budget.claim(QueryCancelToken::new());
     let [scan, unpinned_scan] = [(); 2].map(|()| budget.claim_for_scan(QueryCancelToken::new()));
     assert!(transfer.try_add_spill(700));
-    scan.pin_wal(generations.current());
+    scan.pin_wal(generations.current(), "a test");
     std::fs::write(generations.current().dir().join("db.sqlite-wal"), [0; 400]).unwrap();
     budget.enforce();
     assert!(scan.is_revoked());

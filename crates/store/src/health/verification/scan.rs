@@ -45,7 +45,7 @@ pub(crate) struct ScanResults {
 /// Counts the WAL that a scan's snapshot pins toward the disk budget, until the result is dropped.
 fn claim_wal(databases: &Databases, cancel: &QueryCancelToken) -> impl Send + use<> {
     let claim = databases.budget.claim_for_scan(cancel.clone());
-    claim.pin_wal(&databases.current());
+    claim.pin_wal(&databases.current(), "a verification or content hash");
     claim
 }
 

@@ -32,7 +32,7 @@ impl Archive {
         let databases = &self.databases;
         let current = databases.current();
         let claim = databases.budget.claim(cancel.clone());
-        claim.pin_wal(&current);
+        claim.pin_wal(&current, "a table restore");
         let limits = SnapshotLimits {
             age_max: Duration::MAX,
             cancel: cancel.clone(),

@@ -192,11 +192,6 @@ impl ProblemChecks {
         if condition.is_fsync_slow {
             add(ProblemKind::SlowFsync, SLOW_FSYNC_DESCRIPTION);
         }
-        // A quarantined node neither writes nor updates this flag.
-        if self.state.applier.is_wal_pinned() && !self.health.is_quarantined() {
-            let description = "another process has a read transaction open on db.sqlite, so every write grows the WAL";
-            add(ProblemKind::WalPinned, description);
-        }
         findings
     }
 

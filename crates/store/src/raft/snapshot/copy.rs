@@ -60,7 +60,7 @@ pub(super) fn pin(databases: &Databases, id: u64) -> Result<(CopyHeader, CopyPag
     let generation = databases.current();
     let cancel = QueryCancelToken::new();
     let claim = databases.budget.claim(cancel.clone());
-    claim.pin_wal(&generation);
+    claim.pin_wal(&generation, "a database transfer");
     let limits = SnapshotLimits {
         age_max: Duration::MAX,
         cancel,

@@ -12,10 +12,12 @@ use tokio::task::JoinHandle;
 
 use crate::database::Databases;
 use crate::environment::Runner;
+use crate::health::ReplicaHealth;
 use crate::node::components::Components;
 use crate::node::disk_space::{DiskSpace, ReclaimableSpace};
 use crate::node::tasks::retention::Retention;
 use crate::problems::{Finding, ProblemKind, ProblemList, Reporter, Watchdog};
+use crate::state::NodeState;
 
 /// How long the loop waits for the work before it continues with the previous measurements.
 const WAIT_TIME_MAX: Duration = Duration::from_millis(100);
@@ -68,6 +70,8 @@ pub(super) struct DiskCleanup {
     disk_space: Arc<DiskSpace>,
     log_space: Arc<dyn ReclaimableSpace>,
     databases: Arc<Databases>,
+    state: Arc<NodeState>,
+    health: Arc<ReplicaHealth>,
     changes: ChangeLog,
     retention: Retention,
 }
@@ -78,6 +82,8 @@ impl DiskCleanup {
             disk_space: components.disk_space.clone(),
             log_space,
             databases: components.databases.clone(),
+            state: components.state.clone(),
+            health: components.health.clone(),
             changes: components.changes.clone(),
             retention: Retention::new(components),
         }
@@ -95,9 +101,36 @@ impl DiskCleanup {
         reporter.report(self.check_disk_usage());
     }
 
-    /// Checks the disk budget and the change log.
+    /// Reports a WAL that cannot restart, and names the readers that have a snapshot open.
+    fn check_wal(&self) -> Option<Finding> {
+        let applier = &self.state.applier;
+        // A quarantined node neither writes nor updates these flags.
+        if self.health.is_quarantined() || !(applier.is_wal_pinned() || applier.is_wal_oversized()) {
+            return None;
+        }
+        let mut holders = Vec::from_iter(self.databases.budget.list_wal_holders());
+        if applier.is_wal_pinned() {
+            holders.push("another process that has a read transaction open on db.sqlite");
+        }
+        if self.databases.forks().has_open_snapshots() {
+            holders.push("an open transaction");
+        }
+        if self.databases.readers().has_leases() {
+            holders.push("a running query");
+        }
+        if holders.is_empty() {
+            holders.push("an unfinished checkpoint, which may lack disk space");
+        }
+        let description = format!(
+            "every write grows the WAL, because it is held by {}",
+            holders.join(" and ")
+        );
+        Some(Finding::new(ProblemKind::WalPinned, description))
+    }
+
+    /// Checks the WAL, the disk budget and the change log.
     fn check_disk_usage(&self) -> Vec<Finding> {
-        let mut findings = Vec::new();
+        let mut findings = Vec::from_iter(self.check_wal());
         if self.databases.budget.was_exceeded_recently() {
             let description = "a transfer or backup was canceled in the last 10 minutes";
             findings.push(Finding::new(ProblemKind::DiskBudgetExceeded, description));
