@@ -343,8 +343,8 @@ impl Applier {
         self.status.report_wal_pinned(is_pinned);
     }
 
-    /// Records whether the disk is close to its watermark. If so, checkpoints also abort short transactions that
-    /// prevent an oversized WAL from shrinking.
+    /// Records whether the disk is close to its watermark. If so, checkpoints keep the WAL smaller, and also abort
+    /// short transactions that prevent an oversized WAL from shrinking.
     pub fn set_disk_space_low(&mut self, is_low: bool) {
         self.checkpoints.is_disk_space_low = is_low;
     }

@@ -55,6 +55,8 @@ const PAUSED_FINISH_FRAMES_MAX: u32 = 16_384;
 const BACKPRESSURE_WAL_FACTOR: u32 = 64;
 /// The multiple of the checkpoint threshold at which a leader that is receiving writes starts a checkpoint.
 const BUSY_LEADER_WAL_FACTOR: u32 = 4;
+/// The multiple of the checkpoint threshold above which a WAL is oversized while disk space is low.
+const LOW_DISK_WAL_FACTOR: u32 = 2;
 /// After a reader blocks a checkpoint, the next attempt waits until the WAL has grown by `threshold_frames /
 /// RETRY_GROWTH_DIVISOR` frames.
 const RETRY_GROWTH_DIVISOR: u32 = 2;
@@ -178,8 +180,9 @@ impl Checkpoints {
     /// Updates the state for a WAL that ends at `position`, and returns whether frames should be copied now.
     fn prepare_copy(&mut self, position: WalPosition) -> Result<bool, Error> {
         self.cycle.needs_empty_pipeline = false;
-        // Leave a database alone until it has been written, because the node may have started in quarantine.
-        if position == self.opened_at {
+        // Leave a database alone until it has been written, because the node may have started in quarantine. Such a
+        // node never reports low disk space. On other nodes, the first write may need the space of the WAL.
+        if position == self.opened_at && !self.is_disk_space_low {
             return Ok(false);
         }
         self.observe_wal(position);
@@ -231,8 +234,19 @@ impl Checkpoints {
         false
     }
 
+    /// Returns the number of frames above which the WAL is oversized. A nearly full disk cannot afford the usual size.
+    fn wal_frames_max(&self) -> u32 {
+        if self.is_disk_space_low {
+            self.options
+                .scale_threshold(LOW_DISK_WAL_FACTOR)
+                .min(DEFAULT_THRESHOLD_FRAMES)
+        } else {
+            self.options.wal_frames_max()
+        }
+    }
+
     fn is_oversized(&self) -> bool {
-        self.cycle.frames > self.options.wal_frames_max()
+        self.cycle.frames > self.wal_frames_max()
     }
 
     /// Returns whether the WAL is oversized, although a checkpoint has been attempted.
@@ -271,8 +285,8 @@ impl Checkpoints {
         let is_deferred =
             self.is_executing_ahead && !is_idle && !self.is_disk_space_low && cycle.last_backfill_frames.is_none();
         let factor = if is_deferred { BUSY_LEADER_WAL_FACTOR } else { 1 };
-        cycle.frames >= self.options.scale_threshold(factor).max(cycle.retry_at_frames)
-            || (is_idle && self.is_oversized())
+        let threshold = self.options.scale_threshold(factor).min(self.wal_frames_max());
+        cycle.frames >= threshold.max(cycle.retry_at_frames) || (is_idle && self.is_oversized())
     }
 
     /// Copies frames to the database file, on this thread if few remain, and otherwise with a backfill.
@@ -368,7 +382,7 @@ impl Checkpoints {
         let progress = checkpointer.finish(writer.published_index())?;
         self.options.close_idle_snapshots();
         self.cycle.backfilled = progress.map_or(self.cycle.backfilled, |progress| progress.backfilled);
-        let frames_max = self.options.wal_frames_max();
+        let frames_max = self.wal_frames_max();
         writer.set_wal_size_limit(frames_max)?;
         // A commit that cannot restart the WAL would append to it. New readers would then need the WAL again, so
         // overlapping readers could keep it oversized forever.

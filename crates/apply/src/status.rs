@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use protocol::request::WriteRequest;
-use sqlite::{Interrupt, PendingCommit};
+use sqlite::{CheckpointGauge, Interrupt, PendingCommit};
 use tokio::time::Instant;
 
 use crate::idempotency::KnownKeys;
@@ -21,6 +21,7 @@ pub struct ApplyStatus {
     applying: Mutex<Option<(u64, Instant)>>,
     /// Interrupts the statements of the current write connection.
     interrupt: Mutex<Interrupt>,
+    checkpoint_gauge: Mutex<CheckpointGauge>,
     apply_time_max_ms: AtomicU64,
     opened_at_index: AtomicU64,
     schema_changed_index: AtomicU64,
@@ -112,6 +113,12 @@ impl ApplyStatus {
         self.has_seen_corruption.swap(false, Ordering::Relaxed)
     }
 
+    /// Returns the disk space that the next checkpoint needs, in bytes. Blocks if the file system hangs.
+    pub fn measure_checkpoint_bytes(&self) -> u64 {
+        let gauge = self.checkpoint_gauge.lock().clone();
+        gauge.measure_bytes()
+    }
+
     /// Returns whether the WAL is oversized, and a checkpoint has failed to restart it.
     pub fn is_wal_oversized(&self) -> bool {
         self.is_wal_oversized.load(Ordering::Relaxed)
@@ -129,6 +136,7 @@ impl ApplyStatus {
     pub(crate) fn report_opened(&self, database: &ReplicaDatabase) {
         self.report_applied(database);
         *self.interrupt.lock() = database.writer.interrupt_handle();
+        *self.checkpoint_gauge.lock() = database.writer.checkpoint_gauge();
         let index = database.writer.committed().applied.map_or(0, |at| at.index);
         self.opened_at_index.store(index, Ordering::Relaxed);
         self.report_schema_change(index);

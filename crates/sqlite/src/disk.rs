@@ -17,7 +17,7 @@ pub(crate) use self::file::{
     sync_with, with_faults, write_at,
 };
 pub use self::incremental_sync::IncrementalSync;
-pub(crate) use self::space::{begin_transaction, end_transaction};
-pub use self::space::{reserve_free_space, try_claim_space};
+pub(crate) use self::space::{begin_transaction, end_transaction, fits_checkpoint, measure_wal_allowance};
+pub use self::space::{reserve_for_wal, reserve_free_space, try_claim_space};
 pub use self::temporary::{FileRemover, TemporaryFile, create_unlinked_file};
 pub(crate) use self::temporary::{SCRATCH_PREFIX, ScratchDir, remove_scratch_dirs};

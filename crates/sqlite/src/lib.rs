@@ -71,7 +71,7 @@ pub use crate::disk::{FileRemover, TemporaryFile, create_unlinked_file};
 pub use crate::error::Error;
 pub use crate::extensions::{Extensions, LocalExtension};
 pub use crate::ffi::connection::CheckpointProgress;
-pub use crate::ffi::head::WalPosition;
+pub use crate::ffi::head::{CheckpointGauge, WalPosition};
 pub use crate::ffi::mark_file_on_fatal_signal;
 pub use crate::ffi::platform::release_free_memory;
 pub use crate::ffi::statement::{CachedConnection, CachedStatement, Execution, SqlError, StepStatus};

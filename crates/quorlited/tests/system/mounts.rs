@@ -1,8 +1,9 @@
 //! Tests nodes with a full disk or read-only temporary directories. A node must report the problem and recover.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use fake_bucket::{Object, TestBucket};
+use serde_json::json;
 
 use crate::support::server::{TEST_TIMEOUT, TestServer, temp_data_dir};
 
@@ -155,4 +156,60 @@ async fn restore_resumes_when_disk_space_is_freed() {
     })
     .await;
     node.stop().await;
+}
+
+/// Starts a node on a volume of 200 MiB.
+async fn start_on_small_volume(args: &[&str]) -> (tempfile::TempDir, TestServer) {
+    let temp_dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let small = format!("mount -t tmpfs -o size=200m t {}", temp_dir.path().display());
+    let server = TestServer::start_in_shell(&small, MOUNT_NAMESPACE_WRAPPER, &temp_dir.path().join("data"), args).await;
+    (temp_dir, server)
+}
+
+/// Executes `sql`, and returns the response if it reports an error.
+async fn try_write(server: &TestServer, sql: &str) -> Result<(), String> {
+    let response = server.post("/db/execute?timeout=30s", &json!([sql]).to_string()).await;
+    if response.status == 200 && !response.body.contains("error") {
+        Ok(())
+    } else {
+        Err(response.body)
+    }
+}
+
+#[tokio::test]
+async fn pinned_wal_leaves_room_for_its_checkpoint() {
+    let (temp_dir, server) = start_on_small_volume(&["-db-read-age-max", "10m"]).await;
+    try_write(&server, "CREATE TABLE t AS SELECT randomblob(1000000) AS v")
+        .await
+        .unwrap();
+    // The query keeps its snapshot until its connection is closed.
+    let endless = json!(["WITH c(x) AS (SELECT count(*) FROM t UNION ALL SELECT x FROM c) SELECT count(*) FROM c"]);
+    let reader = http_wire::Request::post("/db/query", endless.to_string())
+        .start(&server.http)
+        .unwrap();
+    server
+        .wait_for("/quorlite/queries", |response| response.body.contains("UNION ALL"))
+        .await;
+
+    let insert = "INSERT INTO t VALUES(zeroblob(1000000))";
+    let update = "UPDATE t SET v = printf('%.*c', 1000000, char(97 + (unicode(v) IS 97))) WHERE rowid = 1";
+    for sql in [insert, update] {
+        let mut count = 0;
+        while try_write(&server, sql).await.is_ok() {
+            count += 1;
+            assert!(count < 200, "the WAL is not pinned");
+        }
+    }
+    let volume = format!("/proc/{}/root{}", server.process_id(), temp_dir.path().display());
+    let disk = rustix::fs::statvfs(volume).unwrap();
+    let free_mib = (disk.f_bavail * disk.f_frsize) >> 20;
+    assert!(free_mib > 80, "{free_mib} MiB are left for the checkpoint and the log");
+
+    drop(reader);
+    let deadline = Instant::now() + TEST_TIMEOUT;
+    while let Err(response) = try_write(&server, insert).await {
+        assert!(Instant::now() < deadline, "{response}\n{}", server.log());
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    server.stop().await;
 }

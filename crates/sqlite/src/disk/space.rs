@@ -1,4 +1,7 @@
 //! Keeps SQLite's files from growing into the disk space that is reserved for the Raft log.
+//!
+//! The WAL also leaves room for its checkpoint. For example, while a reader pins the WAL, inserting 50 MB grows only the
+//! WAL. That space is released only after the checkpoint has grown the database file by another 50 MB.
 
 use std::cell::Cell;
 use std::path::Path;
@@ -9,6 +12,9 @@ const SPACE_CHECK_INTERVAL_BYTES: u64 = 1 << 20;
 
 /// Bytes that a write transaction may append before its first free space check.
 const TRANSACTION_UNCHECKED_BYTES: u64 = 4 << 20;
+
+/// Bytes of the reserve that even a checkpoint leaves free, so that the node can store votes and state files.
+const CHECKPOINT_SPARE_BYTES: u64 = 1 << 20;
 
 /// Bytes of free space on each disk that are reserved for the Raft log. SQLite's files must not grow into this space.
 static RESERVED_BYTES: AtomicU64 = AtomicU64::new(0);
@@ -28,7 +34,7 @@ pub fn reserve_free_space(bytes: u64) {
 /// Marks the start of a write transaction on this thread.
 ///
 /// A transaction may append [`TRANSACTION_UNCHECKED_BYTES`] before its first free space check, so a small transaction
-/// can be applied as long as the disk has any space left.
+/// can use the reserve, as far as [`reserve_for_wal`] allows.
 pub(crate) fn begin_transaction() {
     UNCHECKED_BYTES_LEFT.set(TRANSACTION_UNCHECKED_BYTES);
 }
@@ -46,13 +52,34 @@ pub fn try_claim_space(dir: &Path, bytes: u64) -> bool {
         return true;
     }
     let reserved = RESERVED_BYTES.load(Ordering::Relaxed);
-    // If `statvfs` fails, allow the write. The write itself will fail if the disk is full.
-    let has_space = reserved == 0
-        || rustix::fs::statvfs(dir).map_or(true, |disk| {
-            disk.f_bavail.saturating_mul(disk.f_frsize) >= reserved.saturating_add(bytes)
-        });
+    let has_space = reserved == 0 || measure_free_bytes(dir) >= reserved.saturating_add(bytes);
     if has_space {
         UNCHECKED_BYTES_LEFT.set(SPACE_CHECK_INTERVAL_BYTES);
     }
     has_space
+}
+
+/// Returns the part of the reserve that a WAL of `wal_bytes` bytes must leave free, even for small transactions. A short
+/// WAL can thus record a DELETE on a nearly full disk, but a pinned WAL cannot use up the reserve bit by bit.
+pub fn reserve_for_wal(wal_bytes: u64) -> u64 {
+    RESERVED_BYTES.load(Ordering::Relaxed).min(wal_bytes)
+}
+
+/// Returns by how many bytes a WAL in `dir` may grow before the next call. It has `wal_bytes` bytes, and its checkpoint
+/// needs `checkpoint_bytes`.
+pub(crate) fn measure_wal_allowance(dir: &Path, wal_bytes: u64, checkpoint_bytes: u64) -> u64 {
+    let surplus = measure_free_bytes(dir).saturating_sub(checkpoint_bytes + reserve_for_wal(wal_bytes));
+    // Each new byte can also add a byte to the checkpoint and to the reserve.
+    (surplus / 3).min(SPACE_CHECK_INTERVAL_BYTES)
+}
+
+/// Returns whether a checkpoint that grows the database file in `dir` by `bytes` can complete by using the reserve. It
+/// may then do so, because nothing else releases the space of the WAL.
+pub(crate) fn fits_checkpoint(dir: &Path, bytes: u64) -> bool {
+    measure_free_bytes(dir) >= bytes + CHECKPOINT_SPARE_BYTES
+}
+
+fn measure_free_bytes(dir: &Path) -> u64 {
+    // If `statvfs` fails, allow the write. The write itself will fail if the disk is full.
+    rustix::fs::statvfs(dir).map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
 }

@@ -93,6 +93,8 @@ struct FileState {
     dir: &'static Path,
     /// The known size of the file in bytes. Writes below this offset need no additional disk space.
     size: Cell<u64>,
+    /// The size up to which the writer's WAL, or the database file during a checkpoint, is known to fit on the disk.
+    granted_size: Cell<u64>,
     /// Bytes that can still be written to a temporary file before the next fsync.
     bytes_until_sync: Cell<u64>,
     maintains_floor: bool,
@@ -163,6 +165,7 @@ pub(super) unsafe fn wrap_file(file: *mut sqlite3_file, opened: OpenedFile) {
         _temporary: temporary,
         dir,
         size: Cell::new(0),
+        granted_size: Cell::new(0),
         bytes_until_sync: Cell::new(TEMPORARY_FILE_FIRST_SYNC_BYTES),
         maintains_floor,
         floor_applied_index: Cell::new(0),
@@ -279,12 +282,20 @@ impl FileState {
     }
 
     /// Checks that there is enough disk space to extend the file to `end` bytes, and records the new size if so.
-    /// Returns false if the file would grow into the disk space that is reserved for the Raft log.
+    /// Returns false if the file would grow into the disk space that is reserved for the Raft log or a checkpoint.
     fn try_grow(&self, end: u64) -> bool {
         let Some(more) = end.checked_sub(self.size.get()).filter(|more| *more > 0) else {
             return true;
         };
-        let has_space = disk::try_claim_space(self.dir, more);
+        let has_space = if let Some(head) = self.head_of_wal() {
+            if end > self.granted_size.get() {
+                let size = self.size.get();
+                self.granted_size.set(size + head.measure_wal_allowance(self.dir, size));
+            }
+            end <= self.granted_size.get() && disk::try_claim_space(self.dir, more)
+        } else {
+            end <= self.granted_size.get() || disk::try_claim_space(self.dir, more)
+        };
         if has_space {
             self.size.set(end);
         }
@@ -440,6 +451,7 @@ unsafe extern "C" fn truncate(file: *mut sqlite3_file, size: sqlite3_int64) -> c
             return ffi::SQLITE_IOERR_TRUNCATE;
         }
         state.size.set(size as u64);
+        state.granted_size.set(0);
         let code = match state.injected_fault_action(|injector, path| injector.on_truncate(path, size as u64)) {
             FaultAction::Proceed => call!(file, xTruncate, ffi::SQLITE_IOERR_TRUNCATE, size),
             FaultAction::Pretend => ffi::SQLITE_OK,
@@ -521,12 +533,32 @@ unsafe extern "C" fn check_reserved_lock(file: *mut sqlite3_file, out: *mut c_in
 }
 
 unsafe extern "C" fn file_control(file: *mut sqlite3_file, operation: c_int, argument: *mut c_void) -> c_int {
-    // SAFETY: `file` is open, and the argument is forwarded unchanged.
+    // SAFETY: `file` is open, and the argument is forwarded unchanged. For a size hint, it points to an `i64`.
     unsafe {
         if operation == ffi::SQLITE_FCNTL_CKPT_START {
             raise_floor_before_checkpoint(file);
         }
+        // In WAL mode, only a checkpoint sends this hint.
+        if operation == ffi::SQLITE_FCNTL_SIZE_HINT && !state(file).index.get().is_null() {
+            grant_checkpoint_space(file, *argument.cast::<sqlite3_int64>() as u64);
+        }
         call!(file, xFileControl, ffi::SQLITE_NOTFOUND, operation, argument)
+    }
+}
+
+/// Lets a checkpoint use the reserved disk space, if that is enough to grow the database `file` to `final_size` bytes.
+///
+/// # Safety
+///
+/// `file` must be an open file of Quorlite's VFS.
+unsafe fn grant_checkpoint_space(file: *mut sqlite3_file, final_size: u64) {
+    let mut size = 0;
+    // SAFETY: guaranteed by the caller, and `size` is writable.
+    unsafe {
+        let state = state(file);
+        let fits = call!(file, xFileSize, ffi::SQLITE_IOERR_FSTAT, &raw mut size) == ffi::SQLITE_OK
+            && disk::fits_checkpoint(state.dir, final_size.saturating_sub(size as u64));
+        state.granted_size.set(if fits { final_size } else { 0 });
     }
 }
 

@@ -36,12 +36,11 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ffi::c_int;
 use std::fs::{File, OpenOptions};
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::ptr::{self, NonNull};
-use std::sync::Arc;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
@@ -82,6 +81,7 @@ const FORK_FRAMES_MAX: u32 = 8192;
 
 /// The state of a database as its write connection sees it: the published state plus the pending commits.
 pub(crate) struct Head {
+    database_path: PathBuf,
     wal_path: PathBuf,
     /// Closing this descriptor cannot release SQLite's POSIX locks, because SQLite does not lock the WAL file.
     wal: File,
@@ -104,6 +104,10 @@ struct State {
     pending: VecDeque<Arc<Commit>>,
     /// The frame whose header SQLite wrote last, if that frame is a commit frame.
     last_commit_frame: Option<u32>,
+    /// The highest page that the latest transaction has written to the WAL.
+    written_page_max: u32,
+    /// The size of the database when the WAL last restarted, or of its file when it was opened.
+    checkpointed_bytes: u64,
 }
 
 /// The end of a commit in the WAL.
@@ -113,6 +117,18 @@ pub struct WalPosition {
     pub restarts: u64,
     /// The number of frames since the last restart. It also decreases when pending commits are discarded.
     pub frames: u32,
+}
+
+/// Lets any thread measure the disk space that the next checkpoint of a database needs.
+#[derive(Clone, Default)]
+pub struct CheckpointGauge(pub(crate) Weak<Head>);
+
+impl CheckpointGauge {
+    /// Returns by how many bytes the database file must grow to hold all commits, or 0 if the database has been closed.
+    /// Blocks if the file system hangs.
+    pub fn measure_bytes(&self) -> u64 {
+        self.0.upgrade().map_or(0, |head| head.measure_checkpoint_bytes(0))
+    }
 }
 
 /// A commit of the write connection.
@@ -222,6 +238,7 @@ impl Head {
         }
         Ok(Self {
             injector: disk::injector_for(&wal_path),
+            database_path: path.to_owned(),
             wal_path,
             wal,
             page_bytes,
@@ -233,6 +250,8 @@ impl Head {
                 frames_before_restart: 0,
                 pending: VecDeque::new(),
                 last_commit_frame: None,
+                written_page_max: 0,
+                checkpointed_bytes: path.metadata().map_or(0, |file| file.len()),
             }),
         })
     }
@@ -246,7 +265,8 @@ impl Head {
     /// Copies the progress of checkpoints to the private index. If they have copied the whole WAL, the next transaction
     /// then restarts it. Must be called between transactions.
     pub(crate) fn observe_checkpoints(&self) {
-        let state = self.state.lock();
+        let mut state = self.state.lock();
+        state.written_page_max = 0;
         if let Some(shared) = &state.shared {
             state.private[0].get().set_backfilled(shared.region(0).backfilled());
         }
@@ -410,6 +430,20 @@ impl Head {
         Some(state.pending.back()?.header.frames() - state.published.frames())
     }
 
+    /// Returns the disk space that a checkpoint needs for all commits, and for the pages up to `uncommitted_page_max`.
+    fn measure_checkpoint_bytes(&self, uncommitted_page_max: u32) -> u64 {
+        let (pages, checkpointed_bytes) = {
+            let state = self.state.lock();
+            (state.last_recorded().page_count(), state.checkpointed_bytes)
+        };
+        // A partial checkpoint leaves holes in the file, so its length is not enough. The allocated blocks alone are not
+        // enough either, because the file system may compress them.
+        let stored_bytes = self.database_path.metadata().map_or(checkpointed_bytes, |file| {
+            file.len().min(checkpointed_bytes.max(file.blocks() * 512))
+        });
+        (u64::from(pages.max(uncommitted_page_max)) * self.page_bytes).saturating_sub(stored_bytes)
+    }
+
     fn frame_offset(&self, frame: u32) -> u64 {
         WAL_HEADER_BYTES + u64::from(frame - 1) * (FRAME_HEADER_BYTES + self.page_bytes)
     }
@@ -444,6 +478,10 @@ impl Head {
         if state.last_commit_frame == Some(frame - 1) && frame - 1 > committed_frames {
             return Err("it continues a transaction after its commit frame");
         }
+        if let (WalWrite::FrameHeader { .. } | WalWrite::CommitHeader { .. }, Some(page)) = (&write, data.first_chunk())
+        {
+            state.written_page_max = state.written_page_max.max(u32::from_be_bytes(*page));
+        }
         match write {
             WalWrite::WalHeader | WalWrite::Page { .. } => Ok(None),
             WalWrite::FrameHeader { .. } => {
@@ -457,6 +495,12 @@ impl Head {
                 Ok(Some(header))
             }
         }
+    }
+
+    /// Returns by how many bytes the WAL file in `dir`, which has `wal_bytes` bytes, may grow before the next call.
+    pub(super) fn measure_wal_allowance(&self, dir: &Path, wal_bytes: u64) -> u64 {
+        let written_page_max = self.state.lock().written_page_max;
+        disk::measure_wal_allowance(dir, wal_bytes, self.measure_checkpoint_bytes(written_page_max))
     }
 
     /// If SQLite is reading the checksum of the last commit frame, returns the correct value.
@@ -505,6 +549,7 @@ impl Head {
         let header = state.private[0].get().header();
         shared.region(0).restart(&header);
         let code = shared.change_lock(range, ffi::SQLITE_SHM_UNLOCK);
+        state.checkpointed_bytes = u64::from(state.published.page_count()) * self.page_bytes;
         state.restarts += 1;
         state.frames_before_restart = state.published.frames();
         state.published = header;

@@ -41,7 +41,7 @@ use crate::error::{self, Error};
 use crate::extensions::FillRandom;
 use crate::ffi::connection;
 use crate::ffi::database_lock::DatabaseLock;
-use crate::ffi::head::{Commit, Head, WalPosition};
+use crate::ffi::head::{CheckpointGauge, Commit, Head, WalPosition};
 use crate::ffi::statement::{CachedConnection, SqlError, StepStatus, to_sql_error};
 use crate::ffi::{functions, hooks, savepoints, vfs};
 use crate::integrity::{self, CheckDepth};
@@ -687,6 +687,11 @@ impl DatabaseWriter {
             self.durable_position = applied;
         }
         Ok(self.durable_position)
+    }
+
+    /// Returns a gauge for the disk space that the next checkpoint needs.
+    pub fn checkpoint_gauge(&self) -> CheckpointGauge {
+        CheckpointGauge(Arc::downgrade(&self.head))
     }
 
     /// Returns the number of WAL bytes in use after the last commit.

@@ -76,7 +76,8 @@ impl Checkpoints {
 
     /// Lets the apply thread finish checkpoints and delete obsolete staging files between batches.
     pub(super) async fn finish(&self) {
-        let is_disk_space_low = self.disk_space.headroom_bytes() < WAL_HEADROOM_BYTES;
+        let is_disk_space_low =
+            self.disk_space.headroom_bytes() < WAL_HEADROOM_BYTES || self.state.apply_wait.is_disk_full();
         let advance = move |applier: &mut Applier| {
             applier.check_outside_readers();
             applier.set_disk_space_low(is_disk_space_low);

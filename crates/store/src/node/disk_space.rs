@@ -3,11 +3,14 @@
 //! Writes that grow the database are rejected when free space falls below a watermark, before the disk is actually full.
 //! All replicas store the same data, so their disks tend to fill up at the same time. Other writes are still accepted
 //! while they are safe, so that an operator can delete data.
+//!
+//! The space that the next checkpoint needs does not count as free.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use apply::ApplyStatus;
 use net::BoxFuture;
 use raft_log::LogDisk;
 
@@ -48,6 +51,7 @@ pub(crate) trait ReclaimableSpace: Send + Sync {
 pub(crate) struct DiskSpace {
     dir: PathBuf,
     log_disk: Arc<dyn LogDisk>,
+    applier: Arc<ApplyStatus>,
     watermark: u64,
     /// The log may need a new segment for any write, and the node stops if that fails.
     log_segment_bytes: u64,
@@ -55,10 +59,11 @@ pub(crate) struct DiskSpace {
 }
 
 impl DiskSpace {
-    pub(crate) fn new(config: &Config, log_disk: Arc<dyn LogDisk>) -> Self {
+    pub(crate) fn new(config: &Config, log_disk: Arc<dyn LogDisk>, applier: Arc<ApplyStatus>) -> Self {
         let disk_space = Self {
             dir: config.dir.clone(),
             log_disk,
+            applier,
             watermark: config.disk_watermark,
             log_segment_bytes: config.log.segment_bytes,
             free: AtomicU64::new(u64::MAX),
@@ -85,10 +90,12 @@ impl DiskSpace {
     }
 
     /// Returns whether the disk certainly has room for the log entry and the WAL frames of a small write whose command
-    /// has `command_bytes` bytes. SQLite checks the space for a larger write as it writes the frames.
-    pub(crate) fn fits_small_write(&self, command_bytes: usize) -> bool {
+    /// has `command_bytes` bytes, given a WAL of `wal_bytes` bytes. SQLite checks the space for a larger write as it
+    /// writes the frames.
+    pub(crate) fn fits_small_write(&self, command_bytes: usize, wal_bytes: u64) -> bool {
         self.update();
-        self.free.load(Ordering::Relaxed) >= self.log_segment_bytes + SMALL_WRITE_BYTES_MAX + command_bytes as u64
+        let reserved = self.log_segment_bytes.max(sqlite::disk::reserve_for_wal(wal_bytes));
+        self.free_bytes() >= reserved + SMALL_WRITE_BYTES_MAX + command_bytes as u64
     }
 
     /// Returns the number of free bytes above the watermark, or 0 if free space is below the watermark.
@@ -102,6 +109,7 @@ impl DiskSpace {
             self.free.store(free, Ordering::Relaxed);
         } else if let Ok(stat) = rustix::fs::statvfs(&self.dir) {
             let free = stat.f_bavail.saturating_mul(stat.f_frsize);
+            let free = free.saturating_sub(self.applier.measure_checkpoint_bytes());
             self.free.store(free, Ordering::Relaxed);
         }
     }

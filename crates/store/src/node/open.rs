@@ -123,7 +123,7 @@ pub(super) async fn open_node(mut config: Config, environment: Environment) -> R
     let raft_node = consensus.node.clone();
     let components = Components {
         admission: Admission::new(consensus.node.clone(), state.clone(), health.clone()),
-        disk_space: Arc::new(DiskSpace::new(&config, environment.disk.clone())),
+        disk_space: Arc::new(DiskSpace::new(&config, environment.disk.clone(), state.applier.clone())),
         problems: ProblemList::new(&config.name, state.clone()),
         proposal_queue: Arc::new(ProposalQueue::new()),
         write_lock: WriteLock::new(config.transactions, move || raft_node.is_leader(Leadership::Elected)),

@@ -94,6 +94,35 @@ fn oversized_wal_shrinks_without_another_write_after_its_reader_finishes() {
 }
 
 #[test]
+fn gauge_reports_the_growth_of_the_next_checkpoint() {
+    let mut fixture = Fixture::new();
+    fixture.reopen_with_checkpoints(make_options(16, BackfillMode::Inline));
+    fixture.execute("CREATE TABLE t(a)");
+    let gauge = fixture.applier().database().writer().checkpoint_gauge();
+    let reader = pin_snapshot(&fixture);
+    fixture.execute("INSERT INTO t VALUES(zeroblob(2000000))");
+    assert!((2_000_000..2_100_000).contains(&gauge.measure_bytes()));
+
+    drop(reader);
+    for _ in 0..3 {
+        fixture.applier().advance_checkpoint().unwrap();
+    }
+    assert_eq!(gauge.measure_bytes(), 0);
+}
+
+#[test]
+fn low_disk_space_shrinks_the_wal_of_a_database_that_has_not_been_written() {
+    let mut fixture = Fixture::new();
+    fixture.execute("CREATE TABLE t AS SELECT zeroblob(400000)");
+    fixture.reopen_with_checkpoints(make_options(16, BackfillMode::Inline));
+    fixture.applier().advance_checkpoint().unwrap();
+    assert!(fixture.wal_bytes() > 400_000);
+    fixture.applier().set_disk_space_low(true);
+    fixture.applier().advance_checkpoint().unwrap();
+    assert!(fixture.wal_bytes() < 16 * FRAME_BYTES);
+}
+
+#[test]
 fn wal_stays_bounded_when_large_writes_follow_each_other() {
     // More than the writer normally copies itself.
     const WRITE_BYTES: u64 = 17_000_000;

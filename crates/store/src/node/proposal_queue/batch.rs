@@ -291,7 +291,8 @@ impl BatchBuilder {
             return self.execute_command(applier, item);
         }
         let is_vacuum = Batching::for_command(&item.command) == Batching::Unexecuted;
-        if is_vacuum || !self.disk_space.fits_small_write(command_size(&item.command)) {
+        let wal_bytes = applier.database().writer().wal_bytes();
+        if is_vacuum || !self.disk_space.fits_small_write(command_size(&item.command), wal_bytes) {
             return Err(self.disk_space.full_error());
         }
         let bytes_before = applier.database().writer().file_bytes()?;
