@@ -477,7 +477,7 @@ pub const ALL_FLAGS: &[Flag] = &[
     supported_flag("fk", Bool, "false", "enforce foreign key constraints; applies only when this node creates a cluster (use quorlite settings \
          afterward)"),
     supported_flag("disk-watermark", Uint, "67108864", "minimum free disk space in bytes; writes that grow the database are rejected when less is available"),
-    supported_flag("disk-budget", Uint, "0", "maximum disk space in bytes for the WAL, log entries and temporary files that transfers, backups and slow reads \
+    supported_flag("disk-budget", Uint, "0", "maximum disk space in bytes for the WAL, log entries and temporary files that transfers, backups and reads \
          retain; they never use more than half of the free space above -disk-watermark; 0 means no other limit"),
     supported_flag("content-hash-interval", Duration, "24h0m0s", "interval between consistency checks, in which all nodes verify their databases and compare content hashes; \
          0 disables scheduled checks"),

@@ -344,7 +344,9 @@ impl ForkConnection {
         let revision = options.extensions.revision();
         let path = generation.database();
         let reader = open_snapshot_reader(&path)?;
-        let context = Arc::new(WriterContext::new(options, mode));
+        let mut context = WriterContext::new(options, mode);
+        context.read_disk_budget.clone_from(&options.read_disk_budget);
+        let context = Arc::new(context);
         // Configuring the fork's connection reads the schema, so take a temporary snapshot to read it from.
         let (snapshot, _) = take_snapshot(reader, Interrupt::default(), None)?;
         let snapshot = Arc::new(snapshot);

@@ -7,6 +7,8 @@ use std::sync::atomic::{AtomicBool, AtomicU32};
 use parking_lot::Mutex;
 use rusqlite::{Connection, InterruptHandle};
 
+use crate::disk;
+
 #[cfg(test)]
 mod tests;
 
@@ -80,7 +82,7 @@ impl Interrupt {
     /// statement's first step.
     pub(crate) fn on_progress(&self) -> bool {
         let is_user_statement = self.state.running_connection.lock().is_some();
-        is_user_statement && self.poll()
+        is_user_statement && (self.poll() || disk::poll_revocation())
     }
 
     /// Allows [`Self::request`] to interrupt `connection`, which is about to run a user statement.

@@ -25,6 +25,7 @@ use rusqlite::limits::Limit;
 use rusqlite::{Connection, OpenFlags};
 
 use crate::accounting::{CACHE_KIB_MAX, PageCacheBudget};
+use crate::disk::ReadDiskBudget;
 use crate::error::Error;
 use crate::extensions::Extensions;
 use crate::ffi::fork_snapshot::ForkSnapshot;
@@ -55,6 +56,8 @@ pub struct DatabaseOptions {
     pub limits: SqlLimits,
     /// The table in which all connections count their clients' statements.
     pub statistics: StatementStatistics,
+    /// Limits the temporary files of queries, including those in interactive transactions.
+    pub read_disk_budget: Option<Arc<dyn ReadDiskBudget>>,
 }
 
 /// Opens a read-only connection to the database at `path`.

@@ -68,7 +68,7 @@ pub struct Config {
     pub slow_apply_time_min: Duration,
     /// Minimum free disk space, in bytes. With less free space, writes that grow the database are rejected.
     pub disk_watermark: u64,
-    /// Upper limit on the disk space that transfers, backups and slow reads may use, in bytes. Zero means that they are
+    /// Upper limit on the disk space that transfers, backups and reads may use, in bytes. Zero means that they are
     /// limited only by the free space.
     pub disk_budget: u64,
     /// Maximum age of a read transaction. Older reads are canceled, so that they cannot prevent WAL checkpoints

@@ -62,10 +62,12 @@ impl Databases {
             Runner::Inline => FileRemover::Immediate,
         };
         let generations = GenerationStore::open_with(&config.dir, removal)?;
+        let budget = Arc::new(DiskBudget::new(generations.current().db_dir(), config));
         let options = DatabaseOptions {
             foreign_keys: config.foreign_keys,
             extensions: Extensions::open(config.extensions.clone(), &config.dir.join(EXTENSIONS_DIR))?,
             limits: config.limits,
+            read_disk_budget: Some(budget.clone()),
             ..DatabaseOptions::default()
         };
         let readers_options = ReaderPoolOptions {
@@ -85,7 +87,7 @@ impl Databases {
         );
         let readers = Arc::new(readers);
         Ok(Self {
-            budget: Arc::new(DiskBudget::new(generations.current().db_dir(), config)),
+            budget,
             jobs: Jobs::default(),
             generations: Mutex::new(generations),
             forks: Arc::new(ForkPool::new(

@@ -213,3 +213,28 @@ async fn pinned_wal_leaves_room_for_its_checkpoint() {
     }
     server.stop().await;
 }
+
+#[tokio::test]
+async fn query_gives_up_its_temporary_files_for_a_write() {
+    let (_temp_dir, server) = start_on_small_volume(&[]).await;
+    try_write(&server, "CREATE TABLE t(v)").await.unwrap();
+    // The query materializes 45 MB, which fit in the budget, and then never ends.
+    let query = json!([
+        "WITH big(i, b) AS MATERIALIZED (SELECT 1, zeroblob(100000) UNION ALL SELECT i + 1, b FROM big LIMIT 450), \
+         slow(i) AS (SELECT count(b) FROM big UNION ALL SELECT i FROM slow) SELECT count(*) FROM slow"
+    ])
+    .to_string();
+    let write = async {
+        server
+            .wait_for("/status?key=store.disk_budget.used", |used| {
+                used.json().as_u64() > Some(40_000_000)
+            })
+            .await;
+        let insert =
+            "INSERT INTO t WITH c(x) AS (SELECT 1 UNION ALL SELECT x FROM c LIMIT 70) SELECT zeroblob(1000000) FROM c";
+        try_write(&server, insert).await.unwrap();
+    };
+    let (response, ()) = tokio::join!(server.post_text("/db/query", &query), write);
+    assert!(response.contains("exceed this node's disk budget"), "{response}");
+    server.stop().await;
+}

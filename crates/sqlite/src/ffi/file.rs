@@ -293,6 +293,8 @@ impl FileState {
                 self.granted_size.set(size + head.measure_wal_allowance(self.dir, size));
             }
             end <= self.granted_size.get() && disk::try_claim_space(self.dir, more)
+        } else if self.path.is_none() {
+            disk::try_add_temporary_bytes(more) && disk::try_claim_space(self.dir, more)
         } else {
             end <= self.granted_size.get() || disk::try_claim_space(self.dir, more)
         };
@@ -300,6 +302,15 @@ impl FileState {
             self.size.set(end);
         }
         has_space
+    }
+
+    /// Records that the file now has `size` bytes.
+    fn record_truncation(&self, size: u64) {
+        let before = self.size.replace(size);
+        self.granted_size.set(0);
+        if self.path.is_none() {
+            disk::remove_temporary_bytes(before.saturating_sub(size));
+        }
     }
 
     /// Counts `bytes` as written, and returns whether this is a temporary file that is due for an fsync.
@@ -336,6 +347,7 @@ unsafe extern "C" fn close(file: *mut sqlite3_file) -> c_int {
     // SAFETY: `file` is open, and SQLite does not use it after this call.
     unsafe {
         let code = call!(file, xClose, ffi::SQLITE_OK);
+        state(file).record_truncation(0);
         drop(Box::from_raw((*file.cast::<File>()).state));
         (*file).pMethods = ptr::null();
         code
@@ -450,8 +462,7 @@ unsafe extern "C" fn truncate(file: *mut sqlite3_file, size: sqlite3_int64) -> c
             // Raising the WAL floor failed, and that failure has already been recorded.
             return ffi::SQLITE_IOERR_TRUNCATE;
         }
-        state.size.set(size as u64);
-        state.granted_size.set(0);
+        state.record_truncation(size as u64);
         let code = match state.injected_fault_action(|injector, path| injector.on_truncate(path, size as u64)) {
             FaultAction::Proceed => call!(file, xTruncate, ffi::SQLITE_IOERR_TRUNCATE, size),
             FaultAction::Pretend => ffi::SQLITE_OK,

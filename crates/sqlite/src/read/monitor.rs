@@ -9,6 +9,7 @@ use rusqlite::Connection;
 
 use crate::accounting;
 use crate::clock::MonotonicClock;
+use crate::disk;
 use crate::error::Error;
 use crate::read::scheduler;
 
@@ -102,7 +103,7 @@ impl QueryMonitor {
         let shared = Arc::clone(&monitor);
         let should_interrupt = move || {
             !shared.is_suspended.load(Ordering::Relaxed)
-                && (shared.on_progress().is_some() || accounting::is_read_canceled())
+                && (shared.on_progress().is_some() || accounting::is_read_canceled() || disk::poll_revocation())
         };
         connection
             .progress_handler(STEPS_PER_PROGRESS_CALL, Some(should_interrupt))

@@ -277,7 +277,7 @@ impl ReaderPool {
         Ok(reader.with_shared_state(
             Arc::clone(&pool.statement_profiles),
             Arc::clone(&self.scheduler),
-            self.database.statistics.clone(),
+            &self.database,
         ))
     }
 }

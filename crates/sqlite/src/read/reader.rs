@@ -37,17 +37,16 @@ use sql_syntax::Setting;
 
 use crate::accounting::{self, MemoryScope};
 use crate::clock::MonotonicClock;
-use crate::disk;
+use crate::disk::{self, ReadDiskBudget, ReadDiskScope};
 use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::statement::{CachedConnection, CachedStatement, ControlStatement, SqlError, StepStatus, to_sql_error};
 use crate::limits::INLINE_VALUE_BYTES_MAX;
-use crate::open::{LengthLimitGuard, LengthLimits, READER_BUSY_TIMEOUT};
+use crate::open::{DatabaseOptions, LengthLimitGuard, LengthLimits, READER_BUSY_TIMEOUT};
 use crate::read::authorizer::{self, DenyReason, PrepareError, ReadAuthorizer, SqlClass};
 use crate::read::monitor::{InterruptReason, QueryCancelToken, QueryLimits, QueryMonitor};
 use crate::read::profiles::StatementProfiles;
 use crate::read::scheduler::QueryScheduler;
-use crate::statistics::StatementStatistics;
 use crate::statistics::recorder::{Sample, StatementRecorder};
 use crate::values::{Bindings, ReportedCount};
 use crate::wal::index::WalState;
@@ -90,6 +89,7 @@ pub struct Reader {
     pub(super) recorder: RefCell<StatementRecorder>,
     /// `None` if this reader's queries are not time-sliced.
     scheduler: Option<Arc<QueryScheduler>>,
+    disk_budget: Option<Arc<dyn ReadDiskBudget>>,
     open_snapshot: SnapshotReuse,
     /// The version of the schema that the connection and its authorizer have loaded, if any.
     schema_version: Cell<Option<i32>>,
@@ -168,6 +168,7 @@ impl Reader {
             statement_profiles: Arc::default(),
             recorder: RefCell::default(),
             scheduler: None,
+            disk_budget: None,
             open_snapshot: SnapshotReuse::default(),
             schema_version: Cell::new(None),
             busy_timeout: READER_BUSY_TIMEOUT,
@@ -175,15 +176,16 @@ impl Reader {
         })
     }
 
-    /// Attaches the `statement_profiles` shared by the database's readers, and the `scheduler` and `statistics` shared
-    /// by all of the node's readers.
+    /// Attaches the `statement_profiles` shared by the database's readers, and the `scheduler`, statistics and disk
+    /// budget shared by all of the node's readers.
     pub(crate) fn with_shared_state(
         mut self,
         statement_profiles: Arc<StatementProfiles>,
         scheduler: Arc<QueryScheduler>,
-        statistics: StatementStatistics,
+        options: &DatabaseOptions,
     ) -> Self {
-        self.recorder = RefCell::new(StatementRecorder::new(statistics));
+        self.recorder = RefCell::new(StatementRecorder::new(options.statistics.clone()));
+        self.disk_budget.clone_from(&options.read_disk_budget);
         self.statement_profiles = statement_profiles;
         self.scheduler = Some(scheduler);
         self
@@ -297,6 +299,7 @@ impl Reader {
             if !options.transaction {
                 self.begin_monitoring(options, cancel);
             }
+            let _disk_scope = self.disk_budget.as_ref().map(ReadDiskScope::begin);
             if self.run_and_report_result(statement, options, sink)?.is_break() {
                 break;
             }
@@ -413,8 +416,8 @@ impl Reader {
             }
             Err(StopReason::Statement(error)) => {
                 // Running out of memory or disk space fails only this query. It does not mean that the node is faulty.
-                if let Some(message) = accounting::take_memory_error().or_else(|| out_of_resources_message(&error)) {
-                    return Ok(sink.end(ResultEnd::Failed(SqlError::with_code(error.code, message)), elapsed));
+                if let Some(error) = take_resource_error(&error) {
+                    return Ok(sink.end(ResultEnd::Failed(error), elapsed));
                 }
                 let flow = sink.end(ResultEnd::Failed(self.client_error(&error)?), elapsed);
                 let Some(failure) = node_failure(&error) else {
@@ -722,13 +725,20 @@ fn stop_if_sink_closed(flow: ControlFlow<()>) -> Result<(), StopReason> {
     }
 }
 
-/// Returns the error message if the statement ran out of disk space, memory or file descriptors. The node itself is
+/// Returns the error to report if the statement ran out of disk space, memory or file descriptors. The node itself is
 /// still healthy in that case.
-fn out_of_resources_message(error: &SqlError) -> Option<String> {
+fn take_resource_error(error: &SqlError) -> Option<SqlError> {
+    if let Some(message) = accounting::take_memory_error() {
+        return Some(SqlError::with_code(error.code, message));
+    }
     match error.primary_code() {
-        ffi::SQLITE_FULL | ffi::SQLITE_IOERR | ffi::SQLITE_CANTOPEN | ffi::SQLITE_NOMEM => {
+        ffi::SQLITE_FULL | ffi::SQLITE_IOERR | ffi::SQLITE_CANTOPEN | ffi::SQLITE_NOMEM | ffi::SQLITE_INTERRUPT => {
             let cause = disk::take_exhaustion()?;
-            Some(format!("{}: {OUT_OF_RESOURCES_MESSAGE}: {cause}", error.message))
+            if cause.is_over_budget() {
+                return Some(SqlError::with_code(ffi::SQLITE_FULL, cause.message));
+            }
+            let message = format!("{}: {OUT_OF_RESOURCES_MESSAGE}: {cause}", error.message);
+            Some(SqlError::with_code(error.code, message))
         }
         _ => None,
     }

@@ -13,6 +13,7 @@ use sql_syntax::Setting;
 
 use crate::allowlist::AllowedOn;
 use crate::callback_state::CallbackState;
+use crate::disk::ReadDiskBudget;
 use crate::interrupt::Interrupt;
 use crate::open::DatabaseOptions;
 use crate::opened_tables::TableNames;
@@ -182,6 +183,8 @@ pub(crate) struct WriterContext {
     pub(crate) interrupt: Interrupt,
     pub(crate) callbacks: Arc<CallbackState>,
     pub(crate) recorder: Mutex<StatementRecorder>,
+    /// Limits the temporary files of read-only statements. Set only in a fork.
+    pub(crate) read_disk_budget: Option<Arc<dyn ReadDiskBudget>>,
 }
 
 /// Properties of a statement, collected by the authorizer while the statement is prepared.
@@ -304,6 +307,7 @@ impl WriterContext {
             restricted_tables: Mutex::default(),
             interrupt: Interrupt::default(),
             callbacks: Arc::new(CallbackState::new()),
+            read_disk_budget: None,
             recorder: Mutex::new(StatementRecorder::new(options.statistics.clone())),
         }
     }

@@ -14,6 +14,7 @@ use std::time::Instant;
 use protocol::request::Statement as Text;
 use sql_syntax::Setting;
 
+use crate::disk::ReadDiskScope;
 use crate::error::Error;
 use crate::ffi::statement::{CachedStatement, SqlError};
 use crate::statistics::recorder::Sample;
@@ -84,6 +85,8 @@ impl<'a> EntryExecutor<'a> {
                 return Ok(Err(error.into()));
             }
             let sql = &rest[..rest.len() - tail.len()];
+            let disk_budget = self.engine.context.read_disk_budget.as_ref();
+            let _disk_scope = disk_budget.filter(|_| info.is_read).map(ReadDiskScope::begin);
             let outcome = self.run_program(&mut program, info, sql, &mut bindings)?;
             self.record_sample(
                 &mut program,

@@ -1,17 +1,18 @@
-//! Limits the disk space that transfers, backups and slow reads use.
+//! Limits the disk space that transfers, backups and reads use.
 //!
 //! Such work can take hours, and has no deadline. While it runs, it uses disk space in three ways:
 //!
 //! * Its snapshot *pins* the WAL, i.e. prevents it from restarting, so the WAL grows with every write.
 //! * The leader retains the log entries that the receiver of a transfer needs afterward.
 //! * It is spilled to a temporary file, so that the snapshot can be released early ([`super::spill`]).
+//!   The temporary files in which SQLite sorts a query's data count in the same way.
 //!
 //! Each piece of work records its usage in a [`DiskClaim`]. Together, the claims may use half of the space above the
 //! disk watermark that would be free without them. The other half is needed by the checkpoint that copies the pinned
 //! WAL into the database, and by the writes that arrive in the meantime. For example, with 10 GB free above the
 //! watermark, a transfer may let the WAL and the log grow by 5 GB. Beyond that, the largest claim is *revoked*: its
-//! work is canceled, and the node reports a problem. Scans that pin the WAL are revoked before all other claims, because
-//! a scan is much cheaper to repeat than a transfer.
+//! work is canceled, and the node reports a problem. Queries are revoked first, and then scans, because they are much
+//! cheaper to repeat than a transfer. A query's failure is reported only to its client.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -20,6 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use sqlite::disk::{ReadDiskBudget, ReadDiskClaim};
 use sqlite::{Generation, QueryCancelToken};
 use tokio::time::Instant;
 use tracing::warn;
@@ -39,7 +41,12 @@ const PINNED_WAL_BYTES_MAX: u64 = 64 << 20;
 /// How long the problem is reported after a claim was revoked.
 const PROBLEM_DURATION: Duration = Duration::from_secs(600);
 
+/// How long a write waits for canceled queries to delete their temporary files.
+const RELEASE_WAIT_MAX: Duration = Duration::from_secs(3);
+const RELEASE_POLL_INTERVAL: Duration = Duration::from_millis(5);
+
 /// The disk budget of one node.
+#[derive(Debug)]
 pub(crate) struct DiskBudget {
     /// The directory of the databases and the spill files.
     dir: PathBuf,
@@ -49,15 +56,17 @@ pub(crate) struct DiskBudget {
     state: Mutex<BudgetState>,
 }
 
-#[derive(Default)]
+#[derive(Debug, Default)]
 struct BudgetState {
     claims: BTreeMap<u64, Usage>,
     last_id: u64,
     exceeded_at: Option<Instant>,
+    /// The disk space that the next checkpoint needs.
+    checkpoint_bytes: u64,
 }
 
 /// The disk space that one claim uses.
-#[derive(Default)]
+#[derive(Debug, Default)]
 struct Usage {
     /// The pinned WAL file, and the smallest size that it has had since it was pinned.
     wal: Option<(PathBuf, u64)>,
@@ -69,7 +78,16 @@ struct Usage {
     spill_bytes: u64,
     /// Cancels the work. Without it, the claim cannot be revoked.
     cancel: Option<QueryCancelToken>,
-    is_scan: bool,
+    kind: ClaimKind,
+}
+
+/// The work that a claim is for. Later kinds are revoked first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+enum ClaimKind {
+    #[default]
+    Copy,
+    Scan,
+    Query,
 }
 
 /// The size and the use of a node's disk budget.
@@ -108,10 +126,10 @@ impl DiskBudget {
         self.register(Some(cancel))
     }
 
-    /// Like [`Self::claim`], for a scan that hashes or verifies the database. Such claims are revoked first.
+    /// Like [`Self::claim`], for a scan that hashes or verifies the database.
     pub(crate) fn claim_for_scan(self: &Arc<Self>, cancel: QueryCancelToken) -> DiskClaim {
         let claim = self.claim(cancel);
-        claim.update(|usage| usage.is_scan = true);
+        claim.update(|usage| usage.kind = ClaimKind::Scan);
         claim
     }
 
@@ -145,6 +163,8 @@ impl DiskBudget {
         let used_bytes = state.used_bytes();
         // If the free space is unknown, only the operator's limit applies.
         let free = rustix::fs::statvfs(&self.dir).map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize));
+        // The other half of the space covers only the checkpoint of the WAL that claims have pinned.
+        let free = free.saturating_sub(state.checkpoint_bytes.saturating_sub(state.pinned_wal_bytes()));
         let available = free.saturating_add(used_bytes).saturating_sub(self.watermark);
         let limit_bytes = (available / 2).max(BUDGET_BYTES_MIN);
         DiskBudgetStatus {
@@ -157,7 +177,7 @@ impl DiskBudget {
         }
     }
 
-    /// Revokes scans and then the largest claims, until the remaining claims fit in the budget. Called
+    /// Revokes queries, scans and then the largest claims, until the remaining claims fit in the budget. Called
     /// several times per second.
     pub(crate) fn enforce(&self) {
         let mut state = self.state.lock();
@@ -167,21 +187,48 @@ impl DiskBudget {
         let limit_bytes = self.measure(&mut state).limit_bytes;
         while state.used_bytes() > limit_bytes {
             let revocable = state.claims.iter().filter(|(_, usage)| usage.cancel.is_some());
-            let ranked = revocable.map(|(id, usage)| (usage.is_scan, usage.total_bytes(), *id));
+            let ranked = revocable.map(|(id, usage)| (usage.kind, usage.total_bytes(), *id));
             let chosen = ranked.filter(|(_, bytes, _)| *bytes > 0).max();
             let Some(usage) = chosen.and_then(|(_, _, id)| state.claims.remove(&id)) else {
                 return;
             };
+            usage.cancel.iter().for_each(QueryCancelToken::cancel);
+            if usage.kind == ClaimKind::Query {
+                continue;
+            }
             warn!(
                 limit_bytes,
                 wal_bytes = usage.wal_bytes,
                 log_bytes = usage.log_bytes,
                 spill_bytes = usage.spill_bytes,
-                is_scan = usage.is_scan,
+                kind = ?usage.kind,
                 "canceled a transfer or backup because it exceeded the disk budget"
             );
-            usage.cancel.iter().for_each(QueryCancelToken::cancel);
             state.exceeded_at = Some(Instant::now());
+        }
+    }
+
+    /// Records the disk space that the next checkpoint needs.
+    pub(crate) fn set_checkpoint_bytes(&self, bytes: u64) {
+        self.state.lock().checkpoint_bytes = bytes;
+    }
+
+    /// Returns whether [`Self::cancel_large_queries`] would release disk space.
+    pub(crate) fn has_large_queries(&self) -> bool {
+        self.state.lock().large_queries().any(|query| !query.is_cancelled())
+    }
+
+    /// Cancels the queries with large temporary files, because a write needs the space.
+    pub(crate) fn cancel_large_queries(&self) {
+        self.state.lock().large_queries().for_each(QueryCancelToken::cancel);
+    }
+
+    /// Waits until the queries that [`Self::cancel_large_queries`] has canceled have released their space.
+    pub(crate) async fn wait_for_canceled_queries(&self) {
+        let started_at = Instant::now();
+        let is_pending = || self.state.lock().large_queries().any(QueryCancelToken::is_cancelled);
+        while is_pending() && started_at.elapsed() < RELEASE_WAIT_MAX {
+            tokio::time::sleep(RELEASE_POLL_INTERVAL).await;
         }
     }
 
@@ -200,11 +247,24 @@ impl DiskBudget {
 }
 
 impl BudgetState {
+    fn pinned_wal_bytes(&self) -> u64 {
+        self.claims.values().map(|usage| usage.wal_bytes).max().unwrap_or(0)
+    }
+
+    /// Returns the tokens of the queries whose temporary files are worth releasing for a write.
+    fn large_queries(&self) -> impl Iterator<Item = &QueryCancelToken> {
+        let is_large_query = |usage: &&Usage| usage.kind == ClaimKind::Query && usage.spill_bytes > BUDGET_BYTES_MIN;
+        self.claims
+            .values()
+            .filter(is_large_query)
+            .filter_map(|usage| usage.cancel.as_ref())
+    }
+
     /// Returns the total usage. All claims share the same WAL and the same log, so only the largest part of each
     /// counts.
     fn used_bytes(&self) -> u64 {
         let claims = || self.claims.values();
-        claims().map(|usage| usage.wal_bytes).max().unwrap_or(0)
+        self.pinned_wal_bytes()
             + claims().map(|usage| usage.log_bytes).max().unwrap_or(0)
             + claims().map(|usage| usage.spill_bytes).sum::<u64>()
     }
@@ -331,5 +391,34 @@ impl DiskClaim {
 impl Drop for Registration {
     fn drop(&mut self) {
         self.budget.state.lock().claims.remove(&self.id);
+    }
+}
+
+/// The claim for the temporary files of one query.
+struct QueryClaim {
+    claim: DiskClaim,
+    cancel: QueryCancelToken,
+}
+
+impl ReadDiskBudget for DiskBudget {
+    fn claim_for_read(self: Arc<Self>) -> Box<dyn ReadDiskClaim> {
+        let cancel = QueryCancelToken::new();
+        let claim = self.claim(cancel.clone());
+        claim.update(|usage| usage.kind = ClaimKind::Query);
+        Box::new(QueryClaim { claim, cancel })
+    }
+}
+
+impl ReadDiskClaim for QueryClaim {
+    fn try_grow(&self, bytes: u64) -> bool {
+        !self.is_revoked() && self.claim.try_add_spill(bytes)
+    }
+
+    fn shrink(&self, bytes: u64) {
+        self.claim.remove_spill(bytes);
+    }
+
+    fn is_revoked(&self) -> bool {
+        self.cancel.is_cancelled()
     }
 }

@@ -201,3 +201,42 @@ async fn lock_holder_waits_for_a_write_that_only_a_replica_has_applied() {
     assert!(resumed.is_ok(), "{resumed:?}");
     assert_eq!(transaction.counters().changes, 1);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn temporary_files_of_reads_count_toward_the_disk_budget() {
+    let cluster = Cluster::form_with(&["a"], |config| config.disk_budget = 12_000_000).await;
+    let node = cluster.leader().await;
+    let materialize = |megabytes: u32| {
+        format!(
+            "WITH c(i, b) AS MATERIALIZED (SELECT 1, zeroblob(100000) UNION ALL SELECT i + 1, b FROM c LIMIT {}) \
+             SELECT count(b) FROM c",
+            10 * megabytes
+        )
+    };
+    let rows = query(&node, &materialize(30), ReadLevel::None).await.unwrap();
+    assert!(rows[0].contains("exceed this node's disk budget"), "{rows:?}");
+    // Each statement returns its space.
+    let script = vec![materialize(8); 3].join(";");
+    assert_eq!(query(&node, &script, ReadLevel::None).await.unwrap(), ["80"]);
+
+    let run_in_transaction = async |mode, sql: String| {
+        let begun = node.transactions().begin(mode, SessionCounters::default(), TIMEOUT);
+        let mut transaction = begun.await.unwrap();
+        transaction
+            .run(vec![Statement::new(sql)], RequestKind::Request, TIMEOUT)
+            .await
+    };
+    for mode in [TransactionMode::Read, TransactionMode::Deferred] {
+        let error = run_in_transaction(mode, materialize(30)).await.unwrap_err();
+        assert!(error.to_string().contains("exceed this node's disk budget"), "{error}");
+    }
+    assert_eq!(node.storage().measure_disk_budget().used_bytes, 0);
+
+    // The budget does not apply to writes.
+    let create = format!("CREATE TABLE t AS {}", materialize(30));
+    let results = run_in_transaction(TransactionMode::Write, create.clone())
+        .await
+        .unwrap();
+    assert_eq!(results[0].error(), None);
+    execute_ok(&node, &[&create]).await;
+}

@@ -4,6 +4,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
+use sqlite::disk::ReadDiskBudget;
 use sqlite::{GenerationStore, QueryCancelToken};
 
 use super::{BUDGET_BYTES_MIN, DiskBudget};
@@ -94,4 +95,17 @@ fn scan_is_revoked_before_a_larger_transfer() {
     budget.enforce();
     assert!(scan.is_revoked());
     assert!(!transfer.is_revoked() && !unpinned_scan.is_revoked());
+}
+
+#[test]
+fn query_is_revoked_first_and_causes_no_problem() {
+    let dir = tempfile::tempdir().unwrap();
+    let budget = make_budget(dir.path(), 0, 1000);
+    let query = budget.clone().claim_for_read();
+    assert!(query.try_grow(300) && !query.try_grow(500));
+    let transfer = budget.claim(QueryCancelToken::new());
+    transfer.set_log_bytes(800);
+    budget.enforce();
+    assert!(query.is_revoked() && !transfer.is_revoked());
+    assert!(!budget.was_exceeded_recently());
 }

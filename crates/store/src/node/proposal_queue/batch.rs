@@ -20,6 +20,7 @@ use protocol::{Position, fault};
 use sqlite::Interrupt;
 use tokio::time::Instant;
 
+use crate::database::budget::DiskBudget;
 use crate::environment::crash_guard::RequestFingerprint;
 use crate::environment::{Environment, Runner};
 use crate::error::{Error, error_chain};
@@ -55,7 +56,7 @@ pub(super) struct Batch {
     pub is_full: bool,
     /// Whether no request was executed, because the log must be applied first.
     pub is_postponed: bool,
-    /// Whether no request was executed, because the log must first release disk space.
+    /// Whether no request was executed, because the log or queries must first release disk space.
     pub needs_disk_space: bool,
     /// Number of items that precede the open transaction.
     committed_count: usize,
@@ -68,6 +69,7 @@ pub(super) struct BatchBuilder {
     /// The last entry in the log, which the batch will follow.
     pub base: Position,
     pub disk_space: Arc<DiskSpace>,
+    pub disk_budget: Arc<DiskBudget>,
     pub log_space: Arc<dyn ReclaimableSpace>,
 }
 
@@ -143,12 +145,12 @@ impl BatchBuilder {
         }
     }
 
-    /// Returns whether `error` reports a lack of disk space that a compaction of the log may end, or has just ended.
+    /// Returns whether `error` reports a lack of disk space that the log or queries may end, or have just ended.
     fn can_get_disk_space(&self, error: &Error) -> bool {
         if !error.is_disk_full() {
             return false;
         }
-        if self.log_space.can_make_room() {
+        if self.log_space.can_make_room() || self.disk_budget.has_large_queries() {
             return true;
         }
         self.disk_space.update();

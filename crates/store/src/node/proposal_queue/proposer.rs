@@ -139,7 +139,7 @@ impl Proposer {
         let batch = self.execute_batch(base).await;
         let Some(last) = batch.items.last() else {
             if batch.needs_disk_space {
-                self.log_space.make_room().await;
+                self.make_room().await;
             } else if batch.is_postponed && pipeline_end.is_none() {
                 // If the log has been applied, `wait_for_base` returns immediately, and retrying would be a busy loop.
                 sleep(CHECK_INTERVAL).await;
@@ -173,6 +173,16 @@ impl Proposer {
             position: last.position,
             is_full: batch.is_full,
         })
+    }
+
+    /// Releases disk space for a write. The log gives up its space first, and then the temporary files of queries do.
+    async fn make_room(&self) {
+        if !self.log_space.can_make_room() {
+            self.databases.budget.cancel_large_queries();
+            self.databases.budget.wait_for_canceled_queries().await;
+        }
+        // This also measures the free space again.
+        self.log_space.make_room().await;
     }
 
     /// Waits until a batch can be executed, and returns the last entry in the log. Returns `None` if the waiting requests
@@ -277,6 +287,7 @@ impl Proposer {
             environment: self.environment.clone(),
             base,
             disk_space: self.disk_space.clone(),
+            disk_budget: self.databases.budget.clone(),
             log_space: self.log_space.clone(),
         };
         let mut built = pin!(self.executor.run(move |applier| builder.build(applier)));

@@ -96,6 +96,11 @@ impl DiskCleanup {
         if self.log_space.headroom_after_compaction() < CHANGES_HEADROOM_BYTES && self.changes.delete_oldest_segment() {
             self.disk_space.update();
         }
+        let budget = &self.databases.budget;
+        budget.set_checkpoint_bytes(self.state.applier.measure_checkpoint_bytes());
+        if self.state.apply_wait.is_disk_full() {
+            budget.cancel_large_queries();
+        }
         self.retention.review();
         self.databases.readers().release_idle_snapshots();
         reporter.report(self.check_disk_usage());
