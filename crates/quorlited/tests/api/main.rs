@@ -6,6 +6,7 @@
 mod access;
 mod activity;
 mod backup_and_load;
+mod blocked_log;
 mod check;
 mod cli;
 mod cluster;
