@@ -300,7 +300,12 @@ impl BatchBuilder {
         let bytes_before = applier.database().writer().file_bytes()?;
         match self.execute_command(applier, item)? {
             BatchStep::NeedsEmptyBatch => Ok(BatchStep::NeedsEmptyBatch),
-            _ if applier.database().writer().file_bytes()? > bytes_before => Err(self.disk_space.full_error()),
+            _ if applier.database().writer().file_bytes()? > bytes_before => {
+                // The log may have released space in the meantime, which the write's own frames would hide.
+                applier.undo_transaction()?;
+                self.disk_space.update();
+                Err(self.disk_space.full_error())
+            }
             _ => Ok(BatchStep::EndsBatch),
         }
     }
