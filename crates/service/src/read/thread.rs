@@ -20,11 +20,11 @@ use bytes::Bytes;
 use memory::Share;
 use protocol::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
 use sqlite::read::scheduler;
-use sqlite::{QueryCancelToken, QueryOptions};
+use sqlite::{QueryCancelToken, QueryOptions, disk};
 use store::environment::Runner;
 use store::{Node, ReadLength, SpillFile};
 use tokio::runtime::Handle;
-use tokio::sync::mpsc::error::{SendTimeoutError, TrySendError};
+use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tracing::error;
 
@@ -47,6 +47,9 @@ const SPILL_BYTES_PER_STALL_TIMEOUT_MS: u64 = 32 * 1024;
 /// A chunk of at least this many bytes counts as large. A read buffers only one large chunk at a time, because buffered
 /// chunks count toward [`Share::Results`].
 const LARGE_CHUNK_BYTES_MIN: usize = 1 << 20;
+
+/// How often a read that waits for its client checks whether it must release its temporary files.
+const REVOCATION_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The error message for a client that has stopped reading its response.
 const STALLED_CLIENT_MESSAGE: &str = "timed out waiting for the client to read the response";
@@ -362,12 +365,28 @@ impl BodySender {
             Err(TrySendError::Full(chunk)) => chunk,
         };
         let started_at = Instant::now();
-        let sent =
-            scheduler::wait_without_slot(|| self.runtime.block_on(tx.send_timeout(chunk, self.time_until_spill())));
+        let reserved = scheduler::wait_without_slot(|| self.wait_for_client(tx.reserve(), self.time_until_spill()));
         self.waited += started_at.elapsed();
-        sent.map_err(|unsent| match unsent {
-            SendTimeoutError::Timeout(chunk) => chunk.ok(),
-            SendTimeoutError::Closed(_) => None,
+        match reserved {
+            Some(Ok(permit)) => {
+                permit.send(chunk);
+                Ok(())
+            }
+            Some(Err(_)) => Err(None),
+            None => Err(chunk.ok()),
+        }
+    }
+
+    /// Blocks until `progress` completes. Returns `None` after `timeout`, or if the query must release its temporary files.
+    fn wait_for_client<T>(&self, progress: impl Future<Output = T>, timeout: Duration) -> Option<T> {
+        self.runtime.block_on(async {
+            let mut progress = std::pin::pin!(tokio::time::timeout(timeout, progress));
+            while !disk::poll_revocation() {
+                if let Ok(result) = tokio::time::timeout(REVOCATION_POLL_INTERVAL, &mut progress).await {
+                    return result.ok();
+                }
+            }
+            None
         })
     }
 
@@ -379,8 +398,7 @@ impl BodySender {
     /// Waits until the client has consumed all chunks in the channel or has disconnected. Returns false if neither
     /// happens within `timeout`.
     fn wait_until_empty(&self, tx: &mpsc::Sender<BodyChunk>, timeout: Duration) -> bool {
-        let emptied = async { tokio::time::timeout(timeout, tx.reserve_many(CHUNKS_MAX)).await };
-        tx.capacity() >= CHUNKS_MAX || self.runtime.block_on(emptied).is_ok()
+        tx.capacity() >= CHUNKS_MAX || self.wait_for_client(tx.reserve_many(CHUNKS_MAX), timeout).is_some()
     }
 
     /// Writes a chunk to the spill file. If that fills the file, sends the file's contents to the client and resumes
@@ -421,11 +439,13 @@ impl BodySender {
     fn send_spill_file(&self, tx: &mpsc::Sender<BodyChunk>, spill_file: SpilledChunks) -> Result<(), TruncatedBody> {
         let is_sent = spill_file.send(|chunk| {
             let is_large = chunk.len() >= LARGE_CHUNK_BYTES_MIN;
-            let sent = tx.send_timeout(Ok(chunk), self.stall_timeout);
-            self.runtime.block_on(sent).is_ok() && (!is_large || self.wait_until_empty(tx, self.stall_timeout))
+            let sent = self.wait_for_client(tx.send(Ok(chunk)), self.stall_timeout);
+            matches!(sent, Some(Ok(()))) && (!is_large || self.wait_until_empty(tx, self.stall_timeout))
         });
         if is_sent.map_err(spill_error)? {
             Ok(())
+        } else if disk::poll_revocation() {
+            Err(TruncatedBody(disk::OVER_BUDGET_MESSAGE.to_owned()))
         } else {
             Err(TruncatedBody(STALLED_CLIENT_MESSAGE.to_owned()))
         }

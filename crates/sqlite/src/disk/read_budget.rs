@@ -16,7 +16,9 @@ use crate::disk::failure::{FailureCause, LocalFailure, record_failure};
 const CLAIM_STEP_BYTES: u64 = 256 * 1024;
 
 const OVER_BUDGET_OPERATION: &str = "grow a temporary file";
-const OVER_BUDGET_MESSAGE: &str = "the query's temporary files exceed this node's disk budget; sort or materialize less data, free some disk \
+
+/// The error message of a read that has exceeded the budget.
+pub const OVER_BUDGET_MESSAGE: &str = "the query's temporary files exceed this node's disk budget; sort or materialize less data, free some disk \
      space, or raise -disk-budget if it is set";
 
 /// The disk space that the temporary files of all reads share.
@@ -104,7 +106,7 @@ pub(crate) fn remove_temporary_bytes(bytes: u64) {
 }
 
 /// Returns whether this thread's read must stop and release its temporary files. If so, records the failure.
-pub(crate) fn poll_revocation() -> bool {
+pub fn poll_revocation() -> bool {
     let is_revoked = RUNNING_READ.with_borrow(|read| {
         let claim = read.as_ref().and_then(|read| read.claim.as_ref());
         claim.is_some_and(|claim| claim.is_revoked())

@@ -185,15 +185,18 @@ impl DiskBudget {
             return;
         }
         let limit_bytes = self.measure(&mut state).limit_bytes;
-        while state.used_bytes() > limit_bytes {
-            let revocable = state.claims.iter().filter(|(_, usage)| usage.cancel.is_some());
+        while state.used_bytes() - state.releasing_bytes() > limit_bytes {
+            let revocable = state
+                .claims
+                .iter()
+                .filter(|(_, usage)| usage.cancel.is_some() && !usage.is_releasing());
             let ranked = revocable.map(|(id, usage)| (usage.kind, usage.total_bytes(), *id));
             let chosen = ranked.filter(|(_, bytes, _)| *bytes > 0).max();
-            let Some(usage) = chosen.and_then(|(_, _, id)| state.claims.remove(&id)) else {
-                return;
-            };
+            let Some((kind, _, id)) = chosen else { return };
+            let usage = &state.claims[&id];
             usage.cancel.iter().for_each(QueryCancelToken::cancel);
-            if usage.kind == ClaimKind::Query {
+            // A query keeps its claim until its files are gone.
+            if kind == ClaimKind::Query {
                 continue;
             }
             warn!(
@@ -204,6 +207,7 @@ impl DiskBudget {
                 kind = ?usage.kind,
                 "canceled a transfer or backup because it exceeded the disk budget"
             );
+            state.claims.remove(&id);
             state.exceeded_at = Some(Instant::now());
         }
     }
@@ -215,7 +219,7 @@ impl DiskBudget {
 
     /// Returns whether [`Self::cancel_large_queries`] would release disk space.
     pub(crate) fn has_large_queries(&self) -> bool {
-        self.state.lock().large_queries().any(|query| !query.is_cancelled())
+        self.state.lock().large_queries().next().is_some()
     }
 
     /// Cancels the queries with large temporary files, because a write needs the space.
@@ -247,6 +251,11 @@ impl DiskBudget {
 }
 
 impl BudgetState {
+    fn releasing_bytes(&self) -> u64 {
+        let releasing = self.claims.values().filter(|usage| usage.is_releasing());
+        releasing.map(|usage| usage.spill_bytes).sum()
+    }
+
     fn pinned_wal_bytes(&self) -> u64 {
         self.claims.values().map(|usage| usage.wal_bytes).max().unwrap_or(0)
     }
@@ -271,6 +280,11 @@ impl BudgetState {
 }
 
 impl Usage {
+    /// Returns whether this is a canceled query, which is about to delete its temporary files.
+    fn is_releasing(&self) -> bool {
+        self.kind == ClaimKind::Query && self.cancel.as_ref().is_some_and(QueryCancelToken::is_cancelled)
+    }
+
     fn measure_wal(&mut self) {
         self.wal_bytes = self.wal.as_mut().map_or(0, |(path, smallest_bytes)| {
             let bytes = file_bytes(path);

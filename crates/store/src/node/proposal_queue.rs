@@ -135,6 +135,8 @@ struct Request {
     deadline: Instant,
     /// The execution time of the attempts that have ended, e.g. because they were preempted.
     executed_for: Duration,
+    /// Whether queries have had to give up their temporary files for this request.
+    has_canceled_queries: bool,
     phase: Phase,
     completion: oneshot::Sender<Completion>,
     access: WriteAccess,
@@ -261,6 +263,7 @@ impl ProposalQueue {
             submitted_at: Instant::now(),
             deadline,
             executed_for: Duration::ZERO,
+            has_canceled_queries: false,
             phase: Phase::Waiting,
             completion,
             access,

@@ -107,5 +107,6 @@ fn query_is_revoked_first_and_causes_no_problem() {
     transfer.set_log_bytes(800);
     budget.enforce();
     assert!(query.is_revoked() && !transfer.is_revoked());
+    assert_eq!(budget.status().used_bytes, 1100, "the files still exist");
     assert!(!budget.was_exceeded_recently());
 }

@@ -120,6 +120,8 @@ impl BatchBuilder {
                 && !aborted
                     .last()
                     .is_some_and(|item| self.is_oversized_vacuum(applier, &item.command));
+            let can_cancel_queries = matches!(&abort, BatchAbort::Failed(error) if error.is_disk_full())
+                && self.disk_budget.has_large_queries();
             let mut state = self.queue.state.lock();
             state.requeue(aborted.iter().map(|item| item.ticket));
             // Fail a request only if it was alone in its batch. Otherwise the earlier requests may have used up the
@@ -129,6 +131,13 @@ impl BatchBuilder {
                 // The error may depend on data that can still be lost. If so, the request runs again later.
                 needs_empty_pipeline = applier.has_pending_commits();
                 batch.needs_disk_space = can_get_space;
+                if can_cancel_queries
+                    && !can_get_space
+                    && let Some(request) = state.requests.get_mut(&only.ticket)
+                {
+                    // Only once, because the write may be too large for the disk in any case.
+                    batch.needs_disk_space = !std::mem::replace(&mut request.has_canceled_queries, true);
+                }
                 if !needs_empty_pipeline && !batch.needs_disk_space {
                     applier.publish_statistics();
                     state.complete(only.ticket, Err(error));
@@ -145,12 +154,12 @@ impl BatchBuilder {
         }
     }
 
-    /// Returns whether `error` reports a lack of disk space that the log or queries may end, or have just ended.
+    /// Returns whether `error` reports a lack of disk space that a compaction of the log may end, or has just ended.
     fn can_get_disk_space(&self, error: &Error) -> bool {
         if !error.is_disk_full() {
             return false;
         }
-        if self.log_space.can_make_room() || self.disk_budget.has_large_queries() {
+        if self.log_space.can_make_room() {
             return true;
         }
         self.disk_space.update();
