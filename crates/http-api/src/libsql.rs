@@ -35,7 +35,7 @@ use crate::endpoint::RouteHandler::{Always, Open};
 use crate::endpoint::{ApiRoute, GET, POST, json_route, plain_route};
 use crate::libsql::message::{BatchStep, CursorBody, HranaProtocolError, PipelineBody, StreamRequest};
 use crate::libsql::observed_index::ObservedIndex;
-use crate::libsql::plan::plan_request;
+use crate::libsql::plan::{abandons_transaction, plan_request};
 use crate::libsql::results::{CursorChunk, ResultWriter, RowEncoding};
 use crate::libsql::stream::HranaStream;
 use crate::libsql::transport::{
@@ -139,6 +139,8 @@ async fn handle_pipeline(
     out.extend_from_slice(b"{\"results\":[");
     let ends_with_get_autocommit = requests.last() == Some(&StreamRequest::GetAutocommit);
     let close_index = requests.iter().position(|request| *request == StreamRequest::Close);
+    stream.is_transaction_abandoned =
+        close_index.is_some_and(|index| abandons_transaction(&stream, body.len(), &requests[..index]));
     for (index, request) in requests.into_iter().enumerate() {
         stream.is_closed_next = close_index == Some(index + 1);
         if index > 0 {

@@ -30,11 +30,7 @@ pub fn plan_request(
     add_statements: impl FnOnce(&mut RequestPlanner<'_>),
 ) -> Keyed {
     let mut keyed = keyed?;
-    let mut planner = RequestPlanner {
-        entries: EntryPlanner::new(stream.session_state()),
-        stored_sql: Cow::Borrowed(stream.stored_sql()),
-        expanded_bytes: 0,
-    };
+    let mut planner = RequestPlanner::new(stream);
     run_cpu_bound(body_bytes as u64, || add_statements(&mut planner));
     keyed.set_plan(if planner.expanded_bytes > MESSAGE_BYTES_MAX {
         PlannedEntries::Several
@@ -44,7 +40,27 @@ pub fn plan_request(
     Some(keyed)
 }
 
-impl RequestPlanner<'_> {
+/// Returns whether a pipeline with a body of `body_bytes` bytes closes its stream without ending the transaction that an
+/// earlier request began. `before_close` are the requests that precede its `close`.
+pub fn abandons_transaction(stream: &HranaStream<'_>, body_bytes: usize, before_close: &[StreamRequest]) -> bool {
+    if stream.session_state().transaction().is_none() {
+        return false;
+    }
+    let mut planner = RequestPlanner::new(stream);
+    run_cpu_bound(body_bytes as u64, || planner.add_requests(before_close));
+    // Beyond this size, the planner may have missed a COMMIT, which must not follow rejected writes.
+    planner.expanded_bytes <= MESSAGE_BYTES_MAX && planner.entries.keeps_transaction_open()
+}
+
+impl<'s> RequestPlanner<'s> {
+    fn new(stream: &'s HranaStream<'_>) -> Self {
+        Self {
+            entries: EntryPlanner::new(stream.session_state()),
+            stored_sql: Cow::Borrowed(stream.stored_sql()),
+            expanded_bytes: 0,
+        }
+    }
+
     /// Adds the requests of a pipeline.
     pub fn add_requests(&mut self, requests: &[StreamRequest]) {
         for request in requests {

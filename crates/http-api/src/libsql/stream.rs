@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use memory::{OutputBuffer, Reservation, Share};
+use protocol::error::{SQLITE_MISUSE, SqlError};
 use protocol::request::{RequestKind, Statement};
 use protocol::rows::RowEncoder;
 use serde::{Deserialize, Serialize};
@@ -34,6 +35,9 @@ use crate::libsql::stored_sql::StoredSql;
 use crate::libsql::transport::requested_consistency;
 use crate::request::ApiRequest;
 
+const ABANDONED_TRANSACTION_MESSAGE: &str = "cannot write because this request closes its stream without COMMIT, which rolls back the open transaction; \
+     commit before you close the stream, and in JavaScript use @libsql/client instead of the libsql package";
+
 /// A Hrana stream, while one request is being handled.
 pub struct HranaStream<'r> {
     session: Session<'r>,
@@ -54,6 +58,10 @@ pub struct HranaStream<'r> {
     is_closed: bool,
     /// Whether the stream is closed directly after the current request.
     pub is_closed_next: bool,
+    /// Whether this HTTP request closes the stream in the middle of a transaction that an earlier request began. Its
+    /// writes then fail. The npm package `libsql` sends such a request for a statement that was prepared before BEGIN.
+    /// If the write succeeded, the client would not notice the rollback, and commit each later write separately.
+    pub is_transaction_abandoned: bool,
 }
 
 /// Tracks whether an HTTP request can still be rejected as a whole, if its BEGIN finds that the node is stopping.
@@ -121,6 +129,7 @@ impl<'r> HranaStream<'r> {
             rejection: None,
             is_closed: false,
             is_closed_next: false,
+            is_transaction_abandoned: false,
         }
     }
 
@@ -457,6 +466,10 @@ impl<'r> HranaStream<'r> {
         };
         if let RequestEffects::Rejected(error) = &self.effects {
             return add_request_error(error.clone(), &kinds, results);
+        }
+        if self.is_transaction_abandoned && kinds.iter().any(is_write) {
+            let error = SqlError::with_code(SQLITE_MISUSE, ABANDONED_TRANSACTION_MESSAGE);
+            return add_request_error(error.into(), &kinds, results);
         }
         let encoder = || RowEncoder {
             bytes: Vec::with_capacity(RESULTS_CAPACITY),

@@ -66,6 +66,8 @@ pub struct EntryPlanner {
     may_commit_on_release: bool,
     /// Whether a BEGIN precedes the first COMMIT that has writes to commit.
     has_begin: bool,
+    /// Whether a BEGIN or SAVEPOINT may have started a new transaction.
+    may_have_begun: bool,
     has_transaction_write: bool,
     autocommit_writes: usize,
     commits: usize,
@@ -117,6 +119,7 @@ impl EntryPlanner {
 
     fn add_begin(&mut self) {
         self.has_begin |= self.commits == 0;
+        self.may_have_begun |= self.may_autocommit;
         self.may_autocommit = false;
     }
 
@@ -124,6 +127,11 @@ impl EntryPlanner {
         self.commits += usize::from(self.may_have_writes);
         self.may_autocommit = true;
         self.may_have_writes = false;
+    }
+
+    /// Returns whether an earlier request began a transaction that none of the added statements commits or rolls back.
+    pub fn keeps_transaction_open(&self) -> bool {
+        !self.may_autocommit && !self.may_have_begun
     }
 
     /// Returns the plan for the statements that were added.

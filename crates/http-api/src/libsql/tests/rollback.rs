@@ -96,3 +96,48 @@ async fn autocommit_is_reported_if_the_stream_is_closed_next() {
         requests.push(json!({ "type": "close" }));
     }
 }
+
+#[tokio::test]
+async fn a_write_fails_if_its_pipeline_closes_the_stream_in_an_earlier_transaction() {
+    let server = start_server().await;
+    let (write, rejected) = ("INSERT INTO t VALUES(2)", "SQLITE_MISUSE");
+    for (begin, statements, codes, values) in [
+        ("BEGIN", &[write][..], &[rejected][..], ""),
+        ("BEGIN", &["SELECT 1", "DROP TABLE t"], &["ok", rejected], ""),
+        (
+            "BEGIN",
+            &["SAVEPOINT s", write, "RELEASE s"],
+            &["ok", rejected, "ok"],
+            "",
+        ),
+        ("BEGIN", &[write, "COMMIT"], &["ok"; 2], "1,2"),
+        ("BEGIN", &[write, "ROLLBACK"], &["ok"; 2], ""),
+        ("BEGIN", &[write, "COMMIT", "BEGIN", write], &["ok"; 4], "1,2"),
+        ("SAVEPOINT s", &[write, "ROLLBACK TO s"], &[rejected, "ok"], ""),
+        ("SAVEPOINT s", &[write, "RELEASE s"], &["ok"; 2], "1,2"),
+        ("SELECT 1", &["BEGIN", write], &["ok"; 2], "1"),
+    ] {
+        let (_, baton) = run_one_by_one(&server, "/v3/pipeline", &[begin, "INSERT INTO t VALUES(1)"]).await;
+        let mut requests: Vec<_> = statements.iter().map(|sql| make_execute_request(sql)).collect();
+        requests.extend([json!({ "type": "get_autocommit" }), json!({ "type": "close" })]);
+        let response = post_pipeline(&server, &baton, json!(requests)).await;
+        for (index, expected) in codes.iter().enumerate() {
+            let code = response["results"][index]["error"]["code"].as_str();
+            assert_eq!(code.unwrap_or("ok"), *expected, "{statements:?}: {response}");
+        }
+        assert_eq!(take_values(&server).await, values, "{statements:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_commit_in_stored_sql_allows_writes_before_the_stream_is_closed() {
+    let server = start_server().await;
+    let (_, baton) = run_one_by_one(&server, "/v3/pipeline", &["BEGIN"]).await;
+    let requests = json!([
+        { "type": "store_sql", "sql_id": 1, "sql": "INSERT INTO t VALUES(1); END" },
+        { "type": "sequence", "sql_id": 1 },
+        { "type": "close" },
+    ]);
+    post_pipeline(&server, &baton, requests).await;
+    assert_eq!(take_values(&server).await, "1");
+}
