@@ -102,7 +102,7 @@ class Connection:
         return self.run(f"SELECT count(*) FROM {table} WHERE {where}")[0][0]
 
 
-def run_checklist(connection, table, has_transactions, is_long, kill_leader):
+def run_checklist(connection, table, has_transactions, idle_s, kill_leader):
     """Runs the checklist. `table` must not exist yet, and the connection must be to a follower."""
     insert = f"INSERT INTO {table}(t) VALUES(?)"
     connection.run(f"CREATE TABLE {table} (id INTEGER PRIMARY KEY, i INTEGER, r REAL, t TEXT UNIQUE, b BLOB, n TEXT)")
@@ -111,8 +111,7 @@ def run_checklist(connection, table, has_transactions, is_long, kill_leader):
     rows = connection.run(f"SELECT i, r, t, b, n FROM {table} WHERE t = ? AND i > ?", TEXT, 7)
     check(rows == [row], f"{row} was read back as {rows}")
     connection.expect_error(f"UNIQUE constraint failed: {table}.t", insert, TEXT)
-    if is_long:
-        time.sleep(IDLE_S)
+    time.sleep(idle_s)
     connection.run(insert, "after a pause")
     if not has_transactions:
         kill_leader()
@@ -128,8 +127,7 @@ def run_checklist(connection, table, has_transactions, is_long, kill_leader):
 
     connection.send(begin=True)
     connection.run(insert, "before a pause")
-    if is_long:
-        time.sleep(IDLE_S)
+    time.sleep(idle_s)
     connection.run(insert, "within a transaction")
     connection.send(commit=True)
     check(connection.count(table) == 4, "COMMIT did nothing")

@@ -5,10 +5,10 @@ usage: connection.py DIR NAME URL
 DIR/connections.py defines a class for each NAME, with `run(sql, args)`, `begin()`, `commit()` and `rollback()`.
 """
 
-import importlib
 import json
 import os
 import pathlib
+import runpy
 import sys
 
 
@@ -45,8 +45,8 @@ def run_command(connection, command):
 
 
 def main(directory, name, url):
-    sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / directory))
-    connection = getattr(importlib.import_module("connections"), name)(url, os.environ.get("QUORLITE_TOKEN", ""))
+    classes = runpy.run_path(str(pathlib.Path(__file__).resolve().parent / directory / "connections.py"))
+    connection = classes[name](url, os.environ.get("QUORLITE_TOKEN", ""))
     for line in sys.stdin:
         print(json.dumps(run_command(connection, json.loads(line))), flush=True)
 

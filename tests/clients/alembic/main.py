@@ -8,11 +8,9 @@ import sqlalchemy
 from alembic import command
 from alembic.config import Config
 
+from cluster_link import single_node, three
+
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent))
-
-from cluster_link import single_node, three  # noqa: E402
-
 GUIDE = (HERE.parents[2] / "docs/connecting/python.md").read_text()
 ENV_PY = GUIDE.split("### Alembic with sqlalchemy-libsql")[1].split("```python\n")[1].split("```")[0]
 

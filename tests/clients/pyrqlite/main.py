@@ -1,13 +1,10 @@
 """Tests pyrqlite: DB-API cursors, conversion by declared type, errors, batches, a follower and failover."""
 
 import datetime
-import pathlib
-import sys
 
 import pyrqlite.dbapi2 as dbapi2
 from pyrqlite.exceptions import Error
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from cluster_link import PASSWORD, SCHEME, USER, kill_leader, single_node, split, three
 
 TEXT = """it's "quoted" ünïcödé 😀 \u2028 <b>&amp;</b>"""

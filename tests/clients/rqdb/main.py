@@ -2,14 +2,10 @@
 
 import asyncio
 import base64
-import pathlib
-import sys
 
 from rqdb.errors import DBError
 
 import rqdb
-
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from cluster_link import kill_leader, single_node, split, three
 
 TEXT = """it's "quoted" ünïcödé 😀 <b>&amp;</b>"""

@@ -1,13 +1,10 @@
 """SQLAlchemy's ORM over sqlalchemy-rqlite. Reflection is left out: it is broken in the dialect itself."""
 
 import datetime
-import pathlib
-import sys
 
 import sqlalchemy as sa
 from sqlalchemy import orm
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from cluster_link import PASSWORD, SCHEME, USER, kill_leader, single_node, three
 
 TEXT = """it's "quoted" ünïcödé 😀 <b>&amp;</b>"""
