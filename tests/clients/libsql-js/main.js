@@ -2,6 +2,7 @@
 
 const assert = require('node:assert/strict')
 const { createClient } = require('@libsql/client')
+const Database = require('libsql')
 const { one, run, three, token } = require('../cluster_link')
 
 const TEXT = `it's "quoted" ünïcödé 😀 <b>&amp;</b>`
@@ -73,6 +74,18 @@ async function transactions (client) {
   read.close()
 }
 
+// The `libsql` package closes its stream after a statement that was prepared before BEGIN.
+function abandonedTransaction (url) {
+  const db = new Database(url, { authToken: token })
+  db.exec('CREATE TABLE account (id INTEGER PRIMARY KEY, balance); INSERT INTO account VALUES (1, 100), (2, 0)')
+  const add = db.prepare('UPDATE account SET balance = balance + ? WHERE id = ?')
+  assert.throws(db.transaction(() => {
+    add.run(-10, 1)
+    add.run(10, 2)
+  }))
+  assert.deepEqual(db.prepare('SELECT balance FROM account').raw().all(), [[100], [0]])
+}
+
 run(async () => {
   for (const url of [one, three[1]]) {
     const client = createClient({ url, authToken: token })
@@ -82,5 +95,6 @@ run(async () => {
     await migrations(client)
     await transactions(client)
     client.close()
+    abandonedTransaction(url)
   }
 })
