@@ -15,7 +15,7 @@ run(async () => {
     const pets = { create: [{ name: 'Rex' }, { name: 'Tom', tame: false }] }
     const ada = await db.owner.create({ data: { name: 'ada', since, pets }, include: { pets: true } })
     assert.deepEqual([ada.since, ada.pets.map(({ tame }) => tame)], [since, [true, false]])
-    // docs/connecting/javascript.md lists these codes as a known issue.
+    // Only our subclass of the adapter, in clients/js, reports P2002 and P2003.
     const violation = (kind) => ({ code: 'P2039', message: new RegExp(`${kind} constraint failed`) })
     await assert.rejects(db.owner.create({ data: { name: 'ada', since } }), violation('UNIQUE'))
     await assert.rejects(db.pet.create({ data: { name: 'Stray', ownerId: ada.id + 1 } }), violation('FOREIGN KEY'))

@@ -1,0 +1,69 @@
+// What the requests to one cluster share: the node to use, and a recent log index.
+
+/** The form in which this package calls `fetch`. */
+export type Fetch = (url: string, init: RequestInit) => Promise<Response>
+
+/** A complete response from a node or a gateway. */
+export interface Reply {
+  /** The listed URL that responded. */
+  url: string
+  status: number
+  headers: Headers
+  body: string
+  /** The header `X-Quorlite-Next`, which a gateway's own responses do not have. */
+  next: string | null
+  /** A recent log index. A node that is starting has none. */
+  index: string | null
+  isLeader: boolean
+}
+
+/** How long a node and its log index are used without a new search. It is far below any retention of keys. */
+const SELECTION_AGE_MAX_MS = 5000
+
+export class NodeSet {
+  /** The value for `X-Quorlite-Key-Since`. */
+  index = '1'
+  private selection?: { url: string, expiresAt: number }
+
+  constructor (readonly urls: readonly string[], private readonly fetch: Fetch) {}
+
+  /** Returns the node for a new request, or nothing if the request must search for a node. */
+  getSelectedUrl (): string | undefined {
+    return this.selection && performance.now() < this.selection.expiresAt ? this.selection.url : undefined
+  }
+
+  /** Sends new requests to the node of `reply`. */
+  select ({ url, index }: Reply): void {
+    if (index === null) return
+    this.index = index
+    this.selection = { url, expiresAt: performance.now() + SELECTION_AGE_MAX_MS }
+  }
+
+  /** Records the response to an attempt. A follower's selection is not renewed, so a later request finds the leader. */
+  recordReply (reply: Reply): void {
+    this.index = reply.index ?? this.index
+    if (reply.next === 'done' && (reply.isLeader || this.urls.length === 1)) this.select(reply)
+  }
+
+  /** Makes new requests search for a node, unless another node has been selected already. */
+  recordFailure (url: string): void {
+    if (this.selection?.url === url) this.selection = undefined
+  }
+
+  /** Sends one HTTP request, and reads the whole response. A redirect is not followed, because it can lead anywhere. */
+  async exchange (url: string, path: string, init: RequestInit): Promise<Reply> {
+    // Browsers and workerd reject a call of their `fetch` as a method of another object.
+    const { fetch } = this
+    const response = await fetch(url + path, { ...init, redirect: 'manual' })
+    const { status, headers } = response
+    return {
+      url,
+      status,
+      headers,
+      body: await response.text(),
+      next: headers.get('X-Quorlite-Next'),
+      index: headers.get('X-Quorlite-Key-Since'),
+      isLeader: headers.has('X-Quorlite-Leader'),
+    }
+  }
+}

@@ -1,0 +1,55 @@
+// The entry point `quorlite/prisma`. It is separate, so that only Prisma's users need Prisma's adapter.
+
+import { PrismaLibSql } from '@prisma/adapter-libsql'
+
+// The adapter has its own version of `@libsql/client`, which this package cannot import.
+type Config = ConstructorParameters<typeof PrismaLibSql>[0]
+type AdapterOptions = NonNullable<ConstructorParameters<typeof PrismaLibSql>[1]>
+type Client = ReturnType<PrismaLibSql['createClient']>
+type Transaction = Awaited<ReturnType<Client['transaction']>>
+
+/** The options of Prisma's libSQL adapter, and the transaction mode. */
+export interface PrismaQuorliteOptions extends AdapterOptions {
+  /** How transactions begin. With the default, `write`, they wait for the write lock instead of conflicting. */
+  transactionMode?: 'write' | 'deferred' | 'read'
+}
+
+/** Prisma's libSQL adapter, with write transactions and with Prisma's usual codes for constraint violations. */
+export class PrismaQuorlite extends PrismaLibSql {
+  private readonly transactionMode
+
+  constructor (config: Config, options: PrismaQuorliteOptions = {}) {
+    super(config, options)
+    this.transactionMode = options.transactionMode ?? 'write'
+  }
+
+  override createClient (config: Config): Client {
+    const client = super.createClient(config)
+    const begin = client.transaction.bind(client) as (mode: string) => Promise<Transaction>
+    client.transaction = async () => restoreConstraintCodes(await begin(this.transactionMode))
+    return restoreConstraintCodes(client)
+  }
+}
+
+/** SQLite's extended result codes; see https://sqlite.org/rescode.html. */
+const CONSTRAINT_CODES = new Map([['UNIQUE', 2067], ['FOREIGN KEY', 787], ['NOT NULL', 1299]])
+
+/** The start of a message, before any name or value. In a transaction, the client writes the code twice. */
+const CONSTRAINT_MESSAGE = /^(?:SQLITE_CONSTRAINT: )+SQLite error: ([A-Z ]+) constraint failed/
+
+/**
+ * Adds `rawCode` to the errors of `target`, from which Prisma derives `P2002` and `P2003`. Over HTTP, `@libsql/client`
+ * discards the server's extended code, so only the message still names the kind of constraint.
+ */
+function restoreConstraintCodes<T extends Pick<Transaction, 'execute'>> (target: T): T {
+  const execute = target.execute.bind(target)
+  target.execute = async (...args) => {
+    try {
+      return await execute(...args)
+    } catch (error) {
+      const kind = error instanceof Error && CONSTRAINT_MESSAGE.exec(error.message)?.[1]
+      throw kind ? Object.assign(error, { rawCode: CONSTRAINT_CODES.get(kind) }) : error
+    }
+  }
+  return target
+}

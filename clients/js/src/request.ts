@@ -1,0 +1,162 @@
+// The driver loop of docs/internals/retries.md: send the same bytes with the same key until the outcome is known.
+
+import { QuorliteError, UNAVAILABLE, UNKNOWN, describeError } from './errors.js'
+import type { NodeSet, Reply } from './nodes.js'
+import { NodeSearch } from './search.js'
+import { type Mark, type Step, classifyError, classifyReply, describeReply } from './steps.js'
+import { type Scope, runInScope, sleep } from './time.js'
+
+const BACKOFF_MIN_MS = 10
+const BACKOFF_MAX_MS = 200
+
+/** The time for the other nodes to notice that the leader has crashed. Otherwise, one crash would count twice. */
+const NODE_FAILURE_BACKOFF_MS = 100
+
+/** After this many node failures, a request is not executed again, because it may be what crashes the nodes. */
+const NODE_FAILURES_MAX = 2
+
+const HEALTH_CHECK_INTERVAL_MS = 1000
+
+type AttemptResult = { step: 'done', reply: Reply } | { step: Exclude<Step, 'done'>, reason: string }
+
+/** One request of the libSQL client, and the history of its attempts. */
+export class RetriedRequest {
+  private readonly key = generateKey()
+  private readonly search: NodeSearch
+  private mark: Mark = 'first'
+  private keySince = ''
+  private attempts = 0
+  private nodeFailures = 0
+  private backoffMs = BACKOFF_MIN_MS
+
+  constructor (
+    private readonly nodes: NodeSet,
+    private readonly request: Request,
+    private readonly path: string,
+    private readonly body: ArrayBuffer | null,
+    private readonly retryTimeoutMs: number,
+  ) {
+    this.search = new NodeSearch(nodes, request.headers)
+  }
+
+  /** Returns the response that is the outcome of all attempts, or throws a {@link QuorliteError}. */
+  async send (): Promise<Response> {
+    this.checkCanceled()
+    let url = this.nodes.getSelectedUrl() ?? await this.waitForNode(this.nodes.urls)
+    for (;;) {
+      let result = await this.attempt(url)
+      if (result.step === 'refresh') result = await this.attempt(url)
+      if (result.step === 'done') {
+        const { body, status, headers } = result.reply
+        return new Response(body, { status, headers })
+      }
+
+      const { step, reason } = result
+      this.search.recordFailure(url, reason)
+      const isNodeFailure = step === 'lost' || step === 'resend-here'
+      if (isNodeFailure) this.nodeFailures++
+      if (step !== 'retry' && step !== 'refresh') {
+        this.mark = this.nodeFailures < NODE_FAILURES_MAX ? 'resend' : 'resolve'
+      }
+      if (step === 'unknown') throw this.makeError('could not determine the outcome')
+      await this.backOff(isNodeFailure ? NODE_FAILURE_BACKOFF_MS : 0)
+      url = await this.waitForNode(step === 'resend-here' ? [url] : this.nodes.urls)
+    }
+  }
+
+  /** Returns the URL for the next attempt, which is one of `preferredUrls` if any of them responds. */
+  private async waitForNode (preferredUrls: readonly string[]): Promise<string> {
+    for (let urls = preferredUrls; ; urls = this.nodes.urls) {
+      const reply = await this.search.find(urls, this.request.signal)
+      this.checkCanceled()
+      // If a gateway rejects the probe, e.g. for a wrong token, the caller should receive that error at once.
+      if (reply && (reply.next !== null || classifyReply(reply, this.mark) === 'done')) {
+        this.nodes.select(reply)
+        return reply.url
+      }
+      await this.backOff(0)
+    }
+  }
+
+  private attempt (url: string): Promise<AttemptResult> {
+    if (this.mark === 'first') this.keySince = this.nodes.index
+    const headers = new Headers(this.request.headers)
+    // Unlike with Idempotency-Key, the server cancels the write of a client that has disconnected.
+    headers.set('X-Quorlite-Proxy-Key', this.key)
+    headers.set('X-Quorlite-Key-Since', this.keySince)
+    headers.set('X-Quorlite-Attempt', this.mark)
+    headers.set('X-Quorlite-Attempt-Number', String(this.attempts++))
+
+    return runInScope(this.request.signal, async (scope) => {
+      void this.cancelIfUnresponsive(url, scope)
+      try {
+        const init = { method: this.request.method, headers, body: this.body, signal: scope.signal }
+        const reply = await this.nodes.exchange(url, this.path, init)
+        this.nodes.recordReply(reply)
+        const step = classifyReply(reply, this.mark)
+        return step === 'done' ? { step, reply } : { step, reason: describeReply(reply) }
+      } catch (error) {
+        return { step: scope.signal.aborted ? 'resend' : classifyError(error), reason: describeError(error) }
+      }
+    })
+  }
+
+  /**
+   * Monitors the node of an attempt. The attempt itself has no timeout, because it may be waiting for the write lock or
+   * running a long statement. While no other node is available, it keeps waiting until the retry timeout.
+   */
+  private async cancelIfUnresponsive (url: string, { signal, cancelAfter }: Scope): Promise<void> {
+    const otherUrls = this.nodes.urls.filter((other) => other !== url)
+    const originalDeadline = this.search.deadline
+    for (;;) {
+      await sleep(HEALTH_CHECK_INTERVAL_MS, signal)
+      if (signal.aborted) return
+      const isResponsive = await this.search.isResponsive(url, signal)
+      if (signal.aborted) return
+      if (isResponsive) {
+        this.search.deadline = originalDeadline
+        continue
+      }
+      this.nodes.recordFailure(url)
+      if (this.startRetryTimeout() <= 0 || (await this.search.find(otherUrls, signal))?.index) {
+        this.search.doubleTimeout()
+        cancelAfter(0, new Error('the node did not respond to a health check'))
+        return
+      }
+    }
+  }
+
+  /** Starts the retry timeout, unless an earlier failure has started it. Returns the remaining milliseconds. */
+  private startRetryTimeout (): number {
+    const now = performance.now()
+    this.search.deadline = Math.min(this.search.deadline, now + this.retryTimeoutMs)
+    return this.search.deadline - now
+  }
+
+  /** Waits before the next search, or throws if the request must end. */
+  private async backOff (delayMinMs: number): Promise<void> {
+    const delayMs = Math.max(this.backoffMs * (1 + Math.random()) / 2, delayMinMs)
+    this.backoffMs = Math.min(2 * this.backoffMs, BACKOFF_MAX_MS)
+    if (delayMs >= this.startRetryTimeout()) {
+      throw this.makeError(`no node was available within ${this.retryTimeoutMs} ms`)
+    }
+    await sleep(delayMs, this.request.signal)
+    this.checkCanceled()
+  }
+
+  private checkCanceled (): void {
+    if (this.request.signal?.aborted) throw this.makeError('canceled by the caller')
+  }
+
+  private makeError (summary: string): QuorliteError {
+    const failures = this.search.describeFailures()
+    const cause = failures ? `${summary} (${failures})` : summary
+    if (this.mark === 'first') return new QuorliteError(UNAVAILABLE, `${cause}; the request had no effect`)
+    return new QuorliteError(UNKNOWN, `${cause}; the request may have taken effect, so check the data before you retry`)
+  }
+}
+
+/** Returns 128 random bits. Browsers provide `crypto.randomUUID()` only to pages that use HTTPS. */
+function generateKey (): string {
+  return crypto.getRandomValues(new Uint32Array(4)).join('-')
+}
