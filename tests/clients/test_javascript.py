@@ -16,10 +16,10 @@ import subprocess
 import threading
 
 import pytest
-from harness.relay import Relay
 
 from harness.cluster import TOKEN, Connection, free_ports, wait_for
 from harness.javascript import prepare_javascript_tests
+from harness.relay import Relay
 
 pytestmark = pytest.mark.clients
 
