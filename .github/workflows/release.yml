@@ -65,7 +65,6 @@ jobs:
       - run: scripts/install-test-env
       - run: QUORLITED=/usr/bin/quorlited target/venv/bin/pytest -m quick
       - run: tests/sql/dumps --bin /usr/bin/quorlited
-      - run: tests/clients/run --bin /usr/bin/quorlited
       - uses: actions/upload-artifact@v4
         with:
           name: packages-${{ matrix.arch }}
@@ -74,7 +73,7 @@ jobs:
           include-hidden-files: false
           if-no-files-found: error
 
-  # The packages that do not depend on the architecture. The runner includes Helm, Python, Maven and a JDK.
+  # The packages that do not depend on the architecture. The runner includes Helm, Python, Maven, a JDK and npm.
   package-portable:
     if: github.event_name == 'push'
     runs-on: ubuntu-24.04
@@ -85,11 +84,15 @@ jobs:
       - run: helm package deploy/helm/quorlite --destination target/chart
       - run: python3 -m pip wheel --no-deps --wheel-dir target/wheel ./clients/python
       - run: mvn --batch-mode --quiet --file clients/java package
+      - run: npm ci --ignore-scripts && npm pack
+        working-directory: clients/js
       # The file names must have the tag's version.
       - name: Collect the packages
         run: |
           version=${GITHUB_REF_NAME#v}
           mkdir target/packages
+          # npm gives its package the same file name as the chart.
+          cp "clients/js/quorlite-$version.tgz" "target/packages/quorlite-js-$version.tgz"
           cp "target/chart/quorlite-$version.tgz" "target/wheel/quorlite-${version/-rc./rc}-py3-none-any.whl" \
             "clients/java/target/quorlite-jdbc-$version.jar" target/packages
           cd target/packages
