@@ -19,7 +19,7 @@
 
 use std::collections::HashMap;
 use std::fmt;
-use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -27,6 +27,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll};
 use std::time::{Duration, SystemTime};
 
+use common::client_network;
 use parking_lot::{Mutex, RwLock};
 use ring::digest::{Digest, SHA256, digest};
 use ring::hmac::{HMAC_SHA256, Key};
@@ -603,15 +604,6 @@ impl LoadedUsers {
             digest: hash_content_or_error(&Ok(text)),
             error: None,
         })
-    }
-}
-
-/// Returns the address that identifies a client for rate limiting. For IPv6 this is the /64 prefix, because one host
-/// can use 2^64 addresses.
-pub fn client_network(client: IpAddr) -> IpAddr {
-    match client.to_canonical() {
-        IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() & !u128::from(u64::MAX)).into(),
-        address @ IpAddr::V4(_) => address,
     }
 }
 

@@ -9,6 +9,7 @@ pub mod sqlite_header;
 pub mod state_file;
 
 use std::error::Error;
+use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 
 use crate::certificate_time::replace_unix_times;
@@ -58,6 +59,15 @@ pub fn closest_match<'c>(name: &str, candidates: impl IntoIterator<Item = &'c st
     similar
         .max_by(|a, b| a.0.total_cmp(&b.0))
         .map(|(_, candidate)| candidate)
+}
+
+/// Returns the address that identifies a client for rate limiting. For IPv6 this is the /64 prefix, because one host
+/// can use 2^64 addresses.
+pub fn client_network(client: IpAddr) -> IpAddr {
+    match client.to_canonical() {
+        IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() & !u128::from(u64::MAX)).into(),
+        address @ IpAddr::V4(_) => address,
+    }
 }
 
 /// Formats an error followed by all of its causes, e.g. `could not open log: permission denied`.

@@ -27,10 +27,10 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use common::client_network;
 use futures_util::task::AtomicWaker;
 use memory::{Reservation, Share};
 use parking_lot::{Mutex, MutexGuard};
-use service::client_network;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, interval};
 use tracing::{debug, warn};

@@ -629,7 +629,7 @@ struct UnauthenticatedSlot {
 impl UnauthenticatedPool {
     /// Allocates a slot for a connection from `from`, evicting another connection if the pool is full.
     fn acquire(&self, from: IpAddr) -> UnauthenticatedSlot {
-        let from = network_prefix(from);
+        let from = common::client_network(from);
         let evict = Arc::new(Notify::new());
         let mut entries = self.lock();
         if entries.len() >= UNAUTHENTICATED_CONNECTIONS_MAX {
@@ -670,14 +670,6 @@ impl UnauthenticatedSlot {
 impl Drop for UnauthenticatedSlot {
     fn drop(&mut self) {
         self.pool.lock().retain(|entry| !Arc::ptr_eq(&entry.evict, &self.evict));
-    }
-}
-
-/// Reduces an IPv6 address to its /64 prefix, because one host can use many addresses with the same prefix.
-fn network_prefix(address: IpAddr) -> IpAddr {
-    match address {
-        IpAddr::V4(_) => address,
-        IpAddr::V6(address) => IpAddr::V6((address.to_bits() & !u128::from(u64::MAX)).into()),
     }
 }
 

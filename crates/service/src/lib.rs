@@ -70,7 +70,6 @@ pub use crate::service::Service;
 pub use crate::transfer::{BootUpload, LoadUpload};
 pub use auth::{
     AccessControl, AccessDenied, Authorization, CallerIdentity, Credentials, Permission, Permissions, Ticket,
-    client_network,
 };
 pub use protocol::request::ReadLevel;
 pub use sqlite::transfer::load::is_database;
