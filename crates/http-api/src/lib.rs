@@ -20,7 +20,6 @@
 
 mod advice;
 pub mod cdc_status;
-mod connection_limits;
 pub mod endpoint;
 mod failure;
 mod history;

@@ -8,14 +8,16 @@
 //! ```
 
 use std::borrow::Cow;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Instant, SystemTime};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use http_guard::body::RequestBody;
+use http_guard::host::{is_private_name, requested_host, strip_port};
 use hyper::header::{
-    ACCEPT_LANGUAGE, ACCESS_CONTROL_REQUEST_METHOD, AUTHORIZATION, HOST, HeaderName, HeaderValue, ORIGIN, REFERER,
+    ACCEPT_LANGUAGE, ACCESS_CONTROL_REQUEST_METHOD, AUTHORIZATION, HeaderName, HeaderValue, ORIGIN, REFERER,
 };
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, Method, Request, StatusCode};
@@ -28,7 +30,7 @@ use crate::endpoint::{
     recovery, sql, status, transaction, transfer,
 };
 use crate::libsql::{self, socket};
-use crate::request::{ApiRequest, Params, RequestBody};
+use crate::request::{ApiRequest, Params};
 use crate::response::ApiResponse;
 use crate::{ApiOptions, ApiState, Backend};
 use crate::{failure, startup};
@@ -211,10 +213,6 @@ pub async fn dispatch(
 /// The value of `-http-allow-origin` that allows every origin.
 const ANY_ORIGIN: &str = "*";
 
-/// Top-level domains that resolve only on private networks, so that no public website can use them. `local` also covers
-/// Kubernetes names that end in `.cluster.local`.
-const PRIVATE_DOMAINS: [&str; 4] = ["local", "internal", "lan", "svc"];
-
 static SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
 static SEC_FETCH_MODE: HeaderName = HeaderName::from_static("sec-fetch-mode");
@@ -270,10 +268,7 @@ fn check_cross_site(state: &ApiState, head: &Parts, permission: Permission) -> R
     if head.uri.path().starts_with(READYZ_PATH) && !socket::is_upgrade(head) {
         return Ok(());
     }
-    let request_host = match head.uri.authority() {
-        Some(authority) => authority.as_str().into(),
-        None => header_text(&head.headers, &HOST).unwrap_or_default(),
-    };
+    let request_host = requested_host(head);
     let options = &state.options;
     let must_check_host = options.is_loopback || is_browser(&head.headers) && allows_anonymous(state, permission);
     if must_check_host && !is_trusted_host_name(state, strip_port(&request_host)) {
@@ -379,12 +374,10 @@ fn has_valid_token(state: &ApiState, headers: &HeaderMap) -> bool {
 /// Checks whether `name` is safe from DNS rebinding: a configured host name of this node or cluster, an IP address, or
 /// a name that no public website can have. The empty name, which non-browser clients may send, is also accepted.
 fn is_trusted_host_name(state: &ApiState, name: &str) -> bool {
-    let name = name.trim_end_matches('.');
-    let last_label = name.rsplit_once('.').map(|(_, label)| label);
-    let is_private = |label: &str| PRIVATE_DOMAINS.iter().any(|domain| domain.eq_ignore_ascii_case(label));
-    if last_label.is_none_or(is_private) || name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok() {
+    if is_private_name(name) {
         return true;
     }
+    let name = name.trim_end_matches('.');
     let is_named = |address: &str| strip_port(address).eq_ignore_ascii_case(name);
     let options = &state.options;
     is_named(&options.bind)
@@ -411,14 +404,6 @@ fn origin_of(page: &str) -> &str {
 /// Returns an origin without its scheme.
 fn strip_scheme(origin: &str) -> &str {
     origin.split_once("://").map_or(origin, |(_, authority)| authority)
-}
-
-/// Strips the port, if any, from `host:port`.
-fn strip_port(authority: &str) -> &str {
-    match authority.rsplit_once(':') {
-        Some((host, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => host,
-        Some(_) | None => authority,
-    }
 }
 
 /// Checks whether `origin` has the same host and port as the request. The schemes may differ, because a proxy may

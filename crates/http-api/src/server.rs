@@ -18,6 +18,10 @@ use std::time::{Duration, Instant, SystemTime};
 
 use bytes::Bytes;
 use http_body_util::Full;
+use http_guard::body::RequestBody;
+use http_guard::connection::{
+    BusyGuard, ConnectionLimiter, ConnectionSlot, ConnectionState, MonitoredStream, raw_unavailable_response,
+};
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 use hyper::header::{self, AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, ORIGIN};
 use hyper::server::conn::{http1, http2};
@@ -35,9 +39,6 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::connection_limits::{
-    BusyGuard, ConnectionLimiter, ConnectionSlot, ConnectionState, MonitoredStream, raw_unavailable_response,
-};
 use crate::history::MetricsHistory;
 use crate::live::LiveQueries;
 use crate::next_step::NEXT_STEP_HEADER;
@@ -50,7 +51,10 @@ use crate::stream_limits::{SharedStreams, StreamLimiter, StreamPermit};
 use crate::{ApiOptions, ApiState};
 
 #[cfg(test)]
-mod tests;
+mod tests {
+    mod limits;
+    mod shutdown;
+}
 
 /// Maximum combined size of the request line and headers. Larger requests receive status 431.
 const HEAD_BYTES_MAX: usize = 1024 * 1024;
@@ -339,7 +343,7 @@ fn handle_request(
     let is_preflight = allow_origin.is_some() && request.headers().contains_key(header::ACCESS_CONTROL_REQUEST_HEADERS);
     let is_from_driver = request.headers().contains_key(&request::ATTEMPT_HEADER);
     let version = request.version();
-    let mut request = request.map(|body| request::RequestBody::wrap(body, version, stall_timeout(&state), &busy));
+    let mut request = request.map(|body| RequestBody::wrap(body, version, stall_timeout(&state), &busy));
     if request.headers().contains_key(header::UPGRADE) {
         request.extensions_mut().insert(busy.clone());
     }

@@ -9,7 +9,7 @@ use hyper::Request;
 use memory::{Reservation, Share};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::connection_limits::UNCOUNTED_HEAD_BYTES;
+use http_guard::connection::UNCOUNTED_HEAD_BYTES;
 
 #[cfg(test)]
 mod tests;

@@ -22,6 +22,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("sqlite", &["protocol", "sql-syntax", "mutation", "patched-sqlite"]),
     ("raft-log", &["protocol", "mutation"]),
     ("net", &[]),
+    ("http-guard", &[]),
     ("apply", &["sqlite", "protocol", "mutation"]),
     (
         "store",
@@ -48,6 +49,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "http-api",
         &[
+            "http-guard",
             "backup",
             "cluster",
             "service",
@@ -74,7 +76,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         ],
     ),
     ("client", &[]),
-    ("quorlite", &["client", "protocol", "sql-syntax"]),
+    ("quorlite", &["client", "http-guard", "protocol", "sql-syntax"]),
     ("fixtures", &[]),
     ("test-size", &[]),
     ("http-wire", &[]),
@@ -122,7 +124,7 @@ const RESTRICTED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("prometheus-client", &["metrics"]),
     ("rusqlite", &["sqlite", "loadgen", "simulator", "fuzz-targets"]),
     ("anyhow", &["quorlited", "quorlite", "loadgen", "simulator", "chaos"]),
-    ("hyper", &["http-api", "quorlite"]),
+    ("hyper", &["http-api", "http-guard", "quorlite"]),
 ];
 
 /// An entry in one of a manifest's dependency tables.

@@ -22,6 +22,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures_util::{Sink, SinkExt, Stream, StreamExt};
+use http_guard::connection::BusyGuard;
 use hyper::header::{
     CONNECTION, HeaderMap, HeaderValue, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_PROTOCOL, UPGRADE,
 };
@@ -42,7 +43,6 @@ use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message};
 
 use crate::ApiState;
-use crate::connection_limits::BusyGuard;
 use crate::libsql::message::{SocketMessage, SocketRequest, StreamRequest};
 use crate::libsql::results::HranaError;
 use crate::libsql::stored_sql::StoredSql;

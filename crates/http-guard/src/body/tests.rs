@@ -13,8 +13,8 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::mpsc;
 
-use crate::connection_limits::ConnectionSlot;
-use crate::request::{BodyError, RequestBody, StallTimer};
+use crate::body::{BodyError, RequestBody, StallTimer};
+use crate::connection::ConnectionSlot;
 
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 

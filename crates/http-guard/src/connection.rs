@@ -12,7 +12,7 @@
 //!
 //! Once per second, a background task aborts the connections whose client has stopped sending its request head or has
 //! stopped reading its response. A request *head* is the request line and the headers. Bodies have their own timeout;
-//! see [`RequestBody`](crate::request::RequestBody).
+//! see [`RequestBody`](crate::body::RequestBody).
 //!
 //! Invariant: a connection is evicted only between requests. A [`BusyGuard`] exists for the whole lifetime of a
 //! request.
@@ -35,11 +35,6 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, interval};
 use tracing::{debug, warn};
 
-use crate::response::TEXT_CONTENT_TYPE;
-
-#[cfg(test)]
-mod tests;
-
 /// The minimum number of bytes that a client must send within each `-http-stall-timeout` period until its request is
 /// complete. With the default timeout of 30 seconds, this is about 140 bytes per second, far below the slowest mobile
 /// network.
@@ -51,7 +46,7 @@ const RESERVED_SLOTS_DIVISOR: usize = 8;
 
 /// A request head (request line and headers) up to this size is not counted against the memory budget for headers,
 /// [`Share::Headers`].
-pub(crate) const UNCOUNTED_HEAD_BYTES: usize = 16 * 1024;
+pub const UNCOUNTED_HEAD_BYTES: usize = 16 * 1024;
 
 /// Maximum size of one read from a connection. hyper enlarges a connection's buffer whenever a read fills it, up to 1
 /// MiB, and keeps that buffer while the connection is idle. With this limit, the buffer stays at 64 KiB.
@@ -508,11 +503,11 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for MonitoredStream<S> {
 }
 
 /// Builds a raw 503 response for a connection that is closed before its request has been read.
-pub(crate) fn raw_unavailable_response(text: &str) -> String {
+pub fn raw_unavailable_response(text: &str) -> String {
     format!(
-        "HTTP/1.1 503 Service Unavailable\r\nRetry-After: 1\r\nContent-Type: {TEXT_CONTENT_TYPE}\r\nContent-Length: {}\r\n\
-         X-Rqlite-Version: {}\r\nX-Quorlite-Next: retry\r\nConnection: close\r\n\r\n{text}",
+        "HTTP/1.1 503 Service Unavailable\r\nRetry-After: 1\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: {}\r\n\
+         X-Rqlite-Version: v{}\r\nX-Quorlite-Next: retry\r\nConnection: close\r\n\r\n{text}",
         text.len(),
-        service::VERSION
+        env!("CARGO_PKG_VERSION")
     )
 }
