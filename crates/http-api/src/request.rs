@@ -179,12 +179,18 @@ const DEFAULT_LINEARIZABLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The timeout for a linearizable read if the client sets `linearizable_timeout=0`.
 const LINEARIZABLE_TIMEOUT_FOR_ZERO: Duration = Duration::from_secs(1);
 
+/// Maximum number of URL parameters. They are parsed before authentication, and `&a` needs 30 times its size in memory.
+pub const PARAMS_MAX: usize = 100;
+
 /// An invalid query string. The message is the response body.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ParamError {
     /// A `%` is not followed by two hexadecimal digits.
     #[error("invalid URL escape \"{0}\"")]
     Escape(String),
+    /// There are more than [`PARAMS_MAX`] parameters.
+    #[error("too many URL parameters (limit {PARAMS_MAX})")]
+    TooMany,
     /// The query string contains a `;`.
     #[error("invalid semicolon separator in query")]
     Semicolon,
@@ -205,7 +211,7 @@ pub enum ParamError {
     Boolean(&'static str),
     /// The read consistency level is unknown. Falling back to a default could give weaker guarantees than the client
     /// wanted.
-    #[error("unknown level \"{0}\"; valid levels are none, weak, linearizable, strong and auto")]
+    #[error("unknown level \"{0:.100}\"; valid levels are none, weak, linearizable, strong and auto")]
     Level(String),
 }
 
@@ -380,6 +386,9 @@ fn parse_bool(text: &str) -> Option<bool> {
 fn parse_query_pairs(query: &str) -> Result<Vec<(String, Vec<u8>)>, ParamError> {
     let mut values = Vec::new();
     for pair in query.split('&').filter(|pair| !pair.is_empty()) {
+        if values.len() == PARAMS_MAX {
+            return Err(ParamError::TooMany);
+        }
         if pair.contains(';') {
             return Err(ParamError::Semicolon);
         }
@@ -647,9 +656,9 @@ impl Utf8Validator {
 
 /// Builds the error response for a request whose body could not be read. No part of the request was executed.
 pub fn body_error(error: BodyError) -> ApiResponse {
-    let status = match error {
-        BodyError::Broken(_) | BodyError::Reset => StatusCode::BAD_REQUEST,
-        BodyError::Stalled(_) => StatusCode::REQUEST_TIMEOUT,
+    let hint = match error {
+        BodyError::Broken(_) | BodyError::Reset => "",
+        BodyError::Stalled(_) => "; increase -http-stall-timeout to wait longer",
     };
-    ApiResponse::failure(status, error)
+    ApiResponse::failure(error.status(), format!("{error}{hint}"))
 }

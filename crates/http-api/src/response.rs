@@ -9,6 +9,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
+use http_guard::connection::Rejection;
 use hyper::StatusCode;
 use hyper::body::{Body, Frame, SizeHint};
 use hyper::header::{HeaderMap, HeaderValue};
@@ -182,6 +183,15 @@ impl From<Exhausted> for ApiResponse {
             Self::failure(StatusCode::PAYLOAD_TOO_LARGE, denial)
         } else {
             retry_later(denial)
+        }
+    }
+}
+
+impl From<Rejection> for ApiResponse {
+    fn from(rejection: Rejection) -> Self {
+        match rejection.status() {
+            StatusCode::SERVICE_UNAVAILABLE => retry_later(rejection),
+            status => Self::failure(status, rejection),
         }
     }
 }

@@ -15,6 +15,7 @@ use std::time::{Instant, SystemTime};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use http_guard::body::RequestBody;
+use http_guard::connection::{AdmittedRequest, Rejection};
 use http_guard::host::{is_private_name, requested_host, strip_port};
 use hyper::header::{
     ACCEPT_LANGUAGE, ACCESS_CONTROL_REQUEST_METHOD, AUTHORIZATION, HeaderName, HeaderValue, ORIGIN, REFERER,
@@ -87,6 +88,7 @@ impl ApiRoute {
         }
         match (self.handler, backend) {
             (_, Some(backend)) if is_dry_run => Box::pin(dry_run::handle(request, &backend.service, self.path)),
+            (RouteHandler::Always(_), None) if is_dry_run => Box::pin(async { Ok(dry_run::unsupported_response()) }),
             (_, None) if is_dry_run => Box::pin(startup::reject(request, self.path)),
             (RouteHandler::Always(handler), _) => handler(request),
             (RouteHandler::Open(handler), Some(backend)) => handler(request, backend),
@@ -125,6 +127,7 @@ pub async fn dispatch(
     state: Arc<ApiState>,
     request: Request<Option<Box<RequestBody>>>,
     client: Option<SocketAddr>,
+    admitted: &AdmittedRequest,
 ) -> ApiResponse {
     let began = Instant::now();
     let (mut head, body) = request.into_parts();
@@ -141,7 +144,9 @@ pub async fn dispatch(
         }
         Ok(params) if socket::is_upgrade(&head) => {
             return match state.startup.backend() {
-                Some(backend) => socket::accept_upgrade(&state, &backend.service, &mut head, &params, client),
+                Some(backend) => {
+                    socket::accept_upgrade(&state, &backend.service, &mut head, &params, client, admitted.busy())
+                }
                 None => startup::reject_upgrade(),
             };
         }
@@ -150,7 +155,8 @@ pub async fn dispatch(
     };
     let Some(route) = route else {
         let path = head.uri.path();
-        let text = format!("unknown path {path}; see /openapi.yaml for the available endpoints\n");
+        // Limit the echo, because the response stays in memory until the client reads it.
+        let text = format!("unknown path {path:.255}; see /openapi.yaml for the available endpoints\n");
         return ApiResponse::text(StatusCode::NOT_FOUND, text);
     };
     let permission = match head.method {
@@ -176,28 +182,15 @@ pub async fn dispatch(
         body,
         memory: Reservation::new(Share::Requests),
     };
-    let access = &request.state.ingress.access;
-    let admission = match changes::parse_ticket(&request) {
-        Some(ticket) => Authorization::Decided(access.authorize_ticket(&ticket, SystemTime::now())),
-        None => access.authorize(parse_credentials(&request.headers), permission, client),
+    let authorization = match begin_authorization(&request, permission, admitted) {
+        Ok(authorization) => authorization,
+        Err(rejection) => return rejection.into(),
     };
-    let admitted = admission.await;
-    if request.state.ingress.access.is_enabled() {
-        let metrics = &request.state.route_metrics;
-        match admitted {
-            Ok(_) => metrics.allowed.inc(),
-            Err(_) => metrics.denied.inc(),
-        };
+    let authorized = authorization.await;
+    match finish_authorization(&request, route, authorized, admitted) {
+        Ok(identity) => request.caller.identity = identity,
+        Err(response) => return *response,
     }
-    let identity = match admitted {
-        Ok(identity) => identity,
-        Err(AccessDenied::Unauthorized) => return route.empty_response(StatusCode::UNAUTHORIZED),
-        Err(AccessDenied::NoTicketKey) if changes::accepts_event_stream(&request) => {
-            return changes::make_reconnect_response();
-        }
-        Err(denied) => return failure::access_denied(denied),
-    };
-    request.caller.identity = identity;
     if route.rejects_method(&request.method) {
         return route.method_not_allowed_response(&request.method);
     }
@@ -209,6 +202,59 @@ pub async fn dispatch(
     }
     response
 }
+
+/// Starts to check that the client has `permission`. Fails if the check is slow, and the request is too large to wait.
+fn begin_authorization(
+    request: &ApiRequest,
+    permission: Permission,
+    admitted: &AdmittedRequest,
+) -> Result<Authorization, Rejection> {
+    let access = &request.state.ingress.access;
+    let authorization = match changes::parse_ticket(request) {
+        Some(ticket) => Authorization::Decided(access.authorize_ticket(&ticket, SystemTime::now())),
+        None => access.authorize(parse_credentials(&request.headers), permission, request.caller.client),
+    };
+    let Authorization::Pending(login) = authorization else {
+        return Ok(authorization);
+    };
+    let memory = admitted.reserve_for_login()?;
+    Ok(Authorization::Pending(Box::pin(async move {
+        let _memory = memory;
+        login.await
+    })))
+}
+
+/// Converts a denial to its response. If the client is entitled to use the node's resources, lifts the limits for
+/// anonymous connections.
+fn finish_authorization(
+    request: &ApiRequest,
+    route: &ApiRoute,
+    authorized: Result<CallerIdentity, AccessDenied>,
+    admitted: &AdmittedRequest,
+) -> Result<CallerIdentity, Box<ApiResponse>> {
+    let access = &request.state.ingress.access;
+    if access.is_enabled() {
+        let metrics = &request.state.route_metrics;
+        match authorized {
+            Ok(_) => metrics.allowed.inc(),
+            Err(_) => metrics.denied.inc(),
+        };
+    }
+    let identity = authorized.map_err(|denied| match denied {
+        AccessDenied::Unauthorized => route.empty_response(StatusCode::UNAUTHORIZED),
+        AccessDenied::NoTicketKey if changes::accepts_event_stream(request) => changes::make_reconnect_response(),
+        denied => failure::access_denied(denied),
+    })?;
+    // A route such as `/readyz` is often open to everyone, so being allowed to use it proves nothing.
+    if !access.is_enabled() || identity.name().is_some() || can_run_sql_or_modify_state(route.permission) {
+        admitted.busy().trust();
+        admitted.move_head_to(Share::Requests);
+    }
+    Ok(identity)
+}
+
+/// A longer `Authorization` header counts as malformed, because a password check can outlive its connection.
+const AUTHORIZATION_BYTES_MAX: usize = 16 * 1024;
 
 /// The value of `-http-allow-origin` that allows every origin.
 const ANY_ORIGIN: &str = "*";
@@ -223,19 +269,21 @@ enum CrossSiteError {
     /// The node listens only on a loopback address, and the `Host` header contains a name that the node does not
     /// recognize.
     #[error(
-        "unrecognized host name {0} for a node that listens only on a loopback address; connect to localhost, or \
-         start the node with -http-allow-origin https://{0} if a reverse proxy forwards that name"
+        "unrecognized host name {0:.255} for a node that listens only on a loopback address; connect to localhost, or \
+         start the node with -http-allow-origin https://{0:.255} if a reverse proxy forwards that name"
     )]
     UnrecognizedLoopbackHost(String),
     /// A browser requested a route that needs no password, and the `Host` header contains a name that the node does not
     /// recognize.
     #[error(
-        "unrecognized host name {0}, which could be a DNS rebinding attack; connect to the node by its address, or \
-         start it with -http-allow-origin https://{0}"
+        "unrecognized host name {0:.255}, which could be a DNS rebinding attack; connect to the node by its address, or \
+         start it with -http-allow-origin https://{0:.255}"
     )]
     UnrecognizedHost(String),
     /// A page from the given origin sent the request, and that origin is not allowed.
-    #[error("cross-origin request from {0} is not allowed; to allow it, start the node with -http-allow-origin {0}")]
+    #[error(
+        "cross-origin request from {0:.255} is not allowed; to allow it, start the node with -http-allow-origin {0:.255}"
+    )]
     Origin(String),
     /// A page from another site sent the request, and the browser did not report its origin.
     #[error(
@@ -424,7 +472,10 @@ fn is_same_origin(origin: &str, request_host: &str) -> bool {
 /// missing or malformed. An empty token and `Bearer None` also yield `None`, because some clients send them when no
 /// token is configured.
 fn parse_credentials(headers: &HeaderMap) -> Option<Credentials> {
-    let (scheme, value) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    let header = headers
+        .get(AUTHORIZATION)
+        .filter(|header| header.len() <= AUTHORIZATION_BYTES_MAX)?;
+    let (scheme, value) = header.to_str().ok()?.split_once(' ')?;
     let value = value.trim();
     if scheme.eq_ignore_ascii_case("bearer") {
         return (!matches!(value, "" | "None")).then(|| Credentials::token(value));

@@ -19,9 +19,9 @@ use std::time::{Duration, Instant, SystemTime};
 use bytes::Bytes;
 use http_body_util::Full;
 use http_guard::body::RequestBody;
-use http_guard::connection::{
-    BusyGuard, ConnectionLimiter, ConnectionSlot, ConnectionState, MonitoredStream, raw_unavailable_response,
-};
+use http_guard::connection::{BusyGuard, ConnectionState, Rejection};
+use http_guard::limiter::{ConnectionLimiter, ConnectionSlot};
+use http_guard::stream::{MonitoredStream, configure_http1};
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 use hyper::header::{self, AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, ORIGIN};
 use hyper::server::conn::{http1, http2};
@@ -55,9 +55,6 @@ mod tests {
     mod limits;
     mod shutdown;
 }
-
-/// Maximum combined size of the request line and headers. Larger requests receive status 431.
-const HEAD_BYTES_MAX: usize = 1024 * 1024;
 
 /// Delay after a failed `accept`, e.g. when the process has run out of file descriptors.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
@@ -157,8 +154,7 @@ impl HttpListener {
                         // Over plain HTTP, try to send an error without blocking; the response is small enough for an
                         // empty socket buffer. If the write fails, the client just sees the connection close.
                         if self.tls.is_none() {
-                            let rejection =
-                                raw_unavailable_response("too many connections to this node; close idle connections\n");
+                            let rejection = Rejection::TooManyConnections.to_raw_response();
                             socket.try_write(rejection.as_bytes()).ok();
                         }
                         continue;
@@ -227,33 +223,34 @@ async fn serve_http1<S>(
     stream: S,
     slot: ConnectionSlot,
     client: Option<SocketAddr>,
-    stop: ShutdownSignal,
+    mut stop: ShutdownSignal,
 ) where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let connection_state = slot.state();
-    let stream = MonitoredStream::http1(stream, slot);
+    let stream = MonitoredStream::new(stream, slot);
     let service = service_fn(move |request| handle_request(&state, request, client, &connection_state));
-    let connection = http1::Builder::new()
-        .timer(TokioTimer::new())
-        .header_read_timeout(None)
-        .title_case_headers(true)
-        .max_buf_size(HEAD_BYTES_MAX)
+    let connection = configure_http1()
         .serve_connection(TokioIo::new(stream), service)
         .with_upgrades();
-    drive_until_stopped(connection, http1::UpgradeableConnection::graceful_shutdown, stop).await;
+    drive_until_stopped(
+        connection,
+        http1::UpgradeableConnection::graceful_shutdown,
+        stop.changed(),
+    )
+    .await;
 }
 
 /// Drives a connection to completion. When `stop` fires, calls `begin_shutdown` to start a graceful shutdown, and then
 /// waits for the connection to close.
-async fn drive_until_stopped<C>(connection: C, begin_shutdown: fn(Pin<&mut C>), mut stop: ShutdownSignal)
+async fn drive_until_stopped<C>(connection: C, begin_shutdown: fn(Pin<&mut C>), stop: impl Future)
 where
     C: Future<Output = hyper::Result<()>>,
 {
     tokio::pin!(connection);
     let finished = tokio::select! {
         finished = connection.as_mut() => finished,
-        _ = stop.changed() => {
+        _ = stop => {
             begin_shutdown(connection.as_mut());
             connection.await
         }
@@ -322,14 +319,15 @@ fn handle_request(
     } else {
         std::convert::identity
     };
-    let Some(busy) = connection_state.begin_request() else {
-        let rejection = response::retry_later(
-            "this idle connection is being closed to free a slot for another client; retry the request on a new \
-                 connection",
-        );
-        let response = into_http_response(&state, finish_response(rejection), allow_origin);
-        return Box::pin(async move { Ok(response.map(|payload| ResponseBody::new(payload, None))) });
+    let admitted = match connection_state.admit(&request) {
+        Ok(admitted) => admitted,
+        Err(rejection) => {
+            let mut response = into_http_response(&state, finish_response(rejection.into()), allow_origin);
+            connection_state.prepare_response(response.headers_mut());
+            return Box::pin(async move { Ok(response.map(|payload| ResponseBody::new(payload, None))) });
+        }
     };
+    let connection_state = Arc::clone(connection_state);
     // The console shows its own login prompt when the user does not have a permission, so omit the `WWW-Authenticate`
     // challenge, which would open the browser's login dialog. Requests without credentials still need the challenge,
     // because a browser sends its saved credentials only after it has been challenged. An expired ticket (a temporary
@@ -343,12 +341,9 @@ fn handle_request(
     let is_preflight = allow_origin.is_some() && request.headers().contains_key(header::ACCESS_CONTROL_REQUEST_HEADERS);
     let is_from_driver = request.headers().contains_key(&request::ATTEMPT_HEADER);
     let version = request.version();
-    let mut request = request.map(|body| RequestBody::wrap(body, version, stall_timeout(&state), &busy));
-    if request.headers().contains_key(header::UPGRADE) {
-        request.extensions_mut().insert(busy.clone());
-    }
+    let request = request.map(|body| RequestBody::wrap(body, version, stall_timeout(&state), admitted.busy()));
     Box::pin(async move {
-        let response = route::dispatch(Arc::clone(&state), request, client).await;
+        let response = route::dispatch(Arc::clone(&state), request, client, &admitted).await;
         let response = finish_response(response);
         let mut response = into_http_response(&state, response, allow_origin);
         if is_preflight {
@@ -369,7 +364,8 @@ fn handle_request(
         if suppress_challenge {
             response.headers_mut().remove(header::WWW_AUTHENTICATE);
         }
-        Ok(response.map(|payload| ResponseBody::new(payload, Some(busy))))
+        connection_state.prepare_response(response.headers_mut());
+        Ok(response.map(|payload| ResponseBody::new(payload, Some(admitted.busy().clone()))))
     })
 }
 
@@ -462,6 +458,9 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The TLS record type of a handshake, which is the first byte of every TLS connection.
 const TLS_HANDSHAKE_BYTE: u8 = 22;
 
+/// Maximum size of a plain HTTP request head on an HTTPS port, which is read only to be rejected.
+const PLAIN_HEAD_BYTES_MAX: usize = 8 * 1024;
+
 /// The ALPN identifier of HTTP/2.
 const HTTP2_ALPN: &[u8] = b"h2";
 
@@ -487,7 +486,8 @@ async fn serve_tls_connection(
     client: SocketAddr,
     mut stop: ShutdownSignal,
 ) {
-    let handshaking = slot.state().begin_request();
+    let connection_state = slot.state();
+    let handshaking = connection_state.mark_busy();
     let handshake = tokio::select! {
         handshake = tokio::time::timeout(HANDSHAKE_TIMEOUT, async {
             if is_plain_http(&socket).await? {
@@ -496,6 +496,7 @@ async fn serve_tls_connection(
             }
             tls.accept(socket).await.map(Some)
         }) => handshake.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())),
+        () = connection_state.wait_for_abort() => return,
         _ = stop.changed() => return,
     };
     drop(handshaking);
@@ -519,16 +520,18 @@ async fn serve_http2<S>(
     slot: ConnectionSlot,
     streams: SharedStreams,
     client: SocketAddr,
-    stop: ShutdownSignal,
+    mut stop: ShutdownSignal,
 ) where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let connection_state = slot.state();
-    let stream = MonitoredStream::http2(stream, slot);
+    slot.switch_to_http2();
+    let watched_state = slot.state();
+    let stream = MonitoredStream::new(stream, slot);
     let limiter = StreamLimiter::new(streams);
     let service = service_fn(
         move |request| -> BoxFuture<'static, Result<Response<ResponseBody>, Infallible>> {
-            let Some(permit) = limiter.admit(&request) else {
+            let Some(permit) = limiter.admit() else {
                 // The response has no body, because a client could keep a body in memory by not opening its flow
                 // control window.
                 let mut rejection = ApiResponse::empty(StatusCode::SERVICE_UNAVAILABLE);
@@ -550,7 +553,13 @@ async fn serve_http2<S>(
         .max_header_list_size(HTTP2_HEAD_BYTES_MAX)
         .max_concurrent_streams(HTTP2_STREAMS_MAX)
         .serve_connection(TokioIo::new(stream), service);
-    drive_until_stopped(connection, http2::Connection::graceful_shutdown, stop).await;
+    let must_close = async {
+        tokio::select! {
+            _ = stop.changed() => {}
+            () = watched_state.wait_for_large_head() => {}
+        }
+    };
+    drive_until_stopped(connection, http2::Connection::graceful_shutdown, must_close).await;
 }
 
 /// Checks whether the client's first byte is something other than the start of a TLS handshake.
@@ -574,6 +583,7 @@ async fn reject_plain_http(socket: TcpStream) {
     let served = http1::Builder::new()
         .timer(TokioTimer::new())
         .keep_alive(false)
+        .max_buf_size(PLAIN_HEAD_BYTES_MAX)
         .serve_connection(TokioIo::new(socket), handler)
         .await;
     if let Err(error) = served {

@@ -5,11 +5,7 @@
 
 use std::sync::Arc;
 
-use hyper::Request;
-use memory::{Reservation, Share};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-
-use http_guard::connection::UNCOUNTED_HEAD_BYTES;
 
 #[cfg(test)]
 mod tests;
@@ -36,10 +32,7 @@ pub(crate) struct StreamLimiter {
 }
 
 /// Counts a stream toward the limits until it is dropped.
-pub(crate) struct StreamPermit {
-    _slot: OwnedSemaphorePermit,
-    _head_memory: Reservation,
-}
+pub(crate) type StreamPermit = OwnedSemaphorePermit;
 
 impl StreamLimiter {
     pub(crate) fn new(shared: SharedStreams) -> Self {
@@ -47,16 +40,9 @@ impl StreamLimiter {
         Self { own, shared }
     }
 
-    /// Returns a permit for the stream of `request`, or `None` if there are too many streams or large request heads.
-    pub(crate) fn admit<B>(&self, request: &Request<B>) -> Option<StreamPermit> {
+    /// Returns a permit for a stream, or `None` if there are too many streams.
+    pub(crate) fn admit(&self) -> Option<StreamPermit> {
         let acquire = |slots: &Arc<Semaphore>| Arc::clone(slots).try_acquire_owned().ok();
-        let target_bytes = request.uri().path_and_query().map_or(0, |target| target.as_str().len());
-        let headers = request.headers().iter();
-        let header_bytes: usize = headers.map(|(name, value)| name.as_str().len() + value.len()).sum();
-        let counted_bytes = (target_bytes + header_bytes).saturating_sub(UNCOUNTED_HEAD_BYTES);
-        Some(StreamPermit {
-            _slot: acquire(&self.own).or_else(|| acquire(&self.shared.0))?,
-            _head_memory: Share::Headers.reserve(counted_bytes).ok()?,
-        })
+        acquire(&self.own).or_else(|| acquire(&self.shared.0))
     }
 }

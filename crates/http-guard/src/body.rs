@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http_body_util::BodyExt;
-use hyper::Version;
 use hyper::body::{Body as _, Incoming};
+use hyper::{StatusCode, Version};
 use tokio::runtime::Handle;
 use tokio::time::{Instant, timeout};
 
-use crate::connection::{BusyGuard, PROGRESS_BYTES_MIN};
+use crate::connection::{BusyGuard, InputGuard, PROGRESS_BYTES_MIN};
 
 #[cfg(test)]
 mod tests;
@@ -31,11 +31,18 @@ pub enum BodyError {
     #[error("could not read request body: the stream was reset before the end of the body")]
     Reset,
     /// The client is sending too slowly or has stopped sending.
-    #[error(
-        "could not read request body: received fewer than {PROGRESS_BYTES_MIN} bytes within {0:?}; increase \
-         -http-stall-timeout to wait longer"
-    )]
+    #[error("could not read request body: received fewer than {PROGRESS_BYTES_MIN} bytes within {0:?}")]
     Stalled(Duration),
+}
+
+impl BodyError {
+    /// Returns the status of the response.
+    pub fn status(&self) -> StatusCode {
+        match self {
+            Self::Broken(_) | Self::Reset => StatusCode::BAD_REQUEST,
+            Self::Stalled(_) => StatusCode::REQUEST_TIMEOUT,
+        }
+    }
 }
 
 /// A request body that is read incrementally. An endpoint may drop the body without reading it.
@@ -52,6 +59,8 @@ pub struct RequestBody {
     version: Version,
     stall_timer: StallTimer,
     busy: BusyGuard,
+    /// Set by the first read.
+    input: Option<InputGuard>,
 }
 
 /// Tracks how much time a client has left to send more data.
@@ -93,12 +102,14 @@ impl RequestBody {
                 version,
                 stall_timer,
                 busy: busy.clone(),
+                input: None,
             })
         })
     }
 
     /// Returns the next bytes, or `None` at the end of the body or after an error.
     pub async fn next(&mut self) -> Result<Option<Bytes>, BodyError> {
+        self.input.get_or_insert_with(|| self.busy.consume_input());
         while let Some(incoming) = self.incoming.as_mut().filter(|incoming| !incoming.is_end_stream()) {
             let began = Instant::now();
             let Ok(frame) = timeout(self.stall_timer.time_left(), incoming.frame()).await else {
@@ -140,11 +151,13 @@ impl Drop for RequestBody {
     }
 }
 
-async fn drain_body(mut incoming: Incoming, _busy: BusyGuard) {
+async fn drain_body(mut incoming: Incoming, busy: BusyGuard) {
     let mut bytes = 0;
     while bytes <= DRAIN_BYTES_MAX
         && let Some(Ok(frame)) = incoming.frame().await
     {
-        bytes += frame.data_ref().map_or(0, Bytes::len);
+        let count = frame.data_ref().map_or(0, Bytes::len);
+        busy.record_discarded(count);
+        bytes += count;
     }
 }

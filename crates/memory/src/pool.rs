@@ -21,6 +21,10 @@ const UNCANCELABLE_BYTES_MAX: usize = 16 * 1024;
 /// reservations cannot overflow.
 const UNLIMITED: usize = usize::MAX / 4;
 
+/// The size of [`Share::Headers`]. Anonymous clients can fill that share, so it does not grow with the memory limit. It
+/// has room for the largest request head in raw and parsed form.
+const HEADERS_SHARE_BYTES: usize = 4 * 1024 * 1024;
+
 /// A part of the node's memory that is set aside for one purpose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Share {
@@ -59,8 +63,8 @@ impl Share {
         Self::Caches,
     ];
 
-    /// Returns the share's name and its percentage of the memory limit. The percentages add up to 80. The remaining 20%
-    /// is for program code, thread stacks and sockets.
+    /// Returns the share's name and its percentage of the memory limit. The percentages add up to 79. The rest is for
+    /// program code, thread stacks, sockets and [`HEADERS_SHARE_BYTES`].
     ///
     /// * The largest reservation from `Results`, which is seven eighths of that share, is larger than `Apply`. Storing
     ///   a value and returning it each need memory for two copies, so a node can return any value that it was able to
@@ -69,7 +73,7 @@ impl Share {
     ///   of either share fits in a proposal.
     const fn name_and_percent(self) -> (&'static str, usize) {
         match self {
-            Self::Headers => ("headers", 1),
+            Self::Headers => ("headers", 0),
             Self::Requests => ("requests", 10),
             Self::Results => ("results", 22),
             Self::Writes => ("writes", 8),
@@ -166,7 +170,10 @@ impl MemoryPool {
     }
 
     fn share_limit(&self, share: Share) -> usize {
-        self.limit.load(Relaxed) / 100 * share.name_and_percent().1
+        match share {
+            Share::Headers => HEADERS_SHARE_BYTES,
+            _ => self.limit.load(Relaxed) / 100 * share.name_and_percent().1,
+        }
     }
 
     /// Returns the number of bytes of `share` that reservations larger than [`SMALL_RESERVATION_BYTES_MAX`] may fill.

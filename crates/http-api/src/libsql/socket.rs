@@ -58,7 +58,10 @@ const SUBPROTOCOLS: [&str; 2] = ["hrana2", "hrana1"];
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Maximum number of bytes that a client may send before it authenticates.
-const LOGIN_BYTES_MAX: usize = 32 * 1024;
+const LOGIN_BYTES_MAX: usize = 4 * 1024;
+
+/// A message up to this size is accepted even if the memory budget is exhausted.
+const SMALL_MESSAGE_BYTES_MAX: usize = 32 * 1024;
 
 /// Size of the socket's read buffer.
 const READ_BUFFER_BYTES: usize = 8 * 1024;
@@ -96,6 +99,7 @@ pub fn accept_upgrade(
     head: &mut Parts,
     params: &Params,
     client: Option<SocketAddr>,
+    busy: &BusyGuard,
 ) -> ApiResponse {
     let (Some(key), Some(upgrade)) = (
         head.headers.get(SEC_WEBSOCKET_KEY),
@@ -126,11 +130,12 @@ pub fn accept_upgrade(
     let service = service.clone();
     let stall_timeout = state.ingress.options.reads.stall_timeout;
     let consistency = requested_consistency(params);
-    let busy = head.extensions.remove::<BusyGuard>();
+    let busy = busy.clone();
     tokio::spawn(async move {
-        let _busy = busy;
         match upgrade.await {
-            Ok(socket) => serve_websocket(service, TokioIo::new(socket), client, consistency, stall_timeout).await,
+            Ok(socket) => {
+                serve_websocket(service, TokioIo::new(socket), busy, client, consistency, stall_timeout).await
+            }
             Err(error) => tracing::debug!(%error, "WebSocket upgrade failed"),
         }
     });
@@ -163,7 +168,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for MeteredSocket<S> {
     ) -> Poll<io::Result<()>> {
         let bytes = self.meter.bytes.load(Ordering::Relaxed);
         let is_allowed = bytes <= LOGIN_BYTES_MAX || self.meter.is_logged_in.load(Ordering::Relaxed);
-        let buffer_bytes = bytes.saturating_sub(LOGIN_BYTES_MAX).max(self.memory.bytes());
+        let buffer_bytes = bytes.saturating_sub(SMALL_MESSAGE_BYTES_MAX).max(self.memory.bytes());
         if !is_allowed || self.memory.try_resize(buffer_bytes).is_err() {
             return Poll::Ready(Err(io::ErrorKind::OutOfMemory.into()));
         }
@@ -204,10 +209,12 @@ const LARGE_BUFFER_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 async fn serve_websocket(
     service: Service,
     socket: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    busy: BusyGuard,
     client: Option<SocketAddr>,
     consistency: ReadConsistency,
     stall_timeout: Duration,
 ) {
+    let _input = busy.consume_input();
     let meter = Arc::<SocketMeter>::default();
     let socket = MeteredSocket {
         socket,
@@ -220,6 +227,7 @@ async fn serve_websocket(
     let (responses, receiver) = mpsc::channel(BUFFERED_RESPONSES_MAX);
     let connection = Connection {
         service,
+        busy,
         client,
         consistency,
         identity: Err(HranaError::new(
@@ -301,6 +309,7 @@ struct QueuedRequest {
 /// The state of a WebSocket connection, owned by the task that reads from it.
 struct Connection {
     service: Service,
+    busy: BusyGuard,
     client: Option<SocketAddr>,
     consistency: ReadConsistency,
     /// The authenticated client, or the authentication error.
@@ -382,7 +391,10 @@ impl Connection {
             .is_logged_in
             .fetch_or(self.identity.is_ok(), Ordering::Relaxed);
         match &self.identity {
-            Ok(_) => Message::text("{\"type\":\"hello_ok\"}"),
+            Ok(_) => {
+                self.busy.trust();
+                Message::text("{\"type\":\"hello_ok\"}")
+            }
             Err(error) => finish_message_with_error("{\"type\":\"hello_error\",\"error\":", error),
         }
     }
@@ -473,7 +485,7 @@ impl Connection {
         self.stored_sql
             .expand(queued.request.sql_sources(), &mut queued.memory)?;
         let bytes = bytes + queued.memory.bytes();
-        if bytes <= LOGIN_BYTES_MAX {
+        if bytes <= SMALL_MESSAGE_BYTES_MAX {
             // Accept a small request even if the memory budget is exhausted. It may be a COMMIT or `close_stream`,
             // which frees more memory than it uses.
             queued.memory.resize(bytes)

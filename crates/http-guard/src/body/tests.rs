@@ -14,7 +14,7 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::sync::mpsc;
 
 use crate::body::{BodyError, RequestBody, StallTimer};
-use crate::connection::ConnectionSlot;
+use crate::limiter::ConnectionSlot;
 
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -77,7 +77,7 @@ async fn read_http2_body_ending_with(last_frame: Vec<u8>) -> Result<(), BodyErro
     client.write_all(&beginning).await.unwrap();
 
     let (head, incoming) = requests.recv().await.unwrap().into_parts();
-    let busy = ConnectionSlot::default().state().begin_request().unwrap();
+    let busy = ConnectionSlot::default().state().mark_busy();
     let mut body = RequestBody::wrap(incoming, head.version, STALL_TIMEOUT, &busy).unwrap();
     assert_eq!(body.next().await.unwrap().unwrap(), "DELETE FROM t");
     client.write_all(&last_frame).await.unwrap();

@@ -1,6 +1,6 @@
 //! Tests memory reservations. Each test uses its own pool instead of the process-wide pool.
 
-use super::{MemoryPool, Reservation, SMALL_RESERVATION_BYTES_MAX, Share};
+use super::{HEADERS_SHARE_BYTES, MemoryPool, Reservation, SMALL_RESERVATION_BYTES_MAX, Share};
 
 const MB: usize = 1 << 20;
 
@@ -13,7 +13,7 @@ fn reserve(pool: &'static MemoryPool, bytes: usize) -> Result<Reservation, super
 fn shares_fit_in_the_limit_and_have_the_required_relative_sizes() {
     let pool = MemoryPool::new(128 * MB);
     let total: usize = Share::ALL.iter().map(|share| pool.share_limit(*share)).sum();
-    assert!(total <= 128 * MB / 100 * 80);
+    assert!(total <= 128 * MB / 100 * 79 + HEADERS_SHARE_BYTES);
     assert!(pool.large_reservation_limit(Share::Results) > pool.share_limit(Share::Apply));
     assert!(pool.large_reservation_limit(Share::Writes) >= 2 * pool.share_limit(Share::QueuedWrites));
     assert!(pool.large_reservation_limit(Share::Writes) + 7 >= 2 * pool.large_reservation_limit(Share::Transactions));

@@ -23,11 +23,10 @@ async fn unauthenticated_sockets_are_limited_and_time_out() {
         None
     );
     let mut silent = Vec::new();
-    while let Some(socket) = tokio::time::timeout(TEST_TIMEOUT, connect_websocket(&server))
-        .await
-        .unwrap()
-    {
-        silent.push(socket);
+    // The node has fewer file descriptors than this, so the new sockets must evict the old ones.
+    for _ in 0..300 {
+        let socket = tokio::time::timeout(TEST_TIMEOUT, connect_websocket(&server)).await;
+        silent.push(socket.unwrap().unwrap());
     }
     assert!(!server.log().contains("Too many open files"), "{}", server.log());
     for mut socket in silent {

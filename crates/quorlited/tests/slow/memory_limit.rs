@@ -194,9 +194,13 @@ async fn stored_statement_count_and_expanded_batch_size_are_limited() {
 async fn large_request_heads_are_limited() {
     let (server, _temp_dir) = start_with_limit(128, &[]).await;
     let request = Request::get("/readyz").with_header("X", "x".repeat(700_000)).encode();
-    let mut first = send_raw(&server, request.strip_suffix(b"\r\n\r\n").unwrap());
-    wait_for_memory_usage(&server, "headers", |used| used >= 700_000).await;
+    let send_unfinished = || send_raw(&server, request.strip_suffix(b"\r\n\r\n").unwrap());
+    let mut first = send_unfinished();
+    let others = [(); 4].map(|()| send_unfinished());
+    wait_for_memory_usage(&server, "headers", |used| used >= 5 * 700_000).await;
     assert_ne!(read_status(&mut send_raw(&server, &request)), 200);
+    drop(others);
+    wait_for_memory_usage(&server, "headers", |used| used < 2 * 700_000).await;
     first.write_all(b"\r\n\r\n").unwrap();
     assert_eq!(read_status(&mut first), 200);
     wait_for_memory_usage(&server, "headers", |used| used == 0).await;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use common::duration::parse_ns;
-use http_api::request::{ParamError, Params};
+use http_api::request::{PARAMS_MAX, ParamError, Params};
 
 use crate::duration;
 use crate::meter::{Meter, with_memory_limit};
@@ -37,9 +37,12 @@ pub fn run(data: &[u8], meter: &dyn Meter) {
     check_round_trip(&model);
 }
 
-/// Returns the expected error for the first semicolon or invalid percent escape, if there is one.
+/// Returns the expected error for the first excess parameter, semicolon or invalid percent escape, if there is one.
 fn expected_syntax_error(query: &str) -> Option<ParamError> {
-    for pair in query.split('&') {
+    for (index, pair) in query.split('&').filter(|pair| !pair.is_empty()).enumerate() {
+        if index == PARAMS_MAX {
+            return Some(ParamError::TooMany);
+        }
         if pair.contains(';') {
             return Some(ParamError::Semicolon);
         }
@@ -97,7 +100,7 @@ fn check_accessors(params: &Params) {
 fn is_expected_error(error: &ParamError, model: &BTreeMap<String, String>) -> bool {
     let text = |name: &str| model.get(name).map(String::as_str);
     match error {
-        ParamError::Escape(_) | ParamError::Semicolon => false,
+        ParamError::Escape(_) | ParamError::Semicolon | ParamError::TooMany => false,
         ParamError::StrictWithoutFreshness => text("freshness_strict").is_some() && text("freshness").is_none(),
         ParamError::Duration(name) => text(name).is_some_and(|text| parse_ns(text).is_none()),
         ParamError::Integer("min_index") => text("min_index").is_some_and(|text| text.parse::<u64>().is_err()),

@@ -34,6 +34,10 @@ struct TestPort {
 impl TestPort {
     async fn open(stall_max: Duration) -> Self {
         let server = TestServer::start_leader_with(|_, service| service.reads.stall_timeout = stall_max).await;
+        Self::open_for(server).await
+    }
+
+    async fn open_for(server: TestServer) -> Self {
         let listener = HttpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let (shutdown, stop) = shutdown_channel();
@@ -157,4 +161,66 @@ async fn stalled_request_headers_and_bodies_time_out() {
     assert_eq!(read_status(&mut head).await, None);
     assert_eq!(read_status(&mut body).await, Some(408));
     assert!(is_open(&mut idle).await);
+}
+
+#[tokio::test]
+async fn connection_closes_after_a_large_head() {
+    let port = TestPort::open(TEST_TIMEOUT).await;
+    // Leading whitespace occupies the connection's buffer, but is not part of the parsed value.
+    for padding in ["x", " "] {
+        for (bytes, stays_open) in [(16_000, true), (17_000, false), (1_040_000, false)] {
+            let request = Request::get("/readyz").with_header("X", padding.repeat(bytes));
+            let mut stream = port.connect_and_send(2, &request.encode()).await;
+            assert_eq!(read_status(&mut stream).await, Some(200));
+            assert_eq!(is_open(&mut stream).await, stays_open, "{bytes} bytes of {padding:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn large_body_does_not_count_as_a_large_head() {
+    let port = TestPort::open(TEST_TIMEOUT).await;
+    let body = format!("[\"SELECT 1\"{}]", " ".repeat(200_000));
+    for (target, status) in [("/db/query", 200), ("/nowhere", 404)] {
+        let mut stream = port
+            .connect_and_send(2, &Request::post(target, body.clone()).encode())
+            .await;
+        assert_eq!(read_status(&mut stream).await, Some(status));
+        assert!(is_open(&mut stream).await && is_open(&mut stream).await, "{target}");
+    }
+}
+
+#[tokio::test]
+async fn url_parameters_are_limited() {
+    let server = TestServer::with_unopened_store();
+    for (count, status) in [(100, 200), (101, 400)] {
+        assert_eq!(
+            server.get(&format!("/health?{}", "a&".repeat(count))).await.status,
+            status
+        );
+    }
+}
+
+#[tokio::test]
+async fn anonymous_flood_does_not_displace_a_user_with_the_same_address() {
+    let users = r#"[{"username":"ada","password":"s3cret","perms":["all"]}]"#;
+    let port = TestPort::open_for(TestServer::with_users(users)).await;
+    let request = Request::get("/status")
+        .with_header("Authorization", "Basic YWRhOnMzY3JldA==")
+        .encode();
+    let mut old = port.connect_and_send(2, &request).await;
+    assert_eq!(read_status(&mut old).await, Some(200));
+    let mut flood = Vec::new();
+    for _ in 0..2 * SLOT_COUNT {
+        // The connection stays busy, because the node waits for the rest of the body.
+        let mut stream = port.connect_and_send(2, &unfinished_request()).await;
+        assert_eq!(read_status(&mut stream).await, Some(401));
+        flood.push(stream);
+    }
+    old.write_all(&request).await.unwrap();
+    assert_eq!(read_status(&mut old).await, Some(200));
+    assert_eq!(
+        read_status(&mut port.connect_and_send(2, &request).await).await,
+        Some(200)
+    );
 }
