@@ -18,7 +18,8 @@ use http_guard::body::RequestBody;
 use http_guard::connection::{AdmittedRequest, Rejection};
 use http_guard::host::{is_private_name, requested_host, strip_port};
 use hyper::header::{
-    ACCEPT_LANGUAGE, ACCESS_CONTROL_REQUEST_METHOD, AUTHORIZATION, HeaderName, HeaderValue, ORIGIN, REFERER,
+    ACCEPT_LANGUAGE, ACCESS_CONTROL_REQUEST_METHOD, AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue, ORIGIN,
+    REFERER, USER_AGENT,
 };
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, Method, Request, StatusCode};
@@ -261,6 +262,9 @@ const ANY_ORIGIN: &str = "*";
 
 static SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
+/// The header that the web console adds to its requests.
+pub(crate) static CONSOLE_HEADER: HeaderName = HeaderName::from_static("x-quorlite-console");
+
 static SEC_FETCH_MODE: HeaderName = HeaderName::from_static("sec-fetch-mode");
 
 /// The reason for rejecting a request that another website may have initiated. The message is the response body.
@@ -300,9 +304,7 @@ enum CrossSiteError {
 /// A browser sends form submissions, plain text bodies and image requests to any address without a CORS preflight, and
 /// attaches its saved password for that address. The `Origin` and `Sec-Fetch-Site` headers, which the browser adds,
 /// identify the site that initiated the request, or at least reveal that another site did.
-///
-/// With DNS rebinding, a site makes its own name resolve to this node, so the browser considers the request
-/// same-origin. Only the name in `Host` reveals the attack.
+/// [`may_be_from_another_site`] handles a request with neither header, and [`http_guard::host`] explains DNS rebinding.
 ///
 /// ```text
 ///  /readyz ───────────────────────────────────────────────────────────────────► allowed
@@ -333,7 +335,11 @@ fn check_cross_site(state: &ApiState, head: &Parts, permission: Permission) -> R
     // `Sec-Fetch-Site` still identifies the request as same-origin.
     let origin = header_text(&head.headers, &ORIGIN)
         .filter(|origin| fetch_site != Some("same-origin") && !is_same_origin(origin, &request_host));
-    let is_cross_site = fetch_site == Some("cross-site");
+    let is_cross_site = match fetch_site {
+        Some(site) => !matches!(site, "same-origin" | "none"),
+        None if head.headers.contains_key(ORIGIN) => origin.is_some() && has_page_headers(&head.headers),
+        None => may_be_from_another_site(&head.headers, &request_host),
+    };
     let has_password = head.headers.contains_key(AUTHORIZATION);
     let is_harmless = match (&origin, is_cross_site) {
         (None, false) => return Ok(()),
@@ -395,10 +401,32 @@ fn is_browser(headers: &HeaderMap) -> bool {
     // Browsers send either both `Sec-Fetch-Site` and `Sec-Fetch-Mode` or neither. Node.js sends only `Sec-Fetch-Mode`,
     // and must be excluded because it also sends `Accept-Language`.
     let is_node_js = headers.contains_key(&SEC_FETCH_MODE);
-    !is_node_js
-        && [ORIGIN, REFERER, ACCEPT_LANGUAGE]
-            .iter()
-            .any(|name| headers.contains_key(name))
+    !is_node_js && (headers.contains_key(ORIGIN) || has_page_headers(headers))
+}
+
+/// Checks for the headers that a browser sends with the requests of a page, and that programs such as curl do not send.
+fn has_page_headers(headers: &HeaderMap) -> bool {
+    // Every browser claims to be "Gecko" or "like Gecko". Some programs, such as PowerShell, claim to be "Mozilla".
+    headers.contains_key(ACCEPT_LANGUAGE)
+        || headers.contains_key(REFERER)
+        || header_text(headers, &USER_AGENT).is_some_and(|agent| agent.contains("Gecko"))
+}
+
+/// Checks whether a page of another site may have sent a request that has neither `Sec-Fetch-Site` nor `Origin`.
+///
+/// A browser omits both for an image from a plain HTTP address such as `http://192.168.1.5:4001`. The page cannot see the
+/// response, but it can read data by timing its queries. A browser's request must therefore prove that it is same-origin.
+fn may_be_from_another_site(headers: &HeaderMap, request_host: &str) -> bool {
+    // Another site can set these headers only in a CORS request, which has `Origin`.
+    let is_json = |kind: &HeaderValue| kind == "application/json";
+    if !is_browser(headers) || headers.contains_key(&CONSOLE_HEADER) || headers.get(CONTENT_TYPE).is_some_and(is_json) {
+        return false;
+    }
+    match header_text(headers, &REFERER) {
+        Some(page) => !is_same_origin(origin_of(&page), request_host),
+        // Deno and Apple's URLSession send `Accept-Language` too. Without CORS, another site cannot set `User-Agent`.
+        None => header_text(headers, &USER_AGENT).is_none_or(|agent| agent.starts_with("Mozilla/")),
+    }
 }
 
 /// Checks whether anonymous clients have `permission`; always false for `Permission::Public`. Only routes that

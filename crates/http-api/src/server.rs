@@ -337,7 +337,7 @@ fn handle_request(
         .query()
         .is_some_and(|query| query.split('&').any(|pair| pair.starts_with("ticket=")));
     let suppress_challenge = has_ticket
-        || request.headers().contains_key(AUTHORIZATION) && request.headers().contains_key("x-quorlite-console");
+        || request.headers().contains_key(AUTHORIZATION) && request.headers().contains_key(&route::CONSOLE_HEADER);
     let is_preflight = allow_origin.is_some() && request.headers().contains_key(header::ACCESS_CONTROL_REQUEST_HEADERS);
     let is_from_driver = request.headers().contains_key(&request::ATTEMPT_HEADER);
     let version = request.version();

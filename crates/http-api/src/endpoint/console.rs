@@ -44,7 +44,8 @@ const ASSET_HEADERS: [(HeaderName, &str); 5] = [
     (header::CACHE_CONTROL, "no-cache"),
     (header::VARY, "Accept-Encoding"),
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
-    (header::REFERRER_POLICY, "no-referrer"),
+    // Over plain HTTP, only `Referer` proves that a download link was followed from the console.
+    (header::REFERRER_POLICY, "same-origin"),
 ];
 
 /// An embedded console file.

@@ -81,8 +81,8 @@ async fn dns_rebinding_is_rejected_on_a_public_address() {
         "{rejected}"
     );
     for headers in [
-        &[("Host", "n1.example"), ("Accept-Language", "en")][..],
-        &[("Host", "quorlite:4001"), ("Accept-Language", "en")],
+        &[("Host", "n1.example"), ("Referer", "http://n1.example/")][..],
+        &[("Host", "quorlite:4001"), ("Referer", "http://quorlite:4001/")],
         &[("Host", "other.example")],
         &[
             ("Host", "other.example"),

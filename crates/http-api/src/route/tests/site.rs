@@ -12,6 +12,7 @@ use crate::tests::test_api_options;
 use crate::{ApiOptions, ApiState};
 
 const ATTACKER_ORIGIN: &str = "http://evil.example";
+const CONSOLE: (&str, &str) = ("x-quorlite-console", "1");
 const BASIC_AUTH_HEADER: (&str, &str) = ("authorization", "Basic YWRhOnMzY3JldA==");
 
 fn api_with_options(options: ApiOptions) -> ApiState {
@@ -149,7 +150,7 @@ fn cross_site_image_request_cannot_run_a_query() {
         Ok(())
     );
     assert_eq!(check_request(&api, CONSOLE_ROUTE, &image), Ok(()));
-    for site in ["same-origin", "same-site", "none"] {
+    for site in ["same-origin", "none"] {
         assert_eq!(
             check_request(&api, READ_ROUTE, &[image[0], ("sec-fetch-site", site)]),
             Ok(()),
@@ -297,7 +298,7 @@ fn non_loopback_node_checks_host_names_only_for_browsers() {
     let language = ("accept-language", "en");
     for name in TRUSTED_HOST_NAMES {
         assert_eq!(
-            check_request(&api, READ_ROUTE, &[("host", name), language]),
+            check_request(&api, READ_ROUTE, &[("host", name), language, CONSOLE]),
             Ok(()),
             "{name}"
         );
@@ -321,10 +322,41 @@ fn host_name_is_checked_only_for_anonymous_routes() {
     let api = api_with_users(
         r#"[{"username":"ada","password":"s3cret","perms":["all"]},{"username":"*","perms":["status"]}]"#,
     );
-    let headers = [("host", "db.example"), ("accept-language", "en")];
+    let headers = [("host", "db.example"), ("accept-language", "en"), CONSOLE];
     assert_eq!(check_request(&api, READ_ROUTE, &headers), Ok(()));
     assert!(matches!(
         check_request(&api, STATUS_ROUTE, &headers),
         Err(CrossSiteError::UnrecognizedHost(_))
     ));
+}
+
+#[test]
+fn browser_must_prove_that_a_query_is_same_origin() {
+    let api = api_with_options(test_api_options());
+    let language = ("accept-language", "en");
+    let firefox = ("user-agent", "Mozilla/5.0 (X11; Linux) Gecko/20100101 Firefox/140.0");
+    for (headers, is_allowed) in [
+        (&[language][..], false),
+        (&[firefox], false),
+        (&[firefox, ("accept-language", "*")], false),
+        (&[firefox, ("content-type", "text/plain; application/json")], false),
+        (&[language, ("referer", "http://evil.example/")], false),
+        (&[language, ("origin", ATTACKER_ORIGIN)], false),
+        (&[language, ("origin", "null")], false),
+        (&[language, ("sec-fetch-site", "same-site")], false),
+        (&[firefox, language, CONSOLE], true),
+        (&[firefox, language, ("referer", "http://10.0.0.5:4001/console/")], true),
+        (&[firefox, language, ("origin", "http://10.0.0.5:4001")], true),
+        (&[("user-agent", "curl/8.0")], true),
+        (&[("user-agent", "Deno/2.0"), ("accept-language", "*")], true),
+        (&[("user-agent", "Mozilla/5.0 (Windows NT 10.0) PowerShell/7.4")], true),
+    ] {
+        let headers = [headers, &[("host", "10.0.0.5:4001")]].concat();
+        assert_eq!(
+            check_request(&api, READ_ROUTE, &headers).is_ok(),
+            is_allowed,
+            "{headers:?}"
+        );
+        assert_eq!(check_request(&api, CONSOLE_ROUTE, &headers), Ok(()), "{headers:?}");
+    }
 }
