@@ -16,7 +16,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use http_guard::body::RequestBody;
 use http_guard::connection::{AdmittedRequest, Rejection};
-use http_guard::host::{is_private_name, requested_host, strip_port};
+use http_guard::host::{PROXY_HOST_HEADER, is_private_name, requested_host, strip_port};
 use hyper::header::{
     ACCEPT_LANGUAGE, ACCESS_CONTROL_REQUEST_METHOD, AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue, ORIGIN,
     REFERER, USER_AGENT,
@@ -318,17 +318,9 @@ fn check_cross_site(state: &ApiState, head: &Parts, permission: Permission) -> R
     if head.uri.path().starts_with(READYZ_PATH) && !socket::is_upgrade(head) {
         return Ok(());
     }
-    let request_host = requested_host(head);
+    check_host_names(state, head, permission)?;
+    let request_host = header_text(&head.headers, &PROXY_HOST_HEADER).unwrap_or_else(|| requested_host(head));
     let options = &state.options;
-    let must_check_host = options.is_loopback || is_browser(&head.headers) && allows_anonymous(state, permission);
-    if must_check_host && !is_trusted_host_name(state, strip_port(&request_host)) {
-        let name = strip_port(&request_host).to_owned();
-        return Err(if options.is_loopback {
-            CrossSiteError::UnrecognizedLoopbackHost(name)
-        } else {
-            CrossSiteError::UnrecognizedHost(name)
-        });
-    }
     let fetch_site = header_text(&head.headers, &SEC_FETCH_SITE);
     let fetch_site = fetch_site.as_deref();
     // Ignore `Origin` for a same-origin request. If a reverse proxy has rewritten `Host`, the two headers differ, but
@@ -366,6 +358,29 @@ fn check_cross_site(state: &ApiState, head: &Parts, permission: Permission) -> R
         Some(site) if site.contains("://") => CrossSiteError::Origin(site.into_owned()),
         Some(_) | None => CrossSiteError::UnknownOrigin,
     })
+}
+
+/// Rejects DNS rebinding, whether the attacker's name resolves to this node or to a proxy in front of it.
+fn check_host_names(state: &ApiState, head: &Parts, permission: Permission) -> Result<(), CrossSiteError> {
+    let own_host = requested_host(head);
+    if state.options.is_loopback && !is_trusted_host_name(state, strip_port(&own_host)) {
+        return Err(CrossSiteError::UnrecognizedLoopbackHost(
+            strip_port(&own_host).to_owned(),
+        ));
+    }
+    if !is_browser(&head.headers) || !allows_anonymous(state, permission) {
+        return Ok(());
+    }
+    let proxy_hosts = head.headers.get_all(&PROXY_HOST_HEADER).iter();
+    let proxy_hosts = proxy_hosts.map(|value| String::from_utf8_lossy(value.as_bytes()));
+    for hosts in proxy_hosts.chain([own_host]) {
+        // A gateway may have combined several values into a list.
+        let mut names = hosts.split(',').map(|host| strip_port(host.trim()));
+        if let Some(name) = names.find(|name| !is_trusted_host_name(state, name)) {
+            return Err(CrossSiteError::UnrecognizedHost(name.to_owned()));
+        }
+    }
+    Ok(())
 }
 
 /// Returns the value of `Access-Control-Allow-Origin`. If `-http-allow-origin` lists one origin, returns that origin.

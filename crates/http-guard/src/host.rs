@@ -6,8 +6,12 @@
 use std::borrow::Cow;
 use std::net::IpAddr;
 
-use hyper::header::HOST;
+use hyper::header::{HOST, HeaderName};
 use hyper::http::request::Parts;
+
+/// The header in which `quorlite proxy` passes on the `Host` of its client. Only a node can check that name, because the
+/// check depends on the users file and on `-http-allow-origin`. Each proxy in a chain appends a value.
+pub static PROXY_HOST_HEADER: HeaderName = HeaderName::from_static("x-quorlite-proxy-host");
 
 /// Top-level domains that resolve only on private networks, so that no public website can use them. `local` also covers
 /// Kubernetes names that end in `.cluster.local`.

@@ -15,8 +15,10 @@ use client::{
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt as _, Full, StreamBody};
+use http_guard::connection::{BusyGuard, ConnectionState, Rejection};
+use http_guard::host::{is_private_name, requested_host, strip_port};
 use hyper::body::{Frame, Incoming};
-use hyper::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderValue, RETRY_AFTER};
+use hyper::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, HeaderValue, RETRY_AFTER};
 use hyper::upgrade::OnUpgrade;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
@@ -25,11 +27,10 @@ use tokio::sync::Semaphore;
 
 use crate::proxy::events::EventSplitter;
 use crate::proxy::request::{
-    PendingRequest, is_dns_rebinding, is_marked_as_resend, prefers_leader, read_body_prefix, remove_hop_by_hop_headers,
+    PendingRequest, is_marked_as_resend, prefers_leader, read_body_prefix, remove_hop_by_hop_headers,
 };
 
-/// Maximum total size of all buffered request bodies. When this limit is reached, new requests wait for memory to be
-/// released.
+/// Maximum total size of all buffered request bodies. A request that does not fit is streamed, and sent only once.
 const TOTAL_BUFFER_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// Number of response bytes to buffer before forwarding a response to the client. Buffering lets the proxy detect
 /// a truncated response while it can still retry.
@@ -77,11 +78,12 @@ impl Forwarder {
         let mut random = [0; 16];
         let filled = ring::rand::SystemRandom::new().fill(&mut random);
         filled.map_err(|_| anyhow::anyhow!("could not generate a random idempotency key"))?;
+        let memory_bytes = memory::detect_limit().unwrap_or(usize::MAX);
         Ok(Self {
             nodes,
             retry_timeout,
             is_loopback,
-            buffer_budget: Arc::new(Semaphore::new(TOTAL_BUFFER_BYTES_MAX)),
+            buffer_budget: Arc::new(Semaphore::new(TOTAL_BUFFER_BYTES_MAX.min(memory_bytes / 4))),
             key_base: u128::from_le_bytes(random),
             key_counter: AtomicU64::new(0),
         })
@@ -89,15 +91,33 @@ impl Forwarder {
 
     /// Forwards `request`, and returns the response for the client. Dropping the future closes the connection to the
     /// node, which cancels the request.
-    pub async fn forward(self: Arc<Self>, request: Request<Incoming>) -> Response<ProxyBody> {
-        let (mut head, body) = request.into_parts();
-        // A rejection describes only this attempt of the client.
-        let rejection_step = if is_marked_as_resend(&head.headers) {
-            "unknown"
-        } else {
-            "done"
+    pub async fn forward(
+        self: Arc<Self>,
+        request: Request<Incoming>,
+        connection: &Arc<ConnectionState>,
+    ) -> Response<ProxyBody> {
+        let mut response = match connection.admit(&request) {
+            Ok(admitted) => {
+                let busy = admitted.busy().clone();
+                let response = self.forward_admitted(request, &busy).await;
+                // The closure owns the guard, so the connection stays busy until the body has been sent.
+                let keep_busy = move |error| {
+                    let _busy = &busy;
+                    error
+                };
+                response.map(|body| body.map_err(keep_busy).boxed_unsync())
+            }
+            Err(rejection) => self.stream_to_client(rejection_response(rejection, request.headers())),
         };
-        if self.is_loopback && is_dns_rebinding(&head) {
+        connection.prepare_response(response.headers_mut());
+        response
+    }
+
+    async fn forward_admitted(self: Arc<Self>, request: Request<Incoming>, busy: &BusyGuard) -> Response<ProxyBody> {
+        let (mut head, body) = request.into_parts();
+        let rejection_step = step_after_rejection(&head.headers);
+        // On other addresses, the node checks the name; see `PROXY_HOST_HEADER`.
+        if self.is_loopback && !is_private_name(strip_port(&requested_host(&head))) {
             return self.stream_to_client(text_response(
                 StatusCode::FORBIDDEN,
                 rejection_step,
@@ -105,20 +125,22 @@ impl Forwarder {
             ));
         }
         let client_upgrade = head.extensions.remove::<OnUpgrade>();
-        let mut request = match PendingRequest::read(head, body, &self.buffer_budget, || self.generate_key()).await {
+        let reading = PendingRequest::read(head, body, busy, &self.buffer_budget, || self.generate_key());
+        let mut request = match reading.await {
             Ok(request) => request,
             Err(error) => {
-                let text = format!("could not read the request: {error}\n");
-                return self.stream_to_client(text_response(StatusCode::BAD_REQUEST, rejection_step, &text));
+                return self.stream_to_client(text_response(error.status(), rejection_step, &format!("{error}\n")));
             }
         };
+        // The proxy cannot check credentials, but the node promptly rejects a request without them.
+        busy.trust();
         let retry = Retry::new(request.policy, self.retry_timeout);
         let mut response = self.send_with_retry(&mut request, retry).await;
         if response.status() == StatusCode::SWITCHING_PROTOCOLS
             && let Some((host, _)) = response.body_mut().rest.take()
             && let Some((client, node)) = client_upgrade.zip(response.extensions_mut().remove::<OnUpgrade>())
         {
-            tokio::spawn(run_tunnel(Arc::clone(&self), host, client, node));
+            tokio::spawn(run_tunnel(Arc::clone(&self), host, client, node, busy.clone()));
         }
         match EventSplitter::for_response(response.headers()) {
             Some(splitter) if request.is_buffered => {
@@ -390,10 +412,11 @@ impl EventStream {
 }
 
 /// Copies the bytes of a WebSocket in both directions, until either side closes it or the node becomes unresponsive.
-async fn run_tunnel(forwarder: Arc<Forwarder>, host: String, client: OnUpgrade, node: OnUpgrade) {
+async fn run_tunnel(forwarder: Arc<Forwarder>, host: String, client: OnUpgrade, node: OnUpgrade, busy: BusyGuard) {
     let Ok((client, node)) = tokio::try_join!(client, node) else {
         return;
     };
+    let _input = busy.consume_input();
     let mut client = TokioIo::new(client);
     let mut node = TokioIo::new(node);
     tokio::select! {
@@ -424,9 +447,34 @@ fn into_body(chunks: impl Stream<Item = io::Result<Bytes>> + Send + 'static) -> 
     StreamBody::new(chunks.map_ok(Frame::data)).boxed_unsync()
 }
 
+/// Returns the next step for a request with `headers` that the proxy rejects. A rejection describes only this attempt of
+/// the client.
+fn step_after_rejection(headers: &HeaderMap) -> &'static str {
+    if is_marked_as_resend(headers) {
+        "unknown"
+    } else {
+        "done"
+    }
+}
+
+/// Builds the response to a request with `headers` that its connection has not admitted.
+fn rejection_response(rejection: Rejection, headers: &HeaderMap) -> Response<NodeBody> {
+    let text = format!("{rejection}\n");
+    match rejection.status() {
+        // Status 503 would promise that the earlier attempts had no effect either.
+        StatusCode::SERVICE_UNAVAILABLE if is_marked_as_resend(headers) => bad_gateway_response(&text),
+        StatusCode::SERVICE_UNAVAILABLE => retry_later_response(&text),
+        status => text_response(status, step_after_rejection(headers), &text),
+    }
+}
+
 fn unreachable_response(reason: &str) -> Response<NodeBody> {
     let text = format!("could not connect to any node (last tried {reason}); the request had no effect\n");
-    let mut response = text_response(StatusCode::SERVICE_UNAVAILABLE, "retry", &text);
+    retry_later_response(&text)
+}
+
+fn retry_later_response(text: &str) -> Response<NodeBody> {
+    let mut response = text_response(StatusCode::SERVICE_UNAVAILABLE, "retry", text);
     response.headers_mut().insert(RETRY_AFTER, HeaderValue::from(1));
     response
 }

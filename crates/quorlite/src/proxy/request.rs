@@ -1,13 +1,16 @@
 //! Prepares a client's request so that it can be sent to one node after another.
 
 use std::borrow::Cow;
-use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use client::{ATTEMPT_HEADER, KEY_SINCE_HEADER, Retry, RetryPolicy};
 use futures_util::{StreamExt as _, stream};
-use http_body_util::{BodyExt as _, BodyStream, StreamBody};
+use http_body_util::{BodyExt as _, StreamBody};
+use http_guard::body::{BodyError, RequestBody};
+use http_guard::connection::BusyGuard;
+use http_guard::host::{PROXY_HOST_HEADER, requested_host};
 use hyper::Method;
 use hyper::body::{Body, Frame, Incoming};
 use hyper::header::{
@@ -25,6 +28,13 @@ mod tests;
 /// Maximum size of a request body that is buffered for retries. A larger request is sent only once. This is also the
 /// size of the largest libSQL request that a node accepts, so every libSQL request can be retried.
 const BUFFER_BYTES_MAX: usize = 32 * 1024 * 1024;
+
+/// This much of each body is buffered without a reservation, so that large requests cannot keep ordinary ones from being
+/// retried.
+const UNRESERVED_BODY_BYTES: usize = 32 * 1024;
+
+/// How long a client may stall while it sends a request. This is the default of a node's `-http-stall-timeout`.
+pub const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The header in which a client sends its own idempotency key, which makes its write safe to retry.
 static IDEMPOTENCY_KEY_HEADER: HeaderName = HeaderName::from_static("idempotency-key");
@@ -59,7 +69,7 @@ pub struct PendingRequest {
     /// The whole body, or only its beginning if the body is too large to buffer.
     buffered: Bytes,
     /// The rest of a body that is too large to buffer, until it is sent.
-    rest: Option<Incoming>,
+    rest: Option<Box<RequestBody>>,
     /// Whether the whole body is buffered, so that the request can be sent more than once.
     pub is_buffered: bool,
     /// The memory that is reserved for `buffered`.
@@ -72,31 +82,30 @@ impl PendingRequest {
     pub async fn read(
         mut head: Parts,
         body: Incoming,
+        busy: &BusyGuard,
         budget: &Arc<Semaphore>,
         generate_key: impl FnOnce() -> Option<HeaderValue>,
-    ) -> Result<PendingRequest, hyper::Error> {
+    ) -> Result<PendingRequest, BodyError> {
         let mut policy = choose_retry_policy(&head);
         let is_websocket = is_websocket_upgrade(&head);
+        let host = HeaderValue::from_bytes(requested_host(&head).as_bytes());
         head.headers = upstream_headers(&head.headers);
         if is_websocket {
             head.headers.insert(CONNECTION, HeaderValue::from_static("upgrade"));
             head.headers.insert(UPGRADE, HeaderValue::from_static("websocket"));
         }
-        let (buffered, rest, permit) = match body.size_hint().exact() {
-            Some(length) if length > BUFFER_BYTES_MAX as u64 => {
-                head.headers.insert(CONTENT_LENGTH, length.into());
-                (Bytes::new(), Some(body), None)
-            }
-            length => {
-                let reserved = length.map_or(BUFFER_BYTES_MAX as u32, |length| length as u32);
-                // Acquiring the permits fails only if the semaphore is closed, which never happens.
-                let permit = Arc::clone(budget).acquire_many_owned(reserved).await.ok();
-                let (buffered, rest) = read_body_prefix(body, BUFFER_BYTES_MAX).await?;
-                // A request of unknown length has reserved the maximum, so keep only what its body uses.
-                let permit = permit.and_then(|mut permit| permit.split(buffered.len().min(permit.num_permits())));
-                (buffered, rest, permit)
-            }
+        if let Ok(host) = host {
+            head.headers.append(PROXY_HOST_HEADER.clone(), host);
+        }
+        let length = body.size_hint().exact();
+        let mut rest = RequestBody::wrap(body, head.version, STALL_TIMEOUT, busy);
+        let (buffered, permit) = match length {
+            Some(length) if length > BUFFER_BYTES_MAX as u64 => (Bytes::new(), None),
+            _ => buffer_body(&mut rest, budget).await?,
         };
+        if let Some(length) = length.filter(|_| rest.is_some()) {
+            head.headers.insert(CONTENT_LENGTH, length.into());
+        }
         if policy == RetryPolicy::WithIdempotencyKey && !head.headers.contains_key(&IDEMPOTENCY_KEY_HEADER) {
             policy = RetryPolicy::IfNoEffect;
             // A request that is sent only once needs no key.
@@ -136,7 +145,10 @@ impl PendingRequest {
         let Some(rest) = self.rest.take() else {
             return (headers, self.buffered.clone().into());
         };
-        let frames = stream::iter([Ok(Frame::data(self.buffered.clone()))]).chain(BodyStream::new(rest));
+        let rest = stream::try_unfold(rest, |mut body| async move {
+            Ok::<_, BodyError>(body.next().await?.map(|chunk| (Frame::data(chunk), body)))
+        });
+        let frames = stream::iter([Ok(Frame::data(self.buffered.clone()))]).chain(rest);
         (headers, reqwest::Body::wrap(StreamBody::new(frames)))
     }
 
@@ -179,6 +191,38 @@ impl PendingRequest {
         let path = self.head.uri.path();
         path.starts_with("/db/") || LIBSQL_PATHS.contains(&path)
     }
+}
+
+/// Buffers a request body, and reserves its bytes from `budget` as they arrive. Sets `rest` to `None` at the end of the body.
+///
+/// Stops early if the body is too large or the budget is exhausted. Waiting for memory would let anonymous clients block
+/// all others, and several partly received bodies would wait for each other.
+async fn buffer_body(
+    rest: &mut Option<Box<RequestBody>>,
+    budget: &Arc<Semaphore>,
+) -> Result<(Bytes, Option<OwnedSemaphorePermit>), BodyError> {
+    let mut buffered = BytesMut::new();
+    let mut reserved: Option<OwnedSemaphorePermit> = None;
+    while buffered.len() <= BUFFER_BYTES_MAX
+        && let Some(body) = rest
+    {
+        let Some(chunk) = body.next().await? else {
+            *rest = None;
+            break;
+        };
+        buffered.extend_from_slice(&chunk);
+        if buffered.len() <= UNRESERVED_BODY_BYTES {
+            continue;
+        }
+        let Ok(permit) = Arc::clone(budget).try_acquire_many_owned(chunk.len() as u32) else {
+            break;
+        };
+        match &mut reserved {
+            Some(reserved) => reserved.merge(permit),
+            None => reserved = Some(permit),
+        }
+    }
+    Ok((buffered.freeze(), reserved))
 }
 
 /// Reads `body` until it ends or more than `bytes_max` bytes have arrived. Returns these bytes, and the body if it has
@@ -290,26 +334,4 @@ fn upstream_headers(headers: &HeaderMap) -> HeaderMap {
         }
     }
     headers
-}
-
-/// Returns whether the request may be a DNS rebinding attack. In this attack, a website points its own domain name at
-/// this machine, so that its scripts can access the database through the user's browser. The `Host` header then
-/// contains the site's name instead of an IP address or `localhost`.
-pub fn is_dns_rebinding(head: &Parts) -> bool {
-    let requested = match head.uri.authority() {
-        Some(authority) => authority.as_str(),
-        // `?` is neither an IP address nor `localhost`, so a `Host` header that is not ASCII is rejected.
-        None => head
-            .headers
-            .get(header::HOST)
-            .map_or("", |host| host.to_str().unwrap_or("?")),
-    };
-    let host = match requested.rsplit_once(':') {
-        Some((host, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => host,
-        Some(_) | None => requested,
-    };
-    let is_allowed = host.is_empty()
-        || host.trim_end_matches('.').eq_ignore_ascii_case("localhost")
-        || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
-    !is_allowed
 }

@@ -659,3 +659,56 @@ fn serves_a_unix_socket_and_rejects_foreign_host_names() {
     let response = request.send(&proxy.address).unwrap();
     assert_eq!(response.status, 403, "{response}");
 }
+
+#[test]
+fn a_regular_file_is_not_replaced_by_the_socket() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
+    let output = command.args(["proxy", "-l"]).arg(file.path()).output().unwrap();
+    assert!(String::from_utf8_lossy(&output.stderr).contains("is not a socket"));
+    assert!(!output.status.success() && file.path().is_file());
+}
+
+#[test]
+fn dns_rebinding_is_rejected_on_a_public_address() {
+    let node = Node::start_with(&["-http-allow-origin", "https://db.example"]);
+    let proxy = Proxy::start(node.port, "0.0.0.0:0");
+    let address = proxy.address.replace("0.0.0.0", "127.0.0.1");
+    for (host, status) in [("evil.example:4000", 403), ("db.example", 200), ("10.0.0.5:4000", 200)] {
+        let from_program = || Request::get("/db/query?q=SELECT+1").with_header("Host", host);
+        let from_page = || from_program().with_header("Referer", format!("http://{host}/"));
+        let forged = from_page().with_headers([("X-Quorlite-Proxy-Host", "localhost"), ("X-Quorlite-Console", "1")]);
+        let statuses = [from_program(), from_page(), forged].map(|request| request.send(&address).unwrap().status);
+        assert_eq!(statuses, [200, status, status], "{host}");
+    }
+}
+
+#[test]
+fn unfinished_bodies_do_not_block_other_clients() {
+    let node = Node::start();
+    let proxy = Proxy::start(node.port, "127.0.0.1:0");
+    let mut stalled = Vec::new();
+    // The first round only announces its bodies. The second round fills the proxy's buffers.
+    for sent_bytes in [0, (32 << 20) - 1] {
+        let request = Request::post("/db/execute", vec![b' '; sent_bytes]).with_header("Content-Length", 32 << 20);
+        stalled.extend([(); 8].map(|()| request.start(&proxy.address).unwrap()));
+        for padding in [0, 2 << 20] {
+            let body = format!("[{}\"SELECT 6*7\"]", " ".repeat(padding));
+            let (status, response) = send_request(&proxy.address, "POST /db/query", &body);
+            assert!(status == 200 && response.contains("[[42]]"), "{status} {response}");
+        }
+    }
+}
+
+#[test]
+fn a_connection_closes_after_a_large_head() {
+    let node = Node::start();
+    let proxy = Proxy::start(node.port, "127.0.0.1:0");
+    for (bytes, connection) in [(1000, None), (900_000, Some("close"))] {
+        let request = Request::get("/readyz").with_header("X", "x".repeat(bytes));
+        let mut stream = TcpStream::connect(&proxy.address).unwrap();
+        stream.write_all(&request.encode()).unwrap();
+        let response = Response::read(&mut stream).unwrap();
+        assert_eq!((response.status, response.headers.get("Connection")), (200, connection));
+    }
+}

@@ -1,4 +1,4 @@
-//! Tests retry policies, header forwarding and DNS rebinding protection.
+//! Tests retry policies and header forwarding.
 
 use hyper::Request;
 
@@ -92,21 +92,4 @@ fn hop_by_hop_headers_are_not_forwarded() {
     let mut names: Vec<&str> = forwarded.keys().map(HeaderName::as_str).collect();
     names.sort_unstable();
     assert_eq!(names, ["authorization", "idempotency-key"]);
-}
-
-#[test]
-fn foreign_host_name_is_treated_as_dns_rebinding() {
-    for (host, expected) in [
-        ("localhost:4000", false),
-        ("127.0.0.1:4000", false),
-        ("[::1]:4000", false),
-        ("evil.example:4000", true),
-        ("evil.example", true),
-    ] {
-        assert_eq!(
-            is_dns_rebinding(&make_request_head("GET /status", &[("host", host)])),
-            expected,
-            "{host}"
-        );
-    }
 }
