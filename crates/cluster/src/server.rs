@@ -13,6 +13,7 @@
 use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::StreamExt;
@@ -25,11 +26,12 @@ use prost::Message;
 use service::RouteError;
 use service::message::{ForwardedRequest, OperationMessage};
 use service::peers::{NodeDescription, Payload, PeerRecord};
-use service::{Credentials, Error, FailureKind, Permission, ResponseBody, Service, VERSION};
+use service::{AccessDenied, Credentials, Error, FailureKind, Permission, ResponseBody, Service, VERSION};
 use store::Node;
 use store::member::AddMemberOutcome;
 use tokio::sync::{Notify, Semaphore, mpsc, watch};
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 use tracing::{debug, warn};
 
 use crate::bootstrap::Bootstrap;
@@ -57,6 +59,10 @@ const UNCOUNTED_REQUEST_BYTES: usize = 4 * 1024;
 const UNAUTHORIZED_MESSAGE: &str = "unauthorized: this node does not have permission to join; set -join-as to a user that has the join permission \
      and whose password is in this node's -auth file";
 
+/// Minimum interval between warnings about unauthorized nodes. A request without credentials is rejected without a
+/// delay, so anyone could otherwise fill the disk with log lines.
+const WARNING_INTERVAL: Duration = Duration::from_secs(1);
+
 /// Handles the requests of other nodes; cheap to clone.
 #[derive(Clone)]
 pub struct PeerServer {
@@ -66,6 +72,7 @@ pub struct PeerServer {
     client: PeerClient,
     is_open: watch::Receiver<bool>,
     metrics: Arc<ServerMetrics>,
+    last_warning: Arc<Mutex<Option<Instant>>>,
 }
 
 /// Counts the requests of other nodes by type, and the outcomes of their joins.
@@ -157,6 +164,7 @@ impl PeerServer {
             bootstrap,
             client,
             is_open: watch::channel(true).1,
+            last_warning: Arc::default(),
         }
     }
 
@@ -258,9 +266,15 @@ impl PeerServer {
         let permission = kind
             .as_ref()
             .map_or(Permission::Public, PeerRequestKind::required_permission);
-        let Ok(identity) = access.authorize(credentials, permission, None).await else {
-            warn!(%from, permission = permission.name(), "rejected unauthorized node");
-            return PeerResponseKind::rejected(UNAUTHORIZED_MESSAGE);
+        // Only strangers are throttled. A member must not be locked out by others who share its address.
+        let throttled_address = is_unauthenticated.then_some(from);
+        let identity = match access.authorize(credentials, permission, throttled_address).await {
+            Ok(identity) => identity,
+            Err(denied @ AccessDenied::Throttled) => return PeerResponseKind::rejected(denied.to_string()),
+            Err(_) => {
+                self.warn_unauthorized(from, permission);
+                return PeerResponseKind::rejected(UNAUTHORIZED_MESSAGE);
+            }
         };
         let joiner = match &kind {
             Some(PeerRequestKind::Join(join)) => join.peer.clone(),
@@ -283,6 +297,14 @@ impl PeerServer {
             log.log_action(identity.name(), Some(from), &action, outcome);
         }
         response
+    }
+
+    fn warn_unauthorized(&self, from: SocketAddr, permission: Permission) {
+        let mut last_warning = self.last_warning.lock();
+        if last_warning.is_none_or(|warned_at| warned_at.elapsed() >= WARNING_INTERVAL) {
+            *last_warning = Some(Instant::now());
+            warn!(%from, permission = permission.name(), "rejected unauthorized node");
+        }
     }
 
     /// Executes an operation on behalf of another node's client.

@@ -3,6 +3,7 @@
 use std::io::Write;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -125,6 +126,29 @@ async fn joining_requires_permission() {
     leader
         .wait_for("/nodes?nonvoters", |response| count(response) == 3)
         .await;
+}
+
+#[tokio::test]
+async fn failed_logins_on_the_raft_port_are_throttled_by_address() {
+    let mut fixture = AuthFixture::new();
+    let audit = fixture.temp_dir.path().join("audit");
+    let leader = fixture
+        .start("n1", USERS_JSON, &["-audit-log", audit.to_str().unwrap()])
+        .await;
+    let join = ["-join", leader.raft.as_str(), "-join-as", "ada"];
+    let attempts = ["-join-attempts", "2", "-join-interval", "1ms"];
+    let began = Instant::now();
+    let mut guesser = fixture.spawn(
+        "guesser",
+        &USERS_JSON.replace("s3cret", "guess"),
+        &[join, attempts].concat(),
+    );
+    assert_eq!(guesser.wait_for_exit().await.code(), Some(1));
+    assert!(began.elapsed() >= Duration::from_secs(2));
+    assert!(guesser.log().contains("unauthorized"), "{}", guesser.log());
+    let audit = std::fs::read_to_string(audit).unwrap();
+    assert!(audit.contains(r#""client":"127."#), "{audit}");
+    fixture.start("n2", USERS_JSON, &join).await;
 }
 
 #[tokio::test]
