@@ -272,6 +272,7 @@ paths:
     post:
       tags: [data]
       summary: Get a ticket for one live query or change feed
+      description: Requires either `q` or `tables`. Unknown parameters are errors.
       operationId: ticket
       parameters:
         - name: q
@@ -281,7 +282,7 @@ paths:
         - name: tables
           in: query
           description: The value of `tables` with which the ticket is valid for /db/changes.
-          schema: { type: string }
+          schema: { type: string, minLength: 1 }
         - name: values
           in: query
           description: The value of `values` with which the ticket is valid for /db/changes.

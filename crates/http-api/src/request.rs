@@ -243,6 +243,11 @@ impl Params {
         self.bytes(name).is_some()
     }
 
+    /// Returns the names of all parameters, including repetitions.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.values.iter().map(|(name, _)| name.as_str())
+    }
+
     /// Returns a parameter's value as text. Invalid UTF-8 is replaced with U+FFFD.
     pub fn text(&self, name: &str) -> Option<Cow<'_, str>> {
         self.bytes(name).map(String::from_utf8_lossy)

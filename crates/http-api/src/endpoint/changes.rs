@@ -31,7 +31,7 @@ use crate::endpoint::{ApiRoute, GET, GET_POST, HandlerResult, POST, json_route, 
 use crate::failure;
 use crate::json::changes::{CellFormat, ChangeView, FeedEncoder, FeedMessage};
 use crate::live::{MessageSource, Subscription};
-use crate::request::ApiRequest;
+use crate::request::{ApiRequest, Params};
 use crate::response::ApiResponse;
 
 /// The routes handled by this module.
@@ -39,7 +39,7 @@ use crate::response::ApiResponse;
 pub const ROUTES: &[ApiRoute] = &[
     json_route("/db/changes", Exactly, GET, Permission::Query, Open(|request, backend| Box::pin(handle_changes(request, &backend.service)))),
     json_route("/db/subscribe", Exactly, GET_POST, Permission::Query, Open(|request, backend| Box::pin(handle_subscribe(request, &backend.service)))),
-    json_route("/db/ticket", Exactly, POST, Permission::Query, Always(|request| Box::pin(async move { handle_ticket(request) }))),
+    json_route("/db/ticket", Exactly, POST, Permission::Query, Always(|request| Box::pin(handle_ticket(request)))),
 ];
 
 /// The lifetime of a ticket, unless the client sets `ttl`. A ticket is a short-lived credential that lets a browser's
@@ -88,19 +88,25 @@ async fn handle_changes(request: &mut ApiRequest, service: &Service) -> HandlerR
         Err(error) if client_should_reconnect(request, &error) => return Ok(make_reconnect_response()),
         Err(error) => return Err(failure::operation_error(request, "", &error).into()),
     };
-    let tables = request.params.text("tables").unwrap_or_default();
-    let tables = tables.split(',').map(|name| name.trim().to_ascii_lowercase());
     let mut source = ChangeSource {
         state: Arc::clone(&request.state),
         reader,
         cluster,
-        tables: tables.filter(|name| !name.is_empty()).collect(),
+        tables: parse_tables(&request.params),
+        has_ticket: parse_ticket(request).is_some(),
         row_ids_only: request.params.text("values").is_some_and(|value| value == "false"),
         format: request.params.style().into(),
         feed: FeedEncoder::new(ChangeView::all()),
     };
     source.restrict_to(&request.caller.identity);
     Ok(make_streaming_response(request, service.node(), source))
+}
+
+/// Returns the names in the `tables` parameter, in lowercase.
+fn parse_tables(params: &Params) -> BTreeSet<String> {
+    let list = params.text("tables").unwrap_or_default();
+    let names = list.split(',').map(|name| name.trim().to_ascii_lowercase());
+    names.filter(|name| !name.is_empty()).collect()
 }
 
 /// Handles `/db/subscribe`: streams a query's full result, and then the differences whenever the result changes.
@@ -128,7 +134,10 @@ async fn handle_subscribe(request: &mut ApiRequest, service: &Service) -> Handle
 
 /// Handles `/db/ticket`: issues a ticket, which is a short-lived credential for one stream. The ticket is valid for the
 /// live query in the `q` parameter or, without `q`, for the change feed of the tables in the `tables` parameter.
-fn handle_ticket(request: &ApiRequest) -> HandlerResult {
+async fn handle_ticket(request: &mut ApiRequest) -> HandlerResult {
+    let body = request.read_short_body().await?;
+    let scope_params = validate_ticket_request(&request.params, &body)
+        .map_err(|error| ApiResponse::failure(StatusCode::BAD_REQUEST, error))?;
     let ttl = request
         .params
         .text("ttl")
@@ -140,14 +149,7 @@ fn handle_ticket(request: &ApiRequest) -> HandlerResult {
         )
         .into());
     };
-    let scope = ticket_scope(
-        request,
-        if request.params.has_flag("q") {
-            QUERY_TICKET_PARAMS
-        } else {
-            FEED_TICKET_PARAMS
-        },
-    );
+    let scope = ticket_scope(request, scope_params);
     match request
         .state
         .ingress
@@ -160,6 +162,43 @@ fn handle_ticket(request: &ApiRequest) -> HandlerResult {
         }
         Err(denied) => Err(failure::access_denied(denied).into()),
     }
+}
+
+/// Returns the parameters that the requested ticket is bound to. Fails for any input that would be ignored, because the
+/// ticket could then grant more than its requester intended.
+fn validate_ticket_request(params: &Params, body: &[u8]) -> Result<&'static [&'static str], String> {
+    // Some HTTP libraries send an empty object with every POST request.
+    if !matches!(body.trim_ascii(), b"" | b"{}") {
+        return Err("/db/ticket does not accept a request body; send q or tables as a URL parameter".to_owned());
+    }
+    let query = params.text("q");
+    let scope_params = if query.is_some() {
+        QUERY_TICKET_PARAMS
+    } else {
+        FEED_TICKET_PARAMS
+    };
+    let mut seen = BTreeSet::new();
+    for name in params.names() {
+        if !scope_params.contains(&name) && !matches!(name, "ttl" | "pretty") {
+            return Err(format!(
+                "unexpected parameter \"{name}\"; use q for a live query, or tables and values for the change feed, and \
+                 ttl for either"
+            ));
+        }
+        if !seen.insert(name) {
+            return Err(format!("the {name} parameter is given more than once"));
+        }
+    }
+    if params
+        .text("values")
+        .is_some_and(|values| values != "true" && values != "false")
+    {
+        return Err("the values parameter must be true or false".to_owned());
+    }
+    if query.is_none_or(|query| query.trim().is_empty()) && parse_tables(params).is_empty() {
+        return Err("a ticket needs a query in the q parameter, or at least one table in tables".to_owned());
+    }
+    Ok(scope_params)
 }
 
 /// Returns the request's ticket, if it has one and its endpoint accepts tickets. A POST request cannot use a ticket,
@@ -221,6 +260,8 @@ struct ChangeSource {
     cluster: u64,
     /// The tables that the client requested, in lowercase; empty means all tables.
     tables: BTreeSet<String>,
+    /// A ticket's holder receives no schema changes, because their SQL can describe other tables.
+    has_ticket: bool,
     row_ids_only: bool,
     format: CellFormat,
     feed: FeedEncoder,
@@ -293,7 +334,7 @@ impl MessageSource for ChangeSource {
         let has = |names: &[String], table: &str| names.iter().any(|name| name.eq_ignore_ascii_case(table));
         self.feed.view = Arc::new(ChangeView {
             is_filtered: !requested.is_empty() || allowed.is_some(),
-            includes_schema: allowed.is_none(),
+            includes_schema: allowed.is_none() && !self.has_ticket,
             tables: Box::new(move |table| {
                 (requested.is_empty() || requested.contains(&table.to_ascii_lowercase()))
                     && allowed.as_ref().is_none_or(|allowed| has(allowed, table))

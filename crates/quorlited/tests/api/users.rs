@@ -573,3 +573,37 @@ async fn ticket_opens_only_its_own_stream_on_any_node() {
     assert!(ended["error"].as_str().unwrap().contains("ticket"), "{ended}");
     assert!(!leader.log().contains(&for_query) && !follower.log().contains(&for_query));
 }
+
+#[tokio::test]
+async fn ticket_needs_a_scope_and_reveals_no_other_table() {
+    let mut fixture = AuthFixture::new();
+    let server = fixture.start("n1", USERS_JSON, &[]).await;
+    let issue = async |query, body| post_as_user(&server, "reader:r", &format!("/db/ticket?{query}"), body).await;
+    for query in [
+        "",
+        "tables=",
+        "tables=,+",
+        "table=t",
+        "q=+",
+        "q=SELECT+1&tables=t",
+        "tables=t&value=false",
+        "tables=t&values=0",
+        "tables=t&values=true&values=false",
+    ] {
+        assert_eq!(issue(query, "").await.status, 400, "{query}");
+    }
+    assert_eq!(issue("tables=t", "values=false").await.status, 400);
+    let issued = issue("tables=t&ttl=1m&pretty", "").await.json();
+    let target = format!("/db/changes?tables=t&ticket={}", issued["ticket"].as_str().unwrap());
+    let mut feed = JsonLineStream::open(&server, &target).await;
+    let writes =
+        r#"["CREATE TABLE staff(salary)", "CREATE TABLE t(a REFERENCES staff)", "INSERT INTO t VALUES(NULL)"]"#;
+    post_as_user(&server, "ada:s3cret", "/db/execute", writes).await;
+    loop {
+        let message = feed.next().await;
+        assert!(!message.to_string().contains("staff"), "{message}");
+        if message["events"][0]["table"] == "t" {
+            break;
+        }
+    }
+}
