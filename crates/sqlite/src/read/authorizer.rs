@@ -261,7 +261,12 @@ impl ReadAuthorizer {
             Ok((statement, tail))
         });
         let state = self.state.lock();
+        let is_pragma = state.has_pragma && !state.has_non_pragma_action;
         match prepared {
+            Ok((Some(mut statement), _)) if self.tables.get().is_some() && is_pragma => {
+                statement.exclude_from_cache();
+                Err(PrepareError::Denied(DenyReason::Pragma))
+            }
             // SQLite reports few of the tables that a write uses as reads. Its bytecode, which EXPLAIN would show,
             // contains their defaults, constraints and triggers.
             Ok((Some(mut statement), _)) if self.tables.get().is_some() && !statement.is_readonly() => {
@@ -285,7 +290,7 @@ impl ReadAuthorizer {
                 Ok(AuthorizedStatement {
                     statement,
                     tail,
-                    is_pragma: state.has_pragma && !state.has_non_pragma_action,
+                    is_pragma,
                     checks_integrity: state.checks_integrity,
                     uses_settings: state.uses_settings,
                 })
@@ -436,7 +441,8 @@ impl AuthorizerState {
             {
                 self.deny(DenyReason::Table((*table_name).to_owned()))
             }
-            AuthAction::Pragma { .. } => self.deny(DenyReason::Pragma),
+            // FTS5 runs `PRAGMA data_version` during a search. `ReadAuthorizer::prepare` denies it as a client's statement.
+            AuthAction::Pragma { pragma_name, .. } if *pragma_name != "data_version" => self.deny(DenyReason::Pragma),
             action => self.authorize(action),
         }
     }

@@ -78,6 +78,10 @@ fn forbidden_tables() -> impl Iterator<Item = &'static str> {
     INTERNAL_TABLES.into_iter().chain(UNLISTED_TABLES)
 }
 
+fn has_error(lines: &[String]) -> bool {
+    lines.iter().any(|line| line.starts_with('!'))
+}
+
 fn generate_queries(table: &str) -> Vec<Statement> {
     let joins = JOINS
         .iter()
@@ -169,13 +173,17 @@ fn implicit_join_is_checked_in_a_schema_without_views() {
             &QueryOptions::default(),
         );
         assert_eq!(lines, ["! not authorized to read table sqlite_quorlite_keys"], "{sql}");
+        let control = [Statement::new(sql.replace("sqlite_quorlite_keys", "pet AS other"))];
+        let lines = run_query(&mut fixture.open_reader(), &control, &QueryOptions::default());
+        assert!(!has_error(&lines), "{sql}: {lines:?}");
     }
 }
 
 #[test]
 fn forbidden_table_cannot_be_read_indirectly() {
     let databases = ["(1)", "(2), (3)"].map(create_database);
-    for table in forbidden_tables() {
+    // `toy` is the control, which shows that the queries fail only because of the table.
+    for table in forbidden_tables().chain(["toy"]) {
         let mut options = restricted_options();
         let index_tables = ["", "_data", "_idx", "_docsize", "_config"].map(|suffix| format!("search{suffix}"));
         let listed = options.tables.iter().flat_map(|tables| tables.iter().cloned());
@@ -191,7 +199,7 @@ fn forbidden_table_cannot_be_read_indirectly() {
         for template in [
             "SELECT v FROM search",
             "SELECT value FROM json_each((SELECT json_group_array(pet.v) FROM pet NATURAL JOIN #))",
-            "WITH RECURSIVE toy(v) AS (SELECT 1 UNION SELECT toy.v + 1 FROM toy JOIN # USING(v)) SELECT v FROM toy",
+            "WITH RECURSIVE pet(v) AS (SELECT 1 UNION SELECT pet.v + 1 FROM pet JOIN # USING(v)) SELECT v FROM pet",
             "SELECT v FROM pet WHERE v IN #",
             "SELECT v FROM pet LIMIT (SELECT count(*) FROM #)",
             "SELECT pet.v FROM pet JOIN # ON 1",
@@ -201,7 +209,7 @@ fn forbidden_table_cannot_be_read_indirectly() {
                 .each_ref()
                 .map(|db| run_query(&mut db.open_reader(), &query, &options));
             assert_eq!(first, second, "{}", query[0].sql);
-            assert!(first.iter().any(|line| line.starts_with('!')), "{first:?}");
+            assert_eq!(has_error(&first), table != "toy", "{}: {first:?}", query[0].sql);
         }
     }
 }
@@ -238,8 +246,49 @@ fn explain_and_statistics_reveal_nothing_about_unlisted_tables() {
             matches!(&lines[..], [error] if error.starts_with('!')),
             "{sql}: {lines:?}"
         );
+        let control = run_query(
+            &mut fixture.open_reader(),
+            &[Statement::new(sql)],
+            &QueryOptions::default(),
+        );
+        assert!(!has_error(&control), "{sql}: {control:?}");
     }
     for sql in ["EXPLAIN SELECT * FROM toy", "EXPLAIN QUERY PLAN SELECT * FROM toy"] {
         assert!(!query(sql).iter().any(|line| line.starts_with('!')), "{sql}");
     }
+}
+
+#[test]
+fn listed_virtual_tables_can_be_searched() {
+    let fixture = Fixture::new();
+    let setup = "CREATE VIRTUAL TABLE docs USING fts5(body); INSERT INTO docs VALUES('hello world');
+         CREATE VIRTUAL TABLE words USING fts5vocab(docs, row);
+         CREATE VIRTUAL TABLE notes USING fts4(body); INSERT INTO notes VALUES('hello');
+         CREATE VIRTUAL TABLE boxes USING rtree(id, low, high); INSERT INTO boxes VALUES(7, 1, 3)";
+    fixture.writer.execute_batch(setup).unwrap();
+    let query = |sql: &str, tables: &str| {
+        let options = QueryOptions {
+            tables: Some(tables.split_whitespace().map(String::from).collect()),
+            ..QueryOptions::default()
+        };
+        run_query(&mut fixture.open_reader(), &[Statement::new(sql)], &options)
+    };
+    let listed = "docs docs_data docs_idx docs_content docs_docsize docs_config words
+         notes notes_content notes_segments notes_segdir notes_docsize notes_stat
+         boxes boxes_node boxes_rowid boxes_parent";
+    for (sql, row) in [
+        ("SELECT body FROM docs WHERE docs MATCH 'hello'", "hello world"),
+        (
+            "SELECT highlight(docs, 0, '[', ']') FROM docs('wor*') ORDER BY rank",
+            "hello [world]",
+        ),
+        ("SELECT min(term) FROM words", "hello"),
+        ("SELECT body FROM notes WHERE notes MATCH 'hello'", "hello"),
+        ("SELECT id FROM boxes WHERE low < 2", "7"),
+    ] {
+        let lines = query(sql, listed);
+        assert_eq!(lines[1..], [row, "."], "{sql}: {lines:?}");
+        assert!(has_error(&query(sql, "pet")), "{sql}");
+    }
+    assert_eq!(query("PRAGMA data_version", listed), ["! disallowed pragma"]);
 }
