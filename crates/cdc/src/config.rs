@@ -66,21 +66,6 @@ pub enum CdcEndpoint {
 }
 
 impl CdcEndpoint {
-    /// Returns `stdout`, or the webhook's URL with any password redacted.
-    pub fn name(&self) -> String {
-        match self {
-            Self::Stdout => STDOUT_ENDPOINT.to_owned(),
-            Self::Webhook { url, .. } => {
-                let mut url = url.clone();
-                if url.password().is_some() {
-                    // This cannot fail, because the URL already has a password.
-                    url.set_password(Some("xxxxx")).ok();
-                }
-                url.into()
-            }
-        }
-    }
-
     /// Returns the webhook's scheme, host and port, or `stdout`. The rest of a URL may contain a token.
     pub fn origin(&self) -> String {
         match self {

@@ -151,7 +151,7 @@ impl CdcSender {
             .log()
             .retain_until_delivered(config.watermark_interval);
         status.set_sink(CdcSink {
-            endpoint: config.endpoint.name(),
+            endpoint: config.endpoint.origin(),
             service_id: config.service_id.clone(),
             last_error: None,
         });
@@ -176,7 +176,7 @@ impl CdcSender {
 
     /// Runs until the sending half of `stop` is dropped.
     pub async fn run(mut self, mut stop: watch::Receiver<()>) {
-        info!(endpoint = self.config.endpoint.name(), "started change data capture");
+        info!(endpoint = self.config.endpoint.origin(), "started change data capture");
         while stop.has_changed().is_ok() {
             self.persist_watermark(false);
             if self.node.is_leader(Leadership::Active) {

@@ -11,7 +11,7 @@ pub struct CdcStatus {
 /// The destination of captured changes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CdcSink {
-    /// The webhook's URL with any password removed, or `stdout` if changes are written to standard output.
+    /// The webhook's scheme, host and port, or `stdout` if changes are written to standard output.
     pub endpoint: String,
     /// The configured `service_id`; may be empty.
     pub service_id: String,

@@ -75,6 +75,7 @@ fn print_stdout(text: &str) -> ExitCode {
 /// Prints `text` to standard error and returns `code`. Write errors are ignored, because the exit code still reports
 /// the result.
 fn print_stderr(text: &str, code: u8) -> ExitCode {
+    let text = process::redact_message(text, std::env::args_os());
     let _ = writeln!(io::stderr(), "{}", text.trim_end());
     ExitCode::from(code)
 }

@@ -1,6 +1,7 @@
 //! Operating system integration: the clock, random numbers, resource limits, signals, systemd notifications
 //! and the command line.
 
+use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{self, Read};
 use std::os::unix::net::UnixDatagram;
@@ -12,7 +13,6 @@ use chacha20::ChaCha20Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
 use parking_lot::Mutex;
 use rustix::process::{Resource, getrlimit, setrlimit};
-use serde_json::Value;
 use store::environment::crash_guard::CrashGuard;
 use store::environment::{Clock, HostMachine, Random};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -209,9 +209,6 @@ pub fn notify_systemd(state: ServiceState) {
     }
 }
 
-/// Keys in the `-disco-config` JSON whose values are secret.
-const SECRET_JSON_KEYS: [&str; 3] = ["token", "password", "key_pem"];
-
 /// The placeholder for a redacted secret.
 const REDACTED_PLACEHOLDER: &str = "(hidden)";
 
@@ -220,57 +217,52 @@ const REDACTED_PLACEHOLDER: &str = "(hidden)";
 /// Invalid UTF-8 is replaced with U+FFFD.
 pub fn redacted_command_line() -> Vec<String> {
     let args = std::env::args_os().map(|arg| arg.to_string_lossy().into_owned());
-    args.map(redact_argument).collect()
+    args.map(|arg| redact_message(&arg, [&arg])).collect()
 }
 
-/// Redacts the secrets in one command-line argument: the credentials in a URL, such as the value of `-cdc-config`, and
-/// secret fields in inline JSON, such as the value of `-disco-config`. The value may follow `-flag=`.
-fn redact_argument(mut arg: String) -> String {
-    // The URL may be invalid, so do not parse it. Everything before the last `@` may be a password.
-    if let (Some(scheme_end), Some(at)) = (arg.find("://"), arg.rfind('@'))
-        && scheme_end < at
-        && !arg[..scheme_end].contains('{')
-    {
-        arg.replace_range(scheme_end + "://".len()..at, REDACTED_PLACEHOLDER);
+/// Redacts the values of the command-line arguments `args` wherever `message` quotes them. For example, an error names the
+/// file that could not be read, but the user may have passed inline JSON instead of a path.
+pub fn redact_message(message: &str, args: impl IntoIterator<Item = impl AsRef<OsStr>>) -> String {
+    let mut message = message.to_owned();
+    for arg in args {
+        let arg = arg.as_ref().to_string_lossy();
+        let is_flag = |name: &str| {
+            name.chars()
+                .all(|letter| letter == '-' || letter.is_ascii_alphanumeric())
+        };
+        let value = match arg.split_once('=') {
+            Some((name, value)) if is_flag(name) => value,
+            _ => &arg,
+        };
+        message = message.replace(value, &redact_value(value));
     }
-    let (flag, json) = arg.split_at(arg.find('{').unwrap_or(arg.len()));
-    if json.is_empty() {
-        return arg;
-    }
-    match serde_json::from_str(json) {
-        Ok(mut config) => {
-            redact_json(&mut config);
-            format!("{flag}{config}")
-        }
-        // Invalid JSON may still contain a secret, so redact all of it. If the argument is an invalid `-disco-config`,
-        // the startup error reports the position of the syntax error.
-        Err(_) => format!("{flag}{REDACTED_PLACEHOLDER}"),
-    }
+    message
 }
 
-/// Replaces the string values of [`SECRET_JSON_KEYS`] and the credentials in addresses with a placeholder, at any
-/// nesting depth. References to environment variables, such as `$CONSUL_TOKEN`, are kept.
-fn redact_json(config: &mut Value) {
-    match config {
-        Value::Object(members) => {
-            for (name, member) in members {
-                match member {
-                    Value::String(text) if SECRET_JSON_KEYS.contains(&name.as_str()) && !text.starts_with('$') => {
-                        REDACTED_PLACEHOLDER.clone_into(text);
-                    }
-                    member => redact_json(member),
-                }
-            }
-        }
-        Value::Array(items) => items.iter_mut().for_each(redact_json),
-        Value::String(text) if text.contains("://") => *text = redact_argument(std::mem::take(text)),
-        Value::String(text) => {
-            if let Some((credentials, address)) = text.rsplit_once('@')
-                && credentials.contains(':')
-            {
-                *text = format!("{REDACTED_PLACEHOLDER}@{address}");
-            }
-        }
-        Value::Null | Value::Bool(_) | Value::Number(_) => {}
+/// Returns the part of a flag's value that is known to be public: nothing of inline JSON, and only the scheme, host and
+/// port of a URL. The value may be invalid, or the shell may have split it, so it is not parsed.
+fn redact_value(value: &str) -> String {
+    if value.contains(['{', '}', '"']) {
+        return REDACTED_PLACEHOLDER.to_owned();
     }
+    // `-http-allow-origin` takes a list of URLs without paths.
+    let is_origin = |url: &str| {
+        url.split_once("://")
+            .is_some_and(|(_, host)| !host.contains(['/', '\\', '?', '#', '@']))
+    };
+    if value.split(',').all(is_origin) {
+        return value.to_owned();
+    }
+    let Some((scheme, rest)) = value.split_once("://") else {
+        // This may be a URL whose scheme was forgotten.
+        let is_url = value.contains(['@', '?']) && !value.starts_with(['/', '.']);
+        return if is_url { REDACTED_PLACEHOLDER } else { value }.to_owned();
+    };
+    let (authority, path) = rest.split_at(rest.find(['/', '\\', '?', '#']).unwrap_or(rest.len()));
+    if path.contains('@') {
+        // An unescaped slash in a password would make the start of the credentials look like the host.
+        return format!("{scheme}://{REDACTED_PLACEHOLDER}");
+    }
+    let host = authority.rsplit_once('@').map_or(authority, |(_, host)| host);
+    format!("{scheme}://{host}")
 }

@@ -14,7 +14,7 @@ fn read_config(json: &str) -> Result<Config, String> {
 #[test]
 fn stdout_or_url_as_flag_value_uses_default_settings() {
     let mut config = Config::read("stdout").unwrap();
-    assert_eq!(config.endpoint.name(), "stdout");
+    assert_eq!(config.endpoint.origin(), "stdout");
     assert_eq!(
         (config.batch_groups_max, config.batch_delay_max),
         (10, Duration::from_millis(200))
@@ -24,7 +24,7 @@ fn stdout_or_url_as_flag_value_uses_default_settings() {
         (None, Duration::from_secs(1))
     );
     let config = Config::read("http://me:secret@sink.lan/ingest").unwrap();
-    assert_eq!(config.endpoint.name(), "http://me:xxxxx@sink.lan/ingest");
+    assert_eq!(config.endpoint.origin(), "http://sink.lan");
 }
 
 #[test]
