@@ -13,7 +13,8 @@ RUN apt-get update \
  && apt-get install --yes --no-install-recommends busybox ca-certificates \
  && rm -rf /var/lib/apt/lists/* \
  && useradd --uid 1000 --home-dir /tmp --shell /bin/sh quorlite \
- && install --directory --owner quorlite --group quorlite /rqlite /rqlite/file /rqlite/file/data
+ && install --directory --owner quorlite --group quorlite /rqlite /rqlite/file /rqlite/file/data \
+ && chmod 0750 /rqlite/file/data
 COPY --from=build /built/ /usr/bin/
 COPY deploy/image/docker-entrypoint.sh deploy/image/healthcheck /usr/bin/
 RUN cd /usr/bin && ln -s quorlited rqlited && ln -s quorlite rqlite && ln -s quorlite rqbench

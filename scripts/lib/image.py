@@ -186,7 +186,7 @@ def server_layer(release):
         layer.add(f"share/doc/quorlite/{name}", content)
     path = pathlib.PurePath(DATA)
     for directory in reversed([path, *path.parents[:-1]]):
-        layer.add_directory(str(directory), owner=USER)
+        layer.add_directory(str(directory), mode=0o750 if directory == path else 0o755, owner=USER)
     return layer.finish()
 
 

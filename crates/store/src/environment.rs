@@ -8,6 +8,8 @@
 pub mod crash_guard;
 
 use std::collections::BTreeMap;
+use std::fs::DirBuilder;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
@@ -199,7 +201,17 @@ pub struct HostMachine {
 /// Opens the log directory inside the data directory `dir` on the real file system, creating it if necessary.
 pub fn open_log_disk(dir: &Path) -> Result<Arc<dyn raft_log::LogDisk>, Error> {
     let failed = Error::io(format!("could not create data directory {}", dir.display()));
-    Ok(Arc::new(raft_log::FsDisk::new(dir.join(LOG_DIR)).map_err(failed)?))
+    let disk = create_data_dir(dir).and_then(|()| raft_log::FsDisk::new(dir.join(LOG_DIR)));
+    Ok(Arc::new(disk.map_err(failed)?))
+}
+
+/// Creates the data directory `dir` so that only its owner and group can read it. An existing directory keeps its mode.
+///
+/// # Errors
+///
+/// Fails if the directory or one of its parents cannot be created.
+pub fn create_data_dir(dir: &Path) -> std::io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o750).create(dir)
 }
 
 /// Returns the free space on the file system that contains `dir`, or `None` if it is unavailable. May block.

@@ -1,7 +1,8 @@
 //! The local files of backups, restores, imports and exports.
 
-use std::fs::{File, TryLockError};
+use std::fs::{File, Permissions, TryLockError};
 use std::io::{self, BufWriter, ErrorKind, Read as _, Write};
+use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use common::sqlite_header;
@@ -13,6 +14,12 @@ use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout};
 
 /// Number of bytes that are copied from a pipe between two updates of the progress bar.
 const COPY_CHUNK_BYTES: u64 = 1024 * 1024;
+
+/// A backup contains the whole database, so only its owner may read it.
+const BACKUP_MODE: u32 = 0o600;
+
+/// The mode of other files, which only the umask restricts.
+pub const DEFAULT_MODE: u32 = 0o666;
 
 /// A completed download.
 pub struct Download {
@@ -30,7 +37,7 @@ pub fn download_to_file(client: &ApiClient, path: &str, file: &Path) -> Result<D
     let _progress = ProgressBar::show(&counter);
     let response = client.fetch(&OutgoingRequest::get(path).with_timeout(RequestTimeout::None))?;
     let index = response.header("x-quorlite-index").and_then(|index| index.parse().ok());
-    write_atomically(file, |path| {
+    write_atomically(file, BACKUP_MODE, |path| {
         let mut output = File::create(path).map_err(ClientError::file(path))?;
         let mut bytes = 0;
         read_complete_backup(response, |chunk| {
@@ -49,8 +56,12 @@ pub fn download_to_file(client: &ApiClient, path: &str, file: &Path) -> Result<D
 
 /// Calls `write` with a temporary path next to `path`, and then renames the temporary file to `path`. If `write` fails,
 /// any existing file at `path` is preserved. If `path` exists but is not a regular file, it is passed to `write`
-/// directly.
-pub fn write_atomically<T>(path: &Path, write: impl FnOnce(&Path) -> Result<T, ClientError>) -> Result<T, ClientError> {
+/// directly. Otherwise, the new file has at most the permissions in `mode`.
+pub fn write_atomically<T>(
+    path: &Path,
+    mode: u32,
+    write: impl FnOnce(&Path) -> Result<T, ClientError>,
+) -> Result<T, ClientError> {
     // A device or a pipe, such as /dev/stdout, must not be replaced by a rename.
     if path.exists() && !path.is_file() {
         return write(path);
@@ -58,7 +69,7 @@ pub fn write_atomically<T>(path: &Path, write: impl FnOnce(&Path) -> Result<T, C
     // Replace the target of a symbolic link, not the link. For example, /dev/stdout is a link to a redirected output.
     let path = &path.canonicalize().unwrap_or_else(|_| path.to_owned());
     let temp_path = append_suffix(path, ".part");
-    let _lock = lock_temp_file(&temp_path)?;
+    let _lock = lock_temp_file(&temp_path, mode)?;
     let result = write(&temp_path).and_then(|value| {
         std::fs::rename(&temp_path, path).map_err(ClientError::file(path))?;
         Ok(value)
@@ -70,8 +81,13 @@ pub fn write_atomically<T>(path: &Path, write: impl FnOnce(&Path) -> Result<T, C
 }
 
 /// Creates and locks the file at `path`, so that overlapping runs of a cron job cannot mix their output.
-fn lock_temp_file(path: &Path) -> Result<File, ClientError> {
-    let opened = File::options().create(true).append(true).open(path);
+fn lock_temp_file(path: &Path, mode: u32) -> Result<File, ClientError> {
+    // An interrupted command may have left a file with more permissions.
+    if let Ok(leftover) = path.metadata() {
+        let restricted = Permissions::from_mode(leftover.permissions().mode() & mode);
+        std::fs::set_permissions(path, restricted).map_err(ClientError::file(path))?;
+    }
+    let opened = File::options().create(true).append(true).mode(mode).open(path);
     let file = opened.map_err(ClientError::file(path))?;
     match file.try_lock() {
         Err(TryLockError::WouldBlock) => Err(ClientError::Usage(format!(

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::rc::Rc;
 
 use crate::client::completeness::read_complete_backup;
-use crate::client::files::{InputFile, download_to_file, write_atomically};
+use crate::client::files::{DEFAULT_MODE, InputFile, download_to_file, write_atomically};
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit, Upload};
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout};
 use crate::output::OutputMode;
@@ -165,7 +165,7 @@ pub fn export_rows(session: &mut Session, argument: &str) -> Result<(), ClientEr
     let response = session.client.fetch(&request)?;
     let counter = ProgressCounter::new(None, ProgressUnit::Rows);
     let progress = ProgressBar::show(&counter);
-    let rows = write_atomically(Path::new(path), |temp_path| {
+    let rows = write_atomically(Path::new(path), DEFAULT_MODE, |temp_path| {
         let mut writer = ExportWriter {
             out: BufWriter::new(File::create(temp_path).map_err(ClientError::file(temp_path))?),
             renderer: DisplayOptions {

@@ -3,6 +3,7 @@
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
+use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
 use crate::node::{Node, run_with_stdin};
@@ -12,6 +13,17 @@ fn run_shell(node: &Node, line: &str) -> (i32, String) {
     let output = node.shell_command(&["-e", line]).output().unwrap();
     let printed = [output.stdout, output.stderr].concat();
     (output.status.code().unwrap(), String::from_utf8(printed).unwrap())
+}
+
+#[test]
+fn downloaded_backups_are_private() {
+    let node = Node::start();
+    node.write_file("interrupted.part", "");
+    for (command, name) in [(".backup", "new"), (".backup", "interrupted"), (".dump", "dump")] {
+        let path = node.path(name);
+        assert_eq!(run_shell(&node, &format!("{command} {path}")).0, 0);
+        assert_eq!(std::fs::metadata(path).unwrap().permissions().mode() & 0o777, 0o600);
+    }
 }
 
 #[test]

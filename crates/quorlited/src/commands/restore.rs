@@ -297,7 +297,7 @@ async fn restore_to_staging(
 fn create_staging_dir(dir: &Path) -> anyhow::Result<PathBuf> {
     let staging = dir.join(STAGING_DIR);
     let create = || format!("could not create {}", staging.display());
-    fs::create_dir_all(dir).with_context(create)?;
+    environment::create_data_dir(dir).with_context(create)?;
     for entry in fs::read_dir(dir).with_context(|| format!("could not list {}", dir.display()))? {
         let name = entry?.file_name();
         // Allow `lost+found`, because a newly created file system contains that directory.

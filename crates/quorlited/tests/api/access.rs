@@ -1,7 +1,9 @@
-//! Tests protection against cross-site requests, DNS rebinding and connection exhaustion.
+//! Tests protection against cross-site requests, DNS rebinding, connection exhaustion and other local users.
 
+use std::fs::Permissions;
 use std::io::Write;
 use std::net::TcpStream;
+use std::os::unix::fs::PermissionsExt as _;
 
 use http_wire::Request;
 use hyper::Method;
@@ -129,4 +131,17 @@ async fn connection_flood_does_not_lock_out_other_clients() {
     server.wait_ready().await;
     let created = server.post("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
     assert_eq!(created.body, r#"{"results":[{}]}"#);
+}
+
+#[tokio::test]
+async fn only_a_new_data_directory_is_made_private() {
+    let (_temp_dir, dir) = temp_data_dir();
+    for expected in [0o750, 0o755] {
+        let server = TestServer::start_in_shell("umask 022", &[], &dir, &["-node-id", "n1"]).await;
+        assert_eq!(dir.metadata().unwrap().permissions().mode() & 0o777, expected);
+        server.stop().await;
+        std::fs::remove_dir_all(&dir).unwrap();
+        std::fs::create_dir(&dir).unwrap();
+        std::fs::set_permissions(&dir, Permissions::from_mode(0o755)).unwrap();
+    }
 }

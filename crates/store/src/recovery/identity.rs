@@ -155,7 +155,7 @@ pub(crate) struct DirectoryLock {
 /// Creates the data directory `dir` if necessary and locks it. Returns [`Error::DataDirLocked`] if another process has
 /// the lock.
 pub(crate) fn lock_data_dir(dir: &Path) -> Result<DirectoryLock, Error> {
-    fs::create_dir_all(dir).map_err(|source| io_error("create data directory", dir, source))?;
+    crate::environment::create_data_dir(dir).map_err(|source| io_error("create data directory", dir, source))?;
     let path = dir.join(LOCK_FILE);
     let file = OpenOptions::new()
         .create(true)
