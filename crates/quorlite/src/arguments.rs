@@ -98,8 +98,10 @@ pub struct ConnectionArguments {
 impl ConnectionArguments {
     /// Combines the options with the environment. May prompt for a password.
     pub fn resolve(&self) -> Result<ClientSettings, UsageError> {
+        let endpoints = self.endpoints(env_var)?;
+        self.check_tls_options(endpoints.scheme, env_var)?;
         Ok(ClientSettings {
-            endpoints: self.endpoints(env_var)?,
+            endpoints,
             credentials: self.credentials.resolve()?,
             timeout: HTTP_TIMEOUT_DEFAULT,
             tls: ClientTlsOptions {
@@ -109,6 +111,28 @@ impl ConnectionArguments {
                 client_key: self.client_key.clone(),
             },
         })
+    }
+
+    /// Fails if a certificate is configured for plain HTTP, because the user would believe that the credentials and the
+    /// data are encrypted.
+    fn check_tls_options(&self, scheme: Scheme, env_var: impl Fn(&str) -> Option<String>) -> Result<(), UsageError> {
+        // A scheme on the command line overrides the environment, which may describe another cluster.
+        let names_scheme = self.scheme.is_some() || self.host.as_deref().is_some_and(is_url);
+        let options = [
+            ("--ca-cert", self.ca_cert.is_some()),
+            ("--client-cert", self.client_cert.is_some()),
+            ("--client-key", self.client_key.is_some()),
+            (
+                "QUORLITE_CA_CERT",
+                !names_scheme && env_var("QUORLITE_CA_CERT").is_some(),
+            ),
+        ];
+        match options.iter().find(|(_, is_set)| *is_set) {
+            Some((name, _)) if scheme == Scheme::Http => Err(UsageError(format!(
+                "{name} requires HTTPS; use an https:// URL or --scheme https"
+            ))),
+            _ => Ok(()),
+        }
     }
 
     /// Uses `url`, which was given as an argument, as if it were the value of `--host`.

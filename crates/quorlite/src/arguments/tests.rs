@@ -190,3 +190,22 @@ fn rejects_a_missing_or_duplicate_secret() {
         assert!(error.contains(reason), "{line}: {error}");
     }
 }
+
+#[test]
+fn certificates_require_https() {
+    for (line, ca_variable, is_valid) in [
+        ("-H db1 -c ca.pem", None, false),
+        ("-H http://db1 -c ca.pem", None, false),
+        ("-H db1 -d app.pem", None, false),
+        ("-H db1", Some("ca.pem"), false),
+        ("-H http://db1", Some("ca.pem"), true),
+        ("-H https://db1 -c ca.pem", None, true),
+        ("-s https -c ca.pem", None, true),
+    ] {
+        let scheme = endpoints(line, None).unwrap().scheme;
+        let checked = parse(line)
+            .unwrap()
+            .check_tls_options(scheme, |_| ca_variable.map(str::to_owned));
+        assert_eq!(checked.is_ok(), is_valid, "{line}");
+    }
+}
