@@ -4,10 +4,11 @@ import { useEffect, useState } from "preact/hooks";
 import { hasPermission, offlineSince } from "../cluster/state";
 import { openInEditor } from "../query/page";
 import { formatCount } from "../format";
+import { Dialog } from "../ui/dialog";
 import { countRows, rowCounts } from "./browse";
 import { edits } from "./edits";
 import { readSchema, type Schema, schema, schemaError, type Table } from "./schema";
-import { tableUrl, Structure } from "./structure";
+import { tableUrl, Structure, trustedFilters } from "./structure";
 import { TableView } from "./table";
 
 /** If counting a table's rows takes longer, the list shows `?`. Clicking it counts again without a timeout. */
@@ -66,6 +67,35 @@ function TableList({ tables, selected }: { tables: Table[]; selected: Table | un
   );
 }
 
+/** Shows the table, after the user has confirmed a filter that came from outside the console. */
+function ConfirmedTableView({ table, filter }: { table: Table; filter: string }) {
+  const [isTrusted, setTrusted] = useState(trustedFilters.has(filter));
+  if (isTrusted) return <TableView table={table} filter={filter} />;
+  const cancel = () => location.replace(tableUrl(table.name));
+  const confirm = () => {
+    trustedFilters.add(filter);
+    setTrusted(true);
+  };
+  return (
+    <div class="table">
+      <Dialog label="Run the filter from this link?" onClose={cancel}>
+        <h2>Run the filter from this link?</h2>
+        <p>
+          <code>WHERE {filter}</code>
+        </p>
+        <form>
+          <button type="button" class="plain" onClick={cancel} autofocus>
+            Cancel
+          </button>
+          <button type="button" class="main" onClick={confirm}>
+            Run filter
+          </button>
+        </form>
+      </Dialog>
+    </div>
+  );
+}
+
 const EXAMPLE_TABLE = "CREATE TABLE pet (\n  id INTEGER PRIMARY KEY,\n  name TEXT NOT NULL,\n  weight REAL\n);";
 
 export function DataPage({ rest }: { rest: string[] }) {
@@ -84,7 +114,7 @@ export function DataPage({ rest }: { rest: string[] }) {
   return (
     <section class="page data">
       <TableList tables={loaded.tables} selected={table} />
-      {table ? <TableView key={`${table.name}/${filter}`} table={table} filter={filter} /> : <p class="empty">Table {name} does not exist.</p>}
+      {table ? <ConfirmedTableView key={`${table.name}/${filter}`} table={table} filter={filter} /> : <p class="empty">Table {name} does not exist.</p>}
       {table && <Structure key={table.name} table={table} />}
     </section>
   );

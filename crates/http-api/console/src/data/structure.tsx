@@ -4,7 +4,14 @@ import { useState } from "preact/hooks";
 import { copyToClipboard } from "../ui/copy";
 import { type ForeignKey, schema, type Table } from "./schema";
 
-export const tableUrl = (table: string, filter = ""): string => `#data/${encodeURIComponent(table)}${filter && `/${encodeURIComponent(filter)}`}`;
+/** The filters that the user has entered or confirmed in this tab, or that the console has generated. Any website can put SQL in a link. */
+export const trustedFilters = new Set([""]);
+
+/** Returns the link to the rows of `table` that match `filter`, and trusts that filter from now on. */
+export function tableUrl(table: string, filter = ""): string {
+  trustedFilters.add(filter);
+  return `#data/${encodeURIComponent(table)}${filter && `/${encodeURIComponent(filter)}`}`;
+}
 
 interface RelatedTable {
   table: string;

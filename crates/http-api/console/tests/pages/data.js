@@ -60,6 +60,35 @@ export const data = {
     page.check();
   },
 
+  "data page runs a filter from a link only after confirmation": async (world) => {
+    const { page, url } = await openData(world);
+    const sent = [];
+    page.on("request", (request) => sent.push(request.postData() ?? ""));
+    const link = `${url}/console/#data/parcel/${encodeURIComponent("code = 'QL77'")}`;
+    await page.goto(link);
+    await page.getByRole("dialog").getByRole("button", { name: "Cancel" }).click();
+    await page.getByText("1–200 of 450").waitFor();
+    await page.goto(link);
+    await page.reload();
+    await page.getByRole("dialog").getByText("code = 'QL77'").waitFor();
+    assert.ok(!sent.join().includes("QL77"));
+    await page.getByRole("button", { name: "Run filter" }).click();
+    await page.getByText("1–1 of 1").waitFor();
+    assert.ok(sent.join().includes("QL77"));
+    page.check();
+  },
+
+  "data page and download links work at an address without Sec-Fetch-Site": async (world) => {
+    // Like a LAN address, this spelling of the loopback address is not a secure context.
+    const open = (url) => world.open(url.replace("127.0.0.1", "[::ffff:7f00:1]"));
+    const { page } = await openData({ ...world, open });
+    assert.equal(await page.evaluate(() => isSecureContext), false);
+    await page.getByRole("link", { name: "Backup", exact: true }).click();
+    const [download] = await Promise.all([page.waitForEvent("download"), page.locator("a[download]").first().click()]);
+    assert.equal(await download.failure(), null);
+    page.check();
+  },
+
   "data page saves edits together and does not overwrite concurrent changes": async (world) => {
     const { page, url } = await openData(world);
     await type(page, 0, 3, "it's here");
