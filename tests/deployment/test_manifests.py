@@ -37,6 +37,7 @@ INVALID_VALUES = {
     "backup.type=s3": "the schema",
     "restore.type=s4": "the schema",
     "tls.node.verifyServerName=x": "the schema",
+    "ingress.enabled=true": "set users or existingUsersSecret",
     "ingress.enabled=true,ingress.hosts=null": "the schema",
     "users[0].username=ada,users[0].perms=all": "the schema",
     "users[0].username=ada,users[0].perms={all},users[1].username=ada,users[1].perms={query}": "more than once",

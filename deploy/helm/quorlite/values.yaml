@@ -76,7 +76,7 @@ service:
 # connect through Services, so disable this if kube-proxy rewrites the source address of such traffic (masqueradeAll).
 networkPolicy: true
 
-# Routes external requests to the voters' Service. Enable authentication first. With tls.http, also configure the ingress
+# Routes external requests to the voters' Service. Requires authentication. With tls.http, also configure the ingress
 # controller to use HTTPS for the backend. For the web console, add -http-allow-origin=https://HOST to extraArgs.
 ingress:
   enabled: false

@@ -1,4 +1,7 @@
 {{- if .Values.ingress.enabled }}
+{{- if not (or .Values.users .Values.existingUsersSecret) }}
+{{- fail "ingress: without authentication, an Ingress gives everyone full access; set users or existingUsersSecret" }}
+{{- end }}
 {{- $name := include "quorlite.name" . -}}
 apiVersion: networking.k8s.io/v1
 kind: Ingress
