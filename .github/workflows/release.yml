@@ -2,6 +2,9 @@ name: Release
 
 # Pushing a tag such as v0.1.0 creates a draft release. A maintainer reviews the draft and publishes it, which pushes the
 # multi-architecture image to the GitHub Container Registry.
+#
+# The tests run third-party code, such as client libraries, so they never share a job with a build. Any job can replace the
+# artifacts of its workflow run, but only the build jobs can attest them, and only attested files are published.
 on:
   push:
     tags: ["v*"]
@@ -18,18 +21,7 @@ jobs:
 
   audit:
     if: github.event_name == 'push'
-    runs-on: ubuntu-24.04
-    timeout-minutes: 15
-    container: rust:1.95-bookworm
-    steps:
-      - uses: actions/checkout@v4
-      - uses: ./.github/actions/setup
-      - uses: taiki-e/install-action@v2
-        with:
-          tool: cargo-deny@0.19.0
-      - run: cargo deny --locked check advisories bans licenses sources
-      - run: npm audit --omit=dev --package-lock-only
-        working-directory: crates/http-api/console
+    uses: ./.github/workflows/advisories.yml
 
   package:
     if: github.event_name == 'push'
@@ -41,6 +33,10 @@ jobs:
           - { arch: arm64, runner: ubuntu-24.04-arm }
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 90
+    permissions:
+      contents: read
+      id-token: write
+      attestations: write
     # The container image takes its libraries from the build host, which must therefore run Debian.
     container:
       image: rust:1.95-bookworm
@@ -55,16 +51,9 @@ jobs:
           tool: cargo-deny@0.19.0
       - run: apt-get update -qq && apt-get install --yes --no-install-recommends python3-venv
       - run: scripts/package
-      # The CI workflow tests a debug build. These steps test the programs that users will run.
-      - name: Install the Debian package, and check that the archive has the same programs
-        run: |
-          apt-get install --yes ./target/packages/*.deb
-          for program in quorlited quorlite; do
-            tar -xOf target/packages/*.tar.gz --wildcards "*/$program" | cmp - "/usr/bin/$program"
-          done
-      - run: scripts/install-test-env
-      - run: QUORLITED=/usr/bin/quorlited target/venv/bin/pytest -m quick
-      - run: tests/sql/dumps --bin /usr/bin/quorlited
+      - uses: actions/attest-build-provenance@v3
+        with:
+          subject-checksums: target/packages/SHA256SUMS
       - uses: actions/upload-artifact@v4
         with:
           name: packages-${{ matrix.arch }}
@@ -73,11 +62,49 @@ jobs:
           include-hidden-files: false
           if-no-files-found: error
 
+  # The CI workflow tests a debug build. This job tests a copy of the programs that users will run.
+  test-package:
+    needs: package
+    strategy:
+      matrix:
+        include:
+          - { arch: amd64, runner: ubuntu-24.04 }
+          - { arch: arm64, runner: ubuntu-24.04-arm }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 60
+    container:
+      image: rust:1.95-bookworm
+      options: --init
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/setup
+      - uses: actions/download-artifact@v4
+        with:
+          name: packages-${{ matrix.arch }}
+          path: target/packages
+      - run: apt-get update -qq && apt-get install --yes --no-install-recommends python3-venv
+      - name: Install the Debian package, and check that the archive has the same programs
+        run: |
+          apt-get install --yes ./target/packages/*.deb
+          for program in quorlited quorlite; do
+            tar -xOf target/packages/*.tar.gz --wildcards "*/$program" | cmp - "/usr/bin/$program"
+          done
+      - run: scripts/install-test-env
+      - run: target/venv/bin/pytest -m quick tests/cluster tests/sql tests/contract tests/clients
+        env:
+          QUORLITED: /usr/bin/quorlited
+
   # The packages that do not depend on the architecture. The runner includes Helm, Python, Maven, a JDK and npm.
   package-portable:
     if: github.event_name == 'push'
     runs-on: ubuntu-24.04
     timeout-minutes: 15
+    permissions:
+      contents: read
+      id-token: write
+      attestations: write
     steps:
       - uses: actions/checkout@v4
       - run: helm lint --strict deploy/helm/quorlite
@@ -97,6 +124,9 @@ jobs:
             "clients/java/target/quorlite-jdbc-$version.jar" target/packages
           cd target/packages
           sha256sum quorlite* >SHA256SUMS
+      - uses: actions/attest-build-provenance@v3
+        with:
+          subject-checksums: target/packages/SHA256SUMS
       - uses: actions/upload-artifact@v4
         with:
           name: packages-portable
@@ -104,28 +134,31 @@ jobs:
           if-no-files-found: error
 
   publish:
-    needs: [test, audit, package, package-portable]
+    needs: [test, audit, package, test-package, package-portable]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
+      attestations: read
+    env:
+      GH_REPO: ${{ github.repository }}
+      GH_TOKEN: ${{ github.token }}
     steps:
       - uses: actions/download-artifact@v4
         with:
           pattern: packages-*
-      - name: Merge the packages and their checksums
+          merge-multiple: true
+      - run: rm SHA256SUMS
+      - name: Check that this workflow built each file from this commit
         run: |
-          cat packages-*/SHA256SUMS >SHA256SUMS
-          rm packages-*/SHA256SUMS
-          mv packages-*/* .
-          rmdir packages-*
-      - run: sha256sum --check SHA256SUMS
+          for file in ./*; do
+            gh attestation verify "$file" --repo "$GH_REPO" --source-digest "$GITHUB_SHA" \
+              --signer-workflow "$GH_REPO/.github/workflows/release.yml"
+          done
+      - run: sha256sum quorlite* >SHA256SUMS
       - name: Create a draft release
         run: >
           gh release create "$GITHUB_REF_NAME" --draft --prerelease=${{ contains(github.ref_name, '-') }} --verify-tag
           --notes "See CHANGELOG.md." ./*
-        env:
-          GH_REPO: ${{ github.repository }}
-          GH_TOKEN: ${{ github.token }}
 
   image:
     if: github.event_name == 'release'
@@ -134,19 +167,35 @@ jobs:
     permissions:
       contents: read
       packages: write
+      id-token: write
+      attestations: write
     env:
       GH_REPO: ${{ github.repository }}
       GH_TOKEN: ${{ github.token }}
     steps:
-      - run: gh release download "$GITHUB_REF_NAME" --pattern '*-image-*.tar' --pattern SHA256SUMS
-      - run: sha256sum --check --ignore-missing SHA256SUMS
-      - run: buildah login --username "$GITHUB_ACTOR" --password-stdin ghcr.io <<<"$GH_TOKEN"
+      - run: gh release download "$GITHUB_REF_NAME" --pattern '*-image-*.tar'
+      - name: Check that this workflow built each file from this commit
+        run: |
+          for file in ./*; do
+            gh attestation verify "$file" --repo "$GH_REPO" --source-digest "$GITHUB_SHA" \
+              --signer-workflow "$GH_REPO/.github/workflows/release.yml"
+          done
+      # Buildah and the attestation both read Docker's credentials.
+      - run: docker login --username "$GITHUB_ACTOR" --password-stdin ghcr.io <<<"$GH_TOKEN"
       # Use Docker's manifest format (v2s2), because the OCI format cannot store the health check.
       - name: Push one image for both architectures
+        id: push
         run: |
           version=${GITHUB_REF_NAME#v}
           buildah manifest create quorlite
           for arch in amd64 arm64; do
             buildah manifest add quorlite "docker-archive:quorlite-$version-image-$arch.tar"
           done
-          buildah manifest push --all --format v2s2 quorlite "docker://ghcr.io/${GH_REPO,,}:$version"
+          buildah manifest push --all --format v2s2 --digestfile digest quorlite "docker://ghcr.io/${GH_REPO,,}:$version"
+          echo "name=ghcr.io/${GH_REPO,,}" >>"$GITHUB_OUTPUT"
+          echo "digest=$(cat digest)" >>"$GITHUB_OUTPUT"
+      - uses: actions/attest-build-provenance@v3
+        with:
+          subject-name: ${{ steps.push.outputs.name }}
+          subject-digest: ${{ steps.push.outputs.digest }}
+          push-to-registry: true
