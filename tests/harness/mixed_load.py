@@ -1,4 +1,4 @@
-"""Clients that together ask a node for far more memory than it has. Used by tests/robustness/overload.
+"""Clients that together ask a node for far more memory than it has. Used by tests/robustness/test_overload.py.
 
 Each client is a function that performs one operation and returns whether the node served it. A rejection must be a
 clear error: anything else raises `Failed`, and a broken connection raises OSError.

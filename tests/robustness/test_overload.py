@@ -1,10 +1,7 @@
-#!/usr/bin/env python3
 """Overloads nodes with memory-hungry requests, and then with connections and reads.
 
-usage: tests/robustness/overload [--bin PATH] [--only memory|connections] [--memory-mb 128 256 1024] [--seconds 300]
-
 Memory (needs root): runs uploads, large reads, transactions, WebSockets and subscriptions against three nodes, each in
-a cgroup with the given limit, for the given time per limit. No node may be killed, every kind of client must be served
+a cgroup with 128 MB to 1 GB, for five minutes per limit. No node may be killed, every kind of client must be served
 at least once, no acknowledged write may be lost, and each node must serve normally within a second after the load ends.
 
 Connections: opens 10,000 idle connections and 1,000 slow ones to one node, and sends ten times the read load that it
@@ -19,23 +16,24 @@ Readers and writers run in separate processes, so that write latency reflects th
 The readers have a lower CPU priority. A rejected client retries after the Retry-After delay.
 """
 
-import argparse
 import asyncio
 import collections
 import concurrent.futures
+import contextlib
 import http.client
 import multiprocessing
 import os
-import pathlib
 import random
 import resource
-import sys
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
+import pytest
+
 from harness import mixed_load
-from harness.cluster import BIN_DEFAULT, Cluster, Connection, MemoryCgroups, check, format_request, run_test
+from harness.cluster import Connection, MemoryCgroups, format_request
+
+pytestmark = pytest.mark.overload
 
 # A read that takes a few milliseconds, so that SQLite dominates its cost rather than the connection.
 HEAVY = b'["WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c WHERE x < 50000) SELECT sum(x) FROM c"]'
@@ -162,28 +160,28 @@ async def open_idle(port, count):
         if number % 2:
             writer.write(format_request("GET", "/readyz"))
             status, _ = await read_response(reader)
-            check(status == 200, f"idle connection {number}: {status}")
+            assert status == 200, f"idle connection {number}: {status}"
         sockets.append(writer.get_extra_info("socket").dup())
         writer.transport.abort()
     return sockets
 
 
-def load(node, arguments, pool):
+def load(node, pool, idle_count, slow_count):
     port = node.http_port
     measured = clients(port, "/db/query", HEAVY, MEASURE_CLIENTS, time.monotonic() + 3)
     rate = measured.statuses.get(200, 0) / 3
     # A rejected client retries after a second, so this many clients offer ten times the measured rate.
     count = max(READERS_MIN, int(rate * 10))
     print(f"{rate:.0f} heavy reads per second; {count} concurrent clients")
-    idle = asyncio.run(open_idle(port, arguments.idle))
+    idle = asyncio.run(open_idle(port, idle_count))
     print(f"{len(idle)} idle connections, {node.resident_kib() // 1024} MB resident")
     until = time.monotonic() + FLOOD_S
-    reads = start_clients(pool, port, "/db/query", HEAVY, count, until, niceness=10, slow_count=arguments.slow)
+    reads = start_clients(pool, port, "/db/query", HEAVY, count, until, niceness=10, slow_count=slow_count)
     writes = start_clients(pool, port, "/db/execute", WRITE, WRITERS, until)
     peak = 0
     while time.monotonic() < until:
         peak = max(peak, node.resident_kib())
-        check(node.is_running(), "the node exited under load")
+        assert node.is_running(), "the node exited under load"
         time.sleep(0.1)
     return reads, writes, peak, idle
 
@@ -202,35 +200,34 @@ def wait_recovered(node):
         connection.close()
         if response.error is None and took < 0.5:
             return sent_at + took
-        check(time.monotonic() - began < 30, f"the node did not recover: {response.error}, {took:.1f} s")
+        assert time.monotonic() - began < 30, f"the node did not recover: {response.error}, {took:.1f} s"
 
 
-def overload_connections(arguments):
+def raise_open_file_limit(needed):
     _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    needed = arguments.idle + arguments.slow + 8000
-    check(
-        hard == resource.RLIM_INFINITY or hard >= needed,
-        f"the test needs {needed} file descriptors, but the limit is {hard}",
-    )
+    assert hard == resource.RLIM_INFINITY or hard >= needed, f"the test needs {needed} file descriptors"
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
-    with Cluster(1, arguments.bin) as cluster, multiprocessing.get_context("fork").Pool(2) as pool:
-        node = cluster.nodes[0]
-        cluster.start()
+
+
+def test_connections(node, scale):
+    idle_count, slow_count = scale(10_000, short=1_000), scale(1_000, short=100)
+    raise_open_file_limit(idle_count + slow_count + 8000)
+    with multiprocessing.get_context("fork").Pool(2) as pool:
         response = Connection(node.http_port).request("POST", "/db/execute", b'["CREATE TABLE o (a)"]')
-        check(response.error is None, f"create: {response.error}")
-        reads, writes, peak, idle = load(node, arguments, pool)
+        assert response.error is None, f"create: {response.error}"
+        reads, writes, peak, idle = load(node, pool, idle_count, slow_count)
         recovered = wait_recovered(node)
         reads, writes = reads.get(60), writes.get(60)
         # The load generator itself needs some time to close thousands of connections.
         took = max(0.0, recovered - max(reads.ended, writes.ended))
         report(reads, writes, peak, took)
-        check(not reads.errors and not writes.errors, f"errors: {(reads.errors + writes.errors)[:5]}")
-        check(reads.statuses.get(200, 0) > 0, "no read succeeded under load")
-        check(reads.rejected_s, "no request was rejected, so the node was not overloaded")
-        check(writes.clients_served == WRITERS, f"{WRITERS - writes.clients_served} writers were never served")
-        check(percentile(writes.succeeded_s, 0.99) < WRITE_P99_MAX_S, "the write p99 exceeded the limit")
-        check(peak < RESIDENT_MAX_KIB, f"{peak // 1024} MB resident")
-        check(took < RECOVERY_S, f"recovered only after {took:.1f} s")
+        assert not reads.errors and not writes.errors, f"errors: {(reads.errors + writes.errors)[:5]}"
+        assert reads.statuses.get(200, 0) > 0, "no read succeeded under load"
+        assert reads.rejected_s, "no request was rejected, so the node was not overloaded"
+        assert writes.clients_served == WRITERS, f"{WRITERS - writes.clients_served} writers were never served"
+        assert percentile(writes.succeeded_s, 0.99) < WRITE_P99_MAX_S, "the write p99 exceeded the limit"
+        assert peak < RESIDENT_MAX_KIB, f"{peak // 1024} MB resident"
+        assert took < RECOVERY_S, f"recovered only after {took:.1f} s"
         del idle
 
 
@@ -284,7 +281,7 @@ class MixedLoad:
             if time.monotonic() >= until:
                 self.end.set()
             for node in self.nodes:
-                check(node.is_running(), f"{node.name} exited with {node.process.poll()}: {node.log_tail()}")
+                assert node.is_running(), f"{node.name} exited with {node.process.poll()}: {node.log_tail()}"
                 peaks[node.name] = max(peaks[node.name], node.resident_kib("RssAnon") << 10)
             time.sleep(0.02)
         return peaks
@@ -305,63 +302,49 @@ def wait_until_serving(node, ended):
         ),
     ]
     while not all(mixed_load.is_served(node.request("POST", path, body)) for path, body in requests):
-        check(time.monotonic() - ended < 30, f"{node.name} did not recover: {node.status('memory')}")
+        assert time.monotonic() - ended < 30, f"{node.name} did not recover: {node.status('memory')}"
     return time.monotonic() - ended
 
 
-def overload_memory(arguments, megabytes):
-    cgroups, cluster = MemoryCgroups(megabytes), Cluster(arguments.nodes, arguments.bin)
-    try:
-        with cluster:
+@pytest.fixture
+def start_in_cgroups():
+    """Starts a cluster with each node in its own memory cgroup."""
+    if os.geteuid() != 0:
+        pytest.skip("requires root")
+    with contextlib.ExitStack() as cleanup:
+
+        def start(cluster, megabytes):
+            cgroups = MemoryCgroups(megabytes)
+            cleanup.callback(cgroups.remove)
+            cleanup.callback(cluster.kill_all)
             for node in cluster.nodes:
                 cgroups.assign(node)
             cluster.start()
-            limits = [node.status("memory.limit") for node in cluster.nodes]
-            check(set(limits) == {megabytes << 20}, "could not limit the memory of the nodes; run this test as root")
-            cluster.leader().execute(*mixed_load.SCHEMA, query="?db_timeout=60s")
-            load = MixedLoad(cluster.nodes, megabytes << 20)
-            peaks = load.run(arguments.seconds)
-            ended = time.monotonic()
-            with concurrent.futures.ThreadPoolExecutor() as pool:
-                took = max(pool.map(lambda node: wait_until_serving(node, ended), cluster.nodes))
-            print(
-                f"{megabytes} MB: peaks of {[peak >> 20 for peak in peaks.values()]} MB; recovered after {took:.2f} s"
-            )
-            for kind, outcomes in sorted(load.outcomes.items()):
-                print(f"  {kind}: {dict(outcomes)}", flush=True)
-            for message, count in mixed_load.REJECTIONS.most_common(10):
-                print(f"  {count:6} x {message}", flush=True)
-            mixed_load.REJECTIONS.clear()
-            check(not load.failures, f"{len(load.failures)} clients failed: {load.failures[:3]}")
-            check(all(outcomes["served"] for outcomes in load.outcomes.values()), "one kind of client was never served")
-            check(load.outcomes["upload"]["rejected"], "no upload was rejected, so the nodes were not overloaded")
-            ((count,),) = cluster.leader().query("SELECT n FROM counter", level="linearizable")
-            check(count >= load.outcomes["small_write"]["served"], "an acknowledged write was lost")
-            check(took < RECOVERY_S, f"recovered only after {took:.1f} s")
-    finally:
-        cgroups.remove()
+            limits = {node.status("memory.limit") for node in cluster.nodes}
+            assert limits == {megabytes << 20}, "could not limit the memory of the nodes"
+            return cluster
+
+        yield start
 
 
-def scenario(arguments):
-    if arguments.only != "connections":
-        for megabytes in arguments.memory_mb:
-            overload_memory(arguments, megabytes)
-    if arguments.only != "memory":
-        overload_connections(arguments)
-
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--bin", default=BIN_DEFAULT)
-    parser.add_argument("--idle", type=int, default=10_000)
-    parser.add_argument("--slow", type=int, default=1_000)
-    parser.add_argument("--only", choices=["memory", "connections"])
-    parser.add_argument("--memory-mb", type=int, nargs="+", default=[128, 256, 1024])
-    parser.add_argument("--nodes", type=int, default=3)
-    parser.add_argument("--seconds", type=int, default=300, help="duration of the load for each memory limit")
-    args = parser.parse_args()
-    run_test("overload", lambda: scenario(args))
-
-
-if __name__ == "__main__":
-    main()
+@pytest.mark.parametrize("megabytes", [128, 256, 1024])
+def test_memory(make_cluster, start_in_cgroups, scale, megabytes):
+    cluster = start_in_cgroups(make_cluster(), megabytes)
+    cluster.leader().execute(*mixed_load.SCHEMA, query="?db_timeout=60s")
+    load = MixedLoad(cluster.nodes, megabytes << 20)
+    peaks = load.run(scale(300, short=20))
+    ended = time.monotonic()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        took = max(pool.map(lambda node: wait_until_serving(node, ended), cluster.nodes))
+    print(f"{megabytes} MB: peaks of {[peak >> 20 for peak in peaks.values()]} MB; recovered after {took:.2f} s")
+    for kind, outcomes in sorted(load.outcomes.items()):
+        print(f"  {kind}: {dict(outcomes)}", flush=True)
+    for message, count in mixed_load.REJECTIONS.most_common(10):
+        print(f"  {count:6} x {message}", flush=True)
+    mixed_load.REJECTIONS.clear()
+    assert not load.failures, f"{len(load.failures)} clients failed: {load.failures[:3]}"
+    assert all(outcomes["served"] for outcomes in load.outcomes.values()), "one kind of client was never served"
+    assert load.outcomes["upload"]["rejected"], "no upload was rejected, so the nodes were not overloaded"
+    ((count,),) = cluster.leader().query("SELECT n FROM counter", level="linearizable")
+    assert count >= load.outcomes["small_write"]["served"], "an acknowledged write was lost"
+    assert took < RECOVERY_S, f"recovered only after {took:.1f} s"
