@@ -25,9 +25,12 @@ import multiprocessing
 import os
 import random
 import resource
+import socket
+import ssl
 import threading
 import time
 
+import anonymous_requests
 import pytest
 
 from harness import mixed_load
@@ -49,6 +52,7 @@ WRITERS = 64
 WRITE_P99_MAX_S = 5.0
 # Timeout for one response.
 TIMEOUT_S = 30
+ANONYMOUS_CONNECTIONS = 1000
 
 
 async def read_response(reader):
@@ -348,3 +352,83 @@ def test_memory(make_cluster, start_in_cgroups, scale, megabytes):
     ((count,),) = cluster.leader().query("SELECT n FROM counter", level="linearizable")
     assert count >= load.outcomes["small_write"]["served"], "an acknowledged write was lost"
     assert took < RECOVERY_S, f"recovered only after {took:.1f} s"
+
+
+class AnonymousFlood:
+    """Connections that each send `payload`, and then neither read nor close."""
+
+    def __init__(self, node, protocol, payload):
+        self.node, self.payload = node, memoryview(payload)
+        self.unsent = {}
+        self.tls = ssl.create_default_context(cafile=node.ca) if protocol in ("https", "h2") else None
+        self.alpn = "h2" if protocol == "h2" else "http/1.1"
+        if self.tls:
+            self.tls.set_alpn_protocols([self.alpn])
+
+    def connect(self):
+        connection = socket.create_connection(("127.0.0.1", self.node.http_port), TIMEOUT_S)
+        if self.tls:
+            connection = self.tls.wrap_socket(connection, server_hostname="localhost")
+            assert connection.selected_alpn_protocol() == self.alpn
+        connection.setblocking(False)
+        self.unsent[connection] = self.payload
+        self.send(connection)
+
+    def send(self, connection):
+        """Sends as much as the node accepts."""
+        try:
+            while unsent := self.unsent[connection]:
+                self.unsent[connection] = unsent[connection.send(unsent) :]
+        except (BlockingIOError, ssl.SSLWantWriteError):
+            pass
+        except OSError:
+            # The node may close an anonymous connection at any time.
+            self.unsent[connection] = b""
+
+    def resume(self):
+        for connection in self.unsent:
+            self.send(connection)
+
+    def close(self):
+        for connection in self.unsent:
+            connection.close()
+
+
+@pytest.mark.parametrize(
+    ("protocol", "shape"),
+    [(protocol, shape) for protocol, shapes in anonymous_requests.SHAPES.items() for shape in shapes],
+)
+def test_anonymous_connections(make_cluster, scale, protocol, shape):
+    """1,000 anonymous connections cannot put a 128 MB node under memory pressure, or keep it from serving a user who has
+    the same address, on an old or a new connection.
+    """
+    raise_open_file_limit(4 * ANONYMOUS_CONNECTIONS)
+    cluster = make_cluster(1, flags=["-memory-limit=128MB"])
+    if protocol == "http":
+        cluster.use_users()
+    else:
+        cluster.use_tls_and_users()
+    node = cluster.start().leader()
+    node.execute("CREATE TABLE o (a)")
+    user = node.connection()
+    flood = AnonymousFlood(node, protocol, anonymous_requests.SHAPES[protocol][shape])
+    used_kib = []
+
+    def check_user_is_served():
+        flood.resume()
+        assert user.request("POST", "/db/execute", WRITE).error is None
+        used_kib.append(node.resident_kib("RssAnon"))
+        assert node.query("SELECT count(*) FROM o ORDER BY 1", level="weak") == [[len(used_kib)]]
+
+    with contextlib.closing(flood), contextlib.closing(user):
+        for number in range(ANONYMOUS_CONNECTIONS):
+            if number % 100 == 0:
+                check_user_is_served()
+            flood.connect()
+        # The memory that matters is what the connections retain while they stay open.
+        for _ in range(scale(12, short=2)):
+            time.sleep(0.25)
+            check_user_is_served()
+    print(f"peak of {max(used_kib) >> 10} MB")
+    assert max(used_kib) << 10 < node.status("memory.limit")
+    assert "memory use is near the limit" not in node.log.read_text()
