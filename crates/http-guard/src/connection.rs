@@ -308,10 +308,14 @@ impl ConnectionState {
         !self.activity.lock().is_closed
     }
 
-    /// Returns when the last request ended, or `None` unless the connection is between two requests.
-    pub(crate) fn idle_since_s(&self) -> Option<u32> {
-        let activity = self.activity.lock();
-        activity.is_idle().then_some(activity.idle_since_s)
+    /// Checks whether the connection is between two requests.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.activity.lock().is_idle()
+    }
+
+    /// Returns when the last request ended, or when the connection was opened.
+    pub(crate) fn idle_since_s(&self) -> u32 {
+        self.activity.lock().idle_since_s
     }
 
     /// Closes an idle connection. Returns false if a request has started in the meantime.
@@ -455,6 +459,11 @@ impl BusyGuard {
                 head.deadline_s = None;
             }
         });
+    }
+
+    /// Makes the connection anonymous again.
+    pub fn revoke_trust(&self) {
+        self.update(|activity| activity.is_trusted = false);
     }
 
     /// Takes responsibility for the connection's input until the returned guard is dropped.

@@ -155,17 +155,16 @@ impl OccupiedSlots {
     /// Evicts a connection of `address`, and returns whether that was possible.
     fn evict_from(&mut self, address: IpAddr) -> bool {
         let connections = self.by_address.get(&address).map_or(&[][..], Vec::as_slice);
-        let mut anonymous = connections.iter().filter(|state| !state.is_trusted());
+        let anonymous = connections.iter().filter(|state| !state.is_trusted());
         // A few anonymous connections are probably new ones that are about to authenticate. A majority is a flood, which
         // must not displace the users who share its address, e.g. behind a load balancer.
         let evicted = if anonymous.clone().count() > connections.len() / 2 {
-            anonymous.next().inspect(|state| state.abort())
+            let least_active = anonymous.min_by_key(|state| state.idle_since_s());
+            least_active.inspect(|state| state.abort())
         } else {
-            let idle = connections
-                .iter()
-                .filter_map(|state| Some((state.idle_since_s()?, state)));
-            let longest_idle = idle.min_by_key(|(since_s, _)| *since_s);
-            longest_idle.map(|(_, state)| state).filter(|state| state.try_evict())
+            let idle = connections.iter().filter(|state| state.is_idle());
+            let longest_idle = idle.min_by_key(|state| state.idle_since_s());
+            longest_idle.filter(|state| state.try_evict())
         };
         evicted.cloned().is_some_and(|state| self.remove(address, &state))
     }

@@ -54,6 +54,16 @@ struct NodeBody {
     rest: Option<(String, reqwest::Body)>,
 }
 
+/// Lasts until a response has been sent, and then makes its connection anonymous again. Anyone can have a request
+/// forwarded, so that must not protect a later, unfinished request from eviction.
+struct ExchangeGuard(BusyGuard);
+
+impl Drop for ExchangeGuard {
+    fn drop(&mut self) {
+        self.0.revoke_trust();
+    }
+}
+
 /// Forwards each request to a node, and fails over to other nodes until a response can be returned to the client.
 pub struct Forwarder {
     nodes: Arc<NodePool>,
@@ -98,11 +108,11 @@ impl Forwarder {
     ) -> Response<ProxyBody> {
         let mut response = match connection.admit(&request) {
             Ok(admitted) => {
-                let busy = admitted.busy().clone();
-                let response = self.forward_admitted(request, &busy).await;
+                let exchange = ExchangeGuard(admitted.busy().clone());
+                let response = self.forward_admitted(request, admitted.busy()).await;
                 // The closure owns the guard, so the connection stays busy until the body has been sent.
                 let keep_busy = move |error| {
-                    let _busy = &busy;
+                    let _exchange = &exchange;
                     error
                 };
                 response.map(|body| body.map_err(keep_busy).boxed_unsync())
@@ -416,6 +426,7 @@ async fn run_tunnel(forwarder: Arc<Forwarder>, host: String, client: OnUpgrade, 
     let Ok((client, node)) = tokio::try_join!(client, node) else {
         return;
     };
+    busy.trust();
     let _input = busy.consume_input();
     let mut client = TokioIo::new(client);
     let mut node = TokioIo::new(node);

@@ -34,7 +34,13 @@ impl Proxy {
     }
 
     fn start_with(port: u16, listen: &str, node_count: usize, options: &[&str]) -> Proxy {
-        let child = Command::new(env!("CARGO_BIN_EXE_quorlite"))
+        // With this limit, the proxy accepts 100 connections.
+        let child = Command::new("sh")
+            .args([
+                "-c",
+                r#"ulimit -n 300 && exec "$0" "$@""#,
+                env!("CARGO_BIN_EXE_quorlite"),
+            ])
             .args(["proxy", "-l", listen, "-H", &format!("127.0.0.1:{port}")])
             .args(options)
             .env_remove("RQLITE_HOST")
@@ -711,4 +717,20 @@ fn a_connection_closes_after_a_large_head() {
         let response = Response::read(&mut stream).unwrap();
         assert_eq!((response.status, response.headers.get("Connection")), (200, connection));
     }
+}
+
+#[test]
+fn an_earlier_request_does_not_protect_a_stalled_connection_from_eviction() {
+    let node = Node::start();
+    let proxy = Proxy::start(node.port, "127.0.0.1:0");
+    let unfinished = Request::post("/db/execute", "[").with_header("Content-Length", 1000);
+    let mut stalled = Vec::new();
+    for _ in 0..150 {
+        let mut stream = TcpStream::connect(&proxy.address).unwrap();
+        stream.write_all(&Request::get("/health").encode()).unwrap();
+        assert_eq!(Response::read(&mut stream).unwrap().status, 200);
+        stream.write_all(&unfinished.encode()).unwrap();
+        stalled.push(stream);
+    }
+    assert!(Response::read(&mut stalled[0]).is_err());
 }
