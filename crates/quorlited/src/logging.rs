@@ -101,7 +101,7 @@ pub fn finish(fatal: Option<&anyhow::Error>) {
     };
     // If the log is slow, the error matters more than the rest of the queue.
     write_with_timeout(EXIT_WAIT_MAX / 2, flush);
-    let message = format!("fatal: {fatal}");
+    let message = crate::process::redact_message(&format!("fatal: {fatal}"), std::env::args_os());
     write_with_timeout(EXIT_WAIT_MAX.saturating_sub(started_at.elapsed()), move || {
         write_line(&message)
     });

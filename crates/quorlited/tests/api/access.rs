@@ -8,7 +8,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use http_wire::Request;
 use hyper::Method;
 
-use crate::support::server::{Addresses, TestServer, send_get, temp_data_dir};
+use crate::support::server::{Addresses, TestServer, run_quorlited, send_get, temp_data_dir};
 
 #[tokio::test]
 async fn cross_origin_write_is_rejected() {
@@ -143,5 +143,14 @@ async fn only_a_new_data_directory_is_made_private() {
         std::fs::remove_dir_all(&dir).unwrap();
         std::fs::create_dir(&dir).unwrap();
         std::fs::set_permissions(&dir, Permissions::from_mode(0o755)).unwrap();
+    }
+}
+
+#[test]
+fn fatal_errors_do_not_quote_inline_json() {
+    for flag in ["-auth", "-auto-backup", "-auto-restore", "-cdc-config"] {
+        let (_temp_dir, dir) = temp_data_dir();
+        let (exit, _, log) = run_quorlited(&[flag, r#"{"key":"s3cret"}"#, dir.to_str().unwrap()]);
+        assert!(exit == Some(1) && !log.contains("s3cret"), "{flag}: {log}");
     }
 }
