@@ -62,6 +62,7 @@ const MAX_ROWID_MESSAGE: &str =
     "rowid 9223372036854775807 is not allowed, because SQLite would pick subsequent rowids at random";
 const FTS_RANK_IN_WRITE_MESSAGE: &str =
     "a write cannot use FTS5 ranks, because their floating-point values can differ between CPUs";
+/// This text is part of transaction digests, so it must not change. `http_api::advice` replaces its advice for clients.
 const DROP_WOULD_CASCADE_MESSAGE: &str = "DROP TABLE would delete or change rows in other tables through foreign keys; to keep those rows, send PRAGMA \
      foreign_keys=OFF before DROP TABLE in the same request; otherwise delete this table's rows first";
 const TEMP_TABLE_LEFT_MESSAGE: &str = "request rolled back because a TEMP table cannot outlast its transaction; run BEGIN before you create the table, \
