@@ -24,14 +24,12 @@ use crate::node::read_metrics::ReadMetrics;
 use crate::node::writer::Writer;
 use crate::raft::RaftNode;
 use crate::raft::read_index::ReadIndexes;
-use crate::state::NodeState;
 
 /// Confirms reads, and provides the connections on which they run.
 #[derive(Clone)]
 pub struct Reader {
     raft_node: Arc<RaftNode>,
     reads: Arc<ReadIndexes>,
-    state: Arc<NodeState>,
     health: Arc<ReplicaHealth>,
     databases: Arc<Databases>,
     writer: Writer,
@@ -43,7 +41,6 @@ impl Reader {
         Self {
             raft_node: components.consensus.node.clone(),
             reads: components.consensus.reads.clone(),
-            state: components.state.clone(),
             health: components.health.clone(),
             databases: components.databases.clone(),
             writer,
@@ -154,12 +151,12 @@ impl Reader {
         if self.raft_node.is_leader(fresh_state) {
             return Ok(());
         }
-        let contact = self.raft_node.last_leader_contact();
-        if contact.request_at.is_none_or(|at| at.elapsed() > freshness) {
-            return Err(Error::StaleRead);
-        }
-        let applied = *self.state.applied.borrow();
-        if read.freshness_strict && contact.committed > applied && contact.time_behind(applied) > freshness {
+        let fresh_at = if read.freshness_strict {
+            self.raft_node.data_current_at()
+        } else {
+            self.raft_node.last_leader_contact().request_at
+        };
+        if fresh_at.is_none_or(|at| at.elapsed() > freshness) {
             return Err(Error::StaleRead);
         }
         Ok(())

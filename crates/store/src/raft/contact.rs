@@ -4,11 +4,15 @@
 //! openraft's own view is not sufficient. It reports the leader of the current term until another leader is elected,
 //! which never happens after quorum loss, and it reports nothing new while it waits for an fsync.
 
+use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
+
+/// Maximum number of commit indexes whose arrival times a lagging node remembers.
+const UNAPPLIED_COMMITS_MAX: usize = 4096;
 
 /// The last contact with a leader, and the commit index that leaders have reported.
 #[derive(Clone, Copy, Debug, Default)]
@@ -25,22 +29,44 @@ pub(crate) struct LeaderContactState {
     pub committed: u64,
     /// The first commit index that a leader reported to this process.
     pub first_committed: u64,
-    /// When `committed` last advanced.
-    pub committed_advanced_at: Option<Instant>,
     /// When this node was last observed to be the leader and in contact with a quorum.
     pub last_led_at: Option<Instant>,
     /// The last term in which this node was the leader, and when its contact with a quorum expires.
     pub quorum_until: Option<(u64, Instant)>,
 }
 
-impl LeaderContactState {
-    /// Returns zero if `applied` has reached the reported commit index. Otherwise returns the time since that commit
-    /// index last advanced.
-    pub(crate) fn time_behind(&self, applied: u64) -> Duration {
-        if self.committed <= applied {
-            Duration::ZERO
-        } else {
-            self.committed_advanced_at.map_or(Duration::ZERO, |at| at.elapsed())
+/// A commit index, and the last time that a leader reported it.
+#[derive(Clone, Copy)]
+struct ReportedCommit {
+    index: u64,
+    at: Instant,
+}
+
+/// Determines how old this node's data is.
+///
+/// For example, the leader reports the commit index 7 at 12:00:01, and 9 at 12:00:05. A node that has applied entry 8 has
+/// the data of 12:00:01, however many later commits it has learned of.
+#[derive(Default)]
+struct CommitTimes {
+    /// When a leader last reported a commit index that has been applied since.
+    current_at: Option<Instant>,
+    /// The later reports, in ascending order.
+    unapplied: VecDeque<ReportedCommit>,
+}
+
+impl CommitTimes {
+    fn record(&mut self, commit: ReportedCommit) {
+        self.unapplied.pop_back_if(|last| last.index == commit.index);
+        if self.unapplied.len() == UNAPPLIED_COMMITS_MAX {
+            // A forgotten report can only make the data appear older than it is.
+            self.unapplied = self.unapplied.iter().copied().step_by(2).collect();
+        }
+        self.unapplied.push_back(commit);
+    }
+
+    fn advance_to(&mut self, applied: u64) {
+        while let Some(commit) = self.unapplied.pop_front_if(|first| first.index <= applied) {
+            self.current_at = Some(commit.at);
         }
     }
 }
@@ -49,6 +75,7 @@ impl LeaderContactState {
 #[derive(Default)]
 pub(super) struct LeaderContact {
     state: Mutex<LeaderContactState>,
+    commit_times: Mutex<CommitTimes>,
     /// This node must not act as the leader in this term or an earlier one, because it has stepped down or has seen
     /// another leader. openraft learns that only after an fsync, which may never finish.
     ended_term: AtomicU64,
@@ -57,6 +84,14 @@ pub(super) struct LeaderContact {
 impl LeaderContact {
     pub(super) fn get(&self) -> LeaderContactState {
         *self.state.lock()
+    }
+
+    /// Returns the last time that a leader reported a commit index of at most `applied`, which is this node's applied
+    /// index. The node has every write that was committed before that time, apart from the delay of the network.
+    pub(super) fn data_current_at(&self, applied: u64) -> Option<Instant> {
+        let mut commit_times = self.commit_times.lock();
+        commit_times.advance_to(applied);
+        commit_times.current_at
     }
 
     /// Returns whether this node must not act as the leader of `term`.
@@ -80,8 +115,9 @@ impl LeaderContact {
         self.state.lock().quorum_until = Some((term, until.unwrap_or_else(Instant::now)));
     }
 
-    /// Records that a request has just arrived from `leader`, with its `term` and commit index.
-    pub(super) fn record_request(&self, leader: u64, term: u64, committed: u64) {
+    /// Records that a request has just arrived from `leader`, with its `term` and commit index. `applied` is this
+    /// node's applied index.
+    pub(super) fn record_request(&self, leader: u64, term: u64, committed: u64, applied: u64) {
         self.end_term(term);
         let mut contact = self.state.lock();
         let now = Instant::now();
@@ -94,9 +130,16 @@ impl LeaderContact {
         if contact.first_committed == 0 {
             contact.first_committed = committed;
         }
-        if committed > contact.committed {
+        // A lower index says nothing about the present. It comes from a request that a heartbeat has overtaken, or from
+        // a new leader that does not know the commit index yet.
+        if committed > 0 && committed >= contact.committed {
             contact.committed = committed;
-            contact.committed_advanced_at = Some(now);
+            let mut commit_times = self.commit_times.lock();
+            commit_times.record(ReportedCommit {
+                index: committed,
+                at: now,
+            });
+            commit_times.advance_to(applied);
         }
     }
 

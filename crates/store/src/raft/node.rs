@@ -17,6 +17,7 @@ use openraft::type_config::alias::WatchReceiverOf;
 use parking_lot::Mutex;
 use protocol::Position;
 use protocol::request::WriteReply;
+use tokio::time::Instant;
 use tracing::warn;
 
 use crate::error::{Error, error_chain};
@@ -329,6 +330,12 @@ impl RaftNode {
     /// Returns the time of the last contact with a leader, and the commit indexes that leaders have reported.
     pub(crate) fn last_leader_contact(&self) -> LeaderContactState {
         self.contact.get()
+    }
+
+    /// Returns when this node last learned of a commit index that it has since applied.
+    pub(crate) fn data_current_at(&self) -> Option<Instant> {
+        let applied = *self.state.applied.borrow();
+        self.contact.data_current_at(applied)
     }
 
     /// Returns the indexes of the entries in each slow append request that has recently made progress toward a voter.

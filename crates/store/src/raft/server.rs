@@ -267,7 +267,8 @@ impl PeerServer {
     /// Records that a request has just arrived from `leader`, unless its `term` is over.
     fn record_leader_contact(&self, leader: u64, term: u64, committed: u64) {
         if term >= self.node.highest_term() {
-            self.node.contact.record_request(leader, term, committed);
+            let applied = *self.node.state.applied.borrow();
+            self.node.contact.record_request(leader, term, committed, applied);
         }
     }
 }
