@@ -242,7 +242,10 @@ impl Service {
         let mut execute = Execute(SqlRequest { client_id, ..sql });
         let mut cause = None;
         let error = match self.run_keeping_cause(caller, &mut execute, &mut cause).await {
-            Ok(served) => return Ok(served),
+            Ok(served) => {
+                self.node().reader().wait_for_own_write(served.response.index).await;
+                return Ok(served);
+            }
             Err(error) => error,
         };
         Box::pin(self.recover_write(caller, &execute.0, started_at, error, cause)).await
@@ -277,7 +280,12 @@ impl Service {
         let mut request = Request { sql, encoder };
         let mut cause = None;
         let error = match self.run_keeping_cause(caller, &mut request, &mut cause).await {
-            Ok(served) => return Ok(served),
+            Ok(served) => {
+                if let SqlResponse::Reply(WriteReply { index, .. }) = served.response {
+                    self.node().reader().wait_for_own_write(index).await;
+                }
+                return Ok(served);
+            }
             Err(error) => error,
         };
         let recovered = Box::pin(self.recover_write(caller, &request.sql, started_at, error, cause));

@@ -235,7 +235,11 @@ impl Service {
                     resolved.map_err(|resolved| keep_cause(resolved, &error))?,
                 ))
             }
-            response => response,
+            Err(error) => Err(error),
+            Ok(served) => {
+                self.node().reader().wait_for_own_write(served.response.index).await;
+                Ok(served)
+            }
         }
     }
 

@@ -570,7 +570,13 @@ impl LoadUpload {
             target: self.target,
         };
         let caller = Caller { timeout, ..self.caller };
-        self.service.authorize_and_run(&caller, request).await
+        let served = self.service.authorize_and_run(&caller, request).await?;
+        self.service
+            .node()
+            .reader()
+            .wait_for_own_write(served.response.index)
+            .await;
+        Ok(served)
     }
 
     /// Returns the default timeout for [`Self::finish`]. It grows with the load's size, because the file must be

@@ -467,7 +467,11 @@ pub async fn execute_queued(request: &mut ApiRequest, node: Option<&Node>) -> Ha
     let push = queue.push(request.caller.identity.clone(), statements, reservation);
     match tokio::time::timeout_at(deadline, push).await {
         Ok(Some(queued)) if request.params.has_flag("wait") => {
-            Ok(wait_for_queued_write(request, queued, deadline).await)
+            let response = wait_for_queued_write(request, queued, deadline).await;
+            if let Some(node) = node {
+                node.reader().wait_for_own_write(response.index).await;
+            }
+            Ok(response)
         }
         Ok(Some(queued)) => {
             let mut response = queued_write_response(request, queued.sequence, None);

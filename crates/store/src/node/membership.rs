@@ -123,6 +123,11 @@ impl Membership {
         self.raft_node.membership().members()
     }
 
+    /// Returns whether this node is a read replica according to its log.
+    pub fn is_read_replica(&self) -> bool {
+        self.raft_node.is_read_replica()
+    }
+
     /// Like [`Self::members`], but without a membership change that this node does not know to be committed.
     pub fn committed_members(&self) -> Vec<ClusterMember> {
         self.raft_node.status().committed_membership.members()

@@ -25,6 +25,9 @@ use crate::node::writer::Writer;
 use crate::raft::RaftNode;
 use crate::raft::read_index::ReadIndexes;
 
+/// How long a read replica delays the response to a write until it has applied the write itself.
+const OWN_WRITE_WAIT_MAX: Duration = Duration::from_secs(1);
+
 /// Confirms reads, and provides the connections on which they run.
 #[derive(Clone)]
 pub struct Reader {
@@ -80,6 +83,16 @@ impl Reader {
             let read = ReadRequest::new(ReadLevel::Linearizable, timeout);
             self.confirm_unless_quarantined(&read).await.map(drop)
         })
+    }
+
+    /// On a read replica, waits for up to a second until local reads see the write that the leader has committed at
+    /// `index`. Call this before responding to the write, so that its client can read it back at level `none`.
+    pub async fn wait_for_own_write(&self, index: u64) {
+        if self.raft_node.is_read_replica() {
+            // The write has succeeded, whether or not this node catches up. The future is boxed, so that it does not
+            // enlarge the future of every write.
+            let _ = Box::pin(self.raft_node.wait_applied(index, OWN_WRITE_WAIT_MAX)).await;
+        }
     }
 
     async fn confirm_unless_quarantined(&self, read: &ReadRequest) -> Result<ReadConfirmation, Error> {

@@ -88,6 +88,11 @@ impl ClusterMembership {
         self.voter_ids().any(|voter| voter == id)
     }
 
+    /// Returns whether `id` is a read replica. A voter that is still catching up is not.
+    pub(crate) fn is_read_replica(&self, id: u64) -> bool {
+        self.0.get_node(&id).is_some_and(|record| !record.voter)
+    }
+
     /// Returns whether there is a voter other than `me`.
     pub(crate) fn has_other_voters(&self, me: NodeId) -> bool {
         self.voter_ids().any(|voter| voter != me.0)

@@ -297,6 +297,10 @@ impl RaftNode {
         self.with_metrics(|metrics| ClusterMembership(metrics.membership_config.clone()))
     }
 
+    pub(crate) fn is_read_replica(&self) -> bool {
+        self.membership().is_read_replica(self.id.0)
+    }
+
     pub(crate) fn term(&self) -> u64 {
         self.with_metrics(|metrics| metrics.current_term)
     }
