@@ -77,6 +77,8 @@ pub struct ApiOptions {
     /// Whether the statements of a write request run in one transaction if the client sets neither `atomic` nor
     /// `transaction`.
     pub atomic_requests: bool,
+    /// The consistency level of the reads and read-only transactions that specify none (`-default-read-level`).
+    pub default_read_level: Option<service::ReadLevel>,
     /// Maximum size of a request body.
     pub body_bytes_max: usize,
     /// The store's configuration, which `/status` reports.

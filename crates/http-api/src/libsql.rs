@@ -38,9 +38,7 @@ use crate::libsql::observed_index::ObservedIndex;
 use crate::libsql::plan::{abandons_transaction, plan_request};
 use crate::libsql::results::{CursorChunk, ResultWriter, RowEncoding};
 use crate::libsql::stream::HranaStream;
-use crate::libsql::transport::{
-    JSON_CONTENT_TYPE, Keyed, ok_response, protocol_error_response, requested_consistency, serve_request,
-};
+use crate::libsql::transport::{JSON_CONTENT_TYPE, Keyed, ok_response, protocol_error_response, serve_request};
 use crate::request::ApiRequest;
 use crate::response::{ApiResponse, Payload};
 
@@ -272,7 +270,7 @@ async fn stream_cursor_response(
     results.encoding = requested_row_encoding(request);
     let service = service.clone();
     let caller = request.caller.clone();
-    let consistency = requested_consistency(&request.params);
+    let consistency = request.params.session_consistency();
     let index = ObservedIndex::default();
     let stream_index = index.clone();
     let mut work = Box::pin(async move {

@@ -317,7 +317,7 @@ async fn wait_for_read_consistency(service: &Service, caller: &Caller, read: &Sq
     let requested = read.read.unwrap_or_default();
     // A live query always runs on this node. Levels that could route the read to the leader are therefore replaced with
     // `linearizable`, which any node can serve.
-    let level = match requested.level() {
+    let level = match service.node().reader().choose_local_level(requested.level()) {
         ReadLevel::None => ReadLevel::None,
         ReadLevel::Weak | ReadLevel::Linearizable | ReadLevel::Strong | ReadLevel::Auto => ReadLevel::Linearizable,
     };

@@ -19,7 +19,7 @@ use memory::{Exhausted, Reservation, Share};
 use protocol::request::{ClientKey, IdempotencyKey, KEY_EXPIRED, KeyOrigin, Statement};
 use service::read::run_cpu_bound;
 use service::session::{Attempt, KeyedRequest};
-use service::{Caller, ReadLevel};
+use service::{Caller, ReadConsistency, ReadLevel};
 use store::Node;
 
 use crate::ApiState;
@@ -221,6 +221,8 @@ pub struct Params {
     /// Keys and values in request order; the first occurrence of a key wins. Most requests have one or two parameters,
     /// so a linear search is enough.
     values: Vec<(String, Vec<u8>)>,
+    /// The level that applies if the request specifies none (`-default-read-level`).
+    default_level: Option<ReadLevel>,
 }
 
 impl Params {
@@ -232,9 +234,16 @@ impl Params {
     pub fn parse(query: &str) -> Result<Self, ParamError> {
         let params = Self {
             values: parse_query_pairs(query)?,
+            default_level: None,
         };
         params.validate()?;
         Ok(params)
+    }
+
+    /// Sets the level that applies if the `level` parameter is absent or empty.
+    #[must_use]
+    pub fn with_default_level(self, default_level: Option<ReadLevel>) -> Self {
+        Self { default_level, ..self }
     }
 
     /// Checks whether a parameter is present, regardless of its value. For example, `pretty=false` also enables
@@ -285,26 +294,46 @@ impl Params {
         self.duration("freshness").filter(|freshness| !freshness.is_zero())
     }
 
-    /// Returns the read consistency level from the `level` parameter, which defaults to `weak`.
+    /// Returns the consistency level of a query, which is `weak` unless the request or the node selects another.
     pub fn level(&self) -> ReadLevel {
-        self.parse_level().unwrap_or(ReadLevel::Weak)
+        self.selected_level().unwrap_or(ReadLevel::Weak)
     }
 
-    /// Parses the `level` parameter. Returns `None` if its value is not a known read consistency level.
-    fn parse_level(&self) -> Option<ReadLevel> {
-        const LEVELS: [(&str, ReadLevel); 6] = [
-            ("", ReadLevel::Weak),
-            ("none", ReadLevel::None),
-            ("weak", ReadLevel::Weak),
-            ("linearizable", ReadLevel::Linearizable),
-            ("strong", ReadLevel::Strong),
-            ("auto", ReadLevel::Auto),
-        ];
-        let requested = self.bytes("level").unwrap_or_default();
-        let known = LEVELS
-            .iter()
-            .find(|(name, _)| requested.eq_ignore_ascii_case(name.as_bytes()));
-        known.map(|(_, level)| *level)
+    /// Returns the `level` parameter, or else the node's default level, if it has one.
+    fn selected_level(&self) -> Option<ReadLevel> {
+        let requested = self.text("level").and_then(|name| parse_read_level(&name));
+        requested.or(self.default_level)
+    }
+
+    /// Returns the consistency of a query in the HTTP API.
+    pub fn query_consistency(&self) -> ReadConsistency {
+        let level = self.level();
+        ReadConsistency {
+            level: level.into(),
+            min_index: self.min_index(),
+            wait_us: match level {
+                ReadLevel::Linearizable => to_nonzero_micros(self.linearizable_timeout()),
+                ReadLevel::None | ReadLevel::Weak | ReadLevel::Strong | ReadLevel::Auto => 0,
+            },
+            freshness_us: self.freshness().map_or(0, to_nonzero_micros),
+            freshness_strict: self.has_flag("freshness_strict"),
+        }
+    }
+
+    /// Returns the consistency of a read-only transaction, or of a read in the libSQL protocol. Unlike a query in the
+    /// HTTP API, these are linearizable by default, and wait for an election as long as a write does.
+    pub fn session_consistency(&self) -> ReadConsistency {
+        let level = self.selected_level().unwrap_or(ReadLevel::Linearizable);
+        let has_own_timeout = level == ReadLevel::Linearizable && self.has_flag("linearizable_timeout");
+        ReadConsistency {
+            level: level.into(),
+            wait_us: if has_own_timeout {
+                to_nonzero_micros(self.linearizable_timeout())
+            } else {
+                0
+            },
+            ..self.query_consistency()
+        }
     }
 
     /// Returns the `min_index` parameter, which is the log index that must be applied before a read runs, or 0 if it is
@@ -372,11 +401,33 @@ impl Params {
         if self.text("atomic").is_some_and(|text| parse_bool(&text).is_none()) {
             return Err(ParamError::Boolean("atomic"));
         }
-        if self.parse_level().is_none() {
-            return Err(ParamError::Level(self.text("level").unwrap_or_default().into_owned()));
+        if let Some(name) = self.text("level")
+            && !name.is_empty()
+            && parse_read_level(&name).is_none()
+        {
+            return Err(ParamError::Level(name.into_owned()));
         }
         Ok(())
     }
+}
+
+/// Parses the name of a read consistency level, ignoring case.
+pub fn parse_read_level(name: &str) -> Option<ReadLevel> {
+    const LEVELS: [(&str, ReadLevel); 5] = [
+        ("none", ReadLevel::None),
+        ("weak", ReadLevel::Weak),
+        ("linearizable", ReadLevel::Linearizable),
+        ("strong", ReadLevel::Strong),
+        ("auto", ReadLevel::Auto),
+    ];
+    let found = LEVELS.iter().find(|(known, _)| name.eq_ignore_ascii_case(known));
+    found.map(|(_, level)| *level)
+}
+
+/// Converts a duration for a request field.
+pub fn to_nonzero_micros(duration: Duration) -> u64 {
+    // Return at least 1 microsecond, because the request fields that store these durations use 0 for "not set".
+    u64::try_from(duration.as_micros()).unwrap_or(u64::MAX).max(1)
 }
 
 fn parse_bool(text: &str) -> Option<bool> {

@@ -139,7 +139,8 @@ pub async fn dispatch(
     if let Err(error) = check_cross_site(&state, &head, required_permission(&head, route)) {
         return ApiResponse::failure(StatusCode::FORBIDDEN, error);
     }
-    let params = match Params::parse(head.uri.query().unwrap_or_default()) {
+    let params = Params::parse(head.uri.query().unwrap_or_default());
+    let params = match params.map(|params| params.with_default_level(state.options.default_read_level)) {
         Ok(params) if socket::is_upgrade(&head) && dry_run::is_requested(&params) => {
             return dry_run::unsupported_response();
         }

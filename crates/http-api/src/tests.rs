@@ -43,6 +43,7 @@ pub fn test_api_options() -> ApiOptions {
         is_inter_node_tls: false,
         allow_origin: None,
         atomic_requests: true,
+        default_read_level: None,
         body_bytes_max: 128 * 1024 * 1024,
         store: Config::new(std::env::temp_dir(), "here".to_owned(), "here:4002".to_owned()),
         connect_timeout: TEST_TIMEOUT,

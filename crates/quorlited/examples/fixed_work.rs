@@ -222,6 +222,7 @@ fn api_options(dir: &std::path::Path) -> ApiOptions {
         is_inter_node_tls: false,
         allow_origin: None,
         atomic_requests: true,
+        default_read_level: None,
         body_bytes_max: 128 << 20,
         store: store_config(dir),
         connect_timeout: Duration::from_secs(30),

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use common::duration;
 use net::tls;
-use service::{queue, read};
+use service::{ReadLevel, queue, read};
 use store::config::ReapTimeouts;
 use store::{BuiltIn, LocalExtension};
 
@@ -70,6 +70,8 @@ pub struct HttpConfig {
     pub allow_origin: Option<String>,
     /// Whether all statements of a write request run in one transaction by default.
     pub atomic_requests: bool,
+    /// The consistency level of the reads and read-only transactions that specify none.
+    pub default_read_level: Option<ReadLevel>,
     /// Maximum size of a request body in bytes. Does not apply to loading a SQLite file or SQL dump.
     pub body_bytes_max: usize,
 }
@@ -183,6 +185,7 @@ impl Config {
                 tls: build_tls_options(parsed, "http"),
                 allow_origin: Some(parsed.text("http-allow-origin")).filter(|origin| !origin.is_empty()),
                 atomic_requests: parsed.bool("atomic-requests"),
+                default_read_level: parse_default_read_level(parsed)?,
                 body_bytes_max: usize::try_from(parsed.uint("http-max-body")).unwrap_or(usize::MAX),
             },
             cluster: ClusterConfig {
@@ -271,6 +274,16 @@ fn peer_verification_from_flags(parsed: &ParsedArgs) -> tls::ServerVerification 
         name if name.is_empty() => tls::ServerVerification::DialedHost,
         name => tls::ServerVerification::Name(name),
     }
+}
+
+fn parse_default_read_level(parsed: &ParsedArgs) -> Result<Option<ReadLevel>, ConfigError> {
+    let name = parsed.text("default-read-level");
+    let level = http_api::request::parse_read_level(&name);
+    reject_if(
+        level.is_none() && !name.is_empty(),
+        format!("-default-read-level must be none, weak, linearizable, strong or auto, not {name:?}"),
+    )?;
+    Ok(level)
 }
 
 fn build_service_options(parsed: &ParsedArgs, identity: &NodeIdentity) -> service::ServiceOptions {

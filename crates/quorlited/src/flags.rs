@@ -427,6 +427,8 @@ pub const ALL_FLAGS: &[Flag] = &[
     supported_flag("node-verify-common-name", Text, "", "common name (CN) that the certificates of connecting nodes must have; requires -node-verify-client"),
     supported_flag("audit-log", Text, "", "path to the audit log, which records one line per administrative action; disabled if not set"),
     supported_flag("atomic-requests", Bool, "true", "run all statements of a write request in one transaction, unless the request sets atomic=false"),
+    supported_flag("default-read-level", Text, "", "consistency level (none, weak, linearizable, strong or auto) of the reads and read-only transactions that this \
+         node receives without a level; if not set, weak for queries in the HTTP API, and otherwise linearizable"),
     supported_flag("http-max-body", Uint, "134217728", "maximum size of a request body in bytes; does not apply to loading a SQLite file or SQL dump"),
     supported_flag("http-max-result", Uint, "0", "maximum size of a query result in bytes; 0 means unlimited"),
     supported_flag("http-max-reads", Int, "1024", "maximum number of running and waiting reads; additional reads are rejected with status 503"),

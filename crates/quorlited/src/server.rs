@@ -730,6 +730,7 @@ fn build_api_state(config: &Config, listeners: &Listeners, ingress: Ingress) -> 
         is_inter_node_tls: config.cluster.tls.is_some(),
         allow_origin: config.http.allow_origin.clone(),
         atomic_requests: config.http.atomic_requests,
+        default_read_level: config.http.default_read_level,
         body_bytes_max: config.http.body_bytes_max,
         store: config.store.clone(),
         connect_timeout: config.cluster.connect_timeout,

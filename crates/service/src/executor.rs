@@ -14,7 +14,7 @@ use store::node::proposal_queue::WriteOptions;
 use crate::body::ReadResults;
 use crate::caller::Caller;
 use crate::error::{Error, RouteError};
-use crate::message::SqlRequest;
+use crate::message::{ReadConsistency, SqlRequest};
 use crate::read::query::{ConfirmedRead, ExecutionPath, classify_execution_path, now, read_error, thread_exited_error};
 use crate::read::{self, Reads, ResultEncoder, SlowQueryLog};
 
@@ -83,7 +83,11 @@ impl SqlExecutor {
         sql: &mut SqlRequest,
         encoder: impl Fn() -> E,
     ) -> Result<ReadResults, RouteError> {
-        let confirmed = self.node.reader().confirm_read(make_read_request(caller, sql)).await?;
+        let confirmed = self
+            .node
+            .reader()
+            .confirm_read(make_read_request(caller, sql.read.unwrap_or_default()))
+            .await?;
         let mut session = sql.session.unwrap_or_default();
         let bit = sql_syntax::Setting::ForeignKeys.bit();
         if session.setting(bit).is_none() {
@@ -182,8 +186,7 @@ fn is_obvious_write(statements: &[Statement]) -> bool {
     statements.iter().any(is_write)
 }
 
-pub(crate) fn make_read_request(caller: &Caller, sql: &SqlRequest) -> ReadRequest {
-    let read = sql.read.unwrap_or_default();
+pub(crate) fn make_read_request(caller: &Caller, read: ReadConsistency) -> ReadRequest {
     ReadRequest {
         level: read.level(),
         freshness: (read.freshness_us > 0).then(|| Duration::from_micros(read.freshness_us)),

@@ -7,10 +7,11 @@ use protocol::request::{ReadLevel, Statement, StatementDescription};
 use protocol::rows::RowSink;
 use sqlite::{QueryCancelToken, QueryOptions, SqlClass};
 use store::Node;
-use store::node::ReadRequest;
 
 use crate::caller::{Caller, authorize};
 use crate::error::{Error, FailureKind};
+use crate::executor::make_read_request;
+use crate::message::ReadConsistency;
 use crate::read::query::{now, read_error, run_query, thread_exited_error};
 use crate::service::Service;
 
@@ -51,20 +52,26 @@ pub async fn check_syntax(
 }
 
 impl Service {
-    /// Describes the first statement of `sql` without running it. The schema reflects every write acknowledged before
-    /// the call.
+    /// Describes the first statement of `sql` without running it. The schema is as current as `consistency` requires.
     ///
     /// # Errors
     ///
     /// Returns [`FailureKind::Rejected`] with SQLite's message if the statement cannot be prepared.
-    pub(crate) async fn describe_statement(&self, caller: &Caller, sql: &str) -> Result<StatementDescription, Error> {
+    pub(crate) async fn describe_statement(
+        &self,
+        caller: &Caller,
+        sql: &str,
+        consistency: ReadConsistency,
+    ) -> Result<StatementDescription, Error> {
         authorize(caller, Permission::Query)?;
-        // Wait until there is a leader, which the linearizable read below needs. This node does not have to be the
-        // leader itself, so ignore the return value, which reports whether it is.
-        self.wait_and_check_leadership(caller).await?;
         let node = self.node().clone();
-        let linearizable = ReadRequest::new(ReadLevel::Linearizable, caller.timeout);
-        node.reader().confirm_read(linearizable).await?;
+        let mut read = make_read_request(caller, consistency);
+        read.level = node.reader().choose_local_level(read.level);
+        if read.level == ReadLevel::Linearizable {
+            // Any leader can confirm the read, so ignore whether it is this node.
+            self.wait_and_check_leadership(caller).await?;
+        }
+        node.reader().confirm_read(read).await?;
         let sql = sql.to_owned();
         let described = node.storage().runner().run_blocking(move || {
             let reader = node.reader().pool().check_out(Duration::MAX).map_err(read_error)?;

@@ -187,6 +187,16 @@ pub struct ReadConsistency {
     pub freshness_strict: bool,
 }
 
+impl ReadConsistency {
+    /// Returns the requirements of a plain linearizable read.
+    pub fn linearizable() -> Self {
+        Self {
+            level: ReadLevel::Linearizable.into(),
+            ..Self::default()
+        }
+    }
+}
+
 /// The parameters of a backup.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct BackupRequest {

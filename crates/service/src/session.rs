@@ -34,16 +34,16 @@ use std::mem;
 
 use protocol::error::{SQLITE_ABORT, SQLITE_MISUSE, SqlError};
 use protocol::request::{
-    Cell, OutcomeKind, RequestKind, ResultSet, ResultSummary, Row, SessionContext, Statement, StatementDescription,
-    StatementResult, Value, WriteCounters, WriteReply,
+    Cell, OutcomeKind, ReadLevel, RequestKind, ResultSet, ResultSummary, Row, SessionContext, Statement,
+    StatementDescription, StatementResult, Value, WriteCounters, WriteReply,
 };
 use protocol::rows::{Columns, RowEncoder};
 use sql_syntax::{BeginMode, Control, Setting, StatementKind, TimeoutPragma};
 
 use crate::caller::{Caller, Served};
 use crate::error::{Error, FailureKind};
-use crate::message::SqlRequest;
 use crate::message::transaction::is_read_only;
+use crate::message::{ReadConsistency, SqlRequest};
 use crate::read::{self, ResultEncoder, run_cpu_bound};
 use crate::service::Service;
 use crate::session::pragmas::PragmaAdapter;
@@ -82,6 +82,8 @@ pub struct Session<'r> {
     pub is_last_request: bool,
     /// Whether the client can find out that a failed statement has ended its transaction.
     pub can_report_autocommit: bool,
+    /// The consistency of the read-only transactions that this request begins, and of the statements that it describes.
+    pub consistency: ReadConsistency,
     /// If set, the request that is being handled can be resent without applying any of its writes twice.
     pub keyed: Option<Box<KeyedRequest>>,
 }
@@ -99,6 +101,7 @@ impl<'r> Session<'r> {
             state,
             is_last_request: false,
             can_report_autocommit: true,
+            consistency: ReadConsistency::linearizable(),
             keyed: None,
         }
     }
@@ -150,7 +153,8 @@ impl<'r> Session<'r> {
         encoder: impl Fn() -> E,
     ) -> Result<Served<SqlResponse>, Error> {
         if let Some(keyed) = &mut self.keyed {
-            Box::pin(keyed.prepare_statement(self.service, self.caller, kind)).await?;
+            let may_use_leader = || kind != RequestKind::Query && !is_local_read(&self.state, &sql);
+            Box::pin(keyed.prepare_statement(self.service, self.caller, may_use_leader)).await?;
         }
         let served = if self.state.context.is_none() && self.state.transaction.is_none() {
             self.run_autocommit(kind, sql, encoder).await
@@ -302,7 +306,9 @@ impl<'r> Session<'r> {
         {
             return Ok(description);
         }
-        self.service.describe_statement(self.caller, first).await
+        self.service
+            .describe_statement(self.caller, first, self.consistency)
+            .await
     }
 
     /// Rolls back the open transaction, if there is one.
@@ -443,6 +449,7 @@ impl<'r> Session<'r> {
             foreign_keys: self.state.get(Setting::ForeignKeys),
             busy_timeout_ms: self.state.busy_timeout_ms,
             attempt: self.keyed.as_ref().map(|keyed| keyed.begin_attempt()),
+            read: Some(self.consistency),
             ..BeginTransaction::new(mode)
         };
         let begun = self.service.begin(self.caller, begin).await;
@@ -646,6 +653,22 @@ impl<'r> Session<'r> {
             _ => Ok(error_response("cannot rollback - no transaction is active")),
         }
     }
+}
+
+/// Returns whether `sql` only reads or prepares to read, at a level that a read replica serves without a leader.
+fn is_local_read(state: &SessionState, sql: &SqlRequest) -> bool {
+    if !matches!(sql.read.unwrap_or_default().level(), ReadLevel::None | ReadLevel::Auto) {
+        return false;
+    }
+    if let Some(token) = state.transaction {
+        return is_read_only(token.id());
+    }
+    sql.statements
+        .iter()
+        .all(|statement| match sql_syntax::classify(&statement.sql) {
+            StatementKind::Control(control) => control == Control::Begin(BeginMode::ReadOnly),
+            kind => !is_write(&kind),
+        })
 }
 
 /// Returns the response to a statement that the session carried out itself. `index` is the log index of a COMMIT.

@@ -42,6 +42,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use crate::body::ReadResults;
 use crate::caller::{Caller, NonLeaderPolicy, Served, authorize};
 use crate::error::{Error, FailureKind, RouteError};
+use crate::executor::make_read_request;
 use crate::message::OperationMessage;
 use crate::message::transaction::is_read_only;
 use crate::open_transactions::{TransactionEnd, aborted_error, expire_idle_transactions, lock_transaction, lost_error};
@@ -427,6 +428,9 @@ impl Transactions {
         self.check_not_draining(caller)?;
         if let Some(on) = begin.foreign_keys {
             transaction.enforce_foreign_keys(on);
+        }
+        if let Some(read) = begin.read {
+            transaction.set_consistency(make_read_request(caller, read));
         }
         let high = node.writer().generate_random_id();
         let low = node.writer().generate_random_id();

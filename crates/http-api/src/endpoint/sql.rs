@@ -16,9 +16,7 @@ use protocol::rows::{ResultEnd, RowSink};
 use service::queue::{BODY_BYTES_MAX, QueueResult, QueuedWrite};
 use service::read::run_cpu_bound;
 use service::session::{AttemptError, PlannedEntries, Session, SessionState, SqlResponse};
-use service::{
-    Error, FailureKind, OUTCOME_UNKNOWN, Permission, ReadConsistency, ReadLevel, Service, SqlRequest, SyntaxCheck,
-};
+use service::{Error, FailureKind, OUTCOME_UNKNOWN, Permission, Service, SqlRequest, SyntaxCheck};
 use sql_syntax::{Setting, StatementKind};
 use store::Node;
 use xxhash_rust::xxh3::xxh3_64;
@@ -33,7 +31,7 @@ use crate::json::results::{
 };
 use crate::json::writer::{JsonWriter, Pretty};
 use crate::next_step::NextStep;
-use crate::request::{ApiRequest, Params, parse_idempotency_key, start_keyed_request};
+use crate::request::{ApiRequest, parse_idempotency_key, start_keyed_request, to_nonzero_micros};
 use crate::response::{self, ApiResponse};
 
 /// The routes handled by this module.
@@ -144,6 +142,7 @@ async fn run_in_session(
     };
     let mut session = Session::resume(service, &request.caller, state);
     session.keyed = keyed;
+    session.consistency = request.params.session_consistency();
     let served = session.run(kind, sql, make_encoder).await;
     // In all other cases, the result of the only call of `run` already reports why the attempt failed.
     let response = match (session.finish_keyed_request().await, served) {
@@ -363,7 +362,7 @@ fn parse_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequ
         statements,
         atomic: false,
         key,
-        read: Some(parse_read_consistency(&request.params)),
+        read: Some(request.params.query_consistency()),
         db_timeout_us: request.params.db_timeout().map_or(0, to_nonzero_micros),
         skips_statistics: request.params.has_flag("skip_statistics"),
         timings: request.params.has_flag("timings"),
@@ -400,27 +399,6 @@ fn empty_request_response(request: &ApiRequest) -> ApiResponse {
         ..ResponseTail::default()
     };
     response::without_results(request.params.style(), &tail)
-}
-
-/// Returns the read consistency that the query string selects.
-pub fn parse_read_consistency(params: &Params) -> ReadConsistency {
-    let level = params.level();
-    ReadConsistency {
-        level: level.into(),
-        min_index: params.min_index(),
-        wait_us: match level {
-            ReadLevel::Linearizable => to_nonzero_micros(params.linearizable_timeout()),
-            ReadLevel::None | ReadLevel::Weak | ReadLevel::Strong | ReadLevel::Auto => 0,
-        },
-        freshness_us: params.freshness().map_or(0, to_nonzero_micros),
-        freshness_strict: params.has_flag("freshness_strict"),
-    }
-}
-
-/// Converts a duration for a request field.
-pub fn to_nonzero_micros(duration: Duration) -> u64 {
-    // Return at least 1 microsecond, because the request fields that store these durations use 0 for "not set".
-    u64::try_from(duration.as_micros()).unwrap_or(u64::MAX).max(1)
 }
 
 /// The error message for a queued write with the `wait` parameter that times out before it is applied.

@@ -75,6 +75,7 @@ async fn handle_begin(request: &mut ApiRequest, service: &Service) -> HandlerRes
         Some(BeginTransaction {
             foreign_keys: options.foreign_keys,
             attempt,
+            read: Some(request.params.session_consistency()),
             ..BeginTransaction::new(mode)
         })
     });

@@ -30,7 +30,7 @@ use crate::endpoint::RouteHandler::Open;
 use crate::endpoint::{self, ApiRoute, GET, HandlerResult, POST, json_route, plain_route, sql, transaction};
 use crate::failure;
 use crate::phase::Backend;
-use crate::request::{ApiRequest, ChunkReader, Params, Utf8Validator, parse_idempotency_key};
+use crate::request::{ApiRequest, ChunkReader, Params, Utf8Validator, parse_idempotency_key, to_nonzero_micros};
 use crate::response::{self, ApiResponse};
 
 #[cfg(test)]
@@ -265,7 +265,7 @@ async fn load_from_body(
             };
             load.timings = request.params.has_flag("timings");
             if form == LoadFormat::Sql {
-                load.db_timeout_us = request.params.db_timeout().map_or(0, sql::to_nonzero_micros);
+                load.db_timeout_us = request.params.db_timeout().map_or(0, to_nonzero_micros);
             }
             let finished = load.finish(form, key, timeout).await;
             Ok(match finished {

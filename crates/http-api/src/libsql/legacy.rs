@@ -28,9 +28,7 @@ use crate::libsql::message::{
 use crate::libsql::plan::{RequestPlanner, plan_request};
 use crate::libsql::results::{ResultFormat, ResultWriter, write_batch_result};
 use crate::libsql::stream::{HranaStream, StreamState};
-use crate::libsql::transport::{
-    JSON_CONTENT_TYPE, Keyed, error_response, ok_response, protocol_error_response, requested_consistency,
-};
+use crate::libsql::transport::{JSON_CONTENT_TYPE, Keyed, error_response, ok_response, protocol_error_response};
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
 
@@ -153,7 +151,7 @@ fn open_stream<'r>(
     keyed: Keyed,
     add_statements: impl FnOnce(&mut RequestPlanner<'_>),
 ) -> HranaStream<'r> {
-    let consistency = requested_consistency(&request.params);
+    let consistency = request.params.session_consistency();
     let stream = HranaStream::resume(service, &request.caller, StreamState::default(), consistency);
     let keyed = plan_request(keyed, &stream, body.len(), add_statements);
     stream.with_key(keyed)

@@ -47,7 +47,6 @@ use crate::libsql::message::{SocketMessage, SocketRequest, StreamRequest};
 use crate::libsql::results::HranaError;
 use crate::libsql::stored_sql::StoredSql;
 use crate::libsql::stream::{self, HranaStream as Connected};
-use crate::libsql::transport::requested_consistency;
 use crate::request::{DEFAULT_TIMEOUT, Params, estimate_parsing_overhead};
 use crate::response::ApiResponse;
 
@@ -129,8 +128,8 @@ pub fn accept_upgrade(
     }
     let service = service.clone();
     let stall_timeout = state.ingress.options.reads.stall_timeout;
-    let consistency = requested_consistency(params);
     let busy = busy.clone();
+    let consistency = params.session_consistency();
     tokio::spawn(async move {
         match upgrade.await {
             Ok(socket) => {

@@ -32,7 +32,6 @@ use crate::libsql::results::{
 };
 use crate::libsql::statement::ClassifiedStatement;
 use crate::libsql::stored_sql::StoredSql;
-use crate::libsql::transport::requested_consistency;
 use crate::request::ApiRequest;
 
 const ABANDONED_TRANSACTION_MESSAGE: &str = "cannot write because this request closes its stream without COMMIT, which rolls back the open transaction; \
@@ -47,8 +46,6 @@ pub struct HranaStream<'r> {
     pub encoding: RowEncoding,
     /// The log index to report in the response to this HTTP request.
     pub index: ObservedIndex,
-    /// The consistency of reads outside a transaction.
-    consistency: ReadConsistency,
     effects: RequestEffects,
     /// The memory reserved for the copies of stored SQL that the statements of this HTTP request refer to.
     expanded_sql_memory: Reservation,
@@ -113,17 +110,18 @@ impl StreamState {
 }
 
 impl<'r> HranaStream<'r> {
-    /// Resumes a stream of protocol version 1 or 2 from its state. `consistency` applies to reads outside a transaction.
+    /// Resumes a stream of protocol version 1 or 2 from its state. `consistency` applies to all reads, except in
+    /// transactions that can write.
     pub fn resume(service: &'r Service, caller: &'r Caller, state: StreamState, consistency: ReadConsistency) -> Self {
         let mut session = Session::resume(service, caller, state.session);
         session.can_report_autocommit = false;
+        session.consistency = consistency;
         Self {
             session,
             stored_sql: state.stored_sql,
             node: service.node(),
             encoding: RowEncoding::Standard,
             index: ObservedIndex::default(),
-            consistency,
             effects: RequestEffects::None,
             expanded_sql_memory: Reservation::new(Share::Requests),
             rejection: None,
@@ -141,7 +139,7 @@ impl<'r> HranaStream<'r> {
     ) -> Result<Self, HranaProtocolError> {
         let state = baton.map_or_else(|| Some(StreamState::default()), StreamState::from_baton);
         let invalid = || HranaProtocolError("invalid baton; open a new stream by omitting the baton".to_owned());
-        let consistency = requested_consistency(&request.params);
+        let consistency = request.params.session_consistency();
         Ok(Self::resume(
             service,
             &request.caller,
@@ -423,7 +421,13 @@ impl<'r> HranaStream<'r> {
             // Read-only connections do not accept BEGIN or COMMIT, so report an empty result instead of running them.
             // The block is still isolated, because all queries of a request run on one snapshot.
             results.push_empty_result();
+            let requested = self.session.consistency;
+            if block[0].kind == StatementKind::Control(Control::Begin(BeginMode::Immediate)) {
+                // The client has requested a write transaction, which no level weakens.
+                self.session.consistency = ReadConsistency::linearizable();
+            }
             let outcome = self.run_group(block.drain(body).collect(), results).await;
+            self.session.consistency = requested;
             match outcome {
                 GroupOutcome::Applied => results.push_empty_result(),
                 GroupOutcome::NotApplied | GroupOutcome::Unknown(_) => results.record_skipped(),
@@ -461,7 +465,7 @@ impl<'r> HranaStream<'r> {
         let sql = SqlRequest {
             atomic: statements.len() > 1,
             statements,
-            read: Some(self.consistency),
+            read: Some(self.session.consistency),
             ..SqlRequest::default()
         };
         if let RequestEffects::Rejected(error) = &self.effects {

@@ -2,16 +2,15 @@
 
 use hyper::StatusCode;
 use net::BoxFuture;
+use service::Service;
 use service::session::{AttemptError, KeyedRequest};
-use service::{ReadConsistency, ReadLevel, Service};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::endpoint::HandlerResult;
-use crate::endpoint::sql::{parse_read_consistency, to_nonzero_micros};
 use crate::libsql::message::HranaProtocolError;
 use crate::libsql::results::HranaError;
 use crate::next_step::NextStep;
-use crate::request::{ApiRequest, Params, parse_idempotency_key, start_keyed_request};
+use crate::request::{ApiRequest, parse_idempotency_key, start_keyed_request};
 use crate::response::{ApiResponse, Payload};
 
 /// The JSON content type. `@libsql/client` parses an error response only if it has exactly this content type.
@@ -38,23 +37,6 @@ pub(super) async fn serve_request(request: &mut ApiRequest, service: &Service, h
         (handled, _) => handled,
     };
     Ok(handled.unwrap_or_else(failed_attempt_response))
-}
-
-/// Returns the consistency of reads outside a transaction. The parameters are those of `/db/query`, but the default level
-/// is linearizable, so that a read sees every write that any node has acknowledged.
-pub(super) fn requested_consistency(params: &Params) -> ReadConsistency {
-    let is_set = |name: &str| params.bytes(name).is_some_and(|value| !value.is_empty());
-    let mut consistency = parse_read_consistency(params);
-    if !is_set("level") {
-        consistency.level = ReadLevel::Linearizable.into();
-    }
-    // By default, a read waits for an election as long as a write does.
-    consistency.wait_us = if is_set("linearizable_timeout") && consistency.level() == ReadLevel::Linearizable {
-        to_nonzero_micros(params.linearizable_timeout())
-    } else {
-        0
-    };
-    consistency
 }
 
 pub(super) fn ok_response(content_type: &'static str, body: impl Into<Payload>) -> ApiResponse {

@@ -12,6 +12,7 @@ use protocol::request::{
 use store::node::transaction::TransactionMode;
 
 use crate::error::{Error, FailureKind};
+use crate::message::ReadConsistency;
 
 /// Identifies a transaction. The client sends the token with each request. Several clients can connect as the same
 /// user, so the token contains an unguessable ID with 95 random bits.
@@ -116,6 +117,9 @@ pub struct BeginTransaction {
     /// The attempt that this BEGIN belongs to, if the client may resend its request.
     #[prost(message, optional, tag = "25")]
     pub attempt: Option<BeginAttempt>,
+    /// The consistency of a read-only transaction. If absent, and in all other modes, the transaction is linearizable.
+    #[prost(message, optional, tag = "70")]
+    pub read: Option<ReadConsistency>,
 }
 
 impl BeginTransaction {
@@ -128,6 +132,7 @@ impl BeginTransaction {
             busy_timeout_ms: None,
             foreign_keys: None,
             attempt: None,
+            read: None,
         }
     }
 

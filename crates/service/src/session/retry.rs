@@ -21,7 +21,7 @@
 
 use auth::Permission;
 use protocol::error::{SQLITE_ABORT, SqlError};
-use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, ReadLevel, ReplyOutcome, RequestKind};
+use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, ReplyOutcome, RequestKind};
 use store::error::WriteOutcome;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -281,18 +281,15 @@ impl KeyedRequest {
         &mut self,
         service: &Service,
         caller: &Caller,
-        kind: RequestKind,
+        may_use_leader: impl FnOnce() -> bool,
     ) -> Result<(), Error> {
         match &self.progress {
             Progress::Stopped(error) => return Err(error.clone().into_error()),
-            Progress::LeaderUnconfirmed if kind != RequestKind::Query => self.progress = Progress::KeyUnused,
+            Progress::LeaderUnconfirmed if may_use_leader() => self.progress = Progress::KeyUnused,
             _ => return Ok(()),
         }
         let read = SqlRequest {
-            read: Some(ReadConsistency {
-                level: ReadLevel::Linearizable.into(),
-                ..ReadConsistency::default()
-            }),
+            read: Some(ReadConsistency::linearizable()),
             ..SqlRequest::default()
         };
         let confirmed = service.confirm_local_read(caller, &read).await;

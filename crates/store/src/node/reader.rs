@@ -66,6 +66,23 @@ impl Reader {
         })
     }
 
+    /// Returns a level that is at least as strong as `level`, and that this node can serve without forwarding the read.
+    pub fn choose_local_level(&self, level: ReadLevel) -> ReadLevel {
+        match self.resolve_auto_level(level) {
+            ReadLevel::None => ReadLevel::None,
+            ReadLevel::Weak if self.raft_node.is_leader(Leadership::Current) => ReadLevel::Weak,
+            _ => ReadLevel::Linearizable,
+        }
+    }
+
+    fn resolve_auto_level(&self, level: ReadLevel) -> ReadLevel {
+        match level {
+            ReadLevel::Auto if self.raft_node.membership().is_voter(self.raft_node.id().0) => ReadLevel::Weak,
+            ReadLevel::Auto => ReadLevel::None,
+            level => level,
+        }
+    }
+
     /// Waits until a backup of the local database would contain every write that was acknowledged before this call.
     /// Being the leader is not enough: the node may still be applying its log, or may have been deposed.
     ///
@@ -119,11 +136,7 @@ impl Reader {
 
     async fn wait_for_read_level(&self, read: &ReadRequest) -> Result<ReadConfirmation, Error> {
         let raft_node = &self.raft_node;
-        let level = match read.level {
-            ReadLevel::Auto if raft_node.membership().is_voter(raft_node.id().0) => ReadLevel::Weak,
-            ReadLevel::Auto => ReadLevel::None,
-            level => level,
-        };
+        let level = self.resolve_auto_level(read.level);
         fault!(ReadWithoutIndex, let level = if level == ReadLevel::Linearizable { ReadLevel::None } else { level });
         let mut index = 0;
         match level {

@@ -15,6 +15,7 @@
 //! * A transaction ends successfully only if its fork contained every previously acknowledged write. A fork is
 //!   normally opened after a linearizable read confirmation. The holder of the write lock skips that quorum round trip,
 //!   because its COMMIT is replayed from the log anyway. If it ends without committing a write, it confirms then.
+//!   The exception is a read-only transaction whose client has requested a weaker consistency level.
 //! * The fork of the lock holder includes writes that are still being replicated. A response that depends on such a write
 //!   waits until the write has been published (invariant D14).
 //! * Once a transaction has ended, it rejects all statements. They never run in autocommit mode instead.
@@ -120,6 +121,8 @@ pub struct InteractiveTransaction {
     counters: SessionCounters,
     /// Whether foreign keys are enforced. `None` uses the cluster setting.
     foreign_keys: Option<bool>,
+    /// What the fork must contain when it is opened.
+    consistency: ReadRequest,
     /// The client's limit on the execution time of each request. `None` selects the default.
     execution_timeout: Option<Duration>,
     /// The client's limit on each wait for the write lock.
@@ -269,6 +272,7 @@ impl Transactions {
                 mode,
                 counters,
                 foreign_keys: None,
+                consistency: ReadRequest::new(ReadLevel::Linearizable, timeout),
                 execution_timeout: None,
                 busy_timeout_ms: None,
                 client: None,
@@ -401,6 +405,14 @@ impl InteractiveTransaction {
         self.foreign_keys = Some(enabled);
     }
 
+    /// Sets how current the snapshot of a read-only transaction must be. Must be called before the first statement, whose
+    /// timeout replaces that of `read`. Has no effect on a transaction that can write, which is always linearizable.
+    pub fn set_consistency(&mut self, read: ReadRequest) {
+        if self.mode == TransactionMode::Read {
+            self.consistency = read;
+        }
+    }
+
     /// Sets the limit on the execution time of each later call to [`Self::run`]. `None` selects the default; see
     /// [`Writer::execution_time_max`]. A longer limit also raises the total time for which the transaction keeps the
     /// write lock while other writers wait, so that a long migration can commit.
@@ -434,7 +446,7 @@ impl InteractiveTransaction {
     ///
     /// [`Error::TransactionAborted`], [`Error::TransactionExceedsLimit`], [`Error::TransactionLost`],
     /// [`Error::TransactionConflict`] and [`Error::TransactionBusy`] end the transaction. The first call can also return
-    /// any error of a linearizable read. Such an error does not end the transaction, so the call can be retried.
+    /// any error of a read confirmation. Such an error does not end the transaction, so the call can be retried.
     pub fn run(
         &mut self,
         statements: Vec<Statement>,
@@ -651,7 +663,7 @@ impl InteractiveTransaction {
         Ok(())
     }
 
-    /// Opens a fork that contains every acknowledged write. For the holder of the write lock, it contains the whole log.
+    /// Opens a fork that satisfies the consistency level. For the holder of the write lock, it contains the whole log.
     async fn open_fork(
         &mut self,
         counters: SessionCounters,
@@ -683,7 +695,11 @@ impl InteractiveTransaction {
             None => {
                 unconfirmed_term = None;
                 let remaining = || deadline.saturating_duration_since(Instant::now());
-                let request = ReadRequest::new(ReadLevel::Linearizable, remaining());
+                let request = ReadRequest {
+                    level: transactions.reader.choose_local_level(self.consistency.level),
+                    timeout: remaining(),
+                    ..self.consistency
+                };
                 transactions.reader.confirm_read(request).await?;
                 // The holder of the write lock is not paused. The transactions that the pause waits for may need the
                 // lock, and the holder's own snapshot is released before the next write is executed.

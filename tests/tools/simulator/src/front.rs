@@ -146,6 +146,7 @@ fn api_options(config: &Config) -> ApiOptions {
         is_inter_node_tls: false,
         allow_origin: None,
         atomic_requests: true,
+        default_read_level: None,
         body_bytes_max: 128 << 20,
         store: config.clone(),
         connect_timeout: Duration::from_secs(30),
