@@ -66,6 +66,7 @@ static X_RQLITE_SERVED_BY: HeaderName = HeaderName::from_static("x-rqlite-served
 static X_QUORLITE_INDEX: HeaderName = HeaderName::from_static("x-quorlite-index");
 
 static X_QUORLITE_LEADER: HeaderName = HeaderName::from_static("x-quorlite-leader");
+static X_QUORLITE_REPLICA: HeaderName = HeaderName::from_static("x-quorlite-replica");
 
 /// A listener that is bound to the HTTP port.
 pub struct HttpListener {
@@ -355,11 +356,7 @@ fn handle_request(
                 .insert(header::ACCESS_CONTROL_ALLOW_HEADERS, allowed);
         }
         if is_from_driver {
-            set_header_if_valid(
-                response.headers_mut(),
-                X_QUORLITE_LEADER.clone(),
-                own_url_if_leader(&state),
-            );
+            add_role_header(&state, response.headers_mut());
         }
         if suppress_challenge {
             response.headers_mut().remove(header::WWW_AUTHENTICATE);
@@ -369,12 +366,21 @@ fn handle_request(
     })
 }
 
-/// Returns this node's advertised URL if it is the leader. A driver compares the URL with the address that it has
-/// connected to, and so distinguishes a direct connection to the leader from a gateway that has selected the leader.
-fn own_url_if_leader(state: &ApiState) -> Option<&str> {
-    let backend = state.startup.backend()?;
-    let is_leader = backend.service.node().is_leader(Leadership::Active);
-    is_leader.then_some(state.ingress.options.api_url.as_str())
+/// Reports to a driver whether this node is the leader or a read replica. The leader sends its advertised URL. A driver
+/// compares the URL with the address that it has connected to, and so distinguishes a direct connection to the leader
+/// from a gateway that has selected the leader.
+fn add_role_header(state: &ApiState, headers: &mut HeaderMap) {
+    let Some(backend) = state.startup.backend() else { return };
+    let node = backend.service.node();
+    if node.is_leader(Leadership::Active) {
+        set_header_if_valid(
+            headers,
+            X_QUORLITE_LEADER.clone(),
+            Some(state.ingress.options.api_url.as_str()),
+        );
+    } else if node.membership().is_read_replica() {
+        headers.insert(X_QUORLITE_REPLICA.clone(), HeaderValue::from_static("true"));
+    }
 }
 
 /// Converts an [`ApiResponse`] to an HTTP response and adds the headers that all responses share.

@@ -158,10 +158,16 @@ impl Reader {
             }
             ReadLevel::Strong => index = self.writer.propose(Command::new(None), read.timeout).await?.index,
         }
-        if level == ReadLevel::Weak {
-            raft_node.wait_applied_as_leader(read.min_index, read.timeout).await?;
-        } else if read.min_index > 0 {
-            raft_node.wait_applied(read.min_index, read.timeout).await?;
+        if read.min_index > 0 {
+            let check_contact = || match level {
+                ReadLevel::Weak => raft_node.require_leadership(Leadership::Active),
+                // The client has not insisted on this node's copy, so let it try another node.
+                _ if read.level == ReadLevel::Auto => raft_node.require_leader_contact(),
+                _ => Ok(()),
+            };
+            raft_node
+                .wait_applied_while_connected(read.min_index, read.timeout, check_contact)
+                .await?;
         }
         Ok(ReadConfirmation { index })
     }

@@ -68,9 +68,22 @@ impl RaftNode {
         waited.unwrap_or(Err(Error::NotReady))
     }
 
-    /// Like [`Self::wait_applied`], but returns [`Error::NotLeader`] as soon as this node is not active. A deposed leader
-    /// may not receive the entry until its partition has healed.
-    pub(crate) async fn wait_applied_as_leader(&self, index: u64, timeout: Duration) -> Result<(), Error> {
+    /// Returns [`Error::NotLeader`] unless this node has a leader, or can expect one soon.
+    pub(crate) fn require_leader_contact(&self) -> Result<(), Error> {
+        if self.leader_id().is_some() || self.expects_leader() {
+            return Ok(());
+        }
+        Err(Error::NotLeader { leader: None })
+    }
+
+    /// Like [`Self::wait_applied`], but fails as soon as `check_contact` does. A deposed leader, for example, may not
+    /// receive the entry until its partition has healed.
+    pub(crate) async fn wait_applied_while_connected(
+        &self,
+        index: u64,
+        timeout: Duration,
+        check_contact: impl Fn() -> Result<(), Error>,
+    ) -> Result<(), Error> {
         if *self.state.applied.borrow() >= index {
             return Ok(());
         }
@@ -81,7 +94,7 @@ impl RaftNode {
                 // Nothing signals the loss of a quorum, so check periodically.
                 match tokio::time::timeout(self.timeouts.heartbeat_interval, &mut applied).await {
                     Ok(result) => return result,
-                    Err(_) => self.require_leadership(Leadership::Active)?,
+                    Err(_) => check_contact()?,
                 }
             }
         })
