@@ -345,8 +345,11 @@ fn build_store_config(
         )));
     }
     config.leader_priority = parsed.int("raft-leader-priority");
-    if let entries @ 1.. = parsed.uint("raft-snap") {
+    if let entries @ 1.. = parsed.uint("raft-snap")
+        && parsed.explicit_value("raft-snap").is_some()
+    {
         config.snapshot_entries = entries;
+        config.catch_up_bytes_max = 0;
     }
     config.reap_timeouts = ReapTimeouts {
         voter: parsed.duration("raft-reap-node-timeout"),

@@ -472,7 +472,8 @@ pub const ALL_FLAGS: &[Flag] = &[
          with a lower priority; may be negative"),
     flag_with_support("raft-leader-lease-timeout", Duration, "0s", "leader lease duration; must be at most -raft-heartbeat-timeout", FlagSupport::Ignored("the leader lease is derived from -raft-heartbeat-timeout")),
     supported_flag("raft-apply-timeout", Duration, "10s", "maximum time that a write waits to be appended to the Raft log"),
-    supported_flag("raft-snap", Uint, "8192", "number of new Raft log entries that triggers a snapshot and log compaction"),
+    supported_flag("raft-snap", Uint, "8192", "number of new Raft log entries that triggers a snapshot and log compaction; setting it also stops the node from \
+         retaining additional entries for members that are offline"),
     supported_flag("raft-snap-wal-size", Uint, "4194304", "size of the SQLite WAL in bytes that triggers a checkpoint (four times as much on a busy leader); 0 means 8 MiB"),
     flag_with_support("raft-snap-int", Duration, "10s", "interval between checks of the snapshot thresholds; must be 0 or at least 5ms", FlagSupport::Ignored("the snapshot and checkpoint thresholds are checked after every batch of entries")),
     supported_flag("compress-snap-transport", Bool, "false", "compress the database snapshots that this node sends to other nodes"),

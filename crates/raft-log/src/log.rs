@@ -239,6 +239,11 @@ impl Log {
         }
     }
 
+    /// Returns how many of the latest durable records fit in `bytes_max` bytes of disk space. Does not block.
+    pub fn count_last_records(&self, bytes_max: u64) -> u64 {
+        self.shared.lock_state().flushed.count_last_records(bytes_max)
+    }
+
     /// Returns what the log could release. Does not block.
     pub fn usage(&self) -> LogUsage {
         // The flusher holds this lock while it moves a segment to the pool, so each segment is counted once.

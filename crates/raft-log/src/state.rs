@@ -574,6 +574,28 @@ impl LogIndex {
         Some(self.runs.get(count.checked_sub(1)?)?.next_index() - 1)
     }
 
+    /// Returns the number of records at the end of the log that together occupy about `bytes_max` bytes on disk.
+    pub fn count_last_records(&self, bytes_max: u64) -> u64 {
+        let mut count = 0;
+        let mut remaining_bytes = bytes_max;
+        for run in self.runs.iter().rev() {
+            let (Some(&(start, _)), Some(&(last_offset, last_length))) = (run.records.first(), run.records.last())
+            else {
+                continue;
+            };
+            let bytes_from = |offset: u32| u64::from(last_offset - offset) + u64::from(last_length);
+            let excluded = run
+                .records
+                .partition_point(|(offset, _)| bytes_from(*offset) > remaining_bytes);
+            count += (run.records.len() - excluded) as u64;
+            if excluded > 0 {
+                break;
+            }
+            remaining_bytes -= bytes_from(start);
+        }
+        count
+    }
+
     /// Returns the memory that the index uses, in bytes.
     pub fn memory_bytes(&self) -> usize {
         let records: usize = self.runs.iter().map(|run| run.records.capacity()).sum();

@@ -55,8 +55,10 @@ pub struct Config {
     pub transactions: TransactionLimits,
     /// Number of log entries between snapshots.
     pub snapshot_entries: u64,
-    /// Approximate number of log bytes to retain after a snapshot, in case the log archive falls behind. If this is
-    /// zero, only a few trailing entries are retained, so that slow followers can catch up without a snapshot transfer.
+    /// Upper limit on the log bytes that a voter retains for a member that is behind or offline. It retains no more than
+    /// the size of the database. With zero, only `snapshot_entries` determines the number of trailing entries.
+    pub catch_up_bytes_max: u64,
+    /// Approximate number of log bytes to retain after a snapshot, in case the log archive falls behind.
     pub retained_log_bytes: u64,
     /// WAL size in bytes that triggers a checkpoint. The default is 4 MiB. Zero selects the applier's built-in
     /// threshold, which is 8 MiB with 4 KiB pages.
@@ -141,6 +143,7 @@ impl Config {
             readers_max: 256,
             transactions: TransactionLimits::default(),
             snapshot_entries: 8192,
+            catch_up_bytes_max: 256 * 1024 * 1024,
             retained_log_bytes: 0,
             snapshot_wal_bytes: 4 * 1024 * 1024,
             apply_timeout: Duration::from_secs(10),

@@ -330,6 +330,8 @@ fn raft_timing_and_snapshot_flags_map_to_store_config() {
     assert_eq!(config.heartbeat_interval, Duration::from_millis(50));
     assert_eq!(parse_valid_config("-raft-snap 0 d").store.snapshot_entries, 8192);
     assert_eq!(parse_valid_config("-raft-snap 0x10 d").store.snapshot_entries, 16);
+    assert_eq!(parse_valid_config("-raft-snap 8192 d").store.catch_up_bytes_max, 0);
+    assert_eq!(parse_valid_config("d").store.catch_up_bytes_max, 256 << 20);
 }
 
 #[test]

@@ -494,3 +494,12 @@ fn index_memory_follows_the_number_of_records() {
     rig.flush_all();
     assert!(rig.log.usage().index_bytes < 15_000);
 }
+
+#[test]
+fn last_records_are_counted_by_their_size_across_segments() {
+    let mut rig = TestLog::new();
+    rig.append_and_flush(0, 10, 5000);
+    rig.append_and_flush(10, 20, 10);
+    let counts = [0, 4000, 29_000, u64::MAX].map(|bytes| rig.log.count_last_records(bytes));
+    assert_eq!(counts, [0, 20, 25, 30]);
+}

@@ -9,8 +9,11 @@ use raft_log::Log;
 use tracing::debug;
 
 use crate::config::Config;
+use crate::database::Databases;
 use crate::error::Error;
+use crate::member::NodeId;
 use crate::node::components::Components;
+use crate::raft::RaftNode;
 use crate::raft::compaction::LogCompaction;
 use crate::state::NodeState;
 
@@ -38,6 +41,8 @@ pub struct Snapshots {
     compaction: Arc<LogCompaction>,
     state: Arc<NodeState>,
     log: Log,
+    raft_node: Arc<RaftNode>,
+    databases: Arc<Databases>,
 }
 
 impl Snapshots {
@@ -47,6 +52,8 @@ impl Snapshots {
             compaction: components.consensus.compaction.clone(),
             state: components.state.clone(),
             log: components.log.clone(),
+            raft_node: components.consensus.node.clone(),
+            databases: components.databases.clone(),
         }
     }
 
@@ -65,7 +72,8 @@ impl Snapshots {
     }
 
     /// Takes a snapshot: makes the applied entries durable in SQLite, and purges them from the log except for the last
-    /// `trailing` entries (by default, the configured number). Entries that a running database transfer needs are kept.
+    /// `trailing` entries (by default, the configured number, or more for a member that is behind). Entries that a running
+    /// database transfer needs are kept.
     /// Returns `false` if nothing was applied since the last snapshot. An explicit `trailing` takes effect even then.
     pub async fn take(&self, trailing: Option<u64>) -> Result<bool, Error> {
         let applied = *self.state.applied.borrow();
@@ -79,7 +87,9 @@ impl Snapshots {
         } else {
             return Ok(false);
         };
-        let retained_entries = trailing.unwrap_or_else(|| trailing_entry_count(&self.config, &self.log.status()));
+        let retained_entries = trailing.unwrap_or_else(|| {
+            trailing_entry_count(&self.config, &self.log.status()).max(self.count_entries_for_catch_up(index))
+        });
         let outgoing = &self.compaction.outgoing;
         if trailing.is_some() {
             outgoing.stop_retaining_for_catch_up();
@@ -87,6 +97,40 @@ impl Snapshots {
         outgoing.request_purge(index.saturating_sub(retained_entries));
         self.purge_log().await?;
         Ok(has_new_entries)
+    }
+
+    /// Returns how many entries through `index` to retain so that the other members can catch up from the log. Beyond the
+    /// size of the database, it is cheaper to send the database. [`super::log_space`] purges these entries anyway if the
+    /// node is short of disk space or memory.
+    fn count_entries_for_catch_up(&self, index: u64) -> u64 {
+        let Some(needed_after) = self.find_lowest_member_index() else {
+            return 0;
+        };
+        let database_bytes = std::fs::metadata(self.databases.path()).map_or(0, |metadata| metadata.len());
+        let budget_bytes = self.databases.budget.status().remaining_bytes();
+        let bytes_max = database_bytes.min(budget_bytes).min(self.config.catch_up_bytes_max);
+        index
+            .saturating_sub(needed_after)
+            .min(self.log.count_last_records(bytes_max))
+    }
+
+    /// Returns the lowest index after which another member may need this node's log. Every voter retains the log, because
+    /// it may be the leader when that member returns.
+    fn find_lowest_member_index(&self) -> Option<u64> {
+        if self.raft_node.is_read_replica() {
+            return None;
+        }
+        let status = self.raft_node.status();
+        let peers = self.raft_node.health.peers();
+        let purged = self.log.status().purged.map_or(0, |at| at.index);
+        let others = status.membership.ids().filter(|id| *id != self.raft_node.id().0);
+        let indexes = others.map(|id| {
+            let reported = peers.get(NodeId(id)).map(|report| report.applied);
+            // A member whose position is unknown may need every entry.
+            status.match_index(id).or(reported).unwrap_or(purged)
+        });
+        // A member that is even further behind needs the database in any case.
+        indexes.filter(|index| *index >= purged).min()
     }
 
     /// Purges the log through `index`, or as far as the latest snapshot allows. Entries that a running database transfer

@@ -66,7 +66,11 @@ async fn unreachable_peer_does_not_block_log_purge() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn stopped_follower_does_not_delay_snapshots() {
-    let mut cluster = Cluster::form_with(&["a", "b", "c"], |config| config.snapshot_entries = 64).await;
+    let mut cluster = Cluster::form_with(&["a", "b", "c"], |config| {
+        config.snapshot_entries = 64;
+        config.catch_up_bytes_max = 0;
+    })
+    .await;
     let leader = cluster.leader().await;
     execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     let lost = cluster

@@ -147,7 +147,11 @@ async fn healthy_cluster_under_load_reports_no_problem() {
         (5, 50, test_size::choose(5, 30) * SECOND),
         (300, 500, test_size::choose(50, 120) * SECOND),
     ] {
-        let cluster = form_cluster(&["a", "b", "c"], |config| config.snapshot_entries = 256).await;
+        let cluster = form_cluster(&["a", "b", "c"], |config| {
+            config.snapshot_entries = 256;
+            config.catch_up_bytes_max = 0;
+        })
+        .await;
         let leader = &cluster.nodes[0];
         set_latencies(&cluster, round_trip_ms, fsync_ms);
         let stop = Arc::<AtomicBool>::default();

@@ -26,6 +26,7 @@ const SMALL_WRITE: &str = "REPLACE INTO w VALUES(1, random())";
 async fn form_leader(runner: Runner, change: impl Fn(&mut Config)) -> (Cluster, Node) {
     let cluster = Cluster::form_with_runner(runner, &["a"], |config| {
         config.snapshot_entries = 8;
+        config.catch_up_bytes_max = 0;
         config.snapshot_wal_bytes = 64 * 1024;
         config.log.segment_bytes = 64 * 1024;
         change(config);

@@ -705,6 +705,10 @@ impl Machine {
             .plan
             .extensions(world.fault_phase_elapsed().min(world.plan.fault_phase));
         config.snapshot_entries = world.plan.snapshot_entries;
+        // Most runs retain nothing for absent members, so that database transfers stay frequent.
+        if world.plan.seed % 4 != 3 {
+            config.catch_up_bytes_max = 0;
+        }
         config.snapshot_wal_bytes = world.plan.wal_bytes;
         config.effect_hash_entries = world.plan.effect_hash_entries;
         config.compare_interval = Duration::from_millis(world.plan.compare_interval_ms);
