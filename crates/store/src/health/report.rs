@@ -11,6 +11,7 @@ use apply::state_hash::{HashKind, INTACT, StateHash};
 use prost::Message;
 use protocol::entry::ExtensionSet;
 use tokio::time::Instant;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::environment::crash_guard::RequestCrash;
 use crate::health::verification::PassReport;
@@ -22,6 +23,9 @@ pub(crate) struct HealthReport {
     /// See [`Self::hashes`].
     #[prost(message, repeated, tag = "1")]
     pub state_hashes: Vec<StateHashMessage>,
+    /// True if `state_hashes` was left empty, because the requester already has the same hashes.
+    #[prost(bool, tag = "70")]
+    pub omits_hashes: bool,
     /// Identifies the leadership that wrote the last entry in the node's log. See [`PeerReports::filter_by_history`].
     #[prost(fixed64, optional, tag = "15")]
     pub log_leadership: Option<u64>,
@@ -111,6 +115,21 @@ impl HealthReport {
             .iter()
             .filter_map(|hash| hash.to_state_hash())
             .collect()
+    }
+
+    /// Returns a value that changes whenever the hashes do. If two releases computed it differently, they would only
+    /// send each other all hashes.
+    pub(crate) fn digest_hashes(&self) -> u64 {
+        let hashes = self.state_hashes.iter();
+        hashes.fold(0, |digest, hash| xxh3_64_with_seed(&hash.encode_to_vec(), digest))
+    }
+
+    /// Returns whether the node has applied exactly the entries through `index`, and is neither working on anything nor
+    /// waiting for its peers.
+    pub(crate) fn is_idle_at(&self, index: u64) -> bool {
+        let is_waiting =
+            self.quarantine.is_some() || self.blocked_index.is_some() || self.is_suspect || self.wants_changes;
+        self.applied == index && !is_waiting && self.pass.reads.is_none() && self.upload_attempt.is_none()
     }
 
     /// Returns whether the node's latest integrity check found its database intact.
@@ -224,6 +243,10 @@ pub(crate) struct PeerReports {
     pub reports: BTreeMap<NodeId, HealthReport>,
     /// How far each peer's clock is ahead of this node's clock, in microseconds. Omits peers that responded too slowly.
     pub clock_offsets_us: BTreeMap<NodeId, i64>,
+    /// When each report was requested. Between an idle read replica and a voter, that may have been in an earlier round.
+    pub report_times: BTreeMap<NodeId, Instant>,
+    /// The read replicas that have been unreachable for longer than a restart takes. Nothing waits for them.
+    pub offline_replicas: BTreeSet<NodeId>,
 }
 
 impl PeerReports {
@@ -263,6 +286,13 @@ impl PeerReports {
     pub(crate) fn can_apply_entries(&self, peer: NodeId) -> bool {
         self.get(peer)
             .is_some_and(|report| report.blocked_index.is_none() && report.quarantine.is_none())
+    }
+
+    /// Returns the members other than the [offline replicas](Self::offline_replicas).
+    pub(crate) fn required_members(&self) -> impl Iterator<Item = &ClusterMember> {
+        self.members
+            .iter()
+            .filter(|member| !self.offline_replicas.contains(&member.peer.id))
     }
 
     /// Returns the members that count toward the quorum.

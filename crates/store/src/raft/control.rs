@@ -5,14 +5,14 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::StreamExt;
 use futures_util::future::join_all;
+use futures_util::{FutureExt, StreamExt};
 use protocol::entry::{Command, CommandAction, SettingsChange};
 use tokio::time::Instant;
 use tracing::debug;
 
 use crate::health::report::{HealthReport, PeerReports};
-use crate::member::Peer;
+use crate::member::{ClusterMember, Peer};
 use crate::raft::dialer::{PeerDialer, stream_closed_error};
 use crate::raft::link::PeerLink;
 use crate::raft::messages::{self, ControlRequestKind, ControlResponseKind, HealthRequest, ResetFeed};
@@ -57,39 +57,114 @@ pub(super) async fn propose_feed_reset(raft_node: &RaftNode, node: u64) -> io::R
         .map_err(io::Error::other)
 }
 
+/// The result of polling one peer.
+enum PollOutcome {
+    Report {
+        report: Box<HealthReport>,
+        requested_at: Instant,
+        clock_offset_us: Option<i64>,
+    },
+    NoResponse,
+    OfflineReplica,
+}
+
 /// Requests the health reports of the other members concurrently, and waits until each request has succeeded or failed.
 pub(crate) async fn fetch_peer_reports(raft_node: &RaftNode) -> PeerReports {
-    let clocks = &raft_node.state.clocks;
+    let previous = &*raft_node.health.peers();
     let mut round = PeerReports {
         requested_at: Some(Instant::now()),
         members: raft_node.polled_members(),
         ..PeerReports::default()
     };
-    let peers = round.members.iter().map(|member| &member.peer);
-    let requests = peers.filter(|peer| peer.id != raft_node.id()).map(|peer| async move {
-        let sent_us = clocks.now_us();
-        let report = fetch_health_report(&raft_node.links.link_to(peer)).await;
-        // An error means that the peer is down, partitioned, or running a version that does not support this request.
-        let report = report
-            .inspect_err(|error| debug!(peer = %peer.id, %error, "could not fetch health report from peer"))
-            .ok()?;
-        let offset_us = clocks.estimate_peer_offset_us(sent_us, report.clock_us);
-        Some((peer.id, report, offset_us))
-    });
-    for (id, report, offset_us) in join_all(requests).await.into_iter().flatten() {
-        round.reports.insert(id, report);
-        round
-            .clock_offsets_us
-            .extend(offset_us.map(|offset_us| (id, offset_us)));
+    let others = round.members.iter().filter(|member| member.peer.id != raft_node.id());
+    let polls = others.map(|member| async move { (member.peer.id, poll_member(raft_node, member, previous).await) });
+    for (id, outcome) in join_all(polls).await {
+        match outcome {
+            PollOutcome::Report {
+                report,
+                requested_at,
+                clock_offset_us,
+            } => {
+                round.reports.insert(id, *report);
+                round.report_times.insert(id, requested_at);
+                round
+                    .clock_offsets_us
+                    .extend(clock_offset_us.map(|offset_us| (id, offset_us)));
+            }
+            PollOutcome::OfflineReplica => {
+                round.offline_replicas.insert(id);
+            }
+            PollOutcome::NoResponse => {}
+        }
     }
     round
 }
 
-pub(super) async fn fetch_health_report(link: &PeerLink) -> io::Result<HealthReport> {
-    match link.call(ControlRequestKind::Health(HealthRequest {})).await? {
-        ControlResponseKind::Health(report) => Ok(report),
-        _ => Err(messages::invalid_data("unexpected response to health report request")),
+async fn poll_member(raft_node: &RaftNode, member: &ClusterMember, previous: &PeerReports) -> PollOutcome {
+    let id = member.peer.id;
+    let link = raft_node.links.link_to(&member.peer);
+    if !member.voter && link.status.is_offline() {
+        // Make the link reconnect, without delaying the other members' reports. The next round sees the result.
+        fetch_health_report(&link).now_or_never();
+        return PollOutcome::OfflineReplica;
     }
+    if link.status.is_connected()
+        && let Some(outcome) = reuse_idle_report(raft_node, member, previous)
+    {
+        return outcome;
+    }
+    let clocks = &raft_node.state.clocks;
+    let requested_at = Instant::now();
+    let sent_us = clocks.now_us();
+    match refresh_health_report(&link, previous.get(id)).await {
+        Ok(report) => PollOutcome::Report {
+            clock_offset_us: clocks.estimate_peer_offset_us(sent_us, report.clock_us),
+            report: Box::new(report),
+            requested_at,
+        },
+        Err(error) => {
+            // The peer is down, partitioned, or running a version that does not support this request.
+            debug!(peer = %id, %error, "could not fetch health report from peer");
+            PollOutcome::NoResponse
+        }
+    }
+}
+
+/// Returns the previous report of `member` if no new report is due. A read replica may be on a metered link, so while
+/// nothing happens, it exchanges reports with the voters only about once per election timeout.
+fn reuse_idle_report(raft_node: &RaftNode, member: &ClusterMember, previous: &PeerReports) -> Option<PollOutcome> {
+    let id = member.peer.id;
+    let report = previous.get(id)?;
+    let requested_at = *previous.report_times.get(&id)?;
+    let applied = *raft_node.state.applied.borrow();
+    let involves_replica = !member.voter || raft_node.is_read_replica();
+    let is_idle = report.is_idle_at(applied) && raft_node.leader_id().is_some() && !raft_node.health.is_quarantined();
+    let is_recent = requested_at.elapsed() < raft_node.timeouts.idle_report_interval();
+    (involves_replica && is_idle && is_recent).then(|| PollOutcome::Report {
+        report: Box::new(report.clone()),
+        requested_at,
+        clock_offset_us: previous.clock_offsets_us.get(&id).copied(),
+    })
+}
+
+pub(super) async fn fetch_health_report(link: &PeerLink) -> io::Result<HealthReport> {
+    refresh_health_report(link, None).await
+}
+
+/// Returns a complete report, but transfers its hashes only if they differ from those in the peer's `previous` report.
+async fn refresh_health_report(link: &PeerLink, previous: Option<&HealthReport>) -> io::Result<HealthReport> {
+    let request = HealthRequest {
+        known_hashes: previous.map(HealthReport::digest_hashes),
+    };
+    let ControlResponseKind::Health(mut report) = link.call(ControlRequestKind::Health(request)).await? else {
+        return Err(messages::invalid_data("unexpected response to health report request"));
+    };
+    if std::mem::take(&mut report.omits_hashes)
+        && let Some(previous) = previous
+    {
+        report.state_hashes.clone_from(&previous.state_hashes);
+    }
+    Ok(report)
 }
 
 /// Returns the peer's current memory limit for one write, in bytes.

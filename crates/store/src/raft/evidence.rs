@@ -9,6 +9,8 @@
 //! The [floors](super::floors) and the [term starts](super::terms) are written to the `evidence` file in the background,
 //! so that no request waits for the file. Both consist of facts that remain true. If a crash loses the latest facts, a
 //! loss can therefore go undetected, but no loss is ever reported falsely.
+//!
+//! A read replica keeps the floors only in memory. Storing them would triple the fsyncs of an occasional write.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -25,6 +27,7 @@ use tracing::warn;
 use crate::environment::Runner;
 use crate::error::{Error, error_chain};
 use crate::member::CommittedPosition;
+use crate::raft::cluster_membership::ClusterMembership;
 use crate::raft::floors::{Floor, Floors};
 use crate::raft::log_check::LogLoss;
 use crate::raft::proposal::{RaftMetrics, position};
@@ -129,15 +132,19 @@ impl Evidence {
         }
     }
 
-    /// Writes the file if the evidence has changed, and drops the floors of the nodes for which `is_member` returns
-    /// false. A failure is logged, and makes the next write due.
-    pub(super) async fn store(&self, is_member: impl Fn(u64) -> bool) {
+    /// Writes the file if the evidence has changed, and drops the floors of the nodes that are not in `membership`.
+    /// `me` is this node. A failure is logged, and makes the next write due.
+    pub(super) async fn store(&self, membership: &ClusterMembership, me: u64) {
         let mut file = self.file.clone().lock_owned().await;
         let record = {
             let mut state = self.state.lock();
-            state.floors.retain(is_member);
+            state.floors.retain(|id| membership.contains(id));
             EvidenceRecord {
-                floors: state.floors.to_vec(),
+                floors: if membership.is_read_replica(me) {
+                    Vec::new()
+                } else {
+                    state.floors.to_vec()
+                },
                 terms: state.terms.to_vec(),
             }
         };

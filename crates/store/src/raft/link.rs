@@ -32,6 +32,7 @@ use tracing::debug;
 
 use crate::member::Peer;
 use crate::raft::dialer::{AbortOnDrop, PeerDialer, stream_closed_error};
+use crate::raft::floors::Floor;
 use crate::raft::messages::{
     self, ControlRequest, ControlRequestKind, ControlResponse, ControlResponseKind, KeepaliveRequest, TermReport,
 };
@@ -255,6 +256,8 @@ struct LinkState {
     acknowledgment: Option<(u64, Instant)>,
     /// When a heartbeat was last sent.
     heartbeat_at: Option<Instant>,
+    /// The floors that a heartbeat to a read replica last contained, and when it was sent.
+    sent_floors: Option<(Vec<Floor>, Instant)>,
     /// When a part of a slow append request last reached the peer.
     delivered_at: Option<Instant>,
     /// The indexes of the entries in that request.
@@ -286,7 +289,12 @@ impl LinkStatus {
         self.state.lock().latency.map(|estimate| estimate.mean())
     }
 
-    fn is_connected(&self) -> bool {
+    /// Returns whether the peer is disconnected, and has not responded for the stall timeout.
+    pub(super) fn is_offline(&self) -> bool {
+        !self.is_connected() && self.time_since_response() > self.timeouts.stall
+    }
+
+    pub(super) fn is_connected(&self) -> bool {
         self.state.lock().is_connected
     }
 
@@ -323,6 +331,18 @@ impl LinkStatus {
 
     pub(crate) fn record_heartbeat(&self) {
         self.state.lock().heartbeat_at = Some(Instant::now());
+    }
+
+    /// Returns whether the next heartbeat must contain `floors`, and if so, records them as sent. Unchanged floors are
+    /// repeated occasionally, because a node ignores the floors of members that it does not know yet.
+    pub(super) fn claim_floors_update(&self, floors: &[Floor]) -> bool {
+        let mut state = self.state.lock();
+        let sent = state.sent_floors.as_ref();
+        let is_due = sent.is_none_or(|(sent, at)| sent != floors || at.elapsed() >= self.timeouts.stall);
+        if is_due {
+            state.sent_floors = Some((floors.to_vec(), Instant::now()));
+        }
+        is_due
     }
 
     /// Records that a part of a slow append request from `term` has reached the peer. The request has the `entries`.
@@ -371,6 +391,8 @@ impl LinkStatus {
     fn set_connected(&self, is_connected: bool) {
         let mut state = self.state.lock();
         state.is_connected = is_connected;
+        // The peer may have restarted.
+        state.sent_floors = None;
         if !is_connected {
             // Whatever broke the control connection has probably broken this one too.
             state.spare_stream = None;

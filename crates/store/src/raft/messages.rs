@@ -87,7 +87,7 @@ pub(crate) struct AppendMessage {
     /// the current term.
     #[prost(message, repeated, tag = "6")]
     pub history: Vec<TermStart>,
-    /// The voters' floors. Only set in a heartbeat.
+    /// The voters' floors. Only set in a heartbeat, and for a read replica not in every heartbeat.
     #[prost(message, repeated, tag = "7")]
     pub floors: Vec<Floor>,
 }
@@ -251,7 +251,12 @@ pub(crate) struct TermReport {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
-pub(crate) struct HealthRequest {}
+pub(crate) struct HealthRequest {
+    /// The [`HealthReport::digest_hashes`] of the receiver's previous report. If set, the receiver omits its hashes unless
+    /// they have changed.
+    #[prost(fixed64, optional, tag = "70")]
+    pub known_hashes: Option<u64>,
+}
 
 /// A response on a control stream.
 #[derive(Clone, PartialEq, Message)]

@@ -66,6 +66,7 @@ impl NetworkFactory {
             dialer: self.links.dialer.clone(),
             link: self.links.link_to(&membership::peer(target, record)),
             channel,
+            is_read_replica: !record.voter,
             sender: self.sender.clone(),
             evidence: self.evidence.clone(),
             last_transfer: self.last_transfer.clone(),

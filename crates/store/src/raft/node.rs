@@ -192,8 +192,7 @@ impl RaftNode {
 
     /// Stores the [`Evidence`] if it has changed.
     pub(crate) async fn store_evidence(&self) {
-        let membership = self.membership();
-        self.evidence.store(|id| membership.contains(id)).await;
+        self.evidence.store(&self.membership(), self.id.0).await;
     }
 
     /// Rejects a vote whose term is implausibly high. If a faulty peer raised the term to `u64::MAX`, no further

@@ -27,6 +27,7 @@ pub(crate) struct RaftPeerClient {
     pub(super) dialer: PeerDialer,
     pub(super) link: Arc<PeerLink>,
     pub(super) channel: Channel,
+    pub(super) is_read_replica: bool,
     pub(super) sender: Arc<DatabaseSender>,
     pub(super) evidence: Arc<Evidence>,
     pub(super) last_transfer: Arc<Mutex<LeadershipTransfer>>,
@@ -56,10 +57,14 @@ impl RaftPeerClient {
     /// acknowledged, so that the peer can detect lost entries after a restart.
     pub(super) async fn send_without_entries(&self, request: &AppendRequest) -> io::Result<AppendResponse> {
         let term = request.vote.leader_id.term;
+        let mut floors = self.evidence.floors().to_vec();
+        if self.is_read_replica && !self.link.status.claim_floors_update(&floors) {
+            floors.clear();
+        }
         let message = AppendMessage {
             acknowledged: self.dialer.acknowledged.acked_index(self.link.peer.id.0, term),
             history: self.evidence.describe_history(term, 1),
-            floors: self.evidence.floors().to_vec(),
+            floors,
             ..AppendMessage::from(&AppendRequest {
                 entries: Vec::new(),
                 ..*request

@@ -159,7 +159,14 @@ impl PeerServer {
                 let response = self.reads.handle_request(sender, request).await;
                 ControlResponseKind::ReadIndex(response.map_err(io::Error::other)?)
             }
-            ControlRequestKind::Health(_) => ControlResponseKind::Health(self.build_health_report()),
+            ControlRequestKind::Health(request) => {
+                let mut report = self.build_health_report();
+                if request.known_hashes == Some(report.digest_hashes()) {
+                    report.state_hashes.clear();
+                    report.omits_hashes = true;
+                }
+                ControlResponseKind::Health(report)
+            }
             ControlRequestKind::ResetFeed(message) => {
                 control::propose_feed_reset(&self.node, message.node).await?;
                 ControlResponseKind::ResetFeed(message)

@@ -59,6 +59,11 @@ impl Timeouts {
         self.stall * 3 / 10
     }
 
+    /// Returns the minimum time between two health reports of an idle read replica and a voter.
+    pub(crate) fn idle_report_interval(&self) -> Duration {
+        self.election * 3 / 4
+    }
+
     /// Returns the timeout for a step that cannot report progress, and takes a round trip and a few fsyncs.
     pub(crate) fn durable_step(&self, latency: Duration) -> Duration {
         5 * self.election + 2 * latency

@@ -5,6 +5,7 @@
 //!
 //! Invariant: a subscriber receives only reports that were requested after its previous call had returned. For example,
 //! the leader never chooses the next range of a verification from reports that predate its last proposal.
+//! The exception is the report of an idle peer, which a round can repeat until this node has applied another entry.
 
 use std::sync::Arc;
 use std::time::Duration;

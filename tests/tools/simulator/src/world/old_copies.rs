@@ -117,10 +117,11 @@ impl OldCopyRun<'_> {
         self.maybe_restart_leader().await;
         self.write_everywhere().await?;
         // A power loss can make a node forget that its last entries are committed, until it has stored their floors.
-        let crash = if world.plan.voters > 1 {
-            self.pick_crash()
-        } else {
+        // A read replica never stores them.
+        let crash = if has_replica {
             CrashKind::Kill
+        } else {
+            self.pick_crash()
         };
         if crash == CrashKind::PowerLoss {
             sleep(EVIDENCE_DELAY).await;
