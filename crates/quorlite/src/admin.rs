@@ -38,7 +38,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// reports a new start time. The leader is restarted last, after it has transferred leadership.
 ///
 /// Invariant: a node is restarted only if all nodes are ready, no voter is still catching up, and every node has the
-/// leader's committed entries.
+/// leader's committed entries. Offline read replicas are skipped, unless the restart itself has taken them offline.
 ///
 /// # Errors
 ///
@@ -60,7 +60,7 @@ struct RollingRestart {
 
 impl RollingRestart {
     fn restart_all_nodes(&self, command: &str) -> anyhow::Result<()> {
-        let mut members = self.wait_until_healthy()?;
+        let mut members = self.wait_until_healthy(None)?;
         let voters = members.iter().filter(|member| member.voter).count();
         if voters < 3 {
             print_line(&format!(
@@ -75,12 +75,24 @@ impl RollingRestart {
                 self.transfer_leadership(&member)?;
             }
             self.restart_node(&member, command)?;
-            members = self.wait_until_healthy()?;
+            members = self.wait_until_healthy(Some(&member.id))?;
             remaining.remove(&member.id);
         }
-        let versions: BTreeSet<&str> = members.iter().map(|member| member.version.as_str()).collect();
-        let versions: Vec<&str> = versions.into_iter().collect();
-        print_line(&format!("all nodes restarted, running {}", versions.join(" and ")))
+        let online = members.iter().filter(|member| member.reachable);
+        let versions: BTreeSet<&str> = online.map(|member| member.version.as_str()).collect();
+        let versions = Vec::from_iter(versions).join(" and ");
+        members.retain(|member| remaining.contains(&member.id));
+        for Member { id, .. } in &members {
+            print_line(&format!(
+                "{id}: skipped because this read replica is offline; restart it when it is back"
+            ))?;
+        }
+        let restarted = if members.is_empty() {
+            "all nodes"
+        } else {
+            "all other nodes"
+        };
+        print_line(&format!("{restarted} restarted, running {versions}"))
     }
 
     fn transfer_leadership(&self, leader: &Member) -> anyhow::Result<()> {
@@ -142,13 +154,13 @@ impl RollingRestart {
     }
 
     /// Waits until the cluster is healthy enough for one node to be restarted, and returns the cluster's members.
-    /// Prints the reason for waiting whenever that reason changes.
-    fn wait_until_healthy(&self) -> anyhow::Result<Vec<Member>> {
+    /// Prints the reason for waiting whenever that reason changes. `restarted` is the node that has just been restarted.
+    fn wait_until_healthy(&self, restarted: Option<&str>) -> anyhow::Result<Vec<Member>> {
         let deadline = Instant::now() + self.timeout;
         let mut last_problem = String::new();
         loop {
             let problem = match self.client.fetch_members() {
-                Ok(members) => match self.find_restart_blocker(&members) {
+                Ok(members) => match self.find_restart_blocker(&members, restarted) {
                     None => return Ok(members),
                     Some(problem) => problem,
                 },
@@ -167,14 +179,15 @@ impl RollingRestart {
     }
 
     /// Returns the reason why it is unsafe to restart a node now, if any.
-    fn find_restart_blocker(&self, members: &[Member]) -> Option<String> {
-        if let Some(problem) = members.iter().find_map(member_restart_blocker) {
+    fn find_restart_blocker(&self, members: &[Member], restarted: Option<&str>) -> Option<String> {
+        let is_required = |member: &&Member| !is_offline_replica(member) || restarted == Some(&member.id);
+        if let Some(problem) = members.iter().filter(is_required).find_map(member_restart_blocker) {
             return Some(problem);
         }
         if !members.iter().any(|member| member.leader) {
             return Some("there is no leader".to_owned());
         }
-        members.iter().find_map(|member| {
+        members.iter().filter(is_required).find_map(|member| {
             // The timeout includes a request to the leader, which takes 5 s on a new TLS connection from 1 s away.
             let url = format!("{}/readyz?sync&timeout=7s", member.api_addr);
             match self.client.send(&OutgoingRequest::get(&url)) {
@@ -210,9 +223,15 @@ fn member_restart_blocker(member: &Member) -> Option<String> {
     }
 }
 
+fn is_offline_replica(member: &Member) -> bool {
+    !member.reachable && !member.voter && !member.catching_up
+}
+
 /// Picks the next node to restart: read replicas first, then followers, and the leader last.
 fn next_to_restart<'m>(members: &'m [Member], remaining: &BTreeSet<String>) -> Option<&'m Member> {
-    let candidates = members.iter().filter(|member| remaining.contains(&member.id));
+    let candidates = members
+        .iter()
+        .filter(|member| remaining.contains(&member.id) && !is_offline_replica(member));
     candidates.min_by_key(|member| (member.leader, member.voter))
 }
 

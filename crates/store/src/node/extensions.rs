@@ -3,7 +3,8 @@
 //! All replicas must run each entry with the same extensions, so a node's flags make extensions available but do not
 //! enable them. Each node lists its available extensions in its health report, and `tasks::extensions` compares them.
 //! To add an extension, an operator changes the flags and does a rolling restart. The old set stays enabled until the
-//! last node has restarted.
+//! last node has restarted. An offline read replica is skipped. If it returns without an enabled extension, it stops
+//! applying entries until it is restarted with that extension.
 //!
 //! ```text
 //!  same set available on all nodes? ──no──► reported in the status and the log

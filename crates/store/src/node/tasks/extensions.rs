@@ -37,7 +37,7 @@ impl Subscriber for ExtensionMonitor {
                 round.get(id).map(|report| report.extensions.extensions.clone())
             }
         };
-        let peers = round.members.iter().map(|member| &member.peer);
+        let peers = round.required_members().map(|member| &member.peer);
         let lists: Vec<_> = peers.map(|peer| (peer.name.as_str(), available_on(peer.id))).collect();
         match decide_extensions(&extensions.enabled(), &lists) {
             ExtensionDecision::Keep => {
@@ -52,7 +52,7 @@ impl Subscriber for ExtensionMonitor {
                     warn!("extension change is pending; currently {reason}");
                 }
             }
-            ExtensionDecision::Enable(agreed) => self.enable_if_leader(agreed).await,
+            ExtensionDecision::Enable(agreed) => self.enable_if_leader(agreed, round).await,
         }
     }
 }
@@ -80,7 +80,7 @@ impl ExtensionMonitor {
         }
     }
 
-    async fn enable_if_leader(&self, extensions: Vec<ExtensionId>) {
+    async fn enable_if_leader(&self, extensions: Vec<ExtensionId>, round: &PeerReports) {
         // While this node has paused applying entries, a settings change could not be applied and would only delay
         // later entries.
         if !self.raft_node.is_leader(Leadership::Active) || self.state.apply_wait.reason().is_some() {
@@ -92,6 +92,11 @@ impl ExtensionMonitor {
             ..SettingsChange::default()
         };
         match self.writer.change_settings(change, self.timeout).await {
+            Ok(_) if !round.offline_replicas.is_empty() => warn!(
+                extensions = names,
+                skipped = round.format_names(&round.offline_replicas),
+                "enabled the extensions without waiting for the offline read replicas; start them with the same extensions"
+            ),
             Ok(_) => info!(
                 extensions = names,
                 "enabled the extensions that are available on all nodes"

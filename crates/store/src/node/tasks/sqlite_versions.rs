@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tokio::time::Instant;
+use tracing::info;
 
 use crate::health::RELEASE;
 use crate::health::report::PeerReports;
@@ -66,8 +67,9 @@ impl VersionMonitor {
             id if id == self.id => Some(&self.sqlite_version),
             id => round.get(id).map(|report| &report.sqlite_version),
         };
-        let versions: BTreeSet<Option<&String>> = round.members.iter().map(version_of).collect();
-        // An unreachable member may come back with the old version, so it keeps an upgrade incomplete.
+        let versions: BTreeSet<Option<&String>> = round.required_members().map(version_of).collect();
+        // An unreachable member may come back with the old version, so it keeps an upgrade incomplete. An offline read
+        // replica does not. If it returns with the old version, the upgrade starts over.
         let has_unreachable_member = versions.contains(&None);
         if versions.iter().flatten().count() > 1 || (has_unreachable_member && self.incomplete_at.is_some()) {
             self.incomplete_at = Some(Instant::now());
@@ -77,6 +79,13 @@ impl VersionMonitor {
                 .pass_started_at()
                 .is_none_or(|started| started < incomplete_at)
         {
+            if !round.offline_replicas.is_empty() {
+                let skipped = round.format_names(&round.offline_replicas);
+                info!(
+                    skipped,
+                    "completing the SQLite upgrade without the offline read replicas"
+                );
+            }
             self.verifier
                 .request_pass("all nodes are running the same SQLite version again");
         }
