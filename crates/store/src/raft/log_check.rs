@@ -11,6 +11,8 @@
 //!             every request ──► LogConsistencyCheck: do its entries match the locally committed entries?
 //! ```
 //!
+//! A read replica's acknowledgments count toward no quorum, so the leader does not send them, and resends the entries.
+//!
 //! The [`evidence`](super::evidence) covers what these checks cannot see: snapshots, reused terms and leader changes.
 //!
 //! Invariant: if two processes could disagree about a committed entry, one of them stops and preserves its data. If
@@ -181,8 +183,7 @@ impl AckedIndexes {
 /// A follower acknowledges entries only after fsyncing them, and a leader never truncates them within its term. A
 /// follower that restarts with a shorter log in the same term has therefore lost durable data, because its data
 /// directory was restored from an old copy or its disk ignored an fsync. The follower must not vote or acknowledge
-/// entries again, because the lost entries counted toward a quorum. An openraft leader also asserts that a follower
-/// never loses acknowledged entries.
+/// entries again, because the lost entries counted toward a quorum.
 ///
 /// See the Raft dissertation, §3.8, "Persisted state and server restarts".
 #[derive(Debug)]

@@ -80,7 +80,8 @@ pub(crate) struct AppendMessage {
     pub committed: Option<Position>,
     #[prost(message, repeated, tag = "4")]
     pub entries: Vec<EntryMessage>,
-    /// The highest index that the receiver has acknowledged to this leader in this term, or 0 if unknown.
+    /// The highest index that the receiver has acknowledged to this leader in this term, or 0 if it is unknown or the
+    /// receiver is a read replica.
     #[prost(uint64, tag = "5")]
     pub acknowledged: u64,
     /// The leader's history, newest term first. The first request on a stream has all of it, and a heartbeat has only

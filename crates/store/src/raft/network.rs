@@ -95,7 +95,7 @@ impl RaftPeerClient {
         FollowerProgress {
             id: self.link.peer.id.0,
             term: request.vote.leader_id.term,
-            acknowledged: self.dialer.acknowledged.clone(),
+            acknowledged: self.acked_indexes().cloned(),
             link: self.link.status.clone(),
             outgoing: self.sender.outgoing.clone(),
         }
@@ -271,7 +271,8 @@ impl AppendPipeline {
             free: Semaphore::new(WINDOW_BYTES),
             in_flight: Mutex::default(),
         });
-        let acknowledged = follower.acknowledged.acked_index(follower.id, follower.term);
+        let acked_indexes = follower.acknowledged.as_ref();
+        let acknowledged = acked_indexes.map_or(0, |acked| acked.acked_index(follower.id, follower.term));
         let send_task = AbortOnDrop(tokio::spawn(send_requests(
             acknowledged,
             history,
@@ -358,7 +359,8 @@ pub(super) struct FollowerProgress {
     pub id: u64,
     /// The term in which this node is the follower's leader.
     pub term: u64,
-    pub acknowledged: Arc<AckedIndexes>,
+    /// `None` for a read replica.
+    pub acknowledged: Option<Arc<AckedIndexes>>,
     pub link: Arc<LinkStatus>,
     pub outgoing: Arc<OutgoingTransfers>,
 }
@@ -372,7 +374,9 @@ impl FollowerProgress {
     /// receives a snapshot instead.
     fn record_match(&self, matched: Option<&LogId>) -> io::Result<()> {
         let index = matched.map_or(0, |at| at.index);
-        self.acknowledged.record(self.id, self.term, index);
+        if let Some(acknowledged) = &self.acknowledged {
+            acknowledged.record(self.id, self.term, index);
+        }
         if index < self.outgoing.retain_from() {
             return Err(io::Error::other(format!(
                 "follower is at entry {index}, too far behind to catch up from the log"

@@ -12,6 +12,7 @@ use crate::raft::codec::VoteMessage;
 use crate::raft::dialer::PeerDialer;
 use crate::raft::evidence::Evidence;
 use crate::raft::link::PeerLink;
+use crate::raft::log_check::AckedIndexes;
 use crate::raft::messages::{
     self, AppendMessage, AppendResponse, AppendResponseKind, ControlRequestKind, ControlResponseKind,
     VoteRequestMessage, VoteResponseMessage,
@@ -34,6 +35,11 @@ pub(crate) struct RaftPeerClient {
 }
 
 impl RaftPeerClient {
+    /// Returns where the peer's acknowledgments are recorded, or `None` for a read replica, which may lose entries.
+    pub(super) fn acked_indexes(&self) -> Option<&Arc<AckedIndexes>> {
+        (!self.is_read_replica).then_some(&self.dialer.acknowledged)
+    }
+
     /// Requests the peer's vote.
     ///
     /// # Errors
@@ -62,7 +68,9 @@ impl RaftPeerClient {
             floors.clear();
         }
         let message = AppendMessage {
-            acknowledged: self.dialer.acknowledged.acked_index(self.link.peer.id.0, term),
+            acknowledged: self
+                .acked_indexes()
+                .map_or(0, |acked| acked.acked_index(self.link.peer.id.0, term)),
             history: self.evidence.describe_history(term, 1),
             floors,
             ..AppendMessage::from(&AppendRequest {

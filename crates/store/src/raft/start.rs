@@ -237,6 +237,9 @@ pub(super) fn make_openraft_config() -> openraft::Config {
         // policy ignores a pending purge request, and then fails an assertion if that request extends further than the
         // automatic purge (simulator seed 49, at the commit that added this line).
         max_in_snapshot_log_to_keep: u64::MAX,
+        // A read replica that has started from an old copy catches up. A voter that has lost entries stops before it
+        // responds; see `log_check`.
+        allow_log_reversion: Some(true),
         max_payload_entries: 512,
         replication_lag_threshold: u64::MAX,
         ..openraft::Config::default()

@@ -330,6 +330,25 @@ async fn floors_of_a_read_replica_keep_old_copies_from_forming_a_quorum() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn replica_catches_up_after_starting_from_an_old_copy() {
+    for is_log_purged in [false, true] {
+        let mut fixture = Fixture::form(&["a"]).await;
+        fixture.add_member("r", false).await;
+        fixture.take_copy("r");
+        fixture.insert(LOST_IDS).await;
+        sleep(SECOND).await;
+        fixture.stop(&["r"]).await;
+        if is_log_purged {
+            fixture.purge_logs().await;
+        }
+        let replica = fixture.start("r").await;
+        fixture.cluster.assert_converged(fixture.node("a").applied()).await;
+        fixture.insert([6]).await;
+        assert_eq!(installed_snapshots(&replica), u64::from(is_log_purged));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn replica_stops_if_its_restored_voter_reuses_a_term() {
     // After one restart, the copy leads the replica's term again. After more, it begins in an earlier term.
     for restarts in [1, 3] {

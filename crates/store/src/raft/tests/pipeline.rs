@@ -69,7 +69,7 @@ where
         link: Arc::new(LinkStatus::new(Timeouts::new(&config))),
         id: 2,
         term: 1,
-        acknowledged: Arc::default(),
+        acknowledged: None,
         outgoing,
     };
     let requests = stream::iter([first.clone()]).chain(rest);

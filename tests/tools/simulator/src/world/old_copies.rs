@@ -8,6 +8,8 @@
 //! | [`OldCopyFault::Witnessed`] | The cluster waits for the node that has the writes, and loses none. No node stops. |
 //! | [`OldCopyFault::Unwitnessed`] | Each write is in the cluster, or can be recovered from a node that has stopped. |
 //! | [`OldCopyFault::Staggered`] | The cluster continues from the newest copy. No node has the later writes. |
+//!
+//! Before that, each read replica starts from an old copy while the cluster keeps running, and must catch up.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -72,11 +74,27 @@ impl OldCopyRun<'_> {
         let create = Statement::new("CREATE TABLE IF NOT EXISTS copied(id INTEGER PRIMARY KEY)");
         within("create the table", self.world.write_until_success(vec![create])).await?;
         self.write_everywhere().await?;
+        let world = self.world;
+        for replica in world.machines.iter().filter(|machine| !world.plan.is_voter(machine.id)) {
+            self.restore_replica(replica).await?;
+        }
         match fault {
             OldCopyFault::Witnessed => self.restore_beside_witness().await,
             OldCopyFault::Unwitnessed => self.restore_all_but_one().await,
             OldCopyFault::Staggered => self.restore_all().await,
         }
+    }
+
+    async fn restore_replica(&mut self, replica: &Machine) -> Result<(), String> {
+        self.world.counts.add("old copy of a read replica");
+        let copy = take_copy(replica)?;
+        self.write_everywhere().await?;
+        replica.power_off(CrashKind::PowerLoss);
+        replica.schedule_restore(copy);
+        sleep(self.rng.millis(100, 2_000)).await;
+        replica.power_on();
+        self.write_everywhere().await?;
+        self.check_every_node()
     }
 
     async fn restore_beside_witness(&mut self) -> Result<(), String> {
