@@ -11,7 +11,8 @@
 //!                                   └─ enough respond ──► report nothing: a leader is about to be elected
 //! ```
 //!
-//! A removed node does not rejoin automatically, because an operator may have removed it on purpose.
+//! A removed node does not rejoin automatically, because an operator may have removed it on purpose. For the
+//! exception, see [`crate::rejoin`].
 
 use std::convert::Infallible;
 use std::time::Duration;

@@ -10,6 +10,7 @@ use crate::client::PeerClient;
 use crate::search_status::ClusterSearchStatus;
 
 /// A node that is starting. [`Formation::run`] brings it into its cluster.
+#[derive(Clone)]
 pub struct Formation {
     /// The local node.
     pub node: Node,

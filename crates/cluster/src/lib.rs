@@ -17,6 +17,7 @@
 //!
 //! ```text
 //!  split                   detects nodes that should be in this cluster, but have formed another one
+//!  rejoin                  brings back a read replica that was removed while it was offline
 //!  plan, server            selects and runs one way to find the cluster; handles the requests of other nodes
 //!  diagnosis               reports why a node has no cluster or no leader
 //!  search, registry        finds the cluster through a list of addresses, or through Consul or etcd
@@ -48,6 +49,7 @@ mod membership;
 pub mod message;
 mod plan;
 pub mod registry;
+pub mod rejoin;
 pub mod search;
 pub mod search_status;
 pub mod secret;

@@ -23,6 +23,7 @@ use crate::search::{ClusterSearch, TargetSource, add_discovery_watchdog, look_up
 ///  none of these, existing state       ──► Resume: continue with that state
 ///  none of these, no state             ──► Resume: a voter forms a single-node cluster, a read replica fails
 /// ```
+#[derive(Clone)]
 pub enum FormationPlan {
     /// Continue with the existing state. A voter without state forms a single-node cluster.
     Resume,

@@ -37,6 +37,7 @@ use backup::{AutoBackup, AutoRestore, Backups, Restore, Scheduler};
 use cluster::diagnosis::{FormationPhase, LeaderWatch};
 use cluster::join::{self, JoinOptions};
 use cluster::registry::{self, Registry};
+use cluster::rejoin::ReplicaRejoin;
 use cluster::search_status::ClusterSearchStatus;
 use cluster::{Bootstrap, Formation, FormationPlan, PeerClient, PeerServer, SecretFile, split};
 use discovery::DiscoveryBackend;
@@ -348,6 +349,10 @@ impl RunningServer {
             search_status: join.search_status.clone(),
             location: join.plan.location(),
         };
+        let rejoin = ReplicaRejoin {
+            formation: formation.clone(),
+            plan: join.plan.clone(),
+        };
         tokio::select! {
             joined = join.run(formation) => if let Err(error) = joined {
                 return StopReason::Failed(error_with_causes(error));
@@ -371,6 +376,7 @@ impl RunningServer {
             name = signals.next() => StopReason::Signal(name),
             reason = self.node.wait_stopped() => reason.into(),
             never = leader_watch.run(FormationPhase::Finished) => match never {},
+            never = rejoin.run() => match never {},
             never = self.print_url_when_ready(&config.service.api_url), if config.is_ephemeral => match never {},
         }
     }

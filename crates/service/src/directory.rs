@@ -42,6 +42,7 @@ impl NodeDirectory {
     pub fn describe(&self) -> NodeDescription {
         let status = self.node.status();
         let leader = status.leader.as_ref();
+        let reap_timeout = self.node.membership().reap_timeouts().replica;
         NodeDescription {
             is_leader: leader.is_some_and(|leader| leader.id == status.peer.id),
             peer: Some((&status.peer).into()),
@@ -58,6 +59,7 @@ impl NodeDirectory {
                 Ok(()) => self.restore_index.load(Ordering::Acquire),
                 Err(_) => u64::MAX,
             },
+            replica_reap_timeout_ms: u64::try_from(reap_timeout.as_millis()).unwrap_or(u64::MAX),
             ..NodeDescription::default()
         }
     }

@@ -176,6 +176,10 @@ pub struct NodeDescription {
     /// A random number that identifies the node's process. Only set in the response to a probe.
     #[prost(fixed64, tag = "22")]
     pub process_id: u64,
+    /// How long a read replica may be unreachable before this node, as the leader, removes it, in milliseconds. 0 means
+    /// that it is never removed.
+    #[prost(uint64, tag = "70")]
+    pub replica_reap_timeout_ms: u64,
 }
 
 /// A node's place in its cluster, according to its own log. The discriminants are part of the wire format.

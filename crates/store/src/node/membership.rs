@@ -9,6 +9,7 @@ use protocol::entry::ClusterSettings;
 use raft_log::Log;
 use tokio::time::Instant;
 
+use crate::config::ReapTimeouts;
 use crate::database::Databases;
 use crate::environment::Random;
 use crate::error::Error;
@@ -39,6 +40,7 @@ pub struct Membership {
     random: Arc<dyn Random>,
     progress_timeout: Duration,
     report_interval: Duration,
+    reap_timeouts: ReapTimeouts,
     former_member: Option<Peer>,
     former_cluster_ids: Vec<u64>,
     is_leaving: Arc<AtomicBool>,
@@ -57,6 +59,7 @@ impl Membership {
             random: components.environment.random.clone(),
             progress_timeout: components.config.progress_timeout(),
             report_interval: components.config.compare_interval,
+            reap_timeouts: components.config.reap_timeouts,
             former_member: identity.former.map(Peer::from),
             former_cluster_ids: identity.former_clusters,
             is_leaving: Arc::default(),
@@ -198,6 +201,21 @@ impl Membership {
             silence_max = silence_max.max(self.report_interval + timeouts.lease(latency));
         }
         link.status.time_since_response() > silence_max
+    }
+
+    /// Returns when this node last received a request from a leader.
+    pub fn last_leader_contact(&self) -> Option<Instant> {
+        self.raft_node.last_leader_contact().at
+    }
+
+    /// Returns [`Config::election_timeout`](crate::config::Config::election_timeout).
+    pub fn election_timeout(&self) -> Duration {
+        self.raft_node.timeouts.election
+    }
+
+    /// Returns the timeouts after which this node, as the leader, removes unreachable members.
+    pub fn reap_timeouts(&self) -> ReapTimeouts {
+        self.reap_timeouts
     }
 
     /// Returns [`Config::progress_timeout`](crate::config::Config::progress_timeout).
