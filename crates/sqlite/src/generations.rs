@@ -28,14 +28,16 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use common::state_file::StateFileFormat;
+use parking_lot::Mutex;
 use prost::Message;
 
 use crate::disk::{self, FileRemover};
 use crate::error::Error;
+use crate::generations::invalidate::invalidate_database;
 
+mod invalidate;
 mod link;
 #[cfg(test)]
 mod tests;
@@ -84,10 +86,19 @@ pub struct PendingGeneration {
 struct GenerationDir {
     number: u64,
     dir: PathBuf,
-    /// Whether the directory is deleted when the last handle is dropped. This is set for a generation that has been
-    /// replaced or is not current yet.
-    delete_on_drop: AtomicBool,
+    state: Mutex<GenerationState>,
     remover: FileRemover,
+}
+
+/// Determines what happens to a generation's directory when its last handle is dropped.
+#[derive(Clone, Copy, Debug)]
+enum GenerationState {
+    /// The generation is not current yet, and is deleted.
+    Pending,
+    /// The generation is current, or is kept for inspection.
+    Kept,
+    /// The generation has been replaced durably. It is invalidated, and then deleted.
+    Replaced,
 }
 
 impl GenerationStore {
@@ -120,10 +131,16 @@ impl GenerationStore {
                 1
             }
         };
-        let current = Generation::new(&dir, number, remover, false);
+        let current = Generation::new(&dir, number, remover, GenerationState::Kept);
         check_dir_exists(&current)?;
         for number in found.iter().filter(|number| **number != current.number()) {
-            remove_dir(&dir.join(number.to_string()), remover)?;
+            let unused = dir.join(number.to_string());
+            if *number < current.number() {
+                // The previous process may have crashed before its switch was durable.
+                sync_dir(&dir)?;
+                invalidate_database(&unused.join(DATABASE_FILE));
+            }
+            remove_dir(&unused, remover)?;
         }
         disk::remove_scratch_dirs(&dir, remover)?;
         Ok(Self {
@@ -152,7 +169,7 @@ impl GenerationStore {
             reject_databases_without_pointer(&dir, &found)?;
             return Ok((None, Vec::new()));
         };
-        let current = Generation::new(&dir, number, FileRemover::Immediate, false);
+        let current = Generation::new(&dir, number, FileRemover::Immediate, GenerationState::Kept);
         check_dir_exists(&current)?;
         let others = found.iter().filter(|other| **other != number);
         let others = others.map(|other| dir.join(other.to_string())).collect();
@@ -169,7 +186,7 @@ impl GenerationStore {
         self.last_number += 1;
         create_generation_dir(&self.dir, self.last_number)?;
         Ok(PendingGeneration {
-            generation: Generation::new(&self.dir, self.last_number, self.remover, true),
+            generation: Generation::new(&self.dir, self.last_number, self.remover, GenerationState::Pending),
             _unfinished: self.unfinished.clone(),
         })
     }
@@ -189,7 +206,7 @@ impl GenerationStore {
     /// which. A failed fsync is fatal (invariant D5).
     pub fn switch(&mut self, pending: PendingGeneration) -> Result<Generation, Error> {
         let previous = self.make_current(pending)?;
-        previous.inner.delete_on_drop.store(true, Ordering::Release);
+        *previous.inner.state.lock() = GenerationState::Replaced;
         Ok(self.current.clone())
     }
 
@@ -215,18 +232,18 @@ impl GenerationStore {
         sync_files(next.dir())?;
         sync_dir(&self.dir)?;
         write_pointer(&self.dir, next.number())?;
-        next.inner.delete_on_drop.store(false, Ordering::Release);
+        *next.inner.state.lock() = GenerationState::Kept;
         Ok(std::mem::replace(&mut self.current, next))
     }
 }
 
 impl Generation {
-    fn new(db_dir: &Path, number: u64, remover: FileRemover, delete_on_drop: bool) -> Self {
+    fn new(db_dir: &Path, number: u64, remover: FileRemover, state: GenerationState) -> Self {
         Self {
             inner: Arc::new(GenerationDir {
                 number,
                 dir: db_dir.join(number.to_string()),
-                delete_on_drop: AtomicBool::new(delete_on_drop),
+                state: Mutex::new(state),
                 remover,
             }),
         }
@@ -279,8 +296,10 @@ impl PendingGeneration {
 
 impl Drop for GenerationDir {
     fn drop(&mut self) {
-        if !*self.delete_on_drop.get_mut() {
-            return;
+        match self.state.get_mut() {
+            GenerationState::Kept => return,
+            GenerationState::Replaced => invalidate_database(&self.dir.join(DATABASE_FILE)),
+            GenerationState::Pending => {}
         }
         if let Err(error) = self.remover.remove(&self.dir) {
             // A warning is enough, because the next startup retries the deletion.

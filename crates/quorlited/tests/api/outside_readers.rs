@@ -79,7 +79,7 @@ async fn link_follows_a_resync() {
 }
 
 #[tokio::test]
-async fn reader_of_a_replaced_database_keeps_its_data() {
+async fn reader_of_a_replaced_database_finishes_its_transaction_and_then_fails() {
     let (_temp_dir, dir) = temp_data_dir();
     let node = TestServer::start(&dir, &[]).await;
     node.post("/db/execute", CREATE_TABLE).await;
@@ -88,6 +88,7 @@ async fn reader_of_a_replaced_database_keeps_its_data() {
     let insert = r#"["CREATE TABLE large AS SELECT printf('%.6000000c', 'x') AS v"]"#;
     node.post("/db/execute", insert).await;
     let reader = open_link(&dir);
+    reader.execute_batch("BEGIN").unwrap();
     assert_eq!(read_value(&reader), 1);
     assert_eq!(node.post_bytes("/db/load", backup).await.0, 200);
     let deadline = tokio::time::Instant::now() + TEST_TIMEOUT;
@@ -100,6 +101,9 @@ async fn reader_of_a_replaced_database_keeps_its_data() {
     }
     let length = reader.query_row("SELECT length(v) FROM large", [], |row| row.get::<_, i64>(0));
     assert_eq!(length.unwrap(), 6_000_000);
+    reader.execute_batch("COMMIT").unwrap();
+    assert!(reader.execute_batch("SELECT v FROM t").is_err());
+    assert_link(&dir, 2, 1);
 }
 
 #[tokio::test]

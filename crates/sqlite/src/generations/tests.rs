@@ -5,8 +5,9 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 use common::state_file::StateFileFormat;
+use rusqlite::Connection;
 
-use super::{GenerationStore, POINTER_FORMAT, Pointer};
+use super::{GenerationStore, POINTER_FORMAT, Pointer, write_pointer};
 use crate::error::Error;
 
 /// Copies a directory tree. Opening the copy simulates a restart after a crash at this point.
@@ -264,4 +265,53 @@ fn foreign_file_stays_in_place_if_no_link_can_be_created() {
 #[test]
 fn frozen_format_of_the_pointer() {
     fixtures::check_message::<Pointer>("file-current");
+}
+
+/// Creates the current database, and returns a connection that has read it, like that of another program.
+fn open_outside_reader(generations: &GenerationStore) -> Connection {
+    let reader = Connection::open(generations.current().database()).unwrap();
+    let setup = "PRAGMA journal_mode=WAL; CREATE TABLE t(v); PRAGMA wal_checkpoint; INSERT INTO t VALUES(7)";
+    reader.execute_batch(setup).unwrap();
+    assert_eq!(count_rows(&reader), Ok(1));
+    reader
+}
+
+fn count_rows(reader: &Connection) -> rusqlite::Result<i64> {
+    reader.query_row("SELECT count(*) FROM t", [], |row| row.get(0))
+}
+
+#[test]
+fn replaced_database_is_invalidated_without_writing_to_a_hard_link() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut generations = GenerationStore::open(dir.path()).unwrap();
+    let reader = open_outside_reader(&generations);
+    let pending = generations.begin_generation().unwrap();
+    fs::hard_link(generations.current().database(), pending.database()).unwrap();
+    let content = fs::read(pending.database()).unwrap();
+    let current = generations.switch(pending).unwrap();
+    assert!(count_rows(&reader).is_err());
+    drop(reader);
+    assert_eq!(fs::read(current.database()).unwrap(), content);
+}
+
+#[test]
+fn startup_invalidates_a_database_that_was_replaced_before_a_crash() {
+    let dir = tempfile::tempdir().unwrap();
+    let reader = open_outside_reader(&GenerationStore::open(dir.path()).unwrap());
+    fs::create_dir(dir.path().join("db/2")).unwrap();
+    write_pointer(&dir.path().join("db"), 2).unwrap();
+    GenerationStore::open(dir.path()).unwrap();
+    assert!(count_rows(&reader).is_err());
+}
+
+#[test]
+fn database_that_is_kept_for_inspection_is_not_invalidated() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut generations = GenerationStore::open(dir.path()).unwrap();
+    let reader = open_outside_reader(&generations);
+    let pending = generations.begin_generation().unwrap();
+    generations.replace_corrupt(pending).unwrap();
+    drop(generations);
+    GenerationStore::open(dir.path()).unwrap();
+    assert_eq!(count_rows(&reader), Ok(1));
 }

@@ -58,6 +58,20 @@ impl IndexHeader {
         (bytes[IS_INITIALIZED_OFFSET] == 1).then(|| Self(array::from_fn(read_word)))
     }
 
+    /// Encodes both copies of a header whose version (`iVersion`) is 0. SQLite begins no transaction with such an index.
+    /// The checksum is valid, because SQLite would otherwise rebuild the index from the WAL.
+    pub(crate) fn encode_unsupported() -> Vec<u8> {
+        const IS_INITIALIZED_WORD: usize = 3;
+        let mut words = [0_u32; HEADER_WORDS];
+        words[IS_INITIALIZED_WORD] = u32::from_ne_bytes([1, 0, 0, 0]);
+        let (fields, checksum) = words.split_at_mut(HEADER_WORDS - 2);
+        for pair in fields.chunks(2) {
+            checksum[0] = checksum[0].wrapping_add(pair[0]).wrapping_add(checksum[1]);
+            checksum[1] = checksum[1].wrapping_add(pair[1]).wrapping_add(checksum[0]);
+        }
+        words.map(u32::to_ne_bytes).as_flattened().repeat(2)
+    }
+
     /// Returns a counter that each commit increments (`iChange`). The counter can wrap around.
     pub(crate) fn commit_count(&self) -> u32 {
         self.0[2]
