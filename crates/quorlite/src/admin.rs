@@ -311,7 +311,7 @@ fn parse_setting(assignment: &str) -> Result<(&'static str, bool), &'static str>
 fn report_foreign_key_violations(client: &ApiClient) -> anyhow::Result<()> {
     let response = client
         .fetch(&OutgoingRequest::post(
-            "db/query",
+            "db/query?level=weak",
             Upload::json(FOREIGN_KEY_CHECK_QUERY),
         ))?
         .json()?;

@@ -15,7 +15,7 @@ const READ_KEY_STRIDE: u64 = 7_919;
 pub enum BuiltInWorkload {
     /// Insert a row of about 50 bytes into the table bench_write.
     Write,
-    /// Select one of the 10,000 rows of the table bench_read by its key, at the default consistency level.
+    /// Select one of the 10,000 rows of the table bench_read by its key, at the consistency level weak.
     Read,
 }
 
@@ -39,7 +39,11 @@ pub struct SqlRequest {
 impl SqlRequest {
     /// Creates a request that runs `statements` in one transaction.
     fn new(endpoint: &str, statements: Vec<Value>) -> SqlRequest {
-        let query = if statements.len() > 1 { "?transaction" } else { "" };
+        let query = match statements.len() {
+            0 | 1 => "",
+            _ if endpoint.contains('?') => "&transaction",
+            _ => "?transaction",
+        };
         SqlRequest {
             path: format!("{endpoint}{query}"),
             body: Value::Array(statements).to_string(),
@@ -70,8 +74,8 @@ impl Workload {
     pub fn build_request(&self, number: u64, batch: u16) -> SqlRequest {
         let endpoint = match self {
             Workload::BuiltIn(BuiltInWorkload::Write) => "db/execute",
-            Workload::BuiltIn(BuiltInWorkload::Read) => "db/query",
-            Workload::Statement(_) => "db/request",
+            Workload::BuiltIn(BuiltInWorkload::Read) => "db/query?level=weak",
+            Workload::Statement(_) => "db/request?level=weak",
         };
         let batch = u64::from(batch);
         let numbers = number * batch..(number + 1) * batch;

@@ -496,6 +496,7 @@ fn show_query_plan(session: &mut Session, argument: &str) -> Result<(), ClientEr
     let steps = query_plan(
         &session.client,
         require_argument(query, "a query")?,
+        session.settings.consistency,
         session.transaction.token(),
     )?;
     session.write_output(&format_plan(&steps))

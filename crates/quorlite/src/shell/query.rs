@@ -17,7 +17,11 @@ pub fn query_rows(
     timeout: RequestTimeout,
     transaction: Option<&str>,
 ) -> Result<Vec<Vec<String>>, ClientError> {
-    let level = (timeout == RequestTimeout::Short).then_some("none");
+    let level = if timeout == RequestTimeout::Short {
+        "none"
+    } else {
+        "weak"
+    };
     fetch_rows(client, make_json_body(&[query]), level, timeout, transaction)
 }
 
@@ -29,31 +33,31 @@ pub fn query_rows_at_level(
     transaction: Option<&str>,
 ) -> Result<Vec<Vec<String>>, ClientError> {
     let body = make_json_body(&[query]);
-    fetch_rows(client, body, Some(level), RequestTimeout::Default, transaction)
+    fetch_rows(client, body, level, RequestTimeout::Default, transaction)
 }
 
 /// Returns the rows of `EXPLAIN QUERY PLAN` for `statement`, with NULL as the value of each parameter.
 pub fn query_plan(
     client: &ApiClient,
     statement: &str,
+    level: &str,
     transaction: Option<&str>,
 ) -> Result<Vec<Vec<String>>, ClientError> {
     let parameter_count = sql_syntax::parameter_names(statement).map_or(0, |names| names.len());
     let mut explain = vec![Value::Null; 1 + parameter_count];
     explain[0] = format!("EXPLAIN QUERY PLAN {statement}").into();
     let body = Upload::json(Value::from([explain]).to_string());
-    fetch_rows(client, body, None, RequestTimeout::Default, transaction)
+    fetch_rows(client, body, level, RequestTimeout::Default, transaction)
 }
 
 fn fetch_rows(
     client: &ApiClient,
     body: Upload,
-    level: Option<&str>,
+    level: &str,
     timeout: RequestTimeout,
     transaction: Option<&str>,
 ) -> Result<Vec<Vec<String>>, ClientError> {
-    let level = level.map_or(String::new(), |level| format!("&level={level}"));
-    let path = format!("db/query?skip_statistics{level}");
+    let path = format!("db/query?skip_statistics&level={level}");
     let request = OutgoingRequest::post(&path, body)
         .with_timeout(timeout)
         .in_transaction(transaction);

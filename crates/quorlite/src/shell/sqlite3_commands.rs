@@ -105,7 +105,8 @@ fn access_pragma(session: &mut Session, pragma: &str, value: Option<bool>) -> Re
 
 /// Runs `statement` in the server's session, and returns its result without printing it.
 fn run_in_session(session: &mut Session, statement: &str) -> Result<serde_json::Value, ClientError> {
-    let request = OutgoingRequest::post("db/query", make_json_body(&[statement]));
+    let path = format!("db/query?level={}", session.settings.consistency);
+    let request = OutgoingRequest::post(&path, make_json_body(&[statement]));
     let response = session
         .client
         .fetch(&request.in_session(&session.transaction.headers))?;

@@ -18,7 +18,7 @@ use crate::results::{self, CellValue, ResultSink, ResultSummary};
 use crate::shell::command_arguments::{
     parse_path, parse_table_name, reject_option, require_argument, split_first_word,
 };
-use crate::shell::query::{make_json_body, query_rows};
+use crate::shell::query::{make_json_body, query_rows, query_rows_at_level};
 use crate::shell::session::Session;
 use crate::syntax;
 
@@ -195,7 +195,7 @@ fn make_table_query(session: &Session, table: &str, mode: &OutputMode) -> Result
         // `table_info` omits generated columns.
         let query = format!("SELECT name FROM pragma_table_info({})", syntax::quote_literal(table));
         let token = session.transaction.token();
-        let rows = query_rows(&session.client, &query, RequestTimeout::Default, token)?;
+        let rows = query_rows_at_level(&session.client, &query, session.settings.consistency, token)?;
         columns.extend(rows.iter().flatten().map(|name| syntax::quote_identifier(name)));
     }
     if columns.is_empty() {
