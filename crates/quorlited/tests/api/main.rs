@@ -20,6 +20,7 @@ mod node;
 mod outside_readers;
 mod peer_authentication;
 mod pragmas;
+mod read_replicas;
 mod reads;
 mod reference;
 mod resource_exhaustion;

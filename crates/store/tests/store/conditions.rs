@@ -46,6 +46,8 @@ pub struct Conditions {
     pub log_capacities: BTreeMap<String, u64>,
     /// How far the wall clock of each node is ahead.
     pub clock_offsets: BTreeMap<String, Duration>,
+    /// The total size of the frames that each node has sent and received.
+    pub traffic_bytes: BTreeMap<String, usize>,
 }
 
 impl Conditions {
@@ -118,6 +120,10 @@ async fn forward(
         let mut is_blocked = false;
         while let Some(frame) = from.recv().await {
             is_blocked |= !conditions.lock().can_dial(&dial);
+            for name in names {
+                *conditions.lock().traffic_bytes.entry(name.clone()).or_default() +=
+                    net::frame::HEADER_BYTES + frame.len();
+            }
             is_blocked |= !conditions.lock().delivers(names, frame.len());
             let transmission_time = conditions.lock().large_frame_time;
             if frame.len() > SMALL_FRAME_BYTES_MAX {

@@ -29,6 +29,7 @@ mod pipeline;
 mod plain_sqlite;
 mod problems;
 mod proposal_queue;
+mod read_replicas;
 mod recovery;
 mod restarts;
 mod single_node;

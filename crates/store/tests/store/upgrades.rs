@@ -2,8 +2,10 @@
 
 use store::Node;
 use store::config::Config;
+use store::environment::Runner;
 
-use crate::support::{Cluster, execute_ok, open, wait_for};
+use crate::availability::{add_replica, partition};
+use crate::support::{Cluster, execute_ok, open, reopen_with_runner, wait_for};
 
 fn verified_index(node: &Node) -> Option<u64> {
     node.status().health.content.map(|hash| hash.index)
@@ -37,4 +39,23 @@ async fn replicas_are_verified_after_the_last_node_is_upgraded() {
         cluster.nodes.iter().all(is_verified).then_some(())
     })
     .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn offline_read_replica_does_not_postpone_the_verification() {
+    let mut cluster = Cluster::form_inline(&["a"]).await;
+    let leader = cluster.leader().await;
+    execute_ok(&leader, &["CREATE TABLE t(x)"]).await;
+    let (replica, _dir) = add_replica(&cluster, &leader).await;
+    let upgraded = Config {
+        sqlite_version: "3.999.0".to_owned(),
+        ..cluster.stop(&leader).await
+    };
+    let leader = reopen_with_runner(Runner::Inline, upgraded, &cluster.network).await;
+    wait_for("both versions", || {
+        (leader.status().health.sqlite_versions.len() == 2).then_some(())
+    })
+    .await;
+    partition(&cluster, &[&replica]);
+    wait_for("a verification", || verified_index(&leader)).await;
 }
