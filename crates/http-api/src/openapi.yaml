@@ -136,6 +136,11 @@ paths:
       tags: [data]
       summary: Begin a transaction that spans several requests
       operationId: begin
+      parameters:
+        - $ref: "#/components/parameters/libsql_level"
+        - $ref: "#/components/parameters/min_index"
+        - $ref: "#/components/parameters/freshness"
+        - $ref: "#/components/parameters/freshness_strict"
       requestBody:
         content:
           application/json:
@@ -1426,6 +1431,7 @@ paths:
           headers: &driver_headers
             X-Quorlite-Index: { $ref: "#/components/headers/Index" }
             X-Quorlite-Leader: { $ref: "#/components/headers/Leader" }
+            X-Quorlite-Replica: { $ref: "#/components/headers/Replica" }
             X-Quorlite-Next: { $ref: "#/components/headers/Next" }
           content:
             application/json: { schema: { type: object, required: [results] } }
@@ -1558,11 +1564,11 @@ components:
     wait: { name: wait, in: query, allowEmptyValue: true, description: Respond only after the operation has completed. Enabled when present., schema: { type: boolean } }
     noleader: { name: noleader, in: query, allowEmptyValue: true, description: Do not require a leader. Enabled when present., schema: { type: boolean } }
     atomic: { name: atomic, in: query, schema: { type: boolean } }
-    level: { name: level, in: query, schema: { type: string, enum: [none, weak, linearizable, strong, auto] } }
-    libsql_level: { name: level, in: query, description: The consistency level of reads outside a transaction., schema: { type: string, default: linearizable, enum: [none, weak, linearizable, strong, auto] } }
+    level: { name: level, in: query, description: "Defaults to the node's -default-read-level, or else to weak.", schema: { type: string, enum: [none, weak, linearizable, strong, auto] } }
+    libsql_level: { name: level, in: query, description: "The consistency level of reads outside a transaction, and of read-only transactions. The node's -default-read-level overrides the default.", schema: { type: string, default: linearizable, enum: [none, weak, linearizable, strong, auto] } }
     min_index: { name: min_index, in: query, description: Wait until the node has applied this log index., schema: { type: integer, minimum: 0, maximum: 9223372036854775807 } }
     freshness: { name: freshness, in: query, schema: { $ref: "#/components/schemas/Duration" } }
-    freshness_strict: { name: freshness_strict, in: query, allowEmptyValue: true, description: "With freshness, also reject the read if the node has lagged in applying writes for that long. Enabled when present.", schema: { type: boolean } }
+    freshness_strict: { name: freshness_strict, in: query, allowEmptyValue: true, description: "With freshness, also reject the read if the node's data is older than that. Enabled when present.", schema: { type: boolean } }
     timeout: { name: timeout, in: query, schema: { $ref: "#/components/schemas/Duration" } }
     activity_node: { name: node, in: query, description: Query only the member with this node ID., schema: { type: string } }
     activity_limit: { name: limit, in: query, description: The maximum number of items., schema: { type: integer, default: 100, minimum: 0, maximum: 4294967295 } }
@@ -1594,6 +1600,7 @@ components:
   headers:
     Index: { description: "The log index of a write, or an index that is not lower than the data that a read has returned.", schema: { type: integer } }
     Leader: { description: "The node's own advertised URL, if the node is the leader and the request has X-Quorlite-Attempt.", schema: { type: string } }
+    Replica: { description: Present if the node is a read replica and the request has X-Quorlite-Attempt., schema: { type: boolean } }
     Next: { description: Whether and how to retry. Every response has this header. See docs/internals/retries.md., schema: { type: string, enum: [done, unknown, retry, refresh, resend, resend-here] } }
   responses:
     StaleKeySince:
@@ -1613,6 +1620,7 @@ components:
       headers:
         X-Quorlite-Index: { $ref: "#/components/headers/Index" }
         X-Quorlite-Leader: { $ref: "#/components/headers/Leader" }
+        X-Quorlite-Replica: { $ref: "#/components/headers/Replica" }
         X-Quorlite-Next: { $ref: "#/components/headers/Next" }
         X-Quorlite-Durable: { description: Set to false if a queued write is only in memory., schema: { type: string } }
       content:
