@@ -19,7 +19,7 @@ from django.http import HttpResponse, StreamingHttpResponse
 from django.test import Client
 from django.urls import clear_url_caches, path
 from django_site import URLS, run, serve_request
-from harness.cluster import wait_for
+from harness.cluster import Node, free_ports, wait_for
 from sqlalchemy import NullPool, create_engine, text
 from sqlalchemy.ext.asyncio import create_async_engine
 from support import NUMBERS
@@ -69,6 +69,38 @@ def test_only_the_first_read_of_a_request_is_linearizable(relayed, add_database)
                 read(db, 3)
         read(db, 2)
     assert describe_levels(requests) == "LL" + "Lww" * 2 + "LL"
+
+
+@pytest.fixture
+def replica(relayed, tmp_path):
+    """The relay in front of a read replica of the `relayed` cluster."""
+    leader = relayed.cluster.leader()
+    flags = ["-raft-non-voter", "-join", leader.raft_addr, "-raft-heartbeat-timeout", "3s"]
+    node = Node("replica", tmp_path, leader.binary, free_ports(2), flags).start()
+    try:
+        node.wait_ready()
+        yield relayed.start_relay(node.http_port)
+    finally:
+        node.kill()
+        assert leader.request("DELETE", "/remove", {"id": node.name}).status == 200
+
+
+def test_a_page_on_a_read_replica_confirms_once(relayed, replica, add_database):
+    db, leader = add_database("db", replica.url), relayed.cluster.leader()
+    engine = create_engine(replica.url.replace("http", "quorlite"), poolclass=NullPool)
+    with relayed.record() as requests:
+        with serve_request():
+            before = read(db, 5)
+            run(db, WRITE)
+            assert before[0] not in read(db, 5)
+        written_index = leader.applied()
+        leader.execute(WRITE)
+        with engine.connect() as connection:
+            assert [connection.scalar(text(READ)) for _ in range(10)] == [2] * 10
+    reads = [request for request in requests if request.statements == [READ]]
+    assert {request.relay for request in reads} == {replica}
+    assert [re.search(r"level=(\w+)", request.path)[1] for request in reads] == (["linearizable"] + ["auto"] * 9) * 2
+    assert reads[5].path.endswith(f"&min_index={written_index}")
 
 
 def test_weak_reads_carry_the_highest_index_that_was_read_or_written(relayed, add_database):

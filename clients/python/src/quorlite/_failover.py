@@ -80,8 +80,8 @@ class Request:
     prefetch_bytes: float = math.inf
     # Whether the request uses a node's local copy, and therefore does not follow the leader.
     is_local: bool = False
-    # Makes a linearizable query a weak one that waits for this log index. It is cleared if an attempt fails.
-    min_index: int | None = None
+    # The parameters that replace `level=linearizable` in the later reads of a page. Cleared if an attempt fails.
+    page_level: str | None = None
     key: str = field(default_factory=_generate_key)
     # A log index from before any attempt that may have run. The cluster uses it to detect that the key has expired.
     key_since: int | None = None
@@ -256,7 +256,7 @@ class FailoverClient:
                 return (yield from self._attempt(request, node, retry.node_timeout_s(node)))
             except AttemptError as error:
                 retry.record_failure(node, error)
-                request.has_failed, request.min_index = True, None
+                request.has_failed, request.page_level = True, None
                 if not isinstance(error, _LeaderFailedError):
                     # A node that could not reach the leader, e.g. during an election, can still read its local copy.
                     is_running = isinstance(error, _NodeStatusError)
@@ -308,8 +308,8 @@ class FailoverClient:
         """Sends `request` once. It then counts as having run, unless the connection could not be established."""
         headers = request.start_attempt(self.pool.recent_index)
         path = request.path
-        if request.min_index is not None:
-            path = path.replace("&level=linearizable", f"&level=weak&min_index={request.min_index}")
+        if request.page_level:
+            path = path.replace("level=linearizable", request.page_level)
         # Set this in advance, so that it is also correct if the caller is canceled.
         had_run, request.may_have_run = request.may_have_run, True
         try:

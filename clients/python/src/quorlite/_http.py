@@ -162,6 +162,10 @@ class Response:
         return self.headers.get(b"x-quorlite-cluster-id")
 
     @property
+    def is_from_replica(self) -> bool:
+        return b"x-quorlite-replica" in self.headers
+
+    @property
     def index(self) -> int | None:
         """A log index that covers everything that the request has read or written, if the node has reported one."""
         index = self.headers.get(b"x-quorlite-index", b"")

@@ -10,6 +10,8 @@ read or written, and each later read is `weak`, with the highest such index as i
     UPDATE                         index 73
     SELECT   weak, min_index=73    index 73
 
+On a read replica, the later reads use the level `auto` instead, and therefore run locally.
+
 The guarantee rests on `min_index` alone, and holds even if the node has been deposed without noticing. Whenever the
 page may have seen something whose index is unknown, its next read is linearizable again. The clock only limits how long
 a page can miss the writes that other clients make after it began.
@@ -29,7 +31,8 @@ _CONFIRMATION_DELAY_MAX_S = 0.5
 
 @dataclass
 class _Confirmation:
-    leader: NodeBinding
+    binding: NodeBinding
+    level: str
     confirmed_at: float
     index: int
 
@@ -40,28 +43,38 @@ class Page:
     def __init__(self) -> None:
         self._confirmations: dict[NodePool, _Confirmation] = {}
 
-    def find_min_index(self, pool: NodePool, node: Node) -> int | None:
-        """Returns the `min_index` for a weak read on `node`, or `None` if the read must be linearizable."""
+    def find_level(self, pool: NodePool, node: Node) -> str | None:
+        """Returns the `level` and `min_index` parameters for a read on `node`, or `None` if it must be linearizable."""
         confirmation = self._confirmations.get(pool)
-        if not confirmation or confirmation.leader.find_node() is not node:
+        if not confirmation or confirmation.binding.find_node() is not node:
             return None
-        return confirmation.index if time.monotonic() - confirmation.confirmed_at < CONFIRMATION_AGE_MAX_S else None
+        if time.monotonic() - confirmation.confirmed_at >= CONFIRMATION_AGE_MAX_S:
+            return None
+        return f"level={confirmation.level}&min_index={confirmation.index}"
 
     def confirm(self, pool: NodePool, response: Response, sent_at: float) -> None:
         """Records a linearizable read that has succeeded."""
-        if response.is_from_leader and (index := response.index) is not None:
+        if (level := _choose_level(response)) and (index := response.index) is not None:
             confirmed_at = min(time.monotonic(), sent_at + _CONFIRMATION_DELAY_MAX_S)
-            self._confirmations[pool] = _Confirmation(response.node.bind(), confirmed_at, index)
+            self._confirmations[pool] = _Confirmation(response.node.bind(), level, confirmed_at, index)
 
     def observe(self, pool: NodePool, response: Response | None) -> None:
         """Records any request of the page. `response` is `None` if an attempt has failed or was interrupted."""
-        index = response.index if response and response.is_from_leader else None
+        index = response.index if response and _choose_level(response) else None
         # Two of Django's database aliases can lead to the same cluster, e.g. as different users.
         for other, confirmation in list(self._confirmations.items()):
-            if response and index is not None and response.node.address == confirmation.leader.node.address:
+            if response and index is not None and response.node.address == confirmation.binding.node.address:
                 confirmation.index = max(confirmation.index, index)
             elif not (pool.cluster_id and other.cluster_id and pool.cluster_id != other.cluster_id):
                 del self._confirmations[other]
+
+
+def _choose_level(response: Response) -> str | None:
+    """Returns the level at which the node of `response` serves reads by itself, or `None` if it is a follower."""
+    if response.is_from_leader:
+        return "weak"
+    # Unlike `none`, `auto` fails over if the replica loses its leader before it has reached `min_index`.
+    return "auto" if response.is_from_replica else None
 
 
 def find_no_page() -> Page | None:

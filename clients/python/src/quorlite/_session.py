@@ -569,7 +569,7 @@ class Session:
         page = self.find_page() if is_autocommit and self.settings.consistency is None else None
         if page:
             node = pool.choose_node()
-            request.min_index = page.find_min_index(pool, node)
+            request.page_level = page.find_level(pool, node)
         response = yield from self._send(request, batch, node)
         self._baton = _hrana.parse_baton(response)
         if begins_transaction:
@@ -582,7 +582,7 @@ class Session:
                 # BEGIN itself has failed.
                 self._forget_transaction()
             raise
-        if page and request.min_index is None:
+        if page and request.page_level is None:
             page.confirm(pool, response, sent_at)
         return result
 
