@@ -22,7 +22,7 @@ use std::{fmt, io};
 
 use common::config_file::{ConfigObject, ConfigResult};
 use futures_util::stream::BoxStream;
-use futures_util::{StreamExt, TryStreamExt};
+use futures_util::{StreamExt, TryStreamExt, future};
 use object_store::path::Path as ObjectPath;
 use ring::digest::{Context, SHA256};
 use tokio::sync::OnceCell;
@@ -165,6 +165,7 @@ impl Destination {
             Storage::Google(google) => google.list(&path, offset),
             Storage::Directory(directory) => directory.list(&path, offset),
         };
+        let objects = objects.try_filter(move |object| future::ready(!is_folder_marker(object, &path)));
         objects.map_err(self.to_error("list", dir)).boxed()
     }
 
@@ -292,6 +293,13 @@ impl fmt::Debug for Destination {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.describe())
     }
+}
+
+/// Returns whether `object` only represents the listed folder `path`. Web consoles and tools such as rclone create an empty
+/// object for each folder. Depending on the backend, it is listed without a name, or with the folder's name.
+fn is_folder_marker(object: &ListedObject, path: &str) -> bool {
+    let folder = path.trim_end_matches('/').rsplit('/').next();
+    object.bytes == 0 && (object.name.is_empty() || folder == Some(object.name.as_str()))
 }
 
 fn read_object_path(sub: &ConfigObject, field: &str) -> ConfigResult<String> {

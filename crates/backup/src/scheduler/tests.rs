@@ -839,3 +839,14 @@ async fn auto_restore_that_can_read_only_the_export_rejects_it_if_it_has_a_log()
         }
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn folder_markers_are_ignored() {
+    let fixture = Fixture::start(CONTINUOUS).await;
+    fixture.write_and_archive("CREATE TABLE t(v)").await;
+    for path in fixture.bucket.object_names() {
+        let (folder, _) = path.rsplit_once('/').unwrap();
+        fixture.bucket.put(&format!("{folder}/"), Object::default());
+    }
+    fixture.assert_newest_is_current().await;
+}
