@@ -42,6 +42,13 @@ const STAMP_LENGTH: usize = 14;
 /// The end of the year 9999, after which a time would need more digits.
 const TIME_MAX_US: i64 = 253_402_300_799_999_999;
 
+/// What a segment adds to an entry: the term, the index and two lengths, each with a tag and up to 10 bytes.
+const ENTRY_FRAMING_BYTES_MAX: u64 = 44;
+
+/// Maximum size of a manifest, or of a segment without its entries. A compacted segment has the most metadata: up to 16
+/// hashes from each of 300 segments, which is about 100 kB.
+pub(crate) const METADATA_BYTES_MAX: u64 = 1024 * 1024;
+
 /// How a name encodes that a timeline has no parent or no source.
 const ABSENT_POINT: Point = Point {
     timeline: TimelineId(0),
@@ -458,6 +465,14 @@ impl Segment {
             end_us: fields.read_time()?,
         };
         fields.finish(segment)
+    }
+
+    /// Returns an upper bound for the size of the segment after decompression.
+    pub fn decoded_bytes_max(&self) -> u64 {
+        let framing_bytes = (self.last - self.first + 1).saturating_mul(ENTRY_FRAMING_BYTES_MAX);
+        self.entry_bytes
+            .saturating_add(framing_bytes)
+            .saturating_add(METADATA_BYTES_MAX)
     }
 
     /// Returns a name that sorts before exactly the segments that end at or after `index`.

@@ -6,7 +6,7 @@
 //! * A manifest is written after its file, and deleted before it.
 //! * A timestamped file without a manifest has a claim, unless another program stored it.
 
-use std::io::{Read, Write};
+use std::io::{self, Read, Write};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use flate2::Compression;
@@ -25,8 +25,8 @@ use crate::download::download;
 use crate::error::Error;
 use crate::heads;
 use crate::names::{
-    Backup, DATA_DIR, LOG_DIR, Location, MANIFESTS_DIR, RECORDS_DIR, Record, Segment, Trust, format_path,
-    identify_release, parse_stamped_name,
+    Backup, DATA_DIR, LOG_DIR, Location, MANIFESTS_DIR, METADATA_BYTES_MAX, RECORDS_DIR, Record, Segment, Trust,
+    format_path, identify_release, parse_stamped_name,
 };
 use crate::retention::{Expired, Step};
 use crate::storage::Destination;
@@ -223,7 +223,7 @@ impl Repository {
     pub async fn has_marker(&self) -> Result<bool, Error> {
         match self.destination.get(&self.marker_path()).await {
             Ok(_) => Ok(true),
-            Err(Error::Bucket { cause, .. }) if cause.kind() == std::io::ErrorKind::PermissionDenied => Ok(false),
+            Err(Error::Bucket { cause, .. }) if cause.kind() == io::ErrorKind::PermissionDenied => Ok(false),
             Err(error) if error.is_not_found() => Ok(false),
             Err(error) => Err(error),
         }
@@ -316,7 +316,8 @@ impl Repository {
     /// Returns the settings in the manifest of `backup`, and the SHA-256 of its file.
     pub async fn fetch_manifest(&self, backup: &Backup) -> Result<(Settings, String), Error> {
         let path = backup.manifest_path(self.name());
-        let reason = match serde_json::from_slice::<Manifest>(&self.fetch_object(&path).await?.0) {
+        let (bytes, _) = self.fetch_object(&path, METADATA_BYTES_MAX).await?;
+        let reason = match serde_json::from_slice::<Manifest>(&bytes) {
             Ok(manifest) if manifest.version > FORMAT_VERSION => "has an unknown format".to_owned(),
             Ok(manifest) if manifest.name == backup.manifest_name() => return Ok((manifest.settings, manifest.sha256)),
             Ok(_) => "belongs to another backup".to_owned(),
@@ -326,10 +327,14 @@ impl Repository {
     }
 
     /// Returns the decoded content of a listed object, and the hash of that content.
-    async fn fetch_object(&self, path: &str) -> Result<(Vec<u8>, Digest), Error> {
-        let read = |input: &mut dyn Read| {
+    async fn fetch_object(&self, path: &str, bytes_max: u64) -> Result<(Vec<u8>, Digest), Error> {
+        let read = move |input: &mut dyn Read| {
             let mut bytes = Vec::new();
-            input.read_to_end(&mut bytes)?;
+            input.take(bytes_max.saturating_add(1)).read_to_end(&mut bytes)?;
+            if bytes.len() as u64 > bytes_max {
+                let reason = format!("it expands to more than {bytes_max} bytes");
+                return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
+            }
             let digest = Digest::of(&bytes);
             Ok((bytes, digest))
         };
@@ -346,12 +351,12 @@ impl Repository {
 
     pub async fn fetch_segment(&self, segment: Segment) -> Result<ArchiveSegment, Error> {
         let path = segment.path(self.name());
-        let (bytes, digest) = self.fetch_object(&path).await?;
+        let (bytes, digest) = self.fetch_object(&path, segment.decoded_bytes_max()).await?;
         let mismatch = || Error::corrupt(&path, "does not have the content that its name describes");
         if digest.to_id() != segment.hash {
             return Err(mismatch());
         }
-        let decoded = run_blocking(move || ArchiveSegment::from_bytes(bytes.into()).map_err(std::io::Error::other));
+        let decoded = run_blocking(move || ArchiveSegment::from_bytes(bytes.into()).map_err(io::Error::other));
         match decoded.await {
             Ok(it) if (it.timeline, it.range()) == (segment.timeline.0, (segment.first, segment.last)) => Ok(it),
             Ok(_) => Err(mismatch()),

@@ -850,3 +850,17 @@ async fn folder_markers_are_ignored() {
     }
     fixture.assert_newest_is_current().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn segment_is_decompressed_only_up_to_the_size_in_its_name() {
+    let fixture = Fixture::start(CONTINUOUS).await;
+    fixture.write_and_archive("CREATE TABLE t(v)").await;
+    fixture
+        .write_and_archive(&format!("INSERT INTO t VALUES(length('{}'))", "x".repeat(3_000_000)))
+        .await;
+    fixture.assert_newest_is_current().await;
+    let segments = fixture.find_objects("/log/");
+    let large = fixture.bucket.object(segments.last().unwrap()).unwrap();
+    fixture.bucket.put(&segments[0], large);
+    fixture.assert_rejected(&at(""), "it expands to more than").await;
+}
