@@ -6,6 +6,8 @@
 //! Ages come from the times at which the leaders took their backups, and those clocks may have been wrong. An age is
 //! therefore the sum of the steps from one backup to the next, and a clock jump counts as zero.
 
+mod grace;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -16,14 +18,7 @@ use crate::heads::{self, History, HistoryStatus};
 use crate::log::{Access, Position};
 use crate::names::{Backup, BackupKind, Location, Record, Segment, Trust, format_stamped_name};
 use crate::planner::Planner;
-
-const DAY_US: i64 = 24 * 3600 * 1_000_000;
-
-/// How long a restore can be undone, and how long the objects of an ancestor or of a retired history are kept.
-const GRACE_PERIOD_US: i64 = 7 * DAY_US;
-
-/// The longest step that counts toward the grace period. The backups in between may have expired, so it is long.
-const GRACE_STEP_MAX_US: i64 = 30 * DAY_US;
+use crate::retention::grace::{DAY_US, Grace, GraceClock};
 
 /// The age at which an incomplete upload of an earlier leader is assumed to have stopped.
 const ABANDONED_UPLOAD_AGE_US: i64 = DAY_US / 24;
@@ -88,7 +83,7 @@ impl Needs {
     /// Keeps every state up to `end`.
     fn add_history(&mut self, catalog: &Catalog, end: Point) {
         let path = catalog.tree.path(end);
-        for end in path.ends() {
+        for end in path.ends().iter().filter(|end| !catalog.is_foreign(end.timeline)) {
             self.backups.extend(catalog.backups_up_to(*end));
         }
         self.entries.push(NeededEntries { path, after: 0 });
@@ -109,6 +104,9 @@ impl Needs {
     /// Keeps every state from `cutoff` on.
     fn add_states_since(&mut self, planner: &Planner<'_>, cutoff: Cutoff) {
         for log in &planner.logs[cutoff.position.log..] {
+            if log.is_foreign() {
+                continue;
+            }
             for backup in &log.backups {
                 if Cutoff::at(log.number, backup) >= cutoff {
                     self.backups.insert(**backup);
@@ -135,22 +133,96 @@ impl Needs {
     }
 
     /// Keeps what the restores and recoveries of the grace period have used or replaced.
-    fn add_recent_restores(&mut self, planner: &Planner<'_>) {
+    fn add_recent_restores(&mut self, planner: &Planner<'_>, clock: &GraceClock<'_>) {
         for log in &planner.logs {
             for timeline in &log.timelines {
-                if !is_in_grace_period(planner, timeline.started_us) {
+                let grace = clock.measure(timeline.started_us);
+                if grace == Grace::Over {
                     continue;
                 }
+                let mut needs = Self::default();
                 if let Some(source) = timeline.source {
-                    self.add_state(planner, source);
+                    needs.add_state(planner, source);
                 }
                 if timeline.replaces_cluster()
                     && let Some(parent) = timeline.parent
                 {
-                    self.add_history(planner.catalog, parent);
+                    needs.add_cluster(planner, parent);
+                }
+                // The record of a restore can outlive the objects for which its grace period matters.
+                if needs.backups.iter().any(|backup| backup.kind != BackupKind::Foreign) {
+                    self.track_grace(grace);
+                }
+                self.backups.extend(needs.backups);
+                self.entries.extend(needs.entries);
+            }
+        }
+    }
+
+    /// Keeps the states of the cluster that ended at `end`. Earlier clusters have had their own grace periods. If each
+    /// restore renewed those, a cluster that is restored every week would never delete anything.
+    fn add_cluster(&mut self, planner: &Planner<'_>, end: Point) {
+        let catalog = planner.catalog;
+        if catalog.is_foreign(end.timeline) {
+            return;
+        }
+        let path = catalog.tree.log(end);
+        let mut first_index = 0;
+        for timeline_end in path.ends().iter().rev() {
+            self.backups.extend(catalog.backups_up_to(*timeline_end));
+            let Some(timeline) = catalog.tree.timeline(timeline_end.timeline) else {
+                break;
+            };
+            if let Some(source) = timeline.source {
+                self.add_state(planner, source);
+            }
+            if timeline.replaces_cluster() {
+                first_index = timeline.first_index;
+                break;
+            }
+        }
+        // After a recovery, the first states depend on a backup of the previous cluster.
+        self.add_state(
+            planner,
+            Point {
+                index: first_index,
+                ..end
+            },
+        );
+        self.add_state(planner, end);
+        self.entries.push(NeededEntries {
+            path,
+            after: first_index,
+        });
+    }
+
+    /// Keeps the backup from which `grace` is measured, and returns whether the period is still running.
+    fn track_grace(&mut self, grace: Grace<'_>) -> bool {
+        if let Grace::RunningSince(backup) = grace {
+            self.backups.insert(*backup);
+        }
+        grace != Grace::Over
+    }
+
+    fn add_undo_backups(&mut self, catalog: &Catalog, clock: &GraceClock<'_>) {
+        for backup in &catalog.backups {
+            if backup.kind == BackupKind::Undo && self.track_grace(clock.measure(backup.taken_us)) {
+                self.backups.insert(*backup);
+            }
+        }
+    }
+
+    /// Returns the timelines of the retained states. Their records are needed even if another timeline has stored the states.
+    fn list_timelines(&self) -> BTreeSet<TimelineId> {
+        let mut timelines = BTreeSet::new();
+        for needed in &self.entries {
+            for end in needed.path.ends() {
+                if end.index >= needed.after {
+                    timelines.insert(end.timeline);
                 }
             }
         }
+        timelines
     }
 
     fn contains_segment(&self, segment: &Segment) -> bool {
@@ -243,12 +315,14 @@ impl Expired {
     }
 
     /// Allows deletions from the cluster's own history and from long retired histories, and keeps all others.
-    fn classify_histories(&mut self, planner: &Planner<'_>, histories: &[History]) {
-        let catalog = planner.catalog;
+    fn classify_histories(&mut self, catalog: &Catalog, histories: &[History], clock: &GraceClock<'_>) {
         for history in histories {
+            if catalog.is_foreign(history.end.timeline) {
+                continue;
+            }
             let is_deletable = match history.status {
                 HistoryStatus::Head => history.is_own,
-                HistoryStatus::Retired { time_us } => !is_in_grace_period(planner, time_us),
+                HistoryStatus::Retired { time_us } => !self.needs.track_grace(clock.measure(time_us)),
             };
             if is_deletable {
                 self.deletable.push(catalog.tree.path(history.end));
@@ -262,8 +336,21 @@ impl Expired {
         }
     }
 
-    fn select_backups(&mut self, planner: &Planner<'_>) {
-        let catalog = planner.catalog;
+    /// Allows the deletion of retired histories that are no longer listed, because only their records are left.
+    fn add_emptied_histories(&mut self, catalog: &Catalog, histories: &[History], clock: &GraceClock<'_>) {
+        let listed = list_timelines_of(catalog, histories);
+        for (&timeline, retirement) in &catalog.retirements {
+            if !listed.contains(&timeline)
+                && catalog.tree.timeline(timeline).is_some()
+                && !self.needs.track_grace(clock.measure(retirement.time_us))
+            {
+                let index = retirement.index;
+                self.deletable.push(catalog.tree.path(Point { timeline, index }));
+            }
+        }
+    }
+
+    fn select_backups(&mut self, catalog: &Catalog) {
         let exported = catalog.find_exported();
         for backup in &catalog.backups {
             if backup.kind == BackupKind::Foreign
@@ -274,15 +361,35 @@ impl Expired {
             }
             // Without its backup, the export would look like a foreign file.
             let may_be_exported = exported == Some(backup) || catalog.export == Export::Unread(backup.bytes);
-            let can_undo_restore = backup.kind == BackupKind::Undo && is_in_grace_period(planner, backup.taken_us);
-            if !may_be_exported && !can_undo_restore {
+            if !may_be_exported {
                 self.backups.push(*backup);
             }
         }
     }
 
-    /// Selects what interrupted uploads and deletions have left. `is_abandoned` receives an upload's state and start time.
-    fn select_leftovers(&mut self, catalog: &Catalog, is_abandoned: impl Fn(Point, i64) -> bool) {
+    /// Returns the timelines that may be deleted, and on which no retained state depends.
+    fn list_unneeded_timelines(&self) -> BTreeSet<TimelineId> {
+        let needed = self.needs.list_timelines();
+        let mut unneeded = BTreeSet::new();
+        for path in &self.deletable {
+            for end in path.ends() {
+                if !needed.contains(&end.timeline) {
+                    unneeded.insert(end.timeline);
+                }
+            }
+        }
+        unneeded
+    }
+
+    /// Selects what interrupted uploads and deletions have left in the history `own`, or on the `unneeded` timelines. The
+    /// last upload of a lost cluster can be newer than the state from which its history continued.
+    fn select_leftovers(&mut self, catalog: &Catalog, own: &History, unneeded: &BTreeSet<TimelineId>) {
+        let own_path = catalog.tree.path(Point::end_of(own.end.timeline));
+        let is_abandoned = |point: Point, started_us: i64| {
+            let is_old = catalog.now_us.saturating_sub(started_us) > ABANDONED_UPLOAD_AGE_US;
+            let is_ours = own_path.contains(point) || unneeded.contains(&point.timeline);
+            point.timeline == own.end.timeline || (is_old && is_ours)
+        };
         for file in &catalog.incomplete {
             if is_abandoned(file.point, file.taken_us) {
                 self.incomplete.push(*file);
@@ -347,7 +454,7 @@ impl Expired {
 
     /// Returns the timelines that are still needed after the selected objects have been deleted.
     fn list_timelines_in_use(&self, catalog: &Catalog, lineage: &Lineage) -> BTreeSet<TimelineId> {
-        let mut in_use = BTreeSet::new();
+        let mut in_use = self.needs.list_timelines();
         let deleted: BTreeSet<&Backup> = self.backups.iter().chain(&self.incomplete).collect();
         for backup in catalog.backups.iter().chain(&catalog.incomplete) {
             if !deleted.contains(backup) {
@@ -363,14 +470,6 @@ impl Expired {
         for timeline in &lineage.timelines {
             in_use.insert(TimelineId(timeline.id));
         }
-        // A retained state needs the record of its timeline, even if another timeline has stored the state.
-        for needed in &self.needs.entries {
-            for end in needed.path.ends() {
-                if end.index >= needed.after {
-                    in_use.insert(end.timeline);
-                }
-            }
-        }
         in_use
     }
 }
@@ -385,22 +484,22 @@ impl Retention {
             return expired;
         };
         let planner = Planner::new(catalog, *own, Access::default());
-        let own_path = catalog.tree.path(Point::end_of(own.end.timeline));
-        expired.select_leftovers(catalog, |point, started_us| {
-            let is_old = catalog.now_us.saturating_sub(started_us) > ABANDONED_UPLOAD_AGE_US;
-            point.timeline == own.end.timeline || (is_old && own_path.contains(point))
-        });
         // Without a plan for the newest state, any older object may be the best that is left.
         if self == Self::default() || catalog.unknown.is_some() || planner.plan_state(own.end).is_err() {
+            expired.select_leftovers(catalog, own, &BTreeSet::new());
             return expired;
         }
+        let clock = GraceClock::new(&planner);
         expired.needs.add_state(&planner, own.end);
         expired
             .needs
             .add_states_since(&planner, self.find_cutoff(&planner, interval));
-        expired.needs.add_recent_restores(&planner);
-        expired.classify_histories(&planner, &histories);
-        expired.select_backups(&planner);
+        expired.needs.add_recent_restores(&planner, &clock);
+        expired.needs.add_undo_backups(catalog, &clock);
+        expired.classify_histories(catalog, &histories, &clock);
+        expired.add_emptied_histories(catalog, &histories, &clock);
+        expired.select_leftovers(catalog, own, &expired.list_unneeded_timelines());
+        expired.select_backups(catalog);
         expired.select_records(catalog, lineage);
         expired
     }
@@ -436,6 +535,16 @@ impl Retention {
     }
 }
 
+fn list_timelines_of(catalog: &Catalog, histories: &[History]) -> BTreeSet<TimelineId> {
+    let mut timelines = BTreeSet::new();
+    for history in histories {
+        for end in catalog.tree.path(history.end).ends() {
+            timelines.insert(end.timeline);
+        }
+    }
+    timelines
+}
+
 /// Returns the oldest of the last `count` candidates.
 fn find_cutoff_by_count(candidates: &[Cutoff], count: u64) -> Cutoff {
     let newer_count = usize::try_from(count).unwrap_or(usize::MAX).saturating_sub(1);
@@ -455,18 +564,6 @@ fn find_cutoff_by_age(candidates: &[Cutoff], days: u64, interval: Duration) -> C
         Some(number) => candidates[number],
         None => Cutoff::KEEP_EVERYTHING,
     }
-}
-
-/// Returns whether less than [`GRACE_PERIOD_US`] has passed between `time_us` and the cluster's last backup but one. One
-/// backup of a leader whose clock is ahead therefore cannot end the period.
-fn is_in_grace_period(planner: &Planner<'_>, time_us: i64) -> bool {
-    let backups = planner.latest_log().backups.iter();
-    let later_us = backups
-        .map(|backup| backup.taken_us)
-        .filter(|taken_us| *taken_us > time_us);
-    let mut times_us = Vec::from_iter([time_us].into_iter().chain(later_us));
-    times_us.truncate((times_us.len() - 1).max(1));
-    compute_ages_us(&times_us, GRACE_STEP_MAX_US)[0] < GRACE_PERIOD_US
 }
 
 /// Returns the age of each time relative to the last one. A negative step counts as zero. So does the latest step that is

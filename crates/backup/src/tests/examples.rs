@@ -1,8 +1,6 @@
 //! Tests each rejection and each retention rule on a small example. The generated histories show only that results are
 //! never wrong, and these examples show that there are results.
 
-use std::time::Duration;
-
 use store::history::{HistoryId, TimelineId};
 
 use crate::catalog::{Catalog, CorruptObjects};
@@ -48,12 +46,7 @@ fn pass_a_day(world: &mut World, cluster: usize, retention: Retention) {
     write_and_archive(world, cluster);
     world.now_us += DAY_US;
     world.back_up(cluster, BackupKind::Scheduled, usize::MAX);
-    let catalog = world.catalog_of(cluster);
-    let lineage = world.clusters[cluster].lineage();
-    let expired = retention.select_expired(&catalog, Duration::from_secs(3600), &lineage);
-    for step in expired.list_steps(&catalog) {
-        while !world.perform(&expired, &step) {}
-    }
+    world.expire(cluster, retention);
 }
 
 #[test]
@@ -326,6 +319,22 @@ fn ancestors_and_retired_histories_expire_after_a_week() {
         );
     }
     assert_eq!(heads::list_histories(&world.catalog()).len(), 1);
+}
+
+#[test]
+fn grace_period_survives_a_clock_jump_and_then_ends() {
+    let mut world = World::new(14);
+    pass_a_day(&mut world, 0, KEEP_ONE);
+    let ancestor = world.clusters[0].last().to_target();
+    let restore = plan(&world.catalog(), Selector::Only, &Target::Newest).unwrap();
+    world.install(0, &restore, false);
+    world.now_us += 400 * DAY_US;
+    for day in 1..=12 {
+        pass_a_day(&mut world, 0, KEEP_ONE);
+        let is_restorable = plan(&world.catalog(), Selector::Only, &ancestor).is_ok();
+        assert_eq!(is_restorable, day < 8, "day {day}");
+    }
+    assert_eq!(world.catalog().backups.len(), 1);
 }
 
 /// Invariant 8.

@@ -1,4 +1,4 @@
-//! Checks invariants 1 to 6 of docs/internals/backups.md on generated histories. Invariants 7 and 8 are about the
+//! Checks invariants 1 to 6 and 9 of docs/internals/backups.md on generated histories. Invariants 7 and 8 are about the
 //! scheduler, and are tested there.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -466,6 +466,73 @@ fn find_oldest_retained_entry(world: &World, catalog: &Catalog, retention: Reten
         Vec::from_iter(backups.filter(|(_, backup)| backup.kind.is_regular() && backup.trust == Trust::Trusted));
     let oldest = regular.iter().rev().nth(retention.last.unwrap() as usize - 1);
     oldest.map_or((0, 0), |(position, backup)| (*position, backup.point.index))
+}
+
+/// Invariant 9.
+#[test]
+fn every_object_expires_however_often_the_cluster_is_restored() {
+    check_histories(|mut world| {
+        // An object that is dated 400 days ahead may stay for that long.
+        if world.has_wrong_clock {
+            return 0;
+        }
+        let ours = make_first_cluster_the_only_head(&mut world);
+        let count = Some(1 + world.random.below(3) as u64);
+        let retention = match world.random.below(2) {
+            0 => Retention {
+                last: count,
+                days: None,
+            },
+            _ => Retention {
+                last: None,
+                days: count,
+            },
+        };
+        let restore_interval = 1 + world.random.below(8);
+        world.now_us += [0, 60 * DAY_US][world.random.below(2)];
+        // Each round takes three days.
+        for round in 1..=12 {
+            if round % restore_interval == 0 {
+                let plan =
+                    planner::plan(&world.catalog(), Selector::Only, &Target::Newest, &Access::default()).unwrap();
+                match world.random.below(4) {
+                    0 => world.recover(0, 0),
+                    1 => world.install(0, &plan, true),
+                    _ => world.install(0, &plan, false),
+                }
+            }
+            world.now_us += 3 * DAY_US;
+            world.elect(0);
+            world.write(0);
+            world.archive(0);
+            world.back_up(0, BackupKind::Scheduled, usize::MAX);
+            world.expire(0, retention);
+        }
+        let left = Vec::from_iter(ours.iter().filter(|path| world.objects.contains_key(*path)));
+        assert!(
+            left.is_empty(),
+            "{retention:?} with a restore every {restore_interval} rounds left {left:#?}"
+        );
+        1
+    });
+}
+
+/// Retires all other histories, and returns the paths of the objects that the first cluster may eventually delete.
+fn make_first_cluster_the_only_head(world: &mut World) -> Vec<String> {
+    // A cluster that has stored no state cannot be retired, and its objects are not ours.
+    for cluster in 0..world.clusters.len() {
+        world.write(cluster);
+        world.back_up(cluster, BackupKind::Scheduled, usize::MAX);
+    }
+    for head in list_heads(&world.catalog_of(0)) {
+        if !head.is_own {
+            world.retire(&head);
+        }
+    }
+    // This upload is interrupted before its manifest.
+    world.write(0);
+    world.back_up(0, BackupKind::Scheduled, 1 + usize::from(world.is_timestamped));
+    Vec::from_iter(world.objects.keys().cloned())
 }
 
 /// A mutation affects its whole process, so each runs in a new one.

@@ -5,6 +5,7 @@
 //! that mixes histories is detected.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use protocol::history::{self as wire, Timeline};
 use store::history::{Lineage, Origin, Point, TimelineId};
@@ -15,7 +16,7 @@ use crate::heads::{self, History};
 use crate::log::Access;
 use crate::names::{Backup, BackupKind, LOG_DIR, Location, RECORDS_DIR, Record, Segment, Trust, format_path};
 use crate::planner::{Plan, Planner};
-use crate::retention::{Expired, Step};
+use crate::retention::{Expired, Retention, Step};
 use crate::target::{AnyId, Target};
 
 pub(super) const NAME: &str = "db.gz";
@@ -331,7 +332,11 @@ impl World {
 
     pub fn store_records(&mut self, cluster: usize) {
         for record in Record::list_for(&self.clusters[cluster].lineage()) {
-            self.put_record(&record);
+            // Like the scheduler, do not store a retirement again after its timeline has expired.
+            let prefix = format_path(NAME, RECORDS_DIR, &record.timeline().to_string());
+            if matches!(record, Record::Timeline(_)) || self.objects.keys().any(|path| path.starts_with(&prefix)) {
+                self.put_record(&record);
+            }
         }
     }
 
@@ -467,6 +472,15 @@ impl World {
         self.put_segment(timeline, group[0].0.start_us, &entries);
         for (segment, _) in group.iter().take(steps) {
             self.objects.remove(&segment.path(NAME));
+        }
+    }
+
+    /// Deletes what `retention` allows the leader of `cluster` to delete.
+    pub fn expire(&mut self, cluster: usize, retention: Retention) {
+        let catalog = self.catalog_of(cluster);
+        let expired = retention.select_expired(&catalog, Duration::from_secs(3600), &self.clusters[cluster].lineage());
+        for step in expired.list_steps(&catalog) {
+            while !self.perform(&expired, &step) {}
         }
     }
 
