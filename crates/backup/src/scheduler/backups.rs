@@ -20,6 +20,7 @@ use crate::catalog::{Catalog, Export};
 use crate::error::{Error, RejectionReason};
 use crate::heads;
 use crate::local_database::{auto_backups_enabled, database_trust};
+use crate::log::Access;
 use crate::names::{Backup, BackupKind, Location, Trust, identify_content};
 use crate::planner::Planner;
 use crate::retention::Retention;
@@ -209,7 +210,7 @@ impl<'s> BackupTaker<'s> {
             self.reviewed_version = view.version;
         }
         if self.schedule == Schedule::Unknown {
-            self.schedule = Schedule::DueAt(Instant::now() + self.find_initial_delay());
+            self.schedule = Schedule::DueAt(Instant::now() + self.find_initial_delay(&view.catalog));
         }
         self.update_status(&revision);
         Ok(view
@@ -218,10 +219,10 @@ impl<'s> BackupTaker<'s> {
     }
 
     /// Returns the time until the first scheduled backup of this term.
-    fn find_initial_delay(&self) -> Duration {
+    fn find_initial_delay(&self, catalog: &Catalog) -> Duration {
         let start = match self.latest {
             Some(latest) => to_system_time(latest.taken_us),
-            None => self.formed_at,
+            None => find_inherited_start(catalog).map_or(self.formed_at, |start| start.min(self.formed_at)),
         };
         match start.elapsed() {
             Ok(age) => self.session.config.interval.saturating_sub(age),
@@ -482,6 +483,22 @@ impl<'s> BackupTaker<'s> {
         self.session.metrics.deletions_ok.inc_by(expired.backups.len() as u64);
         Ok(())
     }
+}
+
+/// Returns when the first cluster since the history's last regular backup began. If each restore started the interval over,
+/// a node that returns with `-auto-restore` more often than that would never take a backup that `keep_last` counts.
+fn find_inherited_start(catalog: &Catalog) -> Option<SystemTime> {
+    let planner = Planner::for_own_history(catalog, Access::default())?;
+    let mut start = None;
+    for log in planner.logs.iter().rev() {
+        if log.backups.iter().any(|backup| backup.kind.is_regular()) {
+            break;
+        }
+        if let Some(restore) = log.initial_restore() {
+            start = Some(to_system_time(restore.started_us));
+        }
+    }
+    start
 }
 
 fn has_other_quorlite_head(catalog: &Catalog) -> bool {

@@ -864,3 +864,19 @@ async fn segment_is_decompressed_only_up_to_the_size_in_its_name() {
     fixture.bucket.put(&segments[0], large);
     fixture.assert_rejected(&at(""), "it expands to more than").await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn repeated_restores_do_not_postpone_the_scheduled_backup() {
+    let mut first = Fixture::start(HOURLY).await;
+    first.write("CREATE TABLE t(v)").await;
+    first.back_up().await;
+    first.stop().await;
+    let mut second = Fixture::start_with(first.bucket.clone(), HOURLY).await;
+    second.node.set_clock_offset_us(-2 * 3_600_000_000);
+    second.restore(&at("")).await.unwrap();
+    second.stop().await;
+    let mut third = Fixture::start_with(first.bucket.clone(), HOURLY).await;
+    third.restore(&at("")).await.unwrap();
+    third.restart(HOURLY).await;
+    third.wait_until(|| third.metrics().uploads_ok.get() == 1).await;
+}
