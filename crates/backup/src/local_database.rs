@@ -1,9 +1,14 @@
 //! This node's database as the source of backups: its size, and whether it can be trusted.
 
+use std::time::Duration;
+
+use sqlite::{QueryCancelToken, SnapshotLimits};
 use store::Node;
+use store::node::backup::Revision;
 use store::problems::ProblemKind;
 use tempfile::TempDir;
 
+use crate::blocking::run_blocking;
 use crate::error::Error;
 use crate::names::Trust;
 
@@ -38,4 +43,25 @@ pub(crate) fn database_trust(node: &Node) -> Trust {
 pub(crate) async fn auto_backups_enabled(node: &Node) -> Result<bool, store::Error> {
     let settings = node.writer().cluster_settings().await?;
     Ok(settings.is_none_or(|settings| !settings.auto_backups_off))
+}
+
+/// Returns whether the database has no history, and no statement has changed it.
+///
+/// An application that connects to an empty replacement cluster sends statements that fail or change nothing. They are log
+/// entries too, but if they began a history, it would conflict with the history that is about to be restored.
+pub(crate) async fn is_unused(node: &Node, revision: &Revision) -> Result<bool, Error> {
+    if revision.is_pristine {
+        return Ok(true);
+    }
+    if revision.lineage.head().is_some() || database_trust(node) == Trust::Suspect {
+        return Ok(false);
+    }
+    let readers = node.reader().pool();
+    let limits = SnapshotLimits {
+        age_max: Duration::MAX,
+        cancel: QueryCancelToken::new(),
+    };
+    let checked = run_blocking(move || Ok(readers.pin_content(limits).and_then(|snapshot| snapshot.is_unused())));
+    let checked = checked.await.map_err(Error::file("read the database"))?;
+    Ok(checked.map_err(store::Error::from)?)
 }

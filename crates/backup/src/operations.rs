@@ -40,7 +40,7 @@ use crate::error::{self, RejectionReason};
 use crate::executor::{Reader, Restored};
 use crate::heads;
 use crate::listing::summarize_plan;
-use crate::local_database::{create_scratch_dir, database_bytes};
+use crate::local_database::{create_scratch_dir, database_bytes, is_unused};
 use crate::log::Access;
 use crate::names::{Backup, BackupKind, Record};
 use crate::planner::{self, Plan, Planner};
@@ -170,7 +170,7 @@ impl Backups {
         reader.confirmed_us = matches!(confirmed, Ok(Ok(_))).then_some(time_us);
         let revision = node.backups().fetch_revision().await?;
         let deadline = Instant::now() + ARCHIVE_WAIT_MAX;
-        reader.database = (!revision.is_pristine).then_some(revision);
+        reader.database = (!is_unused(node, &revision).await?).then_some(revision);
         let mut reader = reader.open().await?;
         while self.is_archiving()
             && Instant::now() < deadline

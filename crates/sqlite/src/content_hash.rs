@@ -34,6 +34,7 @@ use crate::open::DatabaseOptions;
 use crate::read::pool::ReaderPool;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
 use crate::read_ahead::{ScanProgress, ScanScope};
+use crate::system_tables::INITIAL_SCHEMA_VERSION;
 
 pub(crate) mod range;
 #[cfg(test)]
@@ -71,6 +72,8 @@ const SELECT_PRIMARY_KEY: &str = "SELECT x.name, x.coll, x.\"desc\" \
 /// Query for the size of the pages that are in use, in bytes.
 const SELECT_USED_BYTES: &str =
     "SELECT (page_count-freelist_count)*page_size FROM pragma_page_count, pragma_freelist_count, pragma_page_size";
+
+const SELECT_ANY_OBJECT: &str = "SELECT 1 FROM sqlite_schema WHERE substr(name, 1, 7)<>'sqlite_' LIMIT 1";
 
 /// A content hash and the log index at which it was computed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -162,6 +165,30 @@ impl ContentSnapshot {
         });
         read.map_err(|error| self.snapshot_guard.convert_error(error))?;
         Ok(bytes)
+    }
+
+    /// Returns whether the database is empty, and shows no sign of earlier content.
+    pub fn is_unused(&self) -> Result<bool, Error> {
+        let mut has_objects = false;
+        let read = self.for_each_row(SELECT_ANY_OBJECT, None, |_| has_objects = true);
+        read.map_err(|error| self.snapshot_guard.convert_error(error))?;
+        if has_objects || self.read_pragma("user_version")? != 0 || self.read_pragma("application_id")? != 0 {
+            return Ok(false);
+        }
+        // VACUUM and ANALYZE change the schema version too, but only a dropped table also leaves these traces.
+        let has_traces = self.read_pragma("freelist_count")? > 0 || self.snapshot_guard.state().total_changes > 0;
+        Ok(!has_traces || self.read_pragma("schema_version")? == INITIAL_SCHEMA_VERSION)
+    }
+
+    fn read_pragma(&self, name: &str) -> Result<i64, Error> {
+        let mut value = 0;
+        let read = self.for_each_row(&format!("PRAGMA {name}"), None, |cells| {
+            if let [CellRef::Integer(integer)] = cells {
+                value = *integer;
+            }
+        });
+        read.map_err(|error| self.snapshot_guard.convert_error(error))?;
+        Ok(value)
     }
 
     /// Hashes the content. Blocks until the whole database has been read.

@@ -47,6 +47,9 @@ pub(crate) const FOREIGN_KEY_MESSAGE: &str = "foreign key refers to sqlite_quorl
 /// Version of the system table format that this release writes.
 const FORMAT_VERSION: i64 = 1;
 
+/// The `PRAGMA schema_version` of a new database. Each statement of [`CREATE_TABLES`] increments it.
+pub(crate) const INITIAL_SCHEMA_VERSION: i64 = 5;
+
 const CREATE_TABLES: &str = "
 CREATE TABLE sqlite_quorlite(
   id INTEGER PRIMARY KEY, format INTEGER NOT NULL, term INTEGER, idx INTEGER, effect INTEGER NOT NULL,

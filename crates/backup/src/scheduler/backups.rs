@@ -151,8 +151,13 @@ impl<'s> BackupTaker<'s> {
     async fn serve(&mut self, request: &TakeBackupRequest) -> Result<u64, Error> {
         match request.purpose() {
             BackupPurpose::Requested => self.take_regular_backup(BackupKind::Requested).await,
-            BackupPurpose::Undo if self.session.fetch_revision(self.watchdog).await?.is_pristine => Ok(0),
-            BackupPurpose::Undo => Ok(self.uploader.upload(BackupKind::Undo).await?.point.index),
+            BackupPurpose::Undo => {
+                let revision = self.session.fetch_revision(self.watchdog).await?;
+                if !self.session.is_used(&revision).await? {
+                    return Ok(0);
+                }
+                Ok(self.uploader.upload(BackupKind::Undo).await?.point.index)
+            }
             BackupPurpose::Repair => {
                 let notice = format!("a restore drill failed: {}", request.reason);
                 self.session.set_notice(Notice::FailedDrill, Some(notice));
@@ -193,10 +198,11 @@ impl<'s> BackupTaker<'s> {
     async fn review(&mut self) -> Result<Option<&'static str>, Error> {
         let session = self.session;
         let revision = self.session.fetch_revision(self.watchdog).await?;
+        let content = session.is_used(&revision).await?.then(|| identify_content(&revision));
         // A backup must become overdue even if the storage cannot be read.
         if self.schedule != Schedule::Unknown {
-            self.update_status(&revision);
-        } else if !revision.is_pristine {
+            self.update_status(content);
+        } else if content.is_some() {
             let since = Some(SystemTime::now());
             session
                 .status
@@ -212,7 +218,7 @@ impl<'s> BackupTaker<'s> {
         if self.schedule == Schedule::Unknown {
             self.schedule = Schedule::DueAt(Instant::now() + self.find_initial_delay(&view.catalog));
         }
-        self.update_status(&revision);
+        self.update_status(content);
         Ok(view
             .extra_reason
             .or(self.lacks_plan.then_some("the newest state has no usable backup")))
@@ -231,13 +237,11 @@ impl<'s> BackupTaker<'s> {
         }
     }
 
-    fn update_status(&mut self, revision: &Revision) {
+    /// `content` identifies the database's content, unless the database is unused.
+    fn update_status(&mut self, content: Option<u64>) {
         let latest_at = self.latest.map(|latest| to_system_time(latest.taken_us));
         let start = latest_at.unwrap_or(self.formed_at);
-        let is_unchanged = revision.is_pristine
-            || self
-                .latest
-                .is_some_and(|latest| latest.content == identify_content(revision));
+        let is_unchanged = content.is_none() || content == self.latest.map(|latest| latest.content);
         if is_unchanged {
             self.unchanged_at = Some(SystemTime::now());
         }
@@ -334,7 +338,7 @@ impl<'s> BackupTaker<'s> {
             return Err(Error::Invalid(DISABLED_MESSAGE.to_owned()));
         }
         let revision = self.session.fetch_revision(self.watchdog).await?;
-        if revision.is_pristine {
+        if !self.session.is_used(&revision).await? {
             metrics.skipped_unchanged.inc();
             return Ok(0);
         }

@@ -172,7 +172,7 @@ impl<'s> LogUploader<'s> {
             let now = SystemTime::now();
             let revision = session.fetch_revision(self.watchdog).await?;
             let mut view = session.lock(&revision).await?;
-            if revision.is_pristine {
+            if !session.is_used(&revision).await? {
                 return Ok(());
             }
             if !self.state.is_caught_up_with(&view, &revision) {

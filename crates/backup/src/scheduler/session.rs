@@ -1,6 +1,8 @@
 //! What the two halves of the scheduler share during one term: the catalog, and the timeline to which they write.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -15,7 +17,7 @@ use tokio::time::Instant;
 use crate::catalog::{Catalog, CorruptObjects, DatabasePosition};
 use crate::config::AutoBackup;
 use crate::error::Error;
-use crate::local_database::database_trust;
+use crate::local_database::{database_trust, is_unused};
 use crate::log::Access;
 use crate::names::{Backup, Record, Trust};
 use crate::repository::Repository;
@@ -37,6 +39,8 @@ pub(super) struct Session<'s> {
     /// Closed when this node is no longer the leader, or is shutting down.
     pub stop: watch::Receiver<()>,
     view: sync::Mutex<View>,
+    /// Whether a statement is known to have changed the database.
+    was_used: AtomicBool,
     /// The errors and the problems that `last_error` reports, most important first.
     notices: Mutex<BTreeMap<Notice, String>>,
     reporter: Reporter,
@@ -118,6 +122,7 @@ impl<'s> Session<'s> {
             metrics,
             stop,
             view: sync::Mutex::default(),
+            was_used: AtomicBool::new(false),
             notices: Mutex::default(),
             reporter: node.monitor().problems().add_reporter(),
         }
@@ -170,6 +175,14 @@ impl<'s> Session<'s> {
     /// Returns the database's revision. `watchdog` is suspended, because the wait for the writer has its own problem.
     pub async fn fetch_revision(&self, watchdog: &Watchdog) -> Result<Revision, Error> {
         Ok(watchdog.suspend_during(self.node.backups().fetch_revision()).await?)
+    }
+
+    /// Returns whether the database needs backups. That remains true if the database is emptied.
+    pub async fn is_used(&self, revision: &Revision) -> Result<bool, Error> {
+        if !self.was_used.load(Relaxed) && !is_unused(self.node, revision).await? {
+            self.was_used.store(true, Relaxed);
+        }
+        Ok(self.was_used.load(Relaxed))
     }
 
     /// Makes the next call to [`Self::lock`] read the catalog.

@@ -880,3 +880,47 @@ async fn repeated_restores_do_not_postpone_the_scheduled_backup() {
     third.restart(HOURLY).await;
     third.wait_until(|| third.metrics().uploads_ok.get() == 1).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn statements_without_an_effect_start_no_history() {
+    let mut lost = Fixture::start(CONTINUOUS).await;
+    let (_, hash) = lost.write_and_archive("CREATE TABLE t(v)").await;
+    lost.stop().await;
+    let objects = lost.bucket.object_names();
+    let empty = Fixture::start_with(lost.bucket.clone(), CONTINUOUS).await;
+    let rolled_back = [
+        "CREATE TABLE t(v UNIQUE)",
+        "INSERT INTO t VALUES(1)",
+        "INSERT INTO t VALUES(1)",
+    ];
+    let writer = empty.node.node.writer();
+    let write = writer.stamp(rolled_back.map(Statement::new).to_vec(), RequestKind::Execute, true);
+    writer.write(write, TEST_TIMEOUT).await.unwrap();
+    for sql in [
+        "INSERT INTO t VALUES(1)",
+        "SELECT 1",
+        "DROP TABLE IF EXISTS t",
+        "PRAGMA user_version = 0",
+        "PRAGMA optimize",
+    ] {
+        empty.write(sql).await;
+        empty.back_up().await;
+        assert_eq!(empty.bucket.object_names(), objects, "{sql}");
+    }
+    assert_eq!(empty.restore(&at("")).await.unwrap().undo_backup, None);
+    assert_eq!(empty.content_hash().await, hash);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn changed_database_without_tables_is_backed_up() {
+    for statements in [&["CREATE TABLE t(v)", "DROP TABLE t"][..], &["PRAGMA user_version = 1"]] {
+        let mut fixture = Fixture::start(HOURLY).await;
+        fixture.stop().await;
+        for sql in statements {
+            fixture.write(sql).await;
+        }
+        fixture.restart(HOURLY).await;
+        fixture.back_up().await;
+        fixture.assert_newest_is_current().await;
+    }
+}
