@@ -17,6 +17,7 @@ use crate::names::{
     Backup, BackupKind, DATA_DIR, LOG_DIR, Location, MANIFESTS_DIR, RECORDS_DIR, Record, Segment, Trust, format_path,
     parse_stamped_name,
 };
+use crate::timestamp::parse_time_span;
 
 /// Maximum number of segments in a run, which limits the memory for listing it.
 const RUN_SEGMENTS_MAX: u64 = 10_000;
@@ -453,16 +454,29 @@ impl Catalog {
         copies.max_by_key(|backup| backup.taken_us)
     }
 
-    /// Returns the backup that users call `name`.
+    /// Returns the backup that has this file name, or this time as the listing shows it.
     pub fn find_backup(&self, name: &str) -> Result<&Backup, Rejection> {
         let found = if name == self.name {
             self.find_exported()
         } else {
             self.backups.iter().find(|backup| backup.file_name(&self.name) == name)
         };
-        found.ok_or_else(|| {
-            RejectionReason::NoMatch.reject(format!("there is no backup called {name:?} at {}", self.location))
-        })
+        if let Some(backup) = found {
+            return Ok(backup);
+        }
+        let mut matches = Vec::new();
+        if let Some(span_us) = parse_time_span(name) {
+            matches.extend(self.backups.iter().filter(|backup| span_us.contains(&backup.taken_us)));
+        }
+        match matches[..] {
+            [backup] => Ok(backup),
+            [] => {
+                Err(RejectionReason::NoMatch.reject(format!("there is no backup called {name:?} at {}", self.location)))
+            }
+            _ => Err(RejectionReason::NoMatch.reject(format!(
+                "several backups were taken at {name}; list the backups again to see their exact times"
+            ))),
+        }
     }
 
     /// Returns the name under which `backup` is shown to users.

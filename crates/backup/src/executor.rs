@@ -29,7 +29,7 @@ use crate::listing;
 use crate::log::Access;
 use crate::names::{Backup, BackupKind, Segment};
 use crate::planner::{self, Plan, Planner};
-use crate::reports::{Listing, Progress, RestorePoint, RestoreRequest, Stage};
+use crate::reports::{Detail, Listing, Progress, RestorePoint, RestoreRequest, Stage};
 use crate::repository::{MISSING_REASON, Repository, Settings, expect_object};
 use crate::storage::encryption::EncryptionKey;
 use crate::target::{Selector, Target, format_qualified_index};
@@ -133,9 +133,9 @@ impl<'r> Reader<'r> {
     }
 
     /// Describes the catalog. A listing needs no secret key, so it shows what the configured keys could restore.
-    pub fn list(mut self) -> Listing {
+    pub fn list(mut self, detail: Detail) -> Listing {
         self.access.keys = Some(self.repository.destination.list_key_ids(|_| true));
-        listing::list(&self.catalog, &self.access)
+        listing::list(&self.catalog, &self.access, detail)
     }
 
     pub fn plan(&self) -> Result<Plan, Rejection> {

@@ -13,7 +13,10 @@ use store::history::{HistoryId, Point, TimelineId, TimelinePath};
 
 use crate::catalog::Catalog;
 use crate::error::{Rejection, RejectionReason};
+use crate::log::{Log, find_last_write_us, sum_stored_bytes};
+use crate::reports::format_bytes;
 use crate::target::{AnyId, Selector};
+use crate::timestamp::format_seconds;
 
 /// A database with all of its earlier states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -301,13 +304,18 @@ pub(crate) fn format_choices(catalog: &Catalog, command: &str, histories: &[Hist
 
 /// Describes a history in a few words, so that a user can distinguish it from the others.
 pub(crate) fn describe(catalog: &Catalog, history: &History) -> String {
-    let Some(timeline) = catalog.tree.timeline(history.end.timeline) else {
-        return "objects without a timeline record".to_owned();
+    let owner = match catalog.tree.timeline(history.end.timeline) {
+        _ if history.is_own => "this cluster".to_owned(),
+        None => "objects without a timeline record".to_owned(),
+        Some(timeline) => match timeline.cluster {
+            Some(cluster) => format!("cluster {cluster}"),
+            None => "files without a manifest".to_owned(),
+        },
     };
-    let index = history.end.index;
-    match timeline.cluster {
-        None => "files without a manifest".to_owned(),
-        Some(_) if history.is_own => format!("this cluster, up to entry {index}"),
-        Some(cluster) => format!("cluster {cluster}, up to entry {index}"),
-    }
+    let logs = Log::list(catalog, history.end);
+    let last_write = find_last_write_us(&logs).map_or("unknown".to_owned(), format_seconds);
+    format!(
+        "{owner}, last write {last_write}, {}",
+        format_bytes(sum_stored_bytes(&logs))
+    )
 }

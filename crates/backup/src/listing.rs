@@ -4,52 +4,30 @@ use std::collections::BTreeMap;
 
 use crate::catalog::Catalog;
 use crate::heads;
-use crate::log::{Access, Log};
+use crate::log::{Access, Range, find_last_write_us, sum_stored_bytes};
 use crate::names::{Backup, BackupKind, Trust};
 use crate::planner::{self, Plan, Planner};
-use crate::reports::{ListedBackup, ListedGap, ListedHistory, ListedRange, Listing, PlanSummary};
+use crate::reports::{Detail, ListedBackup, ListedGap, ListedHistory, ListedRange, Listing, PlanSummary, format_bytes};
 use crate::target::{Selector, Target};
-use crate::timestamp::format_rfc3339;
+use crate::timestamp::{format_distinct, format_rfc3339};
 
-pub(crate) fn list(catalog: &Catalog, access: &Access) -> Listing {
-    let mut ends = heads::list_histories(catalog);
-    ends.sort_by_key(|end| (!end.is_head(), !end.is_own, end.id));
-    let mut histories = Vec::new();
-    let mut backups = BTreeMap::new();
-    let mut summary = Vec::new();
-    for end in ends {
-        let planner = Planner::new(catalog, end, access.clone());
-        let history = describe_history(&planner, &mut summary);
-        for backup in planner.logs.iter().flat_map(|log| &log.backups) {
-            let listed = describe_backup(catalog, backup, &history.id);
-            summary.push(format_backup(&listed));
-            // The empty database is stored after the first write, possibly even after the first backup has begun.
-            let time_us = if backup.point.index == 0 {
-                backup.clock_us
-            } else {
-                backup.taken_us
-            };
-            backups.entry((time_us, **backup)).or_insert(listed);
-        }
-        histories.push(history);
+pub(crate) fn list(catalog: &Catalog, access: &Access, detail: Detail) -> Listing {
+    let mut histories = heads::list_histories(catalog);
+    histories.sort_by_key(|history| (!history.is_head(), !history.is_own, history.id));
+    let mut builder = ListingBuilder {
+        catalog,
+        detail,
+        shows_histories: detail == Detail::Verbose || histories.len() > 1,
+        backup_times_us: catalog.backups.iter().map(|backup| backup.taken_us).collect(),
+        histories: Vec::new(),
+        backups: BTreeMap::new(),
+        summary: Vec::new(),
+    };
+    builder.backup_times_us.sort_unstable();
+    for history in histories {
+        builder.add_history(&Planner::new(catalog, history, access.clone()));
     }
-    let default = planner::plan(catalog, Selector::Only, &Target::Newest, access);
-    let default = default
-        .map(|plan| summarize_plan(catalog, &plan))
-        .map_err(|rejection| rejection.message);
-    summary.push(match &default {
-        Ok(plan) => format!("a restore would choose {}", plan.description),
-        Err(reason) if histories.is_empty() => reason.clone(),
-        Err(reason) => format!("a restore needs a decision: {reason}"),
-    });
-    Listing {
-        destination: catalog.location.clone(),
-        histories,
-        backups: backups.into_values().collect(),
-        no_default_reason: default.as_ref().err().cloned(),
-        default: default.ok(),
-        summary,
-    }
+    builder.finish(access)
 }
 
 pub(crate) fn summarize_plan(catalog: &Catalog, plan: &Plan) -> PlanSummary {
@@ -66,117 +44,205 @@ pub(crate) fn summarize_plan(catalog: &Catalog, plan: &Plan) -> PlanSummary {
     }
 }
 
-/// Describes a history, and adds its lines to `summary`.
-fn describe_history(planner: &Planner<'_>, summary: &mut Vec<String>) -> ListedHistory {
-    let catalog = planner.catalog;
-    let end = planner.history;
-    let timeline = catalog.tree.timeline(end.end.timeline);
-    let timelines = planner.logs.iter().flat_map(|log| &log.timelines);
-    let takeover = timelines.rev().find(|timeline| timeline.replaces_cluster());
-    let continued = takeover
-        .and_then(|timeline| catalog.tree.cluster_of(timeline.parent?.timeline))
-        .map(|id| id.to_string());
-    let parent = match timeline {
-        Some(timeline) if timeline.history != end.id => Some(timeline.history.to_string()),
-        _ => continued.clone(),
-    };
-    let mut history = ListedHistory {
-        id: end.id.to_string(),
-        state: if !end.is_head() { "retired" } else { "head" },
-        is_own: end.is_own,
-        is_foreign: catalog.is_foreign(end.end.timeline),
-        cluster_id: catalog.tree.cluster_of(end.end.timeline).map(|id| id.to_string()),
-        parent: parent.clone(),
-        bytes: planner.logs.iter().map(Log::stored_bytes).fold(0, u64::saturating_add),
-        ranges: Vec::new(),
-        gaps: Vec::new(),
-    };
-    let kind = if parent == continued {
-        "parent cluster"
-    } else {
-        "parent"
-    };
-    let parent = String::from_iter(history.parent.iter().map(|id| format!(", {kind} {id}")));
-    let owner = heads::describe(catalog, &end);
-    summary.push(format!(
-        "history {}: {}, {owner}{parent}, {}",
-        history.id,
-        history.state,
-        format_bytes(history.bytes)
-    ));
-    add_ranges(planner, &mut history, summary);
-    history
+struct ListingBuilder<'c> {
+    catalog: &'c Catalog,
+    detail: Detail,
+    /// Whether the summary has a heading for each history.
+    shows_histories: bool,
+    /// Sorted.
+    backup_times_us: Vec<i64>,
+    histories: Vec<ListedHistory>,
+    /// By time. Histories can share a backup.
+    backups: BTreeMap<(i64, Backup), ListedBackup>,
+    summary: Vec<String>,
 }
 
-fn add_ranges(planner: &Planner<'_>, history: &mut ListedHistory, summary: &mut Vec<String>) {
-    let ranges = planner.list_restorable_ranges();
-    for (number, range) in ranges.iter().enumerate() {
-        let log = &planner.logs[range.log];
-        let format_index = |index| planner.format_index(log, index);
-        history.ranges.push(ListedRange {
-            first: format_index(range.first),
-            last: format_index(range.last),
-            from: format_rfc3339(range.start_us),
-            until: format_rfc3339(range.until_us),
-        });
-        // Without a log archive, the ranges would only repeat the backups.
-        let has_log = !log.runs.is_empty() || log.backups.iter().any(|backup| backup.is_replayable);
-        if has_log || !log.backups.iter().any(|backup| backup.point.index == range.first) {
-            summary.push(format!("  restorable: {}", planner.describe_range(range)));
+impl ListingBuilder<'_> {
+    fn add_history(&mut self, planner: &Planner<'_>) {
+        let history = planner.history;
+        let mut listed = ListedHistory {
+            id: history.id.to_string(),
+            state: if history.is_head() { "head" } else { "retired" },
+            is_own: history.is_own,
+            is_foreign: self.catalog.is_foreign(history.end.timeline),
+            cluster_id: self
+                .catalog
+                .tree
+                .cluster_of(history.end.timeline)
+                .map(|id| id.to_string()),
+            parent: find_parent_id(planner),
+            bytes: sum_stored_bytes(&planner.logs),
+            last_write: find_last_write_us(&planner.logs).map(format_rfc3339),
+            ranges: Vec::new(),
+            gaps: Vec::new(),
+        };
+        if self.shows_histories {
+            let description = heads::describe(self.catalog, &history);
+            let mut heading = format!("history {}: {}, {description}", listed.id, listed.state);
+            if let (Detail::Verbose, Some(parent)) = (self.detail, &listed.parent) {
+                heading = format!("{heading}, parent {parent}");
+            }
+            self.summary.push(heading);
         }
-        let next = ranges.get(number + 1).filter(|next| next.log == range.log);
-        let stored_end = log.ranges.last().map_or(0, |newest| newest.last);
-        let gap_end = next.map_or(stored_end, |next| next.first - 1);
-        let has_writes = next.is_none_or(|next| next.start_us != range.start_us);
-        if gap_end > range.last && has_writes {
-            let [first, last] = [range.last + 1, gap_end].map(format_index);
-            summary.extend(has_log.then(|| format!("  gap: entries {first} to {last}")));
-            history.gaps.push(ListedGap { first, last });
+        for ranges in planner
+            .list_restorable_ranges()
+            .chunk_by(|range, next| range.log == next.log)
+        {
+            self.add_ranges(planner, ranges, &mut listed);
+        }
+        for log in &planner.logs {
+            for backup in &log.backups {
+                self.add_backup(backup, &listed.id);
+            }
+        }
+        self.histories.push(listed);
+    }
+
+    /// Adds the restorable `ranges` of one log, and the gaps that follow them.
+    fn add_ranges(&mut self, planner: &Planner<'_>, ranges: &[Range], history: &mut ListedHistory) {
+        let log = &planner.logs[ranges[0].log];
+        let is_archived = !log.runs.is_empty() || log.backups.iter().any(|backup| backup.is_replayable);
+        for (number, range) in ranges.iter().enumerate() {
+            let listed = ListedRange {
+                first: planner.format_index(log, range.first),
+                last: planner.format_index(log, range.last),
+                from: format_rfc3339(range.start_us),
+                until: format_rfc3339(range.until_us),
+            };
+            // Without a log archive, the ranges would only repeat the backups.
+            let backup = log
+                .backups
+                .binary_search_by_key(&range.first, |backup| backup.point.index);
+            if is_archived || backup.is_err() {
+                self.add_line(
+                    format!("restorable: {} to {}", listed.from, listed.until),
+                    format!("entries {} to {}", listed.first, listed.last),
+                );
+            }
+            history.ranges.push(listed);
+            let Some(gap) = find_gap(planner, range, ranges.get(number + 1)) else {
+                continue;
+            };
+            if is_archived {
+                self.add_line(
+                    format!("gap: {} to {}", gap.from, gap.until),
+                    format!("entries {} to {}", gap.first, gap.last),
+                );
+            }
+            history.gaps.push(gap);
         }
     }
-}
 
-fn describe_backup(catalog: &Catalog, backup: &Backup, history: &str) -> ListedBackup {
-    ListedBackup {
-        name: catalog.format_name(backup),
-        history: history.to_owned(),
-        time: format_rfc3339(backup.taken_us),
-        index: if backup.kind == BackupKind::Foreign {
-            0
+    fn add_backup(&mut self, backup: &Backup, history: &str) {
+        let name = self.catalog.format_name(backup);
+        let has_time = backup.taken_us > 0;
+        let time = format_distinct(backup.taken_us, &self.backup_times_us).filter(|_| has_time);
+        let listed = ListedBackup {
+            label: time.unwrap_or_else(|| name.clone()),
+            name,
+            history: history.to_owned(),
+            time: format_rfc3339(backup.taken_us),
+            index: match backup.kind {
+                BackupKind::Foreign => 0,
+                _ => backup.point.index,
+            },
+            bytes: backup.bytes,
+            kind: backup.kind.name(),
+            is_suspect: self.catalog.trust_of(backup) == Trust::Suspect,
+            is_missing: self.catalog.lost.contains(backup),
+        };
+        let mut line = format!(
+            "backup: {}  {}  {}",
+            listed.label,
+            format_bytes(listed.bytes),
+            listed.kind
+        );
+        if backup.is_initial() {
+            line.push_str(", empty");
+        }
+        if listed.is_suspect {
+            line.push_str(", suspect");
+        }
+        if listed.is_missing {
+            line.push_str(", missing");
+        }
+        self.add_line(line, format!("entry {}  {}", listed.index, listed.name));
+        // The empty database is stored after the first write, possibly even after the first backup has begun.
+        let time_us = if backup.is_initial() {
+            backup.clock_us
         } else {
-            backup.point.index
-        },
-        bytes: backup.bytes,
-        kind: backup.kind.name(),
-        is_suspect: catalog.trust_of(backup) == Trust::Suspect,
-        is_missing: catalog.lost.contains(backup),
+            backup.taken_us
+        };
+        self.backups.entry((time_us, *backup)).or_insert(listed);
+    }
+
+    fn add_line(&mut self, text: String, details: String) {
+        let indent = if self.shows_histories { "  " } else { "" };
+        self.summary.push(match self.detail {
+            Detail::Brief => format!("{indent}{text}"),
+            Detail::Verbose => format!("{indent}{text}  {details}"),
+        });
+    }
+
+    fn finish(mut self, access: &Access) -> Listing {
+        let default = match planner::plan(self.catalog, Selector::Only, &Target::Newest, access) {
+            Ok(plan) => Ok(summarize_plan(self.catalog, &plan)),
+            Err(rejection) => Err(rejection.message),
+        };
+        self.summary.push(match &default {
+            Ok(plan) => format!(
+                "on an empty cluster, a restore would choose {}",
+                self.describe_default(plan)
+            ),
+            Err(reason) if self.histories.is_empty() => reason.clone(),
+            Err(reason) => format!("a restore needs a decision: {reason}"),
+        });
+        Listing {
+            destination: self.catalog.location.clone(),
+            histories: self.histories,
+            backups: self.backups.into_values().collect(),
+            no_default_reason: default.as_ref().err().cloned(),
+            default: default.ok(),
+            summary: self.summary,
+        }
+    }
+
+    fn describe_default(&self, plan: &PlanSummary) -> String {
+        let history = self.histories.iter().find(|history| history.id == plan.history);
+        match (self.detail, history.and_then(|history| history.last_write.as_ref())) {
+            (Detail::Verbose, _) => plan.description.clone(),
+            (Detail::Brief, Some(time)) => format!("the state at {time}"),
+            (Detail::Brief, None) => plan.backup.clone(),
+        }
     }
 }
 
-fn format_backup(backup: &ListedBackup) -> String {
-    let ListedBackup {
-        name,
-        time,
-        index,
-        kind,
-        ..
-    } = backup;
-    let time = match time.split_once('.') {
-        Some((seconds, _)) if !time.starts_with("1970") => format!("{seconds}Z"),
-        _ => "unknown time".to_owned(),
+/// Returns the gap between `range` and the `next` range of its log, or the end of that log.
+fn find_gap(planner: &Planner<'_>, range: &Range, next: Option<&Range>) -> Option<ListedGap> {
+    let log = &planner.logs[range.log];
+    let newest = log.ranges.last()?;
+    let (last, until_us) = match next {
+        // None of the entries in between is a write.
+        Some(next) if next.start_us == range.start_us => return None,
+        Some(next) => (next.first - 1, next.start_us),
+        None => (newest.last, newest.end_us),
     };
-    let suspect = if backup.is_suspect { ", suspect" } else { "" };
-    let missing = if backup.is_missing { ", missing" } else { "" };
-    format!(
-        "  backup: {time}  entry {index}  {kind}{suspect}{missing}  {}  {name}",
-        format_bytes(backup.bytes)
-    )
+    (last > range.last).then(|| ListedGap {
+        first: planner.format_index(log, range.last + 1),
+        last: planner.format_index(log, last),
+        from: format_rfc3339(range.until_us),
+        until: format_rfc3339(until_us.max(range.until_us)),
+    })
 }
 
-fn format_bytes(bytes: u64) -> String {
-    match bytes {
-        0..1_000_000 => format!("{:.1} kB", bytes as f64 / 1e3),
-        1_000_000..1_000_000_000 => format!("{:.1} MB", bytes as f64 / 1e6),
-        _ => format!("{:.1} GB", bytes as f64 / 1e9),
+/// Returns the [`ListedHistory::parent`].
+fn find_parent_id(planner: &Planner<'_>) -> Option<String> {
+    let tree = &planner.catalog.tree;
+    let inherited = tree.timeline(planner.history.end.timeline)?.history;
+    if inherited != planner.history.id {
+        return Some(inherited.to_string());
     }
+    let mut timelines = planner.logs.iter().flat_map(|log| &log.timelines);
+    let replaced = timelines.rfind(|timeline| timeline.replaces_cluster())?.parent?;
+    Some(tree.cluster_of(replaced.timeline)?.to_string())
 }

@@ -261,7 +261,7 @@ impl<'c> Log<'c> {
     }
 
     /// Returns the stored size of the backups and the runs.
-    pub fn stored_bytes(&self) -> u64 {
+    fn stored_bytes(&self) -> u64 {
         let backups = self.backups.iter().map(|backup| backup.bytes);
         let runs = self.runs.iter().map(|run| run.stored_bytes);
         backups.chain(runs).fold(0, u64::saturating_add)
@@ -331,6 +331,18 @@ impl<'c> Log<'c> {
         }
         newest_suspect
     }
+}
+
+/// Returns the time of the last stored write in the `logs` of a history, unless it is unknown.
+pub(crate) fn find_last_write_us(logs: &[Log<'_>]) -> Option<i64> {
+    let end_us = logs.last()?.ranges.last()?.end_us;
+    // The name of a foreign file need not contain a time.
+    (end_us > 0).then_some(end_us)
+}
+
+/// Returns the stored size of the `logs` of a history.
+pub(crate) fn sum_stored_bytes(logs: &[Log<'_>]) -> u64 {
+    logs.iter().map(Log::stored_bytes).fold(0, u64::saturating_add)
 }
 
 /// The backups from which a replay may start.

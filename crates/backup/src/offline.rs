@@ -14,7 +14,7 @@ use crate::executor::Reader;
 use crate::heads;
 use crate::log::Access;
 use crate::planner::Planner;
-use crate::reports::{Listing, Progress, RestorePoint, RestoreRequest, SearchReport, SearchRequest};
+use crate::reports::{Detail, Listing, Progress, RestorePoint, RestoreRequest, SearchReport, SearchRequest};
 use crate::repository::{Repository, Settings};
 use crate::search::search;
 use crate::target::{Selector, Target};
@@ -49,8 +49,8 @@ impl Offline {
     }
 
     /// Lists what can be restored.
-    pub async fn list(&self) -> Result<Listing, Error> {
-        Ok(self.open_reader(&RestoreRequest::default()).await?.list())
+    pub async fn list(&self, detail: Detail) -> Result<Listing, Error> {
+        Ok(self.open_reader(&RestoreRequest::default()).await?.list(detail))
     }
 
     /// Searches the log archive.

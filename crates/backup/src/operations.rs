@@ -45,7 +45,7 @@ use crate::log::Access;
 use crate::names::{Backup, BackupKind, Record};
 use crate::planner::{self, Plan, Planner};
 use crate::reports::{
-    DrillReport, Listing, PlanSummary, Progress, RestorePoint, RestoreReport, RestoreRequest, SearchReport,
+    Detail, DrillReport, Listing, PlanSummary, Progress, RestorePoint, RestoreReport, RestoreRequest, SearchReport,
     SearchRequest, Stage,
 };
 use crate::search::search;
@@ -229,9 +229,9 @@ impl Backups {
     }
 
     /// Lists what can be restored.
-    pub async fn list(&self, caller: &Caller) -> Result<Listing, Error> {
+    pub async fn list(&self, caller: &Caller, detail: Detail) -> Result<Listing, Error> {
         let reader = self.open(caller, &RestoreRequest::default(), Selector::Only).await?;
-        Ok(reader.list())
+        Ok(reader.list(detail))
     }
 
     /// Retires the history with the ID `history`, so that it is no longer a head.

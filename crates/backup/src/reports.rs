@@ -146,6 +146,15 @@ pub struct DrillReport {
     pub seconds: f64,
 }
 
+/// How much [`Listing::summary`] shows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Detail {
+    /// Times and sizes, and the IDs of the histories only if there are several.
+    Brief,
+    /// Also all IDs, log indexes and file names.
+    Verbose,
+}
+
 /// Everything that can be restored from a storage location.
 #[derive(Clone, Debug, Serialize)]
 pub struct Listing {
@@ -155,7 +164,7 @@ pub struct Listing {
     pub histories: Vec<ListedHistory>,
     /// The backups, oldest first.
     pub backups: Vec<ListedBackup>,
-    /// What a restore without arguments would choose.
+    /// What a restore without arguments would choose on an empty cluster.
     pub default: Option<PlanSummary>,
     /// Why a restore without arguments would be rejected.
     pub no_default_reason: Option<String>,
@@ -180,6 +189,8 @@ pub struct ListedHistory {
     pub parent: Option<String>,
     /// The stored size, including the objects that other histories share.
     pub bytes: u64,
+    /// The time of the last stored write, in RFC 3339, if it is known.
+    pub last_write: Option<String>,
     /// The states that can be restored.
     pub ranges: Vec<ListedRange>,
     /// The entries between and after the ranges.
@@ -206,6 +217,10 @@ pub struct ListedGap {
     pub first: String,
     /// The last index.
     pub last: String,
+    /// The last restorable time before the gap, in RFC 3339.
+    pub from: String,
+    /// The next restorable time, or the time of the last stored write.
+    pub until: String,
 }
 
 /// A backup in a [`Listing`].
@@ -213,6 +228,8 @@ pub struct ListedGap {
 pub struct ListedBackup {
     /// The name that selects the backup.
     pub name: String,
+    /// A shorter way to select the backup: its time, with as few digits as are unique, or else its name.
+    pub label: String,
     /// The ID of a history that contains the backup.
     pub history: String,
     /// When the backup was taken, in RFC 3339.
@@ -306,4 +323,12 @@ pub enum SearchGapKind {
     NotArchivedYet,
     /// The first and the last entry, and possibly others between them, executed SQL dumps.
     SqlDump,
+}
+
+pub(crate) fn format_bytes(bytes: u64) -> String {
+    match bytes {
+        0..1_000_000 => format!("{:.1} kB", bytes as f64 / 1e3),
+        1_000_000..1_000_000_000 => format!("{:.1} MB", bytes as f64 / 1e6),
+        _ => format!("{:.1} GB", bytes as f64 / 1e9),
+    }
 }

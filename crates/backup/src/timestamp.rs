@@ -1,8 +1,9 @@
 //! Parses and formats the timestamps with which users choose a recovery target.
 
+use std::ops::Range;
 use std::time::{Duration, SystemTime};
 
-use chrono::{DateTime, NaiveDate, NaiveDateTime, Utc};
+use chrono::{DateTime, NaiveDate, NaiveDateTime, SecondsFormat, Utc};
 use common::duration;
 
 #[cfg(test)]
@@ -22,6 +23,44 @@ const UNITS: [(&[&str], i64); 5] = [
     (&["d", "day", "days"], 24 * 3600),
     (&["w", "week", "weeks"], 7 * 24 * 3600),
 ];
+
+/// The precisions with which the time of a backup is shown, each with its unit in microseconds.
+const PRECISIONS: [(SecondsFormat, i64); 3] = [
+    (SecondsFormat::Secs, 1_000_000),
+    (SecondsFormat::Millis, 1000),
+    (SecondsFormat::Micros, 1),
+];
+
+/// Formats a time in RFC 3339, without fractions of a second.
+pub(crate) fn format_seconds(time_us: i64) -> String {
+    DateTime::from_timestamp_micros(time_us)
+        .unwrap_or_default()
+        .to_rfc3339_opts(SecondsFormat::Secs, true)
+}
+
+/// Formats one of `sorted_us` in RFC 3339, with as few digits as distinguish it from the others, if any do.
+pub(crate) fn format_distinct(time_us: i64, sorted_us: &[i64]) -> Option<String> {
+    for (format, unit_us) in PRECISIONS {
+        let start_us = time_us - time_us.rem_euclid(unit_us);
+        let first = sorted_us.partition_point(|other_us| *other_us < start_us);
+        if sorted_us
+            .get(first + 1)
+            .is_none_or(|second_us| *second_us >= start_us + unit_us)
+        {
+            return Some(DateTime::from_timestamp_micros(time_us)?.to_rfc3339_opts(format, true));
+        }
+    }
+    None
+}
+
+/// Returns the times that [`format_distinct`] can show as `text`.
+pub(crate) fn parse_time_span(text: &str) -> Option<Range<i64>> {
+    let time = DateTime::parse_from_rfc3339(text).ok()?;
+    let (_, unit_us) = PRECISIONS
+        .into_iter()
+        .find(|(format, _)| time.to_rfc3339_opts(*format, true) == text)?;
+    Some(time.timestamp_micros()..time.timestamp_micros() + unit_us)
+}
 
 /// Returns the current time in microseconds since the Unix epoch.
 pub(crate) fn now_us() -> i64 {

@@ -438,6 +438,7 @@ paths:
       summary: List the histories and backups that can be restored
       operationId: listBackups
       parameters:
+        - { name: verbose, in: query, allowEmptyValue: true, description: "Add IDs, log indexes and file names to `summary`.", schema: { type: boolean } }
         - $ref: "#/components/parameters/pretty"
       responses:
         "200":
@@ -462,6 +463,7 @@ paths:
                         cluster_id: { type: string, nullable: true, description: The cluster that wrote the end of the history. }
                         parent: { type: string, nullable: true, description: The history or cluster from which this history descends. }
                         bytes: { type: integer }
+                        last_write: { type: string, format: date-time, nullable: true }
                         ranges:
                           type: array
                           description: The states that can be restored. An index has the form `INDEX` or `CLUSTER:INDEX`.
@@ -477,8 +479,10 @@ paths:
                           type: array
                           items:
                             type: object
-                            required: [first, last]
+                            required: [first, last, from, until]
                             properties:
+                              from: { type: string, format: date-time }
+                              until: { type: string, format: date-time }
                               first: { type: string }
                               last: { type: string }
                   backups:
@@ -486,9 +490,10 @@ paths:
                     description: The backups, oldest first.
                     items:
                       type: object
-                      required: [name, history, time, index, bytes, kind, is_suspect, is_missing]
+                      required: [name, label, history, time, index, bytes, kind, is_suspect, is_missing]
                       properties:
                         name: { type: string }
+                        label: { type: string, description: "The time with as few digits as are unique, or else the name. It selects the backup like `name`." }
                         history: { type: string }
                         time: { type: string, format: date-time }
                         index: { type: integer }
@@ -499,7 +504,7 @@ paths:
                   default:
                     type: object
                     nullable: true
-                    description: The preview of a restore without parameters.
+                    description: The preview of a restore without parameters on an empty cluster.
                     required: &restore_plan_required [history, is_own, at, backup, replays_log, description]
                     properties: &restore_plan_properties
                       history: { type: string }

@@ -10,7 +10,7 @@ use service::{Caller, ServiceOptions};
 use store::node::ReadRequest;
 use tempfile::NamedTempFile;
 
-use crate::reports::{Listing, Progress, RestoreReport, RestoreRequest, SearchReport, SearchRequest};
+use crate::reports::{Detail, Listing, Progress, RestoreReport, RestoreRequest, SearchReport, SearchRequest};
 use crate::scheduler::Scheduler;
 use crate::scheduler::counters::SchedulerMetrics;
 use crate::status::AutoBackupState;
@@ -195,7 +195,7 @@ impl Fixture {
     }
 
     async fn list(&self) -> Listing {
-        self.backups.list(&caller()).await.unwrap()
+        self.backups.list(&caller(), Detail::Brief).await.unwrap()
     }
 
     async fn search(&self, contains: &str, count_max: usize) -> SearchReport {

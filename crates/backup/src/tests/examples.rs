@@ -9,6 +9,7 @@ use crate::listing;
 use crate::log::Access;
 use crate::names::{BackupKind, Record, Segment, Trust};
 use crate::planner::{self, Plan};
+use crate::reports::Detail;
 use crate::retention::Retention;
 use crate::target::{AnyId, Selector, Target};
 use crate::tests::model::{DAY_US, NAME, SECOND_US, World};
@@ -78,10 +79,46 @@ fn targets_outside_the_stored_history_are_rejected_with_alternatives() {
     let catalog = world.catalog();
     assert_rejected(&catalog, &Target::Newest, "entry 5 is in a gap");
     assert_rejected(&catalog, &Target::Time(entries[0].clock_us + 1), "in a gap");
-    let listing = listing::list(&catalog, &Access::default());
+    let listing = listing::list(&catalog, &Access::default(), Detail::Verbose);
     assert!(
-        listing.summary.contains(&"  gap: entries 4 to 5".to_owned()),
+        listing
+            .summary
+            .iter()
+            .any(|line| line.starts_with("  gap: 20") && line.ends_with("entries 4 to 5")),
         "{listing:#?}"
+    );
+}
+
+#[test]
+fn brief_listing_shows_only_times_and_each_selects_its_backup() {
+    let mut world = World::new(15);
+    write_and_archive(&mut world, 0);
+    world.back_up(0, BackupKind::Requested, usize::MAX);
+    let mut catalog = world.catalog();
+    let mut backup = *catalog.backups.last().unwrap();
+    for step_us in [5000, 1] {
+        backup.taken_us += step_us;
+        catalog.add_backup(backup);
+    }
+    let listing = listing::list(&catalog, &Access::default(), Detail::Brief);
+    assert_eq!(
+        listing.summary,
+        [
+            "restorable: 2027-01-15T08:00:02.000000Z to 2027-01-15T08:00:10.005006Z",
+            "backup: 2027-01-15T08:00:08Z  0.1 kB  extra, empty",
+            "backup: 2027-01-15T08:00:10.000Z  0.1 kB  requested",
+            "backup: 2027-01-15T08:00:10.005005Z  0.1 kB  requested",
+            "backup: 2027-01-15T08:00:10.005006Z  0.1 kB  requested",
+            "on an empty cluster, a restore would choose the state at 2027-01-15T08:00:06.000003Z",
+        ]
+    );
+    for listed in listing.backups {
+        assert_eq!(catalog.find_backup(&listed.label).unwrap().file_name(NAME), listed.name);
+    }
+    assert_rejected(
+        &catalog,
+        &Target::Backup("2027-01-15T08:00:10Z".to_owned()),
+        "several backups",
     );
 }
 
@@ -94,7 +131,7 @@ fn empty_database_is_listed_first_even_if_it_was_stored_last() {
     let mut empty = catalog.backups.pop_first().unwrap();
     empty.taken_us = world.now_us + SECOND_US;
     catalog.add_backup(empty);
-    let backups = listing::list(&catalog, &Access::default()).backups;
+    let backups = listing::list(&catalog, &Access::default(), Detail::Verbose).backups;
     assert_eq!(Vec::from_iter(backups.iter().map(|it| it.kind)), ["extra", "requested"]);
 }
 

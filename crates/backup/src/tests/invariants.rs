@@ -14,6 +14,7 @@ use crate::listing;
 use crate::log::Access;
 use crate::names::{BackupKind, Trust};
 use crate::planner::{self, Goal, Planner};
+use crate::reports::Detail;
 use crate::retention::Retention;
 use crate::target::{AnyId, Selector, Target};
 use crate::tests::model::{DAY_US, Entry, NAME, SECOND_US, World};
@@ -415,7 +416,7 @@ fn retention_keeps_what_any_head_needs_wherever_it_crashes() {
         let before = restore_heads(&world);
         let expired = retention.select_expired(&catalog, Duration::from_secs(3600), &lineage);
         let steps = expired.list_steps(&catalog);
-        let listing = listing::list(&catalog, &Access::default()).summary;
+        let listing = listing::list(&catalog, &Access::default(), Detail::Verbose).summary;
         for (number, step) in steps.iter().enumerate() {
             let mut is_complete = false;
             while !is_complete {
@@ -424,7 +425,7 @@ fn retention_keeps_what_any_head_needs_wherever_it_crashes() {
                 assert!(
                     heads.iter().map(|history| &history.end).eq(before.keys()),
                     "{step:?} changed the heads\nbefore: {listing:#?}\nafter: {:#?}",
-                    listing::list(&world.catalog(), &Access::default()).summary
+                    listing::list(&world.catalog(), &Access::default(), Detail::Verbose).summary
                 );
             }
             // Deletions only remove options, so the last state and one earlier state stand for all of them.
@@ -437,7 +438,7 @@ fn retention_keeps_what_any_head_needs_wherever_it_crashes() {
                     assert!(
                         !is_needed || new == *old,
                         "{step:?} changed {target:?} of {head:x?} to {new:?}\nbefore: {listing:#?}\nafter: {:#?}",
-                        listing::list(&world.catalog(), &Access::default()).summary
+                        listing::list(&world.catalog(), &Access::default(), Detail::Verbose).summary
                     );
                 }
             }

@@ -15,7 +15,7 @@
 
 use std::time::Duration;
 
-use backup::reports::{Progress, SearchRequest};
+use backup::reports::{Detail, Progress, SearchRequest};
 use backup::{Backups, TableChange, TableRestoreReport, TableRestoreRequest};
 use bytes::Bytes;
 use futures_util::stream;
@@ -73,7 +73,12 @@ fn read_text(request: &ApiRequest, name: &str) -> String {
 }
 
 async fn list_backups(request: &mut ApiRequest, backups: &Backups) -> HandlerResult {
-    let listing = backups.list(&request.caller).await;
+    let detail = if request.params.has_flag("verbose") {
+        Detail::Verbose
+    } else {
+        Detail::Brief
+    };
+    let listing = backups.list(&request.caller, detail).await;
     Ok(respond(request, &json!(listing.map_err(reject(request))?)))
 }
 

@@ -29,11 +29,17 @@ enum BackupCommand {
     Download(DownloadArguments),
     /// Upload an automatic backup now, and wait until it is stored.
     Now(CommonArguments),
-    /// List the histories in the backup location, what can be restored from each, and what a restore would choose.
-    List(CommonArguments),
+    /// List the times that can be restored, and the time and size of each backup.
+    List {
+        /// Also show history IDs, log indexes and file names.
+        #[arg(long)]
+        verbose: bool,
+        #[command(flatten)]
+        common: CommonArguments,
+    },
     /// Make a node restore the newest state in a temporary directory, and check the result.
     Verify {
-        /// Check only this backup, as printed by list.
+        /// Check only the backup with this time or name, as printed by list.
         name: Option<String>,
         /// Check the history with this ID, if the location contains several.
         #[arg(long, value_name = "ID")]
@@ -85,7 +91,10 @@ pub fn run_backup_command(arguments: &BackupArguments) -> anyhow::Result<ExitCod
     match &arguments.command {
         BackupCommand::Download(arguments) => arguments.common.run(|client| download_backup(client, arguments)),
         BackupCommand::Now(common) => common.run(take_backup),
-        BackupCommand::List(common) => common.run(list_backups),
+        BackupCommand::List { verbose, common } => {
+            let path = build_path("quorlite/backups", &[("verbose", verbose.then_some(""))]);
+            common.run(|client| list_backups(client, &path))
+        }
         BackupCommand::Verify { name, history, common } => {
             common.run(|client| verify_backup(client, name.as_deref(), history.as_deref()))
         }
@@ -141,8 +150,8 @@ pub fn fetch_from_catalog(client: &ApiClient, method: Method, path: &str) -> any
     })?)
 }
 
-fn list_backups(client: &ApiClient) -> anyhow::Result<Report> {
-    let json = fetch_from_catalog(client, Method::GET, "quorlite/backups")?;
+fn list_backups(client: &ApiClient, path: &str) -> anyhow::Result<Report> {
+    let json = fetch_from_catalog(client, Method::GET, path)?;
     Ok(Report {
         lines: as_list(&json["summary"])
             .iter()

@@ -54,7 +54,7 @@ struct ReplaceArguments {
 
 #[derive(clap::Args)]
 struct BackupArguments {
-    /// Restore the backup with this name, as printed by quorlite backup list.
+    /// Restore the backup with this time or name, as printed by quorlite backup list.
     #[arg(conflicts_with = "point", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     name: Option<String>,
     #[command(flatten)]

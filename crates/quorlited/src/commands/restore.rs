@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
-use backup::reports::{Progress, RestoreRequest, SearchRequest, Stage};
+use backup::reports::{Detail, Progress, RestoreRequest, SearchRequest, Stage};
 use backup::{Offline, parse_time};
 use metrics::Registry;
 use net::{NodeSecrets, TcpTransport};
@@ -69,7 +69,7 @@ pub struct RestoreArguments {
     /// Restore up to and including this log entry, given as N or CLUSTER:N.
     #[arg(long, value_name = "N", conflicts_with = "at", value_parser = check_index)]
     index: Option<String>,
-    /// Restore the backup with this name.
+    /// Restore the backup with this time or name, as printed by --list.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["at", "index", "list"])]
     backup: Option<String>,
     /// List the histories, their backups and the latest writes; with --since, --at or --index, only the writes.
@@ -81,6 +81,9 @@ pub struct RestoreArguments {
     /// The history to restore, if the location contains several.
     #[arg(long, value_name = "ID")]
     history: Option<String>,
+    /// With --list, also show history IDs, log indexes and file names.
+    #[arg(long, conflicts_with = "directory")]
+    verbose: bool,
     /// Restore without comparing the recorded hashes, and even from a suspect backup.
     #[arg(long, conflicts_with = "list")]
     force: bool,
@@ -113,13 +116,18 @@ pub async fn run(arguments: RestoreArguments) -> anyhow::Result<()> {
         history: arguments.history.unwrap_or_default(),
         is_forced: arguments.force,
     };
+    let detail = if arguments.verbose {
+        Detail::Verbose
+    } else {
+        Detail::Brief
+    };
     let progress = Progress::default();
     let work = async {
         match arguments.directory {
             Some(dir) => {
                 restore_into_data_dir(&repository, &request, &dir, &arguments.extensions_path, &progress).await
             }
-            None => list(&repository, request, arguments.since, &progress).await,
+            None => list(&repository, request, arguments.since, detail, &progress).await,
         }
     };
     let result = tokio::select! {
@@ -151,10 +159,11 @@ async fn list(
     repository: &Offline,
     request: RestoreRequest,
     since: Option<String>,
+    detail: Detail,
     progress: &Progress,
 ) -> anyhow::Result<()> {
     if since.is_none() && request.at.is_empty() {
-        let listing = repository.list().await?;
+        let listing = repository.list(detail).await?;
         ensure!(
             !listing.histories.is_empty(),
             "{}",
