@@ -68,6 +68,27 @@ pub(crate) fn list_heads(catalog: &Catalog) -> Vec<History> {
 
 /// Returns all stored histories, including the retired ones.
 pub(crate) fn list_histories(catalog: &Catalog) -> Vec<History> {
+    assign_unique_ids(catalog, &list_with_inherited_ids(catalog))
+}
+
+/// Like [`list_histories`], but the history of the running node's database always counts as a head.
+///
+/// An idle cluster leaves no trace in the location, so a copy that was restored from it looks like its successor. The node
+/// knows that its cluster is still alive.
+pub(crate) fn list_live_histories(catalog: &Catalog) -> Vec<History> {
+    let mut histories = list_with_inherited_ids(catalog);
+    if let Some(own) = histories.iter_mut().find(|history| history.is_own) {
+        own.status = HistoryStatus::Head;
+    } else if !histories.is_empty()
+        && let Some(own) = find_own(catalog, &[])
+    {
+        let end = find_stored_end(catalog, own.end).unwrap_or(own.end);
+        histories.push(History { end, ..own });
+    }
+    assign_unique_ids(catalog, &histories)
+}
+
+fn list_with_inherited_ids(catalog: &Catalog) -> Vec<History> {
     let mut histories = Vec::new();
     for timeline in list_last_timelines(catalog) {
         let Some(end) = find_stored_end(catalog, Point::end_of(timeline)) else {
@@ -88,7 +109,7 @@ pub(crate) fn list_histories(catalog: &Catalog) -> Vec<History> {
                 .is_some_and(|own| own.timeline == timeline && end.index <= own.index),
         });
     }
-    assign_unique_ids(catalog, &histories)
+    histories
 }
 
 /// Returns the timelines whose stored states no other timeline continues completely.
@@ -300,6 +321,24 @@ pub(crate) fn format_choices(catalog: &Catalog, command: &str, histories: &[Hist
         choices.push(format!("{command} {} ({})", history.id, describe(catalog, history)));
     }
     choices.join(" or ")
+}
+
+/// Describes a conflict between `heads`. The reporting cluster may be the accident, so no history is recommended.
+pub(crate) fn describe_conflict(catalog: &Catalog, heads: &[History]) -> String {
+    let mut restores = Vec::new();
+    let mut retirements = Vec::new();
+    for head in heads.iter().filter(|head| !head.is_own) {
+        restores.push(format!("quorlite restore backup --history {}", head.id));
+        retirements.push(format!("quorlite backup retire {}", head.id));
+    }
+    format!(
+        "{} contains several histories, so check which has the data that you want: {}; to replace this cluster's data \
+         with another history, run: {}; to discard another history, run: {}",
+        catalog.location,
+        format_choices(catalog, "history", heads),
+        restores.join(" or "),
+        retirements.join(" or ")
+    )
 }
 
 /// Describes a history in a few words, so that a user can distinguish it from the others.

@@ -12,7 +12,7 @@ use crate::target::{Selector, Target};
 use crate::timestamp::{format_distinct, format_rfc3339};
 
 pub(crate) fn list(catalog: &Catalog, access: &Access, detail: Detail) -> Listing {
-    let mut histories = heads::list_histories(catalog);
+    let mut histories = heads::list_live_histories(catalog);
     histories.sort_by_key(|history| (!history.is_head(), !history.is_own, history.id));
     let mut builder = ListingBuilder {
         catalog,

@@ -11,6 +11,7 @@ use std::fs::File;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use chrono::{DateTime, Utc};
 use futures_util::TryStreamExt;
 use protocol::entry::LoadFormat;
 use protocol::request::{ReadLevel, ReplyOutcome, WriteReply};
@@ -36,7 +37,7 @@ use tracing::warn;
 use crate::blocking::read_chunks;
 use crate::catalog::Catalog;
 use crate::config::AutoBackup;
-use crate::error::{self, RejectionReason};
+use crate::error::{self, Rejection, RejectionReason};
 use crate::executor::{Reader, Restored};
 use crate::heads;
 use crate::listing::summarize_plan;
@@ -49,9 +50,9 @@ use crate::reports::{
     SearchRequest, Stage,
 };
 use crate::search::search;
-use crate::status::BackupStatus;
+use crate::status::{BackupStatus, CompletedBackup};
 use crate::target::{Selector, Target};
-use crate::timestamp::now_us;
+use crate::timestamp::{format_seconds, now_us};
 
 #[cfg(test)]
 mod tests;
@@ -164,14 +165,22 @@ impl Backups {
         let mut reader = Reader::new(&self.check_access(caller)?.repository, request, default)?;
         let node = self.service.node();
         // Without a quorum, the stored states can still be read. The present is then merely unknown.
-        let time_us = now_us();
-        let read = ReadRequest::new(ReadLevel::Linearizable, LEADER_WAIT_MAX);
-        let confirmed = tokio::time::timeout(LEADER_WAIT_MAX, node.reader().confirm_read(read)).await;
-        reader.confirmed_us = matches!(confirmed, Ok(Ok(_))).then_some(time_us);
+        reader.confirmed_us = self.catch_up().await;
         let revision = node.backups().fetch_revision().await?;
         let deadline = Instant::now() + ARCHIVE_WAIT_MAX;
         reader.database = (!is_unused(node, &revision).await?).then_some(revision);
         let mut reader = reader.open().await?;
+        if reader.confirmed_us.is_some()
+            && is_own_history_displaced(&reader.catalog)
+            && let Some(revision) = &mut reader.database
+        {
+            // The leader then stores that its history is still a head, and reports the conflict. It may also just have
+            // begun a timeline that this node did not know yet.
+            self.notify_leader(caller, BackupPurpose::Refresh, String::new()).await;
+            self.catch_up().await;
+            revision.lineage = node.backups().fetch_revision().await?.lineage;
+            reader.reload().await?;
+        }
         while self.is_archiving()
             && Instant::now() < deadline
             && let Some(revision) = &mut reader.database
@@ -186,6 +195,14 @@ impl Backups {
             reader.reload().await?;
         }
         Ok(reader)
+    }
+
+    /// Waits until this node has all committed writes, and returns a time at which it had them, unless there is no quorum.
+    async fn catch_up(&self) -> Option<i64> {
+        let time_us = now_us();
+        let read = ReadRequest::new(ReadLevel::Linearizable, LEADER_WAIT_MAX);
+        let confirmed = tokio::time::timeout(LEADER_WAIT_MAX, self.service.node().reader().confirm_read(read)).await;
+        matches!(confirmed, Ok(Ok(_))).then_some(time_us)
     }
 
     /// Waits until no other restore is running, and executes `plan`. The result is in the returned directory.
@@ -247,7 +264,7 @@ impl Backups {
         let Reader {
             repository, catalog, ..
         } = self.open(caller, &RestoreRequest::default(), Selector::Only).await?;
-        let histories = heads::list_histories(&catalog);
+        let histories = heads::list_live_histories(&catalog);
         // A cluster ID could select the history that has continued that cluster, so only the exact ID is accepted.
         let Some(selected) = histories.iter().find(|listed| listed.id.to_string() == history) else {
             let reason = format!("there is no history with the ID {history:?}; quorlite backup list shows the IDs");
@@ -350,9 +367,16 @@ impl Backups {
         progress: &Progress,
     ) -> Result<DrillReport, Error> {
         let started = Instant::now();
+        // The catalog is read afterward, so it must contain this backup or a newer one.
+        let last_backup = self.status.current_state().and_then(|state| state.last);
         let reader = self.open(caller, request, Selector::Only).await?;
         let mut report = DrillReport::default();
-        let rehearsed = match reader.plan() {
+        let missing = last_backup.filter(|last| lacks_backup(&reader, last));
+        let planned = match missing {
+            Some(last) => Err(reject_missing_backup(&reader.catalog, &last)),
+            None => reader.plan(),
+        };
+        let rehearsed = match planned {
             Ok(plan) => self.rehearse(&reader, &plan, &mut report, progress).await,
             Err(rejection) if INCONCLUSIVE_REASONS.contains(&rejection.reason) => return Err(rejection.into()),
             Err(rejection) => Err(rejection.into()),
@@ -367,7 +391,7 @@ impl Backups {
         };
         self.service.node().events().record(event);
         if let Some(problem) = report.problem.clone()
-            && selects_own_newest_state(&reader)
+            && (missing.is_some() || selects_own_newest_state(&reader))
         {
             self.notify_leader(caller, BackupPurpose::Repair, problem).await;
         }
@@ -411,12 +435,8 @@ impl Backups {
     /// Plans a restore of the whole database.
     async fn plan_restore(&self, caller: &Caller, request: &RestoreRequest) -> Result<(Reader<'_>, Plan), Error> {
         let reader = self.open(caller, request, Selector::Only).await?;
+        check_has_target(&reader)?;
         let plan = reader.plan()?;
-        if self.is_archiving() && plan.history.is_own && reader.target == Target::Newest {
-            let reason = "this cluster is archiving the selected history, so its newest state is the current one, and the \
-                 restore needs a target; specify --at, --before or the name of a backup";
-            return Err(reject(reason));
-        }
         Ok((reader, plan))
     }
 
@@ -619,10 +639,105 @@ fn has_latest_write(catalog: &Catalog) -> bool {
     Planner::for_own_history(catalog, Access::default()).is_some_and(|own| own.has_latest_write())
 }
 
+/// Returns whether the location shows the history of the running node's database as continued or retired.
+fn is_own_history_displaced(catalog: &Catalog) -> bool {
+    let histories = heads::list_histories(catalog);
+    let is_head = histories.iter().any(|history| history.is_own && history.is_head());
+    catalog.database_end().is_some() && !histories.is_empty() && !is_head
+}
+
+/// Returns whether `reader` requests neither a particular state nor a history other than the cluster's own.
+fn is_unspecific(reader: &Reader<'_>) -> bool {
+    if reader.target != Target::Newest {
+        return false;
+    }
+    let Selector::Named(_) = reader.selector else {
+        return true;
+    };
+    let histories = heads::list_live_histories(&reader.catalog);
+    heads::select(&reader.catalog, &histories, reader.selector).is_ok_and(|history| history.is_own)
+}
+
+/// Rejects a restore without a target if the cluster has a history. The newest stored state may then contain the accident
+/// that the user wants to undo, or belong to a test copy.
+fn check_has_target(reader: &Reader<'_>) -> Result<(), Error> {
+    const COMMAND: &str = "quorlite restore backup";
+    let catalog = &reader.catalog;
+    let mut histories = heads::list_live_histories(catalog);
+    let Some(own) = heads::find_own(catalog, &histories).filter(|_| is_unspecific(reader)) else {
+        return Ok(());
+    };
+    histories.retain(|history| history.is_head() && !history.is_own);
+    let planner = Planner::new(catalog, own, reader.access.clone());
+    let log = planner.latest_log();
+    let mut commands = Vec::new();
+    if let Some(latest) = log.backups.iter().rfind(|backup| backup.kind.is_regular()) {
+        let time = format_seconds(latest.taken_us);
+        let name = if catalog.find_backup(&time).is_ok() {
+            time
+        } else {
+            latest.file_name(&catalog.name)
+        };
+        commands.push(format!(
+            "{COMMAND} {name} (the latest backup of this cluster in the location)"
+        ));
+    } else {
+        commands.push(format!("{COMMAND} NAME (see quorlite backup list)"));
+    }
+    if !log.runs.is_empty() {
+        let selection = if histories.is_empty() {
+            String::new()
+        } else {
+            format!(" --history {}", own.id)
+        };
+        commands.push(format!("{COMMAND}{selection} --at \"10m ago\""));
+        commands.push(format!("{COMMAND}{selection} --before INDEX (see quorlite history)"));
+    }
+    let mut reason = "this cluster has stored a history".to_owned();
+    if !histories.is_empty() {
+        reason = format!("{reason}, and {} contains several histories", catalog.location);
+        commands.push(heads::format_choices(
+            catalog,
+            &format!("{COMMAND} --history"),
+            &histories,
+        ));
+    }
+    Err(reject(format!(
+        "the restore needs a target (a backup, --at, --before, or another --history), because {reason}; run {}",
+        commands.join(" or ")
+    )))
+}
+
+/// Returns whether `reader` requests the cluster's newest state, and finds neither the backup `last` nor a newer one.
+fn lacks_backup(reader: &Reader<'_>, last: &CompletedBackup) -> bool {
+    let Some(planner) = Planner::for_own_history(&reader.catalog, Access::default()) else {
+        return false;
+    };
+    let log = planner.latest_log();
+    // Right after a restore, the status can still describe the replaced history.
+    let is_outdated = log
+        .initial_restore()
+        .is_some_and(|restore| last.index < restore.first_index);
+    if is_outdated || !is_unspecific(reader) {
+        return false;
+    }
+    let latest = log.backups.iter().rfind(|backup| backup.kind.is_regular());
+    latest.is_none_or(|latest| latest.point.index < last.index || reader.catalog.lost.contains(latest))
+}
+
+fn reject_missing_backup(catalog: &Catalog, last: &CompletedBackup) -> Rejection {
+    let time = format_seconds(DateTime::<Utc>::from(last.time).timestamp_micros());
+    RejectionReason::Unrestorable.reject(format!(
+        "the cluster's last backup, from {time}, is missing or corrupt at {}; check that all nodes use the same storage, \
+         and that nothing else deletes from it",
+catalog.location))
+}
+
 /// Returns whether `reader` requests the cluster's own history, and no backup other than the start of its newest state.
 fn selects_own_newest_state(reader: &Reader<'_>) -> bool {
     let catalog = &reader.catalog;
-    let is_own = heads::select(catalog, &heads::list_histories(catalog), reader.selector).is_ok_and(|end| end.is_own);
+    let is_own =
+        heads::select(catalog, &heads::list_live_histories(catalog), reader.selector).is_ok_and(|end| end.is_own);
     let Target::Backup(name) = &reader.target else {
         return is_own;
     };

@@ -56,7 +56,7 @@ pub(crate) fn plan(catalog: &Catalog, selector: Selector, target: &Target, acces
 
 /// Selects the history for `target`. Fails if an object that cannot be understood could change the result.
 pub(crate) fn select_history(catalog: &Catalog, selector: Selector, target: &Target) -> Result<History, Rejection> {
-    let histories = heads::list_histories(catalog);
+    let histories = heads::list_live_histories(catalog);
     if let (Selector::Only | Selector::Own, Target::Backup(name)) = (selector, target) {
         return select_by_backup(catalog, &histories, catalog.find_backup(name)?);
     }

@@ -606,6 +606,7 @@ paths:
     post:
       tags: [backup]
       summary: Replace the database with a backup, or with its state at a point in time
+      description: A cluster that has stored a history needs `name`, `at`, or the ID of another `history`.
       operationId: restoreBackup
       parameters:
         - $ref: "#/components/parameters/backup_name"

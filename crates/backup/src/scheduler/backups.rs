@@ -285,15 +285,7 @@ impl<'s> BackupTaker<'s> {
             self.session.begin_timeline(view, &revision.lineage).await?;
             heads = heads::list_heads(&view.catalog);
         }
-        let has_conflict = heads.len() > 1;
-        heads.retain(|head| !head.is_own);
-        let conflict = has_conflict.then(|| {
-            format!(
-                "{} contains several histories, so a restore must name one; if another history is no longer needed, run: {}",
-                view.catalog.location,
-                heads::format_choices(&view.catalog, "quorlite backup retire", &heads)
-            )
-        });
+        let conflict = (heads.len() > 1).then(|| heads::describe_conflict(&view.catalog, &heads));
         self.session.set_notice(Notice::Conflict, conflict);
         Ok(())
     }

@@ -924,3 +924,55 @@ async fn changed_database_without_tables_is_backed_up() {
         fixture.assert_newest_is_current().await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn running_cluster_never_restores_the_data_of_its_copy_by_default() {
+    let production = Fixture::start(HOURLY).await;
+    let (_, hash) = production.write("CREATE TABLE t(v)").await;
+    production.back_up().await;
+    assert!(
+        production
+            .restore(&at(""))
+            .await
+            .unwrap_err()
+            .contains("needs a target")
+    );
+    let mut copy = Fixture::start_with(production.bucket.clone(), HOURLY).await;
+    copy.restore(&at("")).await.unwrap();
+    copy.write("INSERT INTO t VALUES('test')").await;
+    copy.back_up().await;
+    copy.stop().await;
+
+    production.write("DROP TABLE t").await;
+    let error = production.restore(&at(format_rfc3339(now_us()))).await.unwrap_err();
+    assert!(error.contains("several histories"), "{error}");
+    production
+        .wait_until(|| production.has_problem("backup_conflict"))
+        .await;
+    let conflict = production.state().error.unwrap();
+    assert_eq!(conflict.matches(", last write 20").count(), 2, "{conflict}");
+    let history = production.list().await.histories[0].id.clone();
+    let error = production
+        .restore(&RestoreRequest { history, ..at("") })
+        .await
+        .unwrap_err();
+    let (_, suggestion) = error.split_once("run quorlite restore backup ").unwrap();
+    let name = suggestion.split(' ').next().unwrap().to_owned();
+    production.restore(&RestoreRequest { name, ..at("") }).await.unwrap();
+    assert_eq!(production.content_hash().await, hash);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn drill_fails_if_the_location_lacks_the_last_backup_of_the_status() {
+    let mut fixture = Fixture::start(r#""interval": "1h", "timestamp": true,"#).await;
+    for sql in ["CREATE TABLE t(v)", "INSERT INTO t VALUES(1)"] {
+        fixture.write(sql).await;
+        fixture.back_up().await;
+    }
+    fixture.stop().await;
+    for text in ["_main.gz", "-requested-"] {
+        fixture.bucket.remove(&fixture.find_objects(text)[1]);
+    }
+    let problem = fixture.find_drill_problem().await.unwrap();
+    assert!(problem.contains("the cluster's last backup"), "{problem}");
+}

@@ -263,6 +263,21 @@ fn id_from_before_a_branch_never_selects_the_abandoned_branch() {
 }
 
 #[test]
+fn history_of_a_live_cluster_is_a_head_even_if_a_copy_has_continued_it() {
+    let mut world = World::new(16);
+    write_and_archive(&mut world, 0);
+    world.clone_cluster(0);
+    write_and_archive(&mut world, 1);
+    let catalog = world.catalog_of(0);
+    assert_rejected(&catalog, &Target::Newest, "several histories");
+    for history in heads::list_live_histories(&catalog) {
+        let restore = plan(&catalog, Selector::Named(AnyId(history.id.0)), &Target::Newest).unwrap();
+        let cluster = if history.is_own { 0 } else { 1 };
+        assert_eq!(world.replay(&restore), world.clusters[cluster].last().content);
+    }
+}
+
+#[test]
 fn lost_record_does_not_revive_an_earlier_state_of_a_retired_history() {
     let mut world = World::new(10);
     write_and_archive(&mut world, 0);

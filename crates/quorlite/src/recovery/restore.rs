@@ -37,7 +37,7 @@ enum RestoreCommand {
         #[command(flatten)]
         options: ReplaceArguments,
     },
-    /// Replace the database and its settings with a stored state; by default, with the newest state.
+    /// Replace the database and its settings with a stored state; only an empty cluster defaults to the newest.
     Backup(BackupArguments),
     /// Restore tables to a point in time, without changing other tables or running triggers.
     #[command(mut_group("point", |group| group.required(true)))]

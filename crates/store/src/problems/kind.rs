@@ -148,8 +148,8 @@ problem_kinds! {
     }
     BackupConflict("backup_conflict", Critical, 0) {
         "backup location contains several histories",
-        "find the history to keep with `quorlite backup list`, stop the other cluster or give it its own location, and \
-         run `quorlite backup retire ID`",
+        "compare the histories with `quorlite backup list`, because this cluster may be the wrong one; stop the wrong \
+         cluster or give it its own location, and then restore the right history or retire the wrong one",
     }
     BackupUnrestorable("backup_unrestorable", Critical, 0) {
         "backups cannot be restored",
