@@ -74,4 +74,5 @@ pub use crate::operations::{Backups, TableRestoreReport, TableRestoreRequest};
 pub use crate::repository::Settings;
 pub use crate::scheduler::Scheduler;
 pub use crate::storage::encryption::create_key_file;
+pub use crate::target::check_target;
 pub use crate::timestamp::{format_utc, parse_time};

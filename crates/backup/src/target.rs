@@ -67,6 +67,15 @@ impl Target {
     }
 }
 
+/// Checks that `text` is a time, `INDEX` or `CLUSTER:INDEX`.
+///
+/// # Errors
+///
+/// Returns a message that shows the expected format.
+pub fn check_target(text: &str) -> Result<(), String> {
+    Target::parse(text).map(drop)
+}
+
 /// Formats `CLUSTER:INDEX`. The HTTP API shows zeros for a foreign file, which has no writer.
 pub(crate) fn format_qualified_index(writer: Option<AnyId>, index: u64) -> String {
     match writer {

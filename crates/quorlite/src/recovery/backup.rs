@@ -3,13 +3,14 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use common::restore_point::PointArguments;
 use serde_json::{Value, json};
 
 use crate::client::files::download_to_file;
 use crate::client::{ApiClient, Method, OutgoingRequest, RequestTimeout};
 use crate::recovery::task::{
-    CommonArguments, ConfirmationArguments, PointArguments, Report, StatusLine, TaskKind, as_list, as_text, build_path,
-    format_bytes, format_time, run_task,
+    CommonArguments, ConfirmationArguments, Report, StatusLine, TaskKind, as_list, as_text, build_path, format_bytes,
+    format_time, run_task,
 };
 
 /// Download a backup, or take, list, verify or retire automatic backups.

@@ -3,12 +3,12 @@
 use std::io;
 use std::process::ExitCode;
 
+use common::restore_point::parse_previous_index;
 use serde_json::Value;
 
 use crate::client::ApiClient;
 use crate::recovery::task::{
-    CommonArguments, Report, TaskKind, as_list, as_text, build_path, format_time, parse_previous_index, print_lines,
-    run_task,
+    CommonArguments, Report, TaskKind, as_list, as_text, build_path, format_time, print_lines, run_task,
 };
 
 /// Search the history of writes, e.g. for an accidental DELETE.

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::bail;
+use common::restore_point::PointArguments;
 use serde_json::{Value, json};
 
 use crate::client::{ApiClient, Method, SessionHeaders};
@@ -12,8 +13,8 @@ use crate::output::text::format_row_count;
 use crate::recovery::backup::{describe_restore_point, fetch_from_catalog};
 use crate::recovery::file::RestoreFile;
 use crate::recovery::task::{
-    CommonArguments, ConfirmationArguments, PointArguments, Report, TaskKind, as_list, as_text, build_path,
-    format_time, print_lines, run_task,
+    CommonArguments, ConfirmationArguments, Report, TaskKind, as_list, as_text, build_path, format_time, print_lines,
+    run_task,
 };
 
 /// Restore a file, an automatic backup, or tables to a point in time.

@@ -20,7 +20,9 @@ use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use backup::reports::{Detail, Progress, RestoreRequest, SearchRequest, Stage};
-use backup::{Offline, parse_time};
+use backup::{Offline, check_target, parse_time};
+use clap::builder::NonEmptyStringValueParser;
+use common::restore_point::PointArguments;
 use metrics::Registry;
 use net::{NodeSecrets, TcpTransport};
 use store::config::EXTENSIONS_DIR;
@@ -51,11 +53,13 @@ const LISTED_WRITES_MAX: usize = 100_000;
 /// The arguments of `quorlited restore`.
 #[derive(Debug, clap::Args)]
 #[command(
-    override_usage = "quorlited restore --from <FILE> [--at <TIME> | --index <N> | --backup <NAME>] <DIRECTORY>
-       quorlited restore --from <FILE> --list [--since <TIME>] [--at <TIME> | --index <N>]",
-    after_help = "Only reads the backup storage, so running clusters are not affected. Without --at, --index or --backup, the
+    override_usage = "quorlited restore --from <FILE> [--at <TIME|INDEX> | --before <INDEX> | --backup <NAME>] <DIRECTORY>
+       quorlited restore --from <FILE> --list [--since <TIME>] [--at <TIME|INDEX> | --before <INDEX>]",
+    after_help = "Only reads the backup storage, so running clusters are not affected. Without --at, --before or --backup, the
 newest state is restored."
 )]
+// `--index` is the former name of `--at INDEX`.
+#[command(mut_arg("at", |at| at.alias("index").value_parser(check_point)))]
 pub struct RestoreArguments {
     /// The new node's data directory, which must be empty or not exist yet.
     #[arg(required_unless_present = "list", conflicts_with_all = ["list", "since"])]
@@ -63,16 +67,12 @@ pub struct RestoreArguments {
     /// Path to the -auto-backup configuration file.
     #[arg(long, value_name = "FILE")]
     from: PathBuf,
-    /// Restore to this time, e.g. "2026-12-01 10:15:00" or "10m ago"; UTC unless it ends with an offset such as +01:00.
-    #[arg(long, value_name = "TIME", value_parser = check_time)]
-    at: Option<String>,
-    /// Restore up to and including this log entry, given as N or CLUSTER:N.
-    #[arg(long, value_name = "N", conflicts_with = "at", value_parser = check_index)]
-    index: Option<String>,
+    #[command(flatten)]
+    point: PointArguments,
     /// Restore the backup with this time or name, as printed by --list.
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["at", "index", "list"])]
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["point", "list"], value_parser = NonEmptyStringValueParser::new())]
     backup: Option<String>,
-    /// List the histories, their backups and the latest writes; with --since, --at or --index, only the writes.
+    /// List the histories, their backups and the latest writes; with --since, --at or --before, only the writes.
     #[arg(long)]
     list: bool,
     /// Start the list of writes at this time; defaults to one hour before the end of the list.
@@ -96,15 +96,11 @@ fn check_time(text: &str) -> Result<String, String> {
     parse_time(text).map(|_| text.to_owned())
 }
 
-fn check_index(text: &str) -> Result<String, &'static str> {
-    let index = text
-        .split_once(':')
-        .filter(|(cluster, _)| cluster.len() == 16)
-        .map_or(text, |(_, index)| index);
-    index
-        .parse::<u64>()
-        .map(|_| text.to_owned())
-        .map_err(|_| "expected a log index, or CLUSTER:INDEX")
+fn check_point(text: &str) -> Result<String, String> {
+    if text.is_empty() {
+        return Err("expected a time or a log index".to_owned());
+    }
+    check_target(text).map(|()| text.to_owned())
 }
 
 /// Runs `quorlited restore`.
@@ -112,7 +108,7 @@ pub async fn run(arguments: RestoreArguments) -> anyhow::Result<()> {
     let repository = Offline::open(&arguments.from)?;
     let request = RestoreRequest {
         name: arguments.backup.unwrap_or_default(),
-        at: arguments.at.or(arguments.index).unwrap_or_default(),
+        at: arguments.point.to_parameter().unwrap_or_default(),
         history: arguments.history.unwrap_or_default(),
         is_forced: arguments.force,
     };

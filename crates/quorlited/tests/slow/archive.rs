@@ -114,8 +114,7 @@ async fn archive_recovers_from_an_accidental_delete() {
     );
 
     let restored_dir = temp_dir.path().join("restored");
-    let (_, output, error) =
-        run_quorlited(&[&restore[..], &["--index", &last, restored_dir.to_str().unwrap()]].concat());
+    let (_, output, error) = run_quorlited(&[&restore[..], &["--at", &last, restored_dir.to_str().unwrap()]].concat());
     assert!(
         output.contains(&format!("restored: entry {last} at ")),
         "{output}{error}"
