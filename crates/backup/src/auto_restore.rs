@@ -55,7 +55,7 @@ use crate::local_database::create_scratch_dir;
 use crate::names::{Backup, BackupKind, Location, parse_stamped_name};
 use crate::planner::Plan;
 use crate::reports::{Progress, RestoreRequest, Stage};
-use crate::repository::Settings;
+use crate::repository::{CHANGES_UNKNOWN_WARNING, Settings};
 use crate::target::{Selector, Target};
 
 #[cfg(test)]
@@ -266,6 +266,12 @@ impl Restore {
         let is_available = |name: &str| node.backups().is_extension_available(name);
         let checked = fetched.settings.check_extensions(is_available);
         checked.map_err(AttemptError::Permanent)?;
+        // The load keeps this setting. If the setting came second, a crash between the two entries would lose it.
+        match fetched.settings.changes {
+            Some(true) => node.changes().enable(LOG_ENTRY_TIMEOUT).await?,
+            Some(false) => {}
+            None => warn!("{CHANGES_UNKNOWN_WARNING}"),
+        }
         let started = Instant::now();
         let bytes = load_through_log(fetched.file.try_clone().map_err(read_error)?, fetched.record, node).await?;
         let (target, took) = (&fetched.target, duration::format_duration(started.elapsed()));

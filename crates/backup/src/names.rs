@@ -489,7 +489,8 @@ pub(crate) fn identify_release() -> u32 {
 /// Returns the [`Backup::content`] of the database at `revision`.
 pub(crate) fn identify_content(revision: &Revision) -> u64 {
     let extensions = revision.extensions.join(" ");
-    Digest::of(format!("{} {} {extensions}", revision.id, revision.foreign_keys).as_bytes()).to_id()
+    let changes = if revision.captures_changes { " +changes" } else { "" };
+    Digest::of(format!("{} {} {extensions}{changes}", revision.id, revision.foreign_keys).as_bytes()).to_id()
 }
 
 /// Returns the path of the object `name` in a directory of the repository for the backup name `configured`.

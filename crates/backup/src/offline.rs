@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use protocol::Position;
+use protocol::entry::SettingsChange;
 use store::history::{ClusterId, Point, RestoreRecord, TimelinePath};
 use store::node::archive::ArchiveReplay;
 use store::{BuiltIn, LocalExtension};
@@ -15,7 +16,7 @@ use crate::heads;
 use crate::log::Access;
 use crate::planner::Planner;
 use crate::reports::{Detail, Listing, Progress, RestorePoint, RestoreRequest, SearchReport, SearchRequest};
-use crate::repository::{Repository, Settings};
+use crate::repository::{CHANGES_UNKNOWN_WARNING, Repository, Settings};
 use crate::search::search;
 use crate::target::{Selector, Target};
 
@@ -30,11 +31,13 @@ pub struct OfflineRestore {
     pub record: RestoreRecord,
     /// The settings, unless the backup does not record them.
     pub settings: Option<Settings>,
+    /// The settings that need a log entry of their own.
+    pub settings_change: SettingsChange,
     /// The restored state.
     pub point: RestorePoint,
     /// The ID of the restored history.
     pub history: String,
-    /// The corrupt objects that were bypassed.
+    /// The corrupt objects that were bypassed, and the settings that were not restored.
     pub warnings: Vec<String>,
 }
 
@@ -72,8 +75,14 @@ impl Offline {
     ) -> Result<OfflineRestore, Error> {
         let reader = self.open_reader(request).await?;
         let plan = reader.plan()?;
-        let restored = reader.execute(&plan, dir, &extensions, progress).await?;
+        let mut restored = reader.execute(&plan, dir, &extensions, progress).await?;
+        let mut settings_change = SettingsChange::default();
         if let Some(settings) = &restored.settings {
+            match settings.changes {
+                Some(true) => settings_change.captures_changes = Some(true),
+                Some(false) => {}
+                None => restored.warnings.push(CHANGES_UNKNOWN_WARNING.to_owned()),
+            }
             let is_provided = |name: &str| extensions.iter().any(|it| it.descriptor().name == name);
             settings.check_extensions(|name| is_provided(name) || BuiltIn::from_name(name).is_some())?;
         }
@@ -81,6 +90,7 @@ impl Offline {
             replay: restored.database.into_replay().await?,
             record: restored.record,
             settings: restored.settings,
+            settings_change,
             point: restored.point,
             history: plan.history.id.to_string(),
             warnings: restored.warnings,

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use chrono::{DateTime, Utc};
 use futures_util::TryStreamExt;
-use protocol::entry::LoadFormat;
+use protocol::entry::{LoadFormat, SettingsChange};
 use protocol::request::{ReadLevel, ReplyOutcome, WriteReply};
 use service::backup_requests::AUTO_BACKUPS_OFF_MESSAGE;
 use service::message::{BackupPurpose, BackupRequest, TakeBackupRequest};
@@ -49,6 +49,7 @@ use crate::reports::{
     Detail, DrillReport, Listing, PlanSummary, Progress, RestorePoint, RestoreReport, RestoreRequest, SearchReport,
     SearchRequest, Stage,
 };
+use crate::repository::{CHANGES_UNKNOWN_WARNING, Settings};
 use crate::search::search;
 use crate::status::{BackupStatus, CompletedBackup};
 use crate::target::{Selector, Target};
@@ -481,8 +482,9 @@ impl Backups {
             return Err(reject(reason));
         }
         let (_guard, _dir, restored) = self.rebuild(&reader, &plan, progress).await?;
-        let settings = restored.settings.unwrap_or_default();
-        settings.check_extensions(|name| node.backups().is_extension_available(name))?;
+        if let Some(settings) = &restored.settings {
+            settings.check_extensions(|name| node.backups().is_extension_available(name))?;
+        }
         let file = File::open(restored.database.into_file().await?).map_err(to_read_error)?;
         let target = format!("{}, from backup {}", plan.describe_target(), restored.backup);
         let record = Some(restored.record);
@@ -502,6 +504,11 @@ impl Backups {
         };
         let clock_us = node.backups().fetch_revision().await?.clock_us;
         let index = finish_load(load, LoadFormat::File, progress).await?;
+        if let Some(settings) = &restored.settings
+            && let Err(warning) = self.restore_change_capture(caller, settings).await
+        {
+            warnings.push(warning);
+        }
         if undo.is_some_and(|undo| undo.clock_us != clock_us) {
             let mut warning = "the database was written to after the backup that undoes this restore".to_owned();
             if self.is_archiving() && plan.history.is_own {
@@ -518,6 +525,28 @@ impl Backups {
             index,
             undo_backup: undo.map(|backup| backup.file_name(&reader.catalog.name)),
             warnings,
+        })
+    }
+
+    /// Restores the `changes` setting, or returns a warning. The entry that installs the data cannot carry this setting,
+    /// because the previous release would ignore it.
+    async fn restore_change_capture(&self, caller: &Caller, settings: &Settings) -> Result<(), String> {
+        let node = self.service.node();
+        let is_on = settings.changes.ok_or(CHANGES_UNKNOWN_WARNING)?;
+        if is_on == node.change_capture().is_enabled() {
+            return Ok(());
+        }
+        if !is_on && node.writer().initial_settings().captures_changes {
+            return Err("the setting changes=off was not restored, because this node delivers CDC events".to_owned());
+        }
+        let change = SettingsChange {
+            captures_changes: Some(is_on),
+            ..SettingsChange::default()
+        };
+        let changed = self.service.change_settings(&forward_to_leader(caller), change).await;
+        changed.map(drop).map_err(|error| {
+            let setting = if is_on { "changes=on" } else { "changes=off" };
+            format!("could not restore the setting {setting}: {error}; run: quorlite settings set {setting}")
         })
     }
 

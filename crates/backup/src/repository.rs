@@ -42,6 +42,10 @@ const FORMAT_VERSION: u32 = 1;
 /// Maximum number of concurrent deletions of log segments.
 const CONCURRENT_DELETES_MAX: usize = 16;
 
+/// The warning for a restore whose [`Settings::changes`] is unknown.
+pub(crate) const CHANGES_UNKNOWN_WARNING: &str = "the `changes` setting was not restored, because the backup does not \
+     record it; check it with: quorlite settings";
+
 /// The cluster settings that a restore installs or requires.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings {
@@ -49,6 +53,8 @@ pub struct Settings {
     pub foreign_keys: bool,
     /// The names of the enabled SQLite extensions.
     pub extensions: Vec<String>,
+    /// Whether row changes are captured. Older manifests do not record it.
+    pub changes: Option<bool>,
 }
 
 impl Settings {
@@ -56,6 +62,7 @@ impl Settings {
         Self {
             foreign_keys: revision.foreign_keys,
             extensions: revision.extensions.clone(),
+            changes: Some(revision.captures_changes),
         }
     }
 

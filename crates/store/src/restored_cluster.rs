@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use protocol::entry::SettingsChange;
 use sqlite::LocalExtension;
 
 use crate::config::Config;
@@ -27,7 +28,7 @@ const BOOT_TIMEOUT: Duration = Duration::from_secs(3600);
 
 impl ArchiveReplay {
     /// Creates a single-node cluster with the replayed content in the empty directory `dir`, and returns the content
-    /// hash. The node can then be started with any name and address.
+    /// hash. The node can then be started with any name and address. `settings` are applied after the restore.
     ///
     /// # Errors
     ///
@@ -38,18 +39,19 @@ impl ArchiveReplay {
         environment: Environment,
         restore: RestoreRecord,
         extensions: Vec<LocalExtension>,
+        settings: SettingsChange,
     ) -> Result<u64, Error> {
         let config = Config {
             extensions,
             ..Config::new(dir.to_owned(), RESTORED_NAME.to_owned(), RESTORED_ADDRESS.to_owned())
         };
         let node = Node::open(config, environment).await?;
-        let result = self.boot_node(&node, restore).await;
+        let result = self.boot_node(&node, restore, settings).await;
         node.shutdown().await;
         result
     }
 
-    async fn boot_node(self, node: &Node, restore: RestoreRecord) -> Result<u64, Error> {
+    async fn boot_node(self, node: &Node, restore: RestoreRecord, settings: SettingsChange) -> Result<u64, Error> {
         node.membership().initialize(vec![node.peer().clone()]).await?;
         node.wait_ready(READY_TIMEOUT).await?;
         let mut boot = node.loader().begin_boot()?;
@@ -62,6 +64,9 @@ impl ArchiveReplay {
         });
         let (hash, boot) = written.await??;
         node.loader().boot(boot, BOOT_TIMEOUT).await?;
+        if settings != SettingsChange::default() {
+            node.writer().change_settings(settings, BOOT_TIMEOUT).await?;
+        }
         let actual = node.integrity().content_hash().await?.hash;
         if actual == hash {
             Ok(hash)

@@ -294,10 +294,12 @@ impl<'s> LogUploader<'s> {
             is_replayable: true,
             ..Backup::new(Point { index: 0, ..point }, now_us())
         };
+        let settings = Settings {
+            changes: Some(false),
+            ..Settings::default()
+        };
         let (body, _) = compress(|| database).await?;
-        let backup = repository
-            .put_backup(backup, body, Settings::default(), || Trust::Trusted)
-            .await?;
+        let backup = repository.put_backup(backup, body, settings, || Trust::Trusted).await?;
         view.catalog.add_backup(backup);
         view.version += 1;
         Ok(Some(Cursor::at(&backup)))

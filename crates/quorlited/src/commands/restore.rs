@@ -283,7 +283,13 @@ async fn restore_to_staging(
     };
     let hash = restored
         .replay
-        .create_cluster(&node_dir, environment, restored.record, enabled)
+        .create_cluster(
+            &node_dir,
+            environment,
+            restored.record,
+            enabled,
+            restored.settings_change,
+        )
         .await;
     let hash = hash.map_err(|error| anyhow::anyhow!(error_chain(&error)))?;
     let time = format_time(&restored.point.time);

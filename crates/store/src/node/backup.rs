@@ -434,6 +434,8 @@ pub struct Revision {
     pub lineage: Lineage,
     /// Whether the cluster enforces foreign keys.
     pub foreign_keys: bool,
+    /// Whether the cluster captures row changes.
+    pub captures_changes: bool,
     /// The names of the enabled extensions.
     pub extensions: Vec<String>,
 }
@@ -485,6 +487,7 @@ impl Revision {
             cluster_id,
             lineage: settings.lineage.unwrap_or_default(),
             foreign_keys: settings.foreign_keys,
+            captures_changes: settings.captures_changes,
             extensions: settings.extensions.into_iter().map(|it| it.name).collect(),
         }
     }
