@@ -11,7 +11,7 @@
 //! * A database that has ever been written to is never replaced.
 //! * This node rejects writes until the load is complete, because they would be lost
 //!   ([`store::node::writer::Writer::set_restoring`]).
-//! * No node is ready until it has applied the load ([`Service::finish_restore`]).
+//! * No node is ready until it has applied the load and, with `continuous`, the leader has waited for the first backup.
 //! * If several nodes start loading, only one load takes effect. A restore entry is rejected once anything has been
 //!   written ([`LoadFormat::Restore`]).
 //! * A rejection is always fatal. A cluster that starts empty only adds another history to the repository.
@@ -29,7 +29,7 @@ use metrics::{Counter, Registry};
 use protocol::entry::{LoadChunk, LoadFormat};
 use protocol::history as wire;
 use protocol::request::ReadLevel;
-use service::Service;
+use service::Caller;
 use sqlite::DatabaseOptions;
 use sqlite::open::open_reader;
 use sqlite::system_tables::{SystemTableStatus, read_status};
@@ -53,6 +53,7 @@ use crate::executor::Reader;
 use crate::heads;
 use crate::local_database::create_scratch_dir;
 use crate::names::{Backup, BackupKind, Location, parse_stamped_name};
+use crate::operations::Backups;
 use crate::planner::Plan;
 use crate::reports::{Progress, RestoreRequest, Stage};
 use crate::repository::{CHANGES_UNKNOWN_WARNING, Settings};
@@ -186,7 +187,8 @@ impl Restore {
     ///
     /// Fails if the backup can never be loaded, e.g. because it is corrupt. Nothing has been written in that case, so a
     /// restart downloads the backup again.
-    pub async fn install(mut self, node: Node, service: Service) -> Result<(), Error> {
+    pub async fn install(mut self, backups: Backups) -> Result<(), Error> {
+        let node = backups.service.node().clone();
         let metrics = RestoreMetrics::register(node.metrics());
         let mut was_follower = false;
         let mut delay = POLL_INTERVAL;
@@ -218,6 +220,8 @@ impl Restore {
             }
             metrics.attempts.inc();
             let Err(failure) = self.initialize_database(&node).await else {
+                watchdog.clear();
+                self.complete(&backups).await?;
                 break;
             };
             metrics.failures.inc();
@@ -235,7 +239,28 @@ impl Restore {
                 last_logged = error;
             }
         }
-        service.directory().finish_restore();
+        backups.service.directory().finish_restore();
+        Ok(())
+    }
+
+    /// Records the restore in the node's backup location, unless there was nothing to restore. The last attempt may have found
+    /// that an earlier attempt had succeeded.
+    async fn complete(&self, backups: &Backups) -> Result<(), Error> {
+        let node = backups.service.node();
+        let revision = node.backups().fetch_revision().await?;
+        let restore = revision
+            .lineage
+            .timelines
+            .iter()
+            .rfind(|timeline| timeline.source.is_some());
+        let Some(restore) = restore else { return Ok(()) };
+        let caller = Caller::internal(LOG_ENTRY_TIMEOUT);
+        info!("completing the restore; with `continuous`, the node is ready after its first backup");
+        if let Err(warning) = backups.store_restore(&caller, restore.first_index).await {
+            warn!(warning, "the restore has no backup yet");
+            node.events()
+                .record(Event::warning(EventKind::Restore, "the restore has no backup yet").with_detail(warning));
+        }
         Ok(())
     }
 

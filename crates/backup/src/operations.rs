@@ -104,7 +104,7 @@ pub struct TableRestoreReport {
 /// The backup repository of a running node. Cheap to clone.
 #[derive(Clone)]
 pub struct Backups {
-    service: Service,
+    pub(crate) service: Service,
     status: BackupStatus,
     config: Option<AutoBackup>,
     /// Allows only one restore at a time, because each needs a CPU core and disk space for the whole database.
@@ -465,7 +465,24 @@ impl Backups {
         let backup = result.as_ref().map_or(request.name.as_str(), |report| &report.backup);
         let action = format!("restore backup {backup} {}", request.at);
         audit(self.service.access(), caller, action.trim_end(), &result);
-        result
+        let mut report = result?;
+        progress.set(Stage::Archiving);
+        report
+            .warnings
+            .extend(self.store_restore(caller, report.index).await.err());
+        Ok(report)
+    }
+
+    /// Makes the leader record the restore at `index`, so that it survives the loss of the cluster. With `continuous`, also
+    /// waits for its first backup, or returns a warning.
+    pub(crate) async fn store_restore(&self, caller: &Caller, index: u64) -> Result<(), String> {
+        if self.config.is_some() {
+            self.notify_leader(caller, BackupPurpose::Refresh, String::new()).await;
+        }
+        if self.is_archiving() {
+            self.status.wait_for_first_backup(index).await?;
+        }
+        Ok(())
     }
 
     async fn run_restore(
@@ -516,8 +533,6 @@ impl Backups {
             }
             warnings.push(warning);
         }
-        // Once the restore has been recorded, it survives the loss of the cluster.
-        self.notify_leader(caller, BackupPurpose::Refresh, String::new()).await;
         Ok(RestoreReport {
             history: plan.history.id.to_string(),
             restore_point: restored.point,

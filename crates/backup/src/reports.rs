@@ -51,6 +51,8 @@ pub enum Stage {
     },
     /// Committing the restore.
     Applying,
+    /// The restore has taken effect, and is waiting for the backup from which later writes can be restored.
+    Archiving,
 }
 
 /// The current [`Stage`] of a task, shared between the task and its observer.

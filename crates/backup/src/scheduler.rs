@@ -111,7 +111,7 @@ impl Scheduler {
         info!(%destination, interval = format_duration(self.config.interval), delay, "automatic backups enabled");
         loop {
             // Until a leader is current, its database may be older than the stored backups.
-            let can_lead = self.node().is_ready() && self.node().writer().check_not_restoring().is_ok();
+            let can_lead = self.node().is_ready() && !self.is_restore_pending().await;
             match self.node().leader_term(Leadership::Current) {
                 Some(term) if can_lead => self.lead(term, stop.clone()).await,
                 _ => self.follow(),
@@ -120,6 +120,17 @@ impl Scheduler {
                 return;
             }
             tokio::time::timeout(self.tick, stop.changed()).await.ok();
+        }
+    }
+
+    /// Returns whether `-auto-restore` has yet to load its data. Afterward, it waits for the scheduler's first backup.
+    async fn is_restore_pending(&self) -> bool {
+        if self.node().writer().check_not_restoring().is_ok() {
+            return false;
+        }
+        match self.node().backups().fetch_revision().await {
+            Ok(revision) => revision.is_pristine,
+            Err(_) => true,
         }
     }
 

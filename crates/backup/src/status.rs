@@ -7,9 +7,15 @@ use metrics::Scrape;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use store::node::backup::BackupReport;
+use tokio::time::Instant;
 
 #[cfg(test)]
 mod tests;
+
+/// How long a restore waits for its first backup.
+const FIRST_BACKUP_WAIT_MAX: Duration = Duration::from_secs(300);
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The shared status of automatic backups, which is empty if they are not configured. Clones share the same state.
 #[derive(Clone, Debug, Default)]
@@ -26,6 +32,29 @@ impl BackupStatus {
         if let Some(auto_backup) = &mut *self.0.lock() {
             change(auto_backup);
         }
+    }
+
+    /// Waits until the log archive protects the writes that follow the restore at `index`. Returns a warning if that fails
+    /// or takes too long. The status comes from the current leader, so the wait survives an election.
+    pub(crate) async fn wait_for_first_backup(&self, index: u64) -> Result<(), String> {
+        let deadline = Instant::now() + FIRST_BACKUP_WAIT_MAX;
+        let reason = loop {
+            let archive = self.current_state().and_then(|state| state.archive).unwrap_or_default();
+            if archive.index >= index && archive.restorable_until.is_some() {
+                return Ok(());
+            }
+            if let Some(error) = archive.error {
+                break error;
+            }
+            if Instant::now() >= deadline {
+                break format!("it takes longer than {} minutes", FIRST_BACKUP_WAIT_MAX.as_secs() / 60);
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        };
+        Err(format!(
+            "the restored database has no backup yet ({reason}); until quorlite doctor reports no problem, new writes \
+             would be lost if all disks failed"
+        ))
     }
 
     /// Returns the current status; `None` if automatic backups are not configured on this node.

@@ -203,7 +203,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     };
     let backup_status = backend.backups.status();
     let backups = backup_configs.start(dir, &service, backup_status);
-    let restore_task = restore.map(|restore| tokio::spawn(restore.install(node.clone(), service.clone())));
+    let restore_task = restore.map(|restore| tokio::spawn(restore.install(backend.backups.clone())));
     let running = RunningServer {
         backups,
         cdc: cdc.map(|config| start_cdc(config, node.clone(), Arc::clone(&backend.cdc_status))),

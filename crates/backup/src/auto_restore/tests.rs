@@ -16,6 +16,7 @@ use service::transfer::stream_local_backup;
 use super::Restore;
 use crate::config::AutoRestore;
 use crate::error::Error;
+use crate::operations::Backups;
 
 /// Executes a write and returns its error message, if any.
 async fn execute_write(node: &SingleNode, sql: &str) -> Option<String> {
@@ -103,7 +104,7 @@ async fn new_node_restores_plain_or_gzipped_backup_before_accepting_writes() {
         };
         let error = node.service.execute(&caller, sql).await.unwrap_err();
         assert!(error.to_string().contains("being restored"), "{error}");
-        restore.install(node.node.clone(), node.service.clone()).await.unwrap();
+        restore.install(Backups::new(None, node.service.clone())).await.unwrap();
         assert!(node.node.writer().check_not_restoring().is_ok());
         assert_eq!(content_hash(&node).await, content);
         assert_eq!(read_counters(&node), [1, 0, 1, 0, 0]);
@@ -166,7 +167,7 @@ async fn ancestry_is_recorded_only_when_the_restore_takes_effect() {
     for (bytes, is_valid) in [(corrupt, false), (valid, true)] {
         bucket.put("main.sqlite", make_object(bytes));
         let restore = fetch_restore(&config, &node).await.unwrap().unwrap();
-        let installed = restore.install(node.node.clone(), node.service.clone()).await;
+        let installed = restore.install(Backups::new(None, node.service.clone())).await;
         assert_eq!(installed.is_ok(), is_valid, "{installed:?}");
         let lineage = node.node.backups().fetch_revision().await.unwrap().lineage;
         assert_eq!(lineage.timelines.len(), usize::from(is_valid));
@@ -198,7 +199,7 @@ async fn pending_restore_rejects_a_write_that_was_routed_before_the_election() {
 async fn install_deferred(config: &AutoRestore, node: &SingleNode) -> Result<(), Error> {
     node.node.writer().set_restoring(true);
     node.bootstrap().await;
-    let install = Restore::deferred(config).install(node.node.clone(), node.service.clone());
+    let install = Restore::deferred(config).install(Backups::new(None, node.service.clone()));
     let result = tokio::time::timeout(TEST_TIMEOUT, install).await;
     result.expect("the restore should not retry forever")
 }

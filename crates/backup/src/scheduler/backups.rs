@@ -143,6 +143,8 @@ impl<'s> BackupTaker<'s> {
         warn!(%error, "automatic backup failed; retrying later");
         let event = Event::warning(EventKind::Backup, "automatic backup failed");
         self.session.node.events().record(event.with_detail(error.to_string()));
+        // The log may be waiting for this backup.
+        self.session.wake_log.notify_one();
         self.watchdog.record_failure(error);
         self.retry_at = Instant::now() + started.elapsed().max(RETRY_DELAY_MIN).min(self.session.config.interval);
     }
@@ -166,6 +168,7 @@ impl<'s> BackupTaker<'s> {
             }
             BackupPurpose::Refresh => {
                 self.session.invalidate().await;
+                self.session.wake_log.notify_one();
                 self.review().await.map(|_| 0)
             }
         }

@@ -2,7 +2,7 @@
 //!
 //! A new leader resumes where the stored log of its history ends. If the Raft log no longer has the next entry, the
 //! leader requests an extra backup, and continues after it. Until a log has a backup from which it can be replayed, its
-//! entries are held back, so that the newest stored state stays restorable.
+//! entries are held back, so that the newest stored state stays restorable. Such a wait is reported as a problem.
 //!
 //! A new cluster accepts writes without waiting for the storage. Its first backup is therefore the empty database at
 //! entry 0, which is rebuilt from the log, so that even the first write can be found and undone.
@@ -14,14 +14,14 @@ use store::history::{HistoryId, Point, TimelineId};
 use store::member::Leadership;
 use store::node::archive::{ArchiveSegment, NextSegment, VerifiedContent};
 use store::node::backup::Revision;
-use store::problems::Watchdog;
+use store::problems::{Finding, ProblemKind, Reporter, Watchdog};
 use tokio::time::{Instant, MissedTickBehavior};
 use tracing::{info, warn};
 
 use crate::catalog::CorruptObjects;
 use crate::error::Error;
 use crate::local_database::{create_scratch_dir, database_bytes, database_trust};
-use crate::log::Log;
+use crate::log::{Access, Log};
 use crate::names::{Backup, BackupKind, Segment, Trust, identify_release};
 use crate::planner::Planner;
 use crate::repository::{Settings, compress};
@@ -90,6 +90,8 @@ struct Assessment {
     /// The index of the backup from which the entries after the cursor can be restored, if necessary with `--force`.
     base_index: Option<u64>,
     is_restorable: bool,
+    /// Whether the next entries can be restored only once another backup has been stored.
+    needs_backup: bool,
 }
 
 /// Contiguous segments of this leader that have not been compacted.
@@ -113,6 +115,8 @@ pub(super) struct LogUploader<'s> {
     undeleted: Vec<Segment>,
     /// When their deletion was last attempted.
     deleted_at: Instant,
+    /// Reports entries that cannot be restored until a backup has been stored.
+    wait_reporter: Reporter,
     watchdog: &'s Watchdog,
 }
 
@@ -126,6 +130,7 @@ impl<'s> LogUploader<'s> {
             small: SmallSegments::default(),
             undeleted: Vec::new(),
             deleted_at: Instant::now(),
+            wait_reporter: session.node.monitor().problems().add_reporter(),
             watchdog,
         }
     }
@@ -140,6 +145,7 @@ impl<'s> LogUploader<'s> {
                 biased;
                 _ = stop.changed() => true,
                 _ = ticks.tick() => false,
+                () = self.session.wake_log.notified() => false,
                 () = self.session.node.archive().wait_for_upload_request() => false,
             };
             if self.session.node.is_leader(Leadership::Elected) {
@@ -152,11 +158,31 @@ impl<'s> LogUploader<'s> {
                     Some(error) => self.watchdog.record_failure(error),
                     None => self.watchdog.clear(),
                 }
+                let error = error.or_else(|| self.describe_failed_base());
                 self.update_status(|status| status.error = error);
             }
             if is_last {
                 return;
             }
+        }
+    }
+
+    fn describe_failed_base(&self) -> Option<String> {
+        let failure = self.session.find_notice(Notice::Failure)?;
+        self.assessment
+            .needs_backup
+            .then(|| format!("the log archive needs a backup, which failed: {failure}"))
+    }
+
+    /// Reports the entries that `step` has held back, or has uploaded without a backup from which they can be replayed.
+    fn report_wait(&self, step: &Step) {
+        if !self.assessment.needs_backup {
+            self.wait_reporter.report(None);
+        } else if !matches!(step, Step::Reached(_)) {
+            let location = self.session.repository().destination.describe();
+            let description = format!("new writes cannot be restored until a backup has been stored at {location}");
+            self.wait_reporter
+                .report([Finding::new(ProblemKind::ArchiveWaiting, description)]);
         }
     }
 
@@ -178,6 +204,7 @@ impl<'s> LogUploader<'s> {
             if !self.state.is_caught_up_with(&view, &revision) {
                 let revision = session.ensure_timeline(&mut view, revision).await?;
                 let step = self.advance(&mut view, &revision).await?;
+                self.report_wait(&step);
                 self.state = match (step, self.state.cursor()) {
                     (Step::Continue, _) => continue,
                     (_, None) => ArchiveState::Starting,
@@ -321,6 +348,7 @@ impl<'s> LogUploader<'s> {
 
     /// Moves the cursor to the first backup after it, or requests such a backup.
     fn skip_gap(&mut self, view: &mut View) -> Step {
+        self.assessment.needs_backup = true;
         let planner = Planner::for_own_history(&view.catalog, self.session.access());
         let backups = planner.iter().flat_map(|planner| &planner.latest_log().backups);
         let bases = backups.filter(|backup| backup.is_replayable);
@@ -341,13 +369,20 @@ impl<'s> LogUploader<'s> {
             return;
         };
         let log = planner.latest_log();
-        let base = log.find_base_for_archiving(self.state.stored_index().unwrap_or(u64::MAX), &access);
+        let stored_index = self.state.stored_index().unwrap_or(u64::MAX);
+        // After a key rotation, a backup with an older key serves until there is one with the new key.
+        let all_keys = Access {
+            keys: Some(self.session.repository().destination.list_key_ids(|_| true)),
+            ..access
+        };
+        let base = log.find_base_for_archiving(stored_index, &all_keys);
         let is_outgrown = |base: &Backup| {
             let later = log.runs.iter().filter(|run| run.start() >= base.point.index);
             let bytes = later.map(|run| run.span.entry_bytes).fold(0, u64::saturating_add);
             bytes > LOG_BYTES_MIN && bytes > database_bytes(self.session.node)
         };
-        let reason = match base {
+        let reason = match log.find_base_for_archiving(stored_index, &access) {
+            None if base.is_some() => Some("the key has changed"),
             None => Some("the log archive has no usable backup"),
             // A newer backup would be suspect.
             Some(_) if access.accepts_suspect => None,
@@ -358,6 +393,7 @@ impl<'s> LogUploader<'s> {
         };
         self.assessment = Assessment {
             history: Some(planner.history.id),
+            needs_backup: base.is_none(),
             base_index: base.map(|base| base.point.index),
             is_restorable: base.is_some_and(|base| view.catalog.trust_of(base) == Trust::Trusted),
         };

@@ -11,7 +11,7 @@ use store::Node;
 use store::history::Lineage;
 use store::node::backup::Revision;
 use store::problems::{Finding, ProblemKind, Reporter, Watchdog};
-use tokio::sync::{self, MutexGuard, watch};
+use tokio::sync::{self, MutexGuard, Notify, watch};
 use tokio::time::Instant;
 
 use crate::catalog::{Catalog, CorruptObjects, DatabasePosition};
@@ -38,6 +38,8 @@ pub(super) struct Session<'s> {
     pub metrics: &'s SchedulerMetrics,
     /// Closed when this node is no longer the leader, or is shutting down.
     pub stop: watch::Receiver<()>,
+    /// Makes the log uploader run before its `delay` has passed.
+    pub wake_log: Notify,
     view: sync::Mutex<View>,
     /// Whether a statement is known to have changed the database.
     was_used: AtomicBool,
@@ -121,6 +123,7 @@ impl<'s> Session<'s> {
             status,
             metrics,
             stop,
+            wake_log: Notify::new(),
             view: sync::Mutex::default(),
             was_used: AtomicBool::new(false),
             notices: Mutex::default(),
@@ -154,6 +157,10 @@ impl<'s> Session<'s> {
             status.error = notices.values().next().cloned();
             status.failed_drill = notices.get(&Notice::FailedDrill).cloned();
         });
+    }
+
+    pub fn find_notice(&self, notice: Notice) -> Option<String> {
+        self.notices.lock().get(&notice).cloned()
     }
 
     pub fn has_notice(&self, notice: Notice) -> bool {

@@ -228,6 +228,16 @@ impl Fixture {
         restored.map_err(|error| error.to_string())
     }
 
+    /// Runs `-auto-restore` from `source`, with the additional `fields`.
+    async fn auto_restore(&self, source: &TestBucket, fields: &str) -> Result<(), crate::Error> {
+        let config = AutoRestore::read(write_config(source, fields, EXPORT).path())?;
+        let Some(restore) = Restore::fetch(&config, &self.node.node).await? else {
+            return Ok(());
+        };
+        self.node.node.writer().set_restoring(true);
+        restore.install(self.backups.clone()).await
+    }
+
     /// Restores without the node, and returns the content hash.
     async fn restore_offline(&self, request: &RestoreRequest) -> Result<u64, String> {
         let dir = tempfile::tempdir().unwrap();
@@ -805,11 +815,10 @@ async fn auto_restore_takes_the_newest_state_and_rejects_a_name_that_was_left_be
             assert!(restore.unwrap_err().to_string().contains("has already been restored"));
             continue;
         };
-        let node = &fixture.node;
         restore
             .unwrap()
             .unwrap()
-            .install(node.node.clone(), node.service.clone())
+            .install(fixture.backups.clone())
             .await
             .unwrap();
         assert_eq!(fixture.content_hash().await, expected);
@@ -834,7 +843,7 @@ async fn auto_restore_that_can_read_only_the_export_rejects_it_if_it_has_a_log()
             assert!(error.contains("its log may contain newer writes"), "{error}");
         } else {
             let restore = fetched.unwrap().unwrap();
-            restore.install(node.node.clone(), node.service.clone()).await.unwrap();
+            restore.install(Backups::new(None, node.service.clone())).await.unwrap();
             assert_eq!(node.node.integrity().content_hash().await.unwrap().hash, content);
         }
     }
@@ -975,4 +984,78 @@ async fn drill_fails_if_the_location_lacks_the_last_backup_of_the_status() {
     }
     let problem = fixture.find_drill_problem().await.unwrap();
     assert!(problem.contains("the cluster's last backup"), "{problem}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn log_is_archived_while_the_backup_after_a_key_rotation_uploads() {
+    let dir = tempfile::tempdir().unwrap();
+    let [old, new] = ["old", "new"].map(|name| dir.path().join(name));
+    let keys = [&new, &old].map(|path| {
+        crate::create_key_file(path).unwrap();
+        std::fs::read_to_string(path).unwrap()
+    });
+    let fields = format!(r#"{CONTINUOUS} "key_file": {old:?},"#);
+    let mut fixture = Fixture::start(&fields).await;
+    fixture.write_and_archive("CREATE TABLE t(v)").await;
+    std::fs::write(&old, keys.concat()).unwrap();
+    fixture.bucket.limit_faults_to("/data/");
+    fixture.bucket.fail_uploads(Some(Fault::Hang), 0);
+    fixture.restart(&fields).await;
+    fixture.write_and_archive("INSERT INTO t VALUES(1)").await;
+    fixture.assert_newest_is_current().await;
+    fixture.bucket.fail_uploads(None, 0);
+    fixture
+        .wait_until(|| fixture.find_objects("/backups/").len() == 2)
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restore_waits_for_its_first_backup_and_warns_if_that_fails() {
+    let mut lost = Fixture::start(CONTINUOUS).await;
+    let (_, hash) = lost.write_and_archive("CREATE TABLE t(v)").await;
+    lost.stop().await;
+    // The wait must not depend on the delay.
+    let fields = r#""interval": "1h", "continuous": true, "delay": "1h","#;
+    let mut manual = Fixture::start_with(lost.bucket.clone(), fields).await;
+    assert_eq!(manual.restore(&at("")).await.unwrap().warnings, [""; 0]);
+    assert_eq!(lost.find_objects("/backups/").len(), 2);
+    manual.stop().await;
+    let mut automatic = Fixture::start_with(lost.bucket.clone(), fields).await;
+    automatic.auto_restore(&lost.bucket, "").await.unwrap();
+    assert_eq!(lost.find_objects("/backups/").len(), 3);
+    automatic.stop().await;
+
+    lost.bucket.limit_faults_to("/data/");
+    lost.bucket.fail_uploads(Some(Fault::Status(403)), 0);
+    let denied = Fixture::start_with(lost.bucket.clone(), fields).await;
+    let warnings = denied.restore(&at("")).await.unwrap().warnings;
+    assert!(
+        warnings[0].contains("no backup yet") && warnings[0].contains("access denied"),
+        "{warnings:?}"
+    );
+    assert_eq!(denied.content_hash().await, hash);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restore_brings_back_change_capture_but_never_turns_backups_off() {
+    for fields in [HOURLY, CONTINUOUS] {
+        let mut lost = Fixture::start(fields).await;
+        lost.node.node.changes().enable(TEST_TIMEOUT).await.unwrap();
+        lost.write("CREATE TABLE t(v)").await;
+        lost.back_up().await;
+        lost.change_settings(SettingsChange {
+            auto_backups: Some(false),
+            ..SettingsChange::default()
+        })
+        .await;
+        lost.stop().await;
+        let automatic = Fixture::start(fields).await;
+        automatic.auto_restore(&lost.bucket, "").await.unwrap();
+        let manual = Fixture::start_with(lost.bucket.clone(), fields).await;
+        manual.restore(&at("")).await.unwrap();
+        for fixture in [automatic, manual] {
+            let settings = fixture.node.node.writer().cluster_settings().await.unwrap().unwrap();
+            assert!(settings.captures_changes && !settings.auto_backups_off, "{settings:?}");
+        }
+    }
 }

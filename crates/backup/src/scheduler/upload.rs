@@ -88,8 +88,8 @@ impl<'s> Uploader<'s> {
         view.catalog.add_backup(backup);
         view.version += 1;
         view.has_uploaded = true;
-        if backup.is_replayable {
-            view.extra_reason = None;
+        if backup.is_replayable && view.extra_reason.take().is_some() {
+            session.wake_log.notify_one();
         }
         Ok(backup)
     }

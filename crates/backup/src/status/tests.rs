@@ -1,6 +1,7 @@
 //! Tests the status that a follower shows.
 
 use store::node::backup::BackupReport;
+use tokio::time::Instant;
 
 use crate::status::{AutoBackupState, LogArchiveStatus};
 
@@ -24,4 +25,15 @@ fn follower_reports_an_error_while_the_leader_takes_no_backups() {
     };
     state.follow("n3", &report);
     assert_eq!(state, healthy);
+}
+
+#[tokio::test(start_paused = true)]
+async fn restore_waits_five_minutes_for_its_first_backup() {
+    let started = Instant::now();
+    let warning = super::BackupStatus::default()
+        .wait_for_first_backup(3)
+        .await
+        .unwrap_err();
+    assert!(warning.contains("longer than 5 minutes"), "{warning}");
+    assert_eq!(started.elapsed().as_secs(), 300);
 }

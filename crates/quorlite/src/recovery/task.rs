@@ -191,7 +191,10 @@ pub fn run_task(client: &ApiClient, kind: TaskKind, path: &str) -> anyhow::Resul
 
 /// Formats a progress report, e.g. `downloading: 1.5 MB of 20.0 MB`.
 fn format_progress(progress: &Value) -> String {
-    let stage = as_text(&progress["stage"]);
+    let stage = match as_text(&progress["stage"]) {
+        "archiving" => "restored; waiting for the first backup",
+        stage => stage,
+    };
     let number = |name: &str| progress[name].as_u64();
     match (number("bytes"), number("total_bytes"), number("index")) {
         (Some(bytes), Some(total), _) => format!("{stage}: {} of {}", format_bytes(bytes), format_bytes(total)),

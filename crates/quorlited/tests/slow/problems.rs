@@ -54,6 +54,7 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
     (ProblemKind::BackupDestinationsDiffer, |it| omit_backup_flag(it).boxed_local()),
     (ProblemKind::BackupDeletionFailing, |it| deny_deletions(it).boxed_local()),
     (ProblemKind::ArchiveFailing, |it| fail_uploads(it, r#""interval": "24h", "continuous": true,"#, Fault::Hang).boxed_local()),
+    (ProblemKind::ArchiveWaiting, |it| hang_backup_after_gap(it).boxed_local()),
     (ProblemKind::RestoreStalled, |it| hang_restore(it).boxed_local()),
     (ProblemKind::WalPinned, |it| pin_wal(it).boxed_local()),
     (ProblemKind::LongWrite, |it| run_endless_write(it).boxed_local()),
@@ -326,6 +327,22 @@ async fn damage_backup(expected: Expected) {
     bucket.fail_uploads(Some(Fault::Status(403)), 0);
     node.post("/quorlite/backups/verify", "").await;
     expected.assert_appears(&node, "drill").await;
+    bucket.fail_uploads(None, 0);
+    expected.assert_disappears(&node).await;
+}
+
+async fn hang_backup_after_gap(expected: Expected) {
+    let bucket = TestBucket::start().await;
+    let (_temp_dir, node) = start_with_backup(&bucket, r#""continuous": true,"#).await;
+    node.wait_for("/status?key=auto_backups.archive.recoverable_until", |response| {
+        response.body.starts_with("\"20")
+    })
+    .await;
+    bucket.limit_faults_to("/data/");
+    bucket.fail_uploads(Some(Fault::Hang), 0);
+    // The data of a boot is not in the log.
+    node.post_bytes("/boot", node.download("/db/backup").await).await;
+    expected.assert_appears(&node, "until a backup has been stored").await;
     bucket.fail_uploads(None, 0);
     expected.assert_disappears(&node).await;
 }

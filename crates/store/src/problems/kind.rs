@@ -146,6 +146,11 @@ problem_kinds! {
         "run `quorlited backup check` with the -auto-backup file on that machine to find the cause; unarchived \
          writes would be lost if all disks failed",
     }
+    ArchiveWaiting("archive_waiting", Critical, 10) {
+        "log archiving is waiting for a backup",
+        "watch uploaded_bytes and last_error in /status?key=auto_backups; until the backup is stored, new writes would \
+         be lost if all disks failed",
+    }
     BackupConflict("backup_conflict", Critical, 0) {
         "backup location contains several histories",
         "compare the histories with `quorlite backup list`, because this cluster may be the wrong one; stop the wrong \

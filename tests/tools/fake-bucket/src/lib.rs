@@ -95,6 +95,8 @@ struct State {
     /// repeat its request to complete the upload.
     finished: BTreeSet<usize>,
     fault: Option<Fault>,
+    /// The text that a path must contain for `fault` to apply.
+    fault_path: String,
     /// Whether to reject uploads without a checksum, like a bucket with S3 Object Lock enabled.
     is_locked: bool,
     /// If set, all requests other than PUT fail with this HTTP status.
@@ -176,6 +178,11 @@ impl TestBucket {
         let mut state = lock_state(&self.state);
         state.fault = fault;
         state.parts_before_fault = parts_before;
+    }
+
+    /// Limits [`Self::fail_uploads`] to the paths that contain `text`.
+    pub fn limit_faults_to(&self, text: &str) {
+        lock_state(&self.state).fault_path = text.to_owned();
     }
 
     /// Sets whether deletions of objects fail with status 403.
@@ -380,6 +387,9 @@ impl State {
     }
 
     fn take_fault_for(&mut self, request: &Request) -> Option<Fault> {
+        if !request.key.contains(&self.fault_path) {
+            return None;
+        }
         self.request_count += 1;
         let is_forbidden = self.only_allowed.as_ref().is_some_and(|path| *path != request.key);
         if is_forbidden || (request.method == "DELETE" && self.denies_deletions) {
