@@ -16,6 +16,8 @@
 //!   written ([`LoadFormat::Restore`]).
 //! * A rejection is always fatal. A cluster that starts empty only adds another history to the repository.
 
+mod own_location;
+
 use std::convert::Infallible;
 use std::fs::File;
 use std::io::{self, ErrorKind, Seek};
@@ -44,20 +46,23 @@ use store::node::load::{INVALID_FILE_CODE, LoadRequest};
 use store::problems::{ProblemKind, Watchdog};
 use tracing::{info, warn};
 
+use crate::auto_restore::own_location::{RestoredState, check_heads};
 use crate::blocking::{read_chunks, run_blocking};
-use crate::catalog::{CorruptObjects, Export};
+use crate::catalog::{Catalog, CorruptObjects, Export};
 use crate::config::AutoRestore;
 use crate::download::save_database;
 use crate::error::{Error, RejectionReason};
 use crate::executor::Reader;
 use crate::heads;
-use crate::local_database::create_scratch_dir;
-use crate::names::{Backup, BackupKind, Location, parse_stamped_name};
+use crate::local_database::{create_scratch_dir, is_unused};
+use crate::log::{Log, find_last_write_us};
+use crate::names::{Backup, BackupKind, Location, Record, parse_stamped_name};
 use crate::operations::Backups;
-use crate::planner::Plan;
+use crate::planner::{Goal, Plan};
 use crate::reports::{Progress, RestoreRequest, Stage};
 use crate::repository::{CHANGES_UNKNOWN_WARNING, Settings};
 use crate::target::{Selector, Target};
+use crate::timestamp::now_us;
 
 #[cfg(test)]
 mod tests;
@@ -95,6 +100,8 @@ struct FetchedDatabase {
     /// What the file contains, for the event.
     target: String,
     settings: Settings,
+    /// The ends of the heads in the node's own backup location that the restore replaces.
+    obsolete_heads: Vec<Point>,
 }
 
 /// The error from one attempt to initialize the cluster's database.
@@ -151,9 +158,15 @@ impl Restore {
     ///
     /// A rejection, a corrupt backup and a missing key are errors even with `continue_on_failure`.
     pub async fn fetch(config: &AutoRestore, node: &Node) -> Result<Option<Self>, Error> {
-        if !node.backups().fetch_revision().await?.is_pristine {
+        let revision = node.backups().fetch_revision().await?;
+        if !revision.is_pristine {
             let source = config.repository.destination.describe();
-            info!(%source, "skipping restore because this node already has data");
+            if matches!(is_unused(node, &revision).await, Ok(true)) {
+                warn!(%source, "skipping restore because this empty database has already received statements; to restore \
+                     it, run: quorlite restore backup");
+            } else {
+                info!(%source, "skipping restore because this node already has data");
+            }
             return Ok(None);
         }
         match download_database(config, node).await {
@@ -162,7 +175,11 @@ impl Restore {
                 fetched: Some(fetched),
             })),
             Err(error) if config.continue_on_failure && is_storage_failure(&error) => {
-                let marker = tokio::time::timeout(PROBE_TIMEOUT, config.repository.has_marker());
+                let failed = match (&error, &config.own_repository) {
+                    (Error::OwnLocation(_), Some(own)) => own,
+                    _ => &config.repository,
+                };
+                let marker = tokio::time::timeout(PROBE_TIMEOUT, failed.has_marker());
                 // The storage is reachable and has backups, so the cause is e.g. the timeout or a missing permission.
                 if !error.is_not_found() && matches!(marker.await, Ok(Ok(true))) {
                     return Err(error);
@@ -220,8 +237,6 @@ impl Restore {
             }
             metrics.attempts.inc();
             let Err(failure) = self.initialize_database(&node).await else {
-                watchdog.clear();
-                self.complete(&backups).await?;
                 break;
             };
             metrics.failures.inc();
@@ -239,21 +254,35 @@ impl Restore {
                 last_logged = error;
             }
         }
+        watchdog.clear();
+        self.complete(&backups).await?;
         backups.service.directory().finish_restore();
         Ok(())
     }
 
-    /// Records the restore in the node's backup location, unless there was nothing to restore. The last attempt may have found
-    /// that an earlier attempt had succeeded.
+    /// Records the restore in the node's backup location. Every node that has downloaded the restored state does so, because
+    /// the leader may fail before it is done.
     async fn complete(&self, backups: &Backups) -> Result<(), Error> {
         let node = backups.service.node();
         let revision = node.backups().fetch_revision().await?;
-        let restore = revision
-            .lineage
-            .timelines
-            .iter()
-            .rfind(|timeline| timeline.source.is_some());
-        let Some(restore) = restore else { return Ok(()) };
+        let Some(fetched) = &self.fetched else { return Ok(()) };
+        let timelines = &revision.lineage.timelines;
+        let source = fetched.record.timeline.source;
+        let Some(restore) = timelines.iter().find(|timeline| timeline.source == source) else {
+            return Ok(());
+        };
+        if let Some(own) = &self.config.own_repository {
+            for end in fetched.obsolete_heads.iter().copied() {
+                // A node that starts late may have seen the head of its own cluster.
+                if timelines.iter().any(|timeline| timeline.id == end.timeline.0) {
+                    continue;
+                }
+                // The scheduler reports the conflict that a failure leaves.
+                if let Err(error) = own.put_record(&Record::Retirement { end, time_us: now_us() }).await {
+                    warn!(%error, "could not retire the previous history");
+                }
+            }
+        }
         let caller = Caller::internal(LOG_ENTRY_TIMEOUT);
         info!("completing the restore; with `continuous`, the node is ready after its first backup");
         if let Err(warning) = backups.store_restore(&caller, restore.first_index).await {
@@ -293,7 +322,7 @@ impl Restore {
         checked.map_err(AttemptError::Permanent)?;
         // The load keeps this setting. If the setting came second, a crash between the two entries would lose it.
         match fetched.settings.changes {
-            Some(true) => node.changes().enable(LOG_ENTRY_TIMEOUT).await?,
+            Some(true) => node.change_capture().enable(LOG_ENTRY_TIMEOUT).await?,
             Some(false) => {}
             None => warn!("{CHANGES_UNKNOWN_WARNING}"),
         }
@@ -310,7 +339,7 @@ impl Restore {
 
 /// Returns whether `error` means that the storage is absent or unreachable, as opposed to unusable.
 fn is_storage_failure(error: &Error) -> bool {
-    matches!(error, Error::Bucket { .. }) || error.is_not_found()
+    matches!(error, Error::Bucket { .. } | Error::OwnLocation(_)) || error.is_not_found()
 }
 
 fn add_watchdog(node: &Node, task: &str) -> Watchdog {
@@ -337,10 +366,17 @@ async fn download_database(config: &AutoRestore, node: &Node) -> Result<FetchedD
     let watchdog = add_watchdog(node, &format!("downloading {source}"));
     let received_before = destination.received_bytes.load(Relaxed);
     let progress = Progress::default();
-    let building = watchdog.watch(build_database(config, node, &progress));
+    let building = watchdog.watch(async {
+        // This comes first, because both locations may be the same, and another node of the new cluster may complete the
+        // same restore in the meantime.
+        let own_catalog = read_own_catalog(config).await?;
+        let timeout = config.timeout.unwrap_or(Duration::MAX);
+        let building = Box::pin(build_database(config, &own_catalog, node, &progress));
+        with_timeout(config, timeout, building).await
+    });
     let fetched = tokio::select! {
         biased;
-        fetched = with_timeout(config, config.timeout.unwrap_or(Duration::MAX), building) => fetched,
+        fetched = building => fetched,
         never = forward_progress(config, node, &progress, &watchdog) => match never {},
     };
     if fetched.is_ok() {
@@ -388,37 +424,85 @@ fn storage_error(config: &AutoRestore, kind: ErrorKind, reason: String) -> Error
     }
 }
 
-async fn build_database(config: &AutoRestore, node: &Node, progress: &Progress) -> Result<FetchedDatabase, Error> {
+async fn build_database(
+    config: &AutoRestore,
+    own_catalog: &Catalog,
+    node: &Node,
+    progress: &Progress,
+) -> Result<FetchedDatabase, Error> {
     let scratch = create_scratch_dir(node)?;
-    let (path, record, target, settings) = match plan_restore(config).await? {
+    let open = |path| File::open(path).map_err(Error::file("read the downloaded backup"));
+    match plan_restore(config).await? {
         Source::Repository(reader, plan) => {
+            let history_end = plan.history.end;
+            let state = RestoredState {
+                point: match plan.goal {
+                    Goal::State(point) => point,
+                    Goal::Time(_) => plan.last,
+                },
+                history_end,
+                history: reader.catalog.inherited_history_id(history_end.timeline),
+                last_write_us: find_last_write_us(&Log::list(&reader.catalog, history_end)),
+            };
+            let obsolete_heads = check_heads(own_catalog, state, config.on_existing_head)?;
             let extensions = node.storage().extensions();
             let restored = reader.execute(&plan, scratch.path(), &extensions, progress).await?;
-            let target = format!("{}, from backup {}", plan.describe_target(), restored.backup);
             progress.set(Stage::Checking);
-            let path = restored.database.into_file().await?;
-            (path, restored.record, target, restored.settings)
+            Ok(FetchedDatabase {
+                file: open(restored.database.into_file().await?)?,
+                record: restored.record,
+                target: format!("{}, from backup {}", plan.describe_target(), restored.backup),
+                settings: restored.settings.unwrap_or_default(),
+                obsolete_heads,
+            })
         }
         Source::File { listing_error } => {
             let path = scratch.path().join("backup.sqlite");
-            let record = download_plain_file(config, &path, listing_error).await?;
-            (path, record, config.file.clone(), None)
+            let state = download_plain_file(config, &path, listing_error).await?;
+            let timeline = wire::Timeline {
+                origin: Origin::Restore.into(),
+                history: state.history.0,
+                parent: Some(state.point.into()),
+                source: Some(state.point.into()),
+                ..wire::Timeline::default()
+            };
+            Ok(FetchedDatabase {
+                file: open(path)?,
+                record: RestoreRecord {
+                    timeline,
+                    foreign_keys: None,
+                },
+                target: config.file.clone(),
+                settings: Settings::default(),
+                obsolete_heads: check_heads(own_catalog, state, config.on_existing_head)?,
+            })
         }
-    };
-    Ok(FetchedDatabase {
-        file: File::open(path).map_err(Error::file("read the downloaded backup"))?,
-        record,
-        target,
-        settings: settings.unwrap_or_default(),
-    })
+    }
 }
 
-/// Downloads a file that has no repository, and returns the record that makes the new cluster continue its history.
+/// Reads the node's own backup location. The result is empty if there is none.
+async fn read_own_catalog(config: &AutoRestore) -> Result<Catalog, Error> {
+    let Some(own) = &config.own_repository else {
+        return Ok(Catalog::default());
+    };
+    let start_timeout = config.timeout.unwrap_or(DOWNLOAD_START_TIMEOUT);
+    let catalog = match tokio::time::timeout(start_timeout, own.has_marker()).await {
+        Ok(Ok(_)) => own.read_catalog(&CorruptObjects::new()).await,
+        Ok(Err(error)) => Err(error),
+        Err(elapsed) => Err(own.destination.to_error("read", own.name())(elapsed.into())),
+    };
+    match catalog {
+        Err(error) if error.is_not_found() => Ok(Catalog::default()),
+        catalog => catalog.map_err(|error| Error::OwnLocation(Box::new(error))),
+    }
+}
+
+/// Downloads a file that has no repository.
 async fn download_plain_file(
     config: &AutoRestore,
     path: &Path,
     listing_error: Option<Error>,
-) -> Result<RestoreRecord, Error> {
+) -> Result<RestoredState, Error> {
     let digest = save_database(&config.repository.destination, &config.file, drop, path).await?;
     let source = match parse_stamped_name(&config.file) {
         Some((stamp, name)) => Backup::foreign_stamped(name, stamp),
@@ -428,15 +512,7 @@ async fn download_plain_file(
     if let (Some(error), Location::Configured) = (listing_error, source.location) {
         check_has_no_log(config, path, &error).await?;
     }
-    let timeline = wire::Timeline {
-        origin: Origin::Restore.into(),
-        history: HistoryId::for_timeline(source.point.timeline).0,
-        parent: Some(source.point.into()),
-        source: Some(source.point.into()),
-        ..wire::Timeline::default()
-    };
-    let foreign_keys = None;
-    Ok(RestoreRecord { timeline, foreign_keys })
+    Ok(RestoredState::of_file(&source))
 }
 
 /// Rejects the downloaded file at `path` if it has the system tables, which a backup has only as the start of a log.

@@ -77,6 +77,16 @@ pub struct AutoRestore {
     /// The configured name. Unlike the name of the repository, it may begin with a timestamp.
     pub(crate) file: String,
     pub(crate) repository: Arc<Repository>,
+    /// The node's `-auto-backup` location.
+    pub(crate) own_repository: Option<Arc<Repository>>,
+    pub(crate) on_existing_head: OnExistingHead,
+}
+
+/// What to do if the node's own backup location has a head other than the restored history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum OnExistingHead {
+    RejectIfNewer,
+    Retire,
 }
 
 impl AutoBackup {
@@ -123,6 +133,12 @@ impl AutoBackup {
 }
 
 impl AutoRestore {
+    /// Makes the restore check the node's own backup location for a newer state.
+    pub fn with_auto_backup(mut self, backup: Option<&AutoBackup>) -> Self {
+        self.own_repository = backup.map(|backup| backup.repository.clone());
+        self
+    }
+
     /// Reads an `-auto-restore` file. Does not contact the bucket.
     pub fn read(path: &Path) -> Result<Self, Error> {
         read_and_log_warnings(path, Self::from_fields)
@@ -146,6 +162,12 @@ impl AutoRestore {
             selector: selector.map_err(|error| format!("`history`: {error}"))?,
             file,
             repository: Arc::new(Repository::new(source)),
+            own_repository: None,
+            on_existing_head: if fields.flag("retire_existing")? {
+                OnExistingHead::Retire
+            } else {
+                OnExistingHead::RejectIfNewer
+            },
         })
     }
 }

@@ -30,6 +30,9 @@ pub enum Error {
         /// A one-line description of the cause.
         cause: io::Error,
     },
+    /// An automatic restore could not read the node's own backup location.
+    #[error("could not check the -auto-backup location for a newer state: {0}")]
+    OwnLocation(Box<Self>),
     /// The requested state cannot be restored, or not without a decision.
     #[error(transparent)]
     Rejected(#[from] Rejection),

@@ -912,10 +912,10 @@ impl BackupConfigs {
     /// Reads the `-auto-backup` and `-auto-restore` configuration files. A configuration is `None` if its flag is not
     /// set.
     fn read(config: &Config) -> Result<Self, backup::Error> {
-        Ok(Self {
-            backup: config.auto_backup.as_deref().map(AutoBackup::read).transpose()?,
-            restore: config.auto_restore.as_deref().map(AutoRestore::read).transpose()?,
-        })
+        let backup = config.auto_backup.as_deref().map(AutoBackup::read).transpose()?;
+        let restore = config.auto_restore.as_deref().map(AutoRestore::read).transpose()?;
+        let restore = restore.map(|restore| restore.with_auto_backup(backup.as_ref()));
+        Ok(Self { backup, restore })
     }
 
     /// Downloads the `-auto-restore` backup, if there is one to restore. The node then rejects writes until the restore

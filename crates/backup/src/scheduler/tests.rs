@@ -63,7 +63,7 @@ impl Fixture {
             takes_auto_backups: true,
             ..test_options()
         };
-        let node = SingleNode::start(options).await;
+        let node = Box::pin(SingleNode::start(options)).await;
         let mut fixture = Self {
             backups: Backups::new(None, node.service.clone()),
             config: write_config(&bucket, fields, EXPORT),
@@ -231,11 +231,12 @@ impl Fixture {
     /// Runs `-auto-restore` from `source`, with the additional `fields`.
     async fn auto_restore(&self, source: &TestBucket, fields: &str) -> Result<(), crate::Error> {
         let config = AutoRestore::read(write_config(source, fields, EXPORT).path())?;
-        let Some(restore) = Restore::fetch(&config, &self.node.node).await? else {
+        let config = config.with_auto_backup(self.backups.check_enabled().ok());
+        let Some(restore) = Box::pin(Restore::fetch(&config, &self.node.node)).await? else {
             return Ok(());
         };
         self.node.node.writer().set_restoring(true);
-        restore.install(self.backups.clone()).await
+        Box::pin(restore.install(self.backups.clone())).await
     }
 
     /// Restores without the node, and returns the content hash.
@@ -1040,7 +1041,7 @@ async fn restore_waits_for_its_first_backup_and_warns_if_that_fails() {
 async fn restore_brings_back_change_capture_but_never_turns_backups_off() {
     for fields in [HOURLY, CONTINUOUS] {
         let mut lost = Fixture::start(fields).await;
-        lost.node.node.changes().enable(TEST_TIMEOUT).await.unwrap();
+        lost.node.node.change_capture().enable(TEST_TIMEOUT).await.unwrap();
         lost.write("CREATE TABLE t(v)").await;
         lost.back_up().await;
         lost.change_settings(SettingsChange {
@@ -1058,4 +1059,65 @@ async fn restore_brings_back_change_capture_but_never_turns_backups_off() {
             assert!(settings.captures_changes && !settings.auto_backups_off, "{settings:?}");
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn auto_restore_rejects_a_state_that_its_own_location_has_continued() {
+    let production = Fixture::start(HOURLY).await;
+    let (_, hash) = production.write("CREATE TABLE t(v)").await;
+    production.back_up().await;
+    let plain = TestBucket::start().await;
+    plain.put(EXPORT, production.bucket.object(EXPORT).unwrap());
+    for source in [&production.bucket, &plain] {
+        let mut lost = Fixture::start(CONTINUOUS).await;
+        lost.auto_restore(source, "").await.unwrap();
+        lost.write_and_archive("INSERT INTO t VALUES(1)").await;
+        lost.stop().await;
+        let mut rebuilt = Fixture::start_with(lost.bucket.clone(), CONTINUOUS).await;
+        let error = rebuilt
+            .auto_restore(source, r#""continue_on_failure": true,"#)
+            .await
+            .unwrap_err();
+        assert!(error.to_string().contains("has already continued"), "{error}");
+        rebuilt
+            .auto_restore(source, r#""retire_existing": true,"#)
+            .await
+            .unwrap();
+        assert_eq!(rebuilt.restore_offline(&at("")).await, Ok(hash));
+        rebuilt.wait_until(|| !rebuilt.has_problem("backup_conflict")).await;
+        rebuilt.stop().await;
+
+        // The rejection outlasts the records of the restores from the source.
+        let expired = lost.bucket.object_names();
+        let mut successor = Fixture::start_with(lost.bucket.clone(), CONTINUOUS).await;
+        successor.auto_restore(&lost.bucket, "").await.unwrap();
+        successor.stop().await;
+        expired.iter().for_each(|path| lost.bucket.remove(path));
+        let late = Fixture::start_with(lost.bucket.clone(), CONTINUOUS).await;
+        let error = late.auto_restore(source, "").await.unwrap_err();
+        assert!(error.to_string().contains("has already continued"), "{error}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn auto_restore_treats_its_unreadable_location_like_an_unreachable_source() {
+    let source = Fixture::start(CONTINUOUS).await;
+    source.write_and_archive("CREATE TABLE t(v)").await;
+    let fixture = Fixture::start(HOURLY).await;
+    let empty = fixture.content_hash().await;
+    fixture.bucket.fail_reads(Some(403));
+    let error = fixture.auto_restore(&source.bucket, "").await.unwrap_err();
+    assert!(
+        error.to_string().contains("could not check the -auto-backup location"),
+        "{error}"
+    );
+    fixture
+        .auto_restore(&source.bucket, r#""continue_on_failure": true,"#)
+        .await
+        .unwrap();
+    assert_eq!(fixture.content_hash().await, empty);
+    // A bucket that does not exist has no heads.
+    fixture.bucket.fail_reads(Some(404));
+    fixture.auto_restore(&source.bucket, "").await.unwrap();
+    assert_eq!(fixture.content_hash().await, source.content_hash().await);
 }

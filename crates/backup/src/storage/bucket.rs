@@ -72,6 +72,7 @@ pub(super) fn client_error(error: object_store::Error) -> io::Error {
         // A failed listing is always a generic error, and `object_store` does not export the type that has its status.
         _ if text.contains("status code: 401") => 401,
         _ if text.contains("status code: 403") => 403,
+        _ if text.contains("status code: 404") => 404,
         _ => 0,
     };
     let find_element = |name| Some(text.split_once(&format!("<{name}>"))?.1.split_once('<')?.0.trim());
