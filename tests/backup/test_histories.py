@@ -1,7 +1,4 @@
-#!/usr/bin/env python3
-"""Checks that backups and the log archive keep histories apart, whatever an operator does in whatever order.
-
-usage: tests/backup/histories [--sequences 30] [--steps 8] [--seed N] [--bin PATH] [--cache DIR]
+"""Backups and the log archive keep histories apart, whatever an operator does in whatever order.
 
 Each sequence starts a cluster that backs up and archives to the S3 emulator with the shortest retention. It then takes
 random steps: backups, every kind of restore, recoveries from quorum loss, repairs, clones, rolled-back volumes,
@@ -15,7 +12,6 @@ At the end, the last state of every cluster that was abandoned on the way must s
 repaired since, the state may depend on a suspect backup, and must then be restorable with `--force`.
 """
 
-import argparse
 import dataclasses
 import json
 import pathlib
@@ -24,13 +20,16 @@ import re
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
-from harness.cluster import BIN_DEFAULT, Cluster, Node, Violation, check, free_ports, output, run_test, wait_for
-from harness.emulators import BUCKET, CACHE_DEFAULT, Server, install_moto, s3_config
+import pytest
 
+from harness.cluster import Cluster, Node, free_ports, output, wait_for
+from harness.emulators import BUCKET, s3_config
+
+pytestmark = pytest.mark.backup
+
+STEP_COUNT = 8
 TIMEOUT_S = 90.0
 # The emulator does not check signatures, but hides objects from anonymous requests.
 S3_HEADERS = {"Authorization": "AWS4-HMAC-SHA256 Credential=key/20260101/us-east-1/s3/aws4_request"}
@@ -111,7 +110,7 @@ class Sequence:
 
     def run_shell(self, node, *args):
         status, result = self.shell(node, *args)
-        check(status == 0, f"{' '.join(args)}: {result}", Violation)
+        assert status == 0, f"{' '.join(args)}: {result}"
         return result
 
     def list_objects(self):
@@ -159,7 +158,7 @@ class Sequence:
     def archive(self, cluster, volume):
         """Waits until all writes are archived, and returns the content hash."""
         rows = {row[0] for row in cluster.leader().query("SELECT id FROM t", "linearizable")}
-        check(rows == volume.rows, f"the cluster has rows {sorted(rows)}, expected {sorted(volume.rows)}", Violation)
+        assert rows == volume.rows, f"the cluster has rows {sorted(rows)}, expected {sorted(volume.rows)}"
         index, content = cluster.leader().content_hash()
 
         def is_archived():
@@ -188,7 +187,7 @@ class Sequence:
         """Runs an offline restore. Returns the content hash and an empty error, or None and the error."""
         command = [self.binary, "restore", "--from", config, *args, data or self.make_directory()]
         done = subprocess.run(command, capture_output=True, text=True)
-        check(done.returncode in (0, 1), f"restore exited with {done.returncode}: {done.stderr}", Violation)
+        assert done.returncode in (0, 1), f"restore exited with {done.returncode}: {done.stderr}"
         if done.returncode != 0:
             return None, done.stderr
         return done.stdout.split("content hash ")[1].split()[0], ""
@@ -243,7 +242,7 @@ class Sequence:
             self.write(self.cluster, accident)
             self.archive(self.cluster, accident)
             status, result = self.shell(self.cluster.leader(), "restore", "backup")
-            check(status == 1 and "several histories" in result["error"], f"restore backup: {result}", Violation)
+            assert status == 1 and "several histories" in result["error"], f"restore backup: {result}"
             selection = ["--history", history]
         self.run_shell(self.cluster.leader(), "restore", "backup", *selection)
 
@@ -251,7 +250,7 @@ class Sequence:
         selection = self.select_history(self.abandon(self.cluster, self.volume))
         self.cluster = self.make_cluster()
         content, error = self.try_restore(self.config, *selection, data=self.cluster.nodes[0].data)
-        check(content, f"restore: {error}", Violation)
+        assert content, f"restore: {error}"
         self.cluster.start(TIMEOUT_S)
 
     def step_auto_restore(self):
@@ -265,7 +264,7 @@ class Sequence:
         self.abandon(self.cluster, self.volume)
         survivor = self.random.choice(self.cluster.nodes)
         advice = output(self.binary, "recover", "--single-node", "--yes", survivor.data)
-        check("Recommendation: recover" in advice or self.has_other_heads, f"recover: {advice}", Violation)
+        assert "Recommendation: recover" in advice or self.has_other_heads, f"recover: {advice}"
         self.cluster.nodes = [survivor]
         self.cluster.start(TIMEOUT_S)
 
@@ -273,7 +272,7 @@ class Sequence:
         self.ensure_three_nodes()
         node = self.cluster.leader()
         resyncs = node.status("store.divergence.resyncs")
-        check(node.request("POST", "/quorlite/resync").status == 200, "could not request a resync")
+        assert node.request("POST", "/quorlite/resync").status == 200, "could not request a resync"
         wait_for(lambda: node.status("store.divergence.resyncs") > resyncs and node.is_ready(), "the resync", TIMEOUT_S)
         for state in self.abandoned:
             state.may_be_suspect = True
@@ -366,7 +365,7 @@ class Sequence:
         copy = wait_for(self.copy_objects, "a consistent copy of the location", TIMEOUT_S)
         config = self.write_config(type="file", sub={"dir": str(copy), "name": NAME})
         restored, error = self.try_restore(config, *selection)
-        check(restored == content, f"the copy restores {restored} instead of {content}: {error}", Violation)
+        assert restored == content, f"the copy restores {restored} instead of {content}: {error}"
         # The loss of the newest segment looks like an earlier end, so that segment is only damaged.
         newest = {copy / name for name in self.list_segments() - before}
         paths = sorted(path for path in copy.rglob("*") if path.is_file())
@@ -380,7 +379,7 @@ class Sequence:
             else:
                 path.unlink()
             restored, _ = self.try_restore(config, *selection)
-            check(restored in (None, content), f"without {path.name}, the restore gives another state", Violation)
+            assert restored in (None, content), f"without {path.name}, the restore gives another state"
             path.write_bytes(intact)
 
     def step_change_key(self):
@@ -399,7 +398,7 @@ class Sequence:
         restored = wait_for(
             lambda: self.try_restore(config, *selection)[0], "a restore with the new key", TIMEOUT_S, poll_s=1.0
         )
-        check(restored == content, f"the new key restores {restored} instead of {content}", Violation)
+        assert restored == content, f"the new key restores {restored} instead of {content}"
 
     def step_kill_leader(self):
         self.write(self.cluster, self.volume)
@@ -412,13 +411,13 @@ class Sequence:
         content = self.archive(self.cluster, self.volume)
         restored, error = self.try_restore(self.config)
         if self.has_other_heads:
-            check("several histories" in error, f"the restore needs a decision, but gave {restored} {error}", Violation)
+            assert "several histories" in error, f"the restore needs a decision, but gave {restored} {error}"
             restored, error = self.try_restore(self.config, "--history", self.find_own_history(self.cluster))
-        check(restored == content, f"restored content {restored}, expected {content}: {error}", Violation)
+        assert restored == content, f"restored content {restored}, expected {content}: {error}"
 
     def check_objects_are_immutable(self):
         for name, etag in self.list_objects().items():
-            check(name == NAME or self.etags.setdefault(name, etag) == etag, f"{name} was overwritten", Violation)
+            assert name == NAME or self.etags.setdefault(name, etag) == etag, f"{name} was overwritten"
 
     def check_abandoned(self, state, histories):
         """Checks that some history contains the state. The IDs of histories change when they branch."""
@@ -432,7 +431,7 @@ class Sequence:
             if restored == state.content:
                 return
             results.append(restored or error)
-        raise Violation(f"the abandoned state {state.position} with content {state.content} is lost: {results}")
+        pytest.fail(f"the abandoned state {state.position} with content {state.content} is lost: {results}")
 
     def run(self, step_count):
         steps = sorted(name for name in dir(self) if name.startswith("step_"))
@@ -453,24 +452,10 @@ class Sequence:
             self.check_abandoned(state, histories)
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--bin", default=BIN_DEFAULT, type=pathlib.Path)
-    parser.add_argument("--cache", default=CACHE_DEFAULT, type=pathlib.Path)
-    parser.add_argument("--sequences", default=30, type=int)
-    parser.add_argument("--steps", default=8, type=int)
-    parser.add_argument("--seed", default=random.randrange(1 << 32), type=int, help="seed of the first sequence")
-    options = parser.parse_args()
-
-    def scenario():
-        with Server([install_moto(options.cache), "-H", "127.0.0.1", "-p", "PORT"], subprocess.DEVNULL) as bucket:
-            check(bucket.request("PUT", f"/{BUCKET}") == 200, "could not create the bucket")
-            for seed in range(options.seed, options.seed + options.sequences):
-                print(f"seed {seed}", flush=True)
-                with tempfile.TemporaryDirectory(prefix="quorlite-histories-") as name:
-                    Sequence(options.bin.resolve(), bucket, pathlib.Path(name), seed).run(options.steps)
-
-    run_test("histories", scenario)
-
-
-main()
+def test_random_sequences(quorlited, s3, tmp_path, seed, scale):
+    for sequence_seed in range(seed, seed + scale(30, short=1)):
+        print(f"seed {sequence_seed}", flush=True)
+        directory = tmp_path / str(sequence_seed)
+        directory.mkdir()
+        Sequence(quorlited, s3, directory, sequence_seed).run(STEP_COUNT)
+        shutil.rmtree(directory)
