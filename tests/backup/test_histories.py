@@ -2,7 +2,8 @@
 
 Each sequence starts a cluster that backs up and archives to the S3 emulator with the shortest retention. It then takes
 random steps: backups, every kind of restore, recoveries from quorum loss, repairs, clones, rolled-back volumes,
-accidental empty clusters, retirements, lost objects, key changes and leader kills. After each step:
+accidental empty clusters, retirements, lost objects, key changes, leader kills, copies that write while production is
+idle, interrupted restores and slow uploads. After each step:
 
 * A restore gives the acknowledged state of the running cluster. It is refused exactly if another history is a head, and
   must then succeed when the history is named.
@@ -12,6 +13,7 @@ At the end, the last state of every cluster that was abandoned on the way must s
 repaired since, the state may depend on a suspect backup, and must then be restorable with `--force`.
 """
 
+import contextlib
 import dataclasses
 import json
 import pathlib
@@ -21,11 +23,13 @@ import shutil
 import signal
 import subprocess
 import tempfile
+import threading
 
 import pytest
 
 from harness.cluster import Cluster, Node, free_ports, output, wait_for
 from harness.emulators import BUCKET, s3_config
+from harness.relay import Relay
 
 pytestmark = pytest.mark.backup
 
@@ -59,14 +63,41 @@ class AbandonedState:
     may_be_suspect: bool = False
 
 
+class BackupGate(Relay):
+    """A relay to the bucket that can hold back the files of backups, while all other requests pass."""
+
+    def __init__(self, bucket):
+        self.is_open, self.is_holding = threading.Event(), threading.Event()
+        self.is_open.set()
+        super().__init__(bucket.port, on_request=BackupGate.delay_request)
+
+    def delay_request(self, path, data):
+        is_backup = ".archive/data/" in path or path.endswith(f"_{NAME}")
+        if is_backup and data.startswith(b"PUT ") and not self.is_open.is_set():
+            self.is_holding.set()
+            self.is_open.wait()
+
+    def wait_for_upload(self):
+        assert self.is_holding.wait(TIMEOUT_S), "no backup was uploaded"
+
+    @contextlib.contextmanager
+    def hold_uploads(self):
+        self.is_holding.clear()
+        self.is_open.clear()
+        try:
+            yield
+        finally:
+            self.is_open.set()
+
+
 class Sequence:
     """One bucket path, and the clusters that use it."""
 
-    def __init__(self, binary, bucket, directory, seed):
-        self.binary, self.bucket, self.directory = binary, bucket, directory
+    def __init__(self, binary, bucket, gate, directory, seed):
+        self.binary, self.bucket, self.gate, self.directory = binary, bucket, gate, directory
         self.random = random.Random(seed)
         self.prefix = f"{seed}/"
-        self.location = {"type": "s3", "sub": s3_config(bucket, self.prefix + NAME)}
+        self.location = {"type": "s3", "sub": s3_config(gate, self.prefix + NAME)}
         self.options = {
             "interval": "1h",
             "continuous": True,
@@ -103,10 +134,14 @@ class Sequence:
         """Returns a single node that has not been started."""
         return Cluster(1, self.binary, self.flags, directory=self.make_directory())
 
-    def shell(self, node, *args):
+    def start_shell(self, node, *args):
         command = [self.binary.with_name("quorlite"), *args, "--port", str(node.http_port), "--json"]
-        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True)
-        return done.returncode, json.loads(done.stdout)
+        return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+
+    def shell(self, node, *args):
+        process = self.start_shell(node, *args)
+        result, _ = process.communicate()
+        return process.returncode, json.loads(result)
 
     def run_shell(self, node, *args):
         status, result = self.shell(node, *args)
@@ -253,11 +288,59 @@ class Sequence:
         assert content, f"restore: {error}"
         self.cluster.start(TIMEOUT_S)
 
+    def start_with_auto_restore(self, cluster, history):
+        config = self.write_config(history=history) if self.has_other_heads else self.write_config()
+        cluster.nodes[0].start(["-auto-restore", str(config)]).wait_ready(TIMEOUT_S)
+
     def step_auto_restore(self):
         history = self.abandon(self.cluster, self.volume)
-        config = self.write_config(history=history) if self.has_other_heads else self.write_config()
         self.cluster = self.make_cluster()
-        self.cluster.nodes[0].start(["-auto-restore", str(config)]).wait_ready(TIMEOUT_S)
+        self.start_with_auto_restore(self.cluster, history)
+
+    def step_copy_writes_while_idle(self):
+        """Rehearses a restore with production's files. In the bucket, the copy looks like production's successor."""
+        self.archive(self.cluster, self.volume)
+        with self.make_cluster() as copy:
+            self.start_with_auto_restore(copy, self.find_own_history(self.cluster))
+            volume = dataclasses.replace(self.volume)
+            self.back_up(copy, volume)
+            self.abandon(copy, volume)
+        for target in self.random.sample([[], ["--at", volume.position]], 2):
+            status, result = self.shell(self.cluster.leader(), "restore", "backup", *target)
+            assert status == 1, result
+            assert "several histories" in result["error"]
+        self.wait_for_conflict(self.cluster, self.volume)
+        self.has_other_heads = True
+
+    def step_interrupt_restore(self):
+        """Kills a replacement node at some point before the restore's first backup, and sometimes loses its disk too."""
+        restore = ["restore", "backup", *self.select_history(self.abandon(self.cluster, self.volume))]
+        self.cluster = self.make_cluster().start(TIMEOUT_S)
+        with self.gate.hold_uploads():
+            process = self.start_shell(self.cluster.leader(), *restore)
+            if self.random.random() < 0.5:
+                self.gate.wait_for_upload()
+            else:
+                self.gate.is_holding.wait(self.random.random())
+            self.cluster.kill_all()
+        outputs = process.communicate()
+        assert process.returncode in (1, 4), f"the restore did not wait for its first backup: {outputs}"
+        if self.random.random() < 0.5:
+            self.cluster = self.make_cluster()
+        self.cluster.start(TIMEOUT_S)
+        if not self.cluster.leader().query("SELECT name FROM sqlite_schema", "linearizable"):
+            self.run_shell(self.cluster.leader(), *restore)
+
+    def step_slow_upload(self):
+        """New writes must become restorable while a backup uploads, even if that backup follows a key rotation."""
+        with self.gate.hold_uploads():
+            if self.keys:
+                self.add_key()
+            process = self.start_shell(self.cluster.leader(), "backup", "now")
+            self.gate.wait_for_upload()
+            self.check_restore()
+        outputs = process.communicate()
+        assert process.returncode == 0, outputs
 
     def step_recover(self):
         self.ensure_three_nodes()
@@ -382,8 +465,8 @@ class Sequence:
             assert restored in (None, content), f"without {path.name}, the restore gives another state"
             path.write_bytes(intact)
 
-    def step_change_key(self):
-        """Enables encryption or rotates the key. The newest state must become restorable with only the new key."""
+    def add_key(self):
+        """Restarts the cluster with a new first key, and returns the path of that key."""
         key = self.make_directory() / "key"
         output(self.binary, "backup", "key", key)
         self.keys.insert(0, key.read_text())
@@ -391,6 +474,11 @@ class Sequence:
         self.config.write_text(json.dumps({**self.location, **self.options}))
         self.cluster.kill_all()
         self.cluster.start(TIMEOUT_S)
+        return key
+
+    def step_change_key(self):
+        """Enables encryption or rotates the key. The newest state must become restorable with only the new key."""
+        key = self.add_key()
         self.write(self.cluster, self.volume)
         content = self.archive(self.cluster, self.volume)
         config = self.write_config(key_file=str(key))
@@ -423,7 +511,7 @@ class Sequence:
         """Checks that some history contains the state. The IDs of histories change when they branch."""
         results = []
         for history in histories:
-            selection = ["--history", history["id"], "--index", state.position]
+            selection = ["--history", history["id"], "--at", state.position]
             restored, error = self.try_restore(state.config, *selection)
             if state.may_be_suspect and "suspect" in error:
                 print(f"  {state.position} needs --force", flush=True)
@@ -433,16 +521,18 @@ class Sequence:
             results.append(restored or error)
         pytest.fail(f"the abandoned state {state.position} with content {state.content} is lost: {results}")
 
-    def run(self, step_count):
-        steps = sorted(name for name in dir(self) if name.startswith("step_"))
+    def choose_steps(self):
+        steps = sorted(name.removeprefix("step_") for name in dir(self) if name.startswith("step_"))
+        return self.random.choices(steps, k=STEP_COUNT)
+
+    def run(self, steps):
         self.cluster = self.make_cluster()
         try:
             self.cluster.start(TIMEOUT_S)
             self.check_restore()
-            for _ in range(step_count):
-                step = self.random.choice(steps)
-                print(f"  {step.removeprefix('step_')}", flush=True)
-                getattr(self, step)()
+            for step in steps:
+                print(f"  {step}", flush=True)
+                getattr(self, f"step_{step}")()
                 self.check_restore()
                 self.check_objects_are_immutable()
             histories = self.list_histories(self.cluster)
@@ -452,10 +542,29 @@ class Sequence:
             self.check_abandoned(state, histories)
 
 
-def test_random_sequences(quorlited, s3, tmp_path, seed, scale):
+@pytest.fixture
+def gate(s3):
+    with BackupGate(s3) as relay:
+        yield relay
+
+
+def test_slow_uploads_interrupted_restores_and_a_copy(quorlited, s3, gate, tmp_path, seed):
+    steps = [
+        "slow_upload",
+        "interrupt_restore",
+        "change_key",
+        "slow_upload",
+        "copy_writes_while_idle",
+        "interrupt_restore",
+    ]
+    Sequence(quorlited, s3, gate, tmp_path, seed).run(steps)
+
+
+def test_random_sequences(quorlited, s3, gate, tmp_path, seed, scale):
     for sequence_seed in range(seed, seed + scale(30, short=1)):
         print(f"seed {sequence_seed}", flush=True)
         directory = tmp_path / str(sequence_seed)
         directory.mkdir()
-        Sequence(quorlited, s3, directory, sequence_seed).run(STEP_COUNT)
+        sequence = Sequence(quorlited, s3, gate, directory, sequence_seed)
+        sequence.run(sequence.choose_steps())
         shutil.rmtree(directory)
