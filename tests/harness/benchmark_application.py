@@ -1,4 +1,4 @@
-"""The Django application that tests/performance/benchmark runs against Quorlite and PostgreSQL, with the real drivers.
+"""The Django application that the benchmark runs against Quorlite and PostgreSQL, with the real drivers.
 
 usage: benchmark_application.py DATABASE_JSON create
        benchmark_application.py DATABASE_JSON {page,order} CLIENTS SECONDS

@@ -1,4 +1,4 @@
-"""Formats the results of tests/performance/benchmark as Markdown tables and SVG plots, and updates the documentation.
+"""Formats the results of the benchmark as Markdown tables and SVG plots, and updates the documentation.
 
 A section's results are a dictionary with its settings, its `environment` and a list of `cases`. Each case has a `title`, a number of
 `clients`, and `runs`, which maps a system's name to the load generator's report from each round.

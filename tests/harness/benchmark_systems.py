@@ -1,4 +1,4 @@
-"""The systems that tests/performance/benchmark compares: Quorlite or rqlite, and PostgreSQL.
+"""The systems that tests/performance/benchmark.py compares: Quorlite or rqlite, and PostgreSQL.
 
 Each system starts with the same tables, and is driven by the same load generator, `loadgen load`, or by the same Django
 application, `benchmark_application.py`.

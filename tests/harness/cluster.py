@@ -25,7 +25,6 @@ import time
 import urllib.parse
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-BIN_DEFAULT = ROOT / "target" / "debug" / "quorlited"
 
 # Below the kernel's ephemeral port range, so that no outgoing connection takes the port of a killed node before the
 # node restarts.
@@ -373,10 +372,10 @@ class Cluster:
     # Under pytest, its temporary directory. The files of a cluster remain there after a failure.
     scratch_dir = None
 
-    def __init__(self, size=3, binary=None, flags=(), env_for_node=None, directory=None):
+    def __init__(self, size, binary, flags=(), env_for_node=None, directory=None):
         self.directory = pathlib.Path(directory or tempfile.mkdtemp(prefix="quorlite-test-", dir=Cluster.scratch_dir))
-        self.binary = pathlib.Path(binary or BIN_DEFAULT).resolve()
-        check(self.binary.exists(), f"{self.binary} does not exist; build it, or pass its path with --bin")
+        self.binary = pathlib.Path(binary).resolve()
+        check(self.binary.exists(), f"{self.binary} does not exist")
         ports = free_ports(2 * size)
         names = [f"n{i + 1}" for i in range(size)]
         pairs = [(ports[2 * i], ports[2 * i + 1]) for i in range(size)]
@@ -516,10 +515,10 @@ class Cluster:
         return f"content hash {hashes[0][1]} at {hashes[0][0]}"
 
 
-def run_test(name, scenario):
-    """Runs `scenario` and prints PASS or FAIL. Exits with code 1 on failure."""
+def run_program(name, main):
+    """Runs the main function of a script, and prints PASS or FAIL. Exits with code 1 on failure."""
     try:
-        scenario()
+        main()
     except Failed as error:
         print(f"FAIL {name}: {error}", flush=True)
         raise SystemExit(1) from None

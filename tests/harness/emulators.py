@@ -1,27 +1,11 @@
-"""Installs and runs the third-party object storage emulators for the tests in tests/backup."""
+"""Runs the third-party object storage emulators for the tests in tests/backup."""
 
 import http.client
-import pathlib
 import subprocess
-import sys
 
 from harness.cluster import die_with_parent, free_ports, wait_for
 
-MOTO = "moto[server]==5.2.7"
-PYRAGE = "pyrage==1.4.0"
-CACHE_DEFAULT = pathlib.Path.home() / ".cache" / "quorlite-buckets"
-SETUP_TIMEOUT_S = 900
 BUCKET = "nightly"
-
-
-def install_moto(cache):
-    """Installs the S3 emulator and an implementation of `age` into the cache if necessary. Returns the emulator's path."""
-    cache.mkdir(parents=True, exist_ok=True)
-    moto = cache / "moto" / "bin" / "moto_server"
-    if not moto.exists():
-        subprocess.run([sys.executable, "-m", "venv", cache / "moto"], check=True, timeout=SETUP_TIMEOUT_S)
-        subprocess.run([moto.with_name("pip"), "install", "--quiet", MOTO, PYRAGE], check=True, timeout=SETUP_TIMEOUT_S)
-    return moto
 
 
 def s3_config(server, path):

@@ -37,7 +37,7 @@ import time
 
 from harness.benchmark_report import format_section, publish
 from harness.benchmark_systems import Postgres, PostgresInstallation, RaftCluster
-from harness.cluster import ROOT, check, output, run_test
+from harness.cluster import ROOT, check, output, run_program
 
 RAFT_SYSTEMS = ("quorlite", "baseline", "rqlite")
 SQL_SYSTEMS = (*RAFT_SYSTEMS, "postgresql")
@@ -290,4 +290,4 @@ def main():
 
 
 if __name__ == "__main__":
-    run_test("benchmark", main)
+    run_program("benchmark", main)
