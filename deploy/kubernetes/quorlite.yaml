@@ -1,5 +1,5 @@
 # A three-node cluster that bootstraps automatically: kubectl apply -f quorlite.yaml. See docs/operations/kubernetes.md.
-# tests/deployment/kubernetes tests this manifest.
+# tests/deployment/test_kubernetes.py tests this manifest.
 
 # The service for clients. Any ready node can handle any request.
 apiVersion: v1

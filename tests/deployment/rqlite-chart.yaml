@@ -1,4 +1,4 @@
-# For the rqlite-chart scenario of tests/deployment/kubernetes, which creates the Secrets.
+# For the rqlite-chart scenario of tests/deployment/test_kubernetes.py, which creates the Secrets.
 apiVersion: v1
 kind: Service
 metadata: {name: rqlite}

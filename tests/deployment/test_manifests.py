@@ -2,7 +2,7 @@
 
 Validates the manifests against the Kubernetes schemas, and checks what the chart renders for various values. promtool
 checks the alerts and the dashboard. Also packages the chart and the drivers, as the installation page describes.
-tests/deployment/kubernetes and tests/deployment/compose run the deployments.
+tests/deployment/test_kubernetes.py and tests/deployment/test_compose.py run the deployments.
 
 Requires PyPI, Debian's package repository, Maven, and Go to build Helm.
 """

@@ -19,6 +19,7 @@ import subprocess
 import sys
 
 import pytest
+
 from harness.cluster import ROOT, output, wait_for
 from harness.java import JVM_OPTIONS, build_class_path
 from harness.relay import Relay

@@ -5,6 +5,7 @@ import subprocess
 import time
 
 import pytest
+
 from harness.cluster import output, wait_for
 
 pytestmark = pytest.mark.cluster

@@ -1,4 +1,4 @@
-# Enables most features together. Tested by tests/deployment/manifests and tests/deployment/kubernetes.
+# Enables most features together. Tested by tests/deployment/test_manifests.py and tests/deployment/test_kubernetes.py.
 replicaCount: 3
 readReplicaCount: 1
 users:

@@ -1,6 +1,6 @@
 //! An in-memory S3 and Google Cloud Storage server for tests, with fault injection.
 //!
-//! The server is not part of release builds, and implements only the requests that backups use. `tests/backup/test_buckets.py`
+//! The server is not part of release builds, and implements only the requests that backups use. `test_buckets.py`
 //! tests against real servers.
 #![expect(clippy::expect_used, reason = "test helpers may panic to fail the test")]
 
