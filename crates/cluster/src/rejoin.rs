@@ -11,7 +11,7 @@
 //! ```
 
 use std::convert::Infallible;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
@@ -79,18 +79,18 @@ impl ReplicaRejoin {
     async fn wait_for_removal(&self) -> Removal {
         let node = &self.formation.node;
         let membership = node.membership();
-        let mut contacts = RecentContacts::new(Instant::now());
+        let mut contacts = RecentContacts::new(Timestamp::now());
         loop {
             sleep(SAMPLE_INTERVAL).await;
-            contacts.record(membership.last_leader_contact());
+            contacts.record(membership.last_leader_contact().map(Timestamp::at));
             // Do not wait until the leader is presumed to have failed. That can take longer than the reap timeout.
-            if contacts.latest().elapsed() < membership.election_timeout() {
+            if contacts.latest().monotonic.elapsed() < membership.election_timeout() {
                 continue;
             }
             let leader = tokio::select! {
                 biased;
                 leader = self.wait_for_leader_without_this_node() => leader,
-                () = self.wait_for_contact_after(contacts.latest()) => continue,
+                () = self.wait_for_contact_after(contacts.latest().monotonic) => continue,
             };
             // The leader may have replicated the removal. A node that is behind may only be replaying an earlier one.
             let has_received_removal =
@@ -98,7 +98,7 @@ impl ReplicaRejoin {
             let learned_at = if has_received_removal {
                 contacts.latest()
             } else {
-                Instant::now()
+                Timestamp::now()
             };
             return Removal {
                 outage: contacts.longest_gap(learned_at),
@@ -181,32 +181,55 @@ impl ReplicaRejoin {
     }
 }
 
+/// A time on both clocks, because the monotonic clock stands still while the machine is suspended.
+#[derive(Clone, Copy)]
+struct Timestamp {
+    monotonic: Instant,
+    wall: SystemTime,
+}
+
+impl Timestamp {
+    fn now() -> Self {
+        Self::at(Instant::now())
+    }
+
+    fn at(monotonic: Instant) -> Self {
+        let wall = SystemTime::now() - monotonic.elapsed();
+        Self { monotonic, wall }
+    }
+
+    fn duration_since(self, earlier: Self) -> Duration {
+        let on_wall_clock = self.wall.duration_since(earlier.wall).unwrap_or_default();
+        on_wall_clock.max(self.monotonic - earlier.monotonic)
+    }
+}
+
 /// The last few distinct samples of the time of the last contact with a leader, oldest first.
 ///
 /// The latest contact alone can hide an outage. When a suspended machine resumes, it first receives the requests that
 /// have been waiting in its sockets since before it was reaped.
-struct RecentContacts([Instant; 4]);
+struct RecentContacts([Timestamp; 4]);
 
 impl RecentContacts {
-    fn new(joined_at: Instant) -> Self {
+    fn new(joined_at: Timestamp) -> Self {
         Self([joined_at; 4])
     }
 
-    fn latest(&self) -> Instant {
+    fn latest(&self) -> Timestamp {
         let [.., latest] = self.0;
         latest
     }
 
-    fn record(&mut self, contact: Option<Instant>) {
-        if let Some(at) = contact.filter(|at| *at > self.latest()) {
+    fn record(&mut self, contact: Option<Timestamp>) {
+        if let Some(at) = contact.filter(|at| at.monotonic > self.latest().monotonic) {
             self.0[0] = at;
             self.0.rotate_left(1);
         }
     }
 
     /// Returns the longest time without contact between the oldest sample and `end`.
-    fn longest_gap(&self, end: Instant) -> Duration {
-        let gaps = self.0.windows(2).map(|pair| pair[1] - pair[0]);
-        gaps.fold(end - self.latest(), Duration::max)
+    fn longest_gap(&self, end: Timestamp) -> Duration {
+        let gaps = self.0.windows(2).map(|pair| pair[1].duration_since(pair[0]));
+        gaps.fold(end.duration_since(self.latest()), Duration::max)
     }
 }
