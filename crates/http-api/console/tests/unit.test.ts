@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { quantile, parseMetrics } from "../src/api/metrics";
 import { type Cell, NumberLiteral, parseRows, ResultReader } from "../src/api/rows";
 import { encodeStatements } from "../src/api/sql";
+import { findClosestRestorableTime } from "../src/backup/listing";
 import { parseDurationSeconds, assessHealth, describeJob, type ClusterState } from "../src/cluster/health";
 import type { Member } from "../src/cluster/state";
 import { formatBytes, formatDuration, formatList, formatLatency } from "../src/format";
@@ -158,4 +159,17 @@ test("a very short sampling interval reuses the previous rate", () => {
   assert.equal(computePoint(history).reads, 10);
   assert.equal(computePoint([...history, sample(3.01, 50)]).reads, 10);
   assert.equal(computePoint([...history, sample(3.01, 50), sample(6.01, 110)]).reads, 20);
+});
+
+test("a time in a gap moves to the closest bound of a range, with its microseconds", () => {
+  const ranges = [
+    { from: "2026-12-01T10:00:00.000123Z", until: "2026-12-01T11:00:00.000456Z" },
+    { from: "2026-12-01T12:00:00.000789Z", until: "2026-12-01T13:00:00.000001Z" },
+  ];
+  const choose = (time: string) => findClosestRestorableTime(ranges, Date.parse(`2026-12-01T${time}Z`));
+  assert.equal(choose("10:30:00"), "2026-12-01T10:30:00.000Z");
+  assert.equal(choose("10:00:00"), "2026-12-01T10:00:00.000123Z");
+  assert.equal(choose("11:20:00"), "2026-12-01T11:00:00.000456Z");
+  assert.equal(choose("11:40:00"), "2026-12-01T12:00:00.000789Z");
+  assert.equal(findClosestRestorableTime([], 0), null);
 });

@@ -3,52 +3,18 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { fetchJson } from "../api/request";
 import { hasPermission } from "../cluster/state";
-import { formatBytes, formatCount, formatTimestamp, pluralize } from "../format";
+import { formatBytes, formatTimestamp, pluralize } from "../format";
 import { confirmation } from "../ui/dialog";
+import type { Backup, History, Listing } from "./listing";
 import { runTask } from "./task";
 
 const PATH = "/quorlite/backups";
-
-interface Backup {
-  name: string;
-  history: string;
-  time: string;
-  bytes: number;
-  kind: "scheduled" | "requested" | "extra" | "undo" | "foreign";
-  /** The database was corrupt or had diverged, or its node had to be repaired later. */
-  is_suspect: boolean;
-  /** The manifest exists, but the file does not. */
-  is_missing: boolean;
-}
-
-interface History {
-  id: string;
-  state: "head" | "retired";
-  is_own: boolean;
-  /** Consists of files that Quorlite did not store, such as rqlite's backups. */
-  is_foreign: boolean;
-  bytes: number;
-  /** The restorable states. */
-  ranges: { first: string; last: string; from: string; until: string }[];
-  gaps: { first: string; last: string }[];
-}
-
-interface Listing {
-  destination: string;
-  histories: History[];
-  /** Oldest first. */
-  backups: Backup[];
-  /** What a restore of the newest state would choose. */
-  default: { description: string } | null;
-  no_default_reason: string | null;
-}
 
 /** The result of `/quorlite/backups/verify`. */
 interface Verification {
   is_valid: boolean;
   problem: string | null;
-  backup: string | null;
-  restore_point: { index: number; time: string } | null;
+  restore_point: { time: string } | null;
 }
 
 /** The state of the most recent backup or verification. */
@@ -59,55 +25,68 @@ interface TaskState {
 
 const formatIsoTime = (time: string): string => formatTimestamp(Date.parse(time));
 
-function describeVerification({ is_valid, problem, backup, restore_point }: Verification): string {
+function describeVerification({ is_valid, problem, restore_point }: Verification): string {
   if (!is_valid) return `The restore drill failed: ${problem}.`;
-  const state = restore_point ? `Entry ${formatCount(restore_point.index)} at ${formatIsoTime(restore_point.time)}` : "The database";
-  return `${state} can be restored from backup ${backup}.`;
+  return restore_point ? `The restore drill passed: the state at ${formatIsoTime(restore_point.time)} can be restored.` : "The restore drill passed.";
 }
 
-function HistorySummary({ history }: { history: History }) {
-  const { id, state, is_own, is_foreign, bytes, ranges, gaps } = history;
-  const labels = [is_own && "this cluster", is_foreign && "files without a manifest", state === "retired" && "retired", formatBytes(bytes)];
-  const times = ranges.map(({ from, until }) => (from === until ? formatIsoTime(from) : `${formatIsoTime(from)} to ${formatIsoTime(until)}`));
+function describeRestorableRange({ ranges, gaps }: History): string {
+  const first = ranges[0];
+  const last = ranges.at(-1);
+  if (!first || !last) return "";
+  const exceptions = gaps.length > 0 ? `, except for ${pluralize(gaps.length, "gap")}` : "";
+  return `Restorable from ${formatIsoTime(first.from)} to ${formatIsoTime(last.until)}${exceptions}.`;
+}
+
+/** Distinguishes a history from the other histories in the same location. */
+function HistoryLabel({ history }: { history: History }) {
+  const { id, state, is_own, is_foreign, bytes, last_write } = history;
+  const labels = [is_own && "this cluster", is_foreign && "files without a manifest", state === "retired" && "retired", last_write && `last write at ${formatIsoTime(last_write)}`, formatBytes(bytes)];
   return (
-    <p>
-      History <code>{id}</code> ({labels.filter(Boolean).join(", ")}){times.length > 0 && ` can be restored: ${times.join(", ")}`}.
-      {gaps.map(({ first, last }) => (
-        <span class="warning">
-          {" "}
-          Entries {first} to {last} cannot be restored.
-        </span>
-      ))}
-    </p>
+    <>
+      History <code>{id}</code> ({labels.filter(Boolean).join(", ")}).{" "}
+    </>
   );
 }
 
-function BackupTable({ backups, isBusy, verify }: { backups: Backup[]; isBusy: boolean; verify: (name: string) => void }) {
+interface BackupTableProps {
+  listing: Listing;
+  showsNames: boolean;
+  isBusy: boolean;
+  verify: (backup: Backup) => void;
+}
+
+function BackupTable({ listing, showsNames, isBusy, verify }: BackupTableProps) {
+  const hasSeveralHistories = listing.histories.length > 1;
   return (
     <div class="scroll" tabIndex={0} role="group" aria-label="Automatic backups, newest first">
       <table>
         <thead>
           <tr>
             <th>Time</th>
-            <th>Name</th>
-            <th>History</th>
+            {showsNames && <th>Name</th>}
+            {hasSeveralHistories && <th>History</th>}
             <th>Kind</th>
             <th class="num">Size</th>
             <td />
           </tr>
         </thead>
         <tbody>
-          {backups.toReversed().map((backup) => (
+          {listing.backups.toReversed().map((backup) => (
             <tr key={backup.name}>
               <td>
-                <time>{formatIsoTime(backup.time)}</time>
+                <code title={formatIsoTime(backup.time)}>{backup.label}</code>
               </td>
-              <td>
-                <code>{backup.name}</code>
-              </td>
-              <td>
-                <code>{backup.history}</code>
-              </td>
+              {showsNames && (
+                <td>
+                  <code>{backup.name}</code>
+                </td>
+              )}
+              {hasSeveralHistories && (
+                <td>
+                  <code>{backup.history}</code>
+                </td>
+              )}
               <td>
                 {backup.kind}
                 {backup.is_missing && <span class="warning">, missing</span>}
@@ -115,7 +94,7 @@ function BackupTable({ backups, isBusy, verify }: { backups: Backup[]; isBusy: b
               </td>
               <td class="num">{formatBytes(backup.bytes)}</td>
               <td class="num">
-                <button disabled={isBusy} aria-label={`Verify ${backup.name}`} onClick={() => verify(backup.name)}>
+                <button disabled={isBusy} aria-label={`Verify backup ${backup.label}`} onClick={() => verify(backup)}>
                   Verify
                 </button>
               </td>
@@ -127,8 +106,8 @@ function BackupTable({ backups, isBusy, verify }: { backups: Backup[]; isBusy: b
   );
 }
 
-export function AutomaticBackups() {
-  const [listing, setListing] = useState<Listing | null>(null);
+export function AutomaticBackups({ listing, setListing }: { listing: Listing | null; setListing: (listing: Listing) => void }) {
+  const [showsNames, setShowsNames] = useState(false);
   const [listError, setListError] = useState("");
   const [task, setTask] = useState<TaskState | null>(null);
   const verification = useRef<AbortController | null>(null);
@@ -150,7 +129,7 @@ export function AutomaticBackups() {
     try {
       const { index } = await runTask<{ index: number | null }>(PATH, { method: "POST" }, showProgress);
       if (hasPermission("backup")) await loadListing();
-      setTask({ status: "succeeded", text: index === null ? "There is nothing to back up, because the database has never been written to." : `Stored a backup of the database at entry ${formatCount(index)}.` });
+      setTask({ status: "succeeded", text: index === null ? "There is nothing to back up, because the database has never been written to." : "Stored a backup of the database." });
     } catch (error) {
       setTask({ status: "failed", text: (error as Error).message });
     }
@@ -167,11 +146,11 @@ export function AutomaticBackups() {
       run: async () => void takeBackup(),
     };
   };
-  const verify = async (name?: string) => {
+  const verify = async (backup?: Backup) => {
     const { signal } = (verification.current = new AbortController());
-    showProgress(`Verifying ${name ?? "the newest state"}…`);
+    showProgress(`Verifying ${backup?.label ?? "the newest state"}…`);
     try {
-      const result = await runTask<Verification>(`${PATH}/verify${name ? `?${new URLSearchParams({ name })}` : ""}`, { method: "POST", signal }, showProgress);
+      const result = await runTask<Verification>(`${PATH}/verify${backup ? `?${new URLSearchParams({ name: backup.name })}` : ""}`, { method: "POST", signal }, showProgress);
       setTask({ status: result.is_valid ? "succeeded" : "failed", text: describeVerification(result) });
     } catch (error) {
       setTask({ status: "failed", text: (error as Error).message });
@@ -184,6 +163,9 @@ export function AutomaticBackups() {
         <h2>Automatic backups</h2>
         {hasPermission("backup") && (
           <>
+            <label>
+              <input type="checkbox" checked={showsNames} onChange={(event) => setShowsNames(event.currentTarget.checked)} /> Show names
+            </label>
             <button class="plain" onClick={loadListing}>
               Refresh
             </button>
@@ -198,14 +180,19 @@ export function AutomaticBackups() {
           </button>
         )}
       </div>
-      {listing && listing.backups.length > 0 && <BackupTable backups={listing.backups} isBusy={isBusy} verify={verify} />}
+      {listing && listing.backups.length > 0 && <BackupTable listing={listing} showsNames={showsNames} isBusy={isBusy} verify={verify} />}
       {listing && (
         <p class="soft">
           {listing.backups.length > 0 ? pluralize(listing.backups.length, "backup") : "There is no backup"} at {listing.destination}.
         </p>
       )}
-      {listing?.histories.map((history) => <HistorySummary key={history.id} history={history} />)}
-      {listing?.default && <p class="soft">A restore would choose {listing.default.description}.</p>}
+      {listing?.histories.map((history) => (
+        <p key={history.id}>
+          {listing.histories.length > 1 && <HistoryLabel history={history} />}
+          {describeRestorableRange(history)}
+        </p>
+      ))}
+      {listing?.default && listing.histories.length > 1 && <p class="soft">An empty cluster would restore history {listing.default.history}.</p>}
       {listing?.no_default_reason && listing.histories.length > 0 && <p class="warning">A restore needs a decision: {listing.no_default_reason}</p>}
       {!hasPermission("snapshot") && <p class="soft">Taking a backup requires the snapshot permission.</p>}
       {!hasPermission("backup") && <p class="soft">Listing and verifying backups requires the backup permission.</p>}

@@ -9,6 +9,7 @@ import { formatBytes, formatDestination, formatTime, formatCount, pluralize, for
 import { copyToClipboard, showToast } from "../ui/copy";
 import { confirmation } from "../ui/dialog";
 import { AutomaticBackups } from "./automatic";
+import type { Listing } from "./listing";
 import { PointInTimeRecovery } from "./recovery";
 import { type FileKind, detectFileKind, type Progress, uploadFile, uploadPath } from "./upload";
 
@@ -240,6 +241,7 @@ function Restore() {
 }
 
 export function BackupPage() {
+  const [listing, setListing] = useState<Listing | null>(null);
   useEffect(() => void readSchema(), []);
   const summary = summarizeBackups(status.value?.auto_backups as AutoBackups | undefined);
   const example = `quorlite backup download backup.sqlite3 --host ${apiUrl("/").slice(0, -1)}`;
@@ -257,8 +259,8 @@ export function BackupPage() {
           )}
         </div>
       </div>
-      {!offlineSince.value && status.value?.auto_backups && <AutomaticBackups />}
-      {!offlineSince.value && status.value?.auto_backups && hasPermission("backup") && <PointInTimeRecovery />}
+      {!offlineSince.value && status.value?.auto_backups && <AutomaticBackups listing={listing} setListing={setListing} />}
+      {!offlineSince.value && status.value?.auto_backups && hasPermission("backup") && <PointInTimeRecovery listing={listing} />}
       {!offlineSince.value && (
         <div class="pair">
           {hasPermission("backup") ? <Download /> : <p class="soft">Downloading backups requires the backup permission.</p>}

@@ -7,7 +7,9 @@ import { readSchema, schema } from "../data/schema";
 import { formatCount, formatTimestamp, pluralize } from "../format";
 import { showToast } from "../ui/copy";
 import { confirmation } from "../ui/dialog";
+import type { Listing } from "./listing";
 import { runTask, TaskError } from "./task";
+import { Timeline } from "./timeline";
 
 interface Entry {
   /** The log index. It has the form `CLUSTER:INDEX` if the index alone would be ambiguous, e.g. after a restore. */
@@ -18,7 +20,7 @@ interface Entry {
   has_error: boolean;
 }
 
-interface Listing {
+interface SearchResult {
   entries: Entry[];
   /** There are older matching entries. */
   has_more: boolean;
@@ -56,38 +58,12 @@ interface RestorePlan {
 const OUTCOME_UNKNOWN = "The restore either took effect completely or not at all. Check the data before you repeat it.";
 
 const beforeEntry = ({ position, time }: Entry): RestorePoint => ({ at: position.replace(/\d+$/, (index) => String(Number(index) - 1)), description: `before entry ${position}`, time: Date.parse(time) });
-const atTime = (time: number): RestorePoint => ({ at: new Date(time).toISOString(), description: `at ${formatTimestamp(time)}`, time });
+const atTime = (at: string): RestorePoint => ({ at, description: `at ${formatTimestamp(Date.parse(at))}`, time: Date.parse(at) });
 
 const restorePath = (at: string, tables: string): string => `/quorlite/restore/tables?${new URLSearchParams({ tables, at })}`;
 
 /** Formats a time for a `datetime-local` input, in the browser's time zone. */
 const toLocalInput = (time: number): string => new Date(time - new Date(time).getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
-
-/** A timeline with a tick for each entry. Clicking it selects that time as the restore point. */
-function Timeline({ entries, restorePoint, setRestorePoint }: { entries: Entry[]; restorePoint: RestorePoint | null; setRestorePoint: (point: RestorePoint) => void }) {
-  const times = entries.map((entry) => Date.parse(entry.time));
-  const [first, last] = [times[0] ?? 0, times.at(-1) ?? 0];
-  const span = Math.max(1000, last - first);
-  const left = (time: number) => `${(Math.min(1, Math.max(0, (time - first) / span)) * 100).toFixed(2)}%`;
-  const pick = (event: MouseEvent) => {
-    const box = (event.currentTarget as HTMLElement).getBoundingClientRect();
-    setRestorePoint(atTime(Math.round(first + ((event.clientX - box.left) / box.width) * span)));
-  };
-  return (
-    <div aria-hidden="true">
-      <div class="timeline" onClick={pick}>
-        {times.map((time) => (
-          <i style={{ left: left(time) }} />
-        ))}
-        {restorePoint && <b style={{ left: left(restorePoint.time) }} />}
-      </div>
-      <p class="ends soft">
-        <span>{formatTimestamp(first)}</span>
-        <span>{formatTimestamp(last)}</span>
-      </p>
-    </div>
-  );
-}
 
 /** Previews (GET) or performs (POST) a table restore, and reports its progress. */
 async function runRestore(method: "GET" | "POST", path: string, onProgress: (text: string) => void, signal?: AbortSignal): Promise<RestorePlan> {
@@ -226,9 +202,9 @@ function RestorePanel({ restorePoint }: { restorePoint: RestorePoint }) {
   );
 }
 
-type SearchState = { status: "idle" } | { status: "running"; progress: string } | { status: "failed"; error: string } | { status: "done"; listing: Listing };
+type SearchState = { status: "idle" } | { status: "running"; progress: string } | { status: "failed"; error: string } | { status: "done"; result: SearchResult };
 
-export function PointInTimeRecovery() {
+export function PointInTimeRecovery({ listing }: { listing: Listing | null }) {
   const [state, setState] = useState<SearchState>({ status: "idle" });
   const [contains, setContains] = useState("");
   const [until, setUntil] = useState("");
@@ -244,21 +220,22 @@ export function PointInTimeRecovery() {
     update({ status: "running", progress: "Searching…" });
     try {
       // With `progress`, the search has no timeout, as in `quorlite history`.
-      const listing = await runTask<Listing>(`/quorlite/archive?${parameters}&progress`, { signal }, (progress) => update({ status: "running", progress }));
-      update({ status: "done", listing });
+      const result = await runTask<SearchResult>(`/quorlite/archive?${parameters}&progress`, { signal }, (progress) => update({ status: "running", progress }));
+      update({ status: "done", result });
     } catch (error) {
       update({ status: "failed", error: (error as Error).message });
     }
   };
-  const selectPoint = (point: RestorePoint) => {
-    setRestorePoint(point);
-    setUntil(toLocalInput(point.time));
+  const selectTime = (time: string) => {
+    setRestorePoint(atTime(time));
+    setUntil(toLocalInput(Date.parse(time)));
   };
-  const listing = state.status === "done" ? state.listing : null;
-  const entries = listing?.entries ?? [];
+  const result = state.status === "done" ? state.result : null;
+  const entries = result?.entries ?? [];
   return (
     <section class="archive">
       <h2>Point-in-time recovery</h2>
+      {listing && <Timeline listing={listing} selectedMs={restorePoint?.time} selectTime={selectTime} />}
       <form
         onSubmit={(event) => {
           event.preventDefault();
@@ -272,7 +249,7 @@ export function PointInTimeRecovery() {
           in the hour before <input type="datetime-local" step="1" value={until} onInput={(event) => setUntil(event.currentTarget.value)} />
         </label>
         <button class="plain">Find</button>
-        <button type="button" class="plain" disabled={!until} onClick={() => setRestorePoint(atTime(Date.parse(until)))}>
+        <button type="button" class="plain" disabled={!until} onClick={() => setRestorePoint(atTime(new Date(until).toISOString()))}>
           Use this time
         </button>
       </form>
@@ -282,14 +259,13 @@ export function PointInTimeRecovery() {
         </p>
       )}
       <div role="status">
-        {state.status === "idle" && <p class="soft">Enter part of a statement and click Find, or choose a time.</p>}
+        {state.status === "idle" && <p class="soft">Click the timeline to choose a time, or enter part of a statement and click Find.</p>}
         {state.status === "running" && <p class="soft">{state.progress}</p>}
-        {listing && entries.length === 0 && <p class="soft">No matching statements in that hour.</p>}
+        {result && entries.length === 0 && <p class="soft">No matching statements in that hour.</p>}
       </div>
-      {listing?.gaps.map(({ message }) => (
+      {result?.gaps.map(({ message }) => (
         <p class="warn">Warning: {message}</p>
       ))}
-      {entries.length > 1 && <Timeline entries={entries} restorePoint={restorePoint} setRestorePoint={selectPoint} />}
       {entries.length > 0 && (
         <ol class="entries" tabIndex={0} aria-label="Log entries, newest first">
           {entries.toReversed().map((entry) => (
@@ -303,7 +279,7 @@ export function PointInTimeRecovery() {
               </button>
             </li>
           ))}
-          {listing?.has_more && <li class="soft">There are older entries. Narrow the search or choose an earlier time.</li>}
+          {result?.has_more && <li class="soft">There are older entries. Narrow the search or choose an earlier time.</li>}
         </ol>
       )}
       {restorePoint && <RestorePanel restorePoint={restorePoint} />}

@@ -84,7 +84,7 @@ const PAGES = {
   backup: async (page) => {
     await fetch(new URL("/quorlite/backups", page.url()), { method: "POST" }).then((response) => response.text());
     await page.getByRole("button", { name: "Refresh" }).click();
-    await page.getByRole("button", { name: "Verify main.sqlite" }).waitFor();
+    await page.getByRole("button", { name: "Verify backup" }).first().waitFor();
     await page.getByRole("button", { name: "Find" }).click();
     await page.getByRole("list", { name: "Log entries, newest first" }).waitFor();
   },

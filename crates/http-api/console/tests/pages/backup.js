@@ -56,23 +56,39 @@ export const backup = {
     await page.getByText(`The leader archives every write to ${destination}.`).waitFor();
     await page.getByRole("button", { name: "Back up now…" }).click();
     await page.getByRole("dialog").getByRole("button", { name: "Back up", exact: true }).click();
-    await page.getByText("Stored a backup of the database at entry").waitFor();
+    await page.getByText("Stored a backup of the database.").waitFor();
+    assert.deepEqual(await page.locator(".automatic th").allTextContents(), ["Time", "Kind", "Size"]);
+    await page.getByLabel("Show names").check();
     await page.getByRole("row").filter({ hasText: "main.sqlite" }).getByText("requested").waitFor();
-    await page.getByText(/\(this cluster, .*\) can be restored/).waitFor();
-    await page.getByText("A restore would choose entry").waitFor();
+    await page.getByText("Restorable from").waitFor();
     await page.getByRole("button", { name: "Verify latest" }).click();
-    await page.getByText("can be restored from backup").waitFor();
+    await page.getByText("The restore drill passed").waitFor();
 
     // The file under the configured name is only an export. A drill reads the backups in the repository.
     const directory = `${destination}.archive/data`;
     const intact = await Promise.all((await readdir(directory)).map(async (name) => [`${directory}/${name}`, await readFile(`${directory}/${name}`)]));
     for (const [path, content] of intact) await writeFile(path, content.subarray(0, content.length / 2));
     try {
-      await page.getByRole("button", { name: "Verify main.sqlite" }).click();
+      await page.getByRole("button", { name: "Verify backup" }).first().click();
       await page.getByRole("alert").getByText("The restore drill failed").waitFor();
     } finally {
       for (const [path, content] of intact) await writeFile(path, content);
     }
+    page.check();
+  },
+
+  "backup page chooses a restorable time with a click on the timeline": async ({ nodes, leader, execute, open }) => {
+    const url = nodes[await leader()];
+    await execute(url, "CREATE TABLE IF NOT EXISTS unrelated(a)");
+    await (await fetch(`${url}/quorlite/backups`, { method: "POST" })).text();
+    const page = await open(url);
+    await page.getByRole("link", { name: "Backup", exact: true }).click();
+    await page.locator(".timeline i").first().waitFor();
+    await page.locator(".timeline").click();
+    const saved = page.waitForEvent("download");
+    await page.getByRole("link", { name: "Download database" }).click();
+    const file = await readFile(await (await saved).path());
+    assert.equal(file.subarray(0, 15).toString(), "SQLite format 3");
     page.check();
   },
 
@@ -83,7 +99,7 @@ export const backup = {
     const searches = [];
     page.on("request", (request) => request.url().includes("/quorlite/archive") && searches.push(request.url()));
     await page.getByRole("link", { name: "Backup", exact: true }).click();
-    await page.getByText("A restore would choose entry").waitFor();
+    await page.getByText("Restorable from").waitFor();
     assert.deepEqual(searches, []);
     await page.getByRole("button", { name: "Find" }).click();
     const list = page.getByRole("list", { name: "Log entries, newest first" });
