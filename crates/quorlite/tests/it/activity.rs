@@ -2,7 +2,9 @@
 
 use std::process::{Child, Stdio};
 
-use crate::node::{Node, run_with_stdin, wait_until};
+use launcher::Node;
+
+use crate::node::{run_with_stdin, wait_until};
 
 /// Runs `line` with `quorlite -e`. Returns the exit code and stderr.
 fn run_failing_command(node: &Node, line: &str) -> (Option<i32>, String) {
@@ -59,7 +61,12 @@ fn events_are_listed_oldest_first() {
 /// but cannot start an election on a slow machine.
 fn start_leader_and_replica() -> (Node, Node) {
     let leader = Node::start_with(&["-db-write-timeout=0s"]);
-    let replica = Node::start_with(&["-db-write-timeout=0s", "-raft-non-voter=true", "-join", &leader.id()]);
+    let replica = Node::start_with(&[
+        "-db-write-timeout=0s",
+        "-raft-non-voter=true",
+        "-join",
+        &leader.raft_address,
+    ]);
     leader.execute("CREATE TABLE t(a)");
     (leader, replica)
 }

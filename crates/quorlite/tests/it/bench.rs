@@ -2,7 +2,7 @@
 
 use std::process::{Command, Output};
 
-use crate::node::Node;
+use launcher::Node;
 
 /// Runs `quorlite bench` with `arguments`, followed by `options`, which are separated by spaces.
 fn run_bench(node: &Node, arguments: &[&str], options: &str) -> Output {

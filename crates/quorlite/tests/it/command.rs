@@ -3,9 +3,9 @@
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Output, Stdio};
 
-use launcher::free_port;
+use launcher::{Node, free_port, rqlite_command};
 
-use crate::node::{Node, http_get, rqlite_command, run_with_stdin};
+use crate::node::{http_get, run_with_stdin};
 
 fn run_quorlite(line: &str) -> Output {
     Command::new(env!("CARGO_BIN_EXE_quorlite"))

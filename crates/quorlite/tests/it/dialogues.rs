@@ -13,7 +13,9 @@
 
 use std::path::Path;
 
-use crate::node::{Node, run_with_stdin};
+use launcher::Node;
+
+use crate::node::run_with_stdin;
 
 /// Wildcard for output that varies between runs.
 const WILDCARD: &str = "…";

@@ -6,7 +6,9 @@ use std::net::{TcpListener, TcpStream};
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
-use crate::node::{Node, run_with_stdin};
+use launcher::Node;
+
+use crate::node::run_with_stdin;
 
 /// Runs `line` with `quorlite -e`. Returns the exit code, and stdout followed by stderr.
 fn run_shell(node: &Node, line: &str) -> (i32, String) {

@@ -1,6 +1,8 @@
 //! Tests that `.import` reads everything that `.export` writes, from files and from pipes.
 
-use crate::node::{Node, run_with_stdin};
+use launcher::Node;
+
+use crate::node::run_with_stdin;
 
 const FORMATS: [&str; 5] = ["csv", "tsv", "json", "jsonl", "sql"];
 

@@ -4,10 +4,11 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Command, Stdio};
 
+use launcher::{Node, SupervisedNode};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::node::{Node, SupervisedNode, http_get, is_ready, send_signal, wait_until};
+use crate::node::{http_get, is_ready, send_signal, wait_until};
 
 const PARENT_AND_CHILD: &str = "CREATE TABLE parent(id INTEGER PRIMARY KEY, note TEXT, unused TEXT);
     CREATE TABLE child(parent REFERENCES parent ON DELETE CASCADE);

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use crate::node::Node;
+use launcher::Node;
 
 #[test]
 fn sends_the_requested_statements_and_prints_a_report() {

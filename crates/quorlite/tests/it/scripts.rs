@@ -2,7 +2,9 @@
 
 use std::process::Command;
 
-use crate::node::{Node, run_with_stdin};
+use launcher::Node;
+
+use crate::node::run_with_stdin;
 
 /// Output of `prisma migrate diff` for a table rebuild.
 const PRISMA_TABLE_REBUILD_SCRIPT: &str = r#"/*

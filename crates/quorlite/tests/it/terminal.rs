@@ -6,10 +6,11 @@ use std::process::{Child, Command};
 use std::sync::mpsc::{self, Receiver};
 use std::time::{Duration, Instant};
 
+use launcher::Node;
 use rustix::pty::{grantpt, ptsname, unlockpt};
 use rustix::termios::{Winsize, tcsetwinsize};
 
-use crate::node::{Node, WAIT_TIMEOUT, http_get, wait_until};
+use crate::node::{WAIT_TIMEOUT, http_get, wait_until};
 
 const CTRL_C: &str = "\x03";
 const CTRL_D: &str = "\x04";
@@ -304,7 +305,12 @@ fn ctrl_c_cancels_a_write_on_the_leader_and_through_a_follower() {
     // The write has no timeout, so only Ctrl-C can stop it.
     let leader = Node::start_with(&["-db-write-timeout=0s"]);
     // A read replica forwards writes like any other follower, but cannot start an election on a slow machine.
-    let replica = Node::start_with(&["-db-write-timeout=0s", "-raft-non-voter=true", "-join", &leader.id()]);
+    let replica = Node::start_with(&[
+        "-db-write-timeout=0s",
+        "-raft-non-voter=true",
+        "-join",
+        &leader.raft_address,
+    ]);
     leader.execute("CREATE TABLE t(a)");
     let endless = "INSERT INTO t WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n;";
     let is_write_listed = || {

@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::sync::Arc;
 
-use launcher::ServerProcess;
+use launcher::{Node, ServerProcess};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsAcceptor;
@@ -11,7 +11,7 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::{RootCertStore, ServerConfig};
 
-use crate::node::{Node, wait_until};
+use crate::node::wait_until;
 
 /// A TLS proxy that requires a client certificate. The certificates are written to the node's directory.
 struct Proxy {

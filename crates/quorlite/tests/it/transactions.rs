@@ -6,8 +6,9 @@ use std::net::TcpListener;
 use std::process::Command;
 
 use http_wire::{Request, Response};
+use launcher::Node;
 
-use crate::node::{Node, run_with_stdin};
+use crate::node::run_with_stdin;
 
 fn start_node_with_accounts() -> Node {
     let node = Node::start();

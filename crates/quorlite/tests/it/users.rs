@@ -3,7 +3,7 @@
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
-use crate::node::Node;
+use launcher::Node;
 
 /// Starts a node with authentication enabled. Also returns its users file.
 fn start_node_with_authentication() -> (Node, tempfile::NamedTempFile) {

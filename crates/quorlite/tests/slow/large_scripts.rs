@@ -2,7 +2,9 @@
 
 use std::fmt::Write as _;
 
-use crate::node::{Node, run_with_stdin};
+use launcher::Node;
+
+use crate::node::run_with_stdin;
 
 /// An interactive transaction is limited to 64 MiB, but the transaction in a piped dump must load even if it is larger.
 #[test]

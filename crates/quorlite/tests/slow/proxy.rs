@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use http_wire::{BodyReader, Headers, Request, Response};
-use launcher::poll_until;
+use launcher::{Node, poll_until};
 use parking_lot::Mutex;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::node::{Node, http_get, send_signal, wait_until};
+use crate::node::{http_get, send_signal, wait_until};
 
 /// A running proxy, which is killed when the test ends.
 pub struct Proxy {

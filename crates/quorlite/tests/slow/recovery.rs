@@ -6,11 +6,12 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 use http_wire::Request;
+use launcher::Node;
 use rustix::pty::{grantpt, ptsname, unlockpt};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::node::{Node, http_get};
+use crate::node::http_get;
 
 const SHOP: &str = "CREATE TABLE customers(id INTEGER PRIMARY KEY, name);
     CREATE TABLE orders(id INTEGER PRIMARY KEY, customer REFERENCES customers ON DELETE CASCADE);

@@ -2,7 +2,9 @@
 
 use std::process::Command;
 
-use crate::node::{SupervisedNode, http_get, is_ready, wait_until};
+use launcher::SupervisedNode;
+
+use crate::node::{http_get, is_ready, wait_until};
 use crate::proxy::{Proxy, run_under_write_load};
 
 fn run_rolling_restart(port: u16, command: &str) -> (bool, String) {
@@ -82,7 +84,7 @@ fn check_version_skip_is_rejected(nodes: &[SupervisedNode], install: impl Fn(u8)
 
 #[test]
 fn failed_restart_command_stops_the_rolling_restart() {
-    let node = crate::node::Node::start();
+    let node = launcher::Node::start();
     let (succeeded, printed) = run_rolling_restart(node.port, "exit 3");
     assert!(
         !succeeded && printed.contains("the command failed (exit status: 3)"),

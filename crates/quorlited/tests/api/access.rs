@@ -7,8 +7,9 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use http_wire::Request;
 use hyper::Method;
+use launcher::{Addresses, TestServer};
 
-use crate::support::server::{Addresses, TestServer, run_quorlited, send_get, temp_data_dir};
+use crate::support::server::{run_quorlited, send_get, temp_data_dir};
 
 #[tokio::test]
 async fn cross_origin_write_is_rejected() {

@@ -1,10 +1,11 @@
 //! Tests the statement statistics and the list of recent events.
 
 use hyper::Method;
+use launcher::TestServer;
 use serde_json::{Value, json};
 
 use crate::support::cluster::TestCluster;
-use crate::support::server::{TestServer, temp_data_dir};
+use crate::support::server::temp_data_dir;
 
 const CREATE_PETS: &[&str] = &[
     "CREATE TABLE pet(id INTEGER PRIMARY KEY, nick TEXT UNIQUE)",

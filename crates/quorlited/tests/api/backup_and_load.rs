@@ -1,10 +1,11 @@
 //! Tests backing up a whole database from one server, and importing it into other servers with `/db/load` or `/boot`.
 
 use bytes::Bytes;
+use launcher::{Addresses, TestServer};
 use serde_json::Value;
 
 use crate::support::cluster::TestCluster;
-use crate::support::server::{Addresses, TestServer, assert_same_content, temp_data_dir};
+use crate::support::server::{assert_same_content, temp_data_dir};
 
 /// A request that creates an ordinary table, a `WITHOUT ROWID` table, a virtual table, an index, a trigger and a view.
 /// It inserts about 5,000 rows, which take more than a megabyte.

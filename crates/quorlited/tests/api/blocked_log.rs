@@ -6,9 +6,10 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Instant;
 
+use launcher::{TEST_TIMEOUT, TestServer};
 use rustix::fs::{Mode, OFlags};
 
-use crate::support::server::{TEST_TIMEOUT, TestServer, temp_data_dir};
+use crate::support::server::temp_data_dir;
 
 /// Starts a node in `dir`. The pipe blocks for as long as the returned file is open.
 fn spawn_with_blocked_log(dir: &Path, args: &[&str]) -> (TestServer, File) {

@@ -3,9 +3,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use launcher::{Addresses, TestServer};
 use serde_json::Value;
 
-use crate::support::server::{Addresses, TestServer, run_quorlited, temp_data_dir};
+use crate::support::server::{run_quorlited, temp_data_dir};
 
 /// Starts a node, runs a series of writes and kills the node. Returns the temporary directory, the data directory and
 /// the node's addresses.

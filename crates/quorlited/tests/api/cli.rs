@@ -4,9 +4,9 @@ use std::path::Path;
 use std::process::Command;
 
 use http_wire::Request;
-use launcher::{ServerProcess, Signal, is_ready, poll_until};
+use launcher::{Addresses, ServerProcess, Signal, TestServer, is_ready, poll_until};
 
-use crate::support::server::{Addresses, TestServer, run_quorlited, temp_data_dir};
+use crate::support::server::{run_quorlited, temp_data_dir};
 
 #[test]
 fn usage_errors_have_the_expected_exit_code_and_message() {

@@ -1,9 +1,10 @@
 //! Tests three-node clusters: joining, request forwarding, leadership transfer and node removal.
 
 use hyper::Method;
+use launcher::{Addresses, TEST_TIMEOUT, TestResponse, TestServer};
 
 use crate::support::cluster::TestCluster;
-use crate::support::server::{Addresses, TEST_TIMEOUT, TestResponse, TestServer, assert_same_content, temp_data_dir};
+use crate::support::server::{assert_same_content, temp_data_dir};
 
 async fn wait_for_leader_id(server: &TestServer) -> String {
     let response = server
@@ -197,7 +198,7 @@ async fn nodes_are_removed_on_request_and_at_shutdown() {
         .send(Method::DELETE, "/remove", &[], r#"{"id":"n3"}"#)
         .await;
     assert_eq!((removed.status, removed.body.as_str()), (200, ""));
-    let names = |response: &crate::support::server::TestResponse| -> Vec<String> {
+    let names = |response: &launcher::TestResponse| -> Vec<String> {
         response.json().as_object().unwrap().keys().cloned().collect()
     };
     cluster.nodes[0]

@@ -3,10 +3,11 @@
 
 use std::path::Path;
 
+use launcher::{Addresses, TestServer};
 use serde_json::json;
 
 use crate::support::cluster::TestCluster;
-use crate::support::server::{Addresses, TestServer, assert_same_content, temp_data_dir};
+use crate::support::server::{assert_same_content, temp_data_dir};
 
 /// A byte string that occurs exactly once in the database, so that the test can find a page to corrupt.
 const MARKER: &[u8] = b"a needle that is longer than chance";

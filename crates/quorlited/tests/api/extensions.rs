@@ -6,11 +6,12 @@ use std::path::{Path, PathBuf};
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use launcher::{Addresses, TestServer};
 use zip::write::SimpleFileOptions;
 
 use crate::support::cluster::{QUICK_JOIN_FLAGS, TestCluster};
 use crate::support::extension::compile_extension;
-use crate::support::server::{Addresses, TestServer, assert_same_content, run_quorlited, temp_data_dir};
+use crate::support::server::{assert_same_content, run_quorlited, temp_data_dir};
 
 const EXTENSION_FLAGS: [&str; 2] = ["-extensions", "vec,regexp,uuid,percentile"];
 

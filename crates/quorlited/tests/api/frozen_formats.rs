@@ -11,10 +11,11 @@ use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 use hyper::Method;
+use launcher::{TestResponse, TestServer};
 use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 
-use crate::support::server::{TestResponse, TestServer, run_quorlited};
+use crate::support::server::run_quorlited;
 use crate::support::streams::JsonLineStream;
 
 /// The directory for the formats that this release writes. After a format has changed, choose a new name here, and keep

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use hyper::Method;
+use launcher::TestServer;
 use serde_json::{Value, json};
 
 use crate::support::cluster::TestCluster;
-use crate::support::server::{TestServer, temp_data_dir};
+use crate::support::server::temp_data_dir;
 
 /// Returns a query for `count` rows, each of which has its number and `bytes` bytes of text.
 fn make_query(count: usize, bytes: usize) -> String {

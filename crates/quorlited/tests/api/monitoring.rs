@@ -2,10 +2,11 @@
 
 use http_wire::Request;
 use hyper::Method;
+use launcher::{TestResponse, TestServer};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::support::server::{TestResponse, TestServer, temp_data_dir};
+use crate::support::server::temp_data_dir;
 
 /// A query that runs until it is canceled, without returning a row.
 const ENDLESS_QUERY: &str =

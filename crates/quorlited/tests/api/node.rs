@@ -1,8 +1,9 @@
 //! Tests the HTTP API of a single node.
 
 use hyper::Method;
+use launcher::{Addresses, TEST_TIMEOUT, TestServer};
 
-use crate::support::server::{Addresses, TEST_TIMEOUT, TestServer, temp_data_dir};
+use crate::support::server::temp_data_dir;
 
 const CREATE_PET_TABLE: &str = r#"["CREATE TABLE pet (id INTEGER PRIMARY KEY, nick TEXT, weight REAL, pic BLOB)"]"#;
 

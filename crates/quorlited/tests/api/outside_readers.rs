@@ -5,10 +5,11 @@
 use std::fs;
 use std::path::Path;
 
+use launcher::{Addresses, TEST_TIMEOUT, TestServer};
 use rusqlite::Connection;
 
 use crate::support::cluster::TestCluster;
-use crate::support::server::{Addresses, TEST_TIMEOUT, TestServer, temp_data_dir};
+use crate::support::server::temp_data_dir;
 
 const CREATE_TABLE: &str = r#"["CREATE TABLE t(v)", "INSERT INTO t VALUES(1)"]"#;
 const INCREMENT: &str = r#"["UPDATE t SET v = v + 1"]"#;

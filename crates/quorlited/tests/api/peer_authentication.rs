@@ -1,11 +1,10 @@
 //! Tests authentication on the inter-node port.
 
+use launcher::{Addresses, TestServer};
 use tokio::net::TcpStream;
 
 use crate::support::cluster::{QUICK_JOIN_FLAGS, TestCluster};
-use crate::support::server::{
-    Addresses, TestServer, assert_unauthenticated_peer_can_only_join, temp_data_dir, write_users_file,
-};
+use crate::support::server::{assert_unauthenticated_peer_can_only_join, temp_data_dir, write_users_file};
 
 #[tokio::test]
 async fn unauthenticated_peer_can_only_request_to_join() {

@@ -1,10 +1,11 @@
 //! Tests the PRAGMAs of programs that were written for SQLite, in sessions and on libSQL streams.
 
 use hyper::Method;
+use launcher::TestServer;
 use serde_json::{Value, json};
 
 use crate::support::cluster::TestCluster;
-use crate::support::server::{TestServer, assert_same_content, temp_data_dir};
+use crate::support::server::{assert_same_content, temp_data_dir};
 
 const READ_ONLY_MESSAGE: &str = "attempt to write a readonly database";
 

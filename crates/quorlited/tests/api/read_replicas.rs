@@ -1,10 +1,11 @@
 //! Tests the consistency levels of a read replica whose leader is gone.
 
 use hyper::Method;
+use launcher::TestServer;
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::support::server::{TestServer, run_quorlited, temp_data_dir};
+use crate::support::server::{run_quorlited, temp_data_dir};
 
 const QUERY: &str = "SELECT v FROM t";
 

@@ -5,7 +5,9 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 #[cfg(target_os = "linux")]
 use std::time::{Duration, Instant};
 
-use crate::support::server::{TEST_TIMEOUT, TestServer, temp_data_dir};
+use launcher::{TEST_TIMEOUT, TestServer};
+
+use crate::support::server::temp_data_dir;
 
 /// Number of concurrent long queries. It exceeds both the number of worker threads on a small machine and the number of
 /// idle read connections.

@@ -1,9 +1,10 @@
 //! Tests a node with too few file descriptors. The system tests cover full and read-only disks.
 
 use http_wire::Request;
+use launcher::TestServer;
 use tokio::net::TcpStream;
 
-use crate::support::server::{TestServer, temp_data_dir};
+use crate::support::server::temp_data_dir;
 
 const CREATE_TABLE: &str = r#"["CREATE TABLE t(id INTEGER PRIMARY KEY, a UNIQUE)"]"#;
 const INSERT_ROWS: &str =

@@ -1,7 +1,9 @@
 //! Tests the ways to stop a write that would never finish: a timeout, cancellation, a disconnect and a shutdown.
 
+use launcher::TestServer;
+
 use crate::support::cluster::TestCluster;
-use crate::support::server::{TestServer, temp_data_dir};
+use crate::support::server::temp_data_dir;
 
 /// A write that never finishes. Each SQLite virtual machine instruction in it is slow, so a limit on the number of
 /// instructions would not stop the write before the test times out.

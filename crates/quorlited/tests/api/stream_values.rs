@@ -1,8 +1,9 @@
 //! Tests the parameters that select how the change feed and live queries encode values.
 
+use launcher::TestServer;
 use serde_json::{Value, json};
 
-use crate::support::server::{TestServer, temp_data_dir};
+use crate::support::server::temp_data_dir;
 use crate::support::streams::JsonLineStream;
 
 /// Enables change capture and inserts `values` into a new table. Returns the URL of a feed that starts at the insert.

@@ -1,12 +1,13 @@
 //! Tests that a client can neither see nor reach Quorlite's system tables through any endpoint.
 
 use hyper::Method;
+use launcher::TestServer;
 use rusqlite::Connection;
 use rusqlite::types::ValueRef;
 use serde_json::{Value, json};
 
 use crate::support::cluster::TestCluster;
-use crate::support::server::{TestServer, assert_same_content, temp_data_dir};
+use crate::support::server::{assert_same_content, temp_data_dir};
 use crate::support::streams::{JsonLineStream, open_authenticated_stream, send_and_receive};
 
 /// Statements that read or change a system table, directly or indirectly.

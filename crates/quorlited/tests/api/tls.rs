@@ -8,6 +8,7 @@ use http_body_util::{BodyExt, Full};
 use hyper::client::conn::http2::{SendRequest, handshake};
 use hyper::{Method, Request};
 use hyper_util::rt::{TokioExecutor, TokioIo};
+use launcher::{Addresses, TestServer};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, KeyPair};
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
@@ -18,7 +19,7 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use crate::cluster::assert_same_responses;
 use crate::support::cluster::TestCluster;
-use crate::support::server::{Addresses, TestServer, run_quorlited, temp_data_dir};
+use crate::support::server::{run_quorlited, temp_data_dir};
 
 /// A temporary directory of test certificates. [`Certificates::expand_args`] replaces each `@` in a command line with
 /// the path of this directory.

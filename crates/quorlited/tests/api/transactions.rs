@@ -4,10 +4,11 @@ use std::time::{Duration, Instant};
 
 use http_wire::Request;
 use hyper::Method;
+use launcher::{TestResponse, TestServer};
 use serde_json::json;
 
 use crate::support::cluster::TestCluster;
-use crate::support::server::{TestResponse, TestServer, temp_data_dir};
+use crate::support::server::temp_data_dir;
 
 const SELECT_BALANCES: &str = r#"["SELECT group_concat(balance) AS b FROM account"]"#;
 

@@ -8,10 +8,11 @@ use std::time::{Duration, Instant};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hyper::Method;
+use launcher::{Addresses, TestResponse, TestServer};
 use tempfile::TempDir;
 
 use crate::support::cluster::QUICK_JOIN_FLAGS;
-use crate::support::server::{Addresses, TestResponse, TestServer, run_quorlited, temp_data_dir};
+use crate::support::server::{run_quorlited, temp_data_dir};
 use crate::support::streams::JsonLineStream;
 
 /// The test users. Any client may read a node's status, and nodes join as `ada`, `replica` or `copy`.

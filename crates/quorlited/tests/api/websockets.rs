@@ -1,10 +1,11 @@
 //! Tests that WebSockets are subject to the same limits and permissions as other connections.
 
 use futures_util::StreamExt;
+use launcher::{TEST_TIMEOUT, TestServer};
 use serde_json::{Value, json};
 use tokio_tungstenite::tungstenite::Message;
 
-use crate::support::server::{TEST_TIMEOUT, TestServer, temp_data_dir};
+use crate::support::server::temp_data_dir;
 use crate::support::streams::{connect_websocket, open_authenticated_stream, send_and_receive};
 use crate::users::run_subcommand;
 

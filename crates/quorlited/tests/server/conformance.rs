@@ -15,8 +15,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 use http_wire::{Request, Response};
+use launcher::{Node, ProcessCluster};
 
-use crate::nodes::{NodeProcess, ProcessCluster};
 use pattern::{Pattern, Placeholders};
 use script::{Exchange, Scenario, Script, TestCase};
 
@@ -131,7 +131,7 @@ fn run_case(cluster: &ProcessCluster, scenario: Scenario, case: &TestCase) -> Re
             1
         };
         for _ in 0..times {
-            let response = request.send(&here.http)?;
+            let response = request.send(&here.http_address())?;
             check_response_matches(exchange, &response, &names)
                 .with_context(|| format!("> {} {}", exchange.method, exchange.target))?;
         }
@@ -142,27 +142,31 @@ fn run_case(cluster: &ProcessCluster, scenario: Scenario, case: &TestCase) -> Re
 /// Returns the values of the placeholders that describe the cluster, such as `<leader.raft>`. The prefix `here` refers
 /// to the node under test, `leader` to the leader, and `peer` to a node that is neither of those. A node's ID can also
 /// be used as the prefix, as in `<n1.http>`.
-fn build_placeholders(cluster: &ProcessCluster, here: &NodeProcess, leader: &NodeProcess) -> Placeholders {
+fn build_placeholders(cluster: &ProcessCluster, here: &Node, leader: &Node) -> Placeholders {
     let mut names = Placeholders::new();
     for node in cluster.nodes() {
-        add_node_placeholders(&mut names, &node.id, node);
-        names.insert(format!("{}.leads", node.id), (node.id == leader.id).to_string());
-        if node.id != here.id && node.id != leader.id {
+        add_node_placeholders(&mut names, &node.id(), node);
+        names.insert(format!("{}.leads", node.id()), (node.id() == leader.id()).to_string());
+        if node.id() != here.id() && node.id() != leader.id() {
             add_node_placeholders(&mut names, "peer", node);
         }
     }
     add_node_placeholders(&mut names, "here", here);
     add_node_placeholders(&mut names, "leader", leader);
     // The expected X-RQLITE-SERVED-BY header for an operation that runs on the leader.
-    let served_by = if here.id == leader.id { &here.http } else { &leader.raft };
+    let served_by = if here.id() == leader.id() {
+        &here.http_address()
+    } else {
+        &leader.raft_address
+    };
     names.insert("leader.served-by".to_owned(), served_by.clone());
     names
 }
 
-fn add_node_placeholders(names: &mut Placeholders, prefix: &str, node: &NodeProcess) {
-    names.insert(format!("{prefix}.id"), node.id.clone());
-    names.insert(format!("{prefix}.http"), node.http.clone());
-    names.insert(format!("{prefix}.raft"), node.raft.clone());
+fn add_node_placeholders(names: &mut Placeholders, prefix: &str, node: &Node) {
+    names.insert(format!("{prefix}.id"), node.id());
+    names.insert(format!("{prefix}.http"), node.http_address());
+    names.insert(format!("{prefix}.raft"), node.raft_address.clone());
 }
 
 fn check_response_matches(exchange: &Exchange, response: &Response, names: &Placeholders) -> Result<()> {

@@ -2,4 +2,3 @@
 //! `cargo test` omits them. `.ci/run` runs them with `--test server`.
 
 mod conformance;
-mod nodes;

@@ -8,9 +8,10 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use hyper::Method;
+use launcher::{TEST_TIMEOUT, TestServer};
 
 use crate::support::cluster::TestCluster;
-use crate::support::server::{TEST_TIMEOUT, TestServer, run_quorlited, temp_data_dir};
+use crate::support::server::{run_quorlited, temp_data_dir};
 
 /// Writes a backup configuration that stores the log archive in a local directory, and returns its path. `extra_fields`
 /// is inserted into the configuration's JSON object.

@@ -5,9 +5,10 @@ use std::time::Instant;
 
 use fake_bucket::{Fault, TestBucket};
 use hyper::Method;
+use launcher::{Addresses, TEST_TIMEOUT, TestServer};
 
 use crate::support::cluster::TestCluster;
-use crate::support::server::{Addresses, TEST_TIMEOUT, TestServer, assert_same_content, run_quorlited, temp_data_dir};
+use crate::support::server::{assert_same_content, run_quorlited, temp_data_dir};
 
 /// Writes a backup configuration for `bucket`, and returns its path. `extra_fields` is inserted into the
 /// configuration's JSON object.

@@ -5,10 +5,11 @@ use std::path::{Path, PathBuf};
 
 use fake_bucket::{Object, TestBucket};
 use hyper::Method;
+use launcher::{Addresses, TestServer};
 use serde_json::Value;
 
 use crate::auto_backup::{wait_until, write_backup_config};
-use crate::support::server::{Addresses, TestServer, temp_data_dir};
+use crate::support::server::temp_data_dir;
 
 /// The backup's object name.
 const BACKUP_NAME: &str = "main.sqlite";

@@ -10,12 +10,13 @@ use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response};
 use hyper_util::rt::TokioIo;
+use launcher::{Addresses, TEST_TIMEOUT, TestResponse, TestServer};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
 use crate::support::cluster::TestCluster;
-use crate::support::server::{Addresses, TEST_TIMEOUT, TestResponse, TestServer, run_quorlited, temp_data_dir};
+use crate::support::server::{run_quorlited, temp_data_dir};
 use crate::support::streams::JsonLineStream;
 
 const CREATE_TABLE: &str = r#"["CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT)"]"#;

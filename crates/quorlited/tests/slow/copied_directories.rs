@@ -4,8 +4,9 @@ use std::path::Path;
 use std::process::Command;
 
 use hyper::Method;
+use launcher::{Addresses, TestServer};
 
-use crate::support::server::{Addresses, TestServer, run_quorlited, temp_data_dir};
+use crate::support::server::{run_quorlited, temp_data_dir};
 
 fn copy_dir(from: &Path, to: &Path) {
     let status = Command::new("cp").arg("-r").args([from, to]).status();

@@ -6,11 +6,12 @@
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
+use launcher::{Addresses, TestResponse, TestServer};
 use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 
 use crate::support::cluster::TestCluster;
-use crate::support::server::{Addresses, TestResponse, TestServer, assert_same_content, run_quorlited, temp_data_dir};
+use crate::support::server::{assert_same_content, run_quorlited, temp_data_dir};
 
 /// Number of files to try if `HOSTILE_FILES` is not set.
 const DEFAULT_FILE_COUNT: u64 = 24;

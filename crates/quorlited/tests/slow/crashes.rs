@@ -5,10 +5,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use hyper::Method;
+use launcher::{Addresses, TestServer};
 
 use crate::support::cluster::TestCluster;
 use crate::support::extension::compile_extension;
-use crate::support::server::{Addresses, TestServer, temp_data_dir};
+use crate::support::server::temp_data_dir;
 
 /// The C source of an extension whose `crash()` function aborts the process while a marker file exists. Deleting the
 /// file simulates fixing the bug.

@@ -23,6 +23,7 @@ use std::path::Path;
 use std::process::Command;
 
 use futures_util::FutureExt as _;
+use launcher::TestServer;
 use serde_json::{Value, json};
 
 use self::client::{Client, FRONT_ENDS};
@@ -30,7 +31,7 @@ use self::consumer::Consumers;
 use self::generate::{Action, Constraints, Generator, SCHEMA, Statement};
 use self::oracle::Oracle;
 use crate::support::cluster::TestCluster;
-use crate::support::server::{TestServer, temp_data_dir};
+use crate::support::server::temp_data_dir;
 
 const SEEDS_DEFAULT: Range<u64> = 0..10;
 const STEPS_PER_SEED: usize = 150;

@@ -7,9 +7,10 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use http_wire::{Request, Response};
 use hyper::Method;
+use launcher::{TEST_TIMEOUT, TestServer};
 use serde_json::{Value, json};
 
-use crate::support::server::{TEST_TIMEOUT, TestServer, assert_same_content, temp_data_dir};
+use crate::support::server::{assert_same_content, temp_data_dir};
 
 const MB: usize = 1 << 20;
 
@@ -43,8 +44,7 @@ fn read_status(stream: &mut TcpStream) -> u16 {
 
 async fn wait_for_memory_usage(server: &TestServer, share: &str, predicate: impl Fn(usize) -> bool) {
     let target = format!("/status?key=memory.shares.{share}.used");
-    let is_expected =
-        |response: &crate::support::server::TestResponse| predicate(response.body.trim().parse().unwrap());
+    let is_expected = |response: &launcher::TestResponse| predicate(response.body.trim().parse().unwrap());
     server.wait_for(&target, is_expected).await;
 }
 

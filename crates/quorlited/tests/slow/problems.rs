@@ -10,6 +10,7 @@ use fake_bucket::{Fault, TestBucket};
 use futures_util::FutureExt;
 use futures_util::future::{LocalBoxFuture, join_all};
 use hyper::Method;
+use launcher::{Addresses, TestServer};
 use rcgen::{CertificateParams, KeyPair};
 use serde_json::{Value, json};
 use store::problems::ProblemKind;
@@ -20,7 +21,7 @@ use crate::auto_backup::write_backup_config;
 use crate::changes::{TestWebhook, WebhookMode};
 use crate::discovery::stores::FakeKvStore;
 use crate::support::cluster::TestCluster;
-use crate::support::server::{Addresses, TestServer, temp_data_dir, write_users_file};
+use crate::support::server::{temp_data_dir, write_users_file};
 
 /// How long a scenario waits for a problem to appear or disappear, which leaves time for a busy machine.
 const PROBLEM_TIMEOUT: Duration = Duration::from_secs(90);

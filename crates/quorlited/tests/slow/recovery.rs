@@ -198,17 +198,14 @@ async fn unreachable_voter_is_removed_after_the_reap_timeout() {
     let mut cluster = TestCluster::form_with(&["-raft-reap-node-timeout", "4s"]).await;
     drop(cluster.nodes.pop());
     let left = |count: usize| {
-        move |response: &crate::support::server::TestResponse| {
-            response.json().as_array().is_some_and(|nodes| nodes.len() == count)
-        }
+        move |response: &launcher::TestResponse| response.json().as_array().is_some_and(|nodes| nodes.len() == count)
     };
     cluster.nodes[0].wait_for("/status?key=store.nodes", left(2)).await;
     cluster.nodes[1].wait_for("/status?key=store.nodes", left(2)).await;
     // The new membership is visible as soon as it is in the log, but the leader counts the removal only after it
     // commits.
-    let is_counted = |response: &crate::support::server::TestResponse| {
-        response.metric(r#"quorlite_member_reaps_total{outcome="ok"}"#) == Some(1)
-    };
+    let is_counted =
+        |response: &launcher::TestResponse| response.metric(r#"quorlite_member_reaps_total{outcome="ok"}"#) == Some(1);
     tokio::select! {
         _ = cluster.nodes[0].wait_for("/metrics", is_counted) => {}
         _ = cluster.nodes[1].wait_for("/metrics", is_counted) => {}

@@ -4,10 +4,11 @@
 use std::time::{Duration, Instant};
 
 use hyper::Method;
+use launcher::TestServer;
 use serde_json::{Value, json};
 
 use crate::support::cluster::TestCluster;
-use crate::support::server::{TestServer, temp_data_dir};
+use crate::support::server::temp_data_dir;
 
 const ENDLESS_WRITE: &str =
     r#"["INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT max(x) FROM c"]"#;

@@ -1,8 +1,9 @@
 //! Starts three-node clusters.
 
+use launcher::{Addresses, TestServer};
 use tokio_rustls::TlsConnector;
 
-use super::server::{Addresses, TestServer, temp_data_dir};
+use super::server::temp_data_dir;
 
 /// Flags for a node whose join the test expects to be rejected. A single attempt is not enough, because it may time out
 /// before the rejection arrives.

@@ -6,12 +6,11 @@ use http_body_util::{BodyExt, Empty};
 use hyper::Request;
 use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
+use launcher::{TEST_TIMEOUT, TestServer};
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::{WebSocketStream, client_async};
-
-use super::server::{TEST_TIMEOUT, TestServer};
 
 /// Reads a stream of JSON lines.
 pub struct JsonLineStream {

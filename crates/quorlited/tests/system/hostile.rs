@@ -8,11 +8,10 @@ use std::path::{Path, PathBuf};
 
 use http_wire::{Request, Response};
 use hyper::Method;
+use launcher::{Addresses, TestServer};
 use serde_json::json;
 
-use crate::support::server::{
-    Addresses, TestServer, assert_same_content, assert_unauthenticated_peer_can_only_join, send_get, temp_data_dir,
-};
+use crate::support::server::{assert_same_content, assert_unauthenticated_peer_can_only_join, send_get, temp_data_dir};
 
 /// A cgroup that limits a node's memory. The cgroup is removed on drop, so drop it only after the node has exited.
 struct MemoryCgroup {

@@ -3,9 +3,10 @@
 use std::time::{Duration, Instant};
 
 use fake_bucket::{Object, TestBucket};
+use launcher::{TEST_TIMEOUT, TestServer};
 use serde_json::json;
 
-use crate::support::server::{TEST_TIMEOUT, TestServer, temp_data_dir};
+use crate::support::server::temp_data_dir;
 
 /// A wrapper that runs a command in its own mount namespace, where it may mount file systems.
 const MOUNT_NAMESPACE_WRAPPER: &[&str] = &["unshare", "--user", "--map-root-user", "--mount"];

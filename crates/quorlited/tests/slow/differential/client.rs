@@ -1,11 +1,11 @@
 //! A test client that can use each of the server's client APIs, which these tests call front ends.
 
 use hyper::Method;
+use launcher::TestServer;
 use serde_json::{Value, json};
 
 use super::generate::{Action, Effect, Statement, TRAILING_COMMENT};
 use super::{ObservedResult, Response};
-use crate::support::server::TestServer;
 use crate::support::streams::{Socket, open_authenticated_stream, send_and_receive};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

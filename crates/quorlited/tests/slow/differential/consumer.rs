@@ -4,13 +4,13 @@
 //! the consumer times out. An incorrect message either fails to apply, or keeps the copy from matching after a later
 //! step.
 
+use launcher::{TEST_TIMEOUT, TestServer};
 use rusqlite::config::DbConfig;
 use rusqlite::types::Value as SqliteValue;
 use rusqlite::{Connection, params_from_iter};
 use serde_json::Value;
 
 use super::oracle::{Content, Oracle, read_content};
-use crate::support::server::{TEST_TIMEOUT, TestServer};
 use crate::support::streams::JsonLineStream;
 
 /// The tables that the consumer with a table filter subscribes to. The generated statements also drop, alter and rename

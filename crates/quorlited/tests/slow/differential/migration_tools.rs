@@ -5,11 +5,12 @@
 use std::fs::{self, File};
 use std::path::Path;
 
+use launcher::TestServer;
 use serde_json::json;
 
 use super::oracle::Oracle;
 use super::{assert_same_content, shell_command};
-use crate::support::server::{TestServer, temp_data_dir};
+use crate::support::server::temp_data_dir;
 
 const ROWS: &str = "INSERT INTO users VALUES(7, 'ada'), (8, 'bob'); INSERT INTO posts VALUES(1, 7, 'a'), (2, 8, 'b');";
 
