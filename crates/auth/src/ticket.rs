@@ -16,7 +16,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use ring::hmac::{self, Key};
 
 use crate::credentials::Credentials;
-use crate::users::{Grant, Users, encode_hex};
+use crate::users::{Grant, Users};
 
 /// A ticket as presented by a client. It has no `Debug` implementation, because it is a secret.
 #[derive(Clone)]
@@ -41,8 +41,8 @@ pub(crate) fn sign(
     let tag = hmac::sign(key, &signed_message(expires_s, name, scope, secret_hash));
     Some(format!(
         "{expires_s}.{}.{}",
-        encode_hex(name.as_bytes()),
-        encode_hex(tag.as_ref())
+        hex::encode(name.as_bytes()),
+        hex::encode(tag.as_ref())
     ))
 }
 
@@ -54,8 +54,8 @@ pub(crate) fn verify(users: &Users, key: &Key, ticket: &Ticket, now: SystemTime)
         .parse()
         .ok()
         .filter(|expires_s| unix_seconds(now) < *expires_s)?;
-    let name = String::from_utf8(decode_hex(name)?).ok()?;
-    let tag = decode_hex(tag)?;
+    let name = String::from_utf8(hex::decode(name).ok()?).ok()?;
+    let tag = hex::decode(tag).ok()?;
     let is_signed =
         |secret_hash| hmac::verify(key, &signed_message(expires_s, &name, &ticket.scope, secret_hash), &tag).is_ok();
     let signer = users
@@ -73,11 +73,4 @@ fn signed_message(expires_s: u64, name: &str, scope: &str, secret_hash: &str) ->
 
 fn unix_seconds(time: SystemTime) -> u64 {
     time.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs()
-}
-
-fn decode_hex(text: &str) -> Option<Vec<u8>> {
-    let starts = (0..text.len()).step_by(2);
-    starts
-        .map(|start| u8::from_str_radix(text.get(start..start + 2)?, 16).ok())
-        .collect()
 }

@@ -23,7 +23,6 @@
 //! Passwords are chosen by people and need a slow hash. Tokens are random, so SHA-256 is sufficient.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
-use std::fmt::Write;
 use std::hint::black_box;
 use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
@@ -600,18 +599,10 @@ fn verify_argon2id_hash(password: &str, hash: &str) -> bool {
 pub fn generate_token() -> Result<String, RngUnavailable> {
     let mut bytes = [0; TOKEN_BYTES];
     SystemRandom::new().fill(&mut bytes).map_err(|_| RngUnavailable)?;
-    Ok(encode_hex(&bytes))
+    Ok(hex::encode(bytes))
 }
 
 /// Returns the hash of a token, as stored in the users file.
 pub fn hash_token(token: &str) -> String {
-    encode_hex(digest(&SHA256, token.as_bytes()).as_ref())
-}
-
-pub(crate) fn encode_hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        // Writing to a String cannot fail.
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
+    hex::encode(digest(&SHA256, token.as_bytes()).as_ref())
 }

@@ -9,12 +9,12 @@
 
 use std::collections::BTreeMap;
 
+use bytesize::ByteSize;
 use store::history::{HistoryId, Point, TimelineId, TimelinePath};
 
 use crate::catalog::Catalog;
 use crate::error::{Rejection, RejectionReason};
 use crate::log::{Log, find_last_write_us, sum_stored_bytes};
-use crate::reports::format_bytes;
 use crate::target::{AnyId, Selector};
 use crate::timestamp::format_seconds;
 
@@ -355,6 +355,6 @@ pub(crate) fn describe(catalog: &Catalog, history: &History) -> String {
     let last_write = find_last_write_us(&logs).map_or("unknown".to_owned(), format_seconds);
     format!(
         "{owner}, last write {last_write}, {}",
-        format_bytes(sum_stored_bytes(&logs))
+        ByteSize(sum_stored_bytes(&logs)).display().si()
     )
 }

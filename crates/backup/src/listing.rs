@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use bytesize::ByteSize;
+
 use crate::catalog::Catalog;
 use crate::heads;
 use crate::log::{Access, Range, find_last_write_us, sum_stored_bytes};
 use crate::names::{Backup, BackupKind, Trust};
 use crate::planner::{self, Plan, Planner};
-use crate::reports::{Detail, ListedBackup, ListedGap, ListedHistory, ListedRange, Listing, PlanSummary, format_bytes};
+use crate::reports::{Detail, ListedBackup, ListedGap, ListedHistory, ListedRange, Listing, PlanSummary};
 use crate::target::{Selector, Target};
 use crate::timestamp::{format_distinct, format_rfc3339};
 
@@ -154,7 +156,7 @@ impl ListingBuilder<'_> {
         let mut line = format!(
             "backup: {}  {}  {}",
             listed.label,
-            format_bytes(listed.bytes),
+            ByteSize(listed.bytes).display().si(),
             listed.kind
         );
         if backup.is_initial() {

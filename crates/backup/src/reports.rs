@@ -326,11 +326,3 @@ pub enum SearchGapKind {
     /// The first and the last entry, and possibly others between them, executed SQL dumps.
     SqlDump,
 }
-
-pub(crate) fn format_bytes(bytes: u64) -> String {
-    match bytes {
-        0..1_000_000 => format!("{:.1} kB", bytes as f64 / 1e3),
-        1_000_000..1_000_000_000 => format!("{:.1} MB", bytes as f64 / 1e6),
-        _ => format!("{:.1} GB", bytes as f64 / 1e9),
-    }
-}

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use common::duration;
+use hex::FromHex as _;
 use http_guard::body::{BodyError, RequestBody};
 use hyper::header::{AsHeaderName, CONTENT_LENGTH, CONTENT_TYPE, HeaderName};
 use hyper::{HeaderMap, Method, StatusCode, Uri};
@@ -466,10 +467,9 @@ fn percent_decode(text: &str) -> Result<Vec<u8>, ParamError> {
         out.push(match byte {
             b'+' => b' ',
             b'%' => {
-                let escape = bytes.get(at..at + 2).and_then(parse_hex_byte).ok_or_else(|| {
-                    let end = bytes.len().min(at + 2);
-                    ParamError::Escape(String::from_utf8_lossy(&bytes[at - 1..end]).into_owned())
-                })?;
+                let end = bytes.len().min(at + 2);
+                let [escape] = <[u8; 1]>::from_hex(&bytes[at..end])
+                    .map_err(|_| ParamError::Escape(String::from_utf8_lossy(&bytes[at - 1..end]).into_owned()))?;
                 at += 2;
                 escape
             }
@@ -477,12 +477,6 @@ fn percent_decode(text: &str) -> Result<Vec<u8>, ParamError> {
         });
     }
     Ok(out)
-}
-
-fn parse_hex_byte(pair: &[u8]) -> Option<u8> {
-    let digit = |byte: u8| char::from(byte).to_digit(16);
-    let value = digit(pair[0])? << 4 | digit(pair[1])?;
-    u8::try_from(value).ok()
 }
 
 /// The header with the idempotency key, which makes a write safe to retry.

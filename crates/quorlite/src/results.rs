@@ -280,13 +280,8 @@ impl<'a> CellValue<'a> {
         match self {
             CellValue::Bool(value) => Cow::Borrowed(if *value { "1" } else { "0" }),
             CellValue::Text(text) => Cow::Owned(syntax::quote_literal(text)),
-            CellValue::Blob(bytes) => Cow::Owned(format!("X'{}'", to_hex(bytes))),
+            CellValue::Blob(bytes) => Cow::Owned(format!("X'{}'", hex::encode_upper(bytes))),
             CellValue::Null | CellValue::Number(_) => self.to_text("NULL"),
         }
     }
-}
-
-/// Encodes `bytes` as uppercase hexadecimal digits.
-pub fn to_hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02X}")).collect()
 }

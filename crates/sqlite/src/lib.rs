@@ -48,7 +48,6 @@ mod identifier;
 mod integrity;
 mod interrupt;
 pub mod limits;
-mod lru_cache;
 pub mod open;
 mod opened_tables;
 mod patches;

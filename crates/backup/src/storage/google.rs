@@ -13,6 +13,7 @@ use bytes::Bytes;
 use common::config_file::{ConfigObject, ConfigResult};
 use common::{Backoff, root_cause};
 use futures_util::{StreamExt, TryStreamExt, stream};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::{RequestBuilder, Response, StatusCode, redirect};
 use serde_json::{Value, json};
 
@@ -22,6 +23,9 @@ use crate::storage::bucket::{
 };
 use crate::storage::credentials::{BucketAccess, GoogleCredentials, load_google_credentials};
 use crate::storage::object::{Chunks, ListedObject, Objects, Page, paginate};
+
+/// The characters to escape in a URL component: all except the unreserved characters of RFC 3986.
+const URL_COMPONENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// The base URL of Google Cloud Storage, which is used unless another endpoint is configured.
 const DEFAULT_ENDPOINT: &str = "https://storage.googleapis.com";
@@ -56,7 +60,7 @@ impl GoogleBucket {
             "" => DEFAULT_ENDPOINT.to_owned(),
             endpoint => with_default_scheme(endpoint),
         };
-        let path = format!("storage/v1/b/{}/o", percent_encode(&bucket));
+        let path = format!("storage/v1/b/{}/o", utf8_percent_encode(&bucket, URL_COMPONENT));
         Ok(Self {
             bucket,
             client: client.build().map_err(invalid_config_message)?,
@@ -68,11 +72,23 @@ impl GoogleBucket {
 
     /// Lists the objects directly under `prefix`, starting at the name `offset`.
     pub fn list(&self, prefix: &str, offset: &str) -> Objects<'_> {
-        let mut url = format!("{}?delimiter=/&prefix={}", self.objects_url, percent_encode(prefix));
+        let mut url = format!(
+            "{}?delimiter=/&prefix={}",
+            self.objects_url,
+            utf8_percent_encode(prefix, URL_COMPONENT)
+        );
         if !offset.is_empty() {
-            url = format!("{url}&startOffset={}", percent_encode(&format!("{prefix}{offset}")));
+            url = format!(
+                "{url}&startOffset={}",
+                utf8_percent_encode(&format!("{prefix}{offset}"), URL_COMPONENT)
+            );
         }
-        let fetch_page = move |token: String| self.fetch_page(format!("{url}&pageToken={}", percent_encode(&token)));
+        let fetch_page = move |token: String| {
+            self.fetch_page(format!(
+                "{url}&pageToken={}",
+                utf8_percent_encode(&token, URL_COMPONENT)
+            ))
+        };
         paginate(String::new(), fetch_page)
     }
 
@@ -163,13 +179,17 @@ impl GoogleBucket {
     }
 
     pub async fn remove(&self, path: &str) -> io::Result<()> {
-        let url = format!("{}/{}", self.objects_url, percent_encode(path));
+        let url = format!("{}/{}", self.objects_url, utf8_percent_encode(path, URL_COMPONENT));
         self.send(self.client.delete(url)).await.map(drop)
     }
 
     /// Downloads an object. An interrupted download resumes at its last offset, unless the object has been replaced.
     pub async fn get(&self, path: &str) -> io::Result<Chunks<'_>> {
-        let url = format!("{}/{}?alt=media", self.objects_url, percent_encode(path));
+        let url = format!(
+            "{}/{}?alt=media",
+            self.objects_url,
+            utf8_percent_encode(path, URL_COMPONENT)
+        );
         let response = self.send(self.client.get(&url)).await?;
         let pinned_url = read_header(&response, "x-goog-generation").map(|it| format!("{url}&generation={it}"));
         let read_next = move |(response, offset)| self.read_chunk(response, offset, pinned_url.clone());
@@ -238,13 +258,4 @@ fn read_header(response: &Response, name: &str) -> Option<String> {
 
 fn transport_error(error: reqwest::Error) -> io::Error {
     io::Error::other(root_cause(&error))
-}
-
-/// Percent-encodes a URL component.
-fn percent_encode(name: &str) -> String {
-    let escape = |byte: u8| match byte {
-        b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => char::from(byte).to_string(),
-        _ => format!("%{byte:02X}"),
-    };
-    name.bytes().map(escape).collect()
 }

@@ -58,7 +58,7 @@ impl Digest {
     }
 
     pub fn to_hex(self) -> String {
-        self.0.as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+        hex::encode(self.0)
     }
 
     /// Returns the first 128 bits, which object names contain.

@@ -262,16 +262,11 @@ fn string_to_value(text: Cow<'_, str>) -> Value {
 
 fn parse_blob_literal(text: &str) -> Option<Vec<u8>> {
     let literal = text.trim();
-    let hex = literal
+    let digits = literal
         .strip_prefix(['x', 'X'])?
         .strip_prefix('\'')?
         .strip_suffix('\'')?;
-    let digit = |byte: u8| char::from(byte).to_digit(16).map(|digit| digit as u8);
-    let pairs = hex.as_bytes().chunks_exact(2);
-    if !pairs.remainder().is_empty() {
-        return None;
-    }
-    pairs.map(|pair| Some(digit(pair[0])? << 4 | digit(pair[1])?)).collect()
+    hex::decode(digits).ok()
 }
 
 /// Parses an array of integers from 0 to 255 as a BLOB.

@@ -14,8 +14,6 @@ use ring::digest::{SHA256, digest};
 use serde::Deserialize;
 use sql_syntax::{Control, Setting, StatementKind};
 
-use crate::results::to_hex;
-
 /// The comments that mark the start of a down migration (the part of a file that reverts the migration) in the tools
 /// goose, dbmate and sql-migrate.
 const DOWN_MIGRATION_MARKERS: [&str; 3] = ["-- +goose down", "-- migrate:down", "-- +migrate down"];
@@ -54,7 +52,7 @@ pub fn read_migrations(directory: &Path) -> anyhow::Result<Vec<Migration>> {
             "two migrations are named {name}; rename one of them"
         );
         let text = fs::read_to_string(&path).with_context(|| path.display().to_string())?;
-        let checksum = to_hex(digest(&SHA256, text.as_bytes()).as_ref()).to_lowercase();
+        let checksum = hex::encode(digest(&SHA256, text.as_bytes()));
         migrations.push(Migration {
             name,
             path,

@@ -14,7 +14,7 @@ use std::borrow::Cow;
 use std::io::{self, Write};
 
 use crate::output::renderer::{DelimitedRenderer, Renderer, Separators};
-use crate::results::{CellValue, ResultSummary, to_hex};
+use crate::results::{CellValue, ResultSummary};
 
 /// Represents NULL in a file with only one column. There, an empty field would produce an empty line, which CSV readers
 /// skip.
@@ -41,17 +41,8 @@ pub fn parse_unquoted_field(text: &str) -> Option<CellValue<'_>> {
     match text {
         "" | NULL_FIELD => Some(CellValue::Null),
         _ if INFINITIES.contains(&text) => Some(CellValue::Number(text)),
-        _ => parse_hex(text.strip_prefix(BLOB_PREFIX)?).map(CellValue::Blob),
+        _ => hex::decode(text.strip_prefix(BLOB_PREFIX)?).ok().map(CellValue::Blob),
     }
-}
-
-/// Decodes pairs of hexadecimal digits.
-pub fn parse_hex(text: &str) -> Option<Vec<u8>> {
-    let digit = |byte: &u8| char::from(*byte).to_digit(16);
-    let bytes = text.as_bytes().chunks(2);
-    bytes
-        .map(|pair| Some((digit(&pair[0])? * 16 + digit(pair.get(1)?)?) as u8))
-        .collect()
 }
 
 /// Writes CSV or TSV in the notation of this module.
@@ -75,7 +66,7 @@ impl Renderer for ExportRenderer {
             match cell {
                 CellValue::Null if cells.len() == 1 => self.0.push_cell(NULL_FIELD),
                 CellValue::Text(text) if is_ambiguous_unquoted(text) => self.0.push_field(text, true),
-                CellValue::Blob(bytes) => self.0.push_cell(&format!("{BLOB_PREFIX}{}", to_hex(bytes))),
+                CellValue::Blob(bytes) => self.0.push_cell(&format!("{BLOB_PREFIX}{}", hex::encode_upper(bytes))),
                 cell => self.0.push_cell(&cell.to_text("")),
             }
         }
@@ -87,7 +78,7 @@ impl Renderer for ExportRenderer {
 /// array of bytes as nested JSON.
 pub fn encode_json<'c>(cell: &'c CellValue<'_>) -> Cow<'c, str> {
     match cell {
-        CellValue::Blob(bytes) => format!(r#"{{"{BLOB_KEY}":"{}"}}"#, to_hex(bytes)).into(),
+        CellValue::Blob(bytes) => format!(r#"{{"{BLOB_KEY}":"{}"}}"#, hex::encode_upper(bytes)).into(),
         cell => cell.to_json(),
     }
 }

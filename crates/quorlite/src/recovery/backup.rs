@@ -3,14 +3,15 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use bytesize::ByteSize;
 use common::restore_point::PointArguments;
 use serde_json::{Value, json};
 
 use crate::client::files::download_to_file;
 use crate::client::{ApiClient, Method, OutgoingRequest, RequestTimeout};
 use crate::recovery::task::{
-    CommonArguments, ConfirmationArguments, Report, StatusLine, TaskKind, as_list, as_text, build_path, format_bytes,
-    format_time, run_task,
+    CommonArguments, ConfirmationArguments, Report, StatusLine, TaskKind, as_list, as_text, build_path, format_time,
+    run_task,
 };
 
 /// Download a backup, or take, list, verify or retire automatic backups.
@@ -123,7 +124,10 @@ fn download_backup(client: &ApiClient, arguments: &DownloadArguments) -> anyhow:
     let download = download_to_file(client, &build_path("db/backup", &parameters), &arguments.file)?;
     let file = arguments.file.display().to_string();
     let json = json!({"file": file, "bytes": download.bytes, "index": download.index});
-    let mut report = Report::new(json, format!("wrote {} to {file}", format_bytes(download.bytes)));
+    let mut report = Report::new(
+        json,
+        format!("wrote {} to {file}", ByteSize(download.bytes).display().si()),
+    );
     // The file may be a pipe that is also standard output, as in `quorlite backup download /dev/stdout | …`.
     if !arguments.file.is_file() {
         report.lines.clear();

@@ -6,6 +6,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use anyhow::bail;
+use bytesize::ByteSize;
 use serde_json::{Value, json};
 
 use crate::arguments::ConnectionArguments;
@@ -197,8 +198,12 @@ fn format_progress(progress: &Value) -> String {
     };
     let number = |name: &str| progress[name].as_u64();
     match (number("bytes"), number("total_bytes"), number("index")) {
-        (Some(bytes), Some(total), _) => format!("{stage}: {} of {}", format_bytes(bytes), format_bytes(total)),
-        (Some(bytes), None, _) => format!("{stage}: {}", format_bytes(bytes)),
+        (Some(bytes), Some(total), _) => format!(
+            "{stage}: {} of {}",
+            ByteSize(bytes).display().si(),
+            ByteSize(total).display().si()
+        ),
+        (Some(bytes), None, _) => format!("{stage}: {}", ByteSize(bytes).display().si()),
         (None, _, Some(index)) => format!("{stage}: entry {index}"),
         (None, _, None) => stage.to_owned(),
     }
@@ -252,15 +257,6 @@ impl Drop for StatusLine {
         if io::stderr().is_terminal() {
             let _ = write!(io::stderr(), "\r\x1b[K");
         }
-    }
-}
-
-/// Formats a size, e.g. `8.2 kB`.
-pub fn format_bytes(bytes: u64) -> String {
-    match bytes {
-        0..1_000_000 => format!("{:.1} kB", bytes as f64 / 1e3),
-        1_000_000..1_000_000_000 => format!("{:.1} MB", bytes as f64 / 1e6),
-        _ => format!("{:.1} GB", bytes as f64 / 1e9),
     }
 }
 

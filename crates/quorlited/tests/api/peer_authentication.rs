@@ -154,7 +154,7 @@ async fn cluster_secret_appears_only_in_its_own_file() {
     // search for them in both raw and hexadecimal form.
     let record = std::fs::read(secret_file).unwrap();
     let part = &record[record.len() - 24..][..16];
-    let hex: String = part.iter().map(|byte| format!("{byte:02x}")).collect();
+    let hex = hex::encode(part);
     for haystack in haystacks {
         assert!(!haystack.windows(16).any(|bytes| bytes == part) && !String::from_utf8_lossy(&haystack).contains(&hex));
     }

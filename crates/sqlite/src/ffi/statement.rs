@@ -20,6 +20,7 @@ use std::ptr::{self, NonNull};
 use std::slice;
 use std::sync::Arc;
 
+use hashlink::LruCache;
 use memory::{Reservation, Share};
 use protocol::rows::{CellRef, Columns};
 use rusqlite::{Connection, ffi};
@@ -29,7 +30,6 @@ use crate::complexity;
 use crate::disk;
 use crate::error::{self, Error};
 use crate::ffi::connection;
-use crate::lru_cache::LruCache;
 use crate::statistics::normalized::{ColumnNames, NormalizedStatement};
 
 pub use protocol::error::SqlError;
@@ -56,7 +56,7 @@ const REMEASURE_THRESHOLD_BYTES: u64 = 256 * 1024;
 /// A connection with a prepared statement cache.
 pub struct CachedConnection {
     // Declared before `connection`, so that the statements are finalized before the connection closes.
-    cache: RefCell<LruCache<RawStatement>>,
+    cache: RefCell<LruCache<Arc<str>, RawStatement>>,
     /// The prepared BEGIN, COMMIT and `PRAGMA schema_version` statements. They are kept outside the cache, so that a
     /// user statement with the same SQL cannot reuse them and thereby skip authorization.
     control_statements: RefCell<ControlStatements>,
@@ -205,7 +205,7 @@ impl CachedConnection {
     }
 
     fn take_cached(&self, sql: &str) -> Option<CachedStatement<'_>> {
-        let (key, raw) = self.cache.borrow_mut().take(sql)?;
+        let (key, raw) = self.cache.borrow_mut().remove_entry(sql)?;
         Some(CachedStatement {
             cached_connection: self,
             raw: Some(raw),
@@ -294,7 +294,7 @@ impl CachedConnection {
     pub(crate) fn has_cached_user_statement(&self, sql: &str) -> bool {
         let cache = self.cache.borrow();
         cache
-            .get(sql)
+            .peek(sql)
             .is_some_and(|raw| raw.tag != Some(INTERNAL_STATEMENT_TAG))
     }
 
@@ -488,7 +488,7 @@ impl Drop for CachedStatement<'_> {
             && self.cache_version == self.cached_connection.cache_version()
             && raw.is_small_enough_to_cache()
         {
-            self.cached_connection.cache.borrow_mut().put(key, raw);
+            self.cached_connection.cache.borrow_mut().insert(key, raw);
         }
     }
 }

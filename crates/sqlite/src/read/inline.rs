@@ -78,7 +78,7 @@ impl StatementProfiles {
         let profiles = self.profiles.lock();
         statements
             .iter()
-            .all(|statement| statement.sql.is_empty() || profiles.get(&statement.sql) == Some(&CostProfile::Short))
+            .all(|statement| statement.sql.is_empty() || profiles.peek(&*statement.sql) == Some(&CostProfile::Short))
     }
 }
 

@@ -1,11 +1,9 @@
 //! Records the expected cost of each SQL string, so that `inline` can run short queries on the calling thread.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 
+use hashlink::LruCache;
 use parking_lot::Mutex;
-
-use crate::lru_cache::LruCache;
 
 /// Maximum number of profiles. The least recently updated profile is evicted first.
 const PROFILES_MAX: usize = 512;
@@ -29,7 +27,7 @@ pub(crate) enum CostProfile {
 
 /// The cost profiles of SQL strings, shared by all readers of one database or owned by one fork connection.
 pub(crate) struct StatementProfiles {
-    pub(super) profiles: Mutex<LruCache<CostProfile>>,
+    pub(super) profiles: Mutex<LruCache<Box<str>, CostProfile>>,
     /// The version that was last passed to [`Self::discard_if_stale`].
     version: AtomicI32,
     /// Set when SQLite has reported a corrupt page.
@@ -88,19 +86,17 @@ impl StatementProfiles {
     }
 
     pub(super) fn profile(&self, sql: &str) -> Option<CostProfile> {
-        self.profiles.lock().get(sql).copied()
+        self.profiles.lock().peek(sql).copied()
     }
 
     pub(super) fn set_profile(&self, sql: &str, profile: CostProfile) {
         if sql.len() > PROFILED_SQL_BYTES_MAX {
             return;
         }
-        let mut profiles = self.profiles.lock();
-        let key = profiles.take(sql).map_or_else(|| Arc::from(sql), |(key, _)| key);
-        profiles.put(key, profile);
+        self.profiles.lock().insert(sql.into(), profile);
     }
 
     pub(super) fn remove_profile(&self, sql: &str) {
-        self.profiles.lock().take(sql);
+        self.profiles.lock().remove(sql);
     }
 }

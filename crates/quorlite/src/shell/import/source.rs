@@ -358,7 +358,7 @@ fn parse_json_blob(json: &str) -> Option<Vec<u8>> {
     if members.len() != 1 {
         return None;
     }
-    export::parse_hex(members.get(export::BLOB_KEY)?)
+    hex::decode(members.get(export::BLOB_KEY)?).ok()
 }
 
 /// The keys and the values of a JSON object, in their original order. A key may be repeated.

@@ -322,7 +322,7 @@ fn read_checksums(dir: &Path) -> Result<BTreeSet<String>> {
 
 fn compute_checksum(content: &[u8]) -> String {
     let checksum = digest(&SHA256, content);
-    Vec::from_iter(checksum.as_ref().iter().map(|byte| format!("{byte:02x}"))).concat()
+    hex::encode(checksum)
 }
 
 /// The files to write to one directory, in order.

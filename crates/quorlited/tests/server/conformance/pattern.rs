@@ -15,7 +15,7 @@
 
 use std::collections::BTreeMap;
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, bail};
 
 #[cfg(test)]
 mod tests;
@@ -132,24 +132,13 @@ fn parse_wildcard(placeholder: &str) -> Option<Wildcard> {
 /// Returns the literal bytes for a placeholder, or `None` if it is a wildcard or unknown.
 fn literal_bytes(placeholder: &str, names: &Placeholders) -> Result<Option<Vec<u8>>> {
     if let Some(digits) = placeholder.strip_prefix("hex:") {
-        return Ok(Some(decode_hex(digits)?));
+        return Ok(Some(hex::decode(digits)?));
     }
     Ok(match placeholder {
         "nl" => Some(b"\n".to_vec()),
         "lt" => Some(b"<".to_vec()),
         name => names.get(name).map(|value| value.clone().into_bytes()),
     })
-}
-
-fn decode_hex(digits: &str) -> Result<Vec<u8>> {
-    ensure!(
-        digits.len().is_multiple_of(2),
-        "<hex:{digits}> has an odd number of digits"
-    );
-    let pairs = (0..digits.len()).step_by(2);
-    Ok(pairs
-        .map(|at| u8::from_str_radix(&digits[at..at + 2], 16))
-        .collect::<Result<_, _>>()?)
 }
 
 fn push_literal(parts: &mut Vec<Part>, more: &[u8]) {
