@@ -28,7 +28,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use common::state_file::StateFileFormat;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use service::peers::{NodeDescription, PeerRecord};
 use store::Node;
 use store::member::{NodeId, Peer};
@@ -57,8 +57,8 @@ pub struct Bootstrap {
     path: PathBuf,
     client: PeerClient,
     secret: SecretFile,
-    reservation: Mutex<BootstrapReservation>,
-    coordinator: Mutex<Coordinator>,
+    pub(crate) reservation: Mutex<BootstrapReservation>,
+    pub(crate) coordinator: Mutex<Coordinator>,
     /// The addresses whose latest response came from a cluster member. An address stays here while it is unreachable.
     member_addresses: Mutex<BTreeSet<String>>,
     pub(crate) announcement_received: sync::Notify,
@@ -167,7 +167,7 @@ impl Bootstrap {
         }
         self.client.check_resolvable(&record.address).await?;
         let peer = Peer::from(&record);
-        let mut coordinator = self.lock_coordinator();
+        let mut coordinator = self.coordinator.lock();
         let is_new = !coordinator.has_announced(&peer);
         coordinator.step(BootstrapEvent::Announced(peer));
         if is_new {
@@ -201,7 +201,7 @@ impl Bootstrap {
 
     /// Handles a request to abandon a bootstrap attempt that this node coordinates. May block on an fsync.
     pub fn handle_release(&self, node: &Node, release: ReleaseRequest) -> ReleaseResponse {
-        let mut reservation = self.lock_reservation();
+        let mut reservation = self.reservation.lock();
         let (is_abandoned, record) = reservation.decide_release(release, node.membership().is_initialized());
         let written = record.is_none_or(|record| self.persist_record(&mut reservation, record).is_ok());
         ReleaseResponse {
@@ -230,7 +230,7 @@ impl Bootstrap {
     /// Records that the join definitely failed, so that this node may grant reservations again. Blocks until the
     /// reservation file has been fsynced.
     pub fn record_join_failed(&self) -> Result<(), Error> {
-        let mut reservation = self.lock_reservation();
+        let mut reservation = self.reservation.lock();
         if !reservation.record().joining {
             return Ok(());
         }
@@ -248,7 +248,7 @@ impl Bootstrap {
     ///
     /// Returns [`Error::JoinOutcomeUnknown`], [`Error::Reserved`] or [`Error::Io`] otherwise.
     pub async fn check_can_form_cluster(&self) -> Result<(), Error> {
-        if self.lock_reservation().record().joining {
+        if self.reservation.lock().record().joining {
             return Err(Error::JoinOutcomeUnknown(self.path.clone()));
         }
         let result = self
@@ -267,13 +267,13 @@ impl Bootstrap {
     /// Initializes the cluster for `attempt`. This node must be the attempt's coordinator, and every voter must have
     /// granted its reservation. Returns false if the attempt has been abandoned.
     pub async fn initialize(&self, node: &Node, attempt: &BootstrapAttempt) -> Result<bool, Error> {
-        if !self.lock_reservation().begin_initialize(attempt) {
+        if !self.reservation.lock().begin_initialize(attempt) {
             return Ok(false);
         }
         let voters = attempt.voters.iter().map(Peer::from).collect();
         let initialized = node.membership().initialize(voters).await;
         if initialized.is_err() && !node.membership().is_initialized() {
-            self.lock_reservation().abort_initialize();
+            self.reservation.lock().abort_initialize();
         }
         initialized?;
         Ok(true)
@@ -293,7 +293,7 @@ impl Bootstrap {
         // iteration therefore decides again, and `released` applies only to the attempt that was checked.
         for _ in 0..2 {
             let existing = {
-                let mut reservation = self.lock_reservation();
+                let mut reservation = self.reservation.lock();
                 match rule(&reservation, released.as_ref()) {
                     ReservationDecision::Unchanged => return Ok(()),
                     ReservationDecision::Grant(record) => {
@@ -390,7 +390,7 @@ impl Bootstrap {
 
     /// Converts the reason why this node may not join or form a cluster to an error.
     fn rejection_error(&self, why: String) -> Error {
-        let reservation = self.lock_reservation();
+        let reservation = self.reservation.lock();
         if let Some(reason) = &reservation.write_failure {
             // Waiting cannot help, because only a restart reads the file again.
             return Error::Io {
@@ -409,14 +409,6 @@ impl Bootstrap {
             reason: why,
             path: self.path.clone(),
         }
-    }
-
-    pub(crate) fn lock_reservation(&self) -> MutexGuard<'_, BootstrapReservation> {
-        self.reservation.lock()
-    }
-
-    pub(crate) fn lock_coordinator(&self) -> MutexGuard<'_, Coordinator> {
-        self.coordinator.lock()
     }
 }
 

@@ -23,7 +23,7 @@ use futures_util::stream;
 use memory::{Exhausted, Reservation, Share};
 use metrics::{Counter, Registry};
 use net::{BoxFuture, Channel, DeliveryProgress, Dial, Duplex, FRAME_BYTES_MAX};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use prost::Message;
 use service::BodyStream;
 use service::RouteError;
@@ -395,7 +395,7 @@ impl PeerClient {
             let duplex = self.0.transport.dial(address, channel).await?;
             return Ok((ConnectionOrigin::New, MultiplexedConnection::new(duplex)));
         }
-        let connection = Arc::clone(self.lock_connections().entry(address.to_owned()).or_default());
+        let connection = Arc::clone(self.0.connections.lock().entry(address.to_owned()).or_default());
         let slot = Arc::downgrade(&connection);
         let mut connection = connection.lock_owned().await;
         if let Some(open) = connection.as_ref().filter(|open| open.is_open()) {
@@ -417,10 +417,6 @@ impl PeerClient {
         });
         let (_lock, new) = pooling.await??;
         Ok((ConnectionOrigin::New, new))
-    }
-
-    fn lock_connections(&self) -> MutexGuard<'_, HashMap<String, Arc<ConnectionSlot>>> {
-        self.0.connections.lock()
     }
 
     async fn send_forwarded(
@@ -513,7 +509,7 @@ impl Peers for PeerClient {
     }
 
     fn last_delivery_at(&self, address: &str) -> Option<Instant> {
-        let slot = Arc::clone(self.lock_connections().get(address)?);
+        let slot = Arc::clone(self.0.connections.lock().get(address)?);
         let connection = slot.try_lock().ok()?;
         connection.as_ref()?.delivery.last_at()
     }
@@ -524,7 +520,7 @@ impl Peers for PeerClient {
             let connection = connection.try_lock().ok()?.clone()?;
             connection.is_open().then(|| connection.pending_count())
         };
-        let connections = self.lock_connections();
+        let connections = self.0.connections.lock();
         let open = connections
             .iter()
             .filter_map(|(address, connection)| Some((address.clone(), open(connection)?)));
@@ -725,18 +721,18 @@ impl MultiplexedConnection {
     /// Returns whether the connection accepts new requests. The peer may already have closed it without this node
     /// noticing.
     pub fn is_open(&self) -> bool {
-        !self.is_stale.load(Ordering::Relaxed) && !self.tx.is_closed() && self.pending.lock().is_some()
+        !self.is_stale.load(Ordering::Relaxed) && !self.tx.is_closed() && self.pending.requests.lock().is_some()
     }
 
     /// Returns the number of requests whose response is not complete yet.
     pub fn pending_count(&self) -> usize {
-        self.pending.lock().as_ref().map_or(0, HashMap::len)
+        self.pending.requests.lock().as_ref().map_or(0, HashMap::len)
     }
 
     /// Registers request `id`, so that its response can be received.
     pub fn register_request(self: &Arc<Self>, id: u64) -> PendingCall {
         let (tx, response) = oneshot::channel();
-        if let Some(pending) = &mut *self.pending.lock() {
+        if let Some(pending) = &mut *self.pending.requests.lock() {
             pending.insert(id, Waiter::FirstFrame(tx));
         }
         PendingCall {
@@ -789,6 +785,7 @@ impl Drop for PendingCall {
         let waiter = self
             .connection
             .pending
+            .requests
             .lock()
             .as_mut()
             .and_then(|pending| pending.remove(&self.id));
@@ -906,14 +903,10 @@ enum DispatchResult {
 }
 
 impl PendingRequests {
-    fn lock(&self) -> MutexGuard<'_, Option<HashMap<u64, Waiter>>> {
-        self.requests.lock()
-    }
-
     /// Delivers a frame to the request that is waiting for it.
     fn dispatch(&self, id: u64, mut response: PeerResponseKind) -> DispatchResult {
         self.frames_received.fetch_add(1, Ordering::Relaxed);
-        let mut requests = self.lock();
+        let mut requests = self.requests.lock();
         let Some(pending) = &mut *requests else {
             return DispatchResult::Done;
         };
@@ -984,5 +977,5 @@ async fn dispatch_responses(
             }
         }
     }
-    *pending.lock() = None;
+    *pending.requests.lock() = None;
 }

@@ -234,7 +234,8 @@ impl ClusterSearch<'_> {
                 None => self
                     .formation
                     .bootstrap
-                    .lock_coordinator()
+                    .coordinator
+                    .lock()
                     .describe_progress(targets.len()),
             },
         }
@@ -328,8 +329,8 @@ impl ClusterSearch<'_> {
     /// Runs one round of the bootstrap protocol. Returns the errors of any failed reservation requests.
     async fn run_bootstrap_round(&self, target_count: usize) -> Result<Vec<String>, Error> {
         let mut errors = Vec::new();
-        let attempt = self.formation.bootstrap.lock_reservation().next_attempt_number();
-        let mut actions = self.formation.bootstrap.lock_coordinator().step(BootstrapEvent::Round {
+        let attempt = self.formation.bootstrap.reservation.lock().next_attempt_number();
+        let mut actions = self.formation.bootstrap.coordinator.lock().step(BootstrapEvent::Round {
             target_count,
             attempt_number: attempt,
             secret: SecretRecord::generate()?,
@@ -353,7 +354,7 @@ impl ClusterSearch<'_> {
                     Err(error) => errors.push(error),
                 }
             }
-            let mut coordinator = self.formation.bootstrap.lock_coordinator();
+            let mut coordinator = self.formation.bootstrap.coordinator.lock();
             actions = events.into_iter().flat_map(|event| coordinator.step(event)).collect();
         }
         Ok(errors)

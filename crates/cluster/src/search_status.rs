@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tracing::info;
 
 /// This node's progress in finding a cluster to join. Clones share the same state.
@@ -19,12 +19,12 @@ struct SearchState {
 impl ClusterSearchStatus {
     /// Returns why this node is still waiting to join a cluster, or `None` if it is not waiting.
     pub fn waiting_reason(&self) -> Option<String> {
-        self.lock_state().waiting_reason.clone()
+        self.0.lock().waiting_reason.clone()
     }
 
     /// Records why this node is not yet in a cluster, and logs the reason if it changed.
     pub fn set_waiting_reason(&self, reason: String) {
-        let mut state = self.lock_state();
+        let mut state = self.0.lock();
         if state.waiting_reason.as_ref() != Some(&reason) {
             info!(%reason, "waiting for a cluster");
             state.waiting_reason = Some(reason);
@@ -33,17 +33,17 @@ impl ClusterSearchStatus {
 
     /// Clears the waiting state, because this node has joined a cluster or given up.
     pub fn clear_waiting_reason(&self) {
-        self.lock_state().waiting_reason = None;
+        self.0.lock().waiting_reason = None;
     }
 
     /// Returns the node discovery status; `None` if discovery is disabled.
     pub fn discovery(&self) -> Option<DiscoveryStatus> {
-        self.lock_state().discovery.clone()
+        self.0.lock().discovery.clone()
     }
 
     /// Initializes the discovery status for `source`. Until this is called, discovery is reported as disabled.
     pub fn set_discovery_source(&self, source: DiscoverySource) {
-        self.lock_state().discovery = Some(DiscoveryStatus {
+        self.0.lock().discovery = Some(DiscoveryStatus {
             source,
             last_contact: None,
             last_addresses: Vec::new(),
@@ -54,7 +54,7 @@ impl ClusterSearchStatus {
     /// Records the addresses that the discovery source returned at `time`. `time` is `None` if the addresses came from
     /// a static list instead of a lookup.
     pub fn record_addresses(&self, time: Option<SystemTime>, addresses: &[String]) {
-        if let Some(discovery) = &mut self.lock_state().discovery {
+        if let Some(discovery) = &mut self.0.lock().discovery {
             discovery.last_contact = time;
             discovery.last_addresses = addresses.to_vec();
             discovery.last_error = None;
@@ -63,13 +63,9 @@ impl ClusterSearchStatus {
 
     /// Records a failed lookup or an invalid response.
     pub fn record_error(&self, error: String) {
-        if let Some(discovery) = &mut self.lock_state().discovery {
+        if let Some(discovery) = &mut self.0.lock().discovery {
             discovery.last_error = Some(error);
         }
-    }
-
-    fn lock_state(&self) -> MutexGuard<'_, SearchState> {
-        self.0.lock()
     }
 }
 

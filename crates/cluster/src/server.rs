@@ -21,7 +21,7 @@ use futures_util::stream::FuturesUnordered;
 use memory::Share;
 use metrics::{Counter, Registry};
 use net::{BoxFuture, Channel, Duplex};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use prost::Message;
 use service::RouteError;
 use service::message::{ForwardedRequest, OperationMessage};
@@ -353,7 +353,7 @@ impl PeerServer {
             () = respond => {}
             () = control.canceled.notified() => {}
         }
-        connection.lock_streams().remove(&id);
+        connection.streams.lock().remove(&id);
     }
 
     /// Handles a request from a node that may not be a cluster member. A valid join request returns the cluster secret
@@ -447,10 +447,6 @@ impl Connection {
         self.tx.send(PeerResponse::encode_frame(id, response)).await.ok();
     }
 
-    fn lock_streams(&self) -> MutexGuard<'_, HashMap<u64, Arc<StreamControl>>> {
-        self.streams.lock()
-    }
-
     fn register_stream(&self, id: u64) -> Arc<StreamControl> {
         let control = || {
             Arc::new(StreamControl {
@@ -458,17 +454,17 @@ impl Connection {
                 canceled: Notify::new(),
             })
         };
-        Arc::clone(self.lock_streams().entry(id).or_insert_with(control))
+        Arc::clone(self.streams.lock().entry(id).or_insert_with(control))
     }
 
     fn extend_window(&self, id: u64, frames: u32) {
-        if let Some(control) = self.lock_streams().get(&id) {
+        if let Some(control) = self.streams.lock().get(&id) {
             control.window.add_permits(frames.min(WINDOW_FRAGMENTS) as usize);
         }
     }
 
     fn cancel(&self, id: u64) {
-        if let Some(control) = self.lock_streams().remove(&id) {
+        if let Some(control) = self.streams.lock().remove(&id) {
             control.canceled.notify_one();
             control.window.close();
         }
@@ -534,7 +530,7 @@ impl Connection {
         if stream.send_chunk(bytes).await {
             stream.finish(PeerResponseKind::End(Done {})).await;
         }
-        self.lock_streams().remove(&id);
+        self.streams.lock().remove(&id);
     }
 }
 

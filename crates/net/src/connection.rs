@@ -28,7 +28,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use metrics::{Counter, Registry};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -631,7 +631,7 @@ impl UnauthenticatedPool {
     fn acquire(&self, from: IpAddr) -> UnauthenticatedSlot {
         let from = common::client_network(from);
         let evict = Arc::new(Notify::new());
-        let mut entries = self.lock();
+        let mut entries = self.0.lock();
         if entries.len() >= UNAUTHENTICATED_CONNECTIONS_MAX {
             let same = |from: IpAddr| entries.iter().filter(|other| other.from == from).count();
             // Evict the oldest connection of the IP address that has the most connections. `max_by_key` returns the
@@ -651,10 +651,6 @@ impl UnauthenticatedPool {
             deadline: tokio::time::Instant::now() + UNAUTHENTICATED_TIMEOUT,
         }
     }
-
-    fn lock(&self) -> MutexGuard<'_, Vec<UnauthenticatedConnection>> {
-        self.0.lock()
-    }
 }
 
 impl UnauthenticatedSlot {
@@ -669,7 +665,10 @@ impl UnauthenticatedSlot {
 
 impl Drop for UnauthenticatedSlot {
     fn drop(&mut self) {
-        self.pool.lock().retain(|entry| !Arc::ptr_eq(&entry.evict, &self.evict));
+        self.pool
+            .0
+            .lock()
+            .retain(|entry| !Arc::ptr_eq(&entry.evict, &self.evict));
     }
 }
 

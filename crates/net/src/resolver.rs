@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 use tracing::{info, warn};
@@ -98,7 +98,7 @@ impl Resolver {
             return Ok(());
         }
         let mut lookup = {
-            let mut names = self.lock();
+            let mut names = self.names.lock();
             let is_undialed_lookup = |cached: &&CachedName| !cached.is_dialed && cached.latest.is_in_flight();
             if !names.contains_key(name) && names.values().filter(is_undialed_lookup).count() >= UNDIALED_LOOKUPS_MAX {
                 return Err(io::Error::other("too many host name lookups are in progress"));
@@ -122,7 +122,7 @@ impl Resolver {
             return connect(vec![address]).await;
         }
         let (known, mut lookup) = {
-            let mut names = self.lock();
+            let mut names = self.names.lock();
             let cached = self.refresh(&mut names, name);
             cached.is_dialed = true;
             (cached.addresses.clone(), cached.latest.clone())
@@ -149,7 +149,7 @@ impl Resolver {
 
     /// See [`crate::TcpTransport::retry_failing_lookups`].
     pub fn retry_failing_lookups(&self, is_needed: impl Fn(&str) -> bool) -> Vec<(String, String)> {
-        let mut names = self.lock();
+        let mut names = self.names.lock();
         let mut failing = Vec::new();
         for (name, cached) in names
             .iter()
@@ -207,7 +207,7 @@ impl Resolver {
     }
 
     fn record_result(&self, name: &str, result: &LookupResult) {
-        let mut names = self.lock();
+        let mut names = self.names.lock();
         let Some(cached) = names.get_mut(name) else { return };
         let was_failing = std::mem::replace(&mut cached.error, result.as_ref().err().cloned()).is_some();
         let is_in_use = cached.is_dialed && !cached.addresses.is_empty();
@@ -223,10 +223,6 @@ impl Resolver {
             }
             Err(_) => {}
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, CachedName>> {
-        self.names.lock()
     }
 }
 

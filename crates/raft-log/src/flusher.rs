@@ -152,7 +152,7 @@ impl Flusher {
         while self.step() != FlushStep::Closed {
             self.wait_for_work();
         }
-        let stop = self.shared.lock_state().stop_reason.clone();
+        let stop = self.shared.state.lock().stop_reason.clone();
         drop(self);
         if let Some(allocator) = allocator {
             // The allocator reports failures through the segment pool, so the result of the join is not needed.
@@ -179,7 +179,7 @@ impl Flusher {
 
     /// Returns the frame size of the first queued operation, or `None` if the queue is empty or the log has failed.
     fn next_frame_bytes(&self) -> Option<u64> {
-        let state = self.shared.lock_state();
+        let state = self.shared.state.lock();
         if matches!(state.stop_reason, Some(Error::Failed { .. })) {
             return None;
         }
@@ -187,7 +187,7 @@ impl Flusher {
     }
 
     fn handle_idle(&mut self) -> FlushStep {
-        if self.shared.lock_state().stop_reason.is_some() {
+        if self.shared.state.lock().stop_reason.is_some() {
             return FlushStep::Closed;
         }
         // Use the idle time to recycle segments that a purge or recovery has retired.
@@ -232,7 +232,7 @@ impl Flusher {
     /// Starts a new segment, and adds its head frame to the write buffer. The head frame is the first frame of a
     /// segment, and contains a copy of the log's durable metadata.
     fn switch_segment(&mut self, full: Option<ActiveSegment>, first_bytes: u64) -> Result<ActiveSegment, Error> {
-        let log_metadata = self.shared.lock_state().flushed.log_metadata.clone();
+        let log_metadata = self.shared.state.lock().flushed.log_metadata.clone();
         let start = full.as_ref().map_or(0, ActiveSegment::stream_offset);
         let previous = full.as_ref().map_or(0, |active| active.segment.generation());
         let head = FrameBody::Head(HeadFrame {
@@ -248,7 +248,7 @@ impl Flusher {
             frame_offset(SEGMENT_HEADER_BYTES),
             start,
         );
-        self.shared.lock_state().segments.push_back(Arc::clone(&segment));
+        self.shared.state.lock().segments.push_back(Arc::clone(&segment));
         Ok(ActiveSegment {
             segment,
             start,
@@ -274,7 +274,7 @@ impl Flusher {
         };
         let Some(active) = &self.active else { return batch };
         let bytes_left = active.bytes_left().min(BATCH_BYTES_MAX);
-        let mut state = self.shared.lock_state();
+        let mut state = self.shared.state.lock();
         let mut bytes = self.buffer.len() as u64;
         let mut last = state.flushed.log_metadata.last;
         while let Some(item) = state.queue.front() {
@@ -318,7 +318,7 @@ impl Flusher {
 
     /// Returns a failed batch to the front of the queue, so that all callbacks still run in order.
     fn requeue(&mut self, batch: Batch) {
-        let mut state = self.shared.lock_state();
+        let mut state = self.shared.state.lock();
         for item in batch.items.into_iter().rev() {
             state.queue.push_front(item);
         }
@@ -327,7 +327,7 @@ impl Flusher {
     /// Updates the in-memory state after a successful fsync, then runs the batch's callbacks.
     fn complete_batch(&mut self, mut batch: Batch) {
         let segment = self.active.as_ref().map_or(0, |active| active.segment.generation());
-        let mut state = self.shared.lock_state();
+        let mut state = self.shared.state.lock();
         for (item, offset) in batch.items.iter().zip(&batch.offsets) {
             if let Some(body) = item.operation.body() {
                 state.flushed.apply(
@@ -390,7 +390,7 @@ impl Flusher {
         let failed = Error::Failed {
             source: Arc::new(error.clone()),
         };
-        let mut state = self.shared.lock_state();
+        let mut state = self.shared.state.lock();
         if !matches!(state.stop_reason, Some(Error::Failed { .. })) {
             state.stop_reason = Some(failed.clone());
         }
@@ -402,7 +402,7 @@ impl Flusher {
 
     /// Runs all queued callbacks with `error`.
     fn fail_queue(&mut self, error: &Error) {
-        let items = std::mem::take(&mut self.shared.lock_state().queue);
+        let items = std::mem::take(&mut self.shared.state.lock().queue);
         for done in items.into_iter().filter_map(|item| item.done) {
             done(Err(error.clone()));
         }
@@ -420,7 +420,7 @@ impl Flusher {
         let idle = |state: &mut LogState| state.queue.is_empty() && state.stop_reason.is_none();
         self.shared
             .work_available
-            .wait_while(&mut self.shared.lock_state(), idle);
+            .wait_while(&mut self.shared.state.lock(), idle);
     }
 }
 
@@ -428,7 +428,8 @@ impl Drop for Flusher {
     fn drop(&mut self) {
         let stop = self
             .shared
-            .lock_state()
+            .state
+            .lock()
             .stop_reason
             .get_or_insert(Error::Closed)
             .clone();

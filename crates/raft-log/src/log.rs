@@ -136,7 +136,7 @@ impl Log {
     /// Fails with [`Error::OutOfOrder`] or [`Error::TooLarge`], or if the log has stopped. In that case nothing is
     /// appended and `done` is not called.
     pub fn append(&self, records: Vec<LogRecord>, done: CompletionCallback) -> Result<(), Error> {
-        self.shared.lock_state().append(records, done)?;
+        self.shared.state.lock().append(records, done)?;
         self.shared.wake_flusher();
         Ok(())
     }
@@ -148,7 +148,7 @@ impl Log {
     /// Fails with [`Error::TooLarge`], or if the log has stopped. In that case nothing is saved and `done` is not
     /// called.
     pub fn save_vote(&self, vote: Bytes, done: CompletionCallback) -> Result<(), Error> {
-        self.shared.lock_state().save_vote(vote, done)?;
+        self.shared.state.lock().save_vote(vote, done)?;
         self.shared.wake_flusher();
         Ok(())
     }
@@ -156,7 +156,7 @@ impl Log {
     /// Writes the current vote again, which changes nothing but tests the disk. Does not block; see
     /// [`LogStatus::is_flushing`]. Does nothing if no vote has been saved, or if the log has stopped.
     pub fn probe_disk(&self) {
-        let mut state = self.shared.lock_state();
+        let mut state = self.shared.state.lock();
         if state.stop_reason.is_none()
             && let Some(vote) = state.accepted.vote.clone()
         {
@@ -170,7 +170,7 @@ impl Log {
     /// batch, no earlier than the record that it refers to. After a crash, the log may therefore report an older
     /// position.
     pub fn save_committed(&self, committed: Option<Position>) {
-        self.shared.lock_state().save_committed(committed);
+        self.shared.state.lock().save_committed(committed);
     }
 
     /// Removes all records after `last`, or all records if `last` is `None`. Does not block. The truncation is durable
@@ -184,7 +184,7 @@ impl Log {
     ///
     /// Panics if a committed record would be removed.
     pub fn truncate_after(&self, last: Option<Position>, done: CompletionCallback) {
-        let rejected = self.shared.lock_state().truncate_after(last, done).err();
+        let rejected = self.shared.state.lock().truncate_after(last, done).err();
         self.wake_flusher_or_reject(rejected);
     }
 
@@ -194,7 +194,7 @@ impl Log {
     /// If `through` is past the end of the log, or if the record at that index has a different term, the log becomes
     /// empty. If `through` is at or before the purged position, nothing changes.
     pub fn purge(&self, through: Position, done: CompletionCallback) {
-        let rejected = self.shared.lock_state().purge(through, done).err();
+        let rejected = self.shared.state.lock().purge(through, done).err();
         self.wake_flusher_or_reject(rejected);
     }
 
@@ -206,20 +206,20 @@ impl Log {
     ///
     /// Returns [`Error::Corrupt`] if a record fails its checksum. The node must then stop (invariant D7).
     pub fn read(&self, range: Range<u64>, bytes_max: usize) -> Result<Vec<LogRecord>, Error> {
-        let plan = self.shared.lock_state().plan_read(range, bytes_max);
+        let plan = self.shared.state.lock().plan_read(range, bytes_max);
         execute_read_plan(plan)
     }
 
     /// Returns the position of the record at `index`, or `None` if the log has no such record. The position of the last
     /// purged record is also available. Does not block.
     pub fn position_at(&self, index: u64) -> Option<Position> {
-        self.shared.lock_state().position_at(index)
+        self.shared.state.lock().position_at(index)
     }
 
     /// Returns the current status of the log. Does not block.
     pub fn status(&self) -> LogStatus {
         let pool_bytes = self.shared.segment_pool.bytes();
-        let state = self.shared.lock_state();
+        let state = self.shared.state.lock();
         LogStatus {
             purged: state.accepted.purged,
             last: state.accepted.last,
@@ -241,13 +241,13 @@ impl Log {
 
     /// Returns how many of the latest durable records fit in `bytes_max` bytes of disk space. Does not block.
     pub fn count_last_records(&self, bytes_max: u64) -> u64 {
-        self.shared.lock_state().flushed.count_last_records(bytes_max)
+        self.shared.state.lock().flushed.count_last_records(bytes_max)
     }
 
     /// Returns what the log could release. Does not block.
     pub fn usage(&self) -> LogUsage {
         // The flusher holds this lock while it moves a segment to the pool, so each segment is counted once.
-        let state = self.shared.lock_state();
+        let state = self.shared.state.lock();
         let full_segments = state.segments.iter().take(state.segments.len().saturating_sub(1));
         let describe = |segment: &Arc<LogSegment>| FullSegment {
             last_index: state.flushed.last_index_through(segment.generation()).unwrap_or(0),
@@ -276,7 +276,7 @@ impl Log {
     /// read.
     #[cfg(test)]
     pub(crate) fn plan_read(&self, range: Range<u64>) -> ReadPlan {
-        self.shared.lock_state().plan_read(range, usize::MAX)
+        self.shared.state.lock().plan_read(range, usize::MAX)
     }
 
     /// Wakes the flusher if the operation was accepted, or passes the error to its callback if it was rejected.

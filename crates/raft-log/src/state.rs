@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use parking_lot::{Condvar, Mutex, MutexGuard};
+use parking_lot::{Condvar, Mutex};
 use protocol::Position;
 
 use crate::codec::{self, FrameBody, LogMetadata, LogRecord, RECORD_BYTES_MAX, VOTE_BYTES_MAX};
@@ -32,12 +32,6 @@ pub(crate) struct SharedLog {
 }
 
 impl SharedLog {
-    /// Locks the log's state. The mutex is not poisoned by a panic. This is safe because a panic in the flusher drops
-    /// the `Flusher`, which closes the log.
-    pub fn lock_state(&self) -> MutexGuard<'_, LogState> {
-        self.state.lock()
-    }
-
     pub fn wake_flusher(&self) {
         self.work_available.notify_one();
         if let Some(notify) = &self.notify {
@@ -46,7 +40,7 @@ impl SharedLog {
     }
 
     pub fn close(&self) {
-        self.lock_state().stop_reason.get_or_insert(Error::Closed);
+        self.state.lock().stop_reason.get_or_insert(Error::Closed);
         self.wake_flusher();
     }
 }

@@ -10,7 +10,7 @@
 
 use std::collections::BTreeSet;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use protocol::request::{ForwardKey, IdempotencyKey, KeyOrigin};
 use store::Node;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -80,7 +80,7 @@ impl KeyGenerator {
 
     /// Returns the ID of the series of the most recent key.
     pub fn current_series_id(&self) -> u64 {
-        self.series_id(self.lock_state().current)
+        self.series_id(self.state.lock().current)
     }
 
     fn series_id(&self, position: usize) -> u64 {
@@ -88,7 +88,7 @@ impl KeyGenerator {
     }
 
     fn next_sequence(&self) -> PendingKey<'_> {
-        let mut state = self.lock_state();
+        let mut state = self.state.lock();
         if !state.series.get(state.current).is_some_and(Series::can_advance) {
             let count = state.series.len();
             state.current = state.series.iter().position(Series::can_advance).unwrap_or(count);
@@ -106,15 +106,11 @@ impl KeyGenerator {
             sequence: series.last_sequence,
         }
     }
-
-    fn lock_state(&self) -> MutexGuard<'_, GeneratorState> {
-        self.state.lock()
-    }
 }
 
 impl Drop for PendingKey<'_> {
     fn drop(&mut self) {
-        let mut state = self.generator.lock_state();
+        let mut state = self.generator.state.lock();
         state.series[self.position].pending.remove(&self.sequence);
     }
 }

@@ -167,22 +167,18 @@ impl Transactions {
 
     /// Returns whether no transaction is open on this node, or was begun through it on another node.
     fn is_drained(&self) -> bool {
-        self.lock_table().open.is_empty() && self.relayed.is_empty()
+        self.state.lock().open.is_empty() && self.relayed.is_empty()
     }
 
     /// Returns the number of open transactions.
     pub fn open_count(&self) -> usize {
-        self.lock_table().open.len()
-    }
-
-    fn lock_table(&self) -> MutexGuard<'_, TransactionTable> {
-        self.state.lock()
+        self.state.lock().open.len()
     }
 
     /// Returns the open transaction with this ID. If the transaction is not open, the error contains its cached
     /// outcome, or `None` if this process does not know the ID.
     pub(crate) fn find(&self, id: u128) -> Result<Arc<OpenTransaction>, Option<TransactionEnd>> {
-        let table = self.lock_table();
+        let table = self.state.lock();
         match table.open.get(&id) {
             Some(open) => Ok(Arc::clone(open)),
             None => Err(table.ended.get(&id).cloned()),
@@ -191,7 +187,7 @@ impl Transactions {
 
     /// Removes a finished transaction and caches its outcome.
     pub(crate) fn record_end(&self, id: u128, end: TransactionEnd) {
-        let mut table = self.lock_table();
+        let mut table = self.state.lock();
         if table.open.remove(&id).is_none() {
             return;
         }
@@ -212,13 +208,13 @@ impl Transactions {
 
     /// Removes a finished transaction whose outcome is unknown.
     pub(crate) fn remove(&self, id: u128) {
-        self.lock_table().open.remove(&id);
+        self.state.lock().open.remove(&id);
     }
 
     /// Discards the cached outcomes, as a restart would.
     #[cfg(test)]
     pub(crate) fn clear_outcomes(&self) {
-        self.lock_table().ended.clear();
+        self.state.lock().ended.clear();
     }
 
     /// Adds a transaction. Returns true if the caller must start the task that expires idle transactions.
@@ -236,7 +232,7 @@ impl Transactions {
             last_number: AtomicU64::new(0),
             attempt,
         };
-        let mut table = self.lock_table();
+        let mut table = self.state.lock();
         table.open.insert(id, Arc::new(open));
         !mem::replace(&mut table.has_expiry_task, true)
     }
@@ -245,7 +241,7 @@ impl Transactions {
     /// no transaction is open.
     fn abort_idle_transactions(&self, idle_timeout: Duration) -> Option<Duration> {
         let open: Vec<_> = {
-            let mut table = self.lock_table();
+            let mut table = self.state.lock();
             table.has_expiry_task = !table.open.is_empty();
             table.open.iter().map(|(id, open)| (*id, Arc::clone(open))).collect()
         };

@@ -26,7 +26,7 @@ use std::time::{Duration, SystemTime};
 use auth::CallerIdentity;
 use memory::Reservation;
 use metrics::{Counter, Registry, Scrape};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use protocol::request::Statement;
 use sql_syntax::{begins_with, contains_word};
 use tokio::sync::{Notify, mpsc, oneshot};
@@ -148,7 +148,7 @@ impl WriteQueue {
         let queued_at = Instant::now();
         let sequence = {
             // Send under the lock, so that queue order matches sequence number order.
-            let mut state = self.lock_state();
+            let mut state = self.state.lock();
             if state.is_closed {
                 return None;
             }
@@ -183,7 +183,7 @@ impl WriteQueue {
     /// Returns the number of queued requests that were dropped since the process started. This includes requests that
     /// the node gave up on while their outcome was unknown.
     pub fn dropped_count(&self) -> u64 {
-        self.lock_state().dropped_count
+        self.state.lock().dropped_count
     }
 
     fn report_metrics(&self, scrape: &mut Scrape<'_>) {
@@ -215,25 +215,25 @@ impl WriteQueue {
 
     /// Rejects all further requests.
     pub fn close(&self) {
-        self.lock_state().is_closed = true;
+        self.state.lock().is_closed = true;
     }
 
     /// Returns the number of writes that were queued and are not known to be applied. It includes
     /// [`Self::dropped_count`].
     pub fn unapplied_count(&self) -> u64 {
-        let state = self.lock_state();
+        let state = self.state.lock();
         state.unfinished_count + state.dropped_count
     }
 
     /// Returns the number of writes that were queued and have no result yet.
     pub(crate) fn unfinished_count(&self) -> u64 {
-        self.lock_state().unfinished_count
+        self.state.lock().unfinished_count
     }
 
     /// Records the `result` of the proposal that contained `request`, and sends the request's own result to its client.
     /// Must be called in the order of the sequence numbers.
     pub(crate) fn finish(&self, request: BatchedRequest, result: &QueueResult) {
-        let mut state = self.lock_state();
+        let mut state = self.state.lock();
         state.unfinished_count -= u64::from(request.statement_count > 0);
         let result = match *result {
             QueueResult::Failed { .. } if request.statement_count > 0 => {
@@ -251,10 +251,6 @@ impl WriteQueue {
         self.flushed_sequence.store(request.sequence, Ordering::Release);
         // Ignore send errors, which only mean that the client has stopped waiting and dropped its receiver.
         request.done.send(result).ok();
-    }
-
-    fn lock_state(&self) -> MutexGuard<'_, QueueState> {
-        self.state.lock()
     }
 
     /// Returns the number of queue slots that are occupied or reserved by requests.

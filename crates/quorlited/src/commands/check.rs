@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use cluster::bootstrap;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use store::error::error_chain;
 use store::recovery::check::{CheckFinding, CheckListener, CheckSeverity, CheckedComponent, choose_remedy};
@@ -204,11 +204,7 @@ impl FindingReporter {
     }
 
     fn findings(&self) -> Vec<CheckFinding> {
-        self.state().findings.clone()
-    }
-
-    fn state(&self) -> MutexGuard<'_, FindingReporterState> {
-        self.state.lock()
+        self.state.lock().findings.clone()
     }
 }
 
@@ -217,13 +213,13 @@ impl CheckListener for FindingReporter {
         if !self.is_json {
             let _ = writeln!(io::stdout(), "{}", format_finding(&finding));
         }
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.findings.push(finding);
         state.last_output = Instant::now();
     }
 
     fn on_progress(&self, what: &str) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if state.last_output.elapsed() >= PROGRESS_INTERVAL {
             state.last_output = Instant::now();
             let _ = writeln!(

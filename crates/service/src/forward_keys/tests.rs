@@ -18,5 +18,5 @@ fn overtaken_keys_stay_in_their_windows_and_series_are_reused() {
             assert!(key.position != overtaken.position || key.sequence < overtaken.sequence + ForwardKey::WINDOW_SIZE);
         }
     }
-    assert_eq!(generator.lock_state().series.len(), 2);
+    assert_eq!(generator.state.lock().series.len(), 2);
 }

@@ -43,7 +43,8 @@ impl Transactions {
         let is_replaced =
             |attempt: BeginAttempt| attempt.request_id == last.request_id && attempt.number <= last.number;
         let replaced: Vec<(u128, Arc<OpenTransaction>)> = self
-            .lock_table()
+            .state
+            .lock()
             .open
             .iter()
             .filter(|(_, open)| open.attempt.is_some_and(is_replaced))

@@ -67,7 +67,7 @@ impl Transactions {
     /// A read-only user is also rejected once read-only transactions fill half of these slots, so that such users
     /// cannot lock out writers.
     fn has_free_slot(&self, caller: &Caller, open_max: usize) -> bool {
-        let open = &self.lock_table().open;
+        let open = &self.state.lock().open;
         let read_only_count = || open.keys().filter(|id| is_read_only(**id)).count();
         open.len() < open_max
             && (caller.identity.has_permission(Permission::Request) || read_only_count() < open_max.div_ceil(2))
@@ -79,7 +79,8 @@ impl Transactions {
         let is_own = |open: &OpenTransaction| open.user.as_deref() == caller.identity.name();
         let may_evict_any = caller.identity.has_permission(Permission::Execute);
         let mut evictable: Vec<_> = self
-            .lock_table()
+            .state
+            .lock()
             .open
             .iter()
             .filter(|(_, open)| (may_evict_any || is_own(open)) && open.idle_time() >= EVICTION_IDLE_MIN)

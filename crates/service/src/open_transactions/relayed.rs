@@ -7,7 +7,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// Maximum number of tracked transactions. This is the default limit on a node's open transactions.
@@ -22,7 +22,7 @@ pub(crate) struct RelayedTransactions(Mutex<VecDeque<(u128, Instant)>>);
 
 impl RelayedTransactions {
     pub fn insert(&self, id: u128) {
-        let mut relayed = self.lock();
+        let mut relayed = self.0.lock();
         if relayed.len() == RELAYED_MAX {
             relayed.pop_front();
         }
@@ -30,18 +30,14 @@ impl RelayedTransactions {
     }
 
     pub fn remove(&self, id: u128) {
-        self.lock().retain(|(other, _)| *other != id);
+        self.0.lock().retain(|(other, _)| *other != id);
     }
 
     /// Returns whether all tracked transactions have ended or expired.
     pub fn is_empty(&self) -> bool {
-        let relayed = self.lock();
+        let relayed = self.0.lock();
         relayed
             .back()
             .is_none_or(|(_, began_at)| began_at.elapsed() > RELAYED_AGE_MAX)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, VecDeque<(u128, Instant)>> {
-        self.0.lock()
     }
 }

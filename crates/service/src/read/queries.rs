@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use protocol::request::Statement;
 use sqlite::QueryCancelToken;
 
@@ -40,7 +40,7 @@ impl QueryRegistry {
         caller: &Caller,
         cancel: QueryCancelToken,
     ) -> Option<QueryRegistration> {
-        let mut running = self.lock();
+        let mut running = self.running.lock();
         if running.len() >= self.count_max {
             return None;
         }
@@ -61,7 +61,7 @@ impl QueryRegistry {
 
     /// Cancels the read with this ID. Returns false if there is no such read.
     pub fn cancel(&self, id: u64) -> bool {
-        let Some(query) = self.lock().get(&id).cloned() else {
+        let Some(query) = self.running.lock().get(&id).cloned() else {
             return false;
         };
         query.is_canceled.store(true, Ordering::Release);
@@ -71,18 +71,14 @@ impl QueryRegistry {
 
     /// Returns all registered reads, oldest first.
     pub fn all(&self) -> Vec<Arc<RunningQuery>> {
-        let mut all: Vec<Arc<RunningQuery>> = self.lock().values().cloned().collect();
+        let mut all: Vec<Arc<RunningQuery>> = self.running.lock().values().cloned().collect();
         all.sort_by_key(|query| query.id);
         all
     }
 
     /// Returns the number of registered reads.
     pub fn count(&self) -> usize {
-        self.lock().len()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<u64, Arc<RunningQuery>>> {
-        self.running.lock()
+        self.running.lock().len()
     }
 }
 
@@ -123,6 +119,6 @@ pub(crate) struct QueryRegistration {
 
 impl Drop for QueryRegistration {
     fn drop(&mut self) {
-        self.queries.lock().remove(&self.query.id);
+        self.queries.running.lock().remove(&self.query.id);
     }
 }
