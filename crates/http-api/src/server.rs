@@ -51,10 +51,7 @@ use crate::stream_limits::{SharedStreams, StreamLimiter, StreamPermit};
 use crate::{ApiOptions, ApiState};
 
 #[cfg(test)]
-mod tests {
-    mod limits;
-    mod shutdown;
-}
+mod tests;
 
 /// Delay after a failed `accept`, e.g. when the process has run out of file descriptors.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);

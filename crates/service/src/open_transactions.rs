@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use common::duration;
 use metrics::Counter;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use store::Node;
 use store::node::transaction::InteractiveTransaction;
 use tokio::time::{Instant, sleep, timeout_at};

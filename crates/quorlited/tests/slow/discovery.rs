@@ -7,10 +7,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::auto_backup::write_backup_config;
-use crate::support::server::write_users_file;
-use crate::support::server::{Addresses, TestServer, temp_data_dir};
+use crate::support::server::{temp_data_dir, write_users_file};
 use fake_bucket::TestBucket;
-use launcher::free_port;
+use launcher::{Addresses, TestServer, free_port};
 use name_server::NameServer;
 use stores::FakeKvStore;
 

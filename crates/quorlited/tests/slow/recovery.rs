@@ -2,9 +2,10 @@
 
 use std::process::{Command, Stdio};
 
+use launcher::{Addresses, TestServer};
+
 use crate::support::cluster::TestCluster;
-use crate::support::server::write_users_file;
-use crate::support::server::{Addresses, TestServer, assert_same_content, run_quorlited, temp_data_dir};
+use crate::support::server::{assert_same_content, run_quorlited, temp_data_dir, write_users_file};
 
 #[tokio::test]
 async fn recover_does_not_discard_an_entry_that_is_not_in_the_log() {

@@ -1,0 +1,4 @@
+//! Tests of the HTTP server on real connections.
+
+mod limits;
+mod shutdown;
