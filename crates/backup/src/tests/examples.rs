@@ -105,10 +105,10 @@ fn brief_listing_shows_only_times_and_each_selects_its_backup() {
         listing.summary,
         [
             "restorable: 2027-01-15T08:00:02.000000Z to 2027-01-15T08:00:10.005006Z",
-            "backup: 2027-01-15T08:00:08Z  0.1 kB  extra, empty",
-            "backup: 2027-01-15T08:00:10.000Z  0.1 kB  requested",
-            "backup: 2027-01-15T08:00:10.005005Z  0.1 kB  requested",
-            "backup: 2027-01-15T08:00:10.005006Z  0.1 kB  requested",
+            "backup: 2027-01-15T08:00:08Z  100 B  extra, empty",
+            "backup: 2027-01-15T08:00:10.000Z  100 B  requested",
+            "backup: 2027-01-15T08:00:10.005005Z  100 B  requested",
+            "backup: 2027-01-15T08:00:10.005006Z  100 B  requested",
             "on an empty cluster, a restore would choose the state at 2027-01-15T08:00:06.000003Z",
         ]
     );
