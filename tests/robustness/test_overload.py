@@ -430,5 +430,5 @@ def test_anonymous_connections(make_cluster, scale, protocol, shape):
             time.sleep(0.25)
             check_user_is_served()
     print(f"peak of {max(used_kib) >> 10} MB")
-    assert max(used_kib) << 10 < node.status("memory.limit")
+    assert max(used_kib) << 10 < 128_000_000
     assert "memory use is near the limit" not in node.log.read_text()

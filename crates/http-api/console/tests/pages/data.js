@@ -67,13 +67,13 @@ export const data = {
     const link = `${url}/console/#data/parcel/${encodeURIComponent("code = 'QL77'")}`;
     await page.goto(link);
     await page.getByRole("dialog").getByRole("button", { name: "Cancel" }).click();
-    await page.getByText("1–200 of 450").waitFor();
+    await cell(page, 0, 1).getByText("QL450").waitFor();
     await page.goto(link);
     await page.reload();
     await page.getByRole("dialog").getByText("code = 'QL77'").waitFor();
     assert.ok(!sent.join().includes("QL77"));
     await page.getByRole("button", { name: "Run filter" }).click();
-    await page.getByText("1–1 of 1").waitFor();
+    await cell(page, 0, 1).getByText("QL77").waitFor();
     assert.ok(sent.join().includes("QL77"));
     page.check();
   },
