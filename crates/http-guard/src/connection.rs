@@ -461,6 +461,11 @@ impl BusyGuard {
         });
     }
 
+    /// Checks whether the connection was aborted, which ends its input as if the client had disconnected.
+    pub fn is_aborted(&self) -> bool {
+        !self.0.is_open()
+    }
+
     /// Makes the connection anonymous again.
     pub fn revoke_trust(&self) {
         self.update(|activity| activity.is_trusted = false);

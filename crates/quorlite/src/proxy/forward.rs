@@ -117,7 +117,9 @@ impl Forwarder {
                 };
                 response.map(|body| body.map_err(keep_busy).boxed_unsync())
             }
-            Err(rejection) => self.stream_to_client(rejection_response(rejection, request.headers())),
+            Err(rejection) => {
+                self.stream_to_client(rejection_response(rejection, step_after_rejection(request.headers())))
+            }
         };
         connection.prepare_response(response.headers_mut());
         response
@@ -138,6 +140,9 @@ impl Forwarder {
         let reading = PendingRequest::read(head, body, busy, &self.buffer_budget, || self.generate_key());
         let mut request = match reading.await {
             Ok(request) => request,
+            Err(_) if busy.is_aborted() => {
+                return self.stream_to_client(rejection_response(Rejection::TooManyConnections, rejection_step));
+            }
             Err(error) => {
                 return self.stream_to_client(text_response(error.status(), rejection_step, &format!("{error}\n")));
             }
@@ -468,14 +473,14 @@ fn step_after_rejection(headers: &HeaderMap) -> &'static str {
     }
 }
 
-/// Builds the response to a request with `headers` that its connection has not admitted.
-fn rejection_response(rejection: Rejection, headers: &HeaderMap) -> Response<NodeBody> {
+/// Builds the response to a request that exceeds a limit. `step` is the result of [`step_after_rejection`].
+fn rejection_response(rejection: Rejection, step: &'static str) -> Response<NodeBody> {
     let text = format!("{rejection}\n");
     match rejection.status() {
         // Status 503 would promise that the earlier attempts had no effect either.
-        StatusCode::SERVICE_UNAVAILABLE if is_marked_as_resend(headers) => bad_gateway_response(&text),
+        StatusCode::SERVICE_UNAVAILABLE if step == "unknown" => bad_gateway_response(&text),
         StatusCode::SERVICE_UNAVAILABLE => retry_later_response(&text),
-        status => text_response(status, step_after_rejection(headers), &text),
+        status => text_response(status, step, &text),
     }
 }
 

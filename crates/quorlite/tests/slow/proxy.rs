@@ -732,5 +732,5 @@ fn an_earlier_request_does_not_protect_a_stalled_connection_from_eviction() {
         stream.write_all(&unfinished.encode()).unwrap();
         stalled.push(stream);
     }
-    assert!(Response::read(&mut stalled[0]).is_err());
+    assert_eq!(Response::read(&mut stalled[0]).unwrap().status, 503);
 }
