@@ -159,7 +159,11 @@ fn subcommands_reject_invalid_command_lines() {
             "'--command <COMMAND>' cannot be used multiple times",
         ),
         ("rolling-restart -c ca.pem", "not provided:\n  --command"),
-        ("rolling-restart -c ca.pem --command true", "ca.pem: No such file"),
+        ("rolling-restart -c ca.pem --command true", "--ca-cert requires HTTPS"),
+        (
+            "rolling-restart -s https -c ca.pem --command true",
+            "ca.pem: No such file",
+        ),
         ("bench", "<WORKLOAD>"),
         ("bench write read", "unexpected argument 'read'"),
         ("bench write -e VACUUM", "cannot be used with"),
