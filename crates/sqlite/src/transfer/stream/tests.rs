@@ -260,9 +260,10 @@ fn received_database_becomes_the_current_generation() {
         .map(|entry| entry.unwrap().file_name())
         .collect();
     assert_eq!(names, ["db.sqlite"]);
+    let sent_rows = fixture.row_count();
     let generation = fixture.generations.switch(pending).unwrap();
     let copy = Connection::open(generation.database()).unwrap();
-    assert_eq!(count_rows(&copy), fixture.row_count());
+    assert_eq!(count_rows(&copy), sent_rows);
 }
 
 fn expect_rejection(fixture: &mut Fixture, bytes: &[u8], sent: StreamSummary) -> String {
