@@ -12,7 +12,7 @@ use protocol::request::{
 use store::node::transaction::TransactionMode;
 
 use crate::error::{Error, FailureKind};
-use crate::message::ReadConsistency;
+use crate::message::consistency::ReadConsistency;
 
 /// Identifies a transaction. The client sends the token with each request. Several clients can connect as the same
 /// user, so the token contains an unguessable ID with 95 random bits.
