@@ -123,8 +123,11 @@ const RESTRICTED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("openraft", &["store"]),
     ("prometheus-client", &["metrics"]),
     ("rusqlite", &["sqlite", "loadgen", "simulator", "fuzz-targets"]),
-    ("anyhow", &["quorlited", "quorlite", "loadgen", "simulator", "chaos"]),
-    ("hyper", &["http-api", "http-guard", "quorlite"]),
+    (
+        "anyhow",
+        &["quorlited", "quorlite", "loadgen", "simulator", "chaos", "launcher"],
+    ),
+    ("hyper", &["http-api", "http-guard", "quorlite", "launcher"]),
 ];
 
 /// An entry in one of a manifest's dependency tables.
