@@ -138,7 +138,8 @@ func (c *Client) parseAdvertisedURL(url string) string {
 // admit fails unless n is listed, or belongs to the same cluster as the listed nodes. It must precede SQL and
 // credentials, because an advertised address such as localhost:4001 can lead to any program from the client's machine.
 func (c *Client) admit(ctx context.Context, n *node, timeout time.Duration) *attemptError {
-	if c.nodes.isAdmitted(n) && !c.nodes.isIdle(n) {
+	c.nodes.revokeIfIdle(n)
+	if c.nodes.isAdmitted(n) {
 		return nil
 	}
 	if _, failure := c.getVersion(ctx, n, timeout); failure != nil {

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -103,5 +104,27 @@ func TestOtherServersAreRejected(t *testing.T) {
 	err := client.Initialize(t.Context(), time.Hour)
 	if err == nil || !strings.Contains(err.Error(), "not a Quorlite node") {
 		t.Errorf("Initialize returned %v", err)
+	}
+}
+
+func TestIdleAddressReceivesNoCredentialsWhileItIsCheckedAgain(t *testing.T) {
+	var once sync.Once
+	checked := make(chan struct{})
+	stranger := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != "" {
+			t.Errorf("%s received the credentials", r.URL.Path)
+		}
+		if r.URL.Path == "/readyz" {
+			once.Do(func() { close(checked) })
+		}
+		<-checked
+	}))
+	defer stranger.Close()
+	client := NewClient(Config{Addresses: []string{"127.0.0.1:1"}, Authorization: "Bearer secret", Discover: true})
+	defer client.Close()
+	client.nodes.clusterID = "ours"
+	idle := &node{address: stranger.Listener.Addr().String(), clusterID: "ours"}
+	if client.admit(t.Context(), idle, nodeTimeoutFirst) == nil {
+		t.Error("an address without a cluster ID was admitted")
 	}
 }

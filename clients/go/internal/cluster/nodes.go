@@ -181,11 +181,13 @@ func (s *nodeSet) isAdmitted(n *node) bool {
 	return n.isListed || s.clusterID != "" && n.clusterID == s.clusterID
 }
 
-// isIdle reports whether the admission of a discovered node must be renewed before its next request.
-func (s *nodeSet) isIdle(n *node) bool {
+// revokeIfIdle ends the admission of an idle discovered node, so that health checks omit the credentials too.
+func (s *nodeSet) revokeIfIdle(n *node) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return !n.isListed && time.Since(n.respondedAt) > admissionIdleMax
+	if time.Since(n.respondedAt) > admissionIdleMax {
+		n.clusterID = ""
+	}
 }
 
 func (s *nodeSet) recordResponse(n *node) {
