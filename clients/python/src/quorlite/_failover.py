@@ -220,6 +220,7 @@ class FailoverClient:
 
     def check_leadership(self, node: Node) -> Operation[None]:
         """Makes the pool follow `node`, if it is the leader of the pool's cluster."""
+        self._revoke_stale_admission(node)
         with contextlib.suppress(AttemptError):
             if (yield from self._get(node, NODE_TIMEOUT_S, "/version", _FIRST_ATTEMPT)).is_from_leader:
                 yield from self._admit(node, NODE_TIMEOUT_S)
@@ -362,8 +363,8 @@ class FailoverClient:
 
         An advertised address such as `localhost:4001` can lead to a different cluster from the client's machine.
         """
-        is_idle = time.monotonic() - node.responded_at > _ADMISSION_IDLE_MAX_S
-        if node.is_listed or (self.pool.is_admitted(node) and not is_idle):
+        self._revoke_stale_admission(node)
+        if self.pool.is_admitted(node):
             return
         try:
             response = yield from self._get(node, timeout_s, "/version", _FIRST_ATTEMPT)
@@ -373,9 +374,15 @@ class FailoverClient:
         except ConnectionLostError as error:
             raise ConnectError(node, "the discovered node closed the connection") from error
         node.cluster_id, node.responded_at = response.cluster_id, time.monotonic()
-        if not self.pool.is_admitted(node):
+        # Another thread may already have revoked the admission again.
+        if response.cluster_id is None or response.cluster_id != self.pool.cluster_id:
             raise ConnectError(node, "the discovered node reports no cluster ID, or belongs to another cluster")
         self._record_index(response)
+
+    def _revoke_stale_admission(self, node: Node) -> None:
+        """Withholds SQL and credentials, also in health checks, if another program may have taken over the address."""
+        if time.monotonic() - node.responded_at > _ADMISSION_IDLE_MAX_S or self._http.discard_lost_connection(node):
+            node.cluster_id = None
 
     def _get(self, node: Node, timeout_s: float, path: str, headers: str = "") -> Operation[Response]:
         response = yield from self._http.request(node, timeout_s, path, None, headers)

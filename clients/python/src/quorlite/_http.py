@@ -89,10 +89,8 @@ class HttpClient:
         `headers` consists of complete lines. `timeout_s` applies to each step of connecting and of the health checks.
         Raises `AttemptError`.
         """
+        self.discard_lost_connection(node)
         connection = self._idle.pop(node, None)
-        if connection and not connection.is_reusable():
-            connection.channel.close()
-            connection = None
         try:
             if not connection:
                 connection = yield from _connect(self.pool, node, node.address, timeout_s)
@@ -106,6 +104,15 @@ class HttpClient:
             yield from _HealthMonitor(self.pool, node, address, timeout_s).check_in_background()
             raise
         return response
+
+    def discard_lost_connection(self, node: Node) -> bool:
+        """Closes the idle connection to `node` if it has become unusable, and returns whether it had."""
+        connection = self._idle.get(node)
+        if not connection or connection.is_reusable():
+            return False
+        self._idle.pop(node, None)
+        connection.channel.close()
+        return True
 
     def release(self, connection: _HttpConnection) -> None:
         """Keeps a connection whose response is complete, for the next request."""
