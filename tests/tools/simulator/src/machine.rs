@@ -264,7 +264,7 @@ impl Machine {
     /// Copies the data of the running process.
     pub fn take_volume_snapshot(&self) -> std::io::Result<VolumeSnapshot> {
         let state = self.state.lock();
-        let dir = self.dir.join("volume-snapshot");
+        let dir = self.dir.join(format!("volume-snapshot-{}", state.starts));
         self.files.copy_to(&self.dir.join(state.starts.to_string()), &dir)?;
         let disk = copy_disk(&state.disk);
         Ok(VolumeSnapshot { dir, disk })
