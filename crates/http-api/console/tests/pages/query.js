@@ -153,7 +153,7 @@ export const query = {
     const page = await openQuery(world);
     await world.execute(page.url().split("/console")[0], "DROP TABLE IF EXISTS stock", "CREATE TABLE stock(id INTEGER PRIMARY KEY, n)", "INSERT INTO stock VALUES(1, 5)");
     const outside = async () => {
-      const response = await page.request.get(`${page.url().split("/console")[0]}/db/query?q=SELECT n FROM stock`);
+      const response = await fetch(`${page.url().split("/console")[0]}/db/query?q=SELECT n FROM stock`);
       return (await response.json()).results[0].values[0][0];
     };
     await write(page, "BEGIN;\nUPDATE stock SET n = n - 1;\nSELECT n FROM stock;");
