@@ -26,7 +26,7 @@
 //! truncates it. The restart of an oversized WAL does not wait for the next write, which a full disk might reject.
 //!
 //! Overlapping reads can prevent the restart indefinitely. Once the WAL is oversized, new reads are therefore briefly
-//! delayed ([`crate::read_pause`]). Long interactive transactions are eventually aborted; see [`transactions`].
+//! delayed ([`crate::read_pause`]). Long interactive transactions are eventually aborted; see `transactions`.
 
 mod options;
 mod pauses;

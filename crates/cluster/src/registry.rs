@@ -70,8 +70,8 @@ pub struct LeaderRecord {
 
 /// Provides access to the key in Consul or etcd that identifies the cluster's leader.
 pub trait Registry: Send + Sync + 'static {
-    /// Returns a description of the key's location for use in messages, in the form `key <name> in Consul at
-    /// <address>`.
+    /// Returns a description of the key's location for use in messages, in the form
+    /// `key <name> in Consul at <address>`.
     fn location(&self) -> String;
 
     /// Reads the key. Returns `None` if it does not exist.

@@ -557,7 +557,7 @@ pub fn parse_idempotency_key(
 ///
 /// # Errors
 ///
-/// Returns an error response if [`ATTEMPT_HEADER`] or [`ATTEMPT_NUMBER_HEADER`] is invalid, or if a request that is
+/// Returns an error response if [`ATTEMPT_HEADER`] or `ATTEMPT_NUMBER_HEADER` is invalid, or if a request that is
 /// marked as a first attempt needs a newer [`KEY_SINCE_HEADER`].
 pub fn start_keyed_request(
     request: &ApiRequest,

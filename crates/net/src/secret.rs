@@ -106,7 +106,7 @@ impl ClusterSecret {
         })
     }
 
-    /// Creates a secret from `bytes`, or returns `None` if `bytes` is shorter than [`SECRET_BYTES_MIN`].
+    /// Creates a secret from `bytes`, or returns `None` if `bytes` is shorter than `SECRET_BYTES_MIN`.
     pub fn new(bytes: &[u8]) -> Option<Self> {
         (bytes.len() >= SECRET_BYTES_MIN).then(|| Self(bytes.into()))
     }

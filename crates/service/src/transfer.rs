@@ -7,7 +7,7 @@
 //!
 //! Backup invariants:
 //!
-//! * At most [`CHUNKS_MAX`] chunks are buffered for the client. The backup thread waits while the buffer is full
+//! * At most `CHUNKS_MAX` chunks are buffered for the client. The backup thread waits while the buffer is full
 //!   (invariant D12).
 //! * A truncated response body always ends with an error, so it cannot be mistaken for a complete backup.
 //! * Dropping the response body cancels the backup.

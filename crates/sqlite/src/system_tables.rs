@@ -15,7 +15,7 @@
 //! triggers on them. The tables are not part of the content hash. The authorizers prevent clients from reading or
 //! modifying their rows, except that a query may read `sqlite_quorlite`. No foreign key may reference them.
 //!
-//! Clients do not see the tables in `sqlite_schema`, `PRAGMA table_list` or `dbstat`; see [`is_visibility_check`].
+//! Clients do not see the tables in `sqlite_schema`, `PRAGMA table_list` or `dbstat`; see `is_visibility_check`.
 //! The authorizers also ignore a PRAGMA that would describe one of them, such as `table_info`.
 
 use bytes::Bytes;

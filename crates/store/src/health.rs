@@ -21,7 +21,7 @@
 //!   send its database to other nodes or apply entries. If it is the leader, it transfers leadership.
 //! * Corruption quarantines a node only if another copy is intact. Otherwise the node reports it and keeps serving.
 //! * A quarantine ends atomically with the durable switch to another database, even if the node crashes. Otherwise
-//!   it ends only if the cluster is recovered from this node because it has the [last copy](crate::last_copy) of a write.
+//!   it ends only if the cluster is recovered from this node because it has the last copy of a write.
 //! * When hashes are compared, a node that received its database from a peer and that peer together count as one vote,
 //!   until a complete [`verification`] pass confirms the received database.
 

@@ -54,7 +54,7 @@ impl Applier {
     }
 
     /// Like [`Self::apply`], but may apply only a prefix of `batch`: stops once the total size of the replies reaches
-    /// [`REPLIES_BYTES_MAX`]. The replies are appended to `replies`, which must be empty.
+    /// `REPLIES_BYTES_MAX`. The replies are appended to `replies`, which must be empty.
     ///
     /// # Errors
     ///

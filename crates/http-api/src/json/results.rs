@@ -173,7 +173,7 @@ impl ResultsWriter {
         self.json.out.end_attempt()
     }
 
-    /// Completes the response and returns the output that [`Self::take_output`] has not already returned.
+    /// Completes the response and returns the output that `Self::take_output` has not already returned.
     ///
     /// # Errors
     ///

@@ -466,7 +466,7 @@ const TIMESTAMP_SECONDS_MAX: u64 = 1_000_000_000_000;
 pub struct TimeOutOfRange;
 
 /// Formats an integer from a `date`, `datetime` or `timestamp` column as RFC 3339. The integer counts seconds since the
-/// Unix epoch, or milliseconds if its magnitude exceeds [`TIMESTAMP_SECONDS_MAX`].
+/// Unix epoch, or milliseconds if its magnitude exceeds `TIMESTAMP_SECONDS_MAX`.
 pub fn format_integer_timestamp(value: i64) -> Result<String, TimeOutOfRange> {
     let time = if value.unsigned_abs() > TIMESTAMP_SECONDS_MAX {
         DateTime::from_timestamp_millis(value)

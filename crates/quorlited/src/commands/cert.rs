@@ -10,7 +10,7 @@
 //!  HOST.key   node private key                             created once, so it always matches the certificate
 //! ```
 //!
-//! With `--cluster`, the command writes a directory for each host instead; see [`cluster`].
+//! With `--cluster`, the command writes a directory for each host instead; see `cluster`.
 
 mod authority;
 mod backup_key;

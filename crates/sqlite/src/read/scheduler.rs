@@ -1,6 +1,6 @@
 //! Time-slices long queries, and lowers the priority of background threads.
 //!
-//! Each long query runs on its own thread. [`QueryScheduler`] limits how many of them run concurrently, and makes them
+//! Each long query runs on its own thread. `QueryScheduler` limits how many of them run concurrently, and makes them
 //! yield after a time slice if others are waiting. For example, when reports that take a minute occupy every slot, a
 //! new lookup waits for a 10 ms slice rather than for a report to finish.
 //!

@@ -45,7 +45,7 @@ const COPY_BUFFER_BYTES: usize = 1 << 20;
 ///
 /// The database is never copied into memory. Its file is never opened outside SQLite either, because closing that
 /// descriptor would release SQLite's locks. Most pages are read from the database file in large runs through SQLite's
-/// own file handle ([`SnapshotGuard`] explains why this is safe). Pages that may be in the WAL are read individually
+/// own file handle (`SnapshotGuard` explains why this is safe). Pages that may be in the WAL are read individually
 /// through `sqlite_dbpage`.
 pub struct DatabaseStream {
     source: StreamSource,

@@ -3,7 +3,7 @@
 //! The [`CrashGuard`] writes what is about to run to the `applying` file, and inspects that file at the next startup.
 //!
 //! **A request** that crashes the leader is not in the log, but its client may resend it to each new leader. Nodes
-//! therefore exchange [`RequestCrash`] records, and reject a request that has recently caused two crashes anywhere in
+//! therefore exchange `RequestCrash` records, and reject a request that has recently caused two crashes anywhere in
 //! the cluster. A process can also end for an unrelated reason, such as `kill -9`. An end without a fatal signal or a
 //! panic therefore counts only against retries with the same idempotency key.
 //!

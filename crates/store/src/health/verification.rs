@@ -22,7 +22,7 @@
 //!
 //! * A node completes a pass only if it has hashed consecutive ranges of one database generation from start to end.
 //! * At most one range is running. A new entry cancels the running range, so that a lagging node holds only one snapshot.
-//! * A node gives up on a pass after [`RANGE_ATTEMPTS_MAX`] attempts at one range, even if they crash the process.
+//! * A node gives up on a pass after `RANGE_ATTEMPTS_MAX` attempts at one range, even if they crash the process.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Streams backups from a consistent snapshot of the local database, and identifies database revisions.
 //!
 //! A backup has no deadline. Its open snapshot prevents SQLite from resetting the WAL, so the growth of the WAL counts
-//! toward the node's [disk budget](crate::database::budget). Once the WAL has grown too much, the rest of the backup is
+//! toward the node's disk budget. Once the WAL has grown too much, the rest of the backup is
 //! spilled to a temporary file at disk speed. The snapshot is then released, and the client is served from that file.
 //!
 //! SQLite files are sent in large chunks without copying, and each buffer is reused once its chunk has been sent.

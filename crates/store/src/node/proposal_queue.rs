@@ -10,7 +10,7 @@
 //!                           └─ propose one entry per request ──► Raft commits ──► publish ──► replies
 //! ```
 //!
-//! This file tracks the requests, [`batch`] executes them on the apply thread, and [`proposer`] proposes them. The next
+//! This file tracks the requests, `batch` executes them on the apply thread, and `proposer` proposes them. The next
 //! batch is executed while the earlier batches are being replicated, so a write takes one round trip under any load.
 //!
 //! Invariants:
@@ -23,7 +23,7 @@
 //!   ([`Command::executed_at`]). A batch is appended atomically, and only after the log ends with the previous batch,
 //!   so an entry that is at its position follows exactly the entries that it followed on the leader.
 //! * Clients take turns, so one client's backlog delays another client by at most one write. The exception is a node
-//!   that is shutting down; see [`expedite`].
+//!   that is shutting down; see `expedite`.
 
 mod active;
 mod batch;

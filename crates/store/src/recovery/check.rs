@@ -218,7 +218,7 @@ pub fn check(dir: &Path, listener: Arc<dyn CheckListener>) -> Result<(), Error> 
 /// # Errors
 ///
 /// Returns [`Error::Sqlite`], without changing anything, if the database cannot be opened or has other corruption. See
-/// [`check`] for the other errors.
+/// [`check()`] for the other errors.
 pub fn rebuild_indexes(dir: &Path) -> Result<(), Error> {
     identity::reject_rqlite_dir(dir)?;
     let _lock = identity::lock_existing_data_dir(dir)?;
