@@ -67,7 +67,7 @@ pub(crate) fn select_history(catalog: &Catalog, selector: Selector, target: &Tar
         (Selector::Named(_), Ok(history)) => history.is_own || *target != Target::Newest,
         _ => false,
     };
-    if !is_certain && let Some(objects) = describe_unknown_objects(catalog, &histories) {
+    if !is_certain && let Some(objects) = describe_unknown_objects(catalog, &histories, selected.as_ref().ok()) {
         return Err(RejectionReason::Unrestorable.reject(format!(
             "the newest state is unknown, because {} contains {objects}; to restore an earlier state, specify both the \
              history and the target, as shown in the list of backups",
@@ -77,8 +77,8 @@ pub(crate) fn select_history(catalog: &Catalog, selector: Selector, target: &Tar
     selected
 }
 
-/// Describes the objects that could continue any history, if there are any.
-fn describe_unknown_objects(catalog: &Catalog, histories: &[History]) -> Option<String> {
+/// Describes the objects that could continue any history or the `selected` history, if there are any.
+fn describe_unknown_objects(catalog: &Catalog, histories: &[History], selected: Option<&History>) -> Option<String> {
     if let Some(path) = &catalog.unknown {
         return Some(format!(
             "{path}, which has an unknown format; use the release that stored it"
@@ -89,7 +89,40 @@ fn describe_unknown_objects(catalog: &Catalog, histories: &[History]) -> Option<
             return Some(format!("objects without a timeline record ({})", history.id));
         }
     }
+    let selected = selected.filter(|history| history.is_head())?;
+    for history in histories {
+        if history.is_head() && may_continue_after_lost_record(catalog, history, selected) {
+            return Some(format!(
+                "history {}, which has lost a timeline record and may continue the selected history",
+                history.id
+            ));
+        }
+    }
     None
+}
+
+/// Returns whether a lost timeline record may have connected `later` to `earlier`.
+///
+/// Such a loss splits one history into two heads, and the earlier part can keep the ID of the whole history. A missing
+/// parent alone proves nothing, because its record may have expired, or may be in another location.
+fn may_continue_after_lost_record(catalog: &Catalog, later: &History, earlier: &History) -> bool {
+    let path = catalog.tree.path(later.end);
+    let [parent, child, ..] = path.ends() else { return false };
+    let is_shared = catalog.tree.path(earlier.end).end_of(parent.timeline).is_some();
+    if is_shared || catalog.tree.timeline(parent.timeline).is_some() {
+        return false;
+    }
+    // A record expires only after the objects of its timeline.
+    let stored = catalog.list_stored_states();
+    if stored.iter().any(|states| states.timeline == parent.timeline) {
+        return true;
+    }
+    let Some(child) = catalog.tree.timeline(child.timeline) else {
+        return false;
+    };
+    child.continues_log()
+        && child.history == catalog.inherited_history_id(earlier.end.timeline)
+        && earlier.end.index <= parent.index
 }
 
 fn select_by_backup(catalog: &Catalog, histories: &[History], backup: &Backup) -> Result<History, Rejection> {

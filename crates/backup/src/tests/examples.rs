@@ -428,3 +428,31 @@ fn catalog_of_an_uncompacted_log_stays_small() {
     catalog.merge_runs();
     assert_eq!(catalog.runs.len() as u64, count / 10_000);
 }
+
+#[test]
+fn lost_record_in_the_middle_does_not_shorten_a_named_history() {
+    let mut world = World::new(1);
+    write_and_archive(&mut world, 0);
+    world.clone_cluster(0);
+    write_and_archive(&mut world, 1);
+    let mut timelines = Vec::new();
+    for _ in 0..3 {
+        world.elect(0);
+        write_and_archive(&mut world, 0);
+        timelines.push(world.clusters[0].timeline());
+    }
+    let heads = heads::list_heads(&world.catalog());
+    let head = heads.iter().find(|head| head.end.timeline == timelines[2]).unwrap();
+    let selector = Selector::Named(AnyId(head.id.0));
+    let intact = plan(&world.catalog(), selector, &Target::Newest).unwrap();
+    assert_eq!(world.replay(&intact), world.clusters[0].last().content);
+
+    // First only the record is missing, and then the timeline has no objects either.
+    for lost in [format!("/timelines/{}", timelines[1]), format!("-{}-v1-", timelines[1])] {
+        let count = world.objects.len();
+        world.objects.retain(|path, _| !path.contains(&lost));
+        assert!(world.objects.len() < count, "{lost}");
+        let message = plan(&world.catalog(), selector, &Target::Newest).unwrap_err();
+        assert!(message.contains("has lost a timeline record"), "{message}");
+    }
+}
