@@ -140,7 +140,7 @@ spec:
                   matchLabels: {app: quorlite}
       containers:
         - name: quorlited
-          image: quorlite:0.1.0-rc.2
+          image: quorlite:0.1.0
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
