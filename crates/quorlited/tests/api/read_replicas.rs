@@ -17,6 +17,8 @@ async fn start_offline_replica(flags: &[&str]) -> (TempDir, TestServer) {
     leader.post("/db/execute", setup).await;
     let flags = [flags, &["-raft-non-voter", "-join", &leader.raft]].concat();
     let replica = TestServer::start(&temp_dir.path().join("replica"), &flags).await;
+    let probe = "/db/query?level=none&freshness=1h&freshness_strict&q=SELECT+v+FROM+t";
+    replica.wait_for(probe, |response| has_succeeded(&response.body)).await;
     leader.send_signal("KILL");
     replica.wait_for("/readyz", |response| response.status == 503).await;
     (temp_dir, replica)
@@ -65,6 +67,10 @@ fn has_succeeded(body: &str) -> bool {
     body.contains(r#""stored""#) && !body.contains("error")
 }
 
+fn is_stale(body: &str) -> bool {
+    body.contains("stale read")
+}
+
 fn needs_leader(body: &str) -> bool {
     body.contains("leader not found")
 }
@@ -74,7 +80,10 @@ async fn reads_outside_write_transactions_obey_the_requested_level() {
     let (_temp_dir, replica) = start_offline_replica(&[]).await;
     check_reads(&replica, "level=none", has_succeeded).await;
     check_reads(&replica, "level=auto&freshness=1h&freshness_strict", has_succeeded).await;
-    check_reads(&replica, "level=none&freshness=1s", |body| body.contains("stale read")).await;
+    // A replica notices the leader's failure in less than a second, so its data may still be fresh.
+    let probe = "/db/query?level=none&freshness=1s&q=SELECT+1";
+    replica.wait_for(probe, |response| is_stale(&response.body)).await;
+    check_reads(&replica, "level=none&freshness=1s", is_stale).await;
     check_reads(&replica, "", needs_leader).await;
 }
 
