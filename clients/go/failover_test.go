@@ -242,7 +242,7 @@ func TestReadThatExceedsALimitIsNotResent(t *testing.T) {
 
 func TestAbortedReadKeepsItsCause(t *testing.T) {
 	t.Parallel()
-	db := open(t, testnode.Start(t, "-http-max-result=3000000").URL)
+	db := open(t, testnode.Start(t, "-http-result-bytes-max=3000000").URL)
 	_, err := db.Query(endless + "SELECT zeroblob(10000) FROM c")
 	if err == nil || !strings.Contains(err.Error(), "exceeds the limit") || errors.Is(err, quorlite.ErrUnavailable) {
 		t.Errorf("got the error %v", err)

@@ -46,7 +46,7 @@ RECOVERY_S = 1.0
 FLOOD_S = 10
 # Closed-loop clients for the initial capacity measurement.
 MEASURE_CLIENTS = 16
-# More than the node allows to run or wait (-http-max-reads).
+# More than the node allows to run or wait (-http-reads-max).
 READERS_MIN = 2000
 WRITERS = 64
 WRITE_P99_MAX_S = 5.0

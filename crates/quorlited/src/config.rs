@@ -186,7 +186,7 @@ impl Config {
                 allow_origin: Some(parsed.text("http-allow-origin")).filter(|origin| !origin.is_empty()),
                 atomic_requests: parsed.bool("atomic-requests"),
                 default_read_level: parse_default_read_level(parsed)?,
-                body_bytes_max: usize::try_from(parsed.uint("http-max-body")).unwrap_or(usize::MAX),
+                body_bytes_max: usize::try_from(parsed.uint("http-body-bytes-max")).unwrap_or(usize::MAX),
             },
             cluster: ClusterConfig {
                 bind: bind_address(parsed.text("raft-addr")),
@@ -301,8 +301,8 @@ fn build_service_options(parsed: &ParsedArgs, identity: &NodeIdentity) -> servic
             transaction: parsed.bool("write-queue-tx"),
         },
         reads: read::ReadLimits {
-            result_bytes_max: parsed.uint("http-max-result"),
-            count_max: count_flag_value(parsed, "http-max-reads"),
+            result_bytes_max: parsed.uint("http-result-bytes-max"),
+            count_max: count_flag_value(parsed, "http-reads-max"),
             readers_max: count_flag_value(parsed, "db-max-ro-conns"),
             stall_timeout: parsed.duration("http-stall-timeout"),
         },
@@ -373,7 +373,7 @@ fn build_store_config(
     config.disk_watermark = parsed.uint("disk-watermark");
     config.disk_budget = parsed.uint("disk-budget");
     config.verify_interval = parsed.duration("content-hash-interval");
-    config.transactions.open_max = count_flag_value(parsed, "txn-max-open");
+    config.transactions.open_max = count_flag_value(parsed, "txn-open-max");
     config.transactions.write_lock_idle_max = parsed.duration("txn-lock-idle-timeout");
     config.transactions.write_lock_hold_max = parsed.duration("txn-lock-timeout");
     config.vacuum_interval = parsed.duration("auto-vacuum-int");
@@ -755,12 +755,12 @@ fn check_flag_ranges(parsed: &ParsedArgs) -> CheckResult {
         reject_if(parsed.duration_ns(name) < 0, format!("-{name} must not be negative"))?;
     }
 
-    for name in ["http-max-reads", "txn-max-open"] {
+    for name in ["http-reads-max", "txn-open-max"] {
         reject_if(parsed.int(name) < 1, format!("-{name} must be greater than 0"))?;
     }
     reject_if(
-        parsed.uint("http-max-body") == 0,
-        "-http-max-body must be greater than 0",
+        parsed.uint("http-body-bytes-max") == 0,
+        "-http-body-bytes-max must be greater than 0",
     )?;
     reject_if(
         (1..64 << 20).contains(&parsed.uint("memory-limit")),

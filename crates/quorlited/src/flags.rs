@@ -240,8 +240,8 @@ const SIZE_FLAGS: [&str; 8] = [
     "changes-bytes-max",
     "disk-budget",
     "disk-watermark",
-    "http-max-body",
-    "http-max-result",
+    "http-body-bytes-max",
+    "http-result-bytes-max",
     "idempotency-bytes-max",
     "memory-limit",
     "raft-snap-wal-size",
@@ -429,9 +429,9 @@ pub const ALL_FLAGS: &[Flag] = &[
     supported_flag("atomic-requests", Bool, "true", "run all statements of a write request in one transaction, unless the request sets atomic=false"),
     supported_flag("default-read-level", Text, "", "consistency level (none, weak, linearizable, strong or auto) of the reads and read-only transactions that this \
          node receives without a level; if not set, weak for queries in the HTTP API, and otherwise linearizable"),
-    supported_flag("http-max-body", Uint, "134217728", "maximum size of a request body in bytes; does not apply to loading a SQLite file or SQL dump"),
-    supported_flag("http-max-result", Uint, "0", "maximum size of a query result in bytes; 0 means unlimited"),
-    supported_flag("http-max-reads", Int, "1024", "maximum number of running and waiting reads; additional reads are rejected with status 503"),
+    supported_flag("http-body-bytes-max", Uint, "134217728", "maximum size of a request body in bytes; does not apply to loading a SQLite file or SQL dump"),
+    supported_flag("http-result-bytes-max", Uint, "0", "maximum size of a query result in bytes; 0 means unlimited"),
+    supported_flag("http-reads-max", Int, "1024", "maximum number of running and waiting reads; additional reads are rejected with status 503"),
     supported_flag("http-stall-timeout", Duration, "30s", "disconnect a client that makes no progress for this long while sending its request or receiving the response"),
     supported_flag("slow-query-threshold", Duration, "0s", "log statements that run for at least this long; 0 disables the slow query log"),
     supported_flag("drain-timeout", Duration, "5s", "maximum time to wait for open transactions, in-flight requests and queued writes during graceful shutdown"),
@@ -492,7 +492,7 @@ pub const ALL_FLAGS: &[Flag] = &[
     supported_flag("idempotency-bytes-max", Uint, "268435456", "maximum size in bytes of the idempotency keys and responses stored in the database; the oldest keys are \
          removed first"),
     supported_flag("txn-idle-timeout", Duration, "10m0s", "abort an interactive transaction that receives no request for this long"),
-    supported_flag("txn-max-open", Int, "256", "maximum number of open interactive transactions on this node; an additional transaction aborts one that \
+    supported_flag("txn-open-max", Int, "256", "maximum number of open interactive transactions on this node; an additional transaction aborts one that \
          has been idle for 10 seconds, or is rejected with status 503"),
     supported_flag("txn-lock-idle-timeout", Duration, "5s", "maximum time that an idle interactive transaction keeps the write lock while other writers are \
          waiting for the lock"),

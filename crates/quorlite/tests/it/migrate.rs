@@ -313,7 +313,7 @@ fn a_dry_run_without_schema_changes_prints_no_empty_heading() {
 fn a_dry_run_does_not_block_writes_and_ctrl_c_cancels_it() {
     // With this flag, a node has two forks, so a third dry run fails while two are running. The test uses that failure
     // to detect whether both are still running.
-    let node = Node::start_with(&["-txn-max-open", "1"]);
+    let node = Node::start_with(&["-txn-open-max", "1"]);
     let endless = Directory::new(&[("1.sql", ENDLESS_INSERT)]);
     let probe = Directory::new(&[("1.sql", "")]);
     let are_running = || probe.run(node.port, &["--dry-run"])["error"].is_string();

@@ -446,7 +446,7 @@ fn nothing_runs_after_the_server_aborts_a_transaction() {
 
 #[test]
 fn nothing_runs_after_a_failed_begin() {
-    let node = Node::start_with(&["-txn-max-open", "1"]);
+    let node = Node::start_with(&["-txn-open-max", "1"]);
     node.execute("CREATE TABLE pet(nick); INSERT INTO pet VALUES('momo'), ('rex')");
     let mut terminal = Terminal::open(&node, 100, &[]);
     terminal.enter_and_wait("BEGIN IMEDIATE;", "syntax error");

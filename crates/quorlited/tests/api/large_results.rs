@@ -82,7 +82,7 @@ async fn read_only_transaction_has_no_reply_size_limit() {
 #[tokio::test]
 async fn result_size_limit_stops_an_endless_query() {
     let (_temp_dir, dir) = temp_data_dir();
-    let server = TestServer::start(&dir, &["-http-max-result", "1048576"]).await;
+    let server = TestServer::start(&dir, &["-http-result-bytes-max", "1048576"]).await;
     let begun = server.post("/db/transaction", r#"{"mode":"read"}"#).await.json();
     let token = [("x-quorlite-transaction", begun["transaction"].as_str().unwrap())];
     // After five rows, this query would run until its timeout, which is one minute.

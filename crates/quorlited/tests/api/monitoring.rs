@@ -99,11 +99,11 @@ async fn exceeding_the_body_result_or_read_limit_returns_an_error() {
     let args = [
         "-node-id",
         "n1",
-        "-http-max-body",
+        "-http-body-bytes-max",
         "200",
-        "-http-max-result",
+        "-http-result-bytes-max",
         "100000",
-        "-http-max-reads",
+        "-http-reads-max",
         "1",
     ];
     let server = TestServer::start(&dir, &args).await;

@@ -326,7 +326,7 @@ fn invalid_users_file_fails_startup() {
 #[tokio::test]
 async fn read_only_user_cannot_use_or_starve_write_transactions() {
     let mut fixture = AuthFixture::new();
-    let server = fixture.start("n1", USERS_JSON, &["-txn-max-open", "2"]).await;
+    let server = fixture.start("n1", USERS_JSON, &["-txn-open-max", "2"]).await;
     let begin =
         async |user, mode| post_as_user(&server, user, "/db/transaction", &format!(r#"{{"mode":"{mode}"}}"#)).await;
     let reading = begin("reader:r", "read").await.json();

@@ -1,4 +1,4 @@
-//! Limits the number of open transactions on a node (`-txn-max-open`).
+//! Limits the number of open transactions on a node (`-txn-open-max`).
 //!
 //! A client that is killed leaves its transaction open until the idle timeout, ten minutes by default. A few restarts
 //! of a web application could therefore use up all slots. At the limit, a new transaction instead *evicts* an idle
@@ -107,7 +107,7 @@ impl Transactions {
         warn!(
             user = open.user.as_deref(),
             idle_s = idle_time.as_secs(),
-            "aborted an idle transaction because the limit of -txn-max-open was reached"
+            "aborted an idle transaction because the limit of -txn-open-max was reached"
         );
         true
     }

@@ -244,7 +244,7 @@ pub fn flag_seeds() -> Vec<Vec<u8>> {
         "-bootstrap-expect=3\n-join\na:4002, b:4002\n-bootstrap-expect-timeout\n1h2m3.5s\ndata",
         "-raft-heartbeat-timeout=800ms\n-raft-commit-timeout=100ms\n-raft-snap=1_000\n-fk\ndata",
         "-write-queue-capacity=1024\n-write-queue-batch-size=0b101\n-write-queue-timeout=50ms\n-write-queue-tx=T\ndata",
-        "-http-max-body=1048576\n-http-max-result=0o17\n-slow-query-threshold=1.5s\n-drain-timeout=0\ndata",
+        "-http-body-bytes-max=1048576\n-http-result-bytes-max=0o17\n-slow-query-threshold=1.5s\n-drain-timeout=0\ndata",
         "-disco-mode=dns\n-bootstrap-expect=3\ndata",
         "-otlp-endpoint=h:4317\n-otlp-insecure\ndata",
         "-raft-non-voter=true\n-extensions-path=a,b\n--\n-data",
