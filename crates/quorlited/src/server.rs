@@ -13,7 +13,7 @@
 //! The order provides these guarantees:
 //!
 //! * HTTP is served before the store opens, so that health checks get a response during a long log replay
-//!   (docs/reference/startup-and-shutdown.md, "Startup sequence").
+//!   (docs/operations/monitoring.md, "Health checks").
 //! * Leadership is transferred while HTTP is still served, so requests that arrive during the transfer are forwarded to
 //!   the new leader.
 //! * Open transactions finish before leadership is transferred, so they keep the write lock until they commit.

@@ -6,7 +6,7 @@
 //!
 //! To add an event, call [`EventLog::record`] where it happens. If the node already publishes the state or a counter, it
 //! is simpler to report its changes in `node::tasks::observer`. A new [`EventKind`] also belongs in `openapi.yaml` and
-//! docs/operations/statistics-and-events.md.
+//! docs/operations/monitoring.md.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
