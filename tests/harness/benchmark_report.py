@@ -1,9 +1,12 @@
 """Formats the results of the benchmark as Markdown tables and SVG plots, and updates the documentation.
 
-A section's results are a dictionary with its settings, its `environment` and a list of `cases`. Each case has a `title`, a number of
+A section's results are a dictionary with its settings and a list of `cases`. Each case has a `title`, a number of
 `clients`, and `runs`, which maps a system's name to the load generator's report from each round.
+
+The documentation shows one run of the benchmark, whose `environment` and `sections` are stored in results.json.
 """
 
+import dataclasses
 import json
 import math
 import re
@@ -33,11 +36,53 @@ RAW_LABELS = {
 # The title of each section's plot, and the cases that it shows.
 PLOTTED = {
     "writes": ("Durable writes per second", ["3 nodes"]),
-    "delay": ("Durable writes per second with network delay", ["3 nodes"]),
     "transactions": ("Transfers per second", ["`BEGIN IMMEDIATE`", "`BEGIN CONCURRENT`"]),
 }
-NOT_MEASURED = "No results have been recorded for this build."
 GENERATED_BLOCK = re.compile(r"(<!-- benchmark: (\w+) -->\n).*?(<!-- end of benchmark -->)", re.DOTALL)
+
+
+@dataclasses.dataclass
+class PublishedWorkload:
+    """The cases with `title` in `section`, which the documentation calls `label`."""
+
+    section: str
+    title: str
+    label: str
+    # The numbers of clients that each document shows. The README's numbers are a subset of the page's.
+    page_clients: tuple
+    readme_clients: tuple = ()
+
+
+APPLICATION_WORKLOADS = [
+    PublishedWorkload("pages", "A follower in the URL", "Django pages", (1,), (1,)),
+    PublishedWorkload("orm", "`BEGIN IMMEDIATE`", "Django transactions", (8,), (8,)),
+    PublishedWorkload("orm", "`BEGIN CONCURRENT`", "Django transactions, `BEGIN CONCURRENT`", (8,), (8,)),
+]
+SERVER_WORKLOADS = [
+    PublishedWorkload("writes", "3 nodes", "Durable writes", (1, 8, 64, 256), (1, 64)),
+    PublishedWorkload("delay", "3 nodes", "Durable writes", (64,), (64,)),
+    PublishedWorkload("reads", "3 nodes, `linearizable`", "Linearizable reads", (1, 64), (64,)),
+    PublishedWorkload("transactions", "`BEGIN IMMEDIATE`", "Transactions, `BEGIN IMMEDIATE`", (1, 8, 64), (8,)),
+    PublishedWorkload("transactions", "`BEGIN CONCURRENT`", "Transactions, `BEGIN CONCURRENT`", (1, 8, 64), (64,)),
+    PublishedWorkload("transactions", "One atomic request", "Transactions, one request", (8,)),
+]
+PUBLISHED_WORKLOADS = APPLICATION_WORKLOADS + SERVER_WORKLOADS
+
+# Quorlite's throughput divided by rqlite's, by the number of clients. These ratios come from a separate run with
+# --rqlited, so every document that shows them names the commit of Quorlite that was measured.
+RQLITE_RATIOS_COMMIT = "798e69ae"
+RQLITE_RATIOS = {
+    "Durable writes": {1: 1.8, 8: 3.0, 64: 3.6, 256: 4.2},
+    "Durable writes, 20 ms round trip": {8: 1.7, 64: 1.4, 256: 1.9},
+    "Linearizable reads": {1: 1.6, 64: 2.5},
+}
+
+
+def is_published(section, title, clients):
+    return any(
+        (workload.section, workload.title) == (section, title) and clients in workload.page_clients
+        for workload in PUBLISHED_WORKLOADS
+    )
 
 
 def median(runs, field):
@@ -233,83 +278,96 @@ def format_plot(title, shown_titles, cases):
     return "\n".join([*parts, "</svg>\n"])
 
 
+def select_cases(results, workload, client_counts):
+    """Returns the cases of `workload` with these numbers of clients, under the titles that the documentation uses."""
+    section = results["sections"][workload.section]
+    title = workload.label
+    if delay_ms := section.get("delay_ms"):
+        title += f", {2 * delay_ms:g} ms round trip"
+    selected = []
+    for clients in client_counts:
+        cases = [case for case in section["cases"] if (case["title"], case["clients"]) == (workload.title, clients)]
+        check(cases, f"the section {workload.section} has no results for {workload.title} with {clients} clients")
+        selected += [{**case, "title": title} for case in cases]
+    return selected
+
+
+def select_page_cases(results, workloads):
+    return [case for workload in workloads for case in select_cases(results, workload, workload.page_clients)]
+
+
+def format_plain_rate(runs, name):
+    rate = median(runs[name], "per_s")
+    return f"{rate:,.{1 if rate < 10 else 0}f}"
+
+
+def format_rate_and_tail(runs, name):
+    return f"{format_plain_rate(runs, name)} ({format_ms(median(runs[name], 'p99_ms'))})"
+
+
 def format_summary(results):
-    """Returns the README's table, or None if none of its cases has been measured."""
-    highlights = [
-        ("pages", "A follower in the URL", 1, "Django pages of ten queries"),
-        ("orm", "`BEGIN IMMEDIATE`", 8, "Django transactions"),
-        ("orm", "`BEGIN CONCURRENT`", 8, "Django transactions with `BEGIN CONCURRENT`"),
-        ("writes", "3 nodes", 1, "Durable writes"),
-        ("writes", "3 nodes", 64, "Durable writes"),
-        ("delay", "3 nodes", 64, "Durable writes, with network delay"),
-        ("reads", "3 nodes, `linearizable`", 64, "Linearizable point reads"),
-        ("transactions", "`BEGIN IMMEDIATE`", 8, "Transactions with `BEGIN IMMEDIATE`"),
-        ("transactions", "`BEGIN CONCURRENT`", 64, "Transactions with `BEGIN CONCURRENT`"),
-    ]
-    cases = [
-        {**case, "title": f"{label}, {case['round_trip_ms']:g} ms round trip" if "round_trip_ms" in case else label}
-        for name, title, clients, label in highlights
-        for case in results["sections"].get(name, {}).get("cases", [])
-        if (case["title"], case["clients"]) == (title, clients) and case.get("round_trip_ms", 0) < 1
-    ]
-    if not cases:
-        return None
-    cores = " or ".join(sorted({str(section["environment"]["CPU cores"]) for section in results["sections"].values()}))
+    """Returns the README's comparison with PostgreSQL and rqlite."""
+    cases = []
+    for workload in APPLICATION_WORKLOADS:
+        nearest = min(select_cases(results, workload, workload.readme_clients), key=lambda case: case["round_trip_ms"])
+        cases.append({**nearest, "title": f"{nearest['title']}, {nearest['round_trip_ms']:g} ms round trip"})
+    for workload in SERVER_WORKLOADS:
+        cases += select_cases(results, workload, workload.readme_clients)
     caption = (
-        f"Operations per second, with three nodes and the clients sharing {cores} CPU cores. PostgreSQL runs as a primary "
-        "with one synchronous standby. Compare numbers only within a row."
+        f"Operations per second, with three nodes and the clients sharing {results['environment']['CPU cores']} CPU "
+        "cores. PostgreSQL runs as a primary with one synchronous standby. Compare numbers only within a row."
     )
-    table = format_by_system(cases, lambda runs, name: f"{median(runs[name], 'per_s'):,.0f}")
-    return f"{textwrap.fill(caption, 120)}\n\n{table}"
+    ratios = RQLITE_RATIOS["Durable writes"].values()
+    rqlite = (
+        f"In a separate measurement on commit `{RQLITE_RATIOS_COMMIT}`, Quorlite wrote {min(ratios)} to {max(ratios)} "
+        "times as fast as rqlite."
+    )
+    return "\n\n".join([textwrap.fill(caption, 120), format_by_system(cases, format_plain_rate), rqlite])
 
 
-def format_environments(sections):
-    """Returns a table with a column for each machine and build, and the sections that were measured with it."""
-    columns = {}
-    for name, section in sections.items():
-        columns.setdefault(tuple(section["environment"].items()), []).append(f"`{name}`")
-    fields = dict.fromkeys(field for environment in columns for field, _ in environment)
-    rows = [[field, *(dict(environment).get(field, "–") for environment in columns)] for field in fields]
-    return format_table(["Sections", *(", ".join(names) for names in columns.values())], rows)
+def format_rqlite_ratios():
+    client_counts = sorted({clients for ratios in RQLITE_RATIOS.values() for clients in ratios})
+    header = ["Workload", *("1 client" if clients == 1 else f"{clients} clients" for clients in client_counts)]
+    rows = [
+        [title, *(ratios.get(clients, "–") for clients in client_counts)] for title, ratios in RQLITE_RATIOS.items()
+    ]
+    caption = f"Quorlite's throughput divided by rqlite's, measured separately on commit `{RQLITE_RATIOS_COMMIT}`:"
+    return f"{caption}\n\n{format_table(header, rows)}"
 
 
-def publish(name, section):
-    """Records a section in results.json, and regenerates the page, its plots and the README's table from that file.
-
-    The other sections keep their results. A baseline build is not published.
-    """
-    results = json.loads(RESULTS.read_text()) if RESULTS.exists() else {"sections": {}}
-    if "cases" in section:
-        cases = [
-            {**case, "runs": {system: runs for system, runs in case["runs"].items() if system != "baseline"}}
-            for case in section["cases"]
-        ]
-        section = {**section, "cases": cases}
-    results["sections"][name] = section
-    PLOTS.mkdir(exist_ok=True)
-    RESULTS.write_text(json.dumps(results) + "\n")
-    write_documents(results)
+def format_environment(results):
+    environment, writes = results["environment"], results["sections"]["writes"]
+    text = (
+        f"The results are medians of {writes['rounds']} runs of {writes['seconds']:g} s, for Quorlite "
+        f"{environment['Quorlite']} and PostgreSQL {environment['PostgreSQL']}. The clients and all servers shared "
+        f"{environment['CPU cores']} cores ({environment['CPU']}) and one disk ({environment['File system']})."
+    )
+    return textwrap.fill(text, 120)
 
 
-def write_documents(results):
-    blocks = {name: format_section(name, section) for name, section in results["sections"].items()}
-    blocks["environment"] = format_environments(results["sections"])
-    blocks["summary"] = format_summary(results)
-    for name, (title, shown_titles) in PLOTTED.items():
-        plot = PLOTS / f"{name}.svg"
-        plot.unlink(missing_ok=True)
-        if name in blocks:
-            plot.write_text(format_plot(title, shown_titles, results["sections"][name]["cases"]))
-            blocks[name] = f"![{title}](../perf/{plot.name})\n\n{blocks[name]}"
-    replaced = set()
+def render_documents(results):
+    """Returns the text of the performance page, its plots and the README for `results`, by path."""
+    applications = select_page_cases(results, APPLICATION_WORKLOADS)
+    blocks = {
+        "environment": format_environment(results),
+        "applications": format_by_system(applications, format_plain_rate, "Round trip"),
+        "throughput": format_by_system(select_page_cases(results, SERVER_WORKLOADS), format_rate_and_tail),
+        "rqlite": format_rqlite_ratios(),
+        "summary": format_summary(results),
+    }
 
     def replace(match):
-        replaced.add(match[2])
-        return f"{match[1]}\n{blocks.get(match[2]) or NOT_MEASURED}\n\n{match[3]}"
+        check(match[2] in blocks, f"the marker <!-- benchmark: {match[2]} --> is unknown or repeated")
+        return f"{match[1]}\n{blocks.pop(match[2])}\n\n{match[3]}"
 
-    for document in (PAGE, README):
-        document.write_text(GENERATED_BLOCK.sub(replace, document.read_text()))
-    missing = sorted(set(blocks) - replaced)
-    check(
-        not missing, f"could not find the marker <!-- benchmark: NAME --> in {PAGE.name} or {README.name} for {missing}"
-    )
+    documents = {path: GENERATED_BLOCK.sub(replace, path.read_text()) for path in (PAGE, README)}
+    check(not blocks, f"could not find <!-- benchmark: NAME --> in {PAGE.name} or {README.name} for {sorted(blocks)}")
+    for name, (title, shown_titles) in PLOTTED.items():
+        documents[PLOTS / f"{name}.svg"] = format_plot(title, shown_titles, results["sections"][name]["cases"])
+    return documents
+
+
+def publish(results):
+    """Replaces results.json, and regenerates the documents from `results` alone. Incomplete results change no file."""
+    for path, text in {**render_documents(results), RESULTS: json.dumps(results) + "\n"}.items():
+        path.write_text(text)

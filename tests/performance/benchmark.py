@@ -13,8 +13,10 @@ Sections (all by default, which takes about twenty minutes):
   optimized     the server from scripts/release compared with --bin; runs only with --optimized
 
 The systems' runs alternate, and the results are medians. Fails if a request fails, an acknowledged row is missing, or
-transfers change the total balance. Use release builds on an idle machine. docs/concepts/performance.md describes the
+transfers change the total balance. Use release builds on an idle machine. docs/internals/benchmarks.md describes the
 method.
+
+--write runs only the cases that the documentation shows, which takes about ten minutes, and replaces all of its results.
 """
 
 import argparse
@@ -35,7 +37,7 @@ import sys
 import tempfile
 import time
 
-from harness.benchmark_report import format_section, publish
+from harness.benchmark_report import format_section, is_published, publish
 from harness.benchmark_systems import Postgres, PostgresInstallation, RaftCluster
 from harness.cluster import ROOT, check, output, run_program
 
@@ -118,6 +120,14 @@ SECTIONS = {
 DURATION_FACTORS = {"latency": 2}
 
 
+def list_published_cases(section):
+    return [
+        case
+        for case in SECTIONS[section]
+        if any(is_published(section, title, clients) for title, _, clients in case.groups)
+    ]
+
+
 def measure_case(system, case, seconds):
     """Returns a report for each group of `case`."""
     groups = [group[1:] for group in case.groups]
@@ -169,18 +179,19 @@ def measure_section(name, args, starters, directory):
                 return json.loads(output(args.loadgen, "baselines", files, seconds))
 
         return {**section, "runs": [measure_raw() for _ in range(args.rounds)]}
+    selected = list_published_cases(name) if args.write else SECTIONS[name]
     if name in APPLICATION_SECTIONS:
         rows = [
             {**row, "round_trip_ms": 2 * delay_ms}
             for delay_ms in (SHORT_DELAY_MS, args.delay_ms)
-            for row in measure_cases(SECTIONS[name], starters, delay_ms, args.rounds, seconds, directory, args.loadgen)
+            for row in measure_cases(selected, starters, delay_ms, args.rounds, seconds, directory, args.loadgen)
         ]
         packages = ", ".join(f"{package} {importlib.metadata.version(package)}" for package in ("Django", "psycopg"))
         return {**section, "packages": f"Python {platform.python_version()}, {packages}", "cases": rows}
     delay_ms = args.delay_ms if name == "delay" else 0
     rows = []
-    for servers in dict.fromkeys((case.nodes, case.has_deferred_key) for case in SECTIONS[name]):
-        cases = [case for case in SECTIONS[name] if (case.nodes, case.has_deferred_key) == servers]
+    for servers in dict.fromkeys((case.nodes, case.has_deferred_key) for case in selected):
+        cases = [case for case in selected if (case.nodes, case.has_deferred_key) == servers]
         rows += measure_cases(cases, starters, delay_ms, args.rounds, seconds, directory, args.loadgen)
     return {**section, "delay_ms": delay_ms, "cases": rows}
 
@@ -192,16 +203,16 @@ def read_version(binary):
 
 
 def describe_environment(args, directory):
-    """Returns the machine and the programs, as they appear on the performance page."""
+    """Returns the machine and the programs, as results.json records them."""
     model = re.search(r"model name\s*: (.*)", pathlib.Path("/proc/cpuinfo").read_text())
-    environment = {
+    return {
         "CPU": model[1] if model else platform.machine(),
         "CPU cores": len(os.sched_getaffinity(0)),
         "Kernel": f"Linux {platform.release().split('-')[0]}",
         "File system": output("df", "--output=fstype", directory).split()[-1],
-        "Quorlite": f"{read_version(args.bin)}, binary SHA-256 `{hashlib.sha256(args.bin.read_bytes()).hexdigest()[:12]}`",
+        "Quorlite": read_version(args.bin),
+        "Binary SHA-256": hashlib.sha256(args.bin.read_bytes()).hexdigest(),
     }
-    return {**environment, "rqlite": read_version(args.rqlited)} if args.rqlited else environment
 
 
 def parse_arguments():
@@ -213,10 +224,7 @@ def parse_arguments():
         help="the quorlited to measure (default: the release build)",
     )
     option("--loadgen", help="the load generator (default: in the same directory as --bin)")
-    option(
-        "--baseline",
-        help="also measure another build of quorlited, e.g. of an earlier commit; --write does not publish it",
-    )
+    option("--baseline", help="also measure another build of quorlited, e.g. of an earlier commit")
     option(
         "--optimized", help="the quorlited that scripts/release built from the same commit, for the optimized section"
     )
@@ -244,6 +252,10 @@ def parse_arguments():
         parser.error(f"unknown section {unknown[0]}; choose from {', '.join(SECTIONS)}")
     if "optimized" in args.sections and not args.optimized:
         parser.error("the optimized section requires --optimized; run scripts/release and pass target/pgo/quorlited")
+    if args.write:
+        if args.sections or args.without or args.baseline or args.optimized or args.rqlited:
+            parser.error("--write cannot be combined with sections, --without, --baseline, --optimized or --rqlited")
+        args.sections = [name for name in SECTIONS if list_published_cases(name)]
     args.sections = args.sections or [name for name in SECTIONS if name != "optimized" or args.optimized]
     if min(args.rounds, args.seconds, args.delay_ms) <= 0:
         parser.error("--rounds, --seconds and --delay-ms must be positive")
@@ -251,8 +263,6 @@ def parse_arguments():
         parser.error(f"the sections pages and orm require a --delay-ms above {SHORT_DELAY_MS}")
     if set(args.sections) & set(APPLICATION_SECTIONS) and not importlib.util.find_spec("django"):
         parser.error("the sections pages and orm require Django; run scripts/install-test-env --group benchmark")
-    if args.write and args.without:
-        parser.error("--write requires all systems; remove --without")
     args.loadgen = args.loadgen or args.bin.with_name("loadgen")
     for name in ("bin", "loadgen", "baseline", "optimized", "rqlited"):
         if (program := getattr(args, name)) and not (program.is_file() and os.access(program, os.X_OK)):
@@ -281,12 +291,14 @@ def main():
             installation = PostgresInstallation(args.postgres_dir, directory)
             environment["PostgreSQL"] = installation.version
             starters["postgresql"] = functools.partial(Postgres, installation)
+        sections = {}
         for name in args.sections:
             began = time.monotonic()
             section = measure_section(name, args, starters, directory)
             print(f"## {name} ({time.monotonic() - began:.0f} s)\n\n{format_section(name, section)}\n", flush=True)
-            if args.write:
-                publish(name, {**section, "environment": environment})
+            sections[name] = section
+    if args.write:
+        publish({"environment": environment, "sections": sections})
 
 
 if __name__ == "__main__":
