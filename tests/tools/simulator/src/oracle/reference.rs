@@ -170,7 +170,7 @@ impl ReferenceDatabase {
         if !write.atomic || write.statements.len() == 1 {
             let run_autocommit = |text| {
                 let outcome = self.run_autocommit(text, write.kind());
-                // Quorlite resets `defer_foreign_keys` at each commit (see docs/reference/compatibility.md), so do the
+                // Quorlite resets `defer_foreign_keys` at each commit (see docs/reference/pragmas.md), so do the
                 // same here.
                 self.execute_ignoring_errors("PRAGMA defer_foreign_keys = OFF");
                 outcome
