@@ -1,4 +1,20 @@
-# A three-node cluster that bootstraps automatically: kubectl apply -f quorlite.yaml. See docs/operations/kubernetes.md.
+# A three-node cluster that bootstraps automatically. See docs/operations/kubernetes.md. Set the image below, and run:
+#
+#   kubectl apply -f deploy/kubernetes/quorlite.yaml
+#
+# To scale up, change the ConfigMap together with the StatefulSet. It sets -bootstrap-expect, which keeps pods with empty
+# volumes from forming a second cluster.
+#
+#   kubectl patch configmap quorlite -p '{"data": {"voters": "5"}}'
+#   kubectl scale statefulset quorlite --replicas=5
+#
+# To scale down, first remove the voters with the highest ordinals:
+#
+#   kubectl exec quorlite-0 -- quorlite node remove quorlite-4 &&
+#     kubectl exec quorlite-0 -- quorlite node remove quorlite-3 &&
+#     kubectl patch configmap quorlite -p '{"data": {"voters": "3"}}' &&
+#     kubectl scale statefulset quorlite --replicas=3
+#
 # tests/deployment/test_kubernetes.py tests this manifest.
 
 # The service for clients. Any ready node can handle any request.

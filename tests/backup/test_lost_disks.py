@@ -191,7 +191,9 @@ def test_undo_large_delete(make_cluster, make_config, shell, scale):
     wait_archived(node)
     began = time.monotonic()
     options = ["--port", str(node.http_port), "--json"]
-    listed = subprocess.run([shell, "history", "DELETE FROM customers", *options], capture_output=True, check=True)
+    listed = subprocess.run(
+        [shell, "backup", "search", "DELETE FROM customers", *options], capture_output=True, check=True
+    )
     position = json.loads(listed.stdout)["entries"][0]["position"]
     subprocess.run(
         [shell, "restore", "tables", "customers", "--before", position, "--yes", *options],

@@ -30,6 +30,7 @@ pytestmark = pytest.mark.containers
 
 CHART = ROOT / "deploy/helm/quorlite"
 GUIDE = (ROOT / "docs/operations/kubernetes.md").read_text()
+MANIFEST = (ROOT / "deploy/kubernetes/quorlite.yaml").read_text()
 TIMEOUT_S = 300.0
 WRITE_INTERVAL_S = 0.05
 WRITE_TIMEOUT_S = 5.0
@@ -41,10 +42,11 @@ def kubectl(*args):
 
 
 def find_in_guide(text):
-    """Returns the only code block of the guide that contains `text`."""
-    blocks = [
-        block for block in re.findall(r"^```[a-z,]+\n(.*?)^```", GUIDE, re.MULTILINE | re.DOTALL) if text in block
-    ]
+    """Returns the only code block that contains `text`, in the guide or in the manifest's comments."""
+    blocks = re.findall(r"^```[a-z,]+\n(.*?)^```", GUIDE, re.MULTILINE | re.DOTALL)
+    for comment in re.findall(r"(?:^#   .*\n)+", MANIFEST, re.MULTILINE):
+        blocks.append(comment.replace("#   ", ""))
+    blocks = [block for block in blocks if text in block]
     assert len(blocks) == 1, f"{len(blocks)} code blocks in the guide contain {text!r}"
     return blocks[0]
 

@@ -1,7 +1,7 @@
 """Checks the Kubernetes manifest, the Helm chart and the alerts in deploy/, without running a node.
 
 Validates the manifests against the Kubernetes schemas, and checks what the chart renders for various values. promtool
-checks the alerts and the dashboard. Also packages the chart and the drivers, as the installation page describes.
+checks the alerts and the dashboard. Also packages the chart and the drivers, as CONTRIBUTING.md describes.
 tests/deployment/test_kubernetes.py and tests/deployment/test_compose.py run the deployments.
 
 Requires PyPI, Debian's package repository, Maven, and Go to build Helm.
@@ -177,7 +177,7 @@ def test_versions():
     """Fails unless all deployment files refer to the current version."""
     release = read_version()
     for file in [*DEPLOY.glob("*.yaml"), *DEPLOY.glob("kubernetes/*.yaml"), CHART / "Chart.yaml"]:
-        named = set(re.findall(r"(?:image: quorlite:|^appVersion: |^version: )(\S+)", file.read_text(), re.MULTILINE))
+        named = set(re.findall(r"(?:image: \S+:|^appVersion: |^version: )(\S+)", file.read_text(), re.MULTILINE))
         assert named == {release}, f"{file.name} is for {named}, not for {release}"
 
 
@@ -202,14 +202,14 @@ def check_jar(jar):
 
 
 def test_packaging(tmp_path):
-    """Fails unless the installation page's commands build the chart, the wheel and the jar, with their licenses."""
+    """Fails unless the commands in CONTRIBUTING.md build the chart, the wheel and the jar, with their licenses."""
     tools.install_debian_packages({"mvn": "maven", "javac": "default-jdk-headless"})
     # Maven writes next to its pom.xml, so run the commands in a copy.
     for name in LICENSES:
         shutil.copy(ROOT / name, tmp_path)
     for source in ("deploy/helm", "clients/python", "clients/java"):
         shutil.copytree(ROOT / source, tmp_path / source, symlinks=True, ignore=shutil.ignore_patterns("target"))
-    page = (ROOT / "docs/getting-started/installation.md").read_text()
+    page = (ROOT / "CONTRIBUTING.md").read_text()
     (commands,) = (commands for commands, _ in BLOCK.findall(page) if commands.startswith("helm package"))
     workflow = (ROOT / ".github/workflows/release.yml").read_text()
     for command in commands.splitlines():

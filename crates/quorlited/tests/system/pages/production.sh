@@ -57,7 +57,7 @@ copy_settings() {
 }
 
 hosts="db1.lan db2.lan db3.lan"
-quorlited cert --cluster cluster $hosts
+quorlited setup cluster $hosts
 copy_settings
 starts=
 for host in $hosts; do

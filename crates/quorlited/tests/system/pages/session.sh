@@ -49,7 +49,7 @@ serve() {
 
 quorlited() {
   local arg previous= address=localhost:4001 scheme=http query=
-  case $1 in check | backup | restore | recover | cert | generate | password | token) command quorlited "$@"; return ;; esac
+  case $1 in check | backup | restore | recover | cert | generate | setup | user) command quorlited "$@"; return ;; esac
   for arg in "$@"; do
     case $previous in -http-addr) address=$arg ;; esac
     case $arg in
@@ -72,11 +72,11 @@ quorlite() {
   esac
 }
 
-# stream COUNT SECONDS ARG…: replaces `curl -sN -m SECONDS ARG…`. Starts counting the seconds only after the current
+# stream COUNT SECONDS ARG…: replaces `curl -sSN -m SECONDS ARG…`. Starts counting the seconds only after the current
 # block has printed COUNT non-empty lines, so that a busy machine cannot cut the output short, and any unexpected
 # message that follows is still printed. Omits the change feed's periodic heartbeats, which depend on timing.
 stream() {
-  curl -sN "${@:3}" > >(sed -u '1!{/^{"id":"[^"]*","through":[0-9]*}$/d}') &
+  curl -sSN "${@:3}" > >(sed -u '1!{/^{"id":"[^"]*","through":[0-9]*}$/d}') &
   local process=$!
   until [ "$(grep -c . /proc/$$/fd/1)" -ge "$1" ]; do
     kill -0 "$process" || return
