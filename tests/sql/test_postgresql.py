@@ -6,6 +6,7 @@ authentication. Requires Debian's PostgreSQL.
 
 import os
 import pathlib
+import re
 import subprocess
 import tempfile
 
@@ -28,10 +29,12 @@ CASES = [
     ("flag", "INTEGER", [("true", 1)]),
     ("bigint", "INTEGER", [(str(number), number) for number in (-(2**63), 2**63 - 1, 2**53 + 1)]),
     ("float8", "REAL", [(repr(number), number) for number in (0.1 + 0.2, 1.7976931348623157e308, 5e-324, 3.0)]),
+    ("numeric", "NUMERIC", [("-9999999999999.99", -9999999999999.99), ("0.123456789012345", 0.123456789012345)]),
+    ("numeric(38, 18)", "NUMERIC", [("999999999999999", 999999999999999), ("12.30", 12.3), ("0", 0)]),
     ("numeric", "TEXT", [(text, text) for text in ("12.30", "12345678901234567890.123456789", "NaN")]),
     (
         "timestamptz",
-        "TEXT",
+        "TIMESTAMP",
         [
             ("2026-03-01 14:00:00.25+05:30", "2026-03-01 08:30:00.250000"),
             ("2026-07-01 20:00:00-04", "2026-07-02 00:00:00"),
@@ -39,7 +42,7 @@ CASES = [
             ("infinity", "infinity"),
         ],
     ),
-    ("timestamp", "TEXT", [("2026-03-01 14:00:00.5", "2026-03-01 14:00:00.500000")]),
+    ("timestamp", "TIMESTAMP", [("2026-03-01 14:00:00.5", "2026-03-01 14:00:00.500000")]),
     ("date", "TEXT", [("2026-03-01", "2026-03-01")]),
     ("bytea", "BLOB", [("\\x00ff27", b"\0\xff'"), ("", b"")]),
     ("jsonb", "TEXT", [(text, text) for text in ('{"a": "it\'s \\"\\n", "b": [1.10, null]}', "null", "1.0")]),
@@ -65,12 +68,17 @@ CREATE TABLE early PARTITION OF event FOR VALUES FROM (0) TO (100);
 CREATE TABLE late PARTITION OF event DEFAULT;
 INSERT INTO event SELECT generate_series(1, 2500);
 CREATE VIEW events AS SELECT * FROM event;
+CREATE SEQUENCE "Unowned";
+CREATE TABLE payment(id int PRIMARY KEY DEFAULT nextval('"Unowned"'), amount numeric(5, 2));
+INSERT INTO payment(amount) VALUES(2.99), (10), (11.99), (0);
+DELETE FROM payment WHERE id = 4;
 """
 TARGET = [
     'CREATE TABLE "Order"(id INTEGER PRIMARY KEY AUTOINCREMENT, twice AS (id * 2), "index" INTEGER REFERENCES item)',
     'CREATE TABLE item(id INTEGER PRIMARY KEY AUTOINCREMENT, "order" INTEGER REFERENCES "Order")',
     "CREATE TABLE unused(id INTEGER PRIMARY KEY AUTOINCREMENT)",
     "CREATE TABLE event(n INTEGER)",
+    "CREATE TABLE payment(id INTEGER PRIMARY KEY AUTOINCREMENT, amount NUMERIC)",
 ]
 SERVER_OPTIONS = (
     "-c listen_addresses= -c fsync=off -c timezone=Asia/Kolkata -c datestyle=German -c extra_float_digits=0"
@@ -93,7 +101,8 @@ def create_tables(node):
         execute_in_postgres(
             f"CREATE TABLE t{number}(id int, v {source_type}); INSERT INTO t{number} VALUES(-1, NULL){rows};"
         )
-        node.execute(f"CREATE TABLE t{number}(id INTEGER, v {target_type}) STRICT")
+        options = "" if target_type in ("NUMERIC", "TIMESTAMP") else "STRICT"
+        node.execute(f"CREATE TABLE t{number}(id INTEGER, v {target_type}) {options}")
 
 
 def run_commands(commands, directory, **env):
@@ -143,6 +152,44 @@ def check_copy(node):
     check_query(node, "SELECT * FROM item", [[1, 2], [2, None]])
 
 
+def check_payments(node):
+    """Checks that amounts compare as numbers, and that IDs continue a sequence that no column owns."""
+    check_query(node, "SELECT max(amount), sum(amount > 10) FROM payment", [[11.99, 1]])
+    check_query(node, "SELECT amount / 4, amount / 4.0 FROM payment WHERE id = 2", [[2, 2.5]])
+    node.execute("INSERT INTO payment DEFAULT VALUES")
+    check_query(node, "SELECT max(id) FROM payment", [[5]])
+
+
+def check_decimal_query(commands, directory):
+    """Checks that the query lists exactly the columns that NUMERIC may not preserve."""
+    execute_in_postgres("""
+        CREATE DOMAIN price AS numeric;
+        CREATE TABLE "Wide"("Cents" price, fraction numeric, whole numeric, nan numeric, fits price);
+        INSERT INTO "Wide" VALUES(1, 1, 1, 1, 1), (-99999999999999.99, 0.1234567890123456, 1e15 + 1, 'NaN', 1);
+    """)
+    expected = ["Wide.Cents", "Wide.fraction", "Wide.whole", "Wide.nan"]
+    expected += [f"t{number}.v" for number, case in enumerate(CASES) if case[:2] == ("numeric", "TEXT")]
+    done = run_commands(commands, directory)
+    assert sorted(done.stdout.split()) == sorted(expected), done.stderr
+    execute_in_postgres('DROP TABLE "Wide";')
+
+
+def check_conversions(node):
+    """Checks that the guide's expressions produce the formats that docs/guides/types.md lists."""
+    times = ["2026-03-01 08:30:00", "2026-03-01 08:30:00.250000"]
+    conversions = {
+        "Django, SQLAlchemy": (["3dcea842-f7a4-4195-975e-cae822424100"], ["3dcea842f7a44195975ecae822424100"]),
+        "SQLAlchemy": (times, ["2026-03-01 08:30:00.000000", "2026-03-01 08:30:00.250000"]),
+        "Prisma": (times, ["2026-03-01T08:30:00.000+00:00", "2026-03-01T08:30:00.250+00:00"]),
+        "Drizzle (`timestamp_ms`), Kysely": (times, [1772353800000, 1772353800250]),
+    }
+    expressions = dict(re.findall(r"^\| (.+) \| (?:UUID|Time) \| `(.+)` \|$", PAGE.read_text(), re.MULTILINE))
+    assert expressions.keys() == conversions.keys()
+    for orm, (copies, results) in conversions.items():
+        for copied, expected in zip(copies, results):
+            check_query(node, f"SELECT {expressions[orm]} FROM (SELECT '{copied}' AS c)", [[expected]])
+
+
 @pytest.fixture
 def postgres(monkeypatch):
     """Runs a private PostgreSQL server, and makes it the default of `psql`."""
@@ -175,10 +222,13 @@ def test_migration_guide(make_cluster, shell, monkeypatch):
     blocks = BLOCK.findall(PAGE.read_text())
     assert len(blocks) == PAGE.read_text().count("```sh"), "could not extract all commands from the page"
     create_tables(node)
-    check_failed_copies(node, blocks[0][0], cluster.directory)
+    check_decimal_query(blocks[0][0], cluster.directory)
+    check_failed_copies(node, blocks[1][0], cluster.directory)
     for commands, expected in blocks:
         done = run_commands(commands, cluster.directory)
         assert done.returncode == 0 and (not expected or matches(expected, done.stdout)), (
             f"{commands}exited with {done.returncode}:\n{done.stdout}{done.stderr}"
         )
     check_copy(node)
+    check_payments(node)
+    check_conversions(node)
