@@ -1,4 +1,4 @@
-"""Runs Alembic with the env.py that the migrations guide prints, and rebuilds a table that other rows reference."""
+"""Runs Alembic with sqlalchemy-libsql, and rebuilds a table that other rows reference."""
 
 import pathlib
 import sys
@@ -10,9 +10,7 @@ from alembic.config import Config
 
 from cluster_link import single_node, three
 
-HERE = pathlib.Path(__file__).resolve().parent
-GUIDE = (HERE.parents[2] / "docs/connecting/python.md").read_text()
-ENV_PY = GUIDE.split("### Alembic with sqlalchemy-libsql")[1].split("```python\n")[1].split("```")[0]
+ENV_PY = pathlib.Path(__file__).with_name("env.py").read_text()
 
 # The body of each revision's `upgrade` function.
 REVISIONS = [

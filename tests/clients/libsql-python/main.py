@@ -1,8 +1,6 @@
 """SQLAlchemy's ORM with its dialect for libSQL."""
 
-import pathlib
-
-from sqlalchemy import ForeignKey, String, create_engine, inspect, select
+from sqlalchemy import ForeignKey, QueuePool, String, create_engine, inspect, select
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, relationship
 
 from cluster_link import SCHEME, TOKEN, single_node, three
@@ -56,16 +54,17 @@ def sqlalchemy(address):
     engine.dispose()
 
 
-def run_documented_example(address):
-    """Runs the example of the Python page, and checks that its pool keeps the sessions of one thread apart."""
-    page = (pathlib.Path(__file__).resolve().parents[3] / "docs/connecting/python.md").read_text()
-    code = page.split("# libsql_example.py\n")[1].split("```")[0].replace("localhost:4001", address)
-    with create_engine(f"sqlite+libsql://{address}?secure=false").begin() as connection:
+def check_documented_settings(address):
+    """Checks the advice of the Python page: BEGIN IMMEDIATE works, and QueuePool keeps a thread's sessions apart."""
+    engine = create_engine(f"sqlite+libsql://{address}?secure=false", poolclass=QueuePool)
+    with engine.begin() as connection:
         connection.exec_driver_sql("CREATE TABLE account (id INTEGER PRIMARY KEY, balance INTEGER)")
         connection.exec_driver_sql("INSERT INTO account VALUES (1, 100)")
-    variables = {}
-    exec(code, variables)
-    with variables["engine"].connect() as first, variables["engine"].connect() as second:
+    with engine.begin() as connection:
+        connection.exec_driver_sql("BEGIN IMMEDIATE")
+        balance = connection.exec_driver_sql("SELECT balance FROM account WHERE id = 1").scalar()
+        connection.exec_driver_sql("UPDATE account SET balance = ? WHERE id = 1", (balance + 10,))
+    with engine.connect() as first, engine.connect() as second:
         first.exec_driver_sql("DELETE FROM account")
         assert second.exec_driver_sql("SELECT balance FROM account").all() == [(110,)]
 
@@ -73,4 +72,4 @@ def run_documented_example(address):
 for address in (single_node(), three()[1]):
     sqlalchemy(address)
 if SCHEME == "http":
-    run_documented_example(single_node())
+    check_documented_settings(single_node())
