@@ -2,7 +2,7 @@
 
 Eight clients of the Python driver transfer money while each node is restarted with an idle transaction open, and the
 leader is killed five times and cut off from the other nodes twice. They connect directly, through nginx and through
-HAProxy, with the configurations of docs/guides/client-failover.md. Needs root, for a private network namespace.
+HAProxy, with the configurations in examples/load-balancers. Needs root, for a private network namespace.
 
     own accounts     The balances are exact. No error may occur during the restart, or on a direct connection. Errors
                      after a kill or a partition behind a gateway are only reported, because a gateway cannot tell a
@@ -53,7 +53,7 @@ TRANSFERS_PER_PHASE = 3
 THINK_S = 0.01
 TIMEOUT_S = 120
 
-GUIDE = ROOT / "docs" / "guides" / "client-failover.md"
+CONFIGURATIONS = ROOT / "examples" / "load-balancers"
 
 
 class Client(threading.Thread):
@@ -100,8 +100,8 @@ class Client(threading.Thread):
 
 
 def read_configuration(gateway, port, cluster):
-    """Returns the guide's configuration for `gateway`, with the ports of this test."""
-    (text,) = re.findall(rf"^```{gateway}\n(.*?)^```", GUIDE.read_text(), re.M | re.S)
+    """Returns the example configuration for `gateway`, with the ports of this test."""
+    text = (CONFIGURATIONS / f"{gateway}.conf").read_text()
     ports = dict(zip(("4000", "4001", "4011", "4021"), (port, *(node.http_port for node in cluster.nodes))))
     return re.sub(r"(?<=127\.0\.0\.1:)\d+", lambda match: str(ports[match[0]]), text)
 

@@ -178,10 +178,8 @@ int sqlite3_dice_init(sqlite3 *db, char **error, const sqlite3_api_routines *api
 
 /// Compiles the example from docs/guides/extensions.md, which defines the SQL function `twice()`, to `dir/twice.so`.
 fn compile_example_extension(dir: &Path) -> PathBuf {
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/guides/extensions.md");
-    let page = fs::read_to_string(page).unwrap();
-    let (_, source) = page.split_once("```c\n").unwrap();
-    compile_extension(dir, "twice", source.split_once("```").unwrap().0)
+    let source = include_str!("../../../../examples/extension/twice.c");
+    compile_extension(dir, "twice", source)
 }
 
 #[tokio::test]
