@@ -169,7 +169,8 @@ def build_go():
     }
     driver = ROOT / "clients" / "go"
     for args in (
-        ["mod", "edit", f"-replace=github.com/mattn/go-sqlite3={driver}/go-sqlite3", f"-replace=quorlite={driver}"],
+        ["mod", "edit", f"-replace=github.com/mattn/go-sqlite3={driver}/go-sqlite3"],
+        ["mod", "edit", f"-replace=quorlite={driver}"],
         ["run", "./ent/generate"],
         ["build", "-o", "bin/", "./ent", "./migrate", "./river"],
     ):

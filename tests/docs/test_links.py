@@ -41,7 +41,8 @@ def test_runbooks_of_alerts(tmp_path):
         for group in yaml.safe_load(path.read_text())["groups"]:
             runbooks += [rule["annotations"]["runbook"] for rule in group["rules"] if "alert" in rule]
     assert runbooks
-    check_links(write_page(tmp_path, runbooks))
+    # scripts/set-public-names turns the paths into URLs.
+    check_links(write_page(tmp_path, [runbook.split("/blob/main/")[-1] for runbook in runbooks]))
 
 
 @pytest.mark.quick
