@@ -1,0 +1,83 @@
+# Accidents and checks for docs/operations/backup-and-restore.md, which sources this file in a hidden block.
+
+# expect_value VALUE SQL [OPTION…]: fails unless the query returns VALUE.
+expect_value() {
+  local actual
+  actual=$(quorlite --csv -e "$2" "${@:3}" | tail -n 1)
+  [ "$actual" = "$1" ] || { echo "$2 returned $actual, not $1" >&2 && false; }
+}
+
+# expect_pets [OPTION…]: fails unless the page's table has been repaired, and has kept its later change.
+expect_pets() {
+  expect_value Momo/Max "SELECT group_concat(nick, '/' ORDER BY id) FROM pet" "$@"
+}
+
+# Runs "Undo a bad DELETE" from the runbook. After the accident, the application reuses one ID and deletes a row on
+# purpose. Neither change may be undone, and the lost row whose ID was reused must be listed.
+check_undo_delete() {
+  local index commands
+  quorlite -e "CREATE TABLE orders(id INTEGER PRIMARY KEY, item TEXT)"
+  quorlite -e "INSERT INTO orders(item) VALUES('canceled'), ('kept'), ('displaced'), ('lost')"
+  quorlite -e "DELETE FROM orders WHERE id > 2"
+  index=$(quorlite backup search "DELETE FROM orders" | awk '{print $1}')
+  quorlite -e "INSERT INTO orders(item) VALUES('later')"
+  quorlite -e "DELETE FROM orders WHERE item = 'canceled'"
+  commands=$(sed -n '/^## Undo a bad DELETE/,/^## /p' "$ROOT/docs/operations/disaster-recovery.md" |
+    sed -n '/```sh/,/```$/{/```/!p}')
+  bash -ec "${commands//48213/$index}" >"$PAGE/undo.log"
+  grep displaced "$PAGE/undo.log"
+  expect_value kept/later/lost "SELECT group_concat(item, '/' ORDER BY id) FROM orders"
+  quorlite -e "DROP TABLE orders"
+}
+
+# Overwrites every nick by accident, and then changes one on purpose.
+cause_bad_update() {
+  quorlite -e "UPDATE pet SET nick = NULL"
+  quorlite -e "UPDATE pet SET nick = 'Max' WHERE id = 2"
+}
+
+# Checks a restore of the whole database, and the command that it has printed to undo it.
+check_undo_restore() {
+  expect_value 4 'SELECT count(*) FROM items'
+  $(sed -n 's/^to undo this restore within a week, run: //p' "$PAGE"/[0-9]*.txt)
+  expect_value 0 'SELECT count(*) FROM items'
+}
+
+await_archive() {
+  local applied
+  applied=$(quorlite status store.raft.applied_index)
+  until [ "$(quorlite status auto_backups.archive.last_index)" -ge "$applied" ]; do sleep 0.05; done
+}
+
+# start_second_cluster ARG…: replaces the node on port 5001.
+start_second_cluster() {
+  quorlited -http-addr localhost:5001 -raft-addr localhost:5002 "$@"
+}
+
+# Gives staging a history of its own, and stops it.
+use_staging() {
+  start_second_cluster -auto-backup staging.json -auto-restore from-production.json staging
+  quorlite -H localhost:5001 -e 'DELETE FROM pet'
+  quorlite backup now -H localhost:5001
+  kill -9 "$(cat "$PAGE/localhost:5001.pid")"
+}
+
+# Checks that the rebuild has discarded staging's changes, and has left no conflict.
+check_staging_rebuild() {
+  expect_pets -H localhost:5001
+  quorlite backup now -H localhost:5001
+  quorlite backup verify -H localhost:5001
+}
+
+# Stores a second history in the page's location, and sets `stray` to its ID.
+cause_conflict() {
+  local status=0
+  start_second_cluster -auto-backup backup.json stray
+  quorlite -H localhost:5001 -e 'CREATE TABLE pet(id)'
+  quorlite backup now -H localhost:5001
+  stray=$(quorlite status -H localhost:5001 auto_backups.archive.history)
+  kill -9 "$(cat "$PAGE/localhost:5001.pid")"
+  quorlite backup list >"$PAGE/conflict.log" || status=$?
+  [ "$status" = 3 ]
+  grep 'a restore needs a decision: .*several histories' "$PAGE/conflict.log"
+}
