@@ -8,6 +8,7 @@ use std::io::{self, BufReader, Cursor, ErrorKind, Read};
 use std::path::Path;
 
 use bytes::Bytes;
+use common::pg_dump;
 use flate2::bufread::MultiGzDecoder;
 use futures_util::TryStreamExt;
 use ring::digest::{Context, SHA256};
@@ -96,9 +97,14 @@ pub(crate) async fn save_database(
 
 /// Returns the first bytes of `input`, and fails unless they begin a SQLite database.
 pub(crate) fn read_database_header(input: &mut dyn Read) -> io::Result<Vec<u8>> {
-    let header = read_start(input, SQLITE_HEADER_PREFIX_BYTES)?;
+    let header = read_start(&mut *input, SQLITE_HEADER_PREFIX_BYTES)?;
     if !service::is_database(&header) {
-        let reason = "it is not a SQLite database or a gzip-compressed SQLite database";
+        let rest = read_start(input, pg_dump::HEAD_BYTES).unwrap_or_default();
+        let reason = if pg_dump::is_dump(&[header, rest].concat()) {
+            pg_dump::REJECTION_MESSAGE
+        } else {
+            "it is not a SQLite database or a gzip-compressed SQLite database"
+        };
         return Err(io::Error::new(ErrorKind::InvalidData, reason));
     }
     Ok(header)

@@ -4,7 +4,7 @@
 #[derive(Debug, clap::Args)]
 #[group(id = "point", multiple = false)]
 pub struct PointArguments {
-    /// Use the state just before this log entry, as listed by quorlite history.
+    /// Use the state just before this log entry, as listed by quorlite backup search.
     #[arg(long, value_name = "INDEX", value_parser = parse_previous_index)]
     before: Option<String>,
     /// Use the state at this time, e.g. "2026-12-01 10:15:00" (UTC unless it has an offset) or "10m ago", or after this

@@ -146,6 +146,12 @@ async fn failed_download_is_fatal_unless_continue_on_failure_is_set() {
         matches!(error, Error::Corrupt { .. }) && error.to_string().contains("not a SQLite database"),
         "{error}"
     );
+    let dump = b"--\n-- PostgreSQL database dump\n--\n\nSET statement_timeout = 0;\n";
+    bucket.put("main.sqlite", make_object(dump.to_vec()));
+    let error = fetch_restore(&make_restore_config(&bucket, ""), &node)
+        .await
+        .unwrap_err();
+    assert!(error.to_string().contains("docs/guides/postgresql.md"), "{error}");
     let keys = tempfile::tempdir().unwrap();
     let key = keys.path().join("backup.key");
     crate::create_key_file(&key).unwrap();

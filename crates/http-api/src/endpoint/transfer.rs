@@ -11,7 +11,7 @@ use std::time::SystemTime;
 
 use backup::reports::RestoreRequest;
 use bytes::Bytes;
-use common::sqlite_header;
+use common::{pg_dump, sqlite_header};
 use futures_util::{StreamExt as _, stream};
 use hyper::StatusCode;
 use hyper::header::{CONTENT_LENGTH, HeaderMap};
@@ -240,6 +240,9 @@ async fn load_from_body(
     let Some(mut first) = chunks.next().await? else {
         return Err(bad_request(EMPTY_BODY_MESSAGE));
     };
+    if pg_dump::is_dump(&first) {
+        return Err(bad_request(pg_dump::REJECTION_MESSAGE));
+    }
     if first.starts_with(GZIP_MAGIC) {
         return Err(bad_request(GZIP_BODY_MESSAGE));
     }
@@ -392,6 +395,9 @@ async fn boot_from_body(
 fn begin_boot(request: &ApiRequest, service: &Service, first: &[u8]) -> Result<BootUpload, Box<ApiResponse>> {
     if first.len() < BOOT_BYTES_MIN {
         return Err(Box::new(unavailable_response("EOF")));
+    }
+    if pg_dump::is_dump(first) {
+        return Err(bad_request(pg_dump::REJECTION_MESSAGE));
     }
     if first.starts_with(GZIP_MAGIC) {
         return Err(bad_request(GZIP_BODY_MESSAGE));
