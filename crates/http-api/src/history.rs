@@ -77,7 +77,7 @@ impl MetricsHistory {
         samples.push_back(MetricsSample { series, values });
     }
 
-    /// Returns the body of a `/quorlite/history` response.
+    /// Returns the body of a `/quorlite/metrics` response.
     pub fn to_json(&self) -> Value {
         let to_object =
             |sample: &MetricsSample| -> Value { sample.series.iter().zip(sample.values.iter().copied()).collect() };

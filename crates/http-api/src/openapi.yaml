@@ -36,7 +36,6 @@ paths:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/db_timeout"
         - $ref: "#/components/parameters/transaction_token"
-        - $ref: "#/components/parameters/session"
         - $ref: "#/components/parameters/atomic"
         - $ref: "#/components/parameters/dry_run"
         - $ref: "#/components/parameters/queue"
@@ -90,7 +89,6 @@ paths:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/db_timeout"
         - $ref: "#/components/parameters/transaction_token"
-        - $ref: "#/components/parameters/session"
       responses: &read
         "200": { $ref: "#/components/responses/Results" }
         "301": { $ref: "#/components/responses/Redirect" }
@@ -128,7 +126,6 @@ paths:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/db_timeout"
         - $ref: "#/components/parameters/transaction_token"
-        - $ref: "#/components/parameters/session"
       requestBody: { $ref: "#/components/requestBodies/Statements" }
       responses: *read
   /db/transaction:
@@ -337,7 +334,6 @@ paths:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/db_timeout"
         - $ref: "#/components/parameters/transaction_token"
-        - $ref: "#/components/parameters/session"
         - $ref: "#/components/parameters/idempotency_key"
         - $ref: "#/components/parameters/key_since"
         - $ref: "#/components/parameters/attempt"
@@ -1014,11 +1010,11 @@ paths:
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
         "500": { $ref: "#/components/responses/Text" }
-  /quorlite/history:
+  /quorlite/metrics:
     get:
       tags: [diagnostics]
       summary: Show metric samples from the last 15 minutes
-      operationId: history
+      operationId: metricSamples
       parameters:
         - $ref: "#/components/parameters/pretty"
       responses:
@@ -1581,7 +1577,6 @@ components:
     db_timeout: { name: db_timeout, in: query, schema: { $ref: "#/components/schemas/Duration" } }
     linearizable_timeout: { name: linearizable_timeout, in: query, schema: { $ref: "#/components/schemas/Duration" } }
     transaction_token: { name: X-Quorlite-Transaction, in: header, description: The token returned by /db/transaction., schema: { type: string, pattern: "^[0-9a-f]{49,64}$" } }
-    session: { name: X-Quorlite-Session, in: header, description: "`new` to start a session, or the value of this header in the session's previous response.", schema: { type: string, pattern: "^[A-Za-z0-9_-]+$" } }
     idempotency_key: { name: Idempotency-Key, in: header, schema: { type: string, pattern: "^[!-~]{1,255}$" } }
     attempt: { name: X-Quorlite-Attempt, in: header, description: Whether an earlier attempt with the same idempotency key may have taken effect., schema: { type: string, enum: [first, resend, resolve] } }
     attempt_number: { name: X-Quorlite-Attempt-Number, in: header, description: The number of earlier attempts with the same idempotency key., schema: { type: integer, minimum: 0, maximum: 4294967295 } }

@@ -1,5 +1,5 @@
 //! Diagnostic endpoints: the node's metrics for Prometheus (`/metrics`), for rqlite's tools (`/debug/vars`) and for the
-//! console's charts (`/quorlite/history`), the licenses and the OpenAPI document.
+//! console's charts (`/quorlite/metrics`), the licenses and the OpenAPI document.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ pub const ROUTES: &[ApiRoute] = &[
     plain_route("/metrics", Exactly, GET, Permission::Status, Always(|request| Box::pin(handle_metrics(request)))),
     json_route("/debug/vars", Exactly, ANY_METHOD, Permission::Status, Always(|request| Box::pin(handle_vars(request)))),
     plain_route("/debug/pprof", Prefix, ANY_METHOD, Permission::Status, Always(|request| Box::pin(handle_pprof(request)))),
-    json_route("/quorlite/history", Exactly, GET, Permission::Status, Always(|request| Box::pin(handle_history(request)))),
+    json_route("/quorlite/metrics", Exactly, GET, Permission::Status, Always(|request| Box::pin(handle_metric_samples(request)))),
     plain_route("/licenses", Exactly, GET, Permission::Status, Always(|request| Box::pin(handle_licenses(request)))),
     plain_route("/openapi.yaml", Exactly, GET, Permission::Status, Always(|request| Box::pin(handle_openapi(request)))),
 ];
@@ -117,7 +117,7 @@ fn collect_vars(state: &ApiState) -> BTreeMap<&'static str, Value> {
 }
 
 /// Returns this node's metric samples from the last 15 minutes, for the console's charts.
-async fn handle_history(request: &mut ApiRequest) -> HandlerResult {
+async fn handle_metric_samples(request: &mut ApiRequest) -> HandlerResult {
     Ok(ApiResponse::json_value(
         &request.state.history.to_json(),
         request.params.has_flag("pretty"),

@@ -11,7 +11,7 @@ async fn history_retains_at_most_the_maximum_number_of_samples() {
     for _ in 0..SAMPLES_MAX + 2 {
         server.api.history.record_sample();
     }
-    let response = server.get("/quorlite/history").await;
+    let response = server.get("/quorlite/metrics").await;
     let history: serde_json::Value = serde_json::from_str(&response.body).unwrap();
     let samples = history["samples"].as_array().unwrap();
     assert_eq!(samples.len(), SAMPLES_MAX);
@@ -29,6 +29,6 @@ async fn history_retains_at_most_the_maximum_number_of_samples() {
 async fn history_is_empty_until_the_store_is_open() {
     let server = TestServer::with_unopened_store();
     server.api.history.record_sample();
-    let response = server.get("/quorlite/history").await;
+    let response = server.get("/quorlite/metrics").await;
     assert!(response.body.contains("\"samples\":[]"), "{}", response.body);
 }

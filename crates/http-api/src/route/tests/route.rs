@@ -284,7 +284,7 @@ const PERMISSIONS: &[(&str, Permission)] = &[
     ("/metrics", Permission::Status),
     ("/debug/vars", Permission::Status),
     ("/debug/pprof", Permission::Status),
-    ("/quorlite/history", Permission::Status),
+    ("/quorlite/metrics", Permission::Status),
     ("/licenses", Permission::Status),
     ("/openapi.yaml", Permission::Status),
     ("/quorlite/queries", Permission::LeaderOps),
