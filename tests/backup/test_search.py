@@ -2,7 +2,7 @@
 
 The archive has the shape that one write per second leaves: a segment for every five minutes, and one for each write since
 the last compaction. To build it in less than a day, a relay in front of the S3 emulator holds each upload until the writes
-of the next segment are complete. The relay then adds LATENCY_S to every request, and `quorlite history` must find the
+of the next segment are complete. The relay then adds LATENCY_S to every request, and `backup search` must find the
 oldest write on a node with 256 MB of memory.
 """
 
@@ -107,7 +107,7 @@ def test_search_of_a_day(make_cluster, shell, bucket, relay, tmp_path, scale):
     bucket.latency_s = LATENCY_S
     bucket.requests.clear()
     began = time.monotonic()
-    found = output(shell, "history", "CREATE", "--since", "1d ago", "--port", node.http_port)
+    found = output(shell, "backup", "search", "CREATE", "--since", "1d ago", "--port", node.http_port)
     took, requests = time.monotonic() - began, len(bucket.requests)
     peak_mb = node.resident_kib("VmHWM") // 1024
     print(f"searched {sum(sizes)} writes in {took:.1f} s with {requests} requests; peak memory {peak_mb} MB")

@@ -153,7 +153,30 @@ impl Backups {
     /// Like [`Self::check_access`], without the permission check.
     pub fn check_enabled(&self) -> Result<&AutoBackup, Error> {
         let config = self.config.as_ref();
-        config.ok_or_else(|| reject(AUTO_BACKUPS_OFF_MESSAGE))
+        config.ok_or_else(|| match self.find_voter_with_backups() {
+            Some(voter) => reject(format!(
+                "this read replica has no backup configuration; connect to a voter instead, e.g. {voter}"
+            )),
+            None => reject(AUTO_BACKUPS_OFF_MESSAGE),
+        })
+    }
+
+    /// On a read replica, returns the ID of a voter that has a backup configuration. If no voter has reported its
+    /// configuration, e.g. because the replica is offline, returns any voter.
+    fn find_voter_with_backups(&self) -> Option<String> {
+        let node = self.service.node();
+        let mut voters = node.membership().members();
+        voters.retain(|member| member.voter);
+        if voters.iter().any(|voter| voter.peer.id == node.peer().id) {
+            return None;
+        }
+        let reports = node.backups().peer_reports();
+        if reports.is_empty() {
+            return voters.first().map(|voter| voter.peer.name.clone());
+        }
+        let mut reports = reports.into_iter();
+        let (voter, _) = reports.find(|(member, report)| member.voter && !report.destination.is_empty())?;
+        Some(voter.peer.name)
     }
 
     /// Returns whether this cluster archives its log.
@@ -735,7 +758,9 @@ fn check_has_target(reader: &Reader<'_>) -> Result<(), Error> {
             format!(" --history {}", own.id)
         };
         commands.push(format!("{COMMAND}{selection} --at \"10m ago\""));
-        commands.push(format!("{COMMAND}{selection} --before INDEX (see quorlite history)"));
+        commands.push(format!(
+            "{COMMAND}{selection} --before INDEX (see quorlite backup search)"
+        ));
     }
     let mut reason = "this cluster has stored a history".to_owned();
     if !histories.is_empty() {

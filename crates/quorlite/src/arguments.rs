@@ -307,7 +307,7 @@ fn parse_token(text: &str) -> Result<Credentials, String> {
         token if !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic()) => {
             Ok(Credentials::Token(token.to_owned()))
         }
-        _ => Err("invalid API token; expected only the token that `quorlited token` printed".to_owned()),
+        _ => Err("invalid API token; expected only the token that `quorlited user` printed".to_owned()),
     }
 }
 

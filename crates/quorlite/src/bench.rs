@@ -56,6 +56,9 @@ pub struct BenchArguments {
     /// Number of statements per request; they run in one transaction.
     #[arg(long, value_name = "N", default_value = "1")]
     batch: NonZeroU16,
+    /// Print the result as a JSON object.
+    #[arg(long)]
+    json: bool,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
@@ -74,7 +77,11 @@ pub fn main(arguments: &BenchArguments) -> anyhow::Result<ExitCode> {
     let nodes = Arc::new(NodePool::new(settings, timeouts)?);
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let report = runtime.block_on(measure(arguments, nodes))?;
-    write!(io::stdout(), "{report}")?;
+    if arguments.json {
+        writeln!(io::stdout(), "{:#}", report.to_json())?;
+    } else {
+        write!(io::stdout(), "{report}")?;
+    }
     Ok(ExitCode::SUCCESS)
 }
 

@@ -5,14 +5,19 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser, Subcommand};
 
+use crate::admin::{node, restart, settings, status, verify};
 use crate::arguments::{UsageError, env_var, is_url, leaks_environment_credentials};
 use crate::shell::{self, ShellArguments};
-use crate::{admin, bench, doctor, migrate, proxy, recovery};
+use crate::{bench, doctor, migrate, proxy, recovery};
 
 #[cfg(test)]
 mod tests;
 
-/// Run SQL and dot commands on a Quorlite or rqlite cluster.
+/// The introduction of `--help` and of the man page.
+const PURPOSE: &str = "quorlite acts on a running cluster, and quorlited acts on files.
+Without a command, quorlite is a SQL shell for Quorlite or rqlite.";
+
+/// Run SQL on a Quorlite or rqlite cluster, and administer it.
 #[derive(Parser)]
 #[command(
     version,
@@ -33,12 +38,44 @@ pub enum Command {
     Bench(bench::BenchArguments),
     Doctor(doctor::DoctorArguments),
     Generate(common::cli_docs::GenerateArguments),
-    History(recovery::HistoryArguments),
     Migrate(migrate::MigrateArguments),
+    Node(node::NodeArguments),
     Proxy(proxy::ProxyArguments),
     Restore(recovery::RestoreArguments),
-    RollingRestart(admin::RestartArguments),
-    Settings(admin::SettingsArguments),
+    RollingRestart(restart::RestartArguments),
+    Settings(settings::SettingsArguments),
+    Status(status::StatusArguments),
+    Verify(verify::VerifyArguments),
+}
+
+/// The headings of `--help`, each with its subcommands.
+const COMMAND_GROUPS: [(&str, &[&str]); 5] = [
+    ("Check the cluster", &["status", "doctor", "verify"]),
+    ("Manage the cluster", &["node", "rolling-restart", "settings"]),
+    ("Back up and restore", &["backup", "restore"]),
+    ("Run applications", &["migrate", "proxy", "bench"]),
+    ("Install this tool", &["generate"]),
+];
+
+/// Returns the command line for the shell, whose `--help` groups the subcommands by task. clap can list them only under
+/// one heading.
+pub fn describe_command_line() -> clap::Command {
+    let root = CommandLine::command();
+    let style = *root.get_styles().get_header();
+    let mut groups = String::new();
+    for (heading, names) in COMMAND_GROUPS {
+        groups.push_str(&format!("{style}{heading}:{style:#}\n"));
+        for command in names.iter().filter_map(|name| root.find_subcommand(name)) {
+            let about = command.get_about().unwrap_or_default();
+            groups.push_str(&format!("  {:16} {about}\n", command.get_name()));
+        }
+        groups.push('\n');
+    }
+    root.mut_subcommands(|command| command.hide(true))
+        .override_usage("quorlite [OPTIONS] [URL]...\n       quorlite <COMMAND>")
+        .help_template(format!(
+            "{PURPOSE}\n\n{{usage-heading}} {{usage}}\n\n{groups}{{all-args}}"
+        ))
 }
 
 /// Runs a subcommand. `args` must start with its name. `url` is the node's URL if it preceded that name.
@@ -59,16 +96,19 @@ pub fn run_subcommand(args: &[String], url: Option<&str>) -> anyhow::Result<Exit
         Some(Command::Bench(arguments)) => bench::main(&arguments),
         Some(Command::Doctor(arguments)) => Ok(doctor::main(&arguments)),
         Some(Command::Generate(arguments)) => {
-            let script = arguments.run(CommandLine::command().after_long_help(shell::manual_text()))?;
+            let command = CommandLine::command().long_about(PURPOSE);
+            let script = arguments.run(command.after_long_help(shell::manual_text()))?;
             io::stdout().write_all(script.as_bytes())?;
             Ok(ExitCode::SUCCESS)
         }
-        Some(Command::History(arguments)) => recovery::run_history_command(&arguments),
         Some(Command::Migrate(arguments)) => migrate::main(&arguments),
+        Some(Command::Node(arguments)) => node::run_node_command(&arguments),
         Some(Command::Proxy(arguments)) => proxy::main(&arguments),
         Some(Command::Restore(arguments)) => recovery::run_restore_command(&arguments),
-        Some(Command::RollingRestart(arguments)) => admin::run_rolling_restart_command(&arguments),
-        Some(Command::Settings(arguments)) => admin::run_settings_command(&arguments),
+        Some(Command::RollingRestart(arguments)) => restart::run_rolling_restart_command(&arguments),
+        Some(Command::Settings(arguments)) => settings::run_settings_command(&arguments),
+        Some(Command::Status(arguments)) => status::run_status_command(&arguments),
+        Some(Command::Verify(arguments)) => verify::run_verify_command(&arguments),
         None => unreachable!("`run_subcommand` is called only if the first argument is the name of a subcommand"),
     }
 }
@@ -101,9 +141,9 @@ fn convert_url_to_option(
     for arg in own_args {
         if arg.starts_with('-') || !is_url(arg) || converted.last().is_some_and(|previous| expects_value(previous)) {
             converted.push(arg.clone());
-        } else if args[0] == "history" {
+        } else if matches!(&converted[..], [command, action, ..] if command == "backup" && action == "search") {
             // Connecting to a URL that the user meant to search for would send the credentials to that site.
-            let hint = "put the node's URL before the word history, or put -- before a URL to search for";
+            let hint = "put the node's URL before the word backup, or put -- before a URL to search for";
             return Err(UsageError(format!("ambiguous URL argument; {hint}")));
         } else if takes_backup_name(args) && leaks_environment_credentials(arg, &env_var) {
             // The user may have meant the location of a backup, e.g. in a bucket.

@@ -144,6 +144,11 @@ impl HealthReport {
         Self { status, problems }
     }
 
+    /// Returns the number of problems.
+    pub fn problem_count(&self) -> usize {
+        self.problems.len()
+    }
+
     /// Formats the report for a person, with one paragraph per problem.
     pub fn format(&self) -> String {
         if self.problems.is_empty() {
@@ -161,7 +166,9 @@ impl Problem {
             node,
             summary: "TLS certificate has expired".to_owned(),
             description,
-            remedy: "replace the certificate, e.g. with `quorlited cert`; no restart is needed".to_owned(),
+            remedy: "replace the certificate, e.g. with `quorlited setup DIR` or `quorlited cert DIR HOST`; no \
+                     restart is needed"
+                .to_owned(),
             ..Self::default()
         }
     }

@@ -13,6 +13,7 @@ mod migrate;
 mod output;
 mod proxy;
 mod recovery;
+mod report;
 mod results;
 mod rqbench;
 mod shell;
@@ -26,7 +27,7 @@ use std::process::ExitCode;
 use clap::{CommandFactory as _, Subcommand as _};
 
 use crate::arguments::{UsageError, is_url};
-use crate::command_line::{Command, CommandLine, run_subcommand};
+use crate::command_line::{Command, describe_command_line, run_subcommand};
 use crate::shell::{ProgramName, ShellArguments};
 
 fn main() -> ExitCode {
@@ -49,7 +50,7 @@ fn main() -> ExitCode {
         (_, [url, command, ..]) if is_url(url) && Command::has_subcommand(command) => {
             run_subcommand(&args[1..], Some(url))
         }
-        _ => return shell::main(ProgramName::Quorlite, CommandLine::command(), &args),
+        _ => return shell::main(ProgramName::Quorlite, describe_command_line(), &args),
     };
     result.unwrap_or_else(|error| {
         let _ = writeln!(io::stderr(), "Error: {error:#}");

@@ -7,6 +7,7 @@ pub mod plan;
 pub mod renderer;
 mod table;
 pub mod text;
+pub mod tree;
 
 use crate::output::export::{ExportRenderer, encode_json};
 use crate::output::renderer::{

@@ -1,15 +1,14 @@
-//! The commands for backups and recovery: `quorlite backup`, `quorlite history` and `quorlite restore`.
+//! The commands for backups and recovery: `quorlite backup` and `quorlite restore`.
 //!
 //! The server does the work, so that the console can offer the same operations, and so that the user needs no access to
 //! the backup storage. The commands add progress reports, confirmation prompts and exit codes.
 
 mod backup;
 mod file;
-mod history;
 mod restore;
+mod search;
 mod task;
 
 pub use crate::recovery::backup::{BackupArguments, run_backup_command};
 pub use crate::recovery::file::RestoreFile;
-pub use crate::recovery::history::{HistoryArguments, run_history_command};
 pub use crate::recovery::restore::{RestoreArguments, run_restore_command};

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use serde_json::{Value, json};
+
 #[cfg(test)]
 mod tests;
 
@@ -33,6 +35,27 @@ pub struct Report {
     pub measurement: Measurement,
     /// Number of statements per request.
     pub batch: u16,
+}
+
+impl Report {
+    /// Returns the output with `--json`.
+    pub fn to_json(&self) -> Value {
+        let latencies = &self.measurement.latencies;
+        let seconds = self.measurement.elapsed.as_secs_f64();
+        let requests = latencies.count();
+        let statements = requests * u64::from(self.batch);
+        let percentiles =
+            PERCENTILES.map(|(name, quantile)| (name, latencies.percentile(quantile).as_micros() as f64 / 1e3));
+        json!({
+            "seconds": seconds,
+            "requests": requests,
+            "requests_per_second": requests as f64 / seconds,
+            "statements": statements,
+            "statements_per_second": statements as f64 / seconds,
+            "latency_ms": Value::from_iter(percentiles),
+            "unsent": self.measurement.unsent,
+        })
+    }
 }
 
 impl fmt::Display for Report {

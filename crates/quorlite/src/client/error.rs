@@ -76,6 +76,9 @@ pub enum ClientError {
         /// The I/O error.
         source: io::Error,
     },
+    /// The input is the output of `pg_dump`.
+    #[error("{}: {}", .0.display(), common::pg_dump::REJECTION_MESSAGE)]
+    PgDump(PathBuf),
     /// The connection settings are unusable.
     #[error(transparent)]
     Settings(#[from] SettingsError),

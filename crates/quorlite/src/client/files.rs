@@ -5,7 +5,7 @@ use std::io::{self, BufWriter, ErrorKind, Read as _, Write};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-use common::sqlite_header;
+use common::{pg_dump, sqlite_header};
 use tempfile::NamedTempFile;
 
 use crate::client::completeness::read_complete_backup;
@@ -109,8 +109,17 @@ pub struct InputFile {
 }
 
 impl InputFile {
-    /// Opens the file at `name`. If it is a pipe, reads the pipe to its end.
+    /// Opens the file at `name`. If it is a pipe, reads the pipe to its end. Fails for the output of `pg_dump`.
     pub fn open(name: &Path) -> Result<InputFile, ClientError> {
+        check_is_not_pg_dump_directory(name)?;
+        let input = Self::open_or_copy(name)?;
+        if pg_dump::is_dump(&input.read_head(pg_dump::HEAD_BYTES)?) {
+            return Err(ClientError::PgDump(name.to_owned()));
+        }
+        Ok(input)
+    }
+
+    fn open_or_copy(name: &Path) -> Result<InputFile, ClientError> {
         let mut input = InputFile {
             name: name.to_owned(),
             copy: None,
@@ -194,6 +203,14 @@ impl InputFile {
         }
         Ok((is_sqlite, length))
     }
+}
+
+/// Fails if `path` is a directory that `pg_dump` has written.
+pub fn check_is_not_pg_dump_directory(path: &Path) -> Result<(), ClientError> {
+    if pg_dump::is_dump_directory(path) {
+        return Err(ClientError::PgDump(path.to_owned()));
+    }
+    Ok(())
 }
 
 /// Fails if the gzip file at `path`, e.g. `app.db.gz`, was compressed without its WAL or hot journal.

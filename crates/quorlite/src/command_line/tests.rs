@@ -1,4 +1,4 @@
-//! Tests for the node's URL as an argument of a subcommand.
+//! Tests for the help text, and for the node's URL as an argument of a subcommand.
 
 use super::*;
 
@@ -20,8 +20,8 @@ fn a_url_argument_becomes_the_host_option() {
         assert_eq!(convert(line, None).unwrap(), converted);
     }
     assert_eq!(
-        convert("history -- https://b", Some("https://a")).unwrap(),
-        "history --host=https://a -- https://b"
+        convert("backup search -- https://b", Some("https://a")).unwrap(),
+        "backup search --host=https://a -- https://b"
     );
 }
 
@@ -29,8 +29,8 @@ fn a_url_argument_becomes_the_host_option() {
 fn the_value_of_an_option_is_not_a_url_argument() {
     for line in [
         "backup list -H https://a",
-        "history --host https://a",
-        "history --host=https://a",
+        "backup search --host https://a",
+        "backup search --host=https://a",
         "bench write -H https://a",
         "bench write -a https://a",
         "proxy -a https://a",
@@ -41,7 +41,11 @@ fn the_value_of_an_option_is_not_a_url_argument() {
 
 #[test]
 fn an_ambiguous_url_is_rejected() {
-    assert!(convert("history https://a", None).unwrap_err().contains("ambiguous"));
+    assert!(
+        convert("backup search https://a", None)
+            .unwrap_err()
+            .contains("ambiguous")
+    );
     let error = convert("settings https://a", Some("https://b")).unwrap_err();
     assert!(error.contains("more than one URL"), "{error}");
 }
@@ -68,5 +72,18 @@ fn credentials_from_the_environment_are_not_sent_to_the_url_of_a_backup() {
         assert!(is_accepted(&format!("{command} https://db2:4001"), None));
         assert!(is_accepted(&format!("{command} -H https://db9:4001"), None));
         assert!(is_accepted(command, Some("https://db9:4001")));
+    }
+}
+
+#[test]
+fn help_states_the_rule_and_lists_each_subcommand_once() {
+    let help = describe_command_line().render_help().to_string();
+    assert!(
+        help.starts_with("quorlite acts on a running cluster, and quorlited acts on files"),
+        "{help}"
+    );
+    for command in CommandLine::command().get_subcommands() {
+        let name = command.get_name();
+        assert_eq!(help.matches(&format!("\n  {name} ")).count(), 1, "{name}: {help}");
     }
 }

@@ -10,6 +10,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
+use common::pg_dump;
 use ring::digest::{SHA256, digest};
 use serde::Deserialize;
 use sql_syntax::{Control, Setting, StatementKind};
@@ -51,7 +52,14 @@ pub fn read_migrations(directory: &Path) -> anyhow::Result<Vec<Migration>> {
             migrations.iter().all(|other| other.name != name),
             "two migrations are named {name}; rename one of them"
         );
-        let text = fs::read_to_string(&path).with_context(|| path.display().to_string())?;
+        let bytes = fs::read(&path).with_context(|| path.display().to_string())?;
+        ensure!(
+            !pg_dump::is_dump(&bytes),
+            "{}: {}",
+            path.display(),
+            pg_dump::REJECTION_MESSAGE
+        );
+        let text = String::from_utf8(bytes).with_context(|| format!("{}: invalid UTF-8", path.display()))?;
         let checksum = hex::encode(digest(&SHA256, text.as_bytes()));
         migrations.push(Migration {
             name,

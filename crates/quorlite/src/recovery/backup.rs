@@ -1,4 +1,4 @@
-//! `quorlite backup`, which downloads a backup, or takes, lists, verifies or retires automatic backups.
+//! `quorlite backup`, which downloads a backup, or takes, lists, searches, verifies or retires automatic backups.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -9,16 +9,15 @@ use serde_json::{Value, json};
 
 use crate::client::files::download_to_file;
 use crate::client::{ApiClient, Method, OutgoingRequest, RequestTimeout};
-use crate::recovery::task::{
-    CommonArguments, ConfirmationArguments, Report, StatusLine, TaskKind, as_list, as_text, build_path, format_time,
-    run_task,
-};
+use crate::recovery::search::{SearchArguments, run_search_command};
+use crate::recovery::task::{ConfirmationArguments, TaskKind, build_path, run_task};
+use crate::report::{CommonArguments, Report, StatusLine, as_list, as_text, format_time};
 
-/// Download a backup, or take, list, verify or retire automatic backups.
+/// Download a backup, or take, list, search, verify or retire automatic backups.
 #[derive(clap::Args)]
 #[command(
     after_help = "Exit status: 0 on success, 1 on failure, 2 for invalid arguments, 3 if list finds that a restore
-would be refused, or if the drill of verify fails."
+would be refused, if search finds nothing, or if the drill of verify fails."
 )]
 pub struct BackupArguments {
     #[command(subcommand)]
@@ -39,6 +38,7 @@ enum BackupCommand {
         #[command(flatten)]
         common: CommonArguments,
     },
+    Search(SearchArguments),
     /// Make a node restore the newest state in a temporary directory, and check the result.
     Verify {
         /// Check only the backup with this time or name, as printed by list.
@@ -97,6 +97,7 @@ pub fn run_backup_command(arguments: &BackupArguments) -> anyhow::Result<ExitCod
             let path = build_path("quorlite/backups", &[("verbose", verbose.then_some(""))]);
             common.run(|client| list_backups(client, &path))
         }
+        BackupCommand::Search(arguments) => run_search_command(arguments),
         BackupCommand::Verify { name, history, common } => {
             common.run(|client| verify_backup(client, name.as_deref(), history.as_deref()))
         }

@@ -11,7 +11,8 @@ use crate::client::completeness::GZIP_MAGIC;
 use crate::client::files::{InputFile, check_gzip_has_no_journal};
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit};
 use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, SessionHeaders, StatusCode, Upload};
-use crate::recovery::task::{OutcomeUnknown, StatusLine, TaskKind};
+use crate::recovery::task::TaskKind;
+use crate::report::{OutcomeUnknown, StatusLine};
 
 const AGE_MAGIC: &[u8] = b"age-encryption.org/";
 

@@ -12,10 +12,8 @@ use crate::client::{ApiClient, Method, SessionHeaders};
 use crate::output::text::format_row_count;
 use crate::recovery::backup::{describe_restore_point, fetch_from_catalog};
 use crate::recovery::file::RestoreFile;
-use crate::recovery::task::{
-    CommonArguments, ConfirmationArguments, Report, TaskKind, as_list, as_text, build_path, format_time, print_lines,
-    run_task,
-};
+use crate::recovery::task::{ConfirmationArguments, TaskKind, build_path, run_task};
+use crate::report::{CommonArguments, Report, as_list, as_text, format_time, print_lines};
 
 /// Restore a file, an automatic backup, or tables to a point in time.
 #[derive(clap::Args)]

@@ -1,36 +1,13 @@
-//! What the recovery commands share: their options, requests that report progress, and output and exit codes.
+//! What the recovery commands share: confirmation prompts, and requests that report progress.
 
 use std::io::{self, BufRead as _, BufReader, IsTerminal as _, Write as _};
-use std::process::ExitCode;
-use std::sync::mpsc::{self, RecvTimeoutError};
-use std::time::{Duration, Instant};
 
 use anyhow::bail;
 use bytesize::ByteSize;
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use crate::arguments::ConnectionArguments;
 use crate::client::{ApiClient, ClientError, Method, OutgoingRequest, StatusCode};
-use crate::output::text::replace_control_chars;
-
-/// Exit code of a command that completed, but found something that needs attention.
-const EXIT_ATTENTION: u8 = 3;
-
-/// Exit code of a restore that may or may not have taken effect.
-const EXIT_OUTCOME_UNKNOWN: u8 = 4;
-
-/// Time between progress messages if stderr is not a terminal, e.g. in the log of a cron job.
-const PROGRESS_LOG_INTERVAL: Duration = Duration::from_secs(10);
-
-/// The options of every recovery command.
-#[derive(clap::Args)]
-pub struct CommonArguments {
-    /// Print the result, or the error, as a JSON object.
-    #[arg(long)]
-    json: bool,
-    #[command(flatten)]
-    connection: ConnectionArguments,
-}
+use crate::report::{OutcomeUnknown, StatusLine, as_text};
 
 /// The option that confirms a command in advance.
 #[derive(clap::Args)]
@@ -57,72 +34,6 @@ impl ConfirmationArguments {
             "y" | "yes" => Ok(()),
             _ => bail!("not confirmed; nothing was changed"),
         }
-    }
-}
-
-/// The result of a command that completed.
-pub struct Report {
-    /// The output with `--json`.
-    pub json: Value,
-    /// The output without `--json`.
-    pub lines: Vec<String>,
-    /// Whether the command found a problem, or found nothing, so that it exits with [`EXIT_ATTENTION`].
-    pub needs_attention: bool,
-}
-
-impl Report {
-    /// Creates a report of one line that needs no attention.
-    pub fn new(json: Value, line: String) -> Self {
-        Self {
-            json,
-            lines: vec![line],
-            needs_attention: false,
-        }
-    }
-}
-
-/// A restore failed in a way that does not show whether it took effect. Contains the cause.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}; the restore either took effect completely or not at all, so check the data before you repeat it")]
-pub struct OutcomeUnknown(pub String);
-
-impl CommonArguments {
-    /// Runs `command`, prints its report or its error, and returns the exit code.
-    pub fn run(&self, command: impl FnOnce(&ApiClient) -> anyhow::Result<Report>) -> anyhow::Result<ExitCode> {
-        let settings = self.connection.resolve()?;
-        let result = ApiClient::new(settings)
-            .map_err(Into::into)
-            .and_then(|client| command(&client));
-        let error = match result {
-            Ok(report) => {
-                if self.json {
-                    print_lines(io::stdout(), format!("{:#}", report.json).lines())?
-                } else {
-                    print_lines(io::stdout(), &report.lines)?
-                }
-                return Ok(ExitCode::from(if report.needs_attention { EXIT_ATTENTION } else { 0 }));
-            }
-            Err(error) => error,
-        };
-        // Each message already includes its cause.
-        let message = error.to_string();
-        let is_unknown = error.is::<OutcomeUnknown>();
-        if self.json {
-            let report = json!({"error": message, "is_outcome_unknown": is_unknown});
-            print_lines(io::stdout(), format!("{report:#}").lines())?;
-        }
-        print_lines(io::stderr(), [format!("Error: {message}")])?;
-        Ok(ExitCode::from(if is_unknown { EXIT_OUTCOME_UNKNOWN } else { 1 }))
-    }
-}
-
-/// Prints `lines`, which may contain the text of statements and names, without their control characters. A reader such
-/// as `head` may exit early, which must not change the exit code of a completed restore.
-pub fn print_lines(mut out: impl io::Write, lines: impl IntoIterator<Item = impl AsRef<str>>) -> io::Result<()> {
-    let mut lines = lines.into_iter();
-    match lines.try_for_each(|line| writeln!(out, "{}", replace_control_chars(line.as_ref()))) {
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-        result => result,
     }
 }
 
@@ -207,72 +118,4 @@ fn format_progress(progress: &Value) -> String {
         (None, _, Some(index)) => format!("{stage}: entry {index}"),
         (None, _, None) => stage.to_owned(),
     }
-}
-
-/// Shows progress on stderr. On a terminal, each message replaces the previous one, and dropping clears the line.
-pub struct StatusLine {
-    started: Instant,
-    last_logged: Instant,
-}
-
-impl StatusLine {
-    /// Shows `text` and the elapsed time while `work`, which reports no progress of its own, runs.
-    pub fn show_during<T>(text: &str, work: impl FnOnce() -> T) -> T {
-        std::thread::scope(|scope| {
-            // Dropping the sender stops the thread.
-            let (_stop, stopped) = mpsc::channel::<()>();
-            scope.spawn(move || {
-                let mut status = Self::new();
-                while stopped.recv_timeout(Duration::from_secs(1)) == Err(RecvTimeoutError::Timeout) {
-                    status.show(text);
-                }
-            });
-            work()
-        })
-    }
-
-    fn new() -> Self {
-        let now = Instant::now();
-        Self {
-            started: now,
-            last_logged: now,
-        }
-    }
-
-    /// Shows `text` and the elapsed time. The command continues even if stderr is closed.
-    fn show(&mut self, text: &str) {
-        let text = replace_control_chars(text);
-        let seconds = self.started.elapsed().as_secs();
-        if io::stderr().is_terminal() {
-            let _ = write!(io::stderr(), "\r\x1b[K{text} ({seconds} s)");
-        } else if self.last_logged.elapsed() >= PROGRESS_LOG_INTERVAL {
-            self.last_logged = Instant::now();
-            let _ = writeln!(io::stderr(), "{text} ({seconds} s)");
-        }
-    }
-}
-
-impl Drop for StatusLine {
-    fn drop(&mut self) {
-        if io::stderr().is_terminal() {
-            let _ = write!(io::stderr(), "\r\x1b[K");
-        }
-    }
-}
-
-/// Shortens an RFC 3339 time in UTC to whole seconds, e.g. `2026-12-01T10:15:00Z`.
-pub fn format_time(time: &Value) -> String {
-    let text = as_text(time);
-    text.split_once('.')
-        .map_or(text.to_owned(), |(seconds, _)| format!("{seconds}Z"))
-}
-
-/// Returns a JSON string, or an empty string for any other value.
-pub fn as_text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
-/// Returns the elements of a JSON array, or no elements for any other value.
-pub fn as_list(value: &Value) -> &[Value] {
-    value.as_array().map_or(&[], Vec::as_slice)
 }

@@ -11,11 +11,15 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use crate::admin::node::{self, RemovalOutcome, RemovalPolicy};
+use crate::admin::status::select_key;
 use crate::arguments::parse_duration;
-use crate::client::{ClientError, Method, OutgoingRequest, RequestTimeout, StatusCode, Upload};
+use crate::client::files::check_is_not_pg_dump_directory;
+use crate::client::{ClientError, OutgoingRequest, RequestTimeout, StatusCode, Upload};
 use crate::output::plan::format_plan;
 use crate::output::renderer::Separators;
 use crate::output::text::{format_on_off, replace_control_chars};
+use crate::output::tree::format_key_value_lines;
 use crate::output::{OUTPUT_MODE_NAMES, OutputMode};
 use crate::shell::command_arguments::{
     parse_on_off, parse_path, parse_table_name, reject_option, require_argument, split_first_word,
@@ -220,6 +224,7 @@ fn run_script_file(session: &mut Session, argument: &str) -> Result<(), ClientEr
     }
     let path = parse_path(argument, "an input file to read from")?;
     session.check_input_is_not_script(&path)?;
+    check_is_not_pg_dump_directory(path.as_ref())?;
     let lines = LineReader::new(File::open(&path).map_err(ClientError::file(&path))?, &path);
     session.is_reading_file = true;
     let outcome = script::run(session, lines, run_if_command);
@@ -239,57 +244,15 @@ fn show_expvar(session: &mut Session, argument: &str) -> Result<(), ClientError>
 }
 
 /// Fetches JSON from the API endpoint `path`, and prints it as `key: value` lines. If `key` is not empty, prints only
-/// that top-level member.
+/// that member.
 fn fetch_and_print_json(session: &mut Session, path: &str, key: &str) -> Result<(), ClientError> {
     let tree = session.client.fetch(&OutgoingRequest::get(path))?.json()?;
-    let shown = match tree.get(key) {
-        Some(member) => json!({ key: member }),
-        None if key.is_empty() => tree,
-        None => return Err(ClientError::Usage(format!("no such key: {key}"))),
+    let shown = if key.is_empty() {
+        tree
+    } else {
+        json!({ key: select_key(&tree, key)? })
     };
     session.write_output(&format_key_value_lines(&shown))
-}
-
-/// Formats JSON as `key: value` lines with sorted keys, indented by two spaces per level. Null values are omitted.
-fn format_key_value_lines(value: &Value) -> String {
-    let mut text = String::new();
-    append_key_value_lines(value, 0, &mut text);
-    text
-}
-
-fn append_key_value_lines(value: &Value, depth: usize, text: &mut String) {
-    let indent = "  ".repeat(depth);
-    match value {
-        Value::Object(members) => {
-            let mut members: Vec<_> = members.iter().filter(|(_, member)| !member.is_null()).collect();
-            members.sort_by_key(|(name, _)| name.as_str());
-            for (name, member) in members {
-                if let Some(scalar) = format_scalar(member) {
-                    let _ = writeln!(text, "{indent}{name}: {scalar}");
-                } else {
-                    let _ = writeln!(text, "{indent}{name}:");
-                    append_key_value_lines(member, depth + 1, text);
-                }
-            }
-        }
-        Value::Array(items) => items.iter().for_each(|item| append_key_value_lines(item, depth, text)),
-        value => {
-            let _ = writeln!(text, "{indent}{}", format_scalar(value).unwrap_or_default());
-        }
-    }
-}
-
-/// Formats a scalar, or an array of scalars, on one line. Returns `None` if `value` is or contains an object.
-fn format_scalar(value: &Value) -> Option<String> {
-    match value {
-        Value::String(text) => Some(text.clone()),
-        Value::Object(_) => None,
-        Value::Array(items) => {
-            let items: Option<Vec<String>> = items.iter().map(format_scalar).collect();
-            Some(format!("[{}]", items?.join(" ")))
-        }
-        value => Some(value.to_string()),
-    }
 }
 
 fn show_nodes(session: &mut Session, argument: &str) -> Result<(), ClientError> {
@@ -365,11 +328,8 @@ fn reap_snapshots(session: &mut Session, _argument: &str) -> Result<(), ClientEr
 }
 
 fn transfer_leadership(session: &mut Session, argument: &str) -> Result<(), ClientError> {
-    let upload = (!argument.is_empty()).then(|| Upload::json(json!({ "id": argument }).to_string()));
-    session
-        .client
-        .fetch(&OutgoingRequest::post("leader?wait=true", upload))?;
-    print_confirmation(session, "Leadership transferred.")
+    let id = Some(argument).filter(|id| !id.is_empty());
+    print_confirmation(session, node::transfer_leadership(&session.client, id)?)
 }
 
 /// Prints a confirmation message. Prints nothing in line mode ([`InputSource::LineMode`]), because the output in that
@@ -383,20 +343,11 @@ fn print_confirmation(session: &Session, text: &str) -> Result<(), ClientError> 
 
 fn remove_node(session: &mut Session, argument: &str) -> Result<(), ClientError> {
     let id = require_argument(argument, "the node ID of the node to remove")?;
-    let request = OutgoingRequest {
-        method: Method::DELETE,
-        ..OutgoingRequest::post("remove", Upload::json(json!({ "id": id }).to_string()))
-    };
-    let body = session.client.fetch(&request)?.text()?;
-    if !body.trim().is_empty() {
-        // A successful response has a body only if the node was not a member of the cluster. Print that message instead
-        // of the confirmation.
-        return session.print(body.trim());
+    match node::remove_node(&session.client, id, RemovalPolicy::PreserveQuorum)? {
+        RemovalOutcome::Removed(message) => print_confirmation(session, &message),
+        // As in rqlite's shell, this is not an error.
+        RemovalOutcome::NotMember(message) => session.print(&message),
     }
-    print_confirmation(
-        session,
-        &format!("{id} was removed from the cluster. Its process keeps running until you stop it."),
-    )
 }
 
 fn write_sysdump(session: &mut Session, argument: &str) -> Result<(), ClientError> {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use common::duration::format_duration;
 
+use crate::admin::status::summarize_nodes;
 use crate::client::{ApiClient, ClientError, Member, OutgoingRequest, RequestTimeout};
 use crate::doctor::{Health, HealthReport};
 use crate::shell::import;
@@ -33,39 +34,10 @@ pub fn check_cluster_health(session: &mut Session, _argument: &str) -> Result<()
 
 /// Prints the role and the state of each of `members` as a table.
 pub fn print_node_table(session: &mut Session, members: &[Member]) -> Result<(), ClientError> {
-    let newest = members
-        .iter()
-        .filter_map(|member| member.applied_index)
-        .max()
-        .unwrap_or(0);
-    let format_row = |member: &Member| {
-        let role = if member.leader {
-            "leader"
-        } else if member.voter || member.catching_up {
-            "follower"
-        } else {
-            "read replica"
-        };
-        let state = if !member.reachable {
-            "unreachable"
-        } else if !member.quarantine.is_empty() {
-            "quarantined"
-        } else if member.catching_up {
-            "catching up"
-        } else {
-            "up"
-        };
-        let address = if member.api_addr.is_empty() {
-            &member.addr
-        } else {
-            &member.api_addr
-        };
-        let lag = member
-            .applied_index
-            .map_or(String::new(), |index| (newest - index).to_string());
-        Vec::from([member.id.as_str(), role, state, address, &member.version, &lag].map(str::to_owned))
-    };
-    let rows: Vec<Vec<String>> = members.iter().map(format_row).collect();
+    let rows = Vec::from_iter(summarize_nodes(members).iter().map(|node| {
+        let [id, role, state, lag, version, address] = node.to_cells();
+        vec![id, role, state, address, version, lag]
+    }));
     session.print_table(&["id", "role", "state", "address", "version", "entries behind"], &rows)
 }
 
@@ -77,8 +49,7 @@ fn describe_verification(client: &ApiClient) -> Option<String> {
     let age = format_duration(Duration::from_secs(verification["age_seconds"].as_u64()?));
     let last = match verification["last"]["index"].as_u64() {
         Some(index) => format!("Last comparison of the data: {age} ago, at log index {index}."),
-        None => "The data has not been compared yet. To start a comparison, send a POST request to /quorlite/verify."
-            .to_owned(),
+        None => "The data has not been compared yet. To start a comparison, run `quorlite verify`.".to_owned(),
     };
     Some(match verification["running"]["percent"].as_u64() {
         Some(percent) => format!("{last}\nA comparison is running: {percent}% done."),

@@ -15,6 +15,7 @@ use std::io::{self, BufRead as _, BufReader, IsTerminal as _};
 use std::os::fd::AsFd as _;
 use std::rc::Rc;
 
+use common::pg_dump;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::retry_on_intr;
 
@@ -187,6 +188,15 @@ impl LineReader {
     }
 
     fn read_line(&mut self) -> Result<Option<String>, ClientError> {
+        if self.line_count == 0 {
+            match self.input.fill_buf() {
+                // A terminal reports the end of the input only once.
+                Ok([]) => return Ok(None),
+                Ok(head) if pg_dump::is_dump(head) => return Err(ClientError::PgDump((*self.path).into())),
+                // The next read retries after a signal, and reports any other error.
+                Ok(_) | Err(_) => {}
+            }
+        }
         let mut bytes = Vec::new();
         let count = self.input.read_until(b'\n', &mut bytes);
         if count.map_err(ClientError::file(&*self.path))? == 0 {

@@ -19,7 +19,7 @@ const COMMANDS_ALLOWED_IN_SCRIPT_TRANSACTION: &[&str] = &[".bail", ".dbconfig", 
 const NON_TRANSACTIONAL_COMMANDS: &[&str] = &[".backup", ".boot", ".dump", ".import", ".restore"];
 
 pub const TRANSACTION_TOO_LARGE_MESSAGE: &str = "the transaction is too large to run from a script; save its statements to a file and load that file with \
-     .restore FILE";
+     `quorlite restore file FILE`";
 
 /// Maximum size in bytes of the SQL in a script's transaction, which the shell keeps in memory until COMMIT.
 const TRANSACTION_BYTES_MAX: usize = 256 << 20;

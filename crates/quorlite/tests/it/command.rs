@@ -127,6 +127,7 @@ fn generates_man_pages_and_completion_scripts() {
     ] {
         let text = String::from_utf8(run_quorlite(&format!("generate {line}")).stdout).unwrap();
         assert!(parts.iter().all(|part| text.contains(part)), "{line}: {text}");
+        assert!(text.contains("transfer-leadership"), "{line}: {text}");
     }
     let temporary = tempfile::tempdir().unwrap();
     let directory = temporary.path().join("man1");
@@ -140,6 +141,14 @@ fn generates_man_pages_and_completion_scripts() {
         (
             "quorlite-migrate.1",
             ["\\-\\-alternatives", "\\-\\-dry\\-run", "quorlite\\-migrate"],
+        ),
+        (
+            "quorlite.1",
+            ["acts on a running cluster", "quorlite\\-status", "quorlite\\-verify"],
+        ),
+        (
+            "quorlite-node-remove.1",
+            ["quorlite node remove", "\\-\\-force", "\\-\\-json"],
         ),
         (
             "quorlite-restore-file.1",

@@ -12,6 +12,7 @@ mod migrate;
 #[allow(dead_code, reason = "each test program uses only some of the helpers")]
 #[path = "../support/node.rs"]
 mod node;
+mod pg_dump;
 mod rqbench;
 mod scripts;
 mod terminal;

@@ -3,6 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests should panic at the point of failure")]
 
+mod admin;
 mod large_scripts;
 #[allow(dead_code, reason = "each test program uses only some of the helpers")]
 #[path = "../support/node.rs"]

@@ -1,4 +1,4 @@
-//! Tests `quorlite backup`, `quorlite history` and `quorlite restore` against real nodes.
+//! Tests `quorlite backup` and `quorlite restore` against real nodes.
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -79,7 +79,7 @@ impl Fixture {
     /// Deletes all customers as an ORM would, and returns the log index of that write.
     fn delete_customers(&self) -> u64 {
         self.node().execute("delete from \"customers\"");
-        let history = self.run("history DELETE FROM customers", 0);
+        let history = self.run("backup search DELETE FROM customers", 0);
         history["entries"].as_array().unwrap().last().unwrap()["index"]
             .as_u64()
             .unwrap()
@@ -215,21 +215,21 @@ fn history_reports_what_it_could_not_search() {
     };
     fixture.node().execute(SHOP);
     fixture.node().execute("DELETE FROM `main`.`orders`");
-    assert_eq!(list_gaps("history DELETE FROM orders", 0), json!([]));
+    assert_eq!(list_gaps("backup search DELETE FROM orders", 0), json!([]));
 
     std::fs::write(fixture.dir.path().join("script.sql"), "DELETE FROM customers;").unwrap();
     fixture.run("restore file script.sql", 0);
-    assert_eq!(list_gaps("history DELETE FROM customers", 3), json!(["sql_dump"]));
+    assert_eq!(list_gaps("backup search DELETE FROM customers", 3), json!(["sql_dump"]));
 
     // The log does not contain a file that was imported with /boot.
     fixture.run("backup download copy.sqlite", 0);
     let copy = fixture.dir.path().join("copy.sqlite");
     fixture.node().execute(&format!(".boot {}", copy.display()));
     assert_eq!(
-        list_gaps("history DELETE FROM orders", 3),
+        list_gaps("backup search DELETE FROM orders", 3),
         json!(["missing", "sql_dump"])
     );
-    let output = fixture.command("history DELETE FROM orders").output().unwrap();
+    let output = fixture.command("backup search DELETE FROM orders").output().unwrap();
     assert!(
         String::from_utf8_lossy(&output.stderr).contains("has a gap"),
         "{output:?}"
@@ -241,7 +241,7 @@ fn tables_are_previewed_and_restored_through_a_follower() {
     let fixture = Fixture::start(2, &[]);
     fixture.node().execute(SHOP);
     let index = fixture.delete_customers();
-    assert_eq!(fixture.run("history DROP TABLE", 3)["entries"], json!([]));
+    assert_eq!(fixture.run("backup search DROP TABLE", 3)["entries"], json!([]));
 
     let preview = fixture.run(&format!("restore tables customers --before {index} --dry-run"), 0);
     assert_eq!(preview["tables"][0]["rows_inserted"], 1);

@@ -53,6 +53,7 @@ impl ImportFile {
     ///
     /// `separator` is the shell's column separator. It is used if the header contains it.
     pub fn new(path: &str, null: Option<&str>, separator: Option<&str>) -> Result<ImportFile, ClientError> {
+        let mut input = InputFile::open(Path::new(path))?;
         let extension = Path::new(path).extension().unwrap_or_default();
         let extension = extension.to_string_lossy().to_lowercase();
         if extension == "sql" {
@@ -63,7 +64,6 @@ impl ImportFile {
                 "cannot import the Markdown file {path}; export CSV or JSON instead"
             )));
         }
-        let mut input = InputFile::open(Path::new(path))?;
         let start = ensure_utf8(&mut input)?;
         let format = Format::detect(input.path(), start, &extension, separator).map_err(ClientError::file(path))?;
         Ok(ImportFile {

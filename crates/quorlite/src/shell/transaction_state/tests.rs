@@ -8,6 +8,6 @@ fn an_oversized_transaction_is_rejected() {
     open.push("INSERT 1", None).unwrap();
     open.bytes = TRANSACTION_BYTES_MAX;
     let error = open.push("INSERT 2", None).unwrap_err().to_string();
-    assert!(error.contains(".restore FILE"), "{error}");
+    assert!(error.contains("quorlite restore file"), "{error}");
     assert_eq!(open.statements, ["INSERT 1"]);
 }

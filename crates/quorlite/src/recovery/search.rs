@@ -1,4 +1,4 @@
-//! `quorlite history`, which searches the writes in the log archive.
+//! `quorlite backup search`, which searches the writes in the log archive.
 
 use std::io;
 use std::process::ExitCode;
@@ -7,18 +7,17 @@ use common::restore_point::parse_previous_index;
 use serde_json::Value;
 
 use crate::client::ApiClient;
-use crate::recovery::task::{
-    CommonArguments, Report, TaskKind, as_list, as_text, build_path, format_time, print_lines, run_task,
-};
+use crate::recovery::task::{TaskKind, build_path, run_task};
+use crate::report::{CommonArguments, Report, as_list, as_text, format_time, print_lines};
 
-/// Search the history of writes, e.g. for an accidental DELETE.
+/// Search the archived writes, e.g. for an accidental DELETE.
 #[derive(clap::Args)]
 #[command(
     after_help = "Prints the log index, the time and the SQL of each write. Requires log archiving.
 Exit status: 0 if a write matches, 1 on failure, 2 for invalid arguments, 3 if no write matches or
 writes are missing from the log archive."
 )]
-pub struct HistoryArguments {
+pub struct SearchArguments {
     /// List only writes that contain this text, ignoring case, identifier quotes, schema names and spacing.
     text: Vec<String>,
     /// Start at this time, e.g. "2026-12-01 10:00" or "2d ago"; UTC unless it has an offset (default: one hour before the last
@@ -35,12 +34,12 @@ pub struct HistoryArguments {
     common: CommonArguments,
 }
 
-/// Runs `quorlite history`.
-pub fn run_history_command(arguments: &HistoryArguments) -> anyhow::Result<ExitCode> {
-    arguments.common.run(|client| search_history(client, arguments))
+/// Runs `quorlite backup search`.
+pub fn run_search_command(arguments: &SearchArguments) -> anyhow::Result<ExitCode> {
+    arguments.common.run(|client| search_archive(client, arguments))
 }
 
-fn search_history(client: &ApiClient, arguments: &HistoryArguments) -> anyhow::Result<Report> {
+fn search_archive(client: &ApiClient, arguments: &SearchArguments) -> anyhow::Result<Report> {
     let text = arguments.text.join(" ");
     let parameters = [
         ("contains", Some(text.as_str())),

@@ -1,0 +1,199 @@
+//! `quorlite node`, which removes, resyncs or waits for one node, or transfers leadership.
+
+use std::io;
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+use anyhow::{bail, ensure};
+use clap::builder::NonEmptyStringValueParser;
+use common::duration::format_duration;
+use serde_json::json;
+
+use crate::admin::members::{
+    POLL_INTERVAL, check_quorlite_leader, fetch_member_status, fetch_readiness_problem, find_reachable_member,
+    locate_members,
+};
+use crate::arguments::parse_duration;
+use crate::client::{ApiClient, ClientError, Member, Method, OutgoingRequest, Upload};
+use crate::report::{CommonArguments, Report, StatusLine, as_list, print_lines};
+
+/// `resync` stops waiting for a node that has been unreachable or idle for this long.
+const RESYNC_STALL_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// Remove, resync or wait for a node, or transfer leadership.
+#[derive(clap::Args)]
+#[command(after_help = "quorlite status lists the node IDs.
+Exit status: 0 on success, 1 on failure, 2 for invalid arguments.")]
+pub struct NodeArguments {
+    #[command(subcommand)]
+    command: NodeCommand,
+}
+
+#[derive(clap::Subcommand)]
+enum NodeCommand {
+    /// Remove a node from the cluster.
+    Remove {
+        /// The node's ID.
+        id: String,
+        /// Remove the node even if the remaining reachable voters would not form a quorum.
+        #[arg(long)]
+        force: bool,
+        #[command(flatten)]
+        common: CommonArguments,
+    },
+    /// Make another voter the leader, and wait until it has taken over.
+    TransferLeadership {
+        /// The ID of the new leader (default: chosen by the current leader).
+        #[arg(value_parser = NonEmptyStringValueParser::new())]
+        id: Option<String>,
+        #[command(flatten)]
+        common: CommonArguments,
+    },
+    /// Replace a node's database with a copy of the leader's, and wait until it is installed.
+    Resync {
+        /// The node's ID.
+        id: String,
+        #[command(flatten)]
+        common: CommonArguments,
+    },
+    /// Wait until a node is ready and has caught up with the leader.
+    Wait {
+        /// The node's ID (default: the first node that the connection options name).
+        id: Option<String>,
+        /// How long to keep trying.
+        #[arg(short, long, value_name = "DURATION", default_value = "5m", value_parser = parse_duration)]
+        timeout: Duration,
+        #[command(flatten)]
+        common: CommonArguments,
+    },
+}
+
+/// Runs `quorlite node`.
+pub fn run_node_command(arguments: &NodeArguments) -> anyhow::Result<ExitCode> {
+    match &arguments.command {
+        NodeCommand::Remove { id, force, common } => common.run(|client| {
+            let policy = if *force {
+                RemovalPolicy::Force
+            } else {
+                RemovalPolicy::PreserveQuorum
+            };
+            match remove_node(client, id, policy)? {
+                RemovalOutcome::Removed(message) => Ok(Report::new(json!({"removed": id}), message)),
+                RemovalOutcome::NotMember(message) => bail!(message),
+            }
+        }),
+        NodeCommand::TransferLeadership { id, common } => common.run(|client| {
+            let message = transfer_leadership(client, id.as_deref())?;
+            Ok(Report::new(json!({"is_transferred": true}), message.to_owned()))
+        }),
+        NodeCommand::Resync { id, common } => common.run(|client| resync_node(client, id)),
+        NodeCommand::Wait { id, timeout, common } => {
+            common.run(|client| wait_until_ready(client, id.as_deref(), *timeout))
+        }
+    }
+}
+
+/// Whether a removal may leave the cluster without a reachable quorum.
+#[derive(Clone, Copy)]
+pub enum RemovalPolicy {
+    PreserveQuorum,
+    Force,
+}
+
+/// The outcome of a removal, with a message for the user.
+pub enum RemovalOutcome {
+    Removed(String),
+    NotMember(String),
+}
+
+/// Removes the node `id` from the cluster.
+pub fn remove_node(client: &ApiClient, id: &str, policy: RemovalPolicy) -> Result<RemovalOutcome, ClientError> {
+    let path = match policy {
+        RemovalPolicy::PreserveQuorum => "remove",
+        RemovalPolicy::Force => "remove?force",
+    };
+    let request = OutgoingRequest {
+        method: Method::DELETE,
+        ..OutgoingRequest::post(path, Upload::json(json!({ "id": id }).to_string()))
+    };
+    // A successful response has a body only if the node was not a member of the cluster.
+    Ok(match client.fetch(&request)?.text()?.trim() {
+        "" => RemovalOutcome::Removed(format!(
+            "{id} was removed from the cluster. Its process keeps running until you stop it."
+        )),
+        notice => RemovalOutcome::NotMember(notice.to_owned()),
+    })
+}
+
+/// Transfers leadership to the node `id` or to any other voter, and returns a message for the user.
+pub fn transfer_leadership(client: &ApiClient, id: Option<&str>) -> Result<&'static str, ClientError> {
+    let upload = id.map(|id| Upload::json(json!({ "id": id }).to_string()));
+    client.fetch(&OutgoingRequest::post("leader?wait=true", upload))?;
+    Ok("Leadership transferred.")
+}
+
+fn resync_node(client: &ApiClient, id: &str) -> anyhow::Result<Report> {
+    let members = locate_members(client)?;
+    let member = find_reachable_member(&members, id)?;
+    // Without a leader, the node would stop serving reads and could not download anything.
+    check_quorlite_leader(&members)?;
+    // Confirm that the address belongs to this node, because the request discards the database of its recipient.
+    fetch_member_status(client, member)?;
+    let url = format!("{}/quorlite/resync", member.api_addr);
+    client.fetch(&OutgoingRequest::post(&url, None))?;
+    StatusLine::show_during("resyncing", || wait_until_quarantine_ends(client, member))?;
+    Ok(Report::new(json!({"resynced": id}), format!("{id} has resynced.")))
+}
+
+fn wait_until_quarantine_ends(client: &ApiClient, member: &Member) -> anyhow::Result<()> {
+    let mut active_at = Instant::now();
+    loop {
+        // The quarantine survives a restart, so a node that does not respond may still complete the resync.
+        let status = fetch_member_status(client, member).unwrap_or_default();
+        if status["store"]["divergence"]["quarantined"] == false {
+            return Ok(());
+        }
+        if !as_list(&status["store"]["jobs"]).is_empty() {
+            active_at = Instant::now();
+        }
+        ensure!(
+            active_at.elapsed() < RESYNC_STALL_TIMEOUT,
+            "the resync of {} makes no progress; the node stays quarantined and keeps trying; run `quorlite doctor`",
+            member.id
+        );
+        client.sleep(POLL_INTERVAL)?;
+    }
+}
+
+fn wait_until_ready(client: &ApiClient, id: Option<&str>, timeout: Duration) -> anyhow::Result<Report> {
+    let name = id.map_or_else(|| client.host(), str::to_owned);
+    let started = Instant::now();
+    let mut last_problem = String::new();
+    loop {
+        let problem = match find_readiness_problem(client, id) {
+            Ok(None) => return Ok(Report::new(json!({"ready": name}), format!("{name} is ready."))),
+            Ok(Some(problem)) => problem,
+            Err(error @ (ClientError::Unauthorized(_) | ClientError::Plaintext(_))) => return Err(error.into()),
+            Err(error) => error.to_string(),
+        };
+        if started.elapsed() >= timeout {
+            bail!("{name} is not ready after {}: {problem}", format_duration(timeout));
+        }
+        if last_problem != problem {
+            print_lines(io::stderr(), [format!("waiting: {problem}")])?;
+            last_problem = problem;
+        }
+        client.sleep(POLL_INTERVAL)?;
+    }
+}
+
+fn find_readiness_problem(client: &ApiClient, id: Option<&str>) -> Result<Option<String>, ClientError> {
+    let Some(id) = id else {
+        return fetch_readiness_problem(client, &client.url());
+    };
+    match find_reachable_member(&locate_members(client)?, id) {
+        Ok(member) if member.catching_up => Ok(Some(format!("{id} is still catching up and is not a voter yet"))),
+        Ok(member) => fetch_readiness_problem(client, &member.api_addr),
+        Err(error) => Ok(Some(error.to_string())),
+    }
+}

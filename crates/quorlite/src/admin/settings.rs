@@ -1,0 +1,107 @@
+//! `quorlite settings`, which shows or changes the cluster settings.
+
+use std::process::ExitCode;
+
+use anyhow::{anyhow, bail};
+use serde_json::{Value, json};
+
+use crate::client::{ApiClient, OutgoingRequest, Upload};
+use crate::output::text::format_on_off;
+use crate::report::{CommonArguments, Report, as_list, as_text};
+
+/// Show or change the cluster settings.
+#[derive(clap::Args)]
+#[command(
+    override_usage = "quorlite settings [OPTIONS] [set NAME=on|off]",
+    after_help = "Settings:
+  foreign_keys  enforce foreign keys on all nodes
+  auto_backups  take automatic backups
+  changes       capture row changes (docs/guides/change-data-capture.md)"
+)]
+pub struct SettingsArguments {
+    #[arg(hide = true, value_parser = ["set"], requires = "change")]
+    action: Option<String>,
+    #[arg(hide = true, value_name = "NAME=on|off", value_parser = parse_setting)]
+    change: Option<(&'static str, bool)>,
+    #[command(flatten)]
+    common: CommonArguments,
+}
+
+/// Names of the cluster settings that `quorlite settings` can show and change.
+const SETTING_NAMES: [&str; 3] = ["foreign_keys", "auto_backups", "changes"];
+
+/// The JSON request body for a query that counts the foreign key violations in each table.
+const FOREIGN_KEY_CHECK_QUERY: &str = r#"["SELECT \"table\", count(*) FROM pragma_foreign_key_check GROUP BY 1"]"#;
+
+/// Runs `quorlite settings`, which shows the settings of a running cluster or changes one.
+pub fn run_settings_command(arguments: &SettingsArguments) -> anyhow::Result<ExitCode> {
+    arguments.common.run(|client| match arguments.change {
+        Some(change) => change_setting(client, change),
+        None => show_settings(client),
+    })
+}
+
+fn show_settings(client: &ApiClient) -> anyhow::Result<Report> {
+    let current = client.fetch(&OutgoingRequest::get("quorlite/settings"))?.json()?;
+    let lines = SETTING_NAMES.map(|name| format!("{name}={}", format_on_off(current[name] == true)));
+    Ok(Report::from_lines(current, lines.into()))
+}
+
+fn change_setting(client: &ApiClient, (name, on): (&str, bool)) -> anyhow::Result<Report> {
+    let change = json!({ name: on });
+    client.fetch(&OutgoingRequest::post(
+        "quorlite/settings",
+        Upload::json(change.to_string()),
+    ))?;
+    let done = format!("{name}={} is now in effect", format_on_off(on));
+    if name != "foreign_keys" {
+        return Ok(Report::new(change, done));
+    }
+    let line = format!("{done} for new requests and connections; open connections keep their setting");
+    let mut report = Report::new(change, line);
+    if on {
+        report_foreign_key_violations(client, &mut report)
+            .map_err(|error| anyhow!("{done}, but could not check foreign keys: {error}"))?;
+    }
+    Ok(report)
+}
+
+/// Parses `NAME=on` or `NAME=off`.
+fn parse_setting(assignment: &str) -> Result<(&'static str, bool), &'static str> {
+    let (name, value) = assignment.split_once('=').unwrap_or_default();
+    match (SETTING_NAMES.into_iter().find(|known| *known == name), value) {
+        (Some(name), "on" | "true" | "1") => Ok((name, true)),
+        (Some(name), "off" | "false" | "0") => Ok((name, false)),
+        _ => Err("expected foreign_keys, auto_backups or changes, followed by =on or =off"),
+    }
+}
+
+/// Reports, for each table, how many existing rows violate a foreign key constraint. This check is needed because
+/// SQLite does not check existing rows when foreign key enforcement is enabled. It checks only later writes.
+fn report_foreign_key_violations(client: &ApiClient, report: &mut Report) -> anyhow::Result<()> {
+    let response = client
+        .fetch(&OutgoingRequest::post(
+            "db/query?level=weak",
+            Upload::json(FOREIGN_KEY_CHECK_QUERY),
+        ))?
+        .json()?;
+    let mut violations = Vec::new();
+    for row in as_list(&response["results"][0]["values"]) {
+        let table = as_text(&row[0]);
+        let count = &row[1];
+        let (noun, verb) = if *count == 1 {
+            ("row", "violates")
+        } else {
+            ("rows", "violate")
+        };
+        report.lines.push(format!(
+            "{count} {noun} in {table} {verb} foreign keys; PRAGMA foreign_key_check({table}) lists them"
+        ));
+        violations.push(json!({"table": table, "rows": count}));
+    }
+    report.json["foreign_key_violations"] = violations.into();
+    match &response["results"][0]["error"] {
+        Value::String(error) => bail!("{error}"),
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,206 @@
+//! `quorlite status`, which shows the cluster on one screen.
+
+use std::process::ExitCode;
+
+use anyhow::anyhow;
+use bytesize::ByteSize;
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::admin::members::fetch_member_status;
+use crate::client::{ApiClient, ClientError, Member, OutgoingRequest};
+use crate::doctor::HealthReport;
+use crate::output::tree::format_key_value_lines;
+use crate::report::{CommonArguments, Report, format_columns, format_time};
+
+/// The start of the time that `/status` reports for an event that has not happened.
+const ZERO_DATE: &str = "0001-01-01";
+
+/// Show the nodes, the database's size, the last backup and the number of problems.
+#[derive(clap::Args)]
+#[command(after_help = "LAG is the number of log entries that a node is behind.
+Exit status: 0 even if there are problems, 1 on failure, 2 for invalid arguments.")]
+pub struct StatusArguments {
+    /// Instead, show this part of the connected node's detailed status, e.g. auto_backups or store.raft.state.
+    key: Option<String>,
+    #[command(flatten)]
+    common: CommonArguments,
+}
+
+/// Runs `quorlite status`.
+pub fn run_status_command(arguments: &StatusArguments) -> anyhow::Result<ExitCode> {
+    arguments.common.run(|client| {
+        let status = client.fetch(&OutgoingRequest::get("status"))?.json()?;
+        let Some(key) = &arguments.key else {
+            return summarize_cluster(client, &status);
+        };
+        let value = select_key(&status, key)?;
+        let text = if value.is_object() {
+            format_key_value_lines(&json!({ key: value }))
+        } else {
+            format_key_value_lines(value)
+        };
+        Ok(Report::from_lines(
+            value.clone(),
+            text.lines().map(str::to_owned).collect(),
+        ))
+    })
+}
+
+/// Returns the part of `tree` at a dotted path such as `store.raft.state`.
+pub fn select_key<'t>(tree: &'t Value, key: &str) -> Result<&'t Value, ClientError> {
+    let found = tree
+        .get(key)
+        .or_else(|| key.split('.').try_fold(tree, |parent, name| parent.get(name)));
+    found.ok_or_else(|| ClientError::Usage(format!("no such key: {key}")))
+}
+
+/// Builds the overview. `own_status` is the `/status` of the connected node.
+fn summarize_cluster(client: &ApiClient, own_status: &Value) -> anyhow::Result<Report> {
+    // A node that is still starting knows no members, but can report its problems.
+    let members = if own_status["store"]["open"] == false {
+        Vec::new()
+    } else {
+        client.fetch_members()?
+    };
+    let problem_count = HealthReport::fetch(client)?.problem_count();
+    let leader = members.iter().find(|member| member.leader);
+    // A read replica may have no backup configuration, and then knows nothing about the backups.
+    let leader_status = match leader {
+        Some(leader) if own_status["store"]["node_id"] == leader.id => Ok(own_status.clone()),
+        Some(leader) => fetch_member_status(client, leader),
+        None => Err(anyhow!("there is no leader")),
+    };
+    let status = leader_status.as_ref().unwrap_or(own_status);
+    let last_backup = match (LastBackup::from_status(status), &leader_status) {
+        (LastBackup::None | LastBackup::NotConfigured, Err(error)) => LastBackup::Unknown {
+            reason: error.to_string(),
+        },
+        (last_backup, _) => last_backup,
+    };
+    let database_bytes = find_database_bytes(status);
+    let size = database_bytes.map_or("unknown".to_owned(), |bytes| ByteSize(bytes).display().si().to_string());
+    let hint = if problem_count == 0 {
+        ""
+    } else {
+        "; run `quorlite doctor`"
+    };
+
+    let nodes = summarize_nodes(&members);
+    let header = ["NODE", "ROLE", "STATE", "LAG", "VERSION", "ADDRESS"];
+    let mut lines = format_columns(header, nodes.iter().map(NodeSummary::to_cells));
+    lines.push(String::new());
+    if leader.is_none() {
+        lines.push("Leader:      none, so writes are unavailable".to_owned());
+    }
+    lines.push(format!("Database:    {size}"));
+    lines.push(format!("Last backup: {}", last_backup.describe()));
+    lines.push(format!("Problems:    {problem_count}{hint}"));
+    let json = json!({
+        "leader": leader.map(|leader| &leader.id),
+        "nodes": nodes,
+        "database_bytes": database_bytes,
+        "last_backup": last_backup,
+        "problems": problem_count,
+    });
+    Ok(Report::from_lines(json, lines))
+}
+
+/// Returns the size of the database. Unlike the size of its file, this includes the new pages that are still in the WAL.
+fn find_database_bytes(status: &Value) -> Option<u64> {
+    let sizes = &status["store"]["sqlite3"]["mem_stats"];
+    // A node that cannot read its database reports zeros.
+    let page_bytes = sizes["page_size"].as_u64().filter(|bytes| *bytes > 0)?;
+    sizes["page_count"].as_u64()?.checked_mul(page_bytes)
+}
+
+/// What is known about the latest automatic backup.
+#[derive(Serialize)]
+#[serde(tag = "state", rename_all = "snake_case")]
+enum LastBackup {
+    Stored { time: String },
+    None,
+    NotConfigured,
+    Unknown { reason: String },
+}
+
+impl LastBackup {
+    fn from_status(status: &Value) -> Self {
+        match format_time(&status["auto_backups"]["last_upload_time"]) {
+            time if time.is_empty() => Self::NotConfigured,
+            time if time.starts_with(ZERO_DATE) => Self::None,
+            time => Self::Stored { time },
+        }
+    }
+
+    fn describe(&self) -> String {
+        match self {
+            Self::Stored { time } => time.clone(),
+            Self::None => "none".to_owned(),
+            Self::NotConfigured => "not configured".to_owned(),
+            Self::Unknown { reason } => format!("unknown ({reason})"),
+        }
+    }
+}
+
+/// One row of the table of nodes.
+#[derive(Serialize)]
+pub struct NodeSummary<'m> {
+    id: &'m str,
+    role: &'static str,
+    state: &'static str,
+    /// Number of log entries that another node has applied, but this node has not.
+    lag: Option<u64>,
+    version: &'m str,
+    address: &'m str,
+}
+
+impl NodeSummary<'_> {
+    /// Returns the ID, role, state, lag, version and address. An unknown value is empty.
+    pub fn to_cells(&self) -> [String; 6] {
+        let lag = self.lag.map_or(String::new(), |lag| lag.to_string());
+        [self.id, self.role, self.state, &lag, self.version, self.address].map(str::to_owned)
+    }
+}
+
+/// Describes the role and the state of each of `members`.
+pub fn summarize_nodes(members: &[Member]) -> Vec<NodeSummary<'_>> {
+    let newest = members
+        .iter()
+        .filter_map(|member| member.applied_index)
+        .max()
+        .unwrap_or(0);
+    let mut nodes = Vec::new();
+    for member in members {
+        let role = if member.leader {
+            "leader"
+        } else if member.voter || member.catching_up {
+            "follower"
+        } else {
+            "read replica"
+        };
+        let state = if !member.reachable {
+            "unreachable"
+        } else if !member.quarantine.is_empty() {
+            "quarantined"
+        } else if member.catching_up {
+            "catching up"
+        } else {
+            "up"
+        };
+        let address = if member.api_addr.is_empty() {
+            &member.addr
+        } else {
+            &member.api_addr
+        };
+        nodes.push(NodeSummary {
+            id: &member.id,
+            role,
+            state,
+            lag: member.applied_index.map(|index| newest - index),
+            version: &member.version,
+            address,
+        });
+    }
+    nodes
+}

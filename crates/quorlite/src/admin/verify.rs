@@ -1,0 +1,214 @@
+//! `quorlite verify`, which makes all nodes hash and check their databases, and reports the results.
+//!
+//! The servers run the verification pass, and repair a node that differs from the majority. This command starts the pass,
+//! and then polls each node's `/status`. Hashes are comparable only at the same log index, and the nodes repeat a part of
+//! the pass if one of them restarts. A node has therefore finished only if no other node has a newer hash.
+
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+use anyhow::Context as _;
+use serde::Deserialize;
+use serde_json::json;
+
+use crate::admin::members::{check_quorlite_leader, fetch_member_status, locate_members};
+use crate::client::{ApiClient, Member, OutgoingRequest};
+use crate::report::{CommonArguments, Report, StatusLine, format_columns};
+
+#[cfg(test)]
+mod tests;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// How long to wait for a node that has no result, once no node is working on the pass.
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Check that all nodes have identical, intact data.
+#[derive(clap::Args)]
+#[command(
+    after_help = "Each node reads its whole database while writes continue. A node that differs from the majority
+resyncs automatically.
+Exit status: 0 on success, 1 on failure, 2 for invalid arguments, 3 if a node differs, is corrupt or
+quarantined, or could not be checked."
+)]
+pub struct VerifyArguments {
+    #[command(flatten)]
+    common: CommonArguments,
+}
+
+/// The section `store.divergence` of `/status`.
+#[derive(Clone, Default, Deserialize)]
+struct NodeHealth {
+    quarantined: bool,
+    quarantines: u64,
+    last_quarantine: String,
+    corruption: String,
+    content: Option<ContentHash>,
+    verification: PassStatus,
+}
+
+#[derive(Clone, PartialEq, Deserialize)]
+struct ContentHash {
+    index: u64,
+    hash: String,
+}
+
+#[derive(Clone, Default, Deserialize)]
+struct PassStatus {
+    running: Option<PassProgress>,
+    error: String,
+}
+
+#[derive(Clone, Deserialize)]
+struct PassProgress {
+    percent: u64,
+}
+
+/// A node's part in the pass. Except in `Hashed`, a string is the reason.
+#[derive(Debug, PartialEq)]
+enum NodeOutcome {
+    Waiting(String),
+    Running { percent: u64 },
+    Hashed(String),
+    Corrupt(String),
+    Quarantined(String),
+    NotChecked(String),
+}
+
+/// Runs `quorlite verify`.
+pub fn run_verify_command(arguments: &VerifyArguments) -> anyhow::Result<ExitCode> {
+    arguments.common.run(|client| {
+        let members = locate_members(client)?;
+        check_quorlite_leader(&members)?;
+        let before = StatusLine::show_during("waiting for the nodes", || {
+            Vec::from_iter(members.iter().map(|member| wait_for_earlier_pass(client, member)))
+        });
+        let started = client.fetch(&OutgoingRequest::post("quorlite/verify", None))?.json()?;
+        let index = started["index"]
+            .as_u64()
+            .context("the server's response contains no log index")?;
+        let outcomes = wait_for_outcomes(client, &members, &before, index)?;
+        Ok(build_report(&members, &outcomes))
+    })
+}
+
+fn fetch_health(client: &ApiClient, member: &Member) -> anyhow::Result<NodeHealth> {
+    let status = fetch_member_status(client, member)?;
+    Ok(NodeHealth::deserialize(&status["store"]["divergence"])?)
+}
+
+/// Waits for the end of a pass that is already running, whose result would be mistaken for the result of the new pass.
+fn wait_for_earlier_pass(client: &ApiClient, member: &Member) -> anyhow::Result<NodeHealth> {
+    let mut health = fetch_health(client, member)?;
+    let first_content = health.content.clone();
+    while health.verification.running.is_some() && health.content == first_content {
+        client.sleep(POLL_INTERVAL)?;
+        health = fetch_health(client, member)?;
+    }
+    Ok(health)
+}
+
+/// Polls `members` until the pass that starts at `index` has ended. `before` is each member's state before the pass.
+fn wait_for_outcomes(
+    client: &ApiClient,
+    members: &[Member],
+    before: &[anyhow::Result<NodeHealth>],
+    mut index: u64,
+) -> anyhow::Result<Vec<NodeOutcome>> {
+    let mut status = StatusLine::new();
+    let mut active_at = Instant::now();
+    loop {
+        let current = Vec::from_iter(members.iter().map(|member| fetch_health(client, member)));
+        for content in current.iter().flatten().filter_map(|health| health.content.as_ref()) {
+            index = index.max(content.index);
+        }
+        let outcomes = Vec::from_iter(before.iter().zip(&current).map(|states| match states {
+            (Ok(before), Ok(current)) => determine_outcome(before, current, index),
+            (Err(error), _) | (_, Err(error)) => NodeOutcome::NotChecked(error.to_string()),
+        }));
+        let percents = outcomes.iter().filter_map(|outcome| match outcome {
+            NodeOutcome::Running { percent } => Some(*percent),
+            _ => None,
+        });
+        let is_waiting = outcomes
+            .iter()
+            .any(|outcome| matches!(outcome, NodeOutcome::Waiting(_)));
+        match percents.min() {
+            Some(percent) => {
+                active_at = Instant::now();
+                status.show(&format!("verifying: {percent}%"));
+            }
+            None if is_waiting && active_at.elapsed() < STALL_TIMEOUT => status.show("waiting for the nodes"),
+            None => return Ok(outcomes),
+        }
+        client.sleep(POLL_INTERVAL)?;
+    }
+}
+
+/// Determines how far a node has got toward a hash at `index`.
+fn determine_outcome(before: &NodeHealth, current: &NodeHealth, index: u64) -> NodeOutcome {
+    // A small database can be quarantined and repaired between two polls.
+    if current.quarantined || current.quarantines > before.quarantines {
+        return NodeOutcome::Quarantined(current.last_quarantine.clone());
+    }
+    let content = current.content.as_ref().filter(|content| content.index == index);
+    let error = &current.verification.error;
+    match (content, &current.verification.running) {
+        (None, Some(progress)) => NodeOutcome::Running {
+            percent: progress.percent,
+        },
+        (None, None) if error.is_empty() => {
+            NodeOutcome::Waiting("the node did not complete the verification".to_owned())
+        }
+        // The error may be left over from an earlier pass.
+        (None, None) if *error == before.verification.error => NodeOutcome::Waiting(error.clone()),
+        _ if !current.corruption.is_empty() => NodeOutcome::Corrupt(current.corruption.clone()),
+        (None, None) => NodeOutcome::NotChecked(error.clone()),
+        (Some(content), _) => NodeOutcome::Hashed(content.hash.clone()),
+    }
+}
+
+/// Returns whether `hash` is the only hash that was reported, or the hash of a majority of the voters.
+fn is_agreed_hash(hash: &str, members: &[Member], outcomes: &[NodeOutcome]) -> bool {
+    let mut votes = 0;
+    let mut is_disputed = false;
+    for (member, outcome) in members.iter().zip(outcomes) {
+        match outcome {
+            NodeOutcome::Hashed(other) if other != hash => is_disputed = true,
+            NodeOutcome::Hashed(_) if member.voter => votes += 1,
+            _ => {}
+        }
+    }
+    !is_disputed || votes > members.iter().filter(|member| member.voter).count() / 2
+}
+
+fn build_report(members: &[Member], outcomes: &[NodeOutcome]) -> Report {
+    let mut nodes = Vec::new();
+    let mut rows = Vec::new();
+    for (member, outcome) in members.iter().zip(outcomes) {
+        let (result, hash, reason) = match outcome {
+            NodeOutcome::Hashed(hash) if is_agreed_hash(hash, members, outcomes) => ("ok", Some(hash), None),
+            NodeOutcome::Hashed(hash) => ("differs", Some(hash), None),
+            NodeOutcome::Corrupt(reason) => ("corrupt", None, Some(reason)),
+            NodeOutcome::Quarantined(reason) => ("quarantined", None, Some(reason)),
+            NodeOutcome::Waiting(reason) | NodeOutcome::NotChecked(reason) => ("not checked", None, Some(reason)),
+            NodeOutcome::Running { .. } => ("not checked", None, None),
+        };
+        nodes.push(json!({"id": member.id, "hash": hash, "result": result, "reason": reason}));
+        let text = reason.map_or(result.to_owned(), |reason| format!("{result}: {reason}"));
+        rows.push([member.id.clone(), hash.cloned().unwrap_or_default(), text]);
+    }
+    let is_verified = nodes.iter().all(|node| node["result"] == "ok");
+    let summary = if is_verified {
+        "All nodes have identical data."
+    } else {
+        "Not all nodes passed the verification; run `quorlite doctor`."
+    };
+    let mut lines = format_columns(["NODE", "HASH", "RESULT"], rows);
+    lines.push(summary.to_owned());
+    Report {
+        json: json!({"is_verified": is_verified, "nodes": nodes}),
+        lines,
+        needs_attention: !is_verified,
+    }
+}
