@@ -17,7 +17,7 @@ use store::member::Peer;
 
 use crate::caller::{Caller, audit};
 use crate::error::{Error, FailureKind};
-use crate::peers::Peers;
+use crate::peers::{PeerError, Peers};
 use crate::problems::{self, Problem, ProblemKind, ReportedProblem};
 use crate::read::Reads;
 
@@ -179,7 +179,7 @@ impl ActivityMonitor {
         if let Some(name) = only
             && peers.is_empty()
         {
-            let message = format!("node {name} is not a member of the cluster; see /nodes?nonvoters for the members");
+            let message = format!("node {name} is not a member of the cluster; `quorlite status` lists the members");
             return Err(Error::new(FailureKind::Rejected, message));
         }
         let fetch = |peer| self.fetch_activity(peer, request, caller.timeout);
@@ -193,12 +193,15 @@ impl ActivityMonitor {
         let mut query_count = 0;
         let mut has_canceled_query = false;
         while let Some((name, response)) = responses.next().await {
-            let error = response.as_ref().err().cloned();
+            let error = response.as_ref().err().map(PeerError::to_string);
             if request.wants_problems
-                && let Some(error) = &error
+                && let Err(error) = &response
             {
                 let now_us = self.node.monitor().problems().now_us();
-                let problem = Problem::new(ProblemKind::NodeUnreachable, &name, now_us, error);
+                let mut problem = Problem::new(ProblemKind::NodeUnreachable, &name, now_us, &error.to_string());
+                if error.is_timeout() {
+                    problem.remedy += "; if the network is only slow, raise -raft-heartbeat-timeout";
+                }
                 // This report comes first, because the members' own reports do not include the error.
                 problems.insert(0, (me.name.clone(), problem));
             }
@@ -227,18 +230,17 @@ impl ActivityMonitor {
         })
     }
 
-    /// Returns the name of `peer`, and its response to `request` or an error message.
+    /// Returns the name of `peer`, and its response to `request`.
     async fn fetch_activity(
         &self,
         peer: Peer,
         request: ActivityRequest,
         timeout: Duration,
-    ) -> (String, Result<NodeActivity, String>) {
+    ) -> (String, Result<NodeActivity, PeerError>) {
         let response = if peer.id == self.node.peer().id {
             Ok(self.report(request))
         } else {
-            let response = self.peers.fetch_activity(&peer.address, request, timeout).await;
-            response.map_err(|error| error.to_string())
+            self.peers.fetch_activity(&peer.address, request, timeout).await
         };
         (peer.name, response)
     }

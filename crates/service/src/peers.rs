@@ -103,6 +103,14 @@ pub enum PeerError {
 }
 
 impl PeerError {
+    /// Returns whether the request timed out, as opposed to e.g. a refused or closed connection.
+    pub fn is_timeout(&self) -> bool {
+        match self {
+            Self::Unreachable { cause, .. } | Self::NoResponse { cause, .. } => cause.kind() == io::ErrorKind::TimedOut,
+            Self::Rejected { .. } | Self::InvalidResponse(_) => false,
+        }
+    }
+
     /// Returns a message if the peer is incompatible with this node because of a different release, cluster, secret or
     /// TLS configuration. Retrying does not help in that case.
     pub fn incompatibility_reason(&self) -> Option<String> {
