@@ -1,8 +1,8 @@
 """Tests the web console in a browser, against a three-node cluster and a single node with authentication and HTTPS.
 Also tests EventSource through `quorlite proxy`, against a second three-node cluster with authentication.
 
-The console's tests/browser.js drives Debian's Chromium, and stops or restarts nodes by printing `kill n1` or `start n1`.
-CONSOLE_TESTS=TEXT runs only its tests whose names contain TEXT. SCREENSHOT_MINUTES=N also regenerates the images in
+The console's tests/browser.js drives Debian's Chromium, and controls nodes by printing `kill n1`, `freeze n1` or `start n1`.
+CONSOLE_TESTS='A|B' runs only the tests with A or B in their names. SCREENSHOT_MINUTES=N also regenerates the images in
 docs/console after N minutes of traffic (the charts show the last 15 minutes).
 """
 
@@ -10,6 +10,7 @@ import contextlib
 import filecmp
 import json
 import os
+import signal
 import subprocess
 
 import pytest
@@ -98,7 +99,7 @@ def run_proxy(cluster):
 
 
 def run_browser_tests(cluster, secured, proxied, proxy_url):
-    """Runs browser.js to completion, and kills or starts nodes when it requests that."""
+    """Runs browser.js to completion, and kills, freezes or starts nodes when it requests that."""
     nodes = {node.name: node for node in cluster.nodes}
     urls = ",".join(f"{name}=http://127.0.0.1:{node.http_port}" for name, node in nodes.items())
     secured_node = secured.nodes[0]
@@ -112,7 +113,7 @@ def run_browser_tests(cluster, secured, proxied, proxy_url):
         "QUORLITE_PROXY": proxy_url,
     }
     browser = subprocess.Popen(
-        ["node", "tests/browser.js", os.environ.get("CONSOLE_TESTS", "")],
+        ["node", "tests/browser.js", *os.environ.get("CONSOLE_TESTS", "").split("|")],
         cwd=CONSOLE,
         env=env,
         text=True,
@@ -124,6 +125,8 @@ def run_browser_tests(cluster, secured, proxied, proxy_url):
             verb, _, name = line.strip().partition(" ")
             if verb == "kill":
                 (proxied.leader() if name == "proxied-leader" else nodes[name]).kill()
+            elif verb == "freeze":
+                nodes[name].process.send_signal(signal.SIGSTOP)
             elif verb == "start":
                 nodes[name].start().wait_ready()
             else:

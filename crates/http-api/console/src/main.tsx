@@ -6,10 +6,10 @@ import { type ComponentChildren, render } from "preact";
 import { apiUrl } from "./api/request";
 import { EventsPage } from "./activity/events";
 import { StatementsPage } from "./activity/statements";
-import { BackupPage } from "./backup/page";
+import { BackupPage, isBackupProblem } from "./backup/page";
 import { ClusterPage, OtherConsoles, currentHealth } from "./cluster/page";
 import { consoleUrl } from "./cluster/nodes";
-import { localId, isLeader, leader, currentUser, members, offlineSince, status, startPolling } from "./cluster/state";
+import { localId, isLeader, isReplica, leader, currentUser, members, offlineSince, problems, status, startPolling } from "./cluster/state";
 
 import { DataPage } from "./data/page";
 import { QueryPage } from "./query/page";
@@ -33,8 +33,7 @@ function parseRoute(): { name: PageName; rest: string[] } {
 /** Shows the ID and role of the node that serves this console. Its menu links to the consoles of the other nodes. */
 function NodeBadge() {
   const problem = offlineSince.value ? "unreachable" : status.value && !leader.value ? "no leader" : "";
-  const isReplica = members.value.find((member) => member.id === localId.value)?.voter === false;
-  const role = problem || (isLeader.value ? "leader" : isReplica ? "read replica" : "follower");
+  const role = problem || (isLeader.value ? "leader" : isReplica.value ? "read replica" : "follower");
   const actions = () => [
     ...members.value.filter((member) => member.id !== localId.value && member.api_addr).map((member) => ({ name: `Open ${member.id}'s console`, href: consoleUrl(member, location.hash) })),
     { name: `Version ${status.value?.build.version.replace(/^v/, "")}`, href: apiUrl("/licenses") },
@@ -80,9 +79,9 @@ function TopBar({ name }: { name: PageName }) {
   );
 }
 
-/** Shows critical cluster problems on every page except the Cluster page, which has its own headline. */
+/** Shows critical cluster problems, unless the headline of the current page shows them. */
 function OutageBanner({ name }: { name: PageName }) {
-  const health = currentHealth();
+  const health = currentHealth(problems.value.filter((problem) => name !== "backup" || !isBackupProblem(problem)));
   if (name === "cluster" || health.level !== "critical") return null;
   return (
     <p class="banner" role="status">

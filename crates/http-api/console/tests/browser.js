@@ -16,7 +16,7 @@ import { stream } from "./pages/stream.js";
 const nodes = Object.fromEntries(process.env.QUORLITE_NODES.split(",").map((pair) => pair.split("=")));
 const acknowledgments = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
 
-/** Requests the parent process to `kill` or `start` a node, and waits for the acknowledgment. */
+/** Requests the parent process to `kill`, `freeze` or `start` a node, and waits for the acknowledgment. */
 async function controlNode(verb, name) {
   console.log(`${verb} ${name}`);
   await acknowledgments.next();

@@ -117,6 +117,14 @@ const cluster = (members: Member[], overrides: Partial<ClusterState> = {}): Clus
   ...overrides,
 });
 
+test("the health summary reports a problem of several nodes once", () => {
+  const problem = (node: string, description: string, remedy = "start it") => ({ name: "node_unreachable", severity: "warning" as const, node, summary: "down", description, remedy });
+  const assess = (...problems: ClusterState["problems"]) => assessHealth(cluster([], { problems }));
+  assert.deepEqual(assess(problem("n3", "refused"), problem("n2", "refused")), { level: "warn", title: "n2 and n3: down.", text: "Details: refused. Remedy: start it.", otherProblems: [] });
+  assert.equal(assess(problem("n2", "refused"), problem("n3", "reset")).text, "Details: refused (n2); reset (n3). Remedy: start it.");
+  assert.equal(assess(problem("n2", "refused"), problem("n3", "timed out", "wait longer")).otherProblems?.[0]?.text, "Details: timed out. Remedy: wait longer.");
+});
+
 test("the health summary reports the most serious problem of the server's list", () => {
   const summary = (state: ClusterState) => [assessHealth(state).title, assessHealth(state).text].join(" ");
   const three = [member("n1"), member("n2"), member("n3")];
@@ -125,8 +133,8 @@ test("the health summary reports the most serious problem of the server's list",
   assert.match(summary(cluster(three, { offlineSince: 1, leader: "" })), /^The console cannot reach n1\./);
   assert.match(summary(cluster([member("n1")])), /^n1 is the only voter: there is no fault tolerance\./);
   const problems: ClusterState["problems"] = [
-    { severity: "critical", node: "n1", summary: "log archiving is failing", description: "the bucket does not exist", remedy: "create it" },
-    { severity: "warning", node: "n3", summary: "fsync is slow", description: "an fsync took 2s", remedy: "check the disk" },
+    { name: "archive_failing", severity: "critical", node: "n1", summary: "log archiving is failing", description: "the bucket does not exist", remedy: "create it" },
+    { name: "slow_fsync", severity: "warning", node: "n3", summary: "fsync is slow", description: "an fsync took 2s", remedy: "check the disk" },
   ];
   assert.deepEqual(assessHealth(cluster(three, { problems })), {
     level: "critical",

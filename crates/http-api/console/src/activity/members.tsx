@@ -2,6 +2,7 @@
 
 import { useEffect, useState } from "preact/hooks";
 import { fetchJson } from "../api/request";
+import { offlineSince } from "../cluster/state";
 import { formatList } from "../format";
 
 /** A member that the node has queried. `error` is set if the member's data is not included. */
@@ -48,12 +49,12 @@ export function useActivity<T>(path: string, refreshMs?: number): Activity<T> {
   return { ...state, reload: () => setReloads((count) => count + 1) };
 }
 
-/** Shows why the data is out of date or incomplete, if it is. */
+/** Shows why the data is out of date or incomplete, if it is. The banner reports a lost connection. */
 export function ActivityProblems({ activity: { data, error } }: { activity: Activity<unknown> }) {
   const missing = data?.nodes.filter((node) => node.error) ?? [];
   return (
     <>
-      {error && (
+      {error && !offlineSince.value && (
         <p class="error" role="alert">
           {error}
         </p>

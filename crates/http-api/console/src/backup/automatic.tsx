@@ -2,7 +2,7 @@
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import { fetchJson } from "../api/request";
-import { hasPermission } from "../cluster/state";
+import { hasPermission, hasProblem } from "../cluster/state";
 import { formatBytes, formatTimestamp, pluralize } from "../format";
 import { confirmation } from "../ui/dialog";
 import type { Backup, History, Listing } from "./listing";
@@ -193,11 +193,11 @@ export function AutomaticBackups({ listing, setListing }: { listing: Listing | n
         </p>
       ))}
       {listing?.default && listing.histories.length > 1 && <p class="soft">An empty cluster would restore history {listing.default.history}.</p>}
-      {listing?.no_default_reason && listing.histories.length > 0 && <p class="warning">A restore needs a decision: {listing.no_default_reason}</p>}
+      {listing?.no_default_reason && listing.histories.length > 0 && !hasProblem("backup_conflict") && <p class="warning">A restore needs a decision: {listing.no_default_reason}</p>}
       {!hasPermission("snapshot") && <p class="soft">Taking a backup requires the snapshot permission.</p>}
       {!hasPermission("backup") && <p class="soft">Listing and verifying backups requires the backup permission.</p>}
       <div role="status">{task && task.status !== "failed" && <p class={isBusy ? "soft" : ""}>{task.text}</p>}</div>
-      {[listError, task?.status === "failed" && task.text].filter(Boolean).map((error) => (
+      {[...new Set([listError, task?.status === "failed" && task.text])].filter(Boolean).map((error) => (
         <p class="error" role="alert">
           {error}
         </p>

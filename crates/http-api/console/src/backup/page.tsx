@@ -2,8 +2,10 @@
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import { apiUrl } from "../api/request";
-import { hasPermission, members, metrics, offlineSince, status } from "../cluster/state";
-import { parseDurationSeconds } from "../cluster/health";
+import { hasPermission, isReplica, members, metrics, offlineSince, type Problem, problems, status } from "../cluster/state";
+import { describeProblems, type HealthSummary, parseDurationSeconds } from "../cluster/health";
+import { consoleUrl } from "../cluster/nodes";
+import { OtherProblems } from "../cluster/page";
 import { readSchema, schema } from "../data/schema";
 import { formatBytes, formatDestination, formatTime, formatCount, pluralize, formatDuration } from "../format";
 import { copyToClipboard, showToast } from "../ui/copy";
@@ -26,13 +28,11 @@ interface AutoBackups {
   archive?: { recoverable_until: string | null; last_error: string | null };
 }
 
-interface BackupSummary {
-  level: "" | "warn";
-  title: string;
-  text: string;
-}
+/** Whether the headline of this page shows the problem, in place of the banner. */
+export const isBackupProblem = ({ name, severity }: Problem): boolean => severity === "critical" && /^(backup|archive)_/.test(name);
 
-function summarizeBackups(auto: AutoBackups | undefined): BackupSummary {
+function summarizeBackups(auto: AutoBackups | undefined): HealthSummary {
+  if (!auto && isReplica.value) return { level: "", title: "This read replica has no backup configuration.", text: "The voters manage automatic backups." };
   const lastDownload = status.value?.last_backup_time;
   if (!auto) {
     const last = lastDownload ? ` The last backup was taken from this node at ${formatTime(Date.parse(lastDownload))}.` : "";
@@ -57,66 +57,71 @@ function summarizeBackups(auto: AutoBackups | undefined): BackupSummary {
   return { level: auto.overdue ? "warn" : "", title: `Backed up ${formatDuration(age)} ago.`, text: `${schedule} ${written}` };
 }
 
-type Format = "file" | "vacuum" | "delete" | "sql";
+interface ChoiceProps {
+  /** The name of the radio group. Without it, the choice is a checkbox. */
+  group?: string;
+  label: string;
+  description: string;
+  checked: boolean;
+  disabled?: boolean;
+  onChange: (checked: boolean) => void;
+}
 
-const FORMATS: { format: Format; name: string; query: string }[] = [
-  { format: "file", name: "SQLite file", query: "" },
-  { format: "vacuum", name: "SQLite file, vacuumed", query: "vacuum" },
-  { format: "delete", name: "SQLite file in DELETE journal mode", query: "fmt=delete" },
-  { format: "sql", name: "SQL text", query: "fmt=sql" },
-];
+function Choice({ group, label, description, onChange, ...state }: ChoiceProps) {
+  return (
+    <label class="choice">
+      <input {...(group ? { type: "radio", name: group } : { type: "checkbox" })} {...state} onChange={(event) => onChange(event.currentTarget.checked)} />
+      <b>{label}</b>
+      <span>{description}</span>
+    </label>
+  );
+}
+
+function TableChoices({ tables, setTables }: { tables: string[]; setTables: (tables: string[]) => void }) {
+  return (
+    <fieldset class="tables">
+      <legend>Only these tables</legend>
+      {(schema.value?.tables ?? [])
+        .filter((table) => table.type === "table")
+        .map(({ name }) => (
+          <label>
+            <input type="checkbox" checked={tables.includes(name)} onChange={(event) => setTables(event.currentTarget.checked ? [...tables, name] : tables.filter((option) => option !== name))} /> {name}
+          </label>
+        ))}
+    </fieldset>
+  );
+}
 
 function Download() {
-  const [format, setFormat] = useState<Format>("file");
-  const [options, setOptions] = useState({ gzip: false, local: false });
+  const [format, setFormat] = useState<"sqlite3" | "sql">("sqlite3");
+  const [options, setOptions] = useState({ vacuum: false, deleteMode: false, gzip: false, local: false });
   const [tables, setTables] = useState<string[]>([]);
+  const bindOption = (name: keyof typeof options) => ({ checked: options[name], onChange: (checked: boolean) => setOptions({ ...options, [name]: checked }) });
   const size = (metrics.value?.get("quorlite_database_bytes") ?? 0) + (metrics.value?.get("quorlite_wal_bytes") ?? 0);
-  const descriptions: Record<Format, string> = {
-    file: size ? `${formatBytes(size)}, as stored on disk` : "as stored on disk",
-    vacuum: "smaller; needs disk space for a second copy on the node",
-    delete: "can be opened from a read-only directory",
-    sql: "all or selected tables",
-  };
-  const query = [
-    FORMATS.find((option) => option.format === format)?.query,
-    options.gzip && "compress",
-    options.local && "noleader",
-    format === "sql" && tables.length > 0 && `tables=${tables.map(encodeURIComponent).join()}`,
-  ].filter(Boolean);
-  const file = `backup.${format === "sql" ? "sql" : "sqlite3"}${options.gzip ? ".gz" : ""}`;
+  // A vacuumed copy is always in DELETE journal mode.
+  const fileQuery = [options.vacuum ? "vacuum" : options.deleteMode && "fmt=delete"];
+  const sqlQuery = ["fmt=sql", tables.length > 0 && `tables=${tables.map(encodeURIComponent).join()}`];
+  const query = [...(format === "sql" ? sqlQuery : fileQuery), options.gzip && "compress", options.local && "noleader"].filter(Boolean);
+  const file = `backup.${format}${options.gzip ? ".gz" : ""}`;
   const href = `/db/backup${query.length ? `?${query.join("&")}` : ""}`;
   return (
     <section>
       <h2>Download</h2>
-      {FORMATS.map(({ format: option, name }) => (
-        <label class="choice">
-          <input type="radio" name="form" checked={option === format} onChange={() => setFormat(option)} />
-          <b>{name}</b>
-          <span>{descriptions[option]}</span>
-        </label>
-      ))}
-      {format === "sql" && (
-        <fieldset class="tables">
-          <legend>Only these tables</legend>
-          {(schema.value?.tables ?? [])
-            .filter((table) => table.type === "table")
-            .map(({ name }) => (
-              <label>
-                <input type="checkbox" checked={tables.includes(name)} onChange={(event) => setTables(event.currentTarget.checked ? [...tables, name] : tables.filter((option) => option !== name))} /> {name}
-              </label>
-            ))}
-        </fieldset>
-      )}
-      <label class="choice">
-        <input type="checkbox" checked={options.gzip} onChange={(event) => setOptions({ ...options, gzip: event.currentTarget.checked })} />
-        <b>gzip</b>
-        <span>decompress the file before you restore it</span>
-      </label>
-      <label class="choice">
-        <input type="checkbox" checked={options.local} onChange={(event) => setOptions({ ...options, local: event.currentTarget.checked })} />
-        <b>From this node</b>
-        <span>bypasses the leader; may be missing the latest writes</span>
-      </label>
+      <Choice group="format" label="SQLite file" description={size ? `${formatBytes(size)} on disk` : ""} checked={format === "sqlite3"} onChange={() => setFormat("sqlite3")} />
+      <Choice group="format" label="SQL text" description={tables.length > 0 ? `only ${pluralize(tables.length, "table")}` : "all tables"} checked={format === "sql"} onChange={() => setFormat("sql")} />
+      <details>
+        <summary>More options</summary>
+        {format === "sql" ? (
+          <TableChoices tables={tables} setTables={setTables} />
+        ) : (
+          <>
+            <Choice label="Vacuum" description="smaller; needs disk space for a second copy on the node" {...bindOption("vacuum")} />
+            <Choice label="DELETE journal mode" description="can be opened from a read-only directory" {...bindOption("deleteMode")} checked={options.deleteMode || options.vacuum} disabled={options.vacuum} />
+          </>
+        )}
+        <Choice label="gzip" description="decompress the file before you restore it" {...bindOption("gzip")} />
+        <Choice label="From this node" description="bypasses the leader; may be missing the latest writes" {...bindOption("local")} />
+      </details>
       <p>
         <a class="button" href={apiUrl(href)} download={file}>
           Download
@@ -243,7 +248,9 @@ function Restore() {
 export function BackupPage() {
   const [listing, setListing] = useState<Listing | null>(null);
   useEffect(() => void readSchema(), []);
-  const summary = summarizeBackups(status.value?.auto_backups as AutoBackups | undefined);
+  const summary = describeProblems(problems.value.filter(isBackupProblem)) ?? summarizeBackups(status.value?.auto_backups as AutoBackups | undefined);
+  const isUnconfigured = status.value !== null && !status.value.auto_backups;
+  const voter = members.value.find((member) => member.voter && member.reachable);
   const example = `quorlite backup download backup.sqlite3 --host ${apiUrl("/").slice(0, -1)}`;
   return (
     <section class="page backup">
@@ -251,7 +258,13 @@ export function BackupPage() {
         <div role="status">
           <h1>{status.value ? summary.title : "Backup"}</h1>
           <p>{status.value && summary.text}</p>
-          {status.value && !status.value.auto_backups && (
+          <OtherProblems health={summary} />
+          {isUnconfigured && isReplica.value && voter && (
+            <p>
+              <a href={consoleUrl(voter, "#backup")}>Open this page on {voter.id}</a>
+            </p>
+          )}
+          {isUnconfigured && !isReplica.value && (
             <p class="command">
               <code>{example}</code>
               <button onClick={() => copyToClipboard(example)}>Copy</button>

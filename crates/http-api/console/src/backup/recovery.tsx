@@ -219,7 +219,7 @@ export function PointInTimeRecovery({ listing }: { listing: Listing | null }) {
     if (until) parameters.set("at", new Date(until).toISOString());
     update({ status: "running", progress: "Searching…" });
     try {
-      // With `progress`, the search has no timeout, as in `quorlite history`.
+      // With `progress`, the search has no timeout, as in `quorlite backup search`.
       const result = await runTask<SearchResult>(`/quorlite/archive?${parameters}&progress`, { signal }, (progress) => update({ status: "running", progress }));
       update({ status: "done", result });
     } catch (error) {

@@ -8,11 +8,28 @@ export type FileKind = "SQLite file" | "SQL text";
 export async function detectFileKind(file: File): Promise<FileKind> {
   const head = new Uint8Array(await file.slice(0, 16).arrayBuffer());
   if (head.length === 0) throw new Error("The file is empty.");
-  if (head[0] === 0x1f && head[1] === 0x8b) throw new Error("This file is compressed with gzip. Decompress it first.");
-  const text = new TextDecoder().decode(head);
+  const isGzip = head[0] === 0x1f && head[1] === 0x8b;
+  const text = new TextDecoder().decode(isGzip ? await readGzipHead(file) : head);
+  // The server recognizes uncompressed SQL text from pg_dump.
+  if (text.startsWith("PGDMP") || text.startsWith("toc.dat\0") || (isGzip && text.startsWith("--\n-- PostgreSQL"))) {
+    throw new Error("This is a PostgreSQL dump, which SQLite cannot load. To migrate the database, see docs/guides/postgresql.md.");
+  }
+  if (isGzip) throw new Error("This file is compressed with gzip. Decompress it first.");
   if (text === "SQLite format 3\0") return "SQLite file";
   if (head.includes(0)) throw new Error("This is neither a SQLite file nor SQL text.");
   return "SQL text";
+}
+
+/** Returns the first chunk of the decompressed file, or undefined if the file is corrupt. */
+async function readGzipHead(file: File): Promise<Uint8Array | undefined> {
+  const reader = file.stream().pipeThrough(new DecompressionStream("gzip")).getReader();
+  try {
+    const { value } = await reader.read();
+    await reader.cancel();
+    return value;
+  } catch {
+    return undefined;
+  }
 }
 
 export interface Progress {

@@ -79,20 +79,21 @@ export function checkConsistency(): void {
   );
 }
 
-export function takeSnapshot(): void {
+export function compactLog(): void {
   confirmAndSend(
     {
-      title: `Take a snapshot on ${localId.value}?`,
+      title: `Compact the log on ${localId.value}?`,
       lines: [
         `${localId.value} truncates its log up to index ${formatCount(latestIndex.value)}, but keeps some trailing entries for slow followers.`,
-        "A follower that is further behind has to download a full snapshot.",
+        "A follower that is further behind has to download the whole database.",
+        "This does not create a backup. Nodes also compact their logs automatically.",
       ],
       request: { method: "POST", path: "/snapshot" },
-      confirmLabel: "Take snapshot",
+      confirmLabel: "Compact log",
       kind: "main",
       permission: "snapshot",
     },
-    `Snapshot taken on ${localId.value}.`,
+    `Compacted the log on ${localId.value}.`,
   );
 }
 

@@ -2,7 +2,7 @@
 //
 // The console has no health rules of its own. It adds only what the nodes cannot report: that it cannot read their list.
 
-import { formatBytes, formatTime, formatDuration } from "../format";
+import { formatBytes, formatList, formatTime, formatDuration } from "../format";
 import type { Job, Member, Problem } from "./state";
 
 export interface HealthSummary {
@@ -51,7 +51,7 @@ export function describeJob(job: Job): string {
 }
 
 export function assessHealth(cluster: ClusterState): HealthSummary {
-  return checkConnection(cluster) ?? checkPermission(cluster) ?? describeProblems(cluster) ?? describeHealthy(cluster);
+  return checkConnection(cluster) ?? checkPermission(cluster) ?? describeProblems(cluster.problems) ?? describeHealthy(cluster);
 }
 
 function checkConnection({ offlineSince, localId }: ClusterState): HealthSummary | undefined {
@@ -64,13 +64,27 @@ function checkPermission({ isStatusDenied }: ClusterState): HealthSummary | unde
   return isStatusDenied ? { level: "", title: "You cannot view the cluster status.", text: "This requires the status permission." } : undefined;
 }
 
-function describeProblems({ problems }: ClusterState): HealthSummary | undefined {
-  const [first, ...otherProblems] = problems.map(describeProblem);
+/** Describes each kind of problem once, even if it affects several nodes. Returns undefined if there are no problems. */
+export function describeProblems(problems: Problem[]): HealthSummary | undefined {
+  const groups: ProblemGroup[] = [];
+  for (const problem of problems) {
+    const group = groups.find(([{ name, remedy }]) => name === problem.name && remedy === problem.remedy);
+    if (group) group.push(problem);
+    else groups.push([problem]);
+  }
+  const [first, ...otherProblems] = groups.map(describeGroup);
   return first && { ...first, otherProblems };
 }
 
-function describeProblem({ severity, node, summary, description, remedy }: Problem): HealthSummary {
-  return { level: severity === "critical" ? "critical" : "warn", title: `${node}: ${summary}.`, text: `Details: ${description}. Remedy: ${remedy}.` };
+/** Problems with the same name and remedy. */
+type ProblemGroup = [Problem, ...Problem[]];
+
+function describeGroup(group: ProblemGroup): HealthSummary {
+  const [{ severity, summary, description, remedy }] = group;
+  const nodes = formatList([...new Set(group.map((problem) => problem.node))].sort());
+  const hasOneCause = group.every((problem) => problem.description === description);
+  const details = hasOneCause ? description : group.map((problem) => `${problem.description} (${problem.node})`).join("; ");
+  return { level: severity === "critical" ? "critical" : "warn", title: `${nodes}: ${summary}.`, text: `Details: ${details}. Remedy: ${remedy}.` };
 }
 
 /** Describes how many voter failures the cluster can tolerate while all voters are up. */

@@ -11,7 +11,7 @@ interface History {
 
 /** Returns the history as if this page had scraped it from /metrics, oldest sample first. */
 export async function readHistory(): Promise<Metrics[]> {
-  const { step_s, samples } = await fetchJson<History>("/quorlite/history");
+  const { step_s, samples } = await fetchJson<History>("/quorlite/metrics");
   const end = Date.now() / 1000;
   return samples.map((sample, i) => new Map(Object.entries(sample)).set("at", end - (samples.length - 1 - i) * step_s));
 }

@@ -1,10 +1,12 @@
 // The node table. Each row plots the node's replication lag on a logarithmic scale, with the end of the log at the right edge.
+//
+// A row shows only the state of a failed node. The headline explains the cause and the remedy.
 
 import { formatCount, formatDuration, formatLatency } from "../format";
 import { Dots, MenuButton } from "../ui/menu";
-import { transferLeadership, removeNode, resyncNode } from "./actions";
+import { compactLog, transferLeadership, removeNode, resyncNode } from "./actions";
 import { LAG_THRESHOLD_ENTRIES } from "./health";
-import { lagOf, latestIndex, localId, leader, hasPermission, type Member, members, offlineSince, status, catchUpSeconds, nodeProblems } from "./state";
+import { lagOf, latestIndex, localId, leader, hasPermission, type Member, members, offlineSince, status, catchUpSeconds } from "./state";
 
 /** The number of orders of magnitude that the lag scale covers. */
 const SCALE_DECADES = 5.2;
@@ -45,24 +47,13 @@ function Role({ member }: { member: Member }) {
   return <>{member.catching_up ? "joining as voter" : member.voter ? "voter" : "read replica"}</>;
 }
 
-/** Explains a node's problem, when it started, and how to fix it. */
-function describeProblem(member: Member): string {
-  const problem = nodeProblems.get(member.id);
-  if (!problem) return "";
-  const since = `since ${new Date(problem.since).toLocaleTimeString([], { hour: "2-digit", minute: "2-digit", hour12: false })}`;
-  if (member.quarantine) {
-    return `${member.quarantine.replace(/\.$/, "")}, ${since}. The node ${member.voter ? "still votes, but " : ""}serves no reads until it has resynced. If this happens again, check its disk and memory.`;
-  }
-  const cause = /refused/i.test(member.error ?? "") ? "Connection refused" : "No response";
-  return `${cause} ${since}. Restart the node, and it will catch up automatically.${leader.value ? " Remove it only if the machine is permanently lost." : ""}`;
-}
-
 function nodeActions(member: Member) {
   const consoleLink = member.reachable && member.id !== localId.value ? [{ name: "Open console", href: consoleUrl(member) }] : [];
   const canLead = member.voter && member.reachable && !member.quarantine && !member.leader && leader.value && hasPermission("leader-ops");
   return [
     ...consoleLink,
     ...(canLead ? [{ name: "Make leader…", run: () => transferLeadership(member) }] : []),
+    ...(member.id === localId.value && leader.value && hasPermission("snapshot") ? [{ name: "Compact log…", run: compactLog }] : []),
     ...(member.id === localId.value && !member.leader && hasPermission("load") ? [{ name: "Resync…", red: true, run: resyncNode }] : []),
     ...(hasPermission("remove") && leader.value ? [{ name: "Remove…", red: true, run: () => removeNode(member) }] : []),
   ];
@@ -75,7 +66,6 @@ function NodeRow({ member, gridRow }: { member: Member; gridRow: number }) {
   const isUpToDate = lag !== undefined && member.reachable && !member.quarantine && !offlineSince.value;
   const secondsLeft = isLagging ? catchUpSeconds(member.id) : undefined;
   const level = !member.reachable ? "critical" : member.quarantine ? "warn" : "";
-  const reason = describeProblem(member);
   const menuItems = offlineSince.value ? [] : nodeActions(member);
   return (
     <div class={`node ${level} ${(lag ?? 0) > IN_FLIGHT_ENTRIES ? "" : "caught-up"}`} role="row" style={{ gridRow }}>
@@ -107,11 +97,6 @@ function NodeRow({ member, gridRow }: { member: Member; gridRow: number }) {
           </MenuButton>
         )}
       </span>
-      {reason && (
-        <p class="reason" role="cell">
-          {reason}
-        </p>
-      )}
     </div>
   );
 }

@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import { Chart } from "../ui/chart";
 import { copyToClipboard } from "../ui/copy";
 import { formatCount, formatDuration } from "../format";
-import { checkConsistency, takeSnapshot } from "./actions";
+import { checkConsistency } from "./actions";
 import { parseDurationSeconds, assessHealth, describeJob, type HealthSummary } from "./health";
 import { consoleUrl, NodeTable } from "./nodes";
 import { type Point, averageStages } from "./points";
@@ -13,14 +13,14 @@ import {
   catchUpSeconds, type ScanProgress,
 } from "./state";
 
-export function currentHealth(): HealthSummary {
+export function currentHealth(shownProblems = problems.value): HealthSummary {
   return assessHealth({
     localId: localId.value,
     leader: leader.value,
     members: members.value,
     offlineSince: offlineSince.value,
     isStatusDenied: isStatusDenied.value,
-    problems: problems.value,
+    problems: shownProblems,
     lagOf,
     catchUpSeconds,
   });
@@ -45,6 +45,15 @@ export function OtherConsoles() {
   );
 }
 
+/** Lists the less serious problems below a headline. */
+export function OtherProblems({ health }: { health: HealthSummary }) {
+  return health.otherProblems?.map(({ level, title, text }) => (
+    <p>
+      <b class={level}>{title}</b> {text}
+    </p>
+  ));
+}
+
 function Headline() {
   const health = currentHealth();
   const isOpen = status.value?.store.open && !offlineSince.value;
@@ -58,11 +67,7 @@ function Headline() {
           {health.text}
           {health.showOtherConsoles && <OtherConsoles />}
         </p>
-        {health.otherProblems?.map(({ level, title, text }) => (
-          <p>
-            <b class={level}>{title}</b> {text}
-          </p>
-        ))}
+        <OtherProblems health={health} />
         {isOpen && status.value?.store.jobs?.map((job) => <p>{describeJob(job)}</p>)}
         {isSingleNode && (
           <p class="command">
@@ -71,18 +76,11 @@ function Headline() {
           </p>
         )}
       </div>
-      {isOpen && leader.value && (
+      {isOpen && leader.value && hasPermission("snapshot") && (
         <div class="actions">
-          {hasPermission("snapshot") && (
-            <>
-              <button class="plain" onClick={checkConsistency}>
-                Check consistency…
-              </button>
-              <button class="plain" onClick={takeSnapshot}>
-                Take snapshot…
-              </button>
-            </>
-          )}
+          <button class="plain" onClick={checkConsistency}>
+            Check consistency…
+          </button>
         </div>
       )}
     </div>

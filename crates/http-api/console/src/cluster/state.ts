@@ -19,11 +19,12 @@ export interface Member {
   applied_index?: number;
   quarantine?: string;
   time?: number;
-  error?: string;
 }
 
 /** A current problem, as reported by `/quorlite/problems`. */
 export interface Problem {
+  /** The kind of problem, e.g. `no_leader`. */
+  name: string;
   severity: "warning" | "critical";
   node: string;
   summary: string;
@@ -98,16 +99,18 @@ export const isStatusDenied = signal(false);
 /** The time when the node that served this page became unreachable, or null while it is reachable. */
 export const offlineSince = signal<number | null>(null);
 
-/** For each node, when this page first saw its current problem, and its lag over the last 30 seconds. */
-export const nodeProblems = new Map<string, { kind: string; since: number }>();
+/** The lag of each node over the last 30 seconds. */
 export const lagHistory = new Map<string, { at: number; behind: number }[]>();
 
 export const localId = computed(() => status.value?.store.node_id ?? "");
 export const leader = computed(() => members.value.find((member) => member.leader && member.reachable)?.id ?? status.value?.store.leader?.node_id ?? "");
 export const isLeader = computed(() => localId.value !== "" && leader.value === localId.value);
+export const isReplica = computed(() => members.value.some((member) => member.id === localId.value && !member.voter && !member.catching_up));
 
 /** True if the cluster is known to have no leader. False if the user cannot see the status or the node is unreachable. */
 export const isLeaderless = computed(() => status.value !== null && leader.value === "" && offlineSince.value === null);
+
+export const hasProblem = (name: string): boolean => problems.value.some((problem) => problem.name === name);
 
 export const hasPermission = (permission: string): boolean => currentUser.value.permissions.some((granted) => granted === "all" || granted === permission);
 
@@ -129,11 +132,6 @@ export function lagOf(member: Member): number | undefined {
 
 function updateMembers(nodes: Member[]): void {
   const now = Date.now();
-  for (const member of nodes) {
-    const kind = !member.reachable ? "unreachable" : member.quarantine ? "quarantine" : "";
-    if (!kind) nodeProblems.delete(member.id);
-    else if (nodeProblems.get(member.id)?.kind !== kind) nodeProblems.set(member.id, { kind, since: now });
-  }
   members.value = nodes;
   for (const member of nodes) {
     const lag = lagOf(member);

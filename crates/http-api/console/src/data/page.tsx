@@ -102,7 +102,7 @@ export function DataPage({ rest }: { rest: string[] }) {
   useEffect(() => void readSchema().then(() => schema.value && countTables(schema.value)), []);
   const [name = "", filter = ""] = rest;
   const loaded = schema.value;
-  if (!loaded) return <section class="page empty soft delayed">{schemaError.value || "Loading…"}</section>;
+  if (!loaded) return <section class="page empty soft delayed">{offlineSince.value ? "" : schemaError.value || "Loading…"}</section>;
   if (loaded.tables.length === 0) {
     return (
       <section class="page empty">

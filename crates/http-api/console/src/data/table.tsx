@@ -270,7 +270,7 @@ export function TableView({ table, filter }: { table: Table; filter: string }) {
         <code>WHERE</code>
         <input class="mono" name="filter" data-search defaultValue={filter} placeholder={`${table.columns[1]?.name ?? table.columns[0]?.name} = …`} aria-label="Filter" autocomplete="off" spellcheck={false} />
       </form>
-      {error && (
+      {error && !offlineSince.value && (
         <p class="error" role="alert">
           {error}
         </p>

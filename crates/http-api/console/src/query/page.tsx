@@ -4,7 +4,7 @@ import { signal } from "@preact/signals";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { fetchJson, sendRequest } from "../api/request";
 import { type Level, LEVELS } from "../api/sql";
-import { isLeaderless, hasPermission, currentUser, offlineSince } from "../cluster/state";
+import { isLeaderless, hasPermission, hasProblem, currentUser, offlineSince } from "../cluster/state";
 import { readSchema, schema } from "../data/schema";
 import { formatDuration, formatList } from "../format";
 import { confirmation } from "../ui/dialog";
@@ -348,7 +348,7 @@ export function QueryPage() {
           </>
         )}
         <Parameters parts={part ? [part] : []} />
-        {needsLeader && <span class="soft">Writes are unavailable until a leader is elected.</span>}
+        {needsLeader && !hasProblem("no_leader") && <span class="soft">Writes are unavailable until a leader is elected.</span>}
         {isLeaderless.value && !needsLeader && settings.value.level !== "none" && (
           <button onClick={() => (settings.value = { ...settings.value, level: "none" })}>Switch to level none to read without a leader</button>
         )}

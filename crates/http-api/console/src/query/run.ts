@@ -149,7 +149,10 @@ async function readOne(result: Result, settings: Settings, signal: AbortSignal):
       return completeResults([result], response, startedAt);
     } catch (error) {
       const isBusy = error instanceof HttpError && error.status === 503 && attempt < ATTEMPTS_MAX;
-      if (!isBusy || signal.aborted) return failResults([result], error, signal);
+      if (!isBusy || signal.aborted) {
+        if (attempt > 1) message.value = null;
+        return failResults([result], error, signal);
+      }
       message.value = { text: `${error.message.replace(/\.$/, "")}. Retrying in 1 s.` };
       await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY_MS));
     }

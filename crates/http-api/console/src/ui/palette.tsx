@@ -2,7 +2,7 @@
 
 import { signal } from "@preact/signals";
 import { useState } from "preact/hooks";
-import { checkConsistency, takeSnapshot } from "../cluster/actions";
+import { checkConsistency, compactLog } from "../cluster/actions";
 import { consoleUrl } from "../cluster/nodes";
 import { localId, hasPermission, members } from "../cluster/state";
 import { schema } from "../data/schema";
@@ -39,7 +39,7 @@ function allCommands(): Command[] {
     pageCommand("Backup", "B"),
     ...tables.map(({ name, type }) => ({ name, kind: type, go: () => (location.hash = `data/${encodeURIComponent(name)}`) })),
     ...others.map((member) => ({ name: member.id, kind: "node", go: () => location.assign(consoleUrl(member)) })),
-    ...(hasPermission("snapshot") ? [{ name: "Check consistency…", kind: "action", go: checkConsistency }, { name: "Take snapshot…", kind: "action", go: takeSnapshot }] : []),
+    ...(hasPermission("snapshot") ? [{ name: "Check consistency…", kind: "action", go: checkConsistency }, { name: "Compact log…", kind: "action", go: compactLog }] : []),
     { name: "Toggle theme", kind: "action", go: toggleTheme },
     { name: "Keyboard shortcuts", kind: "action", keys: "?", go: () => (activeDialog.value = "shortcuts") },
   ];
@@ -65,7 +65,11 @@ function PaletteDialog() {
       event.preventDefault();
       setActiveIndex((activeIndex + step + matches.length) % Math.max(1, matches.length));
     }
-    if (event.key === "Enter") go(matches[activeIndex]);
+    if (event.key === "Enter") {
+      // The key would otherwise also press Cancel in the dialog that an action opens.
+      event.preventDefault();
+      go(matches[activeIndex]);
+    }
   };
   return (
     <Dialog label="Go to" class="finder" onClose={() => (activeDialog.value = "")}>

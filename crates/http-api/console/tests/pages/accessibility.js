@@ -97,6 +97,23 @@ async function findViolations(page) {
   return violations.flatMap(({ id, nodes }) => nodes.map((node) => `${id}: ${node.html.slice(0, 160)} ${node.failureSummary}`));
 }
 
+/** Saves a screenshot for the documentation, with an example path in place of the test's temporary backup directory. */
+async function takeScreenshot(page, name) {
+  await page.evaluate(() => {
+    const replacePaths = () => {
+      const walker = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
+      while (walker.nextNode()) {
+        const text = walker.currentNode.data.replace(/\/\S+\/bucket\//g, "/mnt/backups/");
+        if (text !== walker.currentNode.data) walker.currentNode.data = text;
+      }
+    };
+    replacePaths();
+    // A poll can render the path again before the screenshot is taken.
+    new MutationObserver(replacePaths).observe(document.body, { subtree: true, childList: true, characterData: true });
+  });
+  await page.screenshot({ path: `${SCREENSHOT_DIR}${name}.png` });
+}
+
 const SCREENS = [
   { name: "light", colorScheme: "light" },
   { name: "dark", colorScheme: "dark" },
@@ -119,7 +136,7 @@ export const accessibility = {
         await page.goto(`${url}/console/#${hash}`);
         await show(page);
         found.push(...(await findViolations(page)).map((violation) => `${hash}, ${name}: ${violation}`));
-        if (process.env.SCREENSHOT_MINUTES && !screen.viewport) await page.screenshot({ path: `${SCREENSHOT_DIR}${hash}-${name}.png` });
+        if (process.env.SCREENSHOT_MINUTES && !screen.viewport) await takeScreenshot(page, `${hash}-${name}`);
       }
       page.check();
     }

@@ -1,6 +1,16 @@
 // Tests for the Backup page: download, restore and point-in-time recovery.
 import assert from "node:assert/strict";
 import { readdir, readFile, writeFile } from "node:fs/promises";
+import { gunzipSync, gzipSync } from "node:zlib";
+
+/** Passes each JSON response from a matching URL through `edit`. */
+function editResponses(page, pattern, edit) {
+  return page.route(pattern, async (route) => {
+    const json = await (await route.fetch()).json();
+    edit(json);
+    await route.fulfill({ json });
+  });
+}
 
 export const backup = {
   "backup can be downloaded and restored on all nodes": async ({ nodes, leader, execute, open }) => {
@@ -26,20 +36,75 @@ export const backup = {
     page.check();
   },
 
+  "backup download offers two formats, and folds the other options away": async ({ nodes, leader, execute, open }) => {
+    const url = nodes[await leader()];
+    await execute(url, "CREATE TABLE freed AS SELECT zeroblob(100000)", "DROP TABLE freed");
+    const page = await open(url);
+    await page.getByRole("link", { name: "Backup", exact: true }).click();
+    const download = async () => {
+      const saved = page.waitForEvent("download");
+      await page.getByRole("link", { name: "Download", exact: true }).click();
+      return readFile(await (await saved).path());
+    };
+    const parseHeader = (file) => ({ isWal: file[18] === 2, hasFreePages: file.readUInt32BE(36) > 0 });
+    assert.deepEqual(parseHeader(await download()), { isWal: true, hasFreePages: true });
+    assert.deepEqual(await page.locator(".choice b:visible").allTextContents(), ["SQLite file", "SQL text"]);
+    await page.getByText("More options").click();
+    await page.getByLabel("DELETE journal mode").check();
+    assert.deepEqual(parseHeader(await download()), { isWal: false, hasFreePages: true });
+    await page.getByLabel("Vacuum").check();
+    await page.getByLabel("gzip").check();
+    assert.deepEqual(parseHeader(gunzipSync(await download())), { isWal: false, hasFreePages: false });
+    await page.getByLabel("SQL text").check();
+    assert.match(gunzipSync(await download()).toString(), /BEGIN TRANSACTION/);
+    page.check();
+  },
+
+  "backup page shows a failing backup once": async ({ nodes, open }) => {
+    const page = await open(nodes.n1);
+    const description = "the bucket does not exist";
+    const problem = { name: "backup_failing", severity: "critical", node: "n1", summary: "backups are failing", description, remedy: "create it" };
+    await editResponses(page, /\/quorlite\/problems/, (json) => (json.problems = [problem]));
+    await editResponses(page, /\/status$/, (json) => (json.auto_backups.last_error = description));
+    await page.getByRole("link", { name: "Query", exact: true }).click();
+    await page.locator(".banner").getByText(description).waitFor();
+    await page.getByRole("link", { name: "Backup", exact: true }).click();
+    await page.getByRole("heading", { name: "n1: backups are failing." }).waitFor();
+    assert.equal(await page.getByText(description).count(), 1);
+    await page.unrouteAll({ behavior: "wait" });
+    page.check();
+  },
+
+  "backup page of a read replica links to a voter": async ({ nodes, open }) => {
+    const page = await open(nodes.n1);
+    await editResponses(page, /\/nodes\?/, (json) => json.nodes.forEach((node) => (node.voter = node.id === "n2")));
+    await editResponses(page, /\/status$/, (json) => delete json.auto_backups);
+    await page.getByRole("link", { name: "Backup", exact: true }).click();
+    assert.equal(await page.getByRole("link", { name: "Open this page on n2" }).getAttribute("href"), `${nodes.n2}/console/#backup`);
+    assert.equal(await page.getByText("backups are disabled").count(), 0);
+    await page.unrouteAll({ behavior: "wait" });
+    page.check();
+  },
+
   "backup as SQL text contains only the selected tables, and invalid uploads are rejected": async ({ nodes, leader, execute, open }) => {
     const url = nodes[await leader()];
     await execute(url, "CREATE TABLE IF NOT EXISTS wanted(a)", "CREATE TABLE IF NOT EXISTS unwanted(a)");
     const page = await open(url);
     await page.getByRole("link", { name: "Backup", exact: true }).click();
     await page.getByLabel("SQL text").check();
+    await page.getByText("More options").click();
     await page.getByLabel("wanted", { exact: true }).check();
     const saved = page.waitForEvent("download");
     await page.getByRole("link", { name: "Download", exact: true }).click();
     const text = await readFile(await (await saved).path(), "utf8");
     assert.ok(text.includes("CREATE TABLE wanted") && !text.includes("unwanted"), text);
     const field = page.getByLabel("File to load");
-    await field.setInputFiles({ name: "backup.gz", mimeType: "application/gzip", buffer: Buffer.from([0x1f, 0x8b, 8, 0]) });
-    await page.getByRole("alert").getByText("This file is compressed with gzip. Decompress it first.").waitFor();
+    for (const buffer of [Buffer.from("PGDMP\x01\x0f\0"), Buffer.from("toc.dat\0\0"), gzipSync("--\n-- PostgreSQL database dump\n")]) {
+      await field.setInputFiles({ name: "dump", mimeType: "application/octet-stream", buffer });
+      await page.getByRole("alert").getByText("docs/guides/postgresql.md").waitFor();
+      await field.setInputFiles({ name: "backup.gz", mimeType: "application/gzip", buffer: Buffer.from([0x1f, 0x8b, 8, 0]) });
+      await page.getByRole("alert").getByText("This file is compressed with gzip. Decompress it first.").waitFor();
+    }
     await field.setInputFiles({ name: "bad.sql", mimeType: "text/plain", buffer: Buffer.from("CREATE TABLE half(a); CREATE TABEL x(a);") });
     await page.getByRole("button", { name: "Run script" }).click();
     await page.getByRole("alert").getByText(/syntax error/).waitFor();

@@ -71,7 +71,7 @@ export const cluster = {
     for (let n = 0; !(await heading.isVisible()); n++) await execute(url, ["INSERT INTO beat VALUES(?)", n]);
     await page.getByText("replication to a quorum").waitFor();
     // The node stores 15 minutes of history, so a newly opened page has chart data immediately.
-    for (let samples = 0; samples < 4; samples = (await (await fetch(`${url}/quorlite/history`)).json()).samples.length);
+    for (let samples = 0; samples < 4; samples = (await (await fetch(`${url}/quorlite/metrics`)).json()).samples.length);
     const later = await open(url);
     const lines = later.locator("figure", { has: later.getByText("Writes") }).locator("path");
     await lines.waitFor();
@@ -95,15 +95,21 @@ export const cluster = {
     page.check();
   },
 
-  "cluster page starts a consistency check and takes a snapshot": async ({ nodes, leader, open }) => {
+  "cluster page starts a consistency check and compacts the log": async ({ nodes, leader, open }) => {
     const leaderId = await leader();
     const page = await open(nodes[leaderId]);
     await page.getByRole("button", { name: "Check consistency…" }).click();
     await page.getByRole("button", { name: "Run check", exact: true }).click();
     await page.getByText("Consistency check started.").waitFor();
-    await page.getByRole("button", { name: "Take snapshot…" }).click();
-    await page.getByRole("button", { name: "Take snapshot", exact: true }).click();
-    await page.getByText(`Snapshot taken on ${leaderId}.`).waitFor();
+    await page.getByRole("button", { name: `Actions for ${leaderId}` }).click();
+    await page.getByRole("menuitem", { name: "Compact log…" }).click();
+    await page.getByRole("dialog").getByText("This does not create a backup.").waitFor();
+    await page.keyboard.press("Escape");
+    await page.keyboard.press("Control+k");
+    await page.getByRole("combobox", { name: "Go to" }).fill("compact");
+    await page.keyboard.press("Enter");
+    await page.getByRole("button", { name: "Compact log", exact: true }).click();
+    await page.getByText(`Compacted the log on ${leaderId}.`).waitFor();
     page.check();
   },
 

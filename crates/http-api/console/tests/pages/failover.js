@@ -10,13 +10,41 @@ export const failover = {
     await controlNode("kill", leaderId);
     await page.getByRole("heading", { name: `${leaderId}: node is unreachable.` }).waitFor();
     await page.getByText("Remedy: start the node or repair the network").waitFor();
-    await page.getByText(/Connection refused since/).waitFor();
+    await page.getByRole("status").getByText("Connection refused").waitFor();
+    assert.equal(await page.getByText("Connection refused").count(), 1);
+    assert.doesNotMatch(await page.locator("main").innerText(), /timeout/);
     assert.doesNotMatch(await page.getByRole("row").filter({ hasText: "unreachable" }).textContent(), /up to date/);
     const successor = await leader();
     assert.notEqual(successor, leaderId);
     await execute(nodes[follower], "CREATE TABLE IF NOT EXISTS after_it(a)");
     await controlNode("start", leaderId);
     await page.getByRole("heading", { name: `${successor} is the leader, and all 3 voters are up.` }).waitFor();
+    page.check();
+  },
+
+  "failover: the console suggests a longer timeout for a node that times out": async ({ nodes, controlNode, leader, open }) => {
+    const leaderId = await leader();
+    const follower = Object.keys(nodes).find((name) => name !== leaderId);
+    const page = await open(nodes[leaderId]);
+    await controlNode("freeze", follower);
+    try {
+      await page.getByText(/Remedy: start the node.*raise -raft-heartbeat-timeout/).waitFor();
+    } finally {
+      await controlNode("kill", follower);
+      await controlNode("start", follower);
+    }
+    page.check();
+  },
+
+  "failover: only the banner reports a lost connection": async ({ nodes, open }) => {
+    const page = await open(nodes.n1);
+    page.mayFail = true;
+    await page.route(/\/quorlite\/events/, (route) => route.abort());
+    await page.getByRole("link", { name: "Events", exact: true }).click();
+    await page.getByRole("alert").getByText("The node is unreachable.").waitFor();
+    await page.context().setOffline(true);
+    await page.getByText("The console cannot reach").waitFor();
+    assert.equal(await page.getByRole("alert").count(), 0);
     page.check();
   },
 
@@ -47,7 +75,7 @@ export const failover = {
     page.mayFail = true;
     for (const name of others) await controlNode("kill", name);
     await page.getByRole("heading", { name: `${leaderId}: no leader, so writes are unavailable.` }).waitFor();
-    for (const name of others) await page.getByText(`${name}: node is unreachable.`).waitFor();
+    await page.getByText(`${others.join(" and ")}: node is unreachable.`).waitFor();
     await page.getByRole("link", { name: "Query", exact: true }).click();
     await page.getByRole("textbox", { name: "SQL" }).click();
     await page.keyboard.insertText("SELECT 40 + 2");

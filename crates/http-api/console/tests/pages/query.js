@@ -41,6 +41,18 @@ async function openQuery({ nodes, leader, open }) {
 }
 
 export const query = {
+  "query page shows a failure once after the last retry": async ({ nodes, open }) => {
+    const page = await open(nodes.n1);
+    page.mayFail = true;
+    await page.getByRole("link", { name: "Query", exact: true }).click();
+    await write(page, "SELECT 1");
+    await page.route(/\/db\/query\?level/, (route) => route.fulfill({ status: 503, headers: { "x-rqlite-version": "10" }, body: "too many reads" }));
+    await page.keyboard.press("Control+Enter");
+    await page.getByRole("alert").getByText("too many reads").waitFor();
+    assert.equal(await page.getByText("too many reads").count(), 1);
+    page.check();
+  },
+
   "query page enforces foreign keys, also in a transaction": async (world) => {
     await world.execute(world.nodes[await world.leader()], "CREATE TABLE tree(id INTEGER PRIMARY KEY, parent REFERENCES tree)");
     for (const sql of ["INSERT INTO tree VALUES(1, 2)", "BEGIN; INSERT INTO tree VALUES(1, 2)"]) {
