@@ -97,6 +97,11 @@ impl Permissions {
             .map(|(_, set)| *set)
     }
 
+    /// Returns every permission name that this release recognizes.
+    pub fn names() -> impl Iterator<Item = &'static str> {
+        PERMISSION_NAMES.iter().map(|(name, _)| *name)
+    }
+
     /// Returns the union of both sets.
     #[must_use]
     pub const fn union(self, other: Self) -> Self {

@@ -101,7 +101,8 @@ impl ClusterSecret {
         let text = std::fs::read(path).map_err(|error| invalid(error.to_string()))?;
         Self::new(text.trim_ascii()).ok_or_else(|| {
             invalid(format!(
-                "secret must have at least {SECRET_BYTES_MIN} characters; generate one with `quorlited token`"
+                "secret must have at least {SECRET_BYTES_MIN} characters; generate one with \
+                 `head -c 32 /dev/urandom | base64`"
             ))
         })
     }

@@ -2,13 +2,18 @@
 
 pub mod cert;
 mod check;
+mod files;
 pub mod recover;
 pub(crate) mod restore;
+mod setup;
+mod user;
+mod users_file;
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, CommandFactory as _, Parser, Subcommand, ValueHint};
 use store::node::is_data_directory;
 
@@ -30,20 +35,24 @@ pub enum Command {
     /// Test a backup configuration, or generate a key for encrypted backups.
     #[command(subcommand)]
     Backup(BackupCommand),
-    /// Generate a TLS certificate for each host, or all the files of a secure cluster.
+    /// Generate a TLS certificate for each host.
     Cert(cert::CertArguments),
     /// Check a stopped node's identity, Raft log and database for corruption and for consistency with each other.
     Check(check::CheckArguments),
     /// Write the man pages, or print a tab completion script.
     Generate(common::cli_docs::GenerateArguments),
-    /// Read a password from standard input, and print its hash for the -auth file.
-    Password,
     /// Make a stopped node the only member of its cluster, after a majority of the voters is permanently lost.
     Recover(recover::RecoverArguments),
     /// Restore the database to a point in time, as a new single-node cluster.
     Restore(restore::RestoreArguments),
-    /// Generate an API token and its hash for the -auth file.
-    Token,
+    /// Generate the certificates, users and settings of a secure cluster, or add hosts to it.
+    Setup(setup::SetupArguments),
+    /// Add, list or remove users, or rotate their passwords and tokens.
+    #[command(
+        subcommand,
+        after_help = "A generated secret is printed once, on standard output. Copy the updated files to every node; no restart is needed."
+    )]
+    User(user::UserCommand),
 }
 
 /// A subcommand of `quorlited backup`.
@@ -68,8 +77,17 @@ impl Command {
     /// An existing data directory takes precedence over a subcommand with the same name. For example, `quorlited check`
     /// starts a node if `./check` is a data directory.
     pub fn from_args(args: &[String]) -> Option<Result<Self, clap::Error>> {
-        let name = args.first().filter(|name| Self::has_subcommand(name))?;
+        let name = args.first()?;
         if args.len() == 1 && is_data_directory(Path::new(name)) {
+            return None;
+        }
+        if let Some(message) = describe_removed_command(name, &args[1..]) {
+            return Some(Err(clap::Error::raw(
+                ErrorKind::InvalidSubcommand,
+                format!("{message}\n"),
+            )));
+        }
+        if !Self::has_subcommand(name) {
             return None;
         }
         // Like the server's flags, long options can be written with a single dash, e.g. `-json`.
@@ -102,11 +120,37 @@ impl Command {
                 backup::create_key_file(&file)?
             ),
             Self::Cert(arguments) => cert::run(&arguments)?,
-            Self::Password => cert::read_and_hash_password()?,
-            Self::Token => cert::generate_token_and_hash()?,
+            Self::Setup(arguments) => setup::run(&arguments)?,
+            Self::User(command) => return user::run(&command).map(|()| ExitCode::SUCCESS),
         };
         writeln!(io::stdout(), "{output}")?;
         Ok(ExitCode::SUCCESS)
+    }
+}
+
+/// Returns the error for a command of a release candidate that no longer exists. Without it, `quorlited token` in an old
+/// script would start a server in a new directory named `token`.
+fn describe_removed_command(name: &str, args: &[String]) -> Option<&'static str> {
+    let has_option = |option: &str| {
+        let mut options = args
+            .iter()
+            .take_while(|arg| *arg != "--")
+            .filter(|arg| arg.starts_with('-'));
+        options.any(|arg| arg.trim_start_matches('-').split('=').next() == Some(option))
+    };
+    match name {
+        "password" => {
+            Some("`quorlited password` no longer exists; use `quorlited user add` or `quorlited user rotate`")
+        }
+        "token" => Some(
+            "`quorlited token` no longer exists; use `quorlited user add` with --token, or generate a cluster secret \
+             with `head -c 32 /dev/urandom | base64`",
+        ),
+        "cert" if has_option("cluster") => {
+            Some("--cluster no longer exists; use `quorlited setup`, which accepts the same directory")
+        }
+        "restore" if has_option("index") => Some("--index no longer exists; use --at"),
+        _ => None,
     }
 }
 
@@ -127,8 +171,8 @@ fn describe_command_line() -> clap::Command {
     Command::command()
         .about("Replicate a SQLite database across a cluster and serve it over HTTP")
         .long_about(
-            "Start a Quorlite node, or run a subcommand. Flags can start with one or two dashes, and must come \
-             before the data directory.",
+            "Start a Quorlite node, or run a subcommand. The subcommands of quorlited act on files, and quorlite acts \
+             on a running cluster. Flags can start with one or two dashes, and must come before the data directory.",
         )
         .version(env!("CARGO_PKG_VERSION"))
         .disable_version_flag(true)

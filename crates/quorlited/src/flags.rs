@@ -11,7 +11,7 @@
 //!      └──────────────► FlagError: a help request or a usage error
 //! ```
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::path::Path;
 
@@ -201,13 +201,23 @@ fn find_flag(name: &str) -> Result<&'static Flag, FlagError> {
         None if name == "h" => Err(FlagError::ShortHelp),
         None if name == "help" => Err(FlagError::Help),
         None => {
-            let closest = common::closest_match(name, ALL_FLAGS.iter().map(|flag| flag.name));
+            let names = || ALL_FLAGS.iter().map(|flag| flag.name);
+            let closest = names()
+                .find(|known| has_same_words(known, name))
+                .or_else(|| common::closest_match(name, names()));
             let suggestion = closest.map_or(String::new(), |flag| format!("\nDid you mean -{flag}?"));
             Err(FlagError::Usage(format!(
                 "flag provided but not defined: -{name}{suggestion}"
             )))
         }
     }
+}
+
+/// Returns whether two flag names differ only in their word order or unit, e.g. `max-http-body` and
+/// `http-body-bytes-max`. The edit distance between such names is too large for a suggestion.
+fn has_same_words(one: &str, other: &str) -> bool {
+    let [one, other] = [one, other].map(|name| BTreeSet::from_iter(name.split('-').filter(|word| *word != "bytes")));
+    one == other
 }
 
 fn parse_value(flag: &Flag, text: &str) -> Result<FlagValue, FlagError> {
@@ -543,21 +553,28 @@ impl Flag {
 /// The start of the help text: what the program does, its subcommands, and examples.
 pub const HELP_INTRO: &str = "\
 quorlited is the Quorlite server. It replicates a SQLite database across a cluster and serves it over HTTP.
+The commands of quorlited act on files. To act on a running cluster, use quorlite.
 
 Usage: quorlited [flags] <data directory>
-       quorlited check [--json] <data directory>     check a stopped node's files for corruption
-       quorlited backup check FILE                   test an -auto-backup or -auto-restore configuration
-       quorlited backup key FILE                     generate a key for encrypted backups
-       quorlited restore --from FILE [--at TIME] <data directory>
-                                                     restore to a point in time from the log archive
-       quorlited recover --single-node <data directory>
-                                                     recover from quorum loss with this node as the only member
-       quorlited cert <directory> <host>...          generate TLS certificates
-       quorlited cert --cluster <directory> <host>...
-                                                     generate the certificates, users and settings of a secure cluster
-       quorlited password                            read a password and print its hash for the -auth file
-       quorlited token                               generate an API token and its hash for the -auth file
-       quorlited generate man|bash|zsh|fish [DIR]    write the man pages, or print a tab completion script
+       quorlited <command> [--help]
+
+Set up a cluster:
+  setup DIR HOST... [--replica HOST]   generate the certificates, users and settings of a secure cluster
+  user add|list|remove|rotate PATH     manage the users in a users file or a setup directory
+  cert DIR HOST...                     generate only TLS certificates
+
+Prepare backups:
+  backup key FILE                      generate a key for encrypted backups
+  backup check FILE                    test an -auto-backup or -auto-restore configuration
+
+Check and recover data:
+  check DIR                            check a stopped node's files for corruption
+  recover --single-node DIR            recover from quorum loss with this node as the only member
+  restore --from FILE [--at TIME] DIR  restore a backup or a point in time into a new data directory
+
+Install:
+  generate man|bash|zsh|fish [DIR]     write the man pages, or print a tab completion script
+
 If the data directory has the same name as a subcommand, write it as a path, e.g. ./check.
 
 Examples:
@@ -570,9 +587,10 @@ Examples:
 /// The output of `-h`, which fits on a screen of 80 by 24 characters.
 pub const SHORT_HELP: &str = "\
 quorlited is the Quorlite server. It replicates SQLite across a cluster.
+Its commands act on files. To act on a running cluster, use quorlite.
 
 Usage: quorlited [flags] <data directory>
-       quorlited check|backup|restore|recover|cert|password|token|generate ...
+       quorlited setup|user|cert|backup|check|recover|restore|generate ...
 
 Examples:
   quorlited data          start a single node on http://localhost:4001
@@ -607,18 +625,27 @@ pub fn help_or_version_text(positional: &[String]) -> Option<String> {
     }
 }
 
-/// Returns the help text: the introduction, followed by all flags grouped into sections.
+/// Returns the help text: the introduction, followed by all flags grouped into sections. Flags that are not
+/// implemented are listed only by name.
 pub fn format_help_text() -> String {
     let mut text = HELP_INTRO.to_owned();
+    let mut ignored = String::new();
+    let mut unsupported = String::new();
     for flag in ALL_FLAGS {
         // Writing to a String cannot fail.
         if let Some((_, title)) = HELP_SECTIONS.iter().find(|(first, _)| *first == flag.name) {
             let _ = writeln!(text, "\n{title}:");
         }
         let usage = format!("-{} {}", flag.name, flag.kind.value_name());
-        let _ = writeln!(text, "  {}\n    \t{}", usage.trim_end(), describe_flag(flag));
+        let _ = match flag.support {
+            FlagSupport::Supported => writeln!(text, "  {}\n    \t{}", usage.trim_end(), describe_flag(flag)),
+            FlagSupport::Ignored(_) => write!(ignored, " -{}", flag.name),
+            FlagSupport::Unsupported(_) => write!(unsupported, " -{}", flag.name),
+        };
     }
-    text
+    format!(
+        "{text}\nOther rqlite flags (see docs/reference/configuration.md):\n  no effect:{ignored}\n  not supported:{unsupported}\n"
+    )
 }
 
 /// Returns the description of a flag for the help text and the man page, including its default.

@@ -107,9 +107,9 @@ fn malformed_file_is_rejected() {
         ),
         (
             r#"[{"username":"a","password_hash":"$2b$10$s3cret"}]"#,
-            "quorlited password",
+            "quorlited user rotate",
         ),
-        (r#"[{"username":"a","token_hash":"s3cret"}]"#, "quorlited token"),
+        (r#"[{"username":"a","token_hash":"s3cret"}]"#, "quorlited user add"),
         (
             r#"[{"username":"a","password":"s3cret","expires":"2030-01-01"}]"#,
             "only tokens",

@@ -58,8 +58,7 @@ const LISTED_WRITES_MAX: usize = 100_000;
     after_help = "Only reads the backup storage, so running clusters are not affected. Without --at, --before or --backup, the
 newest state is restored."
 )]
-// `--index` is the former name of `--at INDEX`.
-#[command(mut_arg("at", |at| at.alias("index").value_parser(check_point)))]
+#[command(mut_arg("at", |at| at.value_parser(check_point)))]
 pub struct RestoreArguments {
     /// The new node's data directory, which must be empty or not exist yet.
     #[arg(required_unless_present = "list", conflicts_with_all = ["list", "since"])]

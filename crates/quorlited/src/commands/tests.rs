@@ -1,6 +1,9 @@
 //! Tests which command lines select a subcommand, and how their arguments are parsed.
 
+use clap::CommandFactory as _;
+
 use super::Command;
+use crate::flags::{HELP_INTRO, SHORT_HELP};
 
 /// Returns the `Debug` output of the parsed command, or the error message.
 fn parse(line: &str) -> Option<Result<String, String>> {
@@ -18,6 +21,7 @@ fn only_the_first_argument_selects_a_subcommand() {
     for line in [
         "",
         "data",
+        "./token",
         "help",
         "-fk check data",
         "data check",
@@ -44,7 +48,6 @@ fn options_take_one_or_two_dashes_and_appear_anywhere() {
         ),
         ("recover --discard-from 7 --single-node d", "discard_from: Some(7)"),
         ("recover --yes -single-node d", "yes: true"),
-        ("restore d -from f --index 7", r#"at: Some("7")"#),
         ("restore d --from f --at 7", r#"at: Some("7")"#),
         ("restore d --from f --before 7", r#"before: Some("6")"#),
         (
@@ -81,9 +84,22 @@ fn usage_errors_name_the_problem() {
         ("restore --from f --before 1 --at 2026-01-01 d", "cannot be used with"),
         ("restore --from f --list d", "cannot be used with"),
         ("restore --from f --since 2026-01-01 d", "cannot be used with"),
-        ("token x", "unexpected argument 'x'"),
+        ("token", "use `quorlited user add` with --token"),
+        ("password", "use `quorlited user add`"),
+        ("cert --cluster d a", "use `quorlited setup`"),
+        ("restore d -from f -index=7", "use --at"),
     ] {
         let error = parse(line).unwrap().unwrap_err();
         assert!(error.contains(expected), "{line}: {error}");
+    }
+}
+
+#[test]
+fn help_states_the_rule_and_lists_every_subcommand() {
+    for help in [HELP_INTRO, SHORT_HELP] {
+        assert!(help.contains("act on files. To act on a running cluster, use quorlite."));
+    }
+    for name in Command::command().get_subcommands().map(clap::Command::get_name) {
+        assert!(HELP_INTRO.contains(&format!("\n  {name} ")), "{name}");
     }
 }

@@ -1,7 +1,8 @@
 //! Tests that flag parsing matches the syntax of Go's `flag` package.
 
 use super::{
-    ALL_FLAGS, FlagError, FlagType, FlagValue, ParsedArgs, SHORT_HELP, default_value, format_help_text, parse,
+    ALL_FLAGS, FlagError, FlagSupport, FlagType, FlagValue, ParsedArgs, SHORT_HELP, default_value, format_help_text,
+    parse,
 };
 
 fn split_args(text: &str) -> Vec<String> {
@@ -247,6 +248,47 @@ fn every_rqlite_flag_is_defined() {
     }
 }
 
+/// See "Flag names" in `CONTRIBUTING.md`.
+#[test]
+fn own_flags_put_the_subject_first_and_the_kind_last() {
+    let kinds = split_args("max timeout interval delay threshold limit budget watermark priority level file log");
+    let is_kind = |word: &str| kinds.iter().any(|kind| kind == word);
+    for flag in ALL_FLAGS
+        .iter()
+        .filter(|flag| !RQLITE_FLAGS.split(' ').any(|name| name == flag.name))
+    {
+        let name = flag.name;
+        let Some((subject, kind)) = name.rsplit_once('-') else {
+            continue;
+        };
+        assert!(
+            flag.kind == FlagType::Bool || is_kind(kind),
+            "-{name} must end in one of {kinds:?}"
+        );
+        // A timeout can itself have a maximum.
+        assert!(
+            !subject.trim_end_matches("-timeout").split('-').any(is_kind),
+            "-{name} must start with its subject"
+        );
+        if kind == "max" && flag.help.contains("in bytes") {
+            assert!(subject.ends_with("-bytes"), "-{name} must name its unit");
+        }
+    }
+}
+
+#[test]
+fn former_flag_names_fail_and_suggest_the_new_names() {
+    for (old, new) in [
+        ("http-max-body", "http-body-bytes-max"),
+        ("http-max-result", "http-result-bytes-max"),
+        ("http-max-reads", "http-reads-max"),
+        ("txn-max-open", "txn-open-max"),
+    ] {
+        let message = format!("flag provided but not defined: -{old}\nDid you mean -{new}?");
+        assert_eq!(parse_invalid_args(&format!("-{old}=1 d")), FlagError::Usage(message));
+    }
+}
+
 #[test]
 fn usage_lists_all_flags_with_defaults() {
     let text = format_help_text();
@@ -255,7 +297,21 @@ fn usage_lists_all_flags_with_defaults() {
         .filter_map(|line| line.strip_prefix("  -"))
         .map(|line| line.split(' ').next().unwrap())
         .collect();
-    assert_eq!(listed.len(), ALL_FLAGS.len());
+    for flag in ALL_FLAGS {
+        assert_eq!(
+            listed.contains(&flag.name),
+            flag.support == FlagSupport::Supported,
+            "-{}",
+            flag.name
+        );
+        let label = match flag.support {
+            FlagSupport::Supported => continue,
+            FlagSupport::Ignored(_) => "  no effect:",
+            FlagSupport::Unsupported(_) => "  not supported:",
+        };
+        let line = text.lines().find(|line| line.starts_with(label)).unwrap();
+        assert!(line.split(" -").any(|name| name == flag.name), "-{}", flag.name);
+    }
     assert!(text.contains("Usage: quorlited [flags] <data directory>\n"));
     assert!(text.contains("  -http-addr string\n    \tHTTP API bind address (default: \"localhost:4001\")\n"));
     assert!(text.contains("  -raft-snap uint\n"));

@@ -56,6 +56,30 @@ fn usage_errors_have_the_expected_exit_code_and_message() {
     }
 }
 
+/// See "Flag names" in `CONTRIBUTING.md`. The unit tests of `flags` check the server's own flags.
+#[test]
+fn options_of_both_binaries_put_the_kind_of_setting_last() {
+    for name in ["quorlite", "quorlited"] {
+        let program = Path::new(env!("CARGO_BIN_EXE_quorlited")).with_file_name(name);
+        let output = Command::new(program).args(["generate", "fish"]).output().unwrap();
+        let script = String::from_utf8(output.stdout).unwrap();
+        let options = Vec::from_iter(
+            script
+                .split(" -l ")
+                .skip(1)
+                .filter_map(|rest| rest.split_whitespace().next()),
+        );
+        assert!(options.contains(&"json"), "{script}");
+        for option in options {
+            let mut subject = option.trim_end_matches("-max").rsplit('-').skip(1);
+            assert!(
+                !subject.any(|word| ["max", "min", "limit", "timeout", "interval", "file"].contains(&word)),
+                "{name} --{option}"
+            );
+        }
+    }
+}
+
 #[test]
 fn generates_man_pages_and_completion_scripts() {
     for (shell, flag) in [
@@ -65,7 +89,7 @@ fn generates_man_pages_and_completion_scripts() {
     ] {
         let (exit, script, err) = run_quorlited(&["generate", shell]);
         assert_eq!(exit, Some(0), "{shell}: {err}");
-        assert!(script.contains(flag) && script.contains("single-node"), "{script}");
+        assert!(script.contains(flag) && script.contains("drop-old"), "{script}");
     }
     let temporary = tempfile::tempdir().unwrap();
     let directory = temporary.path().join("man1");
@@ -74,6 +98,8 @@ fn generates_man_pages_and_completion_scripts() {
     for (page, text) in [
         ("quorlited.1", r"\-\-http\-addr"),
         ("quorlited-recover.1", r"\-\-single\-node"),
+        ("quorlited-setup.1", r"\-\-replica"),
+        ("quorlited-user-rotate.1", r"\-\-drop\-old"),
         ("quorlited-backup-key.1", "key_file"),
     ] {
         let content = std::fs::read_to_string(directory.join(page)).unwrap();
@@ -116,6 +142,7 @@ async fn first_start_in_a_non_empty_directory_is_logged() {
     }
     let message = "creating a new node in a non-empty directory";
     let first = TestServer::start(&dir, &[]).await;
+    first.wait_for_log(message).await;
     let log = first.log();
     assert!(
         log.lines()

@@ -23,12 +23,14 @@ mod pragmas;
 mod read_replicas;
 mod reads;
 mod reference;
+mod remedies;
 mod resource_exhaustion;
 mod slow_writes;
 mod stream_values;
 mod system_tables;
 mod tls;
 mod transactions;
+mod user_commands;
 mod users;
 mod websockets;
 

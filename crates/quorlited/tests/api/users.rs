@@ -1,8 +1,6 @@
 //! Tests authentication and authorization (`-auth`) with real servers.
 
-use std::io::Write;
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use base64::Engine;
@@ -83,7 +81,9 @@ async fn duplicate_users_are_logged() {
         {"username": "*", "perms": ["ready"]},
     ]);
     let mut fixture = AuthFixture::new();
-    let log = fixture.start("n1", &users.to_string(), &[]).await.log();
+    let server = fixture.start("n1", &users.to_string(), &[]).await;
+    server.wait_for_log("duplicate users").await;
+    let log = server.log();
     let warning = log.lines().find(|line| line.contains("duplicate users"));
     assert!(warning.is_some_and(|line| line.contains(r#""*, ada, copy""#)), "{log}");
 }
@@ -365,17 +365,13 @@ async fn users_file_is_reloaded_without_a_restart() {
     );
     assert_eq!(status.header("access-control-allow-credentials"), Some("true"));
 
-    let hash = run_subcommand("password", "n3w one\n");
-    let created = run_subcommand("token", "");
-    let field = |name: &str| {
-        let mut lines = created.lines().filter_map(|line| line.split_once(' '));
-        lines.find(|(found, _)| *found == name).unwrap().1.trim().to_owned()
-    };
+    let hash = auth::users::hash_password("n3w one").unwrap();
+    let token = auth::users::generate_token().unwrap();
     let text = format!(
         r#"[{{"username":"eve","password_hash":"{hash}","perms":["all"]}},
             {{"username":"cron","token_hash":"{}","expires":"2999-12-31","perms":["execute"]}},
             {{"username":"*","perms":["ready"]}}]"#,
-        field("token_hash")
+        auth::users::hash_token(&token)
     );
     fixture.write_file("n1", &text);
     server.wait_for("/status", |response| response.status == 401).await;
@@ -391,7 +387,7 @@ async fn users_file_is_reloaded_without_a_restart() {
             .status,
         200
     );
-    let bearer = format!("Bearer {}", field("token"));
+    let bearer = format!("Bearer {token}");
     let bearer = &[("authorization", bearer.as_str())];
     assert_eq!(
         server
@@ -486,21 +482,6 @@ async fn table_permissions_are_enforced_and_actions_are_audited() {
         assert!(is_recorded, "{action}: {audit}");
     }
     assert!(!audit.contains("s3cret") && !audit.contains("wrong"), "{audit}");
-}
-
-/// Runs the `quorlited` subcommand `arg` with `input` as its standard input. Asserts that it succeeds, and returns its
-/// standard output.
-pub fn run_subcommand(arg: &str, input: &str) -> String {
-    let mut child = Command::new(env!("CARGO_BIN_EXE_quorlited"))
-        .arg(arg)
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .spawn()
-        .unwrap();
-    child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
-    let output = child.wait_with_output().unwrap();
-    assert!(output.status.success());
-    String::from_utf8(output.stdout).unwrap().trim_end().to_owned()
 }
 
 #[tokio::test]

@@ -7,7 +7,6 @@ use tokio_tungstenite::tungstenite::Message;
 
 use crate::support::server::temp_data_dir;
 use crate::support::streams::{connect_websocket, open_authenticated_stream, send_and_receive};
-use crate::users::run_subcommand;
 
 fn make_execute_message(sql: &str) -> Value {
     json!({"type": "request", "request_id": 1, "request": {"type": "execute", "stream_id": 1, "stmt": {"sql": sql}}})
@@ -52,10 +51,8 @@ async fn unauthenticated_sockets_are_limited_and_time_out() {
 async fn revoked_token_is_rejected_on_an_open_socket() {
     let (temp_dir, dir) = temp_data_dir();
     let file = temp_dir.path().join("users.json");
-    let created = run_subcommand("token", "");
-    let field = |name| created.lines().find_map(|line| line.strip_prefix(name)).unwrap().trim();
-    let token = field("token ");
-    let users = json!([{"username": "app", "token_hash": field("token_hash "), "perms": ["all"]}, {"username": "*", "perms": ["ready", "status"]}]);
+    let token = "t0ken";
+    let users = json!([{"username": "app", "token_hash": auth::users::hash_token(token), "perms": ["all"]}, {"username": "*", "perms": ["ready", "status"]}]);
     std::fs::write(&file, users.to_string()).unwrap();
     let server = TestServer::start(&dir, &["-auth", file.to_str().unwrap()]).await;
     let mut socket = open_authenticated_stream(&server, Some(token)).await;

@@ -6,7 +6,7 @@ if [ -s /tls/ca.crt ]; then
 fi
 
 # The Service may route a request to a node that has just been removed, and removing the leader starts an election.
-# Repeating a removal is safe.
+# Unlike `quorlite node remove`, `.remove` succeeds if the node is already gone, so repeating it is safe.
 remove_voter() {
   for _ in 1 2 3 4 5 6 7 8 9 10; do
     quorlite -e ".remove $1" && return

@@ -1,4 +1,4 @@
-//! The certificate authority of `quorlited cert`, and the private keys of the hosts.
+//! The certificate authority of `quorlited cert` and `quorlited setup`, and the private keys of the hosts.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,8 +12,8 @@ use rcgen::{
 };
 use ring::rand::{SecureRandom, SystemRandom};
 
-use super::files::{PUBLIC_MODE, SECRET_MODE, write_atomically};
 use super::host::Host;
+use crate::commands::files::{PUBLIC_MODE, SECRET_MODE, write_atomically};
 use crate::process::file_error;
 
 const CERTIFICATE_LIFETIME: Duration = Duration::from_hours(10 * 365 * 24);
@@ -37,14 +37,14 @@ const LOOPBACK_NAMES: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
 const COMMON_NAME_BYTES_MAX: usize = 64;
 
 /// The CA in the files `ca.pem` and `ca.key`.
-pub(super) struct CertificateAuthority {
+pub(crate) struct CertificateAuthority {
     issuer: Issuer<'static, KeyPair>,
     certificate_path: PathBuf,
 }
 
 impl CertificateAuthority {
     /// Loads the CA in `dir`, or creates it if it has no certificate yet.
-    pub(super) fn load_or_create(dir: &Path) -> Result<Self> {
+    pub(crate) fn load_or_create(dir: &Path) -> Result<Self> {
         let certificate_path = dir.join("ca.pem");
         let key_path = dir.join("ca.key");
         ensure!(
@@ -72,7 +72,7 @@ impl CertificateAuthority {
     }
 
     /// Returns a new certificate for `host` and its `key`, in PEM format.
-    pub(super) fn issue_certificate(&self, host: &Host, key: &KeyPair) -> Result<String> {
+    pub(crate) fn issue_certificate(&self, host: &Host, key: &KeyPair) -> Result<String> {
         let certificate = host_certificate_params(host)
             .and_then(|params| params.signed_by(key, &self.issuer))
             .map_err(|error| anyhow!("could not sign the certificate for {}: {error}", host.name()))?;
@@ -120,7 +120,7 @@ fn random_serial_number() -> Result<SerialNumber, rcgen::Error> {
 }
 
 /// Loads a private key, or generates and saves one if the file does not exist.
-pub(super) fn load_or_create_key(path: &Path) -> Result<KeyPair> {
+pub(crate) fn load_or_create_key(path: &Path) -> Result<KeyPair> {
     if path.exists() {
         return load_key(path);
     }
@@ -129,7 +129,7 @@ pub(super) fn load_or_create_key(path: &Path) -> Result<KeyPair> {
     Ok(key)
 }
 
-pub(super) fn load_key(path: &Path) -> Result<KeyPair> {
+pub(crate) fn load_key(path: &Path) -> Result<KeyPair> {
     let text = fs::read_to_string(path).map_err(file_error("read", path))?;
     KeyPair::from_pem(&text).map_err(|error| {
         let path = path.display();
@@ -137,7 +137,7 @@ pub(super) fn load_key(path: &Path) -> Result<KeyPair> {
     })
 }
 
-pub(super) fn generate_key() -> Result<KeyPair> {
+pub(crate) fn generate_key() -> Result<KeyPair> {
     // Use ECDSA with P-256, because it signs quickly and every full TLS handshake requires a signature.
     KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(|error| anyhow!("could not generate a private key: {error}"))
 }

@@ -1,4 +1,4 @@
-//! Parses and validates the host arguments of `quorlited cert`.
+//! Parses and validates the host arguments of `quorlited cert` and `quorlited setup`.
 //!
 //! Names become file names, flags and lines in a shell script. A valid name therefore contains no slash, space, quote or
 //! other special character.
@@ -13,7 +13,7 @@ const DNS_LABEL_BYTES_MAX: usize = 63;
 
 /// The DNS names and IP addresses of one machine.
 #[derive(Clone, Debug)]
-pub(super) struct Host {
+pub(crate) struct Host {
     /// Never empty.
     names: Vec<String>,
 }
@@ -37,25 +37,25 @@ impl Host {
     }
 
     /// Returns the first name, which identifies the host.
-    pub(super) fn name(&self) -> &str {
+    pub(crate) fn name(&self) -> &str {
         &self.names[0]
     }
 
-    pub(super) fn names(&self) -> &[String] {
+    pub(crate) fn names(&self) -> &[String] {
         &self.names
     }
 
-    pub(super) fn has_name(&self, name: &str) -> bool {
+    pub(crate) fn has_name(&self, name: &str) -> bool {
         self.names.iter().any(|own| is_same_name(own, name))
     }
 
     /// Returns whether both hosts have the same first name.
-    pub(super) fn is_same_host(&self, other: &Self) -> bool {
+    pub(crate) fn is_same_host(&self, other: &Self) -> bool {
         is_same_name(self.name(), other.name())
     }
 
     /// Adds the names of `other` that this host does not have yet.
-    pub(super) fn merge_names(&mut self, other: &Self) {
+    pub(crate) fn merge_names(&mut self, other: &Self) {
         for name in &other.names {
             self.add_name(name);
         }
@@ -68,7 +68,7 @@ impl Host {
     }
 
     /// Returns `NAME:PORT`, with an IPv6 address in brackets.
-    pub(super) fn address(&self, port: u16) -> String {
+    pub(crate) fn address(&self, port: u16) -> String {
         match self.name() {
             name if name.contains(':') => format!("[{name}]:{port}"),
             name => format!("{name}:{port}"),
@@ -81,7 +81,7 @@ impl Host {
 /// # Errors
 ///
 /// Fails if a name is invalid, or if two hosts have the same first name.
-pub(super) fn parse_hosts(arguments: &[String]) -> Result<Vec<Host>> {
+pub(crate) fn parse_hosts(arguments: &[String]) -> Result<Vec<Host>> {
     let mut hosts: Vec<Host> = Vec::new();
     for argument in arguments {
         let host = Host::parse(argument)?;

@@ -7,9 +7,9 @@ use anyhow::{Result, ensure};
 use common::certificate_time::format_unix_time;
 use net::tls::{self, TrustStore};
 
-use super::files::read_if_exists;
-use super::host::Host;
 use super::summary::Summary;
+use crate::commands::cert::host::Host;
+use crate::commands::files::read_if_exists;
 
 /// A certificate is renewed this long before it expires. The period starts before the nodes' warnings do, so the command
 /// always resolves such a warning.

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Result, ensure};
 use serde_json::Value;
 
-use super::files::{list_directory, read_if_exists};
+use crate::commands::files::{list_directory, read_if_exists};
 
 /// The beginning of a secret key in the format of `age`.
 const SECRET_KEY_PREFIX: &str = "AGE-SECRET-KEY-";

@@ -1,8 +1,8 @@
-//! The output of `quorlited cert --cluster`, which lists what a run has changed.
+//! The output of `quorlited setup`, which lists what a run has changed.
 
 /// The lines that follow the headline.
 #[derive(Default)]
-pub(super) struct Summary {
+pub(crate) struct Summary {
     changes: Vec<String>,
     remarks: Vec<String>,
 }
@@ -28,7 +28,7 @@ impl Summary {
         !self.changes.is_empty()
     }
 
-    pub(super) fn format(self, headline: String) -> String {
+    pub(crate) fn format(self, headline: String) -> String {
         [vec![headline], self.changes, self.remarks].concat().join("\n")
     }
 }

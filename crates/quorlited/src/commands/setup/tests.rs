@@ -1,14 +1,15 @@
-//! Tests the files that `quorlited cert --cluster` generates, and what later runs change.
+//! Tests the files that `quorlited setup` generates, and what later runs change.
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::os::unix::fs::{PermissionsExt, symlink};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use auth::users::{CredentialLookup, Users};
 use auth::{Credentials, Permission};
+use clap::{Args as _, FromArgMatches as _};
 use net::tls::TrustStore;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use ring::hmac::{HMAC_SHA256, Key};
@@ -16,7 +17,7 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use tempfile::TempDir;
 
-use super::generate_cluster;
+use super::SetupArguments;
 use crate::commands::cert::generate_certificates;
 
 const DAY: Duration = Duration::from_hours(24);
@@ -39,9 +40,15 @@ impl Fixture {
         fixture
     }
 
-    fn run(&self, hosts: &str) -> Result<String, String> {
-        let hosts = Vec::from_iter(hosts.split_whitespace().map(str::to_owned));
-        generate_cluster(&self.dir, &hosts, None).map_err(|error| error.to_string())
+    /// Runs the command with `args` after the directory.
+    fn run(&self, args: &str) -> Result<String, String> {
+        let args = ["setup", self.dir.to_str().unwrap()]
+            .into_iter()
+            .chain(args.split_whitespace());
+        let matches = SetupArguments::augment_args(clap::Command::new("setup"))
+            .try_get_matches_from(args)
+            .unwrap();
+        super::run(&SetupArguments::from_arg_matches(&matches).unwrap()).map_err(|error| error.to_string())
     }
 
     fn read(&self, path: &str) -> String {
@@ -91,26 +98,43 @@ impl Fixture {
         Vec::from_iter(after.into_keys()).join(" ")
     }
 
-    /// Returns whether the users file of host db1 accepts `credentials`.
-    fn accepts(&self, credentials: &Credentials) -> bool {
-        let text = self.read("hosts/db1/users.json");
-        let users = Users::parse(text.as_bytes(), Key::new(HMAC_SHA256, &[])).unwrap();
-        matches!(users.look_up(credentials), CredentialLookup::Valid(_)) || users.verify_password(credentials).is_some()
-    }
-
-    fn read_app_token(&self) -> Credentials {
-        Credentials::token(self.read("clients/app.token").trim())
-    }
-
-    /// Gives the user `app` the additional token `second`.
-    fn add_second_token(&self) {
-        let hash = auth::users::hash_token("second");
-        let added = format!(r#"[{{"username": "app", "token_hash": "{hash}"}},"#);
+    /// Configures backups whose secrets all contain `SECRET`, and other flags that a replica needs.
+    fn enable_backups(&self) {
+        self.write("shared/backup.key", "AGE-SECRET-KEY-1\n");
         self.write(
-            "shared/users.json",
-            &self.read("shared/users.json").replacen('[', &added, 1),
+            "shared/backup.json",
+            r#"{"key_file": "backup.key", "sub": {"secret_access_key": "SECRET"}}"#,
         );
-        self.run("").unwrap();
+        self.write("shared/gcs.json", "SECRET");
+        self.write("shared/join.txt", "for all nodes");
+        self.write(
+            "shared/quorlited.conf",
+            "# Ada's old key=\"SECRET\nBUCKET_KEY=SECRET\nQUORLITED_FLAGS=\"-fk --auto-backup backup.json \\\n\
+             -auto-restore=backup.json -cdc-config 'https://hook/a SECRET'\n\
+             -cluster-secret-file /etc/quorlite/join.txt -audit-log=\\\"a b\\\"\"\nOTHER='x\nQUORLITED_FLAGS=SECRET'\n",
+        );
+    }
+
+    /// Asserts that `host` is a read replica of db1, without the secrets of [`Self::enable_backups`].
+    fn assert_replica(&self, host: &str) {
+        let dir = format!("hosts/{host}/");
+        let files = self.read_all();
+        let names = Vec::from_iter(files.keys().filter_map(|name| name.strip_prefix(&dir)));
+        assert_eq!(
+            names.join(" "),
+            "ca.pem cluster.conf join.txt node.key node.pem quorlited.conf users.json"
+        );
+        for name in names {
+            assert!(!files[&format!("{dir}{name}")].contains("SECRET"), "{name}");
+        }
+        assert_eq!(
+            self.expand(&[&format!("{dir}quorlited.conf")], "$QUORLITED_FLAGS"),
+            "\n  -fk=true\n  -cluster-secret-file=/etc/quorlite/join.txt\n  -audit-log=a\\ b\n"
+        );
+        assert!(files[&format!("{dir}cluster.conf")].contains("-raft-non-voter -join-attempts=40 -join=db1:4002\n"));
+        assert!(files["hosts/db1/cluster.conf"].contains("-bootstrap-expect=1 -join=db1:4002\n"));
+        assert_eq!(files["hosts/db1/quorlited.conf"], files["shared/quorlited.conf"]);
+        assert_eq!(self.expand(&["clients/admin.env"], "$QUORLITE_URL"), "https://db1:4001");
     }
 
     fn read_key(&self, path: &str) -> KeyPair {
@@ -329,6 +353,7 @@ fn invalid_hosts_create_nothing() {
     let fixture = Fixture::new();
     for (hosts, message) in [
         ("", "has no hosts"),
+        ("--replica db9", "has no hosts that vote"),
         ("db1 ../x", "neither a host name"),
         ("db1 DB1", "listed twice"),
         ("fd00::1 fd00:0::1", "listed twice"),
@@ -367,10 +392,9 @@ fn invalid_or_missing_sources_change_nothing() {
         fixture.assert_rejected("db2", message);
         fixture.write(path, &original);
     }
-    let error = generate_cluster(&fixture.dir, &[], Some(4011)).unwrap_err();
-    assert!(error.to_string().contains("uses port 4001"), "{error}");
+    fixture.assert_rejected("--port 4011", "uses port 4001");
     let error = generate_certificates(&fixture.dir, &["db2".to_owned()]).unwrap_err();
-    assert!(error.to_string().contains("use --cluster"), "{error}");
+    assert!(error.to_string().contains("use `quorlited setup`"), "{error}");
 
     fixture.write("shared/node.key", "");
     fixture.assert_rejected("db2", "the name is reserved");
@@ -384,13 +408,11 @@ fn invalid_or_missing_sources_change_nothing() {
 fn ca_key_is_needed_only_to_issue_certificates() {
     let fixture = Fixture::with_hosts("db1");
     fixture.remove("ca.key");
-    fixture.remove("clients");
     fixture.write("shared/quorlited.conf", "flags");
     fixture.assert_repaired("ca.key is missing");
     assert_eq!(fixture.read("hosts/db1/quorlited.conf"), "flags");
     assert!(!fixture.dir.join("ca.key").exists());
 
-    fixture.remove("clients/admin.password");
     fixture.remove("hosts/db1/node.pem");
     fixture.assert_rejected("", "ca.key is missing");
     fixture.write("ca.key", &KeyPair::generate().unwrap().serialize_pem());
@@ -398,95 +420,94 @@ fn ca_key_is_needed_only_to_issue_certificates() {
 }
 
 #[test]
-fn missing_secret_is_generated_and_revokes_the_old_secret() {
+fn missing_secret_is_reported_and_not_replaced() {
     let fixture = Fixture::with_hosts("db1");
-    for (user, kind, settings) in [
-        ("admin", "password", "clients/admin.env "),
-        ("app", "password", ""),
-        ("app", "token", "clients/app.env "),
-        ("monitor", "token", "clients/monitor.env "),
-    ] {
-        let path = format!("clients/{user}.{kind}");
-        let read_credentials = || match kind {
-            "token" => Credentials::token(fixture.read(&path).trim()),
-            _ => Credentials::user(user, fixture.read(&path).trim()),
-        };
-        let old = read_credentials();
-        fixture.remove(&path);
-        assert_eq!(
-            fixture.assert_repaired(&format!("generated a new {kind} for {user}")),
-            format!("{settings}{path} hosts/db1/users.json shared/users.json")
-        );
-        assert!(fixture.accepts(&read_credentials()) && !fixture.accepts(&old), "{path}");
-    }
-    fixture.write("clients/monitor.token", "\n");
-    fixture.assert_repaired("generated a new token for monitor");
     fixture.remove("clients/admin.env");
     assert_eq!(fixture.assert_repaired("(updated admin.env)"), "clients/admin.env");
-}
-
-#[test]
-fn rotation_keeps_what_the_operator_has_edited() {
-    let fixture = Fixture::with_hosts("db1");
-    let added = format!(
-        "[\n  {{ \"username\": \"app\", \"token_hash\": \"{}\" }},\n  {{ \"username\": \"ada\", \"password\": \"a\" }},",
-        auth::users::hash_token("second")
-    );
-    let edited = fixture.read("shared/users.json").replacen('[', &added, 1);
-    let edited = edited
-        .replace("\"execute\",", "")
-        .replace("\"monitor\"", "\"prometheus\"");
-    fixture.write("shared/users.json", &edited);
-    let old = Credentials::token(fixture.read("clients/app.token").trim());
-    fixture.remove("clients");
-    fixture.assert_repaired("has no entry for the generated token for monitor");
-    let users = fixture.read("hosts/db1/users.json");
+    fixture.remove("clients/app.token");
+    let before = fixture.read_all();
+    let summary = fixture.run("").unwrap();
     assert!(
-        users.starts_with(&added) && !users.contains("execute") && !users.contains("monitor"),
-        "{users}"
+        summary.contains("app.token is missing, but the token has not been revoked"),
+        "{summary}"
     );
-    assert!(!fixture.accepts(&old));
+    assert_eq!(fixture.read_all(), before);
 }
 
 #[test]
-fn token_is_rotated_without_the_checksums() {
+fn replica_keeps_its_role_and_receives_no_backup_secrets() {
     let fixture = Fixture::with_hosts("db1");
-    let assert_rotated = |removed: &[&str]| {
-        let old = fixture.read_app_token();
-        fixture.remove("clients/app.token");
-        for path in removed {
-            fixture.remove(path);
-        }
-        fixture.assert_repaired("generated a new token for app");
-        assert!(
-            fixture.accepts(&fixture.read_app_token()) && !fixture.accepts(&old),
-            "{removed:?}"
-        );
-    };
-    assert_rotated(&[".checksums", "clients/app.env"]);
-    fixture.add_second_token();
-    assert_rotated(&[".checksums"]);
-    assert!(fixture.accepts(&Credentials::token("second")));
-
-    let hash = auth::users::hash_token(fixture.read("clients/app.token").trim());
-    for path in [".checksums", "clients/app.env", "clients/app.token"] {
-        fixture.remove(path);
+    fixture.enable_backups();
+    let summary = fixture.run("--replica db9").unwrap();
+    assert!(
+        summary.starts_with("added db9; 2 hosts, including 1 read replica\n") && !summary.contains("note"),
+        "{summary}"
+    );
+    for args in ["", "db1 DB9,reports", "db1 db9 --replica db9"] {
+        fixture.run(args).unwrap();
+        fixture.assert_replica("db9");
     }
-    fixture.assert_rejected("", &format!("token_hash {hash:.8}"));
+    fixture.write("cluster.json", &fixture.read("cluster.json").replace("db9", "10.0.0.9"));
+    fixture.run("").unwrap();
+    fixture.assert_replica("10.0.0.9");
+
+    fixture.assert_rejected("--replica db1", "has no hosts that vote");
+    for (flags, message) in [
+        ("\"-fk\nKEY=SECRET", "closing quote"),
+        ("-auto-bakup=backup.json", "unknown flag"),
+    ] {
+        fixture.write("shared/quorlited.conf", &format!("QUORLITED_FLAGS={flags}"));
+        fixture.assert_rejected("", message);
+    }
 }
 
 #[test]
-fn token_of_the_operator_is_not_mistaken_for_the_generated_token() {
-    let fixture = Fixture::with_hosts("db1");
-    let [generated, own] = [fixture.read("clients/app.token").trim(), "own"].map(auth::users::hash_token);
+fn changing_the_role_removes_or_adds_the_backup_secrets() {
+    let fixture = Fixture::with_hosts("db1 db9");
+    fixture.enable_backups();
+    fixture.run("").unwrap();
+    fixture.write("hosts/db9/gcs.json", "the only copy");
+    fixture.assert_rejected("--replica db9", "gcs.json has been edited");
+    fixture.remove("hosts/db9/gcs.json");
+    fixture.write("hosts/db9/.backup.key.new", "SECRET");
+    let summary = fixture.run("--replica db9").unwrap();
+    assert!(
+        summary.contains("also delete /etc/quorlite/backup.key on db9"),
+        "{summary}"
+    );
+    fixture.assert_replica("db9");
+
     fixture.write(
-        "shared/users.json",
-        &fixture.read("shared/users.json").replace(&generated, &own),
+        "cluster.json",
+        r#"{"port": 4001, "hosts": ["db1", "db9"], "replicas": ["db9"]}"#,
     );
-    for path in ["clients/app.token", "clients/app.env"] {
-        fixture.remove(path);
-        fixture.assert_rejected("", "could not identify the entry");
+    fixture.assert_rejected("", "listed twice");
+    fixture.write(
+        "cluster.json",
+        r#"{"port": 4001, "hosts": ["db1", "db9"], "replicas": []}"#,
+    );
+    fixture.assert_repaired("the role of db9 has changed");
+    assert_eq!(fixture.read("hosts/db9/backup.key"), fixture.read("shared/backup.key"));
+}
+
+/// The release candidates wrote no list of replicas, and another name for the command.
+#[test]
+fn directory_of_a_release_candidate_keeps_its_secrets() {
+    let fixture = Fixture::with_hosts("db1");
+    fixture.enable_backups();
+    fixture.run("").unwrap();
+    fixture.write("cluster.json", r#"{"hosts": ["db1"], "port": 4001}"#);
+    let mut checksums = String::new();
+    for (name, content) in fixture.read_all() {
+        let content = content.replace("quorlited setup", "quorlited cert --cluster");
+        fixture.write(&name, &content);
+        checksums += &(super::compute_checksum(content.as_bytes()) + "\n");
     }
+    fixture.write(".checksums", &checksums);
+    assert_eq!(
+        fixture.assert_repaired("(updated cluster.conf)"),
+        "clients/admin.env clients/app.env clients/monitor.env cluster.json hosts/db1/cluster.conf"
+    );
 }
 
 #[test]
@@ -499,54 +520,6 @@ fn secret_without_an_entry_is_reported() {
     let summary = fixture.run("").unwrap();
     let is_reported = |line: &str| line.starts_with("warning") && line.contains("clients/monitor.token");
     assert!(summary.lines().any(is_reported), "{summary}");
-}
-
-#[test]
-fn new_token_inherits_only_a_future_expiry_date() {
-    for (date, message, is_kept) in [
-        ("2020-02-29", "the new token does not expire", false),
-        ("2999-12-31", "generated a new token for app", true),
-    ] {
-        let fixture = Fixture::with_hosts("db1");
-        let hash = auth::users::hash_token(fixture.read("clients/app.token").trim());
-        let fields = format!(r#"{hash}","expires":"{date}"#);
-        fixture.write(
-            "shared/users.json",
-            &fixture.read("shared/users.json").replace(&hash, &fields),
-        );
-        fixture.remove("clients/app.token");
-        fixture.assert_repaired(message);
-        assert!(fixture.accepts(&fixture.read_app_token()), "{date}");
-        assert_eq!(fixture.read("shared/users.json").contains(date), is_kept);
-    }
-}
-
-#[test]
-fn rotation_follows_a_symbolic_link_to_the_users_file() {
-    let fixture = Fixture::with_hosts("db1");
-    let link = fixture.dir.join("shared/users.json");
-    fs::rename(&link, fixture.dir.join("target.json")).unwrap();
-    symlink("../target.json", &link).unwrap();
-    fixture.remove("clients/app.token");
-    fixture.assert_repaired("generated a new token for app");
-    assert!(link.is_symlink());
-    assert_eq!(fixture.read("target.json"), fixture.read("hosts/db1/users.json"));
-}
-
-#[test]
-fn missing_node_password_is_generated() {
-    let fixture = Fixture::with_hosts("db1");
-    let read_password = || {
-        let found = auth::users::find_node_credentials(fixture.read("hosts/db1/users.json").as_bytes(), "node");
-        found.unwrap().unwrap().password
-    };
-    let old = read_password();
-    let edited = fixture
-        .read("shared/users.json")
-        .replace(&format!("\"password\":\"{old}\","), "");
-    fixture.write("shared/users.json", &edited);
-    fixture.assert_repaired("generated a new password for node");
-    assert!(read_password() != old && read_password().len() == old.len());
 }
 
 #[test]

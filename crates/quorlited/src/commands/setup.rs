@@ -1,90 +1,132 @@
-//! `quorlited cert --cluster`, which generates everything that the hosts and clients of a secure cluster need.
+//! `quorlited setup`, which generates everything that the hosts and clients of a secure cluster need.
 //!
 //! The directory contains sources, which are created once and then belong to the operator, and outputs, which every run
 //! derives from the sources:
 //!
 //! ```text
 //!  sources                                     outputs
-//!  cluster.json           hosts and port       hosts/HOST/cluster.conf        flags for the systemd unit
+//!  cluster.json           hosts, roles, port   hosts/HOST/cluster.conf        flags for the systemd unit
 //!  ca.pem, ca.key         the CA               hosts/HOST/node.pem, ca.pem    certificates
 //!  hosts/HOST/node.key    private key          hosts/HOST/users.json, …       copies of shared/
 //!  shared/users.json, …   files for all hosts  clients/USER.env               settings for the shell
 //!  clients/USER.token, …  credentials
 //! ```
 //!
-//! A host that is added later therefore gets the same users and backup settings as the other hosts.
+//! A host that is added later therefore gets the same users and backup settings as the other hosts. A read replica gets
+//! no backup settings; see `replica`.
 //!
-//! One rule repairs and rotates: a missing password, token or host key is generated again, and so is a host certificate
-//! that is expiring or unusable. The CA and the backup key are never replaced.
+//! A missing host key is generated again, and so is a host certificate that is expiring or unusable. The CA and the
+//! backup key are never replaced.
 //!
 //! Invariants:
-//! * No source is replaced, except that hosts are added to `cluster.json`, and new secrets to `shared/users.json`.
+//! * No source is replaced, except that hosts are recorded in `cluster.json`, and `quorlited user` changes the users.
 //! * An output that the operator has edited is not replaced either, because it may contain the only copy of a secret.
 //!   Only `node.pem` is exempt, because a certificate is public.
 //! * A host's directory contains only outputs. Any other file is reported instead of deleted, for the same reason.
 //! * All outputs are prepared and checked before the first is written, so invalid input changes nothing.
 //! * Each file and each new host's directory appears atomically. Repeating an interrupted command completes it.
 
+mod backup_key;
+mod credentials;
+mod output;
+mod renewal;
+mod replica;
+mod settings;
+mod summary;
+
 use std::collections::BTreeSet;
-use std::ffi::OsString;
-use std::fs::{self, File};
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, anyhow, ensure};
-use auth::users;
-use ring::digest::{SHA256, digest};
 
-use super::authority::{CertificateAuthority, generate_key, load_key};
-use super::backup_key::check_backup_keys;
-use super::credentials::{ClusterCredentials, USERS_FILE, read_secret, secret_path, write_secret};
+use self::backup_key::check_backup_keys;
+pub(super) use self::credentials::USERS_FILE;
+use self::credentials::{ClusterCredentials, create_users};
+use self::output::{CHECKSUMS_FILE, OutputDirectory, OutputFile, compute_checksum, read_checksums};
+use self::renewal::{find_renewal_reason, format_certificate_header, read_authority};
+use self::replica::{FLAGS_FILE, ReplicaSettings};
+pub(super) use self::settings::NODE_USER;
+use self::settings::{ClusterDefinition, Role};
+use self::summary::Summary;
+use super::cert::authority::{CertificateAuthority, generate_key, load_key};
+use super::cert::host::{Host, parse_hosts};
 use super::files::{
-    SECRET_MODE, create_directory_atomically, create_private_directory, list_directory, read_if_exists, staging_path,
-    write_atomically,
+    DEFINITION_FILE, SECRET_MODE, create_private_directory, list_directory, lock_directory, read_if_exists,
+    staging_path, write_atomically,
 };
-use super::host::{Host, parse_hosts};
-use super::renewal::{find_renewal_reason, format_certificate_header, read_authority};
-use super::settings::{CLIENT_USERS, ClusterDefinition, SecretKind, format_users_file};
-use super::summary::Summary;
+use super::users_file::UserChange;
 use crate::process::file_error;
 
 #[cfg(test)]
 mod tests;
 
-pub(super) const DEFINITION_FILE: &str = "cluster.json";
-
-/// Contains the SHA-256 of every output that was ever written. An output with any other content has been edited. Also
-/// contains the hash of every token in `clients`, which identifies the token's entry after its file has been deleted.
-const CHECKSUMS_FILE: &str = ".checksums";
+/// The generated environment file for the systemd unit.
+pub(super) const SERVICE_SETTINGS_FILE: &str = "cluster.conf";
 
 /// The files that differ between hosts.
-const HOST_FILES: [&str; 3] = ["cluster.conf", "node.key", "node.pem"];
+const HOST_FILES: [&str; 3] = [SERVICE_SETTINGS_FILE, "node.key", "node.pem"];
 
 /// Names that a file in `shared` must not have, because it would replace a host's own file or publish the CA's key.
-const RESERVED_NAMES: [&str; 5] = ["ca.key", "ca.pem", "cluster.conf", "node.key", "node.pem"];
+const RESERVED_NAMES: [&str; 5] = ["ca.key", "ca.pem", SERVICE_SETTINGS_FILE, "node.key", "node.pem"];
 
-/// Creates or updates the cluster in `dir`, and returns a summary. `hosts` are new hosts, or existing hosts with
-/// additional names. `port` is the HTTP port.
-pub(super) fn generate_cluster(dir: &Path, hosts: &[String], port: Option<u16>) -> Result<String> {
-    let named_hosts = parse_hosts(hosts)?;
+/// The arguments of `quorlited setup`.
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "Run the command again to add hosts or to apply edits. Every run replaces missing host keys, and renews certificates that
+are invalid or expire within 90 days. It never replaces the CA, the backup key or a user's secret. See
+docs/operations/production.md. The directory contains:
+  hosts/HOST/     the files for /etc/quorlite on that host; do not edit them
+  shared/         users.json, your flags in quorlited.conf, and any other files for the hosts; a read replica receives
+                  only the users, the flags except for backups and CDC, and the files that those flags name
+  clients/        the credentials of the users admin, app and monitor, and settings for the shell
+  cluster.json    the voters (\"hosts\") and the read replicas (\"replicas\"), which you can edit
+  ca.pem, ca.key  the CA; its key is needed only to issue certificates"
+)]
+pub struct SetupArguments {
+    /// Record HOST as a read replica, which receives neither the backup key nor the bucket's credentials; repeat the
+    /// option for each replica.
+    #[arg(long = "replica", value_name = "HOST")]
+    replicas: Vec<String>,
+    /// HTTP port of a new cluster (default: 4001); Raft uses the next port.
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..65535))]
+    port: Option<u16>,
+    /// Directory for the generated files.
+    directory: PathBuf,
+    /// A DNS name or an IP address, or a comma-separated list of them for one machine, e.g. db1.lan,10.0.0.1; nodes
+    /// connect to the first name.
+    hosts: Vec<String>,
+}
+
+/// Creates or updates the setup directory, and returns a summary.
+pub(super) fn run(arguments: &SetupArguments) -> Result<String> {
+    let (dir, port) = (arguments.directory.as_path(), arguments.port);
+    let named_hosts = parse_hosts(&arguments.hosts)?;
+    let named_replicas = parse_hosts(&arguments.replicas)?;
     if !dir.exists() {
         // Do not leave an empty directory behind if the hosts are invalid.
-        ClusterDefinition::new(port).add_hosts(&named_hosts)?;
+        ClusterDefinition::new(port).add_hosts(&named_hosts, &named_replicas)?;
         create_private_directory(dir)?;
     }
     let _lock = lock_directory(dir)?;
     let mut definition = read_definition(dir, port)?;
-    let old_host_count = definition.hosts.len();
-    definition.add_hosts(&named_hosts)?;
+    let mut added_hosts = definition.add_hosts(&named_hosts, &named_replicas)?;
     // Once a host may have received the CA and the users, missing files must not be replaced with new ones.
     let is_new = !["hosts", CHECKSUMS_FILE, USERS_FILE]
         .iter()
         .any(|name| dir.join(name).exists());
     if is_new {
         create_sources(dir, &definition)?;
+        added_hosts = definition.hosts().cloned().collect();
     }
     let mut summary = Summary::default();
-    let added_hosts = &definition.hosts[if is_new { 0 } else { old_host_count }..];
-    update_files(dir, &definition, added_hosts, &mut summary)?;
+    update_files(
+        dir,
+        &definition,
+        &ClusterCredentials::read(dir)?,
+        &added_hosts,
+        &mut summary,
+    )?;
 
     let ca_key = dir.join("ca.key");
     if is_new {
@@ -98,14 +140,12 @@ pub(super) fn generate_cluster(dir: &Path, hosts: &[String], port: Option<u16>) 
             ca_key.display()
         ));
     }
-    if !added_hosts.is_empty() && definition.hosts.len().is_multiple_of(2) {
-        summary.add_note("an even number of hosts tolerates no more failures than one host fewer".to_owned());
+    let has_new_voter = added_hosts.iter().any(|host| definition.role_of(host) == Role::Voter);
+    if has_new_voter && definition.voters.len().is_multiple_of(2) {
+        summary.add_note("an even number of voters tolerates no more failures than one voter fewer".to_owned());
     }
     // The headline reveals a mistyped directory or host name.
-    let size = match definition.hosts.len() {
-        1 => "1 host".to_owned(),
-        count => format!("{count} hosts"),
-    };
+    let size = definition.describe_size();
     let headline = match Vec::from_iter(added_hosts.iter().map(Host::name)).join(", ") {
         _ if is_new => format!("created a new cluster with {size}"),
         added if !added.is_empty() => format!("added {added}; {size}"),
@@ -115,13 +155,31 @@ pub(super) fn generate_cluster(dir: &Path, hosts: &[String], port: Option<u16>) 
     Ok(summary.format(headline))
 }
 
+/// Stores `users_file`, which is the result of `change` to user `name`, and updates all outputs. The caller must have
+/// locked `dir` before it read the users.
+pub(super) fn apply_user_change(dir: &Path, users_file: String, name: &str, change: &UserChange) -> Result<Summary> {
+    let definition = read_definition(dir, None)?;
+    definition.validate()?;
+    let mut summary = Summary::default();
+    let mut credentials = ClusterCredentials::read(dir)?;
+    credentials.apply_change(users_file, name, change, &mut summary)?;
+    update_files(dir, &definition, &credentials, &[], &mut summary)?;
+    Ok(summary)
+}
+
 /// Checks the sources, generates what is missing or expiring, and writes all outputs.
-fn update_files(dir: &Path, definition: &ClusterDefinition, added_hosts: &[Host], summary: &mut Summary) -> Result<()> {
-    let host_dirs = definition.hosts.iter().map(|host| host_path(dir, host));
+fn update_files(
+    dir: &Path,
+    definition: &ClusterDefinition,
+    credentials: &ClusterCredentials,
+    added_hosts: &[Host],
+    summary: &mut Summary,
+) -> Result<()> {
+    let host_dirs = definition.hosts().map(|host| host_path(dir, host));
     let host_dirs = Vec::from_iter(host_dirs.filter(|host_dir| host_dir.exists()));
     let mut checksums = read_checksums(dir)?;
     let trusted = read_authority(&dir.join("ca.pem"), &host_dirs, summary)?;
-    let credentials = ClusterCredentials::prepare(dir, &checksums, summary)?;
+    credentials.check(summary)?;
     // A copy of the current users file has not been edited, even if the checksums have been lost.
     checksums.insert(compute_checksum(&OutputFile::read(&dir.join(USERS_FILE))?.content));
     check_backup_keys(&dir.join("shared"), &host_dirs)?;
@@ -129,14 +187,20 @@ fn update_files(dir: &Path, definition: &ClusterDefinition, added_hosts: &[Host]
     reject_leftover_files(dir, &host_dirs, &shared_files)?;
 
     let mut outputs = Vec::new();
-    for host in &definition.hosts {
+    for host in definition.hosts() {
         let name = host.name();
         let mut output = OutputDirectory {
             path: host_path(dir, host),
             purpose: format!("copy to /etc/quorlite on {name}"),
             files: shared_files.clone(),
+            withheld_names: Vec::new(),
         };
-        output.add_file("cluster.conf", definition.format_service_settings(host));
+        let role = definition.role_of(host);
+        if role == Role::Replica {
+            restrict_to_replica(&mut output, dir)?;
+        }
+        report_role_change(&output, name, role, summary)?;
+        output.add_file(SERVICE_SETTINGS_FILE, definition.format_service_settings(host));
         if let Some(reason) = find_renewal_reason(&output.path, host, &trusted)? {
             let added = add_certificate(&mut output, dir, host);
             if added_hosts.iter().any(|added| added.is_same_host(host)) {
@@ -148,15 +212,10 @@ fn update_files(dir: &Path, definition: &ClusterDefinition, added_hosts: &[Host]
         }
         outputs.push(output);
     }
-    outputs.push(prepare_clients(dir, definition, &credentials, &mut checksums)?);
+    outputs.push(prepare_clients(dir, definition, credentials, &mut checksums)?);
     for output in &outputs {
         output.check_and_describe(dir, &mut checksums, summary)?;
     }
-    let tokens = credentials
-        .secrets
-        .iter()
-        .filter(|secret| secret.kind == SecretKind::Token);
-    checksums.extend(tokens.map(|token| users::hash_token(&token.value)));
 
     // The checksums come first, so that the next run may replace whatever an interrupted run has written.
     let text: String = checksums.into_iter().map(|checksum| checksum + "\n").collect();
@@ -171,11 +230,35 @@ fn host_path(dir: &Path, host: &Host) -> PathBuf {
     dir.join("hosts").join(host.name())
 }
 
-/// Excludes other runs until the returned file is closed. Two runs could otherwise each create a CA.
-fn lock_directory(dir: &Path) -> Result<File> {
-    let file = File::open(dir).map_err(file_error("open", dir))?;
-    file.lock().map_err(file_error("lock", dir))?;
-    Ok(file)
+/// Reduces the shared files in `output` to the files that a read replica needs.
+fn restrict_to_replica(output: &mut OutputDirectory, dir: &Path) -> Result<()> {
+    let source = output.files.iter().find(|file| file.name == FLAGS_FILE);
+    let text = source
+        .map(|file| String::from_utf8_lossy(&file.content))
+        .unwrap_or_default();
+    let settings = ReplicaSettings::parse(&text).map_err(file_error("parse", &dir.join("shared").join(FLAGS_FILE)))?;
+    for file in std::mem::take(&mut output.files) {
+        if file.name == FLAGS_FILE {
+            output.add_file(FLAGS_FILE, settings.format());
+        } else if file.name == "ca.pem" || file.name == "users.json" || settings.needs_file(&file.name) {
+            output.files.push(file);
+        } else {
+            output.withheld_names.push(file.name);
+        }
+    }
+    Ok(())
+}
+
+/// Adds a note if the host's directory was written for the other role, because flags do not change a member's role.
+fn report_role_change(output: &OutputDirectory, name: &str, role: Role, summary: &mut Summary) -> Result<()> {
+    let old_settings = read_if_exists(&output.path.join(SERVICE_SETTINGS_FILE))?;
+    if old_settings.is_some_and(|text| Role::from_service_settings(&String::from_utf8_lossy(&text)) != role) {
+        summary.add_note(format!(
+            "the role of {name} has changed; if `quorlite status` shows the old role, copy the files, run \
+             `quorlite node remove {name}`, and restart that node"
+        ));
+    }
+    Ok(())
 }
 
 /// Reads `cluster.json`. Returns a cluster without hosts if `dir` is empty.
@@ -208,22 +291,7 @@ fn create_sources(dir: &Path, definition: &ClusterDefinition) -> Result<()> {
     create_private_directory(dir)?;
     write_definition(dir, definition)?;
     CertificateAuthority::load_or_create(dir)?;
-    create_private_directory(&dir.join("clients"))?;
-    let mut entries = Vec::new();
-    for user in &CLIENT_USERS {
-        for &kind in user.secret_kinds {
-            let path = secret_path(dir, user, kind);
-            let secret = read_secret(&path)?.map_or_else(users::generate_token, Ok)?;
-            write_secret(&path, &secret)?;
-            entries.push(user.build_entry(kind, &secret)?);
-        }
-    }
-    create_private_directory(&dir.join("shared"))?;
-    write_atomically(
-        &dir.join(USERS_FILE),
-        format_users_file(entries)?.as_bytes(),
-        SECRET_MODE,
-    )
+    create_users(dir)
 }
 
 /// Returns the files that are the same on every host: the CA's certificate, and the visible files in `shared`.
@@ -271,7 +339,7 @@ fn reject_leftover_files(dir: &Path, host_dirs: &[PathBuf], shared_files: &[Outp
     Ok(())
 }
 
-/// Prepares the clients' settings. Adds the settings of replaced tokens to `checksums`, so that they can be overwritten.
+/// Prepares the clients' settings. Adds the settings of replaced secrets to `checksums`, so that they can be overwritten.
 fn prepare_clients(
     dir: &Path,
     definition: &ClusterDefinition,
@@ -285,15 +353,19 @@ fn prepare_clients(
         path: dir.join("clients"),
         purpose: "credentials and settings for admin, app and monitor".to_owned(),
         files: Vec::new(),
+        withheld_names: Vec::new(),
     };
-    for secret in &credentials.secrets {
-        if let Some(token) = &secret.replaced_token {
-            let settings = definition.format_client_settings(secret.user, token, &ca_path);
-            checksums.insert(compute_checksum(settings.as_bytes()));
+    for secret in credentials
+        .secrets
+        .iter()
+        .filter(|secret| secret.kind == secret.user.shell_secret_kind())
+    {
+        let format_settings = |value| definition.format_client_settings(secret.user, value, &ca_path);
+        if let Some(stored) = secret.stored.as_deref() {
+            checksums.insert(compute_checksum(format_settings(stored).as_bytes()));
         }
-        if secret.kind == secret.user.shell_secret_kind() {
-            let settings = definition.format_client_settings(secret.user, &secret.value, &ca_path);
-            output.add_file(&format!("{}.env", secret.user.name), settings);
+        if let Some(value) = secret.value() {
+            output.add_file(&format!("{}.env", secret.user.name), format_settings(value));
         }
     }
     Ok(output)
@@ -313,93 +385,4 @@ fn add_certificate(output: &mut OutputDirectory, dir: &Path, host: &Host) -> Res
     };
     output.add_file("node.pem", header + &authority.issue_certificate(host, &key)?);
     Ok(())
-}
-
-fn read_checksums(dir: &Path) -> Result<BTreeSet<String>> {
-    let recorded = read_if_exists(&dir.join(CHECKSUMS_FILE))?.unwrap_or_default();
-    Ok(String::from_utf8_lossy(&recorded).lines().map(str::to_owned).collect())
-}
-
-fn compute_checksum(content: &[u8]) -> String {
-    let checksum = digest(&SHA256, content);
-    hex::encode(checksum)
-}
-
-/// The files to write to one directory, in order.
-struct OutputDirectory {
-    path: PathBuf,
-    /// What the operator does with the directory.
-    purpose: String,
-    files: Vec<OutputFile>,
-}
-
-#[derive(Clone)]
-struct OutputFile {
-    name: OsString,
-    content: Vec<u8>,
-}
-
-impl OutputFile {
-    fn read(source: &Path) -> Result<Self> {
-        Ok(Self {
-            name: source.file_name().unwrap_or_default().to_owned(),
-            content: fs::read(source).map_err(file_error("read", source))?,
-        })
-    }
-}
-
-impl OutputDirectory {
-    fn add_file(&mut self, name: &str, content: String) {
-        self.files.push(OutputFile {
-            name: name.into(),
-            content: content.into_bytes(),
-        });
-    }
-
-    /// Adds the files' checksums to `checksums`, and the files that will change to `summary`.
-    ///
-    /// # Errors
-    ///
-    /// Fails if an output would replace an edited file.
-    fn check_and_describe(&self, dir: &Path, checksums: &mut BTreeSet<String>, summary: &mut Summary) -> Result<()> {
-        let mut changed = Vec::new();
-        for file in &self.files {
-            checksums.insert(compute_checksum(&file.content));
-            let target = self.path.join(&file.name);
-            let current = read_if_exists(&target)?;
-            let is_edited = current
-                .as_ref()
-                .is_some_and(|current| !checksums.contains(&compute_checksum(current)));
-            ensure!(
-                !is_edited || file.name == "node.pem",
-                "{} has been edited, and would be overwritten; move the file away and run the command again; put \
-                 changes for the hosts in {}",
-                target.display(),
-                dir.join("shared").display()
-            );
-            if current.as_ref() != Some(&file.content) {
-                changed.push(file.name.to_string_lossy());
-            }
-        }
-        let (path, purpose) = (self.path.display(), &self.purpose);
-        let is_first_run = !dir.join(CHECKSUMS_FILE).exists();
-        if is_first_run || !self.path.exists() {
-            summary.add_change(format!("{path}: {purpose}"));
-        } else if !changed.is_empty() {
-            summary.add_change(format!("{path}: {purpose} (updated {})", changed.join(", ")));
-        }
-        Ok(())
-    }
-
-    fn write(&self) -> Result<()> {
-        let write_files = |dir: &Path| {
-            let write_file = |file: &OutputFile| write_atomically(&dir.join(&file.name), &file.content, SECRET_MODE);
-            self.files.iter().try_for_each(write_file)
-        };
-        if self.path.exists() {
-            write_files(&self.path)
-        } else {
-            create_directory_atomically(&self.path, write_files)
-        }
-    }
 }

@@ -3,18 +3,21 @@
 use std::path::Path;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use auth::users::{self, Users};
-use ring::hmac::{HMAC_SHA256, Key};
 use serde_json::{Value, json};
 
-use super::host::{Host, parse_hosts};
+use crate::commands::cert::host::{Host, parse_hosts};
+use crate::commands::users_file::SecretKind;
 use crate::config::Config;
 use crate::flags;
 
 const PORT_DEFAULT: u16 = 4001;
 
 /// The user as which nodes join the cluster. `-join-as` needs this user's password in plaintext.
-pub(super) const NODE_USER: &str = "node";
+pub(crate) const NODE_USER: &str = "node";
+
+/// The flags that make a node a read replica. With 3 seconds between attempts, a new replica waits as long as the voters
+/// wait for each other (`-bootstrap-expect-timeout`), so all hosts can start together.
+const REPLICA_FLAGS: &str = "-raft-non-voter -join-attempts=40";
 
 /// The flags that enable TLS and authentication. The service runs in the directory that contains these files.
 const SECURITY_FLAGS: &str = "-http-cert=node.pem -http-key=node.key
@@ -45,14 +48,33 @@ pub(super) static CLIENT_USERS: [ClientUser; 3] = [
 pub(super) struct ClusterDefinition {
     /// The HTTP port. Raft uses the next port.
     pub port: u16,
-    pub hosts: Vec<Host>,
+    pub voters: Vec<Host>,
+    pub replicas: Vec<Host>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role {
+    Voter,
+    Replica,
+}
+
+impl Role {
+    /// Returns the role in a file from [`ClusterDefinition::format_service_settings`].
+    pub(super) fn from_service_settings(text: &str) -> Self {
+        if text.split_whitespace().any(|word| word == "-raft-non-voter") {
+            Self::Replica
+        } else {
+            Self::Voter
+        }
+    }
 }
 
 impl ClusterDefinition {
     pub(super) fn new(port: Option<u16>) -> Self {
         Self {
             port: port.unwrap_or(PORT_DEFAULT),
-            hosts: Vec::new(),
+            voters: Vec::new(),
+            replicas: Vec::new(),
         }
     }
 
@@ -62,40 +84,83 @@ impl ClusterDefinition {
         let port = port.filter(|port| (1..u16::MAX).contains(port));
         let hosts: Vec<String> =
             serde_json::from_value(json["hosts"].clone()).context("\"hosts\" must be a list of strings")?;
-        Ok(Self {
-            port: port.context("\"port\" must be a number from 1 to 65534")?,
-            hosts: parse_hosts(&hosts)?,
-        })
+        let replicas: Option<Vec<String>> =
+            serde_json::from_value(json["replicas"].clone()).context("\"replicas\" must be a list of strings")?;
+        // Parsing both lists together rejects a host that has both roles.
+        let voter_count = hosts.len();
+        let mut voters = parse_hosts(&[hosts, replicas.unwrap_or_default()].concat())?;
+        let replicas = voters.split_off(voter_count);
+        let port = port.context("\"port\" must be a number from 1 to 65534")?;
+        Ok(Self { port, voters, replicas })
     }
 
     pub(super) fn to_json(&self) -> String {
-        let hosts = Vec::from_iter(self.hosts.iter().map(|host| host.names().join(",")));
-        format!("{:#}\n", json!({"port": self.port, "hosts": hosts}))
+        let list = |hosts: &[Host]| Vec::from_iter(hosts.iter().map(|host| host.names().join(",")));
+        let json = json!({"port": self.port, "hosts": list(&self.voters), "replicas": list(&self.replicas)});
+        format!("{json:#}\n")
     }
 
-    /// Adds new hosts, and adds new names to existing hosts.
+    /// Returns the voters, followed by the read replicas.
+    pub(super) fn hosts(&self) -> impl Iterator<Item = &Host> {
+        self.voters.iter().chain(&self.replicas)
+    }
+
+    pub(super) fn role_of(&self, host: &Host) -> Role {
+        if self.replicas.iter().any(|replica| replica.is_same_host(host)) {
+            Role::Replica
+        } else {
+            Role::Voter
+        }
+    }
+
+    /// Returns e.g. `4 hosts, including 1 read replica`.
+    pub(super) fn describe_size(&self) -> String {
+        match (self.hosts().count(), self.replicas.len()) {
+            (1, _) => "1 host".to_owned(),
+            (count, 0) => format!("{count} hosts"),
+            (count, 1) => format!("{count} hosts, including 1 read replica"),
+            (count, replicas) => format!("{count} hosts, including {replicas} read replicas"),
+        }
+    }
+
+    /// Adds new hosts, and adds new names to existing hosts. Each of `replicas` becomes a read replica, and all other
+    /// existing hosts keep their roles. Returns the new hosts.
     ///
     /// # Errors
     ///
     /// Fails unless the result is a cluster whose nodes can start.
-    pub(super) fn add_hosts(&mut self, hosts: &[Host]) -> Result<()> {
-        for host in hosts {
-            match self.hosts.iter_mut().find(|existing| existing.is_same_host(host)) {
-                Some(existing) => existing.merge_names(host),
-                None => self.hosts.push(host.clone()),
+    pub(super) fn add_hosts(&mut self, hosts: &[Host], replicas: &[Host]) -> Result<Vec<Host>> {
+        let mut added = Vec::new();
+        for host in hosts.iter().chain(replicas) {
+            let mut all = self.voters.iter_mut().chain(&mut self.replicas);
+            if let Some(existing) = all.find(|existing| existing.is_same_host(host)) {
+                existing.merge_names(host);
+            } else {
+                self.voters.push(host.clone());
+                added.push(host.clone());
             }
         }
+        for replica in replicas {
+            self.replicas
+                .extend(self.voters.extract_if(.., |voter| voter.is_same_host(replica)));
+        }
+        self.validate()?;
+        Ok(added)
+    }
+
+    /// Fails unless all nodes can start.
+    pub(super) fn validate(&self) -> Result<()> {
         ensure!(
-            !self.hosts.is_empty(),
-            "the cluster has no hosts; list them after the directory, e.g. db1.lan db2.lan db3.lan"
+            !self.voters.is_empty(),
+            "the cluster has no hosts that vote; list them after the directory, e.g. db1.lan db2.lan db3.lan"
         );
-        self.hosts.iter().try_for_each(|host| self.validate_host(host))
+        self.hosts().try_for_each(|host| self.validate_host(host))
     }
 
     fn validate_host(&self, host: &Host) -> Result<()> {
         let name = host.name();
         // Hosts may share their other names, such as the name of a load balancer.
-        let mut others = self.hosts.iter().filter(|other| !other.is_same_host(host));
+        let mut others = self.hosts().filter(|other| !other.is_same_host(host));
         if let Some(other) = others.find(|other| other.has_name(name)) {
             bail!("{name} is also a name of host {}; list each machine once", other.name());
         }
@@ -108,40 +173,44 @@ impl ClusterDefinition {
 
     /// Returns the flags of the node on `host`.
     ///
-    /// Every node lists and expects all hosts, also after the cluster has grown. A node with an empty data directory then
+    /// Every voter lists and expects all voters, also after the cluster has grown. A node with an empty data directory then
     /// joins the existing cluster, and a new cluster forms only if all nodes are empty. If the first host of a cluster kept
     /// `-bootstrap-expect=1` instead, it would form a second cluster after losing its disk.
     fn format_flags(&self, host: &Host) -> String {
         let http_port = self.port;
         let raft_port = self.port + 1;
-        let join = Vec::from_iter(self.hosts.iter().map(|host| host.address(raft_port))).join(",");
+        let join = Vec::from_iter(self.voters.iter().map(|host| host.address(raft_port))).join(",");
+        let role_flags = match self.role_of(host) {
+            Role::Voter => format!("-bootstrap-expect={}", self.voters.len()),
+            Role::Replica => REPLICA_FLAGS.to_owned(),
+        };
         format!(
             "-node-id={name}
   -http-addr=0.0.0.0:{http_port} -http-adv-addr={http_address}
   -raft-addr=0.0.0.0:{raft_port} -raft-adv-addr={raft_address}
-  -bootstrap-expect={count} -join={join}
+  {role_flags} -join={join}
   {SECURITY_FLAGS} -join-as={NODE_USER}",
             name = host.name(),
             http_address = host.address(http_port),
             raft_address = host.address(raft_port),
-            count = self.hosts.len(),
         )
     }
 
     /// Returns the content of `cluster.conf`, an environment file of the systemd unit.
     pub(super) fn format_service_settings(&self, host: &Host) -> String {
         format!(
-            "# Generated by `quorlited cert --cluster`. Do not edit the files on this host, because the next copy\n\
+            "# Generated by `quorlited setup`. Do not edit the files on this host, because the next copy\n\
              # overwrites them. Add your own flags to shared/quorlited.conf in the directory that the command created.\n\
              QUORLITED_CLUSTER_FLAGS=\"\n  {}\n\"\n",
             self.format_flags(host)
         )
     }
 
-    /// Returns a shell script that makes `quorlite` connect as `user`.
+    /// Returns a shell script that makes `quorlite` connect as `user`. It lists only voters, because backup commands
+    /// fail on a read replica.
     pub(super) fn format_client_settings(&self, user: &ClientUser, secret: &str, ca_path: &Path) -> String {
         let urls = Vec::from_iter(
-            self.hosts
+            self.voters
                 .iter()
                 .map(|host| format!("https://{}", host.address(self.port))),
         );
@@ -154,21 +223,13 @@ impl ClusterDefinition {
             SecretKind::Token => "unset QUORLITE_USER QUORLITE_PASSWORD\nexport QUORLITE_TOKEN".to_owned(),
         };
         format!(
-            "# Generated by `quorlited cert --cluster`. Load this file with the shell's `.` command.\n\
+            "# Generated by `quorlited setup`. Load this file with the shell's `.` command.\n\
              export QUORLITE_URL={}\nexport QUORLITE_CA_CERT={}\n{credentials}={}\n",
             quote_for_shell(&urls.join(",")),
             quote_for_shell(&ca_path.to_string_lossy()),
             quote_for_shell(secret),
         )
     }
-}
-
-/// Returns the token in a script from [`ClusterDefinition::format_client_settings`].
-pub(super) fn parse_client_token(settings: &str) -> Option<String> {
-    let quoted = settings
-        .lines()
-        .find_map(|line| line.strip_prefix("export QUORLITE_TOKEN="))?;
-    Some(quoted.trim_matches('\'').to_owned())
 }
 
 fn quote_for_shell(text: &str) -> String {
@@ -180,40 +241,7 @@ pub(super) struct ClientUser {
     pub name: &'static str,
     /// Never empty. Each secret has its own entry in the users file.
     pub secret_kinds: &'static [SecretKind],
-    permissions: &'static [&'static str],
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum SecretKind {
-    /// Many of rqlite's client libraries cannot send a token.
-    Password,
-    /// libSQL's drivers cannot send a password.
-    Token,
-}
-
-impl SecretKind {
-    /// Returns the word for this kind in messages, which is also the extension of the secret's file.
-    pub(super) fn name(self) -> &'static str {
-        match self {
-            Self::Password => "password",
-            Self::Token => "token",
-        }
-    }
-
-    /// Returns the field of the users file that contains the result of [`Self::hash`].
-    pub(super) fn hash_field(self) -> &'static str {
-        match self {
-            Self::Password => "password_hash",
-            Self::Token => "token_hash",
-        }
-    }
-
-    pub(super) fn hash(self, secret: &str) -> Result<String> {
-        match self {
-            Self::Password => Ok(users::hash_password(secret)?),
-            Self::Token => Ok(users::hash_token(secret)),
-        }
-    }
+    pub permissions: &'static [&'static str],
 }
 
 impl ClientUser {
@@ -221,31 +249,4 @@ impl ClientUser {
     pub(super) fn shell_secret_kind(&self) -> SecretKind {
         self.secret_kinds[0]
     }
-
-    /// Returns an entry for the users file, which contains only a hash of `secret`.
-    pub(super) fn build_entry(&self, kind: SecretKind, secret: &str) -> Result<Value> {
-        let mut entry = json!({"username": self.name, "perms": self.permissions});
-        entry[kind.hash_field()] = kind.hash(secret)?.into();
-        Ok(entry)
-    }
-}
-
-/// Returns a users file with the clients' `entries`, a user for the nodes, and anonymous health checks.
-pub(super) fn format_users_file(mut entries: Vec<Value>) -> Result<String> {
-    let password = users::generate_token()?;
-    entries.push(json!({"username": NODE_USER, "password": password, "perms": ["join", "join-read-replica"]}));
-    entries.push(json!({"username": "*", "perms": ["ready"]}));
-    let lines = Vec::from_iter(entries.iter().map(Value::to_string));
-    Ok(format!("[\n  {}\n]\n", lines.join(",\n  ")))
-}
-
-/// Parses a users file that the operator may have edited, and checks that nodes can start and join with it.
-pub(super) fn parse_users_file(text: &[u8]) -> Result<Users> {
-    // The parsed users check only the operator's own secrets, so the key does not matter.
-    let parsed = Users::parse(text, Key::new(HMAC_SHA256, &[])).map_err(anyhow::Error::msg)?;
-    ensure!(
-        users::find_node_credentials(text, NODE_USER)?.is_some(),
-        "user \"{NODE_USER}\" is missing; nodes need this user to join the cluster"
-    );
-    Ok(parsed)
 }
