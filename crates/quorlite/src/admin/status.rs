@@ -118,17 +118,30 @@ fn find_database_bytes(status: &Value) -> Option<u64> {
 #[derive(Serialize)]
 #[serde(tag = "state", rename_all = "snake_case")]
 enum LastBackup {
-    Stored { time: String },
+    Stored {
+        time: String,
+    },
+    /// No scheduled backup has been taken yet, but the log archive can restore the state at `time`.
+    Archived {
+        time: String,
+    },
     None,
     NotConfigured,
-    Unknown { reason: String },
+    Unknown {
+        reason: String,
+    },
 }
 
 impl LastBackup {
     fn from_status(status: &Value) -> Self {
         match format_time(&status["auto_backups"]["last_upload_time"]) {
             time if time.is_empty() => Self::NotConfigured,
-            time if time.starts_with(ZERO_DATE) => Self::None,
+            time if time.starts_with(ZERO_DATE) => match &status["auto_backups"]["archive"]["recoverable_until"] {
+                Value::Null => Self::None,
+                time => Self::Archived {
+                    time: format_time(time),
+                },
+            },
             time => Self::Stored { time },
         }
     }
@@ -136,6 +149,7 @@ impl LastBackup {
     fn describe(&self) -> String {
         match self {
             Self::Stored { time } => time.clone(),
+            Self::Archived { time } => format!("{time} (log archive)"),
             Self::None => "none".to_owned(),
             Self::NotConfigured => "not configured".to_owned(),
             Self::Unknown { reason } => format!("unknown ({reason})"),

@@ -138,6 +138,9 @@ fn a_replica_without_backup_configuration_refers_to_the_voters() {
     let leader = Node::start_with(&["-node-id", "n1", "-auto-backup", path.to_str().unwrap()]);
     let replica = start_replica(&leader);
     leader.execute("CREATE TABLE t(a)");
+    wait_until("the log archive", || {
+        run(&replica, "status", 0).contains("Z (log archive)")
+    });
     run(&leader, "backup now", 0);
     let download = format!("backup download {} --at 1", replica.path("past.sqlite"));
     for line in [

@@ -206,7 +206,7 @@ fn copies_of_tables_bring_back_rows_without_losing_newer_ones() {
 }
 
 #[test]
-fn history_reports_what_it_could_not_search() {
+fn search_reports_what_it_could_not_search() {
     let fixture = Fixture::start(1, &[]);
     let list_gaps = |line, code| {
         let report = fixture.run(line, code);
