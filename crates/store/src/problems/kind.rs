@@ -81,21 +81,22 @@ problem_kinds! {
     VoterDataLost("voter_data_lost", Critical, 0) {
         "most voters have lost their data",
         "no leader can be elected, and restarts do not help; restore the lost volumes, or stop all nodes and run \
-         `quorlited recover` on a node that still has its data",
+         `quorlited recover --single-node DATA_DIR` on a node that still has its data",
     }
     DataDirectoryOutdated("data_directory_outdated", Critical, 2) {
         "node has started from an old copy of its data directory",
         "start the other voters, and the node catches up automatically; if they are permanently lost, run `quorlited \
-         recover` on the node with the most recent data",
+         recover --single-node DATA_DIR` on the node with the most recent data",
     }
     CertificateExpired("certificate_expired", Critical, 0) {
         "TLS certificate has expired",
-        "new connections fail until you replace the certificate, e.g. with `quorlited cert`; no restart is needed",
+        "new connections fail until you replace the certificate, e.g. with `quorlited setup DIR` or `quorlited \
+         cert DIR HOST`; no restart is needed",
     }
     NoLeader("no_leader", Critical, 10) {
         "no leader, so writes are unavailable",
         "start the unreachable voters or repair the network; if most voters are permanently lost, run `quorlited \
-         recover` on a remaining node",
+         recover --single-node DATA_DIR` on a remaining node",
     }
     NotJoined("not_joined", Critical, 15) {
         "node has not joined a cluster",
@@ -120,8 +121,8 @@ problem_kinds! {
     }
     ReplicaDiverged("replica_diverged", Critical, 0) {
         "replicas have diverged",
-        "a node that differs from the majority resyncs automatically; without a majority, compare /quorlite/hash \
-         with a trusted backup, then POST /quorlite/resync on each diverged node",
+        "a node that differs from the majority resyncs automatically; without a majority, run `quorlite verify`, \
+         compare the data with a trusted backup, then run `quorlite node resync ID` for each diverged node",
     }
     Quarantined("quarantined", Critical, 0) {
         "node is quarantined",
@@ -135,21 +136,21 @@ problem_kinds! {
     }
     BackupFailing("backup_failing", Critical, 20) {
         "automatic backups are failing",
-        "run `quorlited backup check` with the -auto-backup file on that machine to find the cause",
+        "run `quorlited backup check FILE` with the -auto-backup file on that machine to find the cause",
     }
     BackupOverdue("backup_overdue", Critical, 0) {
         "automatic backup is overdue",
-        "check last_error and uploaded_bytes in /status?key=auto_backups on the leader",
+        "check last_error and uploaded_bytes in `quorlite status auto_backups` on the leader",
     }
     ArchiveFailing("archive_failing", Critical, 20) {
         "log archiving is failing",
-        "run `quorlited backup check` with the -auto-backup file on that machine to find the cause; unarchived \
+        "run `quorlited backup check FILE` with the -auto-backup file on that machine to find the cause; unarchived \
          writes would be lost if all disks failed",
     }
     ArchiveWaiting("archive_waiting", Critical, 10) {
         "log archiving is waiting for a backup",
-        "watch uploaded_bytes and last_error in /status?key=auto_backups; until the backup is stored, new writes would \
-         be lost if all disks failed",
+        "watch uploaded_bytes and last_error in `quorlite status auto_backups`; until the backup is stored, new \
+         writes would be lost if all disks failed",
     }
     BackupConflict("backup_conflict", Critical, 0) {
         "backup location contains several histories",
@@ -172,11 +173,12 @@ problem_kinds! {
     }
     NodeUnreachable("node_unreachable", Warning, 10) {
         "node is unreachable",
-        "start the node or repair the network; if the network is only slow, raise -raft-heartbeat-timeout",
+        "start the node or repair the network",
     }
     NotReady("not_ready", Warning, 20) {
         "node is not ready",
-        "read the node's /readyz response and log, and check the network between the node and the leader",
+        "run `quorlite node wait ID` for the reason, read the node's log, and check the network between the node \
+         and the leader",
     }
     ReplicationStalled("replication_stalled", Warning, 10) {
         "replication makes no progress",
@@ -196,8 +198,8 @@ problem_kinds! {
     }
     WalPinned("wal_pinned", Warning, 10) {
         "a reader is pinning the WAL",
-        "let the reader finish, or end it; /quorlite/queries lists the queries, and `lsof DATA_DIR/db.sqlite` the other \
-         processes",
+        "let the reader finish, or end it; `quorlite -e .queries` lists the queries, and `lsof DATA_DIR/db.sqlite` \
+         the other processes",
     }
     DiskLow("disk_low", Warning, 0) {
         "disk space is running low",
@@ -219,7 +221,7 @@ problem_kinds! {
     }
     LongWrite("long_write", Warning, 10) {
         "a long write is blocking all other writes",
-        "wait for the write, or find it in /quorlite/queries on the leader and cancel it; the leader's log shows \
+        "wait for the write, or find it with `quorlite -e .queries` and cancel it; the leader's log shows \
          the statement",
     }
     WriteLockHeld("write_lock_held", Warning, 10) {
@@ -242,7 +244,7 @@ problem_kinds! {
     }
     VerificationOverdue("verification_overdue", Warning, 25) {
         "verification is overdue",
-        "check the node's log, then send a POST request to /quorlite/verify",
+        "check the node's log, then run `quorlite verify`",
     }
     CdcDeliveryFailing("cdc_delivery_failing", Warning, 15) {
         "CDC delivery is failing",
@@ -275,7 +277,7 @@ problem_kinds! {
     }
     UsersFileInvalid("users_file_invalid", Warning, 0) {
         "users file is invalid",
-        "correct the file; /status?key=http.auth_error shows the error",
+        "correct the file; `quorlite status -H HOST http.auth_error` shows the error",
     }
     CertificateExpiring("certificate_expiring", Warning, 0) {
         "TLS certificate is expiring",

@@ -287,7 +287,7 @@ async fn database_without_its_wal_can_be_booted_on_a_new_node() {
     for _ in 0..2 {
         let rejected = open(config(dir, "a", true), &cluster.network).await.err();
         let message = rejected.map(|error| error.to_string()).unwrap_or_default();
-        let command = format!("curl -XPOST localhost:4001/boot --data-binary @{}", path.display());
+        let command = format!("`quorlite restore file {}`", path.display());
         assert!(message.contains(&command), "{message}");
     }
     let fresh = Cluster::form(&["b"]).await;
