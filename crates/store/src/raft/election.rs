@@ -106,6 +106,7 @@ impl Elections {
         if !has_other_members || !self.node.with_metrics(membership::is_only_voter) {
             return self.elect_if_only_voter().await;
         }
+        fault!(ElectBeforeIdentityCheck, return self.elect_if_only_voter().await);
         self.startup.begin_identity_check();
         // Do not wait here. The check normally reaches this process, which responds only once the node is open.
         let elections = self.clone();

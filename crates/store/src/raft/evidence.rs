@@ -290,6 +290,7 @@ impl Evidence {
 
     /// Returns whether the history of this node, which must have been elected in `term`, provably lacks `committed`.
     pub(crate) fn excludes(&self, term: u64, committed: &CommittedPosition) -> bool {
+        fault!(IgnoreJoinPosition, return false);
         let entry = committed.position;
         let status = self.log.status();
         let last_index = status.last.or(status.purged).map_or(0, |last| last.index);

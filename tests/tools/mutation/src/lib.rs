@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use parking_lot::Mutex;
 
 /// A deliberate bug that disables one safeguard. The comment on each variant describes the bug, and names the invariant
-/// in ARCHITECTURE.md that it violates.
+/// in ARCHITECTURE.md that it violates, if any.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mutation {
     /// Fsyncs of Raft log files report success without doing anything (invariant D1).
@@ -109,6 +109,12 @@ pub enum Mutation {
     /// A node does not check that the leader's history contains its own entries, so a snapshot can replace the last
     /// copy of a write (invariant D1).
     NoSnapshotCheck,
+    /// A leader does not hand over when the other voters cannot connect to it, so they cannot forward requests.
+    KeepUnreachableLeader,
+    /// An only voter elects itself without waiting for its identity check, so a clone stops the read replicas.
+    ElectBeforeIdentityCheck,
+    /// A leader admits a node whose committed entries it lacks, which stops that node.
+    IgnoreJoinPosition,
     /// A voter confirms a leader for a read even though it reports another term (invariant D8). The tests of the
     /// `store` crate detect this, not the simulator.
     SkipTermCheck,
@@ -162,6 +168,9 @@ pub const MUTATION_NAMES: &[(&str, Mutation)] = &[
     ("backup-without-confirmation", Mutation::BackupWithoutConfirmation),
     ("no-floor-check", Mutation::NoFloorCheck),
     ("no-snapshot-check", Mutation::NoSnapshotCheck),
+    ("keep-unreachable-leader", Mutation::KeepUnreachableLeader),
+    ("elect-before-identity-check", Mutation::ElectBeforeIdentityCheck),
+    ("ignore-join-position", Mutation::IgnoreJoinPosition),
     ("no-page-gate", Mutation::NoPageGate),
     ("propose-without-executing", Mutation::ProposeWithoutExecuting),
     (

@@ -1,4 +1,4 @@
-//! Simulates a cloned data directory: a second process starts on a copy of a machine's data, at a different address,
+//! Simulates a cloned data directory: a second process starts on a copy of a machine's data, on another machine,
 //! while the original keeps running or restarts.
 //!
 //! ```text
@@ -38,8 +38,7 @@ use crate::world::World;
 /// The ID of the extra machine that runs the clones, i.e. the processes that start on a copy of a data directory.
 pub const CLONE_MACHINE: MachineId = 1000;
 
-/// The address of [`CLONE_MACHINE`]. This must be an IP address, because the node that handles a join resolves the
-/// joining node's host name, and simulated host names do not resolve.
+/// The address of [`CLONE_MACHINE`].
 pub const CLONE_ADDRESS: &str = "10.0.0.4:4002";
 
 /// Timeout for each step of running a clone: copying the directory, starting, joining, transferring leadership and
@@ -47,6 +46,15 @@ pub const CLONE_ADDRESS: &str = "10.0.0.4:4002";
 const STEP_TIMEOUT: Duration = Duration::from_secs(30);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The address that a clone advertises.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum CloneAddress {
+    /// [`CLONE_ADDRESS`], so the clone gets a new identity and must join.
+    Own,
+    /// The address of the original, which must be running. The clone keeps its identity, and must stop.
+    Original,
+}
 
 /// A copy of a machine's data directory.
 pub struct ClonedData {
@@ -63,7 +71,7 @@ pub struct ClonedData {
 pub struct CloneRequest {
     /// Whether to clone the directory the next time the machine is down.
     pub is_pending: bool,
-    /// The finished copy, until [`run_clone`] takes it.
+    /// The finished copy, until a clone starts on it.
     pub cloned: Option<ClonedData>,
 }
 
@@ -103,12 +111,19 @@ pub async fn run_clone(world: Arc<World>, source: MachineId, mut rng: SeededRng)
         let longest = *rng.pick(&[100, 1_000, 8_000]);
         let pause = rng.millis(0, longest);
         tokio::time::sleep(pause).await;
-        run_clone_process(&world, machine, cloned, &mut rng).await;
+        run_clone_process(&world, machine, cloned, CloneAddress::Own, &mut rng).await;
     }
     world.active_clones.fetch_sub(1, Ordering::Relaxed);
 }
 
-async fn run_clone_process(world: &Arc<World>, machine: &Machine, cloned: ClonedData, rng: &mut SeededRng) {
+/// Runs a process on `cloned`, which is a copy of `machine`'s data, and returns when that process has exited.
+pub async fn run_clone_process(
+    world: &World,
+    machine: &Machine,
+    cloned: ClonedData,
+    address: CloneAddress,
+    rng: &mut SeededRng,
+) {
     let name = format!("{}.copy", machine.name);
     let process = Arc::new(SimProcess::new(name.clone(), world.write_budget.clone()));
     process.set_release(cloned.release);
@@ -127,7 +142,7 @@ async fn run_clone_process(world: &Arc<World>, machine: &Machine, cloned: Cloned
     );
     sqlite::disk::install_faults(dir.clone(), Arc::new(files));
     world.network.listen(CLONE_MACHINE, process.clone(), None);
-    match open_clone_node(world, machine, &process, cloned, rng).await {
+    match open_clone_node(world, machine, &process, cloned, address, rng).await {
         Ok((node, front)) => {
             world
                 .trace
@@ -135,7 +150,10 @@ async fn run_clone_process(world: &Arc<World>, machine: &Machine, cloned: Cloned
             world
                 .network
                 .listen(CLONE_MACHINE, process.clone(), Some(front.clone()));
-            join_and_run_while_member(world, &name, &node, &front, rng).await;
+            match address {
+                CloneAddress::Own => join_and_run_while_member(world, &name, &node, &front, rng).await,
+                CloneAddress::Original => expect_identity_stop(world, &name, &node).await,
+            }
             process.crash_now(CrashKind::Kill);
             world.network.disconnect(CLONE_MACHINE, CrashKind::Kill);
             // The process has crashed, so any I/O during shutdown fails and the result can be ignored.
@@ -155,10 +173,11 @@ async fn run_clone_process(world: &Arc<World>, machine: &Machine, cloned: Cloned
 }
 
 async fn open_clone_node(
-    world: &Arc<World>,
+    world: &World,
     machine: &Machine,
     process: &Arc<SimProcess>,
     cloned: ClonedData,
+    address: CloneAddress,
     rng: &mut SeededRng,
 ) -> Result<(Node, Frontend), String> {
     let transport = world.network.transport(CLONE_MACHINE, process.clone());
@@ -175,7 +194,9 @@ async fn open_clone_node(
         metrics: Registry::default(),
     };
     let mut config = machine.config(world, cloned.dir);
-    CLONE_ADDRESS.clone_into(&mut config.address);
+    if address == CloneAddress::Own {
+        CLONE_ADDRESS.clone_into(&mut config.address);
+    }
     let secret =
         SecretFile::open(&config.dir, process.secrets().clone()).map_err(|error| format_error_chain(&error))?;
     let opened = timeout(STEP_TIMEOUT, Node::open(config.clone(), environment)).await;
@@ -187,9 +208,18 @@ async fn open_clone_node(
     Ok((node, front))
 }
 
+/// Fails the run unless the clone stops because it has found the original.
+async fn expect_identity_stop(world: &World, name: &str, node: &Node) {
+    match timeout(STEP_TIMEOUT, node.wait_stopped()).await {
+        Ok(cause) if cause.to_string().contains("with this node's identity") => world.counts.add("clones stopped"),
+        Ok(cause) => world.fail(format!("{name} stopped for an unexpected reason: {cause}")),
+        Err(_) => world.fail(format!("{name} keeps running with the identity of a live node")),
+    }
+}
+
 /// Tries to join the cluster, then keeps the clone running for a while. A clone that is admitted runs until the
 /// simulated operator (the task that restores the cluster's membership) has replaced it with the original node.
-async fn join_and_run_while_member(world: &Arc<World>, name: &str, node: &Node, front: &Frontend, rng: &mut SeededRng) {
+async fn join_and_run_while_member(world: &World, name: &str, node: &Node, front: &Frontend, rng: &mut SeededRng) {
     let targets = world.machines.iter().map(|machine| machine.address.clone()).collect();
     let summary = match timeout(STEP_TIMEOUT, front.join(targets)).await {
         Ok(Ok(())) => {
@@ -218,7 +248,7 @@ async fn join_and_run_while_member(world: &Arc<World>, name: &str, node: &Node, 
 }
 
 /// Returns whether the clone is a cluster member. Also returns true if that cannot be determined.
-async fn is_member(world: &Arc<World>, node: &Node) -> bool {
+async fn is_member(world: &World, node: &Node) -> bool {
     let Some((_, leader)) = world.leader() else { return true };
     let members = leader.node.membership().members();
     let index = leader.node.status().last_log.index;

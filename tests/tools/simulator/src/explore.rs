@@ -77,7 +77,16 @@ const EXPECTED_EVENTS: &[&str] = &[
 ];
 
 /// Rare events that must occur at least once in a range of twice [`COVERAGE_SEEDS_MIN`] or more seeds.
-const EXPECTED_RARE_EVENTS: &[&str] = &["boot", "disk loss", "downgrades", "lost WAL", "rejected downgrades"];
+const EXPECTED_RARE_EVENTS: &[&str] = &[
+    "boot",
+    "clones stopped",
+    "disk loss",
+    "downgrades",
+    "lost WAL",
+    "outdated leader",
+    "rejected downgrades",
+    "unreachable leader",
+];
 
 /// Events that the oracle workload must produce, in addition to every statement kind.
 const EXPECTED_ORACLE_EVENTS: &[&str] = &[

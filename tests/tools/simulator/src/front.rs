@@ -121,6 +121,13 @@ impl Frontend {
         join::join(node, bootstrap, client, true, &options).await
     }
 
+    /// Makes one attempt to join as a voter through `target`, and returns the leader's address.
+    pub async fn join_once(&self, target: &str) -> Result<String, cluster::Error> {
+        let inner = &*self.0;
+        let request = join::make_join_request(&inner.node, true);
+        join::join_through(&inner.node, &inner.bootstrap, &inner.client, target, &request).await
+    }
+
     /// Opens an in-memory HTTP connection.
     pub fn connect(&self) -> DuplexStream {
         let (near, far) = tokio::io::duplex(HTTP_BUFFER_BYTES);

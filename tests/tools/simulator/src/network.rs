@@ -143,6 +143,16 @@ impl Network {
         self.state().addresses.insert(address.to_owned(), machine);
     }
 
+    /// Sets the [distance](Route::distance) from one machine to another. Either can be an extra machine.
+    pub fn set_distance(&self, from: MachineId, to: MachineId, distance: Duration) {
+        self.state().routes.entry((from, to)).or_default().distance = distance;
+    }
+
+    /// Makes all further DNS lookups return immediately.
+    pub fn remove_lookup_delay(&self) {
+        self.state().conditions.lookup_time = Duration::ZERO;
+    }
+
     /// Returns the transport that `process` on `machine` uses to reach its peers.
     pub fn transport(&self, machine: MachineId, process: Arc<SimProcess>) -> ProcessTransport {
         ProcessTransport {
@@ -202,6 +212,20 @@ impl Network {
         }
     }
 
+    /// Blocks the streams that other machines open or have opened to `machine`, as a firewall would, until the routes
+    /// are healed.
+    pub fn block_incoming_streams(&self, machine: MachineId) {
+        let mut state = self.state();
+        for ((_, to), route) in &mut state.routes {
+            route.blocks_connections |= *to == machine;
+        }
+        let links: Vec<Arc<Link>> = state.links.iter().filter_map(Weak::upgrade).collect();
+        for link in links.into_iter().filter(|link| link.is_accepted_by(machine)) {
+            state.broken_streams += 1;
+            link.close_after(state.rng.millis(50, 4000));
+        }
+    }
+
     /// Returns two totals: the number of delivered frames and the number of broken streams.
     pub fn counts(&self) -> (u64, u64) {
         let state = self.state();
@@ -224,7 +248,11 @@ impl Network {
         let state = self.state();
         let is_blocked = |route: &Route| route.is_partitioned || route.is_paused;
         let is_cut = |pair| state.routes.get(&pair).is_some_and(is_blocked);
-        if is_cut((from, to)) || is_cut((to, from)) {
+        let is_firewalled = state
+            .routes
+            .get(&(from, to))
+            .is_some_and(|route| route.blocks_connections);
+        if is_firewalled || is_cut((from, to)) || is_cut((to, from)) {
             return ConnectResult::Unreachable;
         }
         match state.listeners.get(&to) {

@@ -112,6 +112,17 @@ pub enum OldCopyFault {
     Staggered,
 }
 
+/// A node that can win an election, but must not lead the cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum UnfitLeader {
+    /// The leader accepts no connections, while its own connections keep working.
+    Unreachable,
+    /// A clone of the only voter starts with the address of the original, which is still running.
+    Clone,
+    /// A voter is restored from a copy that predates the other members, and they send it join requests.
+    Outdated,
+}
+
 /// The base weight of each fault, before the seed adjusts it.
 const FAULT_WEIGHTS: &[(u64, SimFault)] = &[
     (10, SimFault::Kill),
@@ -255,6 +266,8 @@ pub struct SimPlan {
     pub verify_range_bytes: u64,
     /// How the run restores old copies of data directories after all other checks, if it does.
     pub old_copies: Option<OldCopyFault>,
+    /// The faults that follow `old_copies`, in this order.
+    pub unfit_leaders: &'static [UnfitLeader],
 }
 
 impl SimPlan {
@@ -268,9 +281,11 @@ impl SimPlan {
         // random choices for existing seeds.
         let mut later_rng = SeededRng::new(seed, "later");
         let mut faults = pick_fault_weights(seed, &mut rng, &mut later_rng);
-        // Oracle runs and mutation runs always use three voters, a LAN and no apply delay. They need many requests.
+        // Oracle runs and mutation runs always use a LAN and no apply delay. They need many requests.
         let (voters, apply_time, conditions) = if mutation.is_none() && workload == SimWorkload::Mixed {
             (pick_voter_count(seed), pick_apply_time(seed), Conditions::new(seed))
+        } else if mutation == Some(Mutation::ElectBeforeIdentityCheck) {
+            (1, Duration::ZERO, Conditions::LAN)
         } else {
             (VOTERS_MAX, Duration::ZERO, Conditions::LAN)
         };
@@ -302,6 +317,7 @@ impl SimPlan {
             ),
             SimWorkload::Oracle => (burst_total, BurstSchedule::single(burst_total)),
         };
+        let old_copies = pick_old_copy_fault(seed, workload, mutation, voters);
         SimPlan {
             seed,
             workload,
@@ -326,7 +342,8 @@ impl SimPlan {
             effect_hash_entries: *later_rng.pick(&[4, 16, 64, 256]),
             uses_write_lock: !SeededRng::new(seed, "turns").one_in(3),
             has_all_safeguards: mutation.is_none(),
-            compare_interval_ms: if is_compared {
+            // The reports that contain the hashes also list the unreachable voters.
+            compare_interval_ms: if is_compared || mutation == Some(Mutation::KeepUnreachableLeader) {
                 *later_rng.pick(&[50, 200, 700])
             } else {
                 DISABLED_INTERVAL_MS
@@ -337,7 +354,8 @@ impl SimPlan {
                 0
             },
             verify_range_bytes: *SeededRng::new(seed, "ranges").pick(&[4 << 10, 16 << 10, 64 << 20]),
-            old_copies: pick_old_copy_fault(seed, workload, mutation, voters),
+            old_copies,
+            unfit_leaders: list_unfit_leaders(old_copies, mutation, voters),
         }
     }
 }
@@ -424,7 +442,7 @@ fn add_optional_faults(faults: &mut Vec<(u64, SimFault)>, seed: u64, workload: S
     }
 }
 
-/// Picks the fault that ends the run.
+/// Picks how the run restores old copies.
 fn pick_old_copy_fault(
     seed: u64,
     workload: SimWorkload,
@@ -440,8 +458,30 @@ fn pick_old_copy_fault(
     match mutation {
         Some(Mutation::NoFloorCheck) => Some(OldCopyFault::Witnessed),
         Some(Mutation::NoSnapshotCheck) => Some(OldCopyFault::Unwitnessed),
+        Some(Mutation::KeepUnreachableLeader | Mutation::ElectBeforeIdentityCheck | Mutation::IgnoreJoinPosition) => {
+            Some(OldCopyFault::Staggered)
+        }
         None if workload == SimWorkload::Mixed => Some(SeededRng::new(seed, "old copy fault").weighted(&weights)),
         Some(_) | None => None,
+    }
+}
+
+/// Returns the faults that end the run.
+fn list_unfit_leaders(
+    old_copies: Option<OldCopyFault>,
+    mutation: Option<Mutation>,
+    voters: usize,
+) -> &'static [UnfitLeader] {
+    // This fault leaves three separate clusters.
+    if old_copies == Some(OldCopyFault::Unwitnessed) {
+        return &[];
+    }
+    match (mutation, voters) {
+        (None, VOTERS_MAX) => &[UnfitLeader::Unreachable, UnfitLeader::Outdated],
+        (None, 1) | (Some(Mutation::ElectBeforeIdentityCheck), _) => &[UnfitLeader::Clone],
+        (Some(Mutation::KeepUnreachableLeader), _) => &[UnfitLeader::Unreachable],
+        (Some(Mutation::IgnoreJoinPosition), _) => &[UnfitLeader::Outdated],
+        _ => &[],
     }
 }
 
@@ -544,6 +584,9 @@ fn fault_that_exposes(mutation: Mutation) -> Option<SimFault> {
         | Mutation::BackupWithoutConfirmation
         | Mutation::NoFloorCheck
         | Mutation::NoSnapshotCheck
+        | Mutation::KeepUnreachableLeader
+        | Mutation::ElectBeforeIdentityCheck
+        | Mutation::IgnoreJoinPosition
         | Mutation::KeepRolledBackChanges
         | Mutation::SkipTermCheck
         | Mutation::CountReadReplica

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  form cluster ─► fault phase: clients ∥ nemesis ∥ operator ∥ auditor ─► heal ─► availability ─► checkers
-//!                                                                                         old copies ◄──┘
+//!                                                                        unfit leaders ◄─ old copies ◄──┘
 //! ```
 //!
 //! The *nemesis* injects faults. The *operator* repairs the cluster as a person would, e.g. by adding a wiped machine
@@ -641,8 +641,7 @@ async fn run_operator(world: Arc<World>) {
             if is_leaving || members.iter().any(|member| member.peer.id == peer.id) {
                 continue;
             }
-            // Copy the cluster secret to the node, as a join response would. A real join is not possible here, because
-            // it would try to resolve the simulated host names.
+            // Copy the cluster secret to the node, as a join response would.
             let stored = leader.front.secret().map(|secret| running.front.store_secret(&secret));
             if let Some(Err(error)) = stored {
                 world

@@ -122,6 +122,29 @@ fn detects_a_snapshot_that_replaces_the_last_copy_of_a_write() {
 }
 
 #[test]
+fn detects_a_leader_that_stays_although_it_accepts_no_connections() {
+    assert_detected(
+        "keep-unreachable-leader",
+        "1..30",
+        &["could not replace the unreachable leader"],
+    );
+}
+
+#[test]
+fn detects_a_clone_that_stops_the_read_replicas() {
+    assert_detected("elect-before-identity-check", "1..30", &["stopped by itself"]);
+}
+
+#[test]
+fn detects_an_old_copy_that_admits_an_intact_voter() {
+    assert_detected(
+        "ignore-join-position",
+        "1..30",
+        &["an old copy admitted", "stopped by itself"],
+    );
+}
+
+#[test]
 fn detects_a_purge_before_sqlite_is_durable() {
     assert_detected("purge-before-durable", "1..30", &["a log that starts after entry"]);
 }

@@ -20,6 +20,7 @@ use std::time::Duration;
 
 use common::Backoff;
 use protocol::entry::Command;
+use protocol::fault;
 use tokio::time::Instant;
 use tracing::{info, warn};
 
@@ -290,6 +291,7 @@ impl LeadershipRule {
 /// Returns whether a quorum of voters cannot connect to `me`, although one of them has connections to and from the rest.
 /// For example, a firewall that blocks only incoming connections does not keep `me` from winning elections.
 fn is_unreachable_for_quorum(me: NodeId, status: &RaftStatus, peers: &PeerReports) -> bool {
+    fault!(KeepUnreachableLeader, return false);
     let cut_off: Vec<NodeId> = peers
         .voters()
         .filter(|voter| peers.is_cut_off_from(*voter, me))

@@ -55,6 +55,11 @@ impl Link {
         self.ends.0 == machine || self.ends.1 == machine
     }
 
+    /// Returns whether `machine` has accepted the stream, as opposed to having opened it.
+    pub fn is_accepted_by(&self, machine: MachineId) -> bool {
+        self.ends.1 == machine
+    }
+
     /// Stops delivering frames, and breaks the stream after `timeout`.
     pub fn close_after(self: &Arc<Link>, timeout: Duration) {
         if timeout.is_zero() {

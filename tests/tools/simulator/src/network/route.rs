@@ -30,6 +30,8 @@ pub struct Route {
     pub is_partitioned: bool,
     /// Whether the route acts as if it were partitioned for any stream that sends a large frame.
     pub drops_large_packets: bool,
+    /// Whether the route's source cannot open streams. Streams that its destination opens work in both directions.
+    pub blocks_connections: bool,
     /// Whether the process at either end is paused. If so, frames wait, but streams do not time out.
     pub is_paused: bool,
 }
@@ -45,6 +47,7 @@ impl Default for Route {
             slowdown: 1,
             is_partitioned: false,
             drops_large_packets: false,
+            blocks_connections: false,
             is_paused: false,
         }
     }
@@ -67,6 +70,7 @@ impl Route {
         self.slowdown = 1;
         self.is_partitioned = false;
         self.drops_large_packets = false;
+        self.blocks_connections = false;
         self.is_paused = false;
     }
 

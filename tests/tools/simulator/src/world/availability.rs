@@ -115,7 +115,7 @@ impl World {
     }
 
     /// Waits until every node is ready and the leader reports no problem with a member, and returns the leader.
-    async fn wait_until_settled(&self) -> (MachineId, RunningNode) {
+    pub(super) async fn wait_until_settled(&self) -> (MachineId, RunningNode) {
         loop {
             let mut nodes = self.machines.iter().map(|machine| machine.running());
             let is_ready = nodes.all(|running| running.is_some_and(|running| running.node.is_ready()));

@@ -10,6 +10,7 @@
 //! | [`OldCopyFault::Staggered`] | The cluster continues from the newest copy. No node has the later writes. |
 //!
 //! Before that, each read replica starts from an old copy while the cluster keeps running, and must catch up.
+//! Afterward, a cluster that is still complete is tested with [`unfit_leaders`].
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -26,6 +27,8 @@ use crate::plan::OldCopyFault;
 use crate::process::CrashKind;
 use crate::rng::SeededRng;
 use crate::sql;
+
+mod unfit_leaders;
 
 /// The time within which every running node must have stored the floors of a write, in the worst conditions.
 const EVIDENCE_DELAY: Duration = Duration::from_secs(8);
@@ -55,6 +58,14 @@ impl World {
         };
         if let Err(error) = run.inject(fault).await {
             self.fail(format!("old copies ({fault:?}): {error}: {}", self.describe_nodes()));
+            return;
+        }
+        for leader in self.plan.unfit_leaders {
+            self.trace.record_line("sim", format_args!("unfit leader: {leader:?}"));
+            if let Err(error) = run.inject_unfit_leader(*leader).await {
+                self.fail(format!("unfit leader ({leader:?}): {error}: {}", self.describe_nodes()));
+                return;
+            }
         }
     }
 }
@@ -157,13 +168,8 @@ impl OldCopyRun<'_> {
         }
         world.machines.iter().for_each(Machine::allow_last_copy_stop);
         holder.power_on();
-        let has_stopped = async {
-            while !world.machines.iter().any(Machine::has_last_copy) {
-                sleep(Duration::from_millis(POLL_INTERVAL_MS)).await;
-            }
-        };
         // The two histories conflict, so either some node stops, or writes are missing.
-        let stopped = within("stop any node", has_stopped).await;
+        let stopped = wait_until("stop any node", || world.machines.iter().any(Machine::has_last_copy)).await;
         let rows = self.recover_every_node().await?;
         match Vec::from_iter(self.acknowledged.difference(&rows)).as_slice() {
             [] => stopped,
@@ -248,10 +254,16 @@ impl OldCopyRun<'_> {
     async fn write_everywhere(&mut self) -> Result<(), String> {
         self.write_rows().await?;
         for machine in &self.world.machines {
-            let running = within("restart a node", machine.wait_running()).await?;
-            let applied = running.node.wait_applied(self.last_index, RECOVERY_TIMEOUT).await;
-            applied.map_err(|error| format!("{} did not catch up: {error}", machine.name))?;
+            self.wait_until_current(machine).await?;
         }
+        Ok(())
+    }
+
+    /// Waits until `machine` has applied the latest acknowledged write.
+    async fn wait_until_current(&self, machine: &Machine) -> Result<(), String> {
+        let running = within("restart a node", machine.wait_running()).await?;
+        let applied = running.node.wait_applied(self.last_index, RECOVERY_TIMEOUT).await;
+        applied.map_err(|error| format!("{} did not catch up: {error}", machine.name))?;
         Ok(())
     }
 
@@ -270,12 +282,17 @@ impl OldCopyRun<'_> {
 
     /// Checks that every node has every acknowledged row.
     fn check_every_node(&self) -> Result<(), String> {
-        for machine in &self.world.machines {
-            let rows = read_rows(machine)?;
-            let lost = Vec::from_iter(self.acknowledged.difference(&rows));
-            if !lost.is_empty() {
-                return Err(format!("{} has lost the acknowledged rows {lost:?}", machine.name));
-            }
+        self.world
+            .machines
+            .iter()
+            .try_for_each(|machine| self.check_node(machine))
+    }
+
+    fn check_node(&self, machine: &Machine) -> Result<(), String> {
+        let rows = read_rows(machine)?;
+        let lost = Vec::from_iter(self.acknowledged.difference(&rows));
+        if !lost.is_empty() {
+            return Err(format!("{} has lost the acknowledged rows {lost:?}", machine.name));
         }
         Ok(())
     }
@@ -308,6 +325,16 @@ impl OldCopyRun<'_> {
 async fn within<T>(what: &str, step: impl Future<Output = T>) -> Result<T, String> {
     let done = timeout(RECOVERY_TIMEOUT, step).await;
     done.map_err(|_| format!("could not {what} within {RECOVERY_TIMEOUT:?}"))
+}
+
+/// Like [`within`], for a step that is complete once `is_done` returns true.
+async fn wait_until(what: &str, is_done: impl Fn() -> bool) -> Result<(), String> {
+    let polling = async {
+        while !is_done() {
+            sleep(Duration::from_millis(POLL_INTERVAL_MS)).await;
+        }
+    };
+    within(what, polling).await
 }
 
 fn take_copy(machine: &Machine) -> Result<VolumeSnapshot, String> {
