@@ -358,8 +358,10 @@ async fn foreign_keys_warning_needs_an_explicit_flag() {
         .await;
     server.stop().await;
     for (args, is_expected) in [(&[][..], false), (&["-fk"], false), (&["-fk=false"], true)] {
-        let server = TestServer::start(&dir, args).await;
+        let mut server = TestServer::start(&dir, args).await;
+        // The log is complete only after the process has exited.
+        server.send_signal("TERM");
+        assert!(server.wait_for_exit().await.success(), "{}", server.log());
         assert_eq!(server.log().contains("-fk has no effect"), is_expected, "{args:?}");
-        server.stop().await;
     }
 }

@@ -80,7 +80,8 @@ impl Expected {
         let name = self.0.name();
         let has_text = |problem: &Value| problem["description"].as_str().unwrap().contains(text);
         let is_logged = |line: &str| line.contains("WARN") && line.contains(&format!("name={name} "));
-        let is_reported = |found: &[Value]| found.iter().any(has_text) && node.log().lines().any(is_logged);
+        let is_text_logged = || node.log().lines().any(|line| is_logged(line) && line.contains(text));
+        let is_reported = |found: &[Value]| found.iter().any(has_text) && is_text_logged();
         let problem = self
             .wait_until(node, is_reported)
             .await
@@ -94,7 +95,7 @@ impl Expected {
         assert!(node.get("/metrics").await.body.contains(&series), "{series}");
         let log = node.log();
         let logged = Vec::from_iter(log.lines().filter(|line| is_logged(line))).join("\n");
-        assert!(logged.contains(text) && !logged.contains(SECRET), "{logged}");
+        assert!(!logged.contains(SECRET), "{logged}");
         assert!(!problem.to_string().contains(SECRET), "{problem}");
         problem
     }
