@@ -10,15 +10,19 @@ Requires root. Installs mmdebstrap, systemd-container and openssh-client if they
 namespaces, and in a cgroup that is removed afterward.
 """
 
+import concurrent.futures
+import contextlib
 import json
 import os
 import pathlib
 import re
 import shutil
+import sqlite3
 import ssl
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import urllib.request
 
@@ -26,23 +30,31 @@ import pytest
 
 from harness import tools
 from harness.cluster import ROOT, die_with_parent, output, wait_for
-from harness.pages import BLOCK, find_section_blocks, matches
+from harness.pages import find_section_blocks, matches
 
 pytestmark = pytest.mark.deployment
 
 
 GUIDE = ROOT / "docs/operations/production.md"
 RUNBOOK = ROOT / "docs/operations/disaster-recovery.md"
+REPLICAS = ROOT / "docs/operations/read-replicas.md"
 UPGRADES = ROOT / "docs/operations/upgrades.md"
-# The runbook's placeholder for the log index that `quorlite history` has printed.
+# The runbook's placeholder for the log index that `quorlite backup search` has printed.
 EXAMPLE_INDEX = "48213"
+# The runbook's placeholder for the unwanted history that `quorlite backup list` has printed.
+EXAMPLE_HISTORY = "5d1c0a7e93b2f648"
+TOKEN_ROTATION = "Rotate a token without downtime"
+ADMIN = "cluster/clients/admin.env"
+DATA = "/var/lib/quorlite/data"
 TOOLS = {"mmdebstrap": "mmdebstrap", "systemd-nspawn": "systemd-container", "ssh": "openssh-client"}
 SYSTEM = ROOT / "target" / "debian-server.tar"
 WORKSTATION_ADDRESS = "10.90.0.254"
 # The guide starts with three machines, and adds the fourth.
 ADDRESSES = {f"db{number}.lan": f"10.90.0.{number}" for number in range(1, 5)}
 APPLICATION_HOST = "app1.lan"
-MACHINES = ADDRESSES | {APPLICATION_HOST: "10.90.0.11"}
+REPLICA = "db9.lan"
+NODES = [*ADDRESSES, REPLICA]
+MACHINES = ADDRESSES | {REPLICA: "10.90.0.9", APPLICATION_HOST: "10.90.0.11"}
 BUCKET = "example-backups"
 S3_NAMES = ["s3.eu-north-1.amazonaws.com", f"{BUCKET}.s3.eu-north-1.amazonaws.com"]
 S3_CREDENTIALS = {"AWS_ACCESS_KEY_ID": "AKIAEXAMPLE", "AWS_SECRET_ACCESS_KEY": "example/secret+key"}
@@ -54,6 +66,23 @@ HOSTS_FILE = "".join(
 )
 START_TIMEOUT_S = 120
 GUIDE_TIMEOUT_S = 900
+# Runs a second cluster on the voters' machines, with a copy of the systemd unit.
+SECOND_CLUSTER = f"""
+hosts="{" ".join(ADDRESSES)}"
+quorlited setup --port 4011 shop $hosts
+echo 'QUORLITED_FLAGS="-memory-limit=1000000000 -disk-budget=5000000000"' >shop/shared/quorlited.conf
+quorlited setup shop
+for host in $hosts; do
+  tar -C shop/hosts/$host --owner=quorlite --group=quorlite -cf - . |
+    ssh $host 'sudo mkdir -p /etc/quorlite-shop && sudo tar -C /etc/quorlite-shop -xf -'
+  ssh $host "sed 's|/etc/quorlite|&-shop|; s|quorlite/data|&-shop|' /usr/lib/systemd/system/quorlited.service |
+    sudo tee /etc/systemd/system/quorlited-shop.service >/dev/null"
+  ssh -n $host sudo systemctl enable --now quorlited-shop &
+done
+wait
+. shop/clients/admin.env
+quorlite doctor
+"""
 
 
 def spawn(args, log):
@@ -202,10 +231,20 @@ def wait_for_ssh(names):
 
 
 def follow_guide(directory):
-    """Runs the guide's commands, and returns their output."""
-    blocks = BLOCK.findall(GUIDE.read_text())
-    assert len(blocks) == GUIDE.read_text().count("```sh"), "could not extract all commands from the guide"
-    transcript = run_blocks(blocks, directory)
+    """Runs the guide's commands except for the token rotation, and adds a read replica. Returns their output.
+
+    Saves the shell's state in `guide.sh`, for `check_token_rotation`.
+    """
+    page = GUIDE.read_text()
+    blocks = []
+    for heading in re.findall(r"(?m)^## (.*)", page):
+        if heading != TOKEN_ROTATION:
+            blocks += find_section_blocks(page, heading)
+    count = len(blocks) + len(find_section_blocks(page, TOKEN_ROTATION))
+    assert count == page.count("```sh"), "could not extract all commands from the guide"
+    add_replica = find_section_blocks(REPLICAS.read_text(), "Add a read replica")[0]
+    blocks.insert(blocks.index(find_section_blocks(page, "Add a user")[0]), add_replica)
+    transcript = run_blocks([*blocks, ("{ declare -p hosts; declare -f; } >guide.sh\n", "")], directory)
     print(f"{GUIDE.name}: {len(blocks)} blocks")
     return transcript
 
@@ -315,9 +354,11 @@ def check_security(transcript):
     )
 
     ca_key = pathlib.Path("cluster/ca.key").read_text().splitlines()[2]
-    secrets = [app, monitor, read_secret("admin.password"), ca_key]
-    for host in ADDRESSES:
-        exposed = ssh(host, r"sudo find /etc/quorlite /etc/quorlite-shop -perm /077 -o ! -user quorlite")
+    reports = pathlib.Path("reports.password").read_text().strip()
+    secrets = [app, monitor, read_secret("admin.password"), reports, ca_key]
+    for host in NODES:
+        shop = "/etc/quorlite-shop" if host in ADDRESSES else ""
+        exposed = ssh(host, f"sudo find /etc/quorlite {shop} -perm /077 -o ! -user quorlite")
         assert not exposed, f"other users on {host} can read {exposed}"
         text = transcript + ssh(host, "sudo sh -c 'cat /etc/quorlite/*; journalctl --unit quorlited'")
         assert not any(secret in text for secret in secrets), (
@@ -327,11 +368,90 @@ def check_security(transcript):
 
 def check_rotation():
     """Checks that every node presents the certificate that the guide has issued last. Only db1.lan has restarted since."""
-    for host in ADDRESSES:
+    for host in NODES:
         presented = ssl.get_server_certificate((host, 4001))
         assert presented in pathlib.Path("cluster/hosts", host, "node.pem").read_text(), (
             f"{host} has an old certificate"
         )
+
+
+def check_replica(host):
+    """Checks that `host` is the only read replica, and has neither the backup key nor the bucket's credentials."""
+    status = json.loads(run_shell(ADMIN, "status", "--json", "-H", host))
+    replicas = [node["id"] for node in status["nodes"] if node["role"] not in ("leader", "follower")]
+    assert replicas == [host], f"{host} is not the only read replica: {status}"
+    key = re.search(r"AGE-SECRET-KEY-\S+", pathlib.Path("cluster/shared/backup.key").read_text())[0]
+    on_voter, on_replica = (ssh(name, "sudo sh -c 'cat /etc/quorlite/*'") for name in ("db1.lan", host))
+    for secret in (key, *S3_CREDENTIALS.values()):
+        assert secret in on_voter, "a voter is missing a backup secret"
+        assert secret not in on_replica, "the read replica has a backup secret"
+
+
+def check_added_user():
+    """Checks that the guide's new user can read on every node, but cannot write."""
+    for host in NODES:
+        shell = ["quorlite", "-H", f"https://{host}:4001", "-c", "cluster/ca.pem"]
+        shell += ["-u", "reports", "--password-file", "reports.password", "-e"]
+        output(*shell, "SELECT * FROM pet", cwd=".")
+        assert not succeeds(*shell, "DELETE FROM pet"), f"the new user can write on {host}"
+
+
+class Application:
+    """Writes through every node in turn, without retries, and fails at the first error."""
+
+    def __init__(self, token):
+        self.token = token
+        self.write_count = 0
+        self.stopping = threading.Event()
+
+    def run(self):
+        context = ssl.create_default_context(cafile="cluster/ca.pem")
+        while not self.stopping.is_set():
+            host = NODES[self.write_count % len(NODES)]
+            headers = {"Authorization": f"Bearer {self.token}"}
+            request = urllib.request.Request(
+                f"https://{host}:4001/db/execute", b'["INSERT INTO visit VALUES(1)"]', headers
+            )
+            with urllib.request.urlopen(request, timeout=30, context=context) as response:
+                body = json.load(response)
+            assert body["results"][0].get("rows_affected") == 1, f"a write through {host} returned {body}"
+            self.write_count += 1
+
+
+def check_token_rotation(directory):
+    """Rotates the application's token under load. No request may fail, and the old token must stop working."""
+    add_token, drop_token = find_section_blocks(GUIDE.read_text(), TOKEN_ROTATION)
+    load_state = (". ./guide.sh\n", "")
+    old_token = read_secret("app.token")
+    application = Application(old_token)
+    run_shell(ADMIN, "-e", "CREATE TABLE visit(n)")
+
+    def wait_for_nodes(token, status):
+        """Waits until every node responds to `token` with `status`, and has then served the application."""
+        for host in NODES:
+            wait_for(lambda: fetch_status(f"https://{host}:4001/status", token) == status, f"{status} from {host}")
+        count = application.write_count + 2 * len(NODES)
+        wait_for(lambda: load.done() or application.write_count >= count, "the application's writes")
+
+    with concurrent.futures.ThreadPoolExecutor() as executor:
+        load = executor.submit(application.run)
+        try:
+            wait_for_nodes(old_token, "200")
+            run_blocks([load_state, add_token], directory)
+            new_token = read_secret("app.token")
+            wait_for_nodes(new_token, "200")
+            application.token = new_token
+            ssh(APPLICATION_HOST, f"sudo sed -i 's|{old_token}|{new_token}|' /etc/quorlite-proxy/proxy.conf")
+            ssh(APPLICATION_HOST, "sudo systemctl restart quorlite-proxy")
+            wait_for_nodes(old_token, "200")
+            run_blocks([load_state, drop_token], directory)
+            wait_for_nodes(old_token, "401")
+        finally:
+            application.stopping.set()
+    load.result()
+    stored = run_shell(ADMIN, "--csv", "-e", "SELECT count(*) FROM visit").split()[-1]
+    assert stored == str(application.write_count), f"{stored} of {application.write_count} writes are stored"
+    print(f"{GUIDE.name}: rotated the token during {stored} writes")
 
 
 def check_backups():
@@ -397,21 +517,21 @@ def check_purge():
     """Checks that removing the package keeps the keys, and the user that owns them, even on a host without data."""
     ssh(
         "db4.lan",
-        "sudo systemctl stop quorlited quorlited-shop && sudo rm -r /var/lib/quorlite/data && sudo apt-get purge --yes quorlite",
+        "sudo systemctl stop quorlited && sudo rm -r /var/lib/quorlite/data && sudo apt-get purge --yes quorlite",
     )
     owner = ssh("db4.lan", "sudo stat --format %U /etc/quorlite/backup.key")
     assert owner == "quorlite", f"after a purge, the backup key belongs to {owner}"
 
 
 def retire_added_host():
-    """Returns to the three machines of the runbook, with the guide's steps for retiring a host."""
-    run_shell("cluster/clients/admin.env", "-H", "db1.lan", "-e", ".remove db4.lan")
+    """Returns to the three voters of the runbook, with the guide's steps for retiring a host."""
+    run_shell(ADMIN, "node", "remove", "db4.lan")
     path = pathlib.Path("cluster/cluster.json")
     definition = json.loads(path.read_text())
     definition["hosts"].remove("db4.lan")
     path.write_text(json.dumps(definition))
     shutil.rmtree("cluster/hosts/db4.lan")
-    output("quorlited", "cert", "--cluster", "cluster", cwd=".")
+    output("quorlited", "setup", "cluster", cwd=".")
 
 
 class Runbook:
@@ -421,43 +541,65 @@ class Runbook:
         self.system, self.cgroup, self.directory = system, cgroup, directory
         self.page = RUNBOOK.read_text()
         self.preparation = find_section_blocks(self.page, "Before you start")
-        self.block_count = len(self.preparation)
+        self.followed = {commands for commands, _ in self.preparation}
+        self.voters, self.replica = ["db1.lan", "db2.lan", "db3.lan"], REPLICA
 
     def follow(self, heading):
-        """Runs the commands of a section. Like a reader, it fills in the index that it has found, and confirms prompts."""
+        self.run(find_section_blocks(self.page, heading))
+        print(f"{RUNBOOK.name}: {heading}")
+
+    def run(self, printed_blocks):
+        """Runs blocks of the page. Like a reader, it fills in the index or ID that it has found, and confirms prompts."""
         blocks = list(self.preparation)
-        for commands, expected in find_section_blocks(self.page, heading):
-            commands = commands.replace(EXAMPLE_INDEX, "$(awk '{print $1}' found)")
-            if commands.startswith("quorlite history"):
+        for commands, expected in printed_blocks:
+            commands = commands.replace(EXAMPLE_INDEX, "$(awk 'NR == 1 {print $1}' found)")
+            commands = commands.replace(
+                EXAMPLE_HISTORY, "$(awk -F '[ :]' '/^history / && !/this cluster/ {print $2}' found)"
+            )
+            if commands.startswith("quorlite backup search"):
                 commands = f"{commands.strip()} | tee found\n"
+            if "needs a decision" in expected:
+                commands = f"{commands.strip()} | tee found || [ $? = 3 ]\n"
             if "quorlited recover" in commands:
                 commands = f"echo yes | {commands}"
             blocks.append((commands, expected))
-            self.block_count += 1
         run_blocks(blocks, self.directory)
-        print(f"{RUNBOOK.name}: {heading}")
+        self.followed.update(commands for commands, _ in printed_blocks)
 
     def execute(self, sql):
-        return run_shell("cluster/clients/admin.env", "--csv", "-e", sql)
+        return run_shell(ADMIN, "--csv", "-e", sql)
 
-    def read_data(self):
-        return self.execute("SELECT * FROM pet; SELECT * FROM orders; SELECT sql FROM sqlite_schema ORDER BY name")
+    def read_data(self, *options):
+        sql = "SELECT * FROM pet; SELECT * FROM orders; SELECT sql FROM sqlite_schema ORDER BY name"
+        return run_shell(ADMIN, "--csv", *options, "-e", sql)
+
+    def wait_for_nodes(self, *hosts):
+        for host in hosts:
+            run_shell(ADMIN, "node", "wait", host, "--timeout", f"{START_TIMEOUT_S}s")
 
     def check_repaired(self, expected):
-        def is_healthy():
-            nodes = run_shell("cluster/clients/admin.env", "--csv", "-e", ".nodes")
-            return nodes.count(".lan:4002") == 3 and succeeds(
-                "sh", "-ec", ". cluster/clients/admin.env; quorlite doctor"
-            )
-
-        wait_for(is_healthy, "three healthy nodes", START_TIMEOUT_S, poll_s=1.0)
-        assert self.read_data() == expected, f"the cluster has\n{self.read_data()}\ninstead of\n{expected}"
+        """Checks that the cluster is healthy, that every node has its role, and that every node has the data."""
+        hosts = [*self.voters, self.replica]
+        self.wait_for_nodes(*hosts)
+        wait_for(
+            lambda: succeeds("sh", "-ec", f". {ADMIN}; quorlite doctor"),
+            "a healthy cluster",
+            START_TIMEOUT_S,
+            poll_s=1.0,
+        )
+        members = sorted(node["id"] for node in json.loads(run_shell(ADMIN, "status", "--json"))["nodes"])
+        assert members == hosts, f"the cluster has the members {members}"
+        check_replica(self.replica)
+        for host in hosts:
+            data = self.read_data("-H", host, "-e", ".consistency none")
+            assert data == expected, f"{host} has\n{data}\ninstead of\n{expected}"
 
     def write_and_archive(self, item):
-        """Adds an order that is in no backup, but in the log archive and on every node. Returns the data."""
+        """Adds an order that is in no backup, but in the log archive. Returns the data."""
         self.execute(f"INSERT INTO orders(item) VALUES('{item}')")
         wait_for(
-            lambda: succeeds("sh", "-ec", f". cluster/clients/admin.env; quorlite history {item}"), "the log archive"
+            lambda: succeeds("sh", "-ec", f". cluster/clients/admin.env; quorlite backup search {item}"),
+            "the log archive",
         )
         return self.read_data()
 
@@ -482,20 +624,105 @@ class Runbook:
 
         self.execute("DELETE FROM orders WHERE id > 1")
         self.execute("INSERT INTO orders(item) VALUES('later')")
+        self.execute("DELETE FROM orders WHERE item = 'leash'")  # Deliberate, so the row must stay deleted.
         self.follow("Undo a bad DELETE")
         items = self.execute("SELECT item FROM orders").split()
-        assert items == ["item", "leash", "bowl", "ball", "later"], f"the repaired table contains {items}"
+        assert items == ["item", "bowl", "ball", "later"], f"the repaired table contains {items}"
 
         for heading, lost in (
             ("Replace a node", ["db2.lan"]),
             ("Recover from quorum loss", ["db2.lan", "db3.lan"]),
-            ("Restore the whole cluster", ["db1.lan", "db2.lan", "db3.lan"]),
+            ("Restore the whole cluster", [*self.voters, REPLICA]),
         ):
             data = self.write_and_archive(f"before_losing_{len(lost)}")
+            self.wait_for_nodes(*self.voters)
             self.lose_machines(*lost)
             self.follow(heading)
             self.check_repaired(data)
-        assert self.block_count == self.page.count("```sh,ignore"), "some commands of the runbook were not run"
+        self.recover_from_replica()
+        self.recover_last_copy()
+        self.change_addresses()
+        assert len(self.followed) == self.page.count("```sh,ignore"), "some commands of the runbook were not run"
+
+    def recover_from_replica(self):
+        """Loses the quorum while the read replica has a write that the surviving voter has missed."""
+        ssh("db1.lan", "sudo systemctl stop quorlited")
+        data = self.write_and_archive("only_on_replica")
+        self.wait_for_nodes(REPLICA)
+        self.lose_machines("db2.lan", "db3.lan")
+        stop, recover, start = find_section_blocks(self.page, "Recover from quorum loss")
+        copy = f"ssh -n db1.lan sudo mv {DATA} {DATA}.behind\n"
+        copy += f"ssh -n {REPLICA} sudo tar -cPf - {DATA} | ssh db1.lan sudo tar -xPf -\n"
+        self.run([stop])
+        run_blocks([(copy, "")], self.directory)
+        self.run([recover])
+        ssh("db1.lan", f"sudo -u quorlite sed -i s/{REPLICA}/db1.lan/ {DATA}/raft/peers.json")
+        self.run([start])
+        self.check_repaired(data)
+        print(f"{RUNBOOK.name}: Recover from quorum loss, with the read replica's data")
+
+    def cause_last_copy(self):
+        """Rolls two voters back, so that db1.lan stops with the last copy of a write. Returns that node's data."""
+        others = ["db2.lan", "db3.lan"]
+        if json.loads(run_shell(ADMIN, "status", "--json"))["leader"] != "db1.lan":
+            run_shell(ADMIN, "node", "transfer-leadership", "db1.lan")
+        ssh(REPLICA, "sudo systemctl stop quorlited")
+        self.wait_for_nodes(*others)
+        # Pausing the process makes the copy atomic, like a volume snapshot.
+        signal = "systemctl kill quorlited --signal"
+        for host in others:
+            ssh(host, f"sudo sh -ec '{signal} STOP; cp -a {DATA} {DATA}.snapshot; {signal} CONT'")
+        data = self.write_and_archive("last_copy")
+        # The leader stops last, so that it cannot start a new term by transferring its leadership.
+        for host in [*others, "db1.lan"]:
+            ssh(host, "sudo systemctl stop quorlited")
+        for host in others:
+            ssh(host, f"sudo sh -ec 'rm -r {DATA}; mv {DATA}.snapshot {DATA}; systemctl start --no-block quorlited'")
+        self.wait_for_nodes(*others)
+        self.write_and_archive("other_history")
+        for host in (REPLICA, "db1.lan"):
+            ssh(host, "sudo systemctl start --no-block quorlited")
+        wait_for(
+            lambda: ssh("db1.lan", "systemctl show --property ExecMainStatus --value quorlited") == "3",
+            "db1.lan to exit with status 3",
+            START_TIMEOUT_S,
+            poll_s=0.5,
+        )
+        return data
+
+    def recover_last_copy(self):
+        """Checks that the writes of both histories survive, and that the backup conflict appears and is resolved."""
+        heading = "Recover the last copy of a write"
+        data = self.cause_last_copy()
+        download, list_histories, retire = find_section_blocks(self.page, heading)
+        stop, (recover, _), start = find_section_blocks(self.page, "Recover from quorum loss")
+        self.run([download, stop, (recover, "…several histories…"), start])
+        with contextlib.closing(sqlite3.connect("other.sqlite")) as other:
+            items = [item for (item,) in other.execute("SELECT item FROM orders")]
+        assert "other_history" in items and "last_copy" not in items, f"the download contains {items}"
+        self.run([list_histories])
+        wait_for(
+            lambda: succeeds("sh", "-ec", f". {ADMIN}; quorlite doctor | grep backup_conflict"),
+            "the backup conflict",
+            START_TIMEOUT_S,
+            poll_s=1.0,
+        )
+        self.run([retire])
+        self.check_repaired(data)
+        print(f"{RUNBOOK.name}: {heading}")
+
+    def change_addresses(self):
+        """Moves every node from its host name, which stops resolving on the machines, to its IP address."""
+        data = self.write_and_archive("before_moving")
+        path = pathlib.Path("cluster/cluster.json")
+        for host in [*self.voters, REPLICA]:
+            ssh(host, rf"sudo sed -i -e '/\.lan$/d' -e '1a 127.0.1.1 {host}' /etc/hosts")
+            path.write_text(path.read_text().replace(host, MACHINES[host]))
+        self.voters, self.replica = [MACHINES[host] for host in self.voters], MACHINES[REPLICA]
+        self.follow("Change all addresses")
+        self.check_repaired(data)
+        self.write_and_archive("after_moving")
+        run_shell(ADMIN, "backup", "verify")
 
 
 def build_next_package(directory):
@@ -524,7 +751,8 @@ def check_upgrade(runbook, directory):
     for host in os.listdir("cluster/hosts"):
         process = "/proc/" + ssh(host, "systemctl show --property MainPID --value quorlited")
         assert ssh(host, f"sudo sha256sum {process}/exe").startswith(checksum), f"{host} still runs the old server"
-        assert "-auto-backup" in ssh(host, f"sudo cat {process}/cmdline"), f"{host} has lost its flags"
+        flag = "-raft-non-voter" if host == runbook.replica else "-auto-backup"
+        assert flag in ssh(host, f"sudo cat {process}/cmdline"), f"{host} has lost its flags"
     runbook.check_repaired(data)
     print(f"{UPGRADES.name}: Rolling upgrade")
 
@@ -549,12 +777,18 @@ def run_in_namespaces(directory, cgroup, moto):
     os.chdir(directory / "home")
     try:
         transcript = follow_guide(directory)
+        transcript += run_blocks([(SECOND_CLUSTER, "")], directory)
         replace_disk("db1.lan")
         check_clusters()
+        for host in ADDRESSES:
+            ssh(host, "sudo systemctl disable --now quorlited-shop")
+        check_replica(REPLICA)
+        check_added_user()
         check_security(transcript)
         check_rotation()
         check_backups()
         check_monitoring(directory)
+        check_token_rotation(directory)
         check_proxy()
         check_purge()
         retire_added_host()
@@ -564,6 +798,7 @@ def run_in_namespaces(directory, cgroup, moto):
     except AssertionError:
         for name in MACHINES:
             subprocess.run(["ssh", "-n", name, "sudo journalctl --unit 'quorlite*' --lines 15"])
+        subprocess.run(["sh", "-c", f". {ADMIN}; quorlite status; quorlite doctor"])
         raise
     print(f"{len(MACHINES)} machines in {time.monotonic() - began:.0f} s")
 

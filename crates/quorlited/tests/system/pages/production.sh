@@ -17,7 +17,7 @@ export IS_PRIVILEGED=1
 exec "$@"
 END
 
-# Runs the command of the packaged unit, or of a drop-in file. Like systemd, it returns when the node is ready.
+# Runs the command of the packaged unit. Like systemd, it returns when the node is ready.
 cat >"$PAGE/bin/systemctl" <<'END'
 #!/bin/bash
 set -eu
@@ -37,8 +37,7 @@ for file in *.conf; do . "./$file"; done
 # All machines share one network stack, so each listens only on its own address.
 QUORLITED_CLUSTER_FLAGS="${QUORLITED_CLUSTER_FLAGS//0.0.0.0/$HOST} -join-interval=100ms -stop-delay=0s"
 : "${QUORLITED_FLAGS=}"
-line=$(cat "$ROOT/deploy/systemd/quorlited.service" "$MACHINE"/etc/systemd/system/quorlited.service.d/*.conf |
-  sed -z 's/\\\n//g' | sed -n "s# /var/# $MACHINE/var/#; s#^ExecStart=/usr/bin/##p" | tail -n 1)
+line=$(sed -n "s# /var/# $MACHINE/var/#; s#^ExecStart=/usr/bin/##p" "$ROOT/deploy/systemd/quorlited.service")
 eval "exec $line" </dev/null >>"$MACHINE/log" 2>&1 &
 echo $! >"$MACHINE/pid"
 until curl --fail --cacert ca.pem "https://$HOST:4001/readyz" >/dev/null 2>&1; do
