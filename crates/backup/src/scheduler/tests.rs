@@ -271,6 +271,10 @@ async fn every_write_is_found_and_restorable_across_a_restart() {
     let mut states = vec![fixture.write("CREATE TABLE t(v DEFAULT (random()))").await];
     for number in 1..4 {
         fixture.restart(CONTINUOUS).await;
+        // The first backup is built at a low priority, so a busy machine may not finish it within the time for a stop.
+        fixture
+            .wait_until(|| !fixture.find_objects("/backups/").is_empty())
+            .await;
         states.push(fixture.write(&format!("INSERT INTO t(rowid) VALUES({number})")).await);
         // A leader that stops uploads what is left.
         fixture.stop().await;
