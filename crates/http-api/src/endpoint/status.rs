@@ -687,6 +687,9 @@ fn divergence_section(health: &DatabaseHealth) -> Value {
     let hash =
         |hash: Option<StateHash>| hash.map(|hash| json!({"index": hash.index, "hash": format!("{:016x}", hash.hash)}));
     let verification = &health.verification;
+    // If the latest pass could not check every table, the result of an earlier pass no longer applies.
+    let hashed_index = health.content.map_or(0, |content| content.index);
+    let integrity_check = health.integrity_check.filter(|check| check.index >= hashed_index);
     json!({
         "quarantined": health.quarantine.is_some(),
         "reason": health.quarantine.as_deref().unwrap_or_default(),
@@ -697,7 +700,7 @@ fn divergence_section(health: &DatabaseHealth) -> Value {
         "sqlite_versions": health.sqlite_versions,
         "effect": hash(health.effect),
         "content": hash(health.content),
-        "intact": health.integrity_check.map(|check| check.hash == INTACT),
+        "intact": integrity_check.map(|check| check.hash == INTACT),
         "verification": {
             "running": verification.running.map(describe_progress),
             "error": verification.error.as_deref().unwrap_or_default(),

@@ -44,6 +44,8 @@ struct NodeHealth {
     last_quarantine: String,
     corruption: String,
     content: Option<ContentHash>,
+    /// The result of SQLite's integrity check, or `None` if it did not cover every table.
+    intact: Option<bool>,
     verification: PassStatus,
 }
 
@@ -164,6 +166,9 @@ fn determine_outcome(before: &NodeHealth, current: &NodeHealth, index: u64) -> N
         (None, None) if *error == before.verification.error => NodeOutcome::Waiting(error.clone()),
         _ if !current.corruption.is_empty() => NodeOutcome::Corrupt(current.corruption.clone()),
         (None, None) => NodeOutcome::NotChecked(error.clone()),
+        (Some(_), _) if current.intact.is_none() => {
+            NodeOutcome::NotChecked("SQLite could not check every table; see the node's log".to_owned())
+        }
         (Some(content), _) => NodeOutcome::Hashed(content.hash.clone()),
     }
 }

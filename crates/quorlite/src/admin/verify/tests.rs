@@ -6,6 +6,7 @@ fn make_health(index: u64) -> NodeHealth {
     let hash = "a".to_owned();
     NodeHealth {
         content: Some(ContentHash { index, hash }),
+        intact: Some(true),
         ..NodeHealth::default()
     }
 }
@@ -45,6 +46,18 @@ fn a_hash_hides_neither_corruption_nor_a_repair() {
     assert!(matches!(
         determine_outcome(&before, &repaired, 9),
         NodeOutcome::Quarantined(_)
+    ));
+}
+
+#[test]
+fn a_hash_without_an_integrity_check_is_incomplete() {
+    let current = NodeHealth {
+        intact: None,
+        ..make_health(9)
+    };
+    assert!(matches!(
+        determine_outcome(&make_health(5), &current, 9),
+        NodeOutcome::NotChecked(_)
     ));
 }
 
