@@ -56,7 +56,11 @@ async fn new_leader_retries_an_interrupted_backup_which_can_then_be_restored() {
     drop(cluster.nodes.remove(0));
     assert!(bucket.object("main.sqlite").is_none());
     bucket.fail_uploads(None, 0);
-    wait_until("no backup was made", || bucket.object("main.sqlite").is_some()).await;
+    // Backups run at a low priority, so the timeout applies to each step.
+    wait_until("the backup was not retried", || bucket.uploads_started() > 1).await;
+    let has_manifest = || bucket.object_names().iter().any(|name| name.contains("/backups/"));
+    wait_until("no backup was made", has_manifest).await;
+    wait_until("the backup was not exported", || bucket.object("main.sqlite").is_some()).await;
 
     assert_same_content(&cluster.nodes).await;
     let content = cluster.nodes[0].get("/quorlite/hash").await.json()["hash"].clone();
