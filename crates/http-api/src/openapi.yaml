@@ -823,7 +823,7 @@ paths:
       parameters:
         - name: force
           in: query
-          description: Remove the node even if the remaining reachable voters would not form a quorum.
+          description: Remove the node even if the remaining reachable voters would not form a quorum, or are all quarantined.
           schema: { type: boolean }
       requestBody:
         required: true
@@ -1266,6 +1266,7 @@ paths:
     post:
       tags: [cluster]
       summary: Replace this node's database with a copy from the leader
+      description: If this node is the leader, it first transfers leadership, and then receives its successor's data.
       operationId: resync
       responses:
         "200":

@@ -116,7 +116,7 @@ impl Membership {
     /// # Errors
     ///
     /// Returns [`Error::Membership`] if the node is the last voter, or if `policy` is [`RemovalPolicy::PreserveQuorum`]
-    /// and too few of the remaining voters are reachable.
+    /// and too few of the remaining voters are reachable, or none of them is outside quarantine.
     pub fn remove_member<'a>(&'a self, name: &'a str, policy: RemovalPolicy) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move { self.changes.remove_member(name, policy).await })
     }

@@ -15,6 +15,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use metrics::{Counter, Registry};
 use openraft::ChangeMembers;
 use openraft::async_runtime::watch::WatchReceiver;
@@ -193,16 +195,15 @@ impl MembershipChanges {
                 Some(self.node.execution_lock.lock().await)
             };
             if policy == RemovalPolicy::PreserveQuorum {
-                self.check_quorum_without(id, name).await?;
+                self.check_removal(id, name).await?;
             }
             self.remove_member_by_id(id).await?;
         }
         Ok(())
     }
 
-    /// Checks that a quorum of the voters other than `id` is reachable. Otherwise nothing could be committed after the
-    /// removal, including the removal itself.
-    async fn check_quorum_without(&self, id: u64, name: &str) -> Result<(), Error> {
+    /// Checks that the cluster can continue without the member `id`.
+    async fn check_removal(&self, id: u64, name: &str) -> Result<(), Error> {
         let is_voter = |metrics: &RaftMetrics| {
             metrics
                 .membership_config
@@ -213,6 +214,38 @@ impl MembershipChanges {
         if !self.node.with_metrics(is_voter) {
             return Ok(());
         }
+        self.check_quorum_without(id, name).await?;
+        self.check_usable_database_without(id, name).await
+    }
+
+    /// Checks that a voter other than `id` is outside quarantine. Otherwise the remaining voters would have no node to
+    /// resync from.
+    async fn check_usable_database_without(&self, id: u64, name: &str) -> Result<(), Error> {
+        let others = self.node.other_voters();
+        // `remove_member_by_id` rejects the removal of the last voter.
+        if others.is_empty() || (id != self.node.id.0 && !self.node.health.is_quarantined()) {
+            return Ok(());
+        }
+        // Request new reports, because the periodic reports miss a quarantine that has just begun.
+        let mut reports = FuturesUnordered::new();
+        for voter in others.iter().filter(|voter| voter.id.0 != id) {
+            let link = self.node.links.link_to(voter);
+            reports.push(async move { control::fetch_health_report(&link).await });
+        }
+        while let Ok(Some(report)) = tokio::time::timeout(self.node.timeouts.stall, reports.next()).await {
+            if report.is_ok_and(|report| report.quarantine.is_none()) {
+                return Ok(());
+            }
+        }
+        Err(Error::Membership(format!(
+            "cannot remove {name}, which may have the only usable database: every other voter is quarantined or did \
+             not respond; wait until another voter has resynced, or force the removal"
+        )))
+    }
+
+    /// Checks that a quorum of the voters other than `id` is reachable. Otherwise nothing could be committed after the
+    /// removal, including the removal itself.
+    async fn check_quorum_without(&self, id: u64, name: &str) -> Result<(), Error> {
         let wait_max =
             QUORUM_CHECK_TIME_MIN.max(3 * self.node.timeouts.heartbeat_interval) + 2 * self.node.voter_latency();
         // Count only responses that arrive from now on, because a node that responded a moment ago may have stopped
@@ -384,7 +417,7 @@ impl MembershipChanges {
             };
             Some(guard)
         };
-        let removed = match self.check_quorum_without(id, name).await {
+        let removed = match self.check_removal(id, name).await {
             Ok(()) if self.node.links.find(id).and_then(|link| link.status.responded_at()) >= Some(chosen_at) => return,
             Ok(()) => self.remove_member_by_id(id).await,
             Err(error) => Err(error),

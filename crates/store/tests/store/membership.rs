@@ -6,12 +6,13 @@ use protocol::request::ReadLevel;
 use store::Error;
 use store::config::Config;
 use store::member::{AddMemberOutcome, Leadership, NodeId, RemovalPolicy};
+use store::node::Node;
 use store::recovery::new_membership;
 
 use crate::crashes::copy_dir;
 use crate::support::{
-    Cluster, POLL_INTERVAL, TIMEOUT, TestNetwork, config, execute, execute_ok, open, query, remove_member_ok, reopen,
-    wait_for,
+    Cluster, Fault, POLL_INTERVAL, TIMEOUT, TestNetwork, config, execute, execute_ok, open, query, remove_member_ok,
+    reopen, wait_for,
 };
 
 #[tokio::test(flavor = "multi_thread")]
@@ -60,6 +61,45 @@ async fn removal_that_would_lose_quorum_is_rejected() {
     remove_member_ok(&leader, &live).await;
     execute_ok(&leader, &["INSERT INTO t VALUES(2)"]).await;
     assert_eq!(leader.membership().members().len(), 1);
+}
+
+/// Quarantines `follower`, which cannot resync until the fault at the leader's address is cleared.
+fn quarantine_follower(cluster: &Cluster, leader: &Node, follower: &Node) {
+    cluster.network.set_fault(&leader.peer().address, Some(Fault::Hangs));
+    follower.integrity().request_resync().expect("a peer to resync from");
+}
+
+#[tokio::test(start_paused = true)]
+async fn last_voter_outside_quarantine_is_not_removed() {
+    let cluster = Cluster::form_inline(&["a", "b"]).await;
+    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    let index = execute_ok(&leader, &["CREATE TABLE t(id)"]).await.index;
+    cluster.assert_converged(index).await;
+
+    // No time passes, so the leader's periodic health reports do not show the quarantine yet.
+    quarantine_follower(&cluster, &leader, &follower);
+    let removal = leader
+        .membership()
+        .remove_member(&leader.peer().name, RemovalPolicy::PreserveQuorum);
+    let rejected = removal.await.expect_err("no usable database would remain");
+    assert!(
+        matches!(&rejected, Error::Membership(text) if text.contains("is quarantined")),
+        "{rejected}"
+    );
+    assert_eq!(leader.membership().members().len(), 2);
+
+    // The quarantined node itself can be removed.
+    remove_member_ok(&leader, &follower.peer().name).await;
+    execute_ok(&leader, &["INSERT INTO t VALUES(1)"]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn voter_is_removed_if_another_voter_is_outside_quarantine() {
+    let cluster = Cluster::form_inline(&["a", "b", "c"]).await;
+    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    quarantine_follower(&cluster, &leader, &follower);
+    remove_member_ok(&leader, &leader.peer().name).await;
+    assert_eq!(leader.membership().members().len(), 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]
