@@ -20,6 +20,9 @@ use crate::report::{CommonArguments, Report, StatusLine, as_list, print_lines};
 /// `resync` stops waiting for a node that has been unreachable or idle for this long.
 const RESYNC_STALL_TIMEOUT: Duration = Duration::from_secs(300);
 
+/// The response to a transfer whose target is the leader. The text is rqlite's, and has no error code.
+const ALREADY_LEADER_MESSAGE: &str = "cannot step down to the current Leader";
+
 /// Remove, resync or wait for a node, or transfer leadership.
 #[derive(clap::Args)]
 #[command(after_help = "quorlite status lists the node IDs.
@@ -35,7 +38,7 @@ enum NodeCommand {
     Remove {
         /// The node's ID.
         id: String,
-        /// Remove the node even if the remaining reachable voters would not form a quorum.
+        /// Remove the node even if the remaining reachable voters would not form a quorum, or are all quarantined.
         #[arg(long)]
         force: bool,
         #[command(flatten)]
@@ -51,7 +54,7 @@ enum NodeCommand {
     },
     /// Replace a node's database with a copy of the leader's, and wait until it is installed.
     Resync {
-        /// The node's ID.
+        /// The ID of a follower or a read replica.
         id: String,
         #[command(flatten)]
         common: CommonArguments,
@@ -82,10 +85,7 @@ pub fn run_node_command(arguments: &NodeArguments) -> anyhow::Result<ExitCode> {
                 RemovalOutcome::NotMember(message) => bail!(message),
             }
         }),
-        NodeCommand::TransferLeadership { id, common } => common.run(|client| {
-            let message = transfer_leadership(client, id.as_deref())?;
-            Ok(Report::new(json!({"is_transferred": true}), message.to_owned()))
-        }),
+        NodeCommand::TransferLeadership { id, common } => common.run(|client| ensure_leadership(client, id.as_deref())),
         NodeCommand::Resync { id, common } => common.run(|client| resync_node(client, id)),
         NodeCommand::Wait { id, timeout, common } => {
             common.run(|client| wait_until_ready(client, id.as_deref(), *timeout))
@@ -132,13 +132,35 @@ pub fn transfer_leadership(client: &ApiClient, id: Option<&str>) -> Result<&'sta
     Ok("Leadership transferred.")
 }
 
+/// Like [`transfer_leadership`], but also succeeds if `id` is already the leader.
+fn ensure_leadership(client: &ApiClient, id: Option<&str>) -> anyhow::Result<Report> {
+    match (transfer_leadership(client, id), id) {
+        (Ok(message), _) => Ok(Report::new(json!({"is_transferred": true}), message.to_owned())),
+        (Err(ClientError::Status { body, .. }), Some(id)) if body.contains(ALREADY_LEADER_MESSAGE) => Ok(Report::new(
+            json!({"is_transferred": false}),
+            format!("{id} is already the leader."),
+        )),
+        (Err(error), _) => Err(error.into()),
+    }
+}
+
 fn resync_node(client: &ApiClient, id: &str) -> anyhow::Result<Report> {
     let members = locate_members(client)?;
     let member = find_reachable_member(&members, id)?;
     // Without a leader, the node would stop serving reads and could not download anything.
     check_quorlite_leader(&members)?;
     // Confirm that the address belongs to this node, because the request discards the database of its recipient.
-    fetch_member_status(client, member)?;
+    let status = fetch_member_status(client, member)?;
+    // The only voter cannot transfer leadership, and rejects the request itself.
+    let has_other_voter = members
+        .iter()
+        .any(|other| (other.voter || other.catching_up) && other.id != id);
+    if has_other_voter && (member.leader || status["store"]["raft"]["state"] == "Leader") {
+        bail!(
+            "{id} is the leader, so a resync would replace its database with a follower's; first make a node with \
+             correct data the leader with `quorlite node transfer-leadership ID`"
+        );
+    }
     let url = format!("{}/quorlite/resync", member.api_addr);
     client.fetch(&OutgoingRequest::post(&url, None))?;
     StatusLine::show_during("resyncing", || wait_until_quarantine_ends(client, member))?;
@@ -193,7 +215,11 @@ fn find_readiness_problem(client: &ApiClient, id: Option<&str>) -> Result<Option
     };
     match find_reachable_member(&locate_members(client)?, id) {
         Ok(member) if member.catching_up => Ok(Some(format!("{id} is still catching up and is not a voter yet"))),
-        Ok(member) => fetch_readiness_problem(client, &member.api_addr),
+        // Confirm that the address belongs to this node, because `/readyz` does not identify the responder.
+        Ok(member) => match fetch_member_status(client, member) {
+            Ok(_) => fetch_readiness_problem(client, &member.api_addr),
+            Err(error) => Ok(Some(error.to_string())),
+        },
         Err(error) => Ok(Some(error.to_string())),
     }
 }

@@ -73,7 +73,7 @@ fn summarize_cluster(client: &ApiClient, own_status: &Value) -> anyhow::Result<R
     };
     let status = leader_status.as_ref().unwrap_or(own_status);
     let last_backup = match (LastBackup::from_status(status), &leader_status) {
-        (LastBackup::None | LastBackup::NotConfigured, Err(error)) => LastBackup::Unknown {
+        (LastBackup::Unknown { .. } | LastBackup::NotConfigured, Err(error)) => LastBackup::Unknown {
             reason: error.to_string(),
         },
         (last_backup, _) => last_backup,
@@ -125,7 +125,6 @@ enum LastBackup {
     Archived {
         time: String,
     },
-    None,
     NotConfigured,
     Unknown {
         reason: String,
@@ -137,7 +136,11 @@ impl LastBackup {
         match format_time(&status["auto_backups"]["last_upload_time"]) {
             time if time.is_empty() => Self::NotConfigured,
             time if time.starts_with(ZERO_DATE) => match &status["auto_backups"]["archive"]["recoverable_until"] {
-                Value::Null => Self::None,
+                // Backups may exist anyway. The status omits extra and suspect backups, and is empty until a new leader
+                // has listed the storage.
+                Value::Null => Self::Unknown {
+                    reason: "there may be none; run `quorlite backup list`".to_owned(),
+                },
                 time => Self::Archived {
                     time: format_time(time),
                 },
@@ -150,7 +153,6 @@ impl LastBackup {
         match self {
             Self::Stored { time } => time.clone(),
             Self::Archived { time } => format!("{time} (log archive)"),
-            Self::None => "none".to_owned(),
             Self::NotConfigured => "not configured".to_owned(),
             Self::Unknown { reason } => format!("unknown ({reason})"),
         }

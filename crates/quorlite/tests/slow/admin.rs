@@ -59,6 +59,14 @@ fn nodes_are_verified_resynced_and_removed() {
         run(&third, "node transfer-leadership n2", 0),
         "Leadership transferred.\n"
     );
+    for node in [&first, &second] {
+        assert_eq!(
+            run(node, "node transfer-leadership n2", 0),
+            "n2 is already the leader.\n"
+        );
+        assert_fails(node, "node resync n2", "quorlite node transfer-leadership");
+    }
+    run(&first, "node transfer-leadership n4", 1);
     let status = run_json(&first, "status", 0);
     assert_eq!(list_column(&status, "role"), ["follower", "leader", "follower"]);
     assert!(status["database_bytes"].as_u64().unwrap() > 100_000, "{status}");
@@ -126,6 +134,49 @@ fn wait_outlasts_a_restart() {
     assert!(waiting.wait().unwrap().success());
     assert_eq!(run(&node, "status store.raft.state", 0), "Leader\n");
     assert_fails(&node, "status store.nothing", "no such key");
+}
+
+#[test]
+fn wait_does_not_accept_the_readiness_of_another_node() {
+    let first = Node::start_with(&["-node-id", "n1"]);
+    let address = first.http_address();
+    let _replica = Node::start_with(&[
+        "-node-id",
+        "r1",
+        "-raft-non-voter",
+        "-join",
+        &first.raft_address,
+        "-http-adv-addr",
+        &address,
+    ]);
+    wait_until("the wrong address to be reported", || {
+        run(&first, "node wait r1 --timeout 1ms --json", 1).contains("instead of r1")
+    });
+}
+
+#[test]
+fn last_backup_is_unknown_unless_the_leader_reports_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let sub = json!({"dir": dir.path().join("bucket"), "name": "main.gz"});
+    let path = dir.path().join("backup.json");
+    std::fs::write(&path, json!({"type": "file", "interval": "1h", "sub": sub}).to_string()).unwrap();
+    let mut node = Node::start_with(&["-auto-backup", path.to_str().unwrap()]);
+    let status = run(&node, "status", 0);
+    assert!(
+        status.contains("Last backup: unknown (there may be none; run `quorlite backup list`)"),
+        "{status}"
+    );
+
+    node.execute("CREATE TABLE t(a)");
+    run(&node, "backup now", 0);
+    node.restart_after(|| ());
+    run(&node, "node wait", 0);
+    wait_until("the stored backup", || {
+        let status = run_json(&node, "status", 0);
+        let state = &status["last_backup"]["state"];
+        assert!(state == "unknown" || state == "stored", "{status}");
+        state == "stored"
+    });
 }
 
 #[test]

@@ -122,7 +122,8 @@ problem_kinds! {
     ReplicaDiverged("replica_diverged", Critical, 0) {
         "replicas have diverged",
         "a node that differs from the majority resyncs automatically; without a majority, run `quorlite verify`, \
-         compare the data with a trusted backup, then run `quorlite node resync ID` for each diverged node",
+         compare the data with a trusted backup, transfer leadership to a node with correct data, then run \
+         `quorlite node resync ID` for each diverged node",
     }
     Quarantined("quarantined", Critical, 0) {
         "node is quarantined",
