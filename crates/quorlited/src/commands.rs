@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::error::ErrorKind;
-use clap::{Arg, ArgAction, CommandFactory as _, Parser, Subcommand, ValueHint};
+use clap::{Arg, ArgAction, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueHint};
 use store::node::is_data_directory;
 
 use crate::flags::{self, FlagType};
@@ -92,13 +92,21 @@ impl Command {
         }
         // Like the server's flags, long options can be written with a single dash, e.g. `-json`.
         let mut is_after_options = false;
-        Some(Self::try_parse_from(args.iter().map(|arg| {
+        Some(Self::parse_and_check(args.iter().map(|arg| {
             is_after_options |= arg == "--";
             match arg.as_bytes() {
                 [b'-', b'a'..=b'z', _, ..] if !is_after_options => format!("-{arg}"),
                 _ => arg.clone(),
             }
         })))
+    }
+
+    fn parse_and_check(args: impl Iterator<Item = String>) -> Result<Self, clap::Error> {
+        let matches = Self::command().try_get_matches_from(args)?;
+        if let Some(("setup", arguments)) = matches.subcommand() {
+            setup::check_argument_order(arguments)?;
+        }
+        Self::from_arg_matches(&matches)
     }
 
     /// Runs the subcommand and returns its exit code. An error should end the process with exit code 1.

@@ -85,7 +85,7 @@ docs/operations/production.md. The directory contains:
 )]
 pub struct SetupArguments {
     /// Record HOST as a read replica, which receives neither the backup key nor the bucket's credentials; repeat the
-    /// option for each replica.
+    /// option for each replica, after the voters.
     #[arg(long = "replica", value_name = "HOST")]
     replicas: Vec<String>,
     /// HTTP port of a new cluster (default: 4001); Raft uses the next port.
@@ -96,6 +96,18 @@ pub struct SetupArguments {
     /// A DNS name or an IP address, or a comma-separated list of them for one machine, e.g. db1.lan,10.0.0.1; nodes
     /// connect to the first name.
     hosts: Vec<String>,
+}
+
+/// Rejects `--replica r1 r2`, which looks like two replicas, but would make `r2` a voter and give it the backup key.
+pub(super) fn check_argument_order(matches: &clap::ArgMatches) -> Result<(), clap::Error> {
+    let last_host = matches.indices_of("hosts").and_then(Iterator::max);
+    match (matches.index_of("replicas"), last_host) {
+        (Some(first_replica), Some(last_host)) if last_host > first_replica => Err(clap::Error::raw(
+            clap::error::ErrorKind::ArgumentConflict,
+            "--replica takes one host; list the voters first, and repeat --replica for each read replica\n",
+        )),
+        _ => Ok(()),
+    }
 }
 
 /// Creates or updates the setup directory, and returns a summary.

@@ -23,6 +23,9 @@ use super::setup::{self, NODE_USER, SERVICE_SETTINGS_FILE, USERS_FILE};
 use super::users_file::{Secret, SecretKind, UserChange, UserEntry, UsersFile, validate_users};
 use crate::process::file_error;
 
+/// The permissions that let a client access every table, regardless of `--tables`.
+const UNRESTRICTED_PERMISSIONS: [&str; 4] = ["all", "execute", "load", "backup"];
+
 /// A subcommand of `quorlited user`.
 #[derive(Debug, clap::Subcommand)]
 pub enum UserCommand {
@@ -225,7 +228,9 @@ fn edit_user(
     let target = resolve_links(&path)?;
     let setup_dir = user.path.is_dir().then_some(user.path.as_path());
     if setup_dir.is_none() {
+        // A symbolic link can lead into a setup directory, or out of it.
         reject_file_of_setup(&path)?;
+        reject_file_of_setup(&target)?;
     }
     // The file itself cannot be locked, because every edit replaces it.
     let _lock = lock_directory(setup_dir.unwrap_or(parent_directory(&target)))?;
@@ -236,6 +241,7 @@ fn edit_user(
     } else {
         read_users_file(&path)?
     };
+    let had_administrator = has_administrator(&file);
     let change = edit(&mut file)?;
     let text = file.to_string();
     validate_users(&text).map_err(file_error("update", &path))?;
@@ -252,9 +258,51 @@ fn edit_user(
                 "\nwarning: the next copy from the setup directory overwrites this file; change the user there too";
         }
     }
+    if let Some(warning) = find_access_warning(&file, user, &change) {
+        report += &format!("\nwarning: {warning}");
+    } else if had_administrator && !has_administrator(&file) {
+        report += "\nwarning: no administrator remains; add one with `quorlited user add` and --perms all";
+    }
     // The new secret must be printed even if standard error is closed.
     let _ = writeln!(io::stderr(), "{report}");
     Ok(change)
+}
+
+fn has_administrator(file: &UsersFile) -> bool {
+    let is_administrator =
+        |entry: &UserEntry| !entry.is_expired() && entry.permission_names().iter().any(|name| name == "all");
+    file.list_effective_entries().into_iter().any(is_administrator)
+}
+
+/// Returns a warning if `change`, which `file` includes, allows much less or much more access than it seems to.
+fn find_access_warning(file: &UsersFile, user: &UserArguments, change: &UserChange) -> Option<String> {
+    match change {
+        UserChange::Removed
+            if file
+                .list_effective_entries()
+                .iter()
+                .all(|entry| entry.name() == WILDCARD_USER) =>
+        {
+            Some("no user remains, so no client can log in; add one with `quorlited user add`".to_owned())
+        }
+        UserChange::Removed if user.name == WILDCARD_USER && is_setup_directory(&user.path) => Some(format!(
+            "health checks without credentials will fail; to allow them, run `quorlited user add {} '*' --perms ready`",
+            user.path.display()
+        )),
+        UserChange::Added(Some(secret)) => {
+            let entry = file.find_entry(&user.name, secret.kind)?;
+            let mut names = entry.permission_names();
+            names.retain(|name| UNRESTRICTED_PERMISSIONS.contains(&name.as_str()));
+            (entry.field("tables").is_array() && !names.is_empty()).then(|| {
+                format!(
+                    "--tables restricts only the query permission; with --perms {}, {} can access every table",
+                    names.join(","),
+                    user.name
+                )
+            })
+        }
+        _ => None,
+    }
 }
 
 fn find_users_file(path: &Path) -> Result<PathBuf> {

@@ -354,7 +354,7 @@ impl UserEntry {
         }
     }
 
-    fn is_expired(&self) -> bool {
+    pub(super) fn is_expired(&self) -> bool {
         let last_day = self
             .field("expires")
             .as_str()

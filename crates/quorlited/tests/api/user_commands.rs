@@ -288,7 +288,8 @@ fn edit_that_would_break_a_setup_directory_is_rejected() {
     let workstation = Workstation::with_cluster();
     let source = "cluster/shared/users.json";
     workstation.assert_rejected(source, "user remove cluster node", "cannot be removed");
-    for file in [source, HOST_USERS] {
+    symlink(source, workstation.path("link.json")).unwrap();
+    for file in [source, HOST_USERS, "link.json"] {
         workstation.assert_rejected(file, &format!("user remove {file} app"), "part of a setup directory");
     }
     // Simulate a rotation that was interrupted before it stored the new token.
@@ -298,4 +299,46 @@ fn edit_that_would_break_a_setup_directory_is_rejected() {
     workstation.assert_rejected(source, "user rotate cluster app --drop-old", "is not the newest token");
     workstation.write(HOST_USERS, "[]");
     workstation.assert_rejected(source, "user remove cluster app", "has been edited");
+}
+
+#[test]
+fn setup_rejects_a_host_after_a_replica() {
+    let workstation = Workstation::with_cluster();
+    for args in [
+        "cluster --replica r2 r3",
+        "cluster db1 -replica=r2 r3 --replica r4",
+        "--replica r2 cluster r3",
+    ] {
+        workstation.assert_rejected("cluster/cluster.json", &format!("setup {args}"), "repeat --replica");
+    }
+    let summary = workstation.run("setup cluster db1 --replica r2 --replica r3");
+    assert!(summary.contains("2 read replicas"), "{summary}");
+}
+
+#[test]
+fn edit_with_a_surprising_effect_on_access_prints_a_warning() {
+    let workstation = Workstation::with_cluster();
+    for (args, warning) in [
+        ("add f root --token --perms all", None),
+        ("add f admin --token --perms all", None),
+        ("add f reader --token --perms query --tables t", None),
+        (
+            "add f writer --token --perms query,execute --tables t",
+            Some("--tables restricts only"),
+        ),
+        ("remove f root", None),
+        ("remove f admin", Some("no administrator remains")),
+        ("remove f reader", None),
+        ("remove f writer", Some("no user remains")),
+        ("remove cluster '*'", Some("health checks")),
+        ("remove cluster admin", Some("no administrator remains")),
+    ] {
+        let output = workstation.execute(&format!("user {args}"));
+        let messages = String::from_utf8(output.stderr).unwrap();
+        assert!(output.status.success(), "{args}: {messages}");
+        match warning {
+            Some(text) => assert!(messages.contains(&format!("warning: {text}")), "{args}: {messages}"),
+            None => assert!(!messages.contains("warning"), "{args}: {messages}"),
+        }
+    }
 }
