@@ -50,7 +50,7 @@ function summarizeBackups(auto: AutoBackups | undefined): HealthSummary {
   const uploadedAt = Date.parse(auto.last_upload_time ?? "");
   if (auto.last_error) return { level: "warn", title: `Backups need attention${uploadedAt > 0 ? `; the last successful backup was at ${formatTime(uploadedAt)}` : ""}.`, text: `${auto.last_error}. ${schedule}` };
   // Before the first upload, the server reports a time in year 1.
-  if (!(uploadedAt > 0)) return { level: "warn", title: "No backup has been taken yet.", text: schedule };
+  if (!(uploadedAt > 0)) return { level: "warn", title: "No backup has been reported yet.", text: schedule };
   const age = (Date.now() - uploadedAt) / 1000;
   const newEntries = (status.value?.store.raft?.applied_index ?? 0) - Number(auto.last_index ?? 0);
   const written = newEntries > 0 ? `${pluralize(newEntries, "log entry has", "log entries have")} been written since the last backup.` : "Nothing has been written since the last backup.";

@@ -11,4 +11,4 @@ export function ForeignKeysSwitch({ disabled = false }: { disabled?: boolean }) 
 }
 
 /** Returns the lines that a DROP TABLE confirmation needs while foreign keys are enforced. */
-export const dropTableCascadeWarning = (): string[] => (enforcesForeignKeys.value ? ["Foreign keys are enforced, so ON DELETE actions can also delete or change rows in other tables."] : []);
+export const dropTableCascadeWarning = (): string[] => (enforcesForeignKeys.value ? ["Foreign keys are enforced, so DROP TABLE fails if it would delete or change rows in other tables."] : []);

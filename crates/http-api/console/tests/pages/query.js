@@ -125,6 +125,7 @@ export const query = {
     await write(page, "drop table doomed");
     await run(page);
     const dialog = page.getByRole("dialog", { name: "Drop table doomed?" });
+    await dialog.getByText("DROP TABLE fails if it would delete or change rows in other tables").waitFor();
     await dialog.getByRole("button", { name: "Cancel" }).click();
     await world.execute(url, "INSERT INTO doomed VALUES(1)");
     await page.getByRole("button", { name: /^Run Ctrl/ }).click();

@@ -1,4 +1,4 @@
-var $,Jr,Jn,De,zn,an,Yr,on,Xr,Yn,Qn,fa,Et=Symbol.for("pv"),ln={},cn=[],ha=/^m(i|n|o|s|text|space)$/,Zr=Array.isArray,Xn=cn.slice,ze=Object.assign;function Ge(e){
+var $,Jr,Jn,De,zn,an,Yr,on,Xr,Yn,Qn,ma,Et=Symbol.for("pv"),ln={},cn=[],ha=/^m(i|n|o|s|text|space)$/,Zr=Array.isArray,Xn=cn.slice,ze=Object.assign;function Ge(e){
 e&&e.parentNode&&e.remove()}function eo(e,t,n){var o,a,s,i={},l=arguments.length;for(s in t)s=="key"?o=t[s]:s=="ref"&&typeof e!="function"?a=t[s]:i[s]=t[s];return l>
 2&&(i.children=l>3?Xn.call(arguments,2):n),Ct(e,i,o,a,null)}function Ct(e,t,n,o,a){var s={type:e,props:t,key:n,ref:o,__k:null,__:null,__b:0,__e:null,__c:null,constructor:Et,__v:a||++Jr,__i:-1,__u:0};return!a&&$.vnode&&$.
 vnode(s),s}function w(e){return e.children}function ct(e,t){this.props=e,this.context=t,this.__g=0}function Qe(e,t){if(t!=null){for(var n;t<e.__k.length;t++)if((n=e.__k[t])&&
@@ -6,14 +6,14 @@ n.__e)return n.__e;if(typeof e.type!="function"||e.props.__P)return null}return 
 $.debounceRendering||((zn=$.debounceRendering)||queueMicrotask)(to)}function to(){try{for(var e,t,n,o,a,s,i,l=1;De.length;)if($.__k&&$.__k(),De.length>l&&De.sort(
 Yr),e=De.shift(),l=De.length,e&&8&e.__g&&(a=e.__P)&&(o=(t=e.__v).__e,s=[],i=[],(n=ze({constructor:Et},t)).__v=t.__v+1,$.vnode&&$.vnode(n),Zn(a,n,t,e.__n,a.namespaceURI,
 32&t.__u?[o]:null,s,o||Qe(t),32&t.__u,i),n.__v=t.__v,n.__.__k[n.__i]=n,so(s,n,i),t.__=t.__e=null,n.__e!=o))for(;(n=n.__)&&n.__c&&!n.props.__P;)n.__e=null,n.__k.
-some(function(c){return c&&(n.__e=c.__e)})}finally{(an=De.length)&&(zn||queueMicrotask)(to)}}function no(e,t,n,o,a,s,i,l,c,p,u){var f,m,d,g,h,b,v,x=o.__k||cn;for(Zr(
-t)||(t=[t]),c=ga(n,t,x,c,b=t.length),f=0;f<b;f++)(d=n.__k[f])!=null&&(m=~d.__i&&x[d.__i]||ln,d.__i=f,v=Zn(e,d,m,a,s,i,l,c,p,u),g=d.__e,(m.ref!=d.ref||8&m.__u)&&
-(m.ref&&er(m.ref,null,d,m),d.ref&&u.push(d.ref,d.__c||g,d)),h=h||g,!(4&d.__u)||d.__v&&c&&c==m.__e&&typeof d.type=="function"?typeof d.type=="function"&&v!==void 0?
-c=v:g&&(c=g.nextSibling):c=ro(d,c,e,!m.__v),m.__&&(m.__=m.__e=null),d.__u&=-21);return n.__e=h,c}function ga(e,t,n,o,a){var s,i,l,c,p,u,f,m,d,g=n.length,h=g,b=0,
+some(function(c){return c&&(n.__e=c.__e)})}finally{(an=De.length)&&(zn||queueMicrotask)(to)}}function no(e,t,n,o,a,s,i,l,c,p,u){var m,f,d,g,h,b,v,x=o.__k||cn;for(Zr(
+t)||(t=[t]),c=ga(n,t,x,c,b=t.length),m=0;m<b;m++)(d=n.__k[m])!=null&&(f=~d.__i&&x[d.__i]||ln,d.__i=m,v=Zn(e,d,f,a,s,i,l,c,p,u),g=d.__e,(f.ref!=d.ref||8&f.__u)&&
+(f.ref&&er(f.ref,null,d,f),d.ref&&u.push(d.ref,d.__c||g,d)),h=h||g,!(4&d.__u)||d.__v&&c&&c==f.__e&&typeof d.type=="function"?typeof d.type=="function"&&v!==void 0?
+c=v:g&&(c=g.nextSibling):c=ro(d,c,e,!f.__v),f.__&&(f.__=f.__e=null),d.__u&=-21);return n.__e=h,c}function ga(e,t,n,o,a){var s,i,l,c,p,u,m,f,d,g=n.length,h=g,b=0,
 v=0,x=e.__k=Array(a);for(s=0;s<a;s++)(i=t[s])!=null&&typeof i!="boolean"&&typeof i!="function"?(typeof i!="object"||i.constructor===String?i=x[s]=Ct(null,i):Zr(
 i)?i=x[s]=Ct(w,{children:i}):i.constructor===Et&&i.__b?i=x[s]=Ct(i.type,i.props,i.key,i.ref,i.__v):x[s]=i,c=s+b,i.__=e,i.__b=e.__b+1,l=null,~(p=i.__i=ba(i,n,c,h))&&
 (h--,(l=n[p])&&(l.__u|=2)),l&&l.__v?(i.__u|=16,p==c-1?b--:p==c+1?b++:p!=c&&(p>c?b--:b++,v=1)):(~p||(a>g?b--:a<g&&b++),typeof i.type!="function"&&(i.__u|=4))):x[s]=
-null;if(v){for(u=[],f=[],s=0;s<a;s++)if((i=x[s])&&16&i.__u){for(b=0,m=u.length;b<m;)u[d=b+m>>1]<i.__i?b=d+1:m=d;u[b]=i.__i,f[s]=b+1}for(b=u.length;s--;)f[s]&&(f[s]==
+null;if(v){for(u=[],m=[],s=0;s<a;s++)if((i=x[s])&&16&i.__u){for(b=0,f=u.length;b<f;)u[d=b+f>>1]<i.__i?b=d+1:f=d;u[b]=i.__i,m[s]=b+1}for(b=u.length;s--;)m[s]&&(m[s]==
 b?b--:x[s].__u|=4)}if(h)for(s=0;s<g;s++)!(l=n[s])||2&l.__u||(l.__e==o&&(o=Qe(l)),tr(l,l));return o}function ro(e,t,n,o){var a,s,i,l,c;if(typeof e.type=="functio\
 n"){if(e.props.__P)return t;if(a=e.__k)for(s=0;s<a.length;s++)(i=a[s])&&(i.__=e,t=ro(i,t,n,!1));return t}for(t&&!t.parentNode&&(t=Qe(e))&&!t.parentNode&&(t=null),
 l=e.__e,c=t;c&&c.nodeType==8;)c=c.nextSibling;for(l!=c&&(!o&&n.moveBefore&&l.parentNode?n.moveBefore(l,t):n.insertBefore(l,t||null)),t=l;(t=t&&t.nextSibling)&&t.
@@ -25,9 +25,9 @@ cssText=o=""),o)for(t in o)n&&t in n||Qr(e.style,t);if(n)for(t in n)o&&n[t]===o[
 n?e.addEventListener(t,i,s):e.removeEventListener(t,i,s));else{if(a=="http://www.w3.org/2000/svg")t=t.replace(/xlink(H|:h)/,"h").replace(/sName$/,"s");else if(t!=
 "width"&&t!="height"&&t!="href"&&t!="list"&&t!="form"&&t!="tabIndex"&&t!="download"&&t!="rowSpan"&&t!="colSpan"&&t!="role"&&t!="popover"&&t in e)try{return void(e[t]=
 n??"")}catch{}if(typeof n=="function")return;n==null||n===!1&&t[4]!="-"?e.removeAttribute(t):e.setAttribute(t,t=="popover"&&n==1?"":n)}}function va(e){return function(t){
-var n=this.__e;if(n){if(n=n[e],t[on]==null)t[on]=Yn++;else if(t[on]<this.__a[e])return;return n($.event?$.event(t):t)}}}function Zn(e,t,n,o,a,s,i,l,c,p){var u,f,
-m,d,g,h,b,v,x,D,N,B,C,K,re,tn,oe,Ee,S=t.type;if(t.constructor!==Et)return null;128&n.__u&&(c=32&n.__u,u=n.__c.__z)&&(t.__u|=c,f=s=[],u.nodeType==8?l=sn(u,s):s.push(
-u),l=s[0]||l),(u=$.__b)&&u(t);e:if(typeof S=="function"){m=i.length;try{if(v=t.props,x=(u=S.prototype)&&u.render,D=(u=S.contextType)&&o[u.__c],N=u?D?D.props.value:
+var n=this.__e;if(n){if(n=n[e],t[on]==null)t[on]=Yn++;else if(t[on]<this.__a[e])return;return n($.event?$.event(t):t)}}}function Zn(e,t,n,o,a,s,i,l,c,p){var u,m,
+f,d,g,h,b,v,x,D,N,B,C,K,re,tn,oe,Ee,S=t.type;if(t.constructor!==Et)return null;128&n.__u&&(c=32&n.__u,u=n.__c.__z)&&(t.__u|=c,m=s=[],u.nodeType==8?l=sn(u,s):s.push(
+u),l=s[0]||l),(u=$.__b)&&u(t);e:if(typeof S=="function"){f=i.length;try{if(v=t.props,x=(u=S.prototype)&&u.render,D=(u=S.contextType)&&o[u.__c],N=u?D?D.props.value:
 u.__:o,(d=n.__c)?(t.__c=d,2&d.__g&&(d.__g|=1)):(x?t.__c=d=new S(v,N):(t.__c=d=new ct(v,N),d.constructor=S,d.render=ya),D&&D.sub(d),d.state||(d.state={}),d.__n=o,
 d.__g|=8,d.__h=[],d.__k=[]),x&&(d.__s||(d.__s=d.state),S.getDerivedStateFromProps&&(d.__s==d.state&&(d.__s=ze({},d.__s)),ze(d.__s,S.getDerivedStateFromProps(v,d.
 __s)))),g=d.props,h=d.state,d.__v=t,n.__c){if(v!==g&&x&&!S.getDerivedStateFromProps&&d.componentWillReceiveProps&&d.componentWillReceiveProps(v,N),t.__v==n.__v&&
@@ -37,21 +37,21 @@ v,d.__s,N),x&&d.componentDidUpdate&&d.__h.push(function(){d.componentDidUpdate(g
 x&&d.componentDidMount&&d.__h.push(d.componentDidMount);d.context=N,d.props=v,d.__P=e,d.__g&=-5,B=$.__r,C=x?1:25;do d.__g&=-9,B&&B(t),u=d.render(d.props,d.state=
 d.__s,d.context);while(8&d.__g&&--C);x&&(cn.push.apply(d.__h,d.__k),d.__k=[]),d.state=d.__s,d.getChildContext&&(o=ze({},o,d.getChildContext())),x&&n.__c&&d.getSnapshotBeforeUpdate&&
 (b=d.getSnapshotBeforeUpdate(g,h)),K=u&&u.type===w&&u.key==null?u.props.children:u,v.__P&&(u=l,a=(e=v.__P).namespaceURI,c=s=null,n.props&&n.props.__P!=e&&(n.__k.
-some(function(k){k&&tr(k,k)}),n.__k=null),l=n.__k&&Qe(n,0)),l=no(e,K,t,n,o,a,s,i,l,c,p),v.__P&&(t.__e=null,l=u),t.__u&=-161,f&&f.some(Ge),d.__h.length&&i.push(d),
-1&d.__g&&(d.__g&=-4)}catch(k){if(i.length=m,t.__v=null,c||s)if(k&&k.then){if(t.__u|=128|c,s){for(~(oe=s.indexOf(l||void 0))||(oe=s.length);(Ee=s[oe-1])&&Ee.nodeType==
+some(function(k){k&&tr(k,k)}),n.__k=null),l=n.__k&&Qe(n,0)),l=no(e,K,t,n,o,a,s,i,l,c,p),v.__P&&(t.__e=null,l=u),t.__u&=-161,m&&m.some(Ge),d.__h.length&&i.push(d),
+1&d.__g&&(d.__g&=-4)}catch(k){if(i.length=f,t.__v=null,c||s)if(k&&k.then){if(t.__u|=128|c,s){for(~(oe=s.indexOf(l||void 0))||(oe=s.length);(Ee=s[oe-1])&&Ee.nodeType==
 8;)oe--;for(;oe<s.length;oe++)if(Ee=s[oe])if(s[oe]=null,re){if(Ee==tn)break}else{if(Ee.nodeType!=8)break;Ee.data.startsWith("$s")&&(tn=sn(re=Ee))}}if(!re){for(;l&&
 l.nodeType==8&&l.nextSibling;)l=l.nextSibling;re=l}(u=sn(re=t.__c.__z||(t.__c.__z=re)))?(t.__e=re,l=u):t.__e=l,l=l&&l.nextSibling}else s&&s.some(Ge);else t.__e=
 n.__e;t.__k||(t.__k=n.__k||[]),t.__k.some(function(F){F&&(F.__=t)}),k&&k.then||oo(t),(u=n.__c)&&u.__v!=t&&((t.__c=u).__v=t),$.__e(k,t,n)}}else l=t.__e=_a(n.__e,
 t,n,o,a,s,i,c,p,e);return(u=$.diffed)&&u(t),l}function sn(e,t){if(e&&e.nodeType==8&&e.data.startsWith("$s"))for(var n=1;e=e.nextSibling;){if(e.nodeType==8){if(e.
 data.startsWith("$s"))n++;else if(e.data.startsWith("/$s")&&!--n)return e}t&&t.push(e)}}function oo(e){e&&(e.__c&&(e.__c.__g|=4),e.__k&&e.__k.some(oo))}function so(e,t,n){
 for(var o=0;o<n.length;)er(n[o++],n[o++],n[o++]);$.__c&&$.__c(t,e),e.some(function(a){try{e=a.__h,a.__h=[],e.some(function(s){s.call(a)})}catch(s){$.__e(s,a.__v)}})}
-function _a(e,t,n,o,a,s,i,l,c,p){var u,f,m,d,g,h,b,v,x=n.props||ln,D=t.props,N=t.type;if(N=="svg"?a="http://www.w3.org/2000/svg":N=="math"?a="http://www.w3.org/\
+function _a(e,t,n,o,a,s,i,l,c,p){var u,m,f,d,g,h,b,v,x=n.props||ln,D=t.props,N=t.type;if(N=="svg"?a="http://www.w3.org/2000/svg":N=="math"?a="http://www.w3.org/\
 1998/Math/MathML":a||(a="http://www.w3.org/1999/xhtml"),s){for(u=0;u<s.length;u++)if((g=s[u])&&(N?g.localName==N:g.nodeType==3)){e=g,s[u]=null;break}}if(!e){if(v=
 p.ownerDocument||document,!N)return v.createTextNode(D);e=v.createElementNS(a,N,D.is?D:p),l&&($.__m&&$.__m(t,s),l=!1),s=null}if(N){if(p=N=="template"&&e.content||
 e,s=N=="textarea"&&D.defaultValue!=null?null:s&&Xn.call(p.childNodes),!l&&s)for(x={},u=0;u<e.attributes.length;u++)x[(g=e.attributes[u]).name]=g.value;for(u in x)
-g=x[u],u=="dangerouslySetInnerHTML"?m=g:u=="children"||u in D||u=="value"&&"defaultValue"in D||u=="checked"&&"defaultChecked"in D||rn(e,u,null,g,a);for(u in D)g=
-D[u],u=="children"?d=g:u=="dangerouslySetInnerHTML"?f=g:u=="value"?h=g:u=="checked"?b=g:l&&typeof g!="function"||x[u]===g||rn(e,u,g,x[u],a);f?(l||m&&(f.__html==
-m.__html||f.__html==e.innerHTML)||(e.innerHTML=f.__html),t.__k=[]):(m&&(e.textContent=""),(N=="foreignObject"||a=="http://www.w3.org/1998/Math/MathML"&&ha.test(
+g=x[u],u=="dangerouslySetInnerHTML"?f=g:u=="children"||u in D||u=="value"&&"defaultValue"in D||u=="checked"&&"defaultChecked"in D||rn(e,u,null,g,a);for(u in D)g=
+D[u],u=="children"?d=g:u=="dangerouslySetInnerHTML"?m=g:u=="value"?h=g:u=="checked"?b=g:l&&typeof g!="function"||x[u]===g||rn(e,u,g,x[u],a);m?(l||f&&(m.__html==
+f.__html||m.__html==e.innerHTML)||(e.innerHTML=m.__html),t.__k=[]):(f&&(e.textContent=""),(N=="foreignObject"||a=="http://www.w3.org/1998/Math/MathML"&&ha.test(
 N))&&(a="http://www.w3.org/1999/xhtml"),no(p,d,t,n,o,a,s,i,s?s[0]:n.__k&&Qe(n,0),l,c),s&&s.some(Ge)),l&&N!="textarea"||(u="value",N=="progress"&&h==null?e.removeAttribute(
 u):h==null||h===e[u]&&(N!="progress"||h)||rn(e,u,h,x[u],a),u="checked",b!=null&&b!=e[u]&&rn(e,u,b,x[u],a))}else x===D||l&&e.data==D||(e.data=D);return e}function er(e,t,n,o){
 try{typeof e=="function"?t?t.__x=e(t)||1:o&&(o=o.__c||o.__e)&&(t=o.__x)&&(o.__x=null,typeof t=="function"?t():e(null)):e.current=t}catch(a){$.__e(a,n)}}function tr(e,t,n){
@@ -63,24 +63,24 @@ call(t.childNodes):null,a,o?o.__e:t.firstChild,n,s),so(a,t.__k,s),t.__k.props.ch
 s.getDerivedStateFromError(e)),a.componentDidCatch&&(a.componentDidCatch(e,o||{}),i=1),i&&8&a.__g)return void(a.__g|=2)}catch(l){e=l}}throw an=0,e}},Jr=0,Jn=function(e){
 return e!=null&&e.constructor===Et},ct.prototype.setState=function(e,t){var n=this.__s;n&&n!=this.state||(n=this.__s=ze({},this.state)),typeof e=="function"&&(e=
 e(ze({},n),this.props)),e&&(ze(n,e),this.__v&&(t&&this.__k.push(t),zr(this)))},ct.prototype.forceUpdate=function(e){this.__v&&(this.__g|=4,e&&this.__h.push(e),zr(
-this))},ct.prototype.render=w,De=[],an=0,Yr=function(e,t){return e.__v.__b-t.__v.__b},on=Symbol(),Xr=/(PointerCapture)$|Capture$/i,Yn=0,Qn={},fa=0;var ho,se,io,nr=Object.is,Rt=0,go=[],un=[],V=$,lo=V.__r,co=V.diffed,uo=V.__c,po=V.unmount;function dn(e){var t=ho++;V.__h&&V.__h(se,t,Rt||e),Rt=0;var n=se.__H||
+this))},ct.prototype.render=w,De=[],an=0,Yr=function(e,t){return e.__v.__b-t.__v.__b},on=Symbol(),Xr=/(PointerCapture)$|Capture$/i,Yn=0,Qn={},ma=0;var ho,se,io,nr=Object.is,Rt=0,go=[],un=[],V=$,lo=V.__r,co=V.diffed,uo=V.__c,po=V.unmount;function dn(e){var t=ho++;V.__h&&V.__h(se,t,Rt||e),Rt=0;var n=se.__H||
 (se.__H={__:[],__h:[]});return n.__[t]||(n.__[t]={})}function _(e){return Rt=1,wa(vo,e)}function wa(e,t,n){var o,a=dn(2);return a.t=e,a.__c||(a.__=[n?n(t):vo(void 0,
 t),function(s){var i=(a.__N||a.__)[0],l=a.t(i,s);nr(i,l)||(a.__N=[l,a.__[1]],a.__c.setState({}))}],a.__c=se,se.__f||(se.__f=!0,se.shouldComponentUpdate=(o=se.shouldComponentUpdate,
-function(s,i,l){var c=this.__H;if(!c)return!0;var p=!1,u=this.props!=s;if(c.__.some(function(m){m.__N&&(p=!0,nr(m.__[0],m.__N[0])||(u=!0))}),o){var f=o.call(this,
-s,i,l);return p?f||u:f}return!p||u}))),a.__}function M(e,t){var n=dn(3);!V.__s&&or(n.__H,t)&&(n.__P=!0,n.__=e,n.u=t,se.__H.__h.push(n))}function ue(e,t){var n=dn(
+function(s,i,l){var c=this.__H;if(!c)return!0;var p=!1,u=this.props!=s;if(c.__.some(function(f){f.__N&&(p=!0,nr(f.__[0],f.__N[0])||(u=!0))}),o){var m=o.call(this,
+s,i,l);return p?m||u:m}return!p||u}))),a.__}function M(e,t){var n=dn(3);!V.__s&&or(n.__H,t)&&(n.__P=!0,n.__=e,n.u=t,se.__H.__h.push(n))}function ue(e,t){var n=dn(
 4);!V.__s&&or(n.__H,t)&&(n.__P=!1,n.__=e,n.u=t,se.__h.push(n))}function O(e){return Rt=5,$e(function(){return{current:e}},[])}function $e(e,t){var n=dn(7);return or(n.__H,t)&&(n.__=e(),n.__H=t),n.__}function pn(e,t){return Rt=8,$e(function(){return e},t)}function bo(e){for(var t,n=[],o=function(){try{$t(t)}catch(a){e?V.__e(a,{__:(t=t.__P)&&t.__v}):(t.__c=function(){throw a},n.push(t))}};t=un.shift();)o();un=n}function xa(){
 var e;do for(bo(1);e=go.shift();){var t=e.__H;if(e.__P&&t)try{t.__h.some($t),t.__h.some(rr),t.__h=[]}catch(n){t.__h=[],V.__e(n,e.__v)}}while(un.length)}V.__k=bo,
 V.__r=function(e){lo&&lo(e);var t=e.__c,n=t.__H;n&&(se==t?t.__h=[]:(n.__h.some($t),n.__h.some(rr)),n.__h=[],n.__.some(function(o){o.__N&&(o.__=o.__N),o.u=o.__N=
-void 0})),se=t,ho=0},V.diffed=function(e){co&&co(e);var t=e.__c;t&&t.__H&&(t.__H.__h.length&&fo(go.push(t)),t.__H.__.some(function(n){n.u&&(n.__H=n.u)})),se=null},
+void 0})),se=t,ho=0},V.diffed=function(e){co&&co(e);var t=e.__c;t&&t.__H&&(t.__H.__h.length&&mo(go.push(t)),t.__H.__.some(function(n){n.u&&(n.__H=n.u)})),se=null},
 V.__c=function(e,t){t.some(function(n){try{n.__h.some($t),n.__h=n.__h.filter(function(o){return!o.__||rr(o)})}catch(o){n.__h=[function(){throw o}]}}),uo&&uo(e,t)},
 V.unmount=function(e){po&&po(e);var t,n,o=e.__c;o&&o.__H&&(o.__H.__.some(function(a){try{if(a.__P&&a.__c){if(n===void 0){for(n=e.__;n&&(!n.__c||!n.__c.__P);)n=n.
-__;n=n&&n.__c}a.__P=n,fo(un.push(a))}else $t(a)}catch(s){t=s}}),o.__H=void 0,t&&V.__e(t,o.__v))};var mo=typeof requestAnimationFrame=="function";function Sa(e){
-var t=function(){clearTimeout(n),mo&&cancelAnimationFrame(o),setTimeout(e)},n=setTimeout(t,35),o=mo&&requestAnimationFrame(t)}function fo(e){e!=1&&io==V.requestAnimationFrame||
+__;n=n&&n.__c}a.__P=n,mo(un.push(a))}else $t(a)}catch(s){t=s}}),o.__H=void 0,t&&V.__e(t,o.__v))};var fo=typeof requestAnimationFrame=="function";function Sa(e){
+var t=function(){clearTimeout(n),fo&&cancelAnimationFrame(o),setTimeout(e)},n=setTimeout(t,35),o=fo&&requestAnimationFrame(t)}function mo(e){e!=1&&io==V.requestAnimationFrame||
 ((io=V.requestAnimationFrame)||Sa)(xa)}function $t(e){var t=e.__c;typeof t=="function"&&(e.__c=void 0,t())}function rr(e){e.__c=e.__()}function or(e,t){return!e||
-e.length!=t.length||t.some(function(n,o){return!nr(n,e[o])})}function vo(e,t){return typeof t=="function"?t(e):t}var ka=Symbol.for("preact-signals");function gn(){if(Re>1)Re--;else{var e,t=!1;for((function(){var a=fn;for(fn=void 0;a!==void 0;){var s=a.S;if(s.v===a.v)for(var i=s.
-t;i!==void 0;i=i.x)i.i===a.i&&(i.i=s.i);a=a.o}})();Lt!==void 0;){var n=Lt;for(Lt=void 0,mn++;n!==void 0;){var o=n.u;if(n.u=void 0,n.f&=-3,!(8&n.f)&&yo(n))try{n.
-c()}catch(a){t||(e=a,t=!0)}n=o}}if(mn=0,Re--,t)throw e}}function ar(e){if(Re>0)return e();sr=++Ta,Re++;try{return e()}finally{gn()}}var Pt,q=void 0;function Je(e){
-var t=q,n=Pt;q=void 0,Pt=void 0;try{return e()}finally{q=t,Pt=n}}var Lt=void 0,Re=0,mn=0,Ta=0,sr=0,fn=void 0,hn=0;function _o(e){if(q!==void 0){var t=e.n;if(t===
+e.length!=t.length||t.some(function(n,o){return!nr(n,e[o])})}function vo(e,t){return typeof t=="function"?t(e):t}var ka=Symbol.for("preact-signals");function gn(){if(Re>1)Re--;else{var e,t=!1;for((function(){var a=mn;for(mn=void 0;a!==void 0;){var s=a.S;if(s.v===a.v)for(var i=s.
+t;i!==void 0;i=i.x)i.i===a.i&&(i.i=s.i);a=a.o}})();Lt!==void 0;){var n=Lt;for(Lt=void 0,fn++;n!==void 0;){var o=n.u;if(n.u=void 0,n.f&=-3,!(8&n.f)&&yo(n))try{n.
+c()}catch(a){t||(e=a,t=!0)}n=o}}if(fn=0,Re--,t)throw e}}function ar(e){if(Re>0)return e();sr=++Ta,Re++;try{return e()}finally{gn()}}var Pt,q=void 0;function Je(e){
+var t=q,n=Pt;q=void 0,Pt=void 0;try{return e()}finally{q=t,Pt=n}}var Lt=void 0,Re=0,fn=0,Ta=0,sr=0,mn=void 0,hn=0;function _o(e){if(q!==void 0){var t=e.n;if(t===
 void 0||t.t!==q)return t={i:0,S:e,p:q.s,n:void 0,t:q,e:void 0,x:void 0,r:t},q.s!==void 0&&(q.s.n=t),q.s=t,e.n=t,32&q.f&&e.S(t),t;if(t.i===-1)return t.i=0,t.n!==
 void 0&&(t.n.p=t.p,t.p!==void 0&&(t.p.n=t.n),t.p=q.s,t.n=void 0,q.s.n=t,q.s=t),t}}function j(e,t){this.v=e,this.i=0,this.n=void 0,this.t=void 0,this.l=0,this.W=
 t?.watched,this.Z=t?.unwatched,this.name=t?.name}j.prototype.brand=ka;j.prototype.h=function(){return!0};j.prototype.S=function(e){var t=this,n=this.t;n!==e&&e.
@@ -89,7 +89,7 @@ o=e.x;n!==void 0&&(n.x=o,e.e=void 0),o!==void 0&&(o.e=n,e.x=void 0),e===this.t&&
 subscribe=function(e){var t=this;return Pe(function(){var n=t.value;Je(function(){return e(n)})},{name:"sub"})};j.prototype.valueOf=function(){return this.value};
 j.prototype.toString=function(){return this.value+""};j.prototype.toJSON=function(){return this.value};j.prototype.peek=function(){var e=this;return Je(function(){
 return e.value})};Object.defineProperty(j.prototype,"value",{get:function(){var e=_o(this);return e!==void 0&&(e.i=this.i),this.v},set:function(e){if(e!==this.v){
-if(mn>100)throw new Error("Cycle detected");(function(n){Re!==0&&mn===0&&n.l!==sr&&(n.l=sr,fn={S:n,v:n.v,i:n.i,o:fn})})(this),this.v=e,this.i++,hn++,Re++;try{for(var t=this.
+if(fn>100)throw new Error("Cycle detected");(function(n){Re!==0&&fn===0&&n.l!==sr&&(n.l=sr,mn={S:n,v:n.v,i:n.i,o:mn})})(this),this.v=e,this.i++,hn++,Re++;try{for(var t=this.
 t;t!==void 0;t=t.x)t.t.N()}finally{gn()}}}});function y(e,t){return new j(e,t)}function yo(e){for(var t=e.s;t!==void 0;t=t.n)if(t.S.i!==t.i||!t.S.h()||t.S.i!==t.
 i)return!0;return!1}function wo(e){for(var t=e.s;t!==void 0;t=t.n){var n=t.S.n;if(n!==void 0&&(t.r=n),t.S.n=t,t.i=-1,t.n===void 0){e.s=t;break}}}function xo(e){
 for(var t=e.s,n=void 0;t!==void 0;){var o=t.p;t.i===-1?(t.S.U(t),o!==void 0&&(o.n=t.n),t.n!==void 0&&(t.n.p=o)):n=t,t.S.n=t.r,t.r!==void 0&&(t.r=void 0),t=o}e.s=
@@ -107,8 +107,8 @@ this.u=void 0,this.f=32,this.name=t?.name,Pt&&Pt.push(this)}ut.prototype.c=funct
 return q=this,Ca.bind(this,e)};ut.prototype.N=function(){2&this.f||(this.f|=2,this.u=Lt,Lt=this)};ut.prototype.d=function(){this.f|=8,1&this.f||ir(this)};ut.prototype.
 dispose=function(){this.d()};function Pe(e,t){var n=new ut(e,t);try{n.c()}catch(a){throw n.d(),a}var o=n.d.bind(n);return o[Symbol.dispose]=o,o}var ko,vn,bn,Ea=typeof window<"u"&&!!window.__PREACT_SIGNALS_DEVTOOLS__;var To=[];Pe(function(){ko=this.N})();function dt(e,t){$[e]=t.bind(null,$[e]||function(){})}function Nt(e){if(bn){var t=bn;bn=void 0,t()}bn=e&&e.S()}function Co(e){
 var t=this,n=e.data,o=Ra(n);o.name="ReactiveDom",o.value=n;var a=$e(function(){for(var l=t,c=t.__v;c=c.__;)if(c.__c){c.__c.__$f|=4;break}var p=ge(function(){var d=o.
-value.value;return d===0?0:d===!0?"":d||""}),u=ge(function(){return!Array.isArray(p.value)&&!Jn(p.value)}),f=Pe(function(){if(this.N=Eo,u.value){var d=p.value;l.
-__v&&l.__v.__e&&l.__v.__e.nodeType===3&&(l.__v.__e.data=d)}}),m=t.__$u.d;return t.__$u.d=function(){f(),m.call(this)},[u,p]},[]),s=a[0],i=a[1];return s.value?i.
+value.value;return d===0?0:d===!0?"":d||""}),u=ge(function(){return!Array.isArray(p.value)&&!Jn(p.value)}),m=Pe(function(){if(this.N=Eo,u.value){var d=p.value;l.
+__v&&l.__v.__e&&l.__v.__e.nodeType===3&&(l.__v.__e.data=d)}}),f=t.__$u.d;return t.__$u.d=function(){m(),f.call(this)},[u,p]},[]),s=a[0],i=a[1];return s.value?i.
 peek():i.value}Co.displayName="ReactiveTextNode";Object.defineProperties(j.prototype,{constructor:{configurable:!0,value:eo(w,null).constructor},type:{configurable:!0,
 value:Co},props:{configurable:!0,get:function(){var e=this;return{data:{get value(){return e.value}}}}},__b:{configurable:!0,value:1}});dt("__b",function(e,t){if(Nt(),
 vn=void 0,typeof t.type=="string"){var n,o=t.props;for(var a in o)if(a!=="children"){var s=o[a];s instanceof j&&(n||(t.__np=n={}),n[a]=s,o[a]=s.peek())}}e(t)});
@@ -134,27 +134,27 @@ let{value:o="",done:a}=await t.read(),s=(n+o).split(`
 X",t.method),t.type&&o.push("-H",n(`Content-Type: ${t.type}`)),t.body!==void 0&&o.push("--data-binary",n(t.body)),[...o,n(de(e))].join(" ")}function $o(e){let t=new Map;for(let n of e.split(`
 `)){let o=n.lastIndexOf(" ");o>0&&!n.startsWith("#")&&t.set(n.slice(0,o),Number(n.slice(o+1)))}return t}function*wn(e,t){for(let[n,o]of e)n===t?yield["",o]:n.startsWith(
 `${t}{`)&&(yield[n.slice(t.length+1,-1),o])}var cr=(e,t)=>new RegExp(`(?:^|,)${t}="((?:[^"\\\\]|\\\\.)*)"`).exec(e)?.[1]??"";function Ro(e,t,n,o,a){let s=[];for(let[
-p,u]of wn(n,`${o}_bucket`)){if(!p.includes(a))continue;let f=cr(p,"le"),m=u-(t.get(`${o}_bucket{${p}}`)??0);s.push([f==="+Inf"?1/0:Number(f),m])}s.sort((p,u)=>p[0]-
+p,u]of wn(n,`${o}_bucket`)){if(!p.includes(a))continue;let m=cr(p,"le"),f=u-(t.get(`${o}_bucket{${p}}`)??0);s.push([m==="+Inf"?1/0:Number(m),f])}s.sort((p,u)=>p[0]-
 u[0]);let i=s.at(-1)?.[1]??0;if(i<=0)return NaN;let[l,c]=[0,0];for(let[p,u]of s){if(u>=i*e)return p===1/0?l:l+(p-l)*(i*e-c)/Math.max(1,u-c);[l,c]=[p,u]}return l}async function Po(){let{step_s:e,samples:t}=await ee("/quorlite/metrics"),n=Date.now()/1e3;return t.map((o,a)=>new Map(Object.entries(o)).set("at",n-(t.length-1-
 a)*e))}var pt=3,be=300,Ma=5,Lo=(e,t)=>[...wn(e,t)].reduce((n,[,o])=>n+o,0);function ur(e){let t=e.at(-1),n=e.at(-2),o=e.at(-1-Ma)??e[0],a={writes:NaN,reads:NaN,p50:NaN,
 p99:NaN,lag:{},log:NaN,database:NaN,memory:NaN};if(!t)return a;let s=d=>d?.get("at")??0,[i,l]=n&&s(t)-s(n)<pt/2?[n,e.at(-3)]:[t,n],c=d=>{let g=l?Lo(i,d)-Lo(l,d):
 NaN;return g<0?NaN:g/(s(i)-s(l))},p=d=>o&&o!==t?Ro(d,o,t,"quorlite_request_duration_seconds",'operation="execute"')*1e3:NaN,u=t.get("quorlite_raft_is_leader")===
-1,f=(t.get("quorlite_raft_committed_index")??NaN)-(t.get("quorlite_raft_applied_index")??NaN),m=[...wn(t,"quorlite_raft_follower_lag_entries")].filter(([,d])=>!Number.
-isNaN(d));return{writes:c("quorlite_applied_entries_total"),reads:c("quorlite_reads_total"),p50:u?p(.5):NaN,p99:u?p(.99):NaN,lag:u?Object.fromEntries(m.map(([d,
-g])=>[cr(d,"follower"),g])):{"":f},log:t.get("quorlite_log_bytes")??NaN,database:(t.get("quorlite_database_bytes")??NaN)+(t.get("quorlite_wal_bytes")??0),memory:t.
+1,m=(t.get("quorlite_raft_committed_index")??NaN)-(t.get("quorlite_raft_applied_index")??NaN),f=[...wn(t,"quorlite_raft_follower_lag_entries")].filter(([,d])=>!Number.
+isNaN(d));return{writes:c("quorlite_applied_entries_total"),reads:c("quorlite_reads_total"),p50:u?p(.5):NaN,p99:u?p(.99):NaN,lag:u?Object.fromEntries(f.map(([d,
+g])=>[cr(d,"follower"),g])):{"":m},log:t.get("quorlite_log_bytes")??NaN,database:(t.get("quorlite_database_bytes")??NaN)+(t.get("quorlite_wal_bytes")??0),memory:t.
 get("process_resident_memory_bytes")??NaN}}var Aa=[["queue","queue"],["flush","local fsync"],["replicate","replication to a quorum"],["apply","SQL execution"],[
 "reply","response"]];function No(e,t){let n="quorlite_write_stage_duration_seconds";return Aa.flatMap(([o,a])=>{let s=`{stage="${o}"}`,i=p=>(t.get(`${n}_${p}${s}`)??
 0)-(e.get(`${n}_${p}${s}`)??0),[l,c]=[i("sum"),i("count")];return c>0?[{name:a,ms:l/c*1e3}]:[]})}var L=y(null),I=y([]),Ue=y([]),Ze=y(null),pr=y(null),Xe=y([]),Le=y({user:null,permissions:["all"]}),Ie=y(!1),P=y(null),dr=new Map,R=ge(()=>L.value?.store.node_id??
-""),z=ge(()=>I.value.find(e=>e.leader&&e.reachable)?.id??L.value?.store.leader?.node_id??""),Be=ge(()=>R.value!==""&&z.value===R.value),ft=ge(()=>I.value.some(e=>e.
+""),z=ge(()=>I.value.find(e=>e.leader&&e.reachable)?.id??L.value?.store.leader?.node_id??""),Be=ge(()=>R.value!==""&&z.value===R.value),mt=ge(()=>I.value.some(e=>e.
 id===R.value&&!e.voter&&!e.catching_up)),et=ge(()=>L.value!==null&&z.value===""&&P.value===null),xn=e=>Ue.value.some(t=>t.name===e),T=e=>Le.value.permissions.some(
 t=>t==="all"||t===e),Oa=2e3,Da=5e3,Mt=ge(()=>Math.max(L.value?.store.raft?.commit_index??0,...I.value.filter(e=>!e.quarantine).map(e=>e.applied_index??0)));function At(e){
 if(e.leader&&e.reachable)return 0;let t=Ze.value?.get(`quorlite_raft_follower_lag_entries{follower="${e.id}"}`),n=e.applied_index&&Mt.value-e.applied_index;return e.
 quarantine||Number.isNaN(t)?n:t??n}function qa(e){let t=Date.now();I.value=e;for(let n of e){let o=At(n),a=(dr.get(n.id)??[]).filter(({at:s})=>t-s<3e4);o!==void 0&&
 dr.set(n.id,[...a,{at:t,behind:o}])}}function Sn(e){let t=dr.get(e)??[],[n,o]=[t[0],t.at(-1)];if(!n||!o||o.behind<=100||o.at-n.at<4e3)return;let a=(n.behind-o.behind)*
 1e3/(o.at-n.at);return a>0?o.behind/a:void 0}async function Oo(){let[e,t,n]=await Promise.all([ee("/nodes?nonvoters&ver=2&timeout=2s").catch(o=>{if(o instanceof
-G&&o.status===503)return{nodes:[]};throw o}),ee("/status"),ee("/quorlite/problems?timeout=2s")]);Ue.value=n.problems,L.value=t,qa(e.nodes)}var mt=[],Ia='quorlit\
+G&&o.status===503)return{nodes:[]};throw o}),ee("/status"),ee("/quorlite/problems?timeout=2s")]);Ue.value=n.problems,L.value=t,qa(e.nodes)}var ft=[],Ia='quorlit\
 e_write_stage_duration_seconds_count{stage="apply"}',Ua=60/pt+1;async function Ba(){let e=$o(await(await ne("/metrics")).text());e.set("at",Date.now()/1e3),Ze.value=
-e,Xe.value=[...Xe.value,Do(e)].slice(-be),pr.value=mt.find(t=>t.has(Ia))??null}function Do(e){return mt.push(e),mt.length>Ua&&mt.shift(),ur(mt)}function Ha(e){mt.
+e,Xe.value=[...Xe.value,Do(e)].slice(-be),pr.value=ft.find(t=>t.has(Ia))??null}function Do(e){return ft.push(e),ft.length>Ua&&ft.shift(),ur(ft)}function Ha(e){ft.
 length=0;let t=Array.from({length:Math.min(be,e)},()=>ur([]));Xe.value=[...Xe.value,...t].slice(-be)}function Mo(e,t,n=()=>{}){let o=0,a=Date.now(),s=async()=>{
 let c=Math.round((Date.now()-a)/e)-1;c>0&&n(c),a=Date.now();try{await t(),P.value=null}catch(p){p instanceof ke&&(P.value??=Date.now()),p instanceof G&&p.status===
 401&&(Ie.value=!0)}i()},i=()=>{clearTimeout(o),!(document.hidden||Ie.value)&&(o=setTimeout(s,P.value?Math.min(e,Oa):e))},l=()=>{clearTimeout(o),!document.hidden&&
@@ -166,8 +166,8 @@ catch(()=>[])).map(Do)),Mo(Da,Oo),Mo(pt*1e3,Ba,Ha),qe.subscribe(e=>{e&&Ao()})}va
 0||e>=100?Math.round(e):e.toPrecision(3)} ${Uo[t]}`}var Bo=e=>e.replace(/^dir:(.*?)\/*, file:/,"$1/"),Ot=e=>String(e).padStart(2,"0");function tt(e){let t=new Date(
 e),n=`${Ot(t.getHours())}:${Ot(t.getMinutes())}`,o=`${t.getFullYear()}-${Ot(t.getMonth()+1)}-${Ot(t.getDate())}`;return t.toDateString()===new Date().toDateString()?
 n:`${o} ${n}`}var pe=e=>`${tt(e)}:${Ot(new Date(e).getSeconds())}`;function He(e,t="and"){return e.length<2?e[0]??"":`${e.slice(0,-1).join(", ")} ${t} ${e.at(-1)}`}var Ka=Symbol.for("pv"),ja=0;function r(e,t,n,o,a,s){t||(t={});var i,l,c=t;if("ref"in c&&typeof e!="function")for(l in c={},t)l=="ref"?i=t[l]:c[l]=t[l];var p={type:e,props:c,key:n,ref:i,__k:null,
-__:null,__b:0,__e:null,__c:null,constructor:Ka,__v:--ja,__i:-1,__u:0};return(a||s)&&(p.__source=a,p.__self=s),$.vnode&&$.vnode(p),p}var mr="timeout=5s";function kn(e,t){let[n,o]=_({data:null,error:""}),[a,s]=_(0);return M(()=>{let i=new AbortController,l=0,c=async()=>{try{o({data:await ee(`${e}\
-&${mr}`,{signal:i.signal}),error:""})}catch(u){if(i.signal.aborted)return;o(({data:f})=>({data:f,error:u.message}))}p()},p=()=>{t&&!i.signal.aborted&&(l=setTimeout(
+__:null,__b:0,__e:null,__c:null,constructor:Ka,__v:--ja,__i:-1,__u:0};return(a||s)&&(p.__source=a,p.__self=s),$.vnode&&$.vnode(p),p}var fr="timeout=5s";function kn(e,t){let[n,o]=_({data:null,error:""}),[a,s]=_(0);return M(()=>{let i=new AbortController,l=0,c=async()=>{try{o({data:await ee(`${e}\
+&${fr}`,{signal:i.signal}),error:""})}catch(u){if(i.signal.aborted)return;o(({data:m})=>({data:m,error:u.message}))}p()},p=()=>{t&&!i.signal.aborted&&(l=setTimeout(
 ()=>document.hidden?p():c(),t))};return c(),()=>{i.abort(),clearTimeout(l)}},[e,a]),{...n,reload:()=>s(i=>i+1)}}function Tn({activity:{data:e,error:t}}){let n=e?.
 nodes.filter(o=>o.error)??[];return r(w,{children:[t&&!P.value&&r("p",{class:"error",role:"alert",children:t}),n.length>0&&r("p",{class:"warning",role:"status",
 title:n.map(o=>o.error).join(`
@@ -181,7 +181,7 @@ it=1000",Wa),o=n.data?.events??[],a=[...new Set(["",e,...o.map(s=>s.kind)])].sor
 children:r("div",{children:[r("h1",{children:Ho}),r("p",{children:"What the nodes have observed since they started, newest first. Times are in your time zone."})]})}),
 r("div",{class:"toolbar",children:r("label",{class:"pick",children:["Kind"," ",r("select",{value:e,onChange:s=>t(s.currentTarget.value),children:a.map(s=>r("opt\
 ion",{value:s,children:s||"All kinds"}))})]})}),r(Tn,{activity:n}),n.data?r(Va,{events:o.filter(s=>!e||s.kind===e)}):!n.error&&r("p",{class:"note delayed",children:"\
-Loading\u2026"})]})}function Fo(){return T("status")?r(Ga,{}):r(Cn,{title:Ho,permission:"status"})}var me=class{constructor(t){this.text=t}text;toString(){return this.text}valueOf(){return Number(this.text)}},Ko=34,za=92,Qa=91,Ja=93,jo=123,Ya=125,Xa=3,Wo=4,Za=5,
+Loading\u2026"})]})}function Fo(){return T("status")?r(Ga,{}):r(Cn,{title:Ho,permission:"status"})}var fe=class{constructor(t){this.text=t}text;toString(){return this.text}valueOf(){return Number(this.text)}},Ko=34,za=92,Qa=91,Ja=93,jo=123,Ya=125,Xa=3,Wo=4,Za=5,
 En=class{constructor(t){this.onRows=t}onRows;#r=0;#a=!1;#i=!1;#e=!1;#o=-1;#s="";#n="";#t=null;size=0;push(t){let n=0,o=0,a=s=>{let i=t.slice(n,s);this.#e?this.#n+=
 i:this.#s+=i,n=s};for(let s=0;s<t.length;s++){let i=t.charCodeAt(s);if(this.#a){this.#i?this.#i=!1:i===za?this.#i=!0:i===Ko&&(this.#a=!1);continue}if(i===Ko)this.#a=
 !0;else if(i===Qa||i===jo)this.#r++,this.#r===Xa&&i===jo&&this.#o++,this.#r===Za&&!this.#e&&(a(s),this.#l());else if(i===Ja||i===Ya){if(this.#r--,!this.#e)continue;
@@ -190,13 +190,13 @@ let t=JSON.parse(`${this.#s}]}]}`).results,{columns:n=[],types:o=[]}=t[this.#o]?
 let n=this.#n.slice(0,t);return this.#n=this.#n.slice(t),this.size+=n.length,this.onRows(this.#o,this.#t,ri(n.startsWith(",")?n.slice(1):n))}finish(){return JSON.
 parse(this.#s)}},ei=/"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g,ti=e=>/^-?\d{16,}$/.test(e)&&!Number.isSafeInteger(Number(e));function ni(e){return ti(e)?`{"integer":"${e}\
 "}`:/(\.0|e\+999)$/.test(e)?`{"real":"${e}"}`:e}function ri(e){let t=/\d{16}|\.0[,\]]|e\+999/.test(e)?e.replace(ei,ni):e,n=JSON.parse(`[${t}]`);for(let o of n)for(let a=0;a<
-o.length;a++){let s=o[a];if(typeof s!="object"||s===null)continue;let i=s;o[a]=Array.isArray(s)?Uint8Array.from(s):"real"in i?new me(i.real):BigInt(i.integer)}return n}var Dt="stored_values&lossy_text",Go=["weak","linearizable","strong","none"];function Vo(e){return e instanceof me?e.text:typeof e=="bigint"?e.toString():e instanceof
+o.length;a++){let s=o[a];if(typeof s!="object"||s===null)continue;let i=s;o[a]=Array.isArray(s)?Uint8Array.from(s):"real"in i?new fe(i.real):BigInt(i.integer)}return n}var Dt="stored_values&lossy_text",Go=["weak","linearizable","strong","none"];function Vo(e){return e instanceof fe?e.text:typeof e=="bigint"?e.toString():e instanceof
 Uint8Array?`[${e.join()}]`:JSON.stringify(e)}function nt(e){return`[${e.map(({sql:n,values:o=[],named:a={}})=>{let s=Object.entries(a).map(([l,c])=>`${JSON.stringify(
 l)}:${Vo(c)}`),i=[...o.map(Vo),...s.length?[`{${s.join()}}`]:[]];return i.length?`[${[JSON.stringify(n),...i].join()}]`:JSON.stringify(n)}).join()}]`}var Fe=()=>crypto.
 getRandomValues(new Uint32Array(4)).join("-"),oi={"content-type":"application/json"};async function Ne(e,t,n,o={}){let a=await ne(e,{method:"POST",body:nt(t),...o,
 headers:{...oi,...o.headers}}),s=new En(n),i=new TextDecoder,l=a.body?.getReader(),c=u=>a.headers.get(u),p={servedBy:c("x-rqlite-served-by"),index:Number(c("x-q\
-uorlite-index")??0),session:c("x-quorlite-session"),transaction:c("x-quorlite-transaction")};for(;l;){let{done:u,value:f}=await l.read();if(u)break;if(!s.push(i.
-decode(f,{stream:!0})))return await l.cancel(),{results:[],...p,isTruncated:!0}}return{...s.finish(),...p,isTruncated:!1}}var qt=y(!0),rt=()=>({sql:`PRAGMA fore\
+uorlite-index")??0),session:c("x-quorlite-session"),transaction:c("x-quorlite-transaction")};for(;l;){let{done:u,value:m}=await l.read();if(u)break;if(!s.push(i.
+decode(m,{stream:!0})))return await l.cancel(),{results:[],...p,isTruncated:!0}}return{...s.finish(),...p,isTruncated:!1}}var qt=y(!0),rt=()=>({sql:`PRAGMA fore\
 ign_keys=${qt.value?"ON":"OFF"}`});async function Me(e,t,n,o){let a=await Ne(e,[rt(),...t],(l,c,p)=>n(l-1,c,p),o),[s,...i]=a.results??[];return{...a,results:i,error:a.
 error??s?.error}}async function ot(e,t="",n){let o=e.map(()=>[]),a=await Ne(`/db/query?${Dt}&skip_statistics${t}`,e,(i,l,c)=>!!o[i]?.push(...c),n),s=a.error??a.
 results.find(i=>i.error)?.error;if(s)throw new Error(s);return a.results.map((i,l)=>({columns:i.columns??[],rows:o[l]??[]}))}var H=y(null),$n=y(""),si=[`SELECT l.name, l.type, l.wr, coalesce(m.sql, '') FROM pragma_table_list l JOIN sqlite_schema m ON m.name = l.name AND m.type IN ('ta\
@@ -208,12 +208,12 @@ ble', 'view')
 _list(m.name) i JOIN pragma_index_info(i.name) c
    WHERE m.type = 'table' ORDER BY m.name, i.name, c.seqno`,"SELECT tbl_name, name, sql FROM sqlite_schema WHERE type = 'trigger' ORDER BY name"].map(e=>({sql:e})),
 J=e=>e==null?"":String(e);function ai([e,t,n,o,a]){let s=new Map;for(let[i,l,c,p]of e?.rows??[]){let u={name:J(i),type:J(l),withoutRowid:c===1,sql:J(p)};s.set(u.
-name,{...u,columns:[],foreignKeys:[],indexes:[],triggers:[]})}for(let[i,l,c,p,u,f,m]of t?.rows??[]){if(m===1)continue;let d={name:J(l),type:J(c).toLowerCase(),notNull:p===
-1,key:Number(f),generated:m!==0};s.get(J(i))?.columns.push({...d,default:u===null?null:J(u)})}for(let[i,l,c,p,u]of n?.rows??[]){let f=s.get(J(i))?.foreignKeys??
-[],m=f.find(d=>d.id===l)??{id:Number(l),from:[],table:J(p),to:[]};f.includes(m)||f.push(m),m.from.push(J(c)),u!==null&&m.to.push(J(u))}for(let[i,l,c,p,u]of o?.rows??
-[]){let f=s.get(J(i))?.indexes??[],m=f.find(d=>d.name===l)??{name:J(l),unique:c===1,isExplicit:p==="c",columns:[]};f.includes(m)||f.push(m),m.columns.push(u===null?
+name,{...u,columns:[],foreignKeys:[],indexes:[],triggers:[]})}for(let[i,l,c,p,u,m,f]of t?.rows??[]){if(f===1)continue;let d={name:J(l),type:J(c).toLowerCase(),notNull:p===
+1,key:Number(m),generated:f!==0};s.get(J(i))?.columns.push({...d,default:u===null?null:J(u)})}for(let[i,l,c,p,u]of n?.rows??[]){let m=s.get(J(i))?.foreignKeys??
+[],f=m.find(d=>d.id===l)??{id:Number(l),from:[],table:J(p),to:[]};m.includes(f)||m.push(f),f.from.push(J(c)),u!==null&&f.to.push(J(u))}for(let[i,l,c,p,u]of o?.rows??
+[]){let m=s.get(J(i))?.indexes??[],f=m.find(d=>d.name===l)??{name:J(l),unique:c===1,isExplicit:p==="c",columns:[]};m.includes(f)||m.push(f),f.columns.push(u===null?
 "(expression)":J(u))}for(let[i,l,c]of a?.rows??[])s.get(J(i))?.triggers.push({name:J(l),sql:J(c)});for(let i of s.values())for(let l of i.foreignKeys)l.to.length===
-0&&(l.to=fr(s.get(l.table)));return{tables:[...s.values()]}}var fr=e=>(e?.columns??[]).filter(t=>t.key>0).sort((t,n)=>t.key-n.key).map(t=>t.name);async function ae(e="\
+0&&(l.to=mr(s.get(l.table)));return{tables:[...s.values()]}}var mr=e=>(e?.columns??[]).filter(t=>t.key>0).sort((t,n)=>t.key-n.key).map(t=>t.name);async function ae(e="\
 weak"){try{H.value=ai(await ot(si,`&level=${e}`)),$n.value=""}catch(t){if(e!=="none")return ae("none");$n.value=t.message}}var zo=e=>["CREATE","DROP","ALTER"].includes(
 e);var It=y(""),Qo=0;function Y(e){It.value=e,clearTimeout(Qo),Qo=setTimeout(()=>It.value="",4e3)}async function W(e,t="Copied."){if(navigator.clipboard)await navigator.
 clipboard.writeText(e);else{let n=document.createElement("textarea");n.value=e,(document.querySelector("dialog[open]")??document.body).append(n),n.select(),document.
@@ -233,15 +233,15 @@ r("code",{children:e})," permission."]}),r("label",{children:["Username",r("inpu
 r("label",{children:["Password",r("input",{type:"password",value:t.password,autocomplete:"off",onChange:a=>o({password:a.currentTarget.value})})]}),r("p",{class:"\
 soft",children:"These credentials are kept in memory until you close this tab."})]})}function Rn({disabled:e=!1}){return r("label",{class:"pick",title:"Enforce foreign keys, and run actions such as ON DELETE CASCADE, for writes from this tab",children:[
 r("input",{type:"checkbox",checked:qt.value,disabled:e,onChange:t=>qt.value=t.currentTarget.checked})," Foreign keys"]})}var Pn=()=>qt.value?["Foreign keys are \
-enforced, so ON DELETE actions can also delete or change rows in other tables."]:[];function gt(e){if(/^null$/i.test(e.trim()))return null;if(/^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i.test(e.trim()))return new me(ci(e.trim()));let t=/^x'((?:[0-9a-f]{2})*)'$/i.
+enforced, so DROP TABLE fails if it would delete or change rows in other tables."]:[];function gt(e){if(/^null$/i.test(e.trim()))return null;if(/^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i.test(e.trim()))return new fe(ci(e.trim()));let t=/^x'((?:[0-9a-f]{2})*)'$/i.
 exec(e.trim());if(t)return Uint8Array.from(t[1]?.match(/../g)??[],o=>parseInt(o,16));let n=/^'(.*)'$/s.exec(e);return n?(n[1]??"").replaceAll("''","'"):e}var ci=e=>e.
 replace(/^\+/,"").replace(/^(-?)0+(?=\d)/,"$1").replace(/^(-?)\./,"$10.").replace(/\.(?=e|$)/i,".0");function Xo(e){let t=gt(e);return t===null?"NULL":t instanceof
-me?"number":t instanceof Uint8Array?"blob":"text"}var hr=e=>e.parameters.map((t,n)=>t==="?"?`?${n+1}`:t);function Zo(e,t){let n=hr(e).map(a=>gt(t[a]??""));return e.
+fe?"number":t instanceof Uint8Array?"blob":"text"}var hr=e=>e.parameters.map((t,n)=>t==="?"?`?${n+1}`:t);function Zo(e,t){let n=hr(e).map(a=>gt(t[a]??""));return e.
 parameters.length>0&&e.parameters.every(a=>!a.startsWith("?"))?{sql:e.sql,named:Object.fromEntries(e.parameters.map((a,s)=>[a.slice(1),n[s]??null]))}:{sql:e.sql,
 values:n}}var ui=300,Ut=e=>Array.from(e,t=>t.toString(16).padStart(2,"0")).join(""),ve=e=>e===null?"":e instanceof Uint8Array?`x'${Ut(e)}'`:String(e);function Ae(e){return e===
 null?"NULL":e instanceof Uint8Array?`x'${Ut(e.subarray(0,16))}${e.length>16?`\u2026' ${e.length} bytes`:"'"}`:typeof e=="string"?e.slice(0,ui).replace(/[\r\n]+/g,
 " \u21B5 "):String(e)}function Ke(e){return e===null?"NULL":typeof e=="string"?`'${e.replaceAll("'","''")}'`:ve(e)}var es=e=>e.split(/('(?:[^']|'')*'|(?<!")\b(?:UPDATE|SET|DELETE FROM|WHERE|AND|IS NULL|IS|NULL)\b(?!"))/),
-st=e=>typeof e=="number"||typeof e=="bigint"||e instanceof me,Z=e=>/^[a-z_][a-z0-9_]*$/i.test(e)&&!di.has(e.toLowerCase())?e:`"${e.replaceAll('"','""')}"`,di=new Set(
+st=e=>typeof e=="number"||typeof e=="bigint"||e instanceof fe,Z=e=>/^[a-z_][a-z0-9_]*$/i.test(e)&&!di.has(e.toLowerCase())?e:`"${e.replaceAll('"','""')}"`,di=new Set(
 `abort action add after all alter always analyze and as asc attach autoincrement before begin between by cascade case cast check collate column commit
   conflict constraint create cross current current_date current_time current_timestamp database default deferrable deferred delete desc detach distinct
   do drop each else end escape except exclude exclusive exists explain fail filter first following for foreign from full generated glob group groups
@@ -256,7 +256,7 @@ querySelector("[role=menuitem]")?.focus(),[t]),!t)return null;let n=s=>{let i=[.
 key];(s.key==="Escape"||s.key==="Tab")&&(Bt.value=null,t.button.focus()),l&&(s.preventDefault(),i.at((i.indexOf(document.activeElement)+l)%i.length)?.focus())},
 o=t.anchor.bottom+t.actions.length*28+16<innerHeight,a={right:`${Math.max(8,innerWidth-t.anchor.right)}px`,...o?{top:`${t.anchor.bottom+4}px`}:{bottom:`${innerHeight-
 t.anchor.top+4}px`}};return r("div",{class:"menu",role:"menu",ref:e,style:a,onKeyDown:n,children:t.actions.map(({name:s,red:i,href:l,run:c})=>l?r("a",{role:"men\
-uitem",tabIndex:-1,href:l,children:s}):r("button",{type:"button",role:"menuitem",tabIndex:-1,class:i?"red":"",onClick:c,children:s}))})}var je=26,ns=3,pi=100,br=360,mi=64,fi=15e6,hi=0,gr=document.createElement("canvas").getContext("2d");function gi(e){return gr?(gr.font="600 12px system-ui, sans\
+uitem",tabIndex:-1,href:l,children:s}):r("button",{type:"button",role:"menuitem",tabIndex:-1,class:i?"red":"",onClick:c,children:s}))})}var je=26,ns=3,pi=100,br=360,fi=64,mi=15e6,hi=0,gr=document.createElement("canvas").getContext("2d");function gi(e){return gr?(gr.font="600 12px system-ui, sans\
 -serif",Math.ceil(gr.measureText(e).width)+28):br}var Nn=class{constructor(t){this.options=t;this.element.className="grid",this.element.tabIndex=0,this.element.
 setAttribute("role","grid"),this.element.setAttribute("aria-label",t.label),this.#r.className="grid-head",this.#r.setAttribute("role","row"),this.#a.className="\
 grid-space",this.#a.setAttribute("role","rowgroup"),this.element.append(this.#r,this.#a),this.element.addEventListener("scroll",()=>this.render(),{passive:!0}),
@@ -264,20 +264,20 @@ this.element.addEventListener("click",n=>this.#b(n)),this.element.addEventListen
 "keydown",n=>this.#y(n)),this.#p.observe(this.element)}options;element=document.createElement("div");#r=document.createElement("div");#a=document.createElement(
 "div");#i=new Map;#e=0;#o=null;#s=-1;#n=!1;#t=[0,0];#l=[];#c=[];#p=new ResizeObserver(()=>this.render());#d=`grid-${++hi}`;destroy(){this.#p.disconnect()}rowAt(t){
 return this.#o?.[t]??t}setRowCount(t){let n=this.#e===0||t<this.#e;t<this.#e&&(this.#o=null),this.#e=t,n&&this.#h(),this.element.setAttribute("aria-rowcount",String(
-t+1)),this.#a.style.height=`${Math.min(fi,t*je)}px`,this.#o&&this.#o.length!==t&&this.#f(),this.render()}#h(){let{columns:t,value:n,numbered:o=!0}=this.options,
+t+1)),this.#a.style.height=`${Math.min(mi,t*je)}px`,this.#o&&this.#o.length!==t&&this.#m(),this.render()}#h(){let{columns:t,value:n,numbered:o=!0}=this.options,
 a=Math.min(pi,this.#e),s=Array.from({length:a},(g,h)=>h);this.#c=t.map((g,h)=>{let b=s.map(v=>n(v,h)).filter(v=>v!==null);return this.options.numeric?.[h]??(b.length>
 0&&b.every(st))});let i=t.map(g=>Math.min(br,gi(this.options.sortable?`${g} \u2193`:g)));this.#l=i.map((g,h)=>{let b=Math.max(...s.map(v=>Ae(n(v,h)).length),4);
-return Math.round(Math.min(br,Math.max(56,g,b*7.3+26)))});let l=o?64:12,c=this.#l.at(-1)??0,p=this.#l.reduce((g,h)=>g+h,l)-c,u=Math.min(c,Math.max(mi,i.at(-1)??
-0)),f=p+u<=this.element.clientWidth?u:c,m=this.#c.at(-1)?`${c}px`:"1fr",d=this.#l.slice(0,-1).map(g=>`${g}px`);this.element.style.setProperty("--columns",[`${l}\
-px`,...d,`minmax(${f}px, ${m})`].join(" ")),this.element.style.setProperty("--least",`${p+f}px`),this.#m()}#m(){let t=this.options.columns.map((n,o)=>{let a=document.
+return Math.round(Math.min(br,Math.max(56,g,b*7.3+26)))});let l=o?64:12,c=this.#l.at(-1)??0,p=this.#l.reduce((g,h)=>g+h,l)-c,u=Math.min(c,Math.max(fi,i.at(-1)??
+0)),m=p+u<=this.element.clientWidth?u:c,f=this.#c.at(-1)?`${c}px`:"1fr",d=this.#l.slice(0,-1).map(g=>`${g}px`);this.element.style.setProperty("--columns",[`${l}\
+px`,...d,`minmax(${m}px, ${f})`].join(" ")),this.element.style.setProperty("--least",`${p+m}px`),this.#f()}#f(){let t=this.options.columns.map((n,o)=>{let a=document.
 createElement("div");a.setAttribute("role","columnheader"),a.className=this.#c[o]?"num":"";let s=document.createElement(this.options.sortable?"button":"span");return s instanceof
 HTMLButtonElement&&(s.tabIndex=-1),s.textContent=n,s.title=n,s.dataset.column=String(o),a.append(s),o===this.#s&&(a.setAttribute("aria-sort",this.#n?"descending":
 "ascending"),s.insertAdjacentText("beforeend",this.#n?" \u2193":" \u2191")),a});this.#r.replaceChildren(document.createElement("span"),...t)}#g(t){let{columns:n,
 value:o,mark:a,link:s,numbered:i=!0}=this.options,l=this.rowAt(t),c=document.createElement("div");c.className=`grid-row ${a?.(l,-1)??""}`,c.setAttribute("role",
 "row"),c.setAttribute("aria-rowindex",String(t+2)),c.style.top=`${t*je}px`;let p=document.createElement("span");p.className="grid-number",i&&(p.textContent=E(t+
-1)),c.append(p);for(let u=0;u<n.length;u++){let f=o(l,u),m=document.createElement("span"),d=t===this.#t[0]&&u===this.#t[1];m.setAttribute("role","gridcell"),m.className=
-`${f===null?"null":this.#c[u]?"num":""} ${a?.(l,u)??""} ${d?"at":""}`,m.dataset.cell=`${t},${u}`,d&&(m.id=`${this.#d}-at`);let g=f===null?void 0:s?.(l,u);if(g){
-let h=document.createElement("a");h.href=g,h.tabIndex=-1,h.textContent=Ae(f),m.append(h)}else m.textContent=Ae(f);c.append(m)}return c}render(t=!1){let n=Math.max(
+1)),c.append(p);for(let u=0;u<n.length;u++){let m=o(l,u),f=document.createElement("span"),d=t===this.#t[0]&&u===this.#t[1];f.setAttribute("role","gridcell"),f.className=
+`${m===null?"null":this.#c[u]?"num":""} ${a?.(l,u)??""} ${d?"at":""}`,f.dataset.cell=`${t},${u}`,d&&(f.id=`${this.#d}-at`);let g=m===null?void 0:s?.(l,u);if(g){
+let h=document.createElement("a");h.href=g,h.tabIndex=-1,h.textContent=Ae(m),f.append(h)}else f.textContent=Ae(m);c.append(f)}return c}render(t=!1){let n=Math.max(
 0,Math.floor(this.element.scrollTop/je)-ns),o=Math.min(this.#e,n+Math.ceil(this.element.clientHeight/je)+2*ns);for(let[s,i]of this.#i)!t&&s>=n&&s<o||(i.remove(),
 this.#i.delete(s));let a=document.createDocumentFragment();for(let s=n;s<o;s++){if(this.#i.has(s))continue;let i=this.#g(s);this.#i.set(s,i),a.append(i)}this.#a.
 append(a),this.#e>0&&this.element.setAttribute("aria-activedescendant",`${this.#d}-at`)}#b(t){let n=t.target,o=n.closest("[data-cell]")?.dataset.cell,a=n.closest(
@@ -287,7 +287,7 @@ max(0,t)),Math.min(this.options.columns.length-1,Math.max(0,n))],this.#v(),o[0]!
 get(t)?.querySelector(`[data-cell="${t},${n}"]`)}#v(){let[t,n]=this.#t,o=t*je,[a,s]=[this.#r.offsetHeight,this.element.clientHeight];o<this.element.scrollTop&&(this.
 element.scrollTop=o),o+je>this.element.scrollTop+s-a&&(this.element.scrollTop=o+je-s+a);let i=this.#l.slice(0,n).reduce((c,p)=>c+p,this.options.numbered===!1?12:
 64),l=this.#l[n]??0;i<this.element.scrollLeft&&(this.element.scrollLeft=n===0?0:i),i+l>this.element.scrollLeft+this.element.clientWidth&&(this.element.scrollLeft=
-i+l-this.element.clientWidth)}#_(t){this.#s===t&&this.#n?[this.#s,this.#n]=[-1,!1]:[this.#s,this.#n]=[t,this.#s===t],this.#f(),this.#m(),this.render(!0)}#f(){let t=this.#s;
+i+l-this.element.clientWidth)}#_(t){this.#s===t&&this.#n?[this.#s,this.#n]=[-1,!1]:[this.#s,this.#n]=[t,this.#s===t],this.#m(),this.#f(),this.render(!0)}#m(){let t=this.#s;
 if(t<0){this.#o=null;return}let n=i=>i===null?0:st(i)?1:typeof i=="string"?2:3,o=Array.from({length:this.#e},(i,l)=>this.options.value(l,t)),a=Uint8Array.from(o,
 n),s=this.#n?-1:1;this.#o=Int32Array.from({length:this.#e},(i,l)=>l).sort((i,l)=>{let[c,p]=[o[i],o[l]],u=(a[i]??0)-(a[l]??0);return u?u*s:c<p?-s:c>p?s:i-l})}#y(t){
 if(t.target!==this.element)return;let[n,o]=this.#t,a=Math.max(1,Math.floor(this.element.clientHeight/je)-2),s=t.ctrlKey||t.metaKey,i=this.#e-1,c={ArrowUp:[s?0:n-
@@ -321,12 +321,12 @@ filter(s=>s.kind==="parameter").map(s=>s.text);return{sql:e.slice(n,o),from:n,to
 `).length,verb:Ti(t),parameters:a.filter((s,i)=>s==="?"||a.indexOf(s)===i),words:new Set(t.filter(s=>s.kind==="word").map(s=>s.text.replace(/^"/,"").toLowerCase()))}}
 function Ti(e){let t=e[0]?.text.toUpperCase()??"";if(t!=="WITH")return t;let n=0;for(let o of e)if(o.kind==="open"&&n++,o.kind==="close"&&n--,n===0&&o.kind==="w\
 ord"&&Si.has(o.text.toUpperCase()))return o.text.toUpperCase();return t}function ps(e){if(e.verb!=="DROP")return;let t=[...ds(e.sql)],n=(a,s)=>t[a]?.text.toUpperCase()===
-s,o=t[n(2,"IF")&&n(3,"EXISTS")?4:2];return n(1,"TABLE")&&o?e.sql.slice(o.from):void 0}function _r(e,t){return e.find(n=>t<=n.to+1)??e.at(-1)}var Ci=1e5,Ei=64*1024*1024,ms=1e3,$i=5,Kt=y([]),fe=y(null),ie=y(null),U=y(null),at="failed",bt="new";addEventListener("pagehide",()=>{U.value&&ne("/db/transacti\
+s,o=t[n(2,"IF")&&n(3,"EXISTS")?4:2];return n(1,"TABLE")&&o?e.sql.slice(o.from):void 0}function _r(e,t){return e.find(n=>t<=n.to+1)??e.at(-1)}var Ci=1e5,Ei=64*1024*1024,fs=1e3,$i=5,Kt=y([]),me=y(null),ie=y(null),U=y(null),at="failed",bt="new";addEventListener("pagehide",()=>{U.value&&ne("/db/transacti\
 on/rollback",{method:"POST",headers:{"x-quorlite-transaction":U.value},keepalive:!0}).catch(()=>{}),U.value=null});function jt({level:e,freshness:t,strict:n}){let o=e===
 "none"&&t?`&freshness=${encodeURIComponent(t)}${n?"&freshness_strict":""}`:"";return`?level=${e}${o}&${Dt}&timings`}var Ht=[],Wt=()=>{Kt.value=Ht.map(e=>({...e}))};
-function fs(e,t,n){return{part:e,statement:t,state:"running",columns:[],rows:[],count:0,error:"",warning:"",seconds:0,index:0,servedBy:null,level:n}}function yr(e,t,n){
+function ms(e,t,n){return{part:e,statement:t,state:"running",columns:[],rows:[],count:0,error:"",warning:"",seconds:0,index:0,servedBy:null,level:n}}function yr(e,t,n){
 let o=0,a=!1;return(s,i,l)=>{let c=e[s];if(!c)return!0;c.columns=i.columns;let p=n?Ci-c.rows.length:1/0;for(let u of l.length>p?l.slice(0,p):l)c.rows.push(u);return o+=
-l.reduce((u,f)=>u+f.reduce((m,d)=>m+(typeof d=="string"||d instanceof Uint8Array?d.length:8),0),0),c.count=c.rows.length,c.seconds=(performance.now()-t)/1e3,a||
+l.reduce((u,m)=>u+m.reduce((f,d)=>f+(typeof d=="string"||d instanceof Uint8Array?d.length:8),0),0),c.count=c.rows.length,c.seconds=(performance.now()-t)/1e3,a||
 (a=!0,requestAnimationFrame(()=>{a=!1,Wt()})),!n||l.length<=p&&o<Ei}}var hs=e=>["INSERT","REPLACE","UPDATE","DELETE","WITH"].includes(e),An=({verb:e,words:t})=>hs(
 e)||e==="DROP"||e==="ALTER"||e==="PRAGMA"&&t.has("foreign_keys");function wr(e,t,n){let o=(performance.now()-n)/1e3;e.forEach((a,s)=>{let i=t.results[s];a.seconds=
 o,a.servedBy=t.servedBy,a.index=t.index,a.columns=i?.columns??a.columns,a.affected=hs(a.part.verb)?i?.rows_affected??0:void 0,a.warning=i?.warning??"",a.lastId=
@@ -334,10 +334,10 @@ i?.last_insert_id,a.error=i?.error??t.error??(i||t.isTruncated?"":"Skipped becau
 led":"done"}),Wt()}function Ft(e,t,n){for(let o of e)o.state="failed",o.error=n.aborted?"Canceled.":t.message;Wt()}async function gs(e,t,n){let o=`/db/query${jt(
 t)}`;for(let a=1;;a++){let s=performance.now();try{let i=await(An(e.part)?Me:Ne)(o,[e.statement],yr([e],s,!0),{signal:n});return ie.value=null,wr([e],i,s)}catch(i){
 if(!(i instanceof G&&i.status===503&&a<$i)||n.aborted)return a>1&&(ie.value=null),Ft([e],i,n);ie.value={text:`${i.message.replace(/\.$/,"")}. Retrying in 1 s.`},
-await new Promise(c=>setTimeout(c,ms))}}}async function bs(e,t,n,o){let a=performance.now(),s=()=>{ys(async i=>bs(e,t,n,i))};try{let i=e.map(m=>m.statement),c=`${e.
-some(m=>_e(m.part)||/\breturning\b/i.test(m.part.sql))?"/db/request":"/db/execute"}${jt(t)}`,u=await(e.some(m=>An(m.part))?Me:Ne)(c,i,yr(e,a,!1),{signal:o,headers:{
-"idempotency-key":n}});wr(e,u,a);let f=e.some(m=>m.error);u.code==="outcome_unknown"?ie.value={text:"The outcome of this write is unknown. It is safe to retry: \
-the write will not be applied twice.",retry:s}:f&&e.length>1&&(ie.value={text:"All statements were rolled back."}),!f&&e.some(m=>zo(m.part.verb))&&ae()}catch(i){
+await new Promise(c=>setTimeout(c,fs))}}}async function bs(e,t,n,o){let a=performance.now(),s=()=>{ys(async i=>bs(e,t,n,i))};try{let i=e.map(f=>f.statement),c=`${e.
+some(f=>_e(f.part)||/\breturning\b/i.test(f.part.sql))?"/db/request":"/db/execute"}${jt(t)}`,u=await(e.some(f=>An(f.part))?Me:Ne)(c,i,yr(e,a,!1),{signal:o,headers:{
+"idempotency-key":n}});wr(e,u,a);let m=e.some(f=>f.error);u.code==="outcome_unknown"?ie.value={text:"The outcome of this write is unknown. It is safe to retry: \
+the write will not be applied twice.",retry:s}:m&&e.length>1&&(ie.value={text:"All statements were rolled back."}),!m&&e.some(f=>zo(f.part.verb))&&ae()}catch(i){
 Ft(e,i,o),i instanceof G&&i.status===503?ie.value={text:"Nothing was written.",retry:s}:(i instanceof ke||o.aborted)&&(ie.value={text:"The outcome of this write\
  is unknown. It is safe to retry: the write will not be applied twice.",retry:s})}}var Ri=["COMMIT","END","ROLLBACK"],xr=e=>Ri.includes(e.verb)&&!e.words.has("t\
 o");function Pi(e){if(e.some(n=>n.part.verb==="SAVEPOINT"))return!0;let t=e.findLastIndex(n=>n.part.verb==="BEGIN");return t>=0&&!e.slice(t).some(n=>xr(n.part))}
@@ -354,9 +354,9 @@ JSON.parse(i.message).error):i,n)}if(a.error)return Ft(e.slice(o+1),new Error("S
 let n=t instanceof G&&t.status===409;n&&(U.value=null),ie.value={text:n?JSON.parse(t.message).error:t.message}}}var it=y(null);function On(){it.value?.abort(),it.
 value=null}async function _s(e){let t=new AbortController,{signal:n}=t;for(it.value=t;!n.aborted&&Ht[0];){let{part:o,statement:a}=Ht[0];try{let s=await ne(`/db/\
 subscribe?level=${e.level}`,{method:"POST",headers:{"content-type":"application/json"},body:nt([a]),signal:n});for await(let i of _n(s)){let{error:l}=JSON.parse(
-i);if(l)throw new G(200,l);let c=fs(o,a,e.level);if(await gs(c,e,n),n.aborted)return;Ht=[c],Wt()}}catch(s){if(n.aborted)return;if(s instanceof G&&s.status!==503)
-return ie.value={text:`Could not watch this query: ${s.message}`},On()}await new Promise(s=>setTimeout(s,ms))}}async function ys(e){On(),fe.value?.abort();let t=new AbortController;
-fe.value=t,ie.value=null;try{await e(t.signal)}finally{fe.value===t&&(fe.value=null)}}function ws(e,t){let n=e.map(({part:o,statement:a})=>fs(o,a,t.level));return Ht=
+i);if(l)throw new G(200,l);let c=ms(o,a,e.level);if(await gs(c,e,n),n.aborted)return;Ht=[c],Wt()}}catch(s){if(n.aborted)return;if(s instanceof G&&s.status!==503)
+return ie.value={text:`Could not watch this query: ${s.message}`},On()}await new Promise(s=>setTimeout(s,fs))}}async function ys(e){On(),me.value?.abort();let t=new AbortController;
+me.value=t,ie.value=null;try{await e(t.signal)}finally{me.value===t&&(me.value=null)}}function ws(e,t){let n=e.map(({part:o,statement:a})=>ms(o,a,t.level));return Ht=
 n,Wt(),ys(async o=>{if(U.value||Pi(n))return Ni(n,t,o);if(n.some(a=>!_e(a.part)))return bs(n,t,Fe(),o);for(let a of n)o.aborted?Ft([a],null,o):await gs(a,t,o)})}
 function xs(e,t,n){if(!_e(e.part))return e.index?`at log index ${e.index.toLocaleString("en-US")}`:"";let o=e.level==="weak"||e.level==="strong",a=o?n||"the lea\
 der":t||"this node";return`read on ${a}${a===n&&(o||Be.value)?", the leader,":""} at level ${e.level}`}var Mi=[["rows","Rows"],["chart","Chart"],["plan","Plan"]];function Ai(e){return e.state==="failed"?"failed":e.columns.length===0?e.state==="running"?"running":
@@ -366,7 +366,7 @@ return c?r("section",{class:"result","aria-label":"Results",children:[r("div",{c
 "failed"?"failed":"",onClick:()=>n(u),children:["Line ",p.part.line," ",r("span",{children:Ai(p)})]})),r("span",{class:"grow"}),_e(c.part)&&s.length===1&&!U.value&&
 (c.state==="done"||it.value)&&r("button",{"aria-pressed":it.value!==null,title:"Refresh the result whenever it changes",onClick:()=>it.value?On():void _s(e),children:"\
 Watch"}),_e(c.part)&&Mi.map(([p,u])=>r("button",{"aria-pressed":o===p,onClick:()=>a(p),children:u}))]}),r(Oi,{}),r(Di,{result:c,view:_e(c.part)?o:"rows"}),r(Ii,
-{result:c,settings:e})]}):r("div",{class:"result empty soft delayed",children:fe.value?"Running\u2026":"Run a statement to see its results here."})}function Oi(){
+{result:c,settings:e})]}):r("div",{class:"result empty soft delayed",children:me.value?"Running\u2026":"Run a statement to see its results here."})}function Oi(){
 let e=ie.value;return e&&r("p",{class:"banner",role:"status",children:[e.text," ",e.retry&&r("button",{onClick:e.retry,children:"Retry"})]})}function Di({result:e,
 view:t}){let[n,o]=_(null);if(e.state==="failed"&&t!=="plan")return r("div",{class:"result-body",children:r("p",{class:"error",role:"alert",children:e.error})});
 if(t==="plan")return r(Cr,{statement:e.statement});if(e.columns.length===0){let s=e.affected===void 0?"Done.":`${A(e.affected,"row")} changed${e.index?` at log \
@@ -375,16 +375,16 @@ state==="running"?"Running\u2026":s+i}),e.warning&&r("p",{class:"warning",role:"
 columns,value:(s,i)=>e.rows[s]?.[i]??null,sortable:!0,label:`Rows of line ${e.part.line}`,open:(s,i)=>o(ve(e.rows[s]?.[i]??null))};return r(w,{children:[r(Mn,{source:e.
 rows,rows:e.count,options:a}),n!==null&&r(Te,{label:"Full value",class:"value",onClose:()=>o(null),children:[r("pre",{tabIndex:0,children:n}),r("form",{onSubmit:s=>(s.
 preventDefault(),o(null)),children:[r("button",{type:"button",class:"plain",onClick:()=>W(n),children:"Copy"}),r("button",{class:"plain",autofocus:!0,children:"\
-Close"})]})]})]})}var kr=40;function qi({result:e}){let{columns:t,rows:n}=e,o=t.map((f,m)=>n.length>0&&n.slice(0,100).every(d=>d[m]===null||st(d[m]??null))),[a,
+Close"})]})]})]})}var kr=40;function qi({result:e}){let{columns:t,rows:n}=e,o=t.map((m,f)=>n.length>0&&n.slice(0,100).every(d=>d[f]===null||st(d[f]??null))),[a,
 s]=_(Math.max(0,o.lastIndexOf(!0))),[i,l]=_(Math.max(0,o.indexOf(!1)));if(!o.includes(!0))return r("div",{class:"result-body empty",children:"A chart requires a\
- numeric column."});let c=n.slice(0,kr),p=Math.max(...c.map(f=>Math.abs(Number(f[a]??0))),Number.MIN_VALUE),u=(f,m,d,g)=>r("label",{class:"pick",children:[f," ",
-r("select",{value:m,onChange:h=>d(Number(h.currentTarget.value)),children:t.map((h,b)=>g(b)&&r("option",{value:b,children:h}))})]});return r("div",{class:"resul\
-t-body bars",tabIndex:0,role:"group","aria-label":"Chart",children:[r("p",{children:[u("Values",a,s,f=>o[f]===!0)," ",u("Labels",i,l,()=>!0),n.length>kr&&r("spa\
-n",{class:"soft",children:[" Showing the first ",kr," rows."]})]}),c.map(f=>r("div",{children:[r("span",{children:Ae(f[i]??null)}),r("i",{style:{width:`${Math.abs(
-Number(f[a]??0))/p*62}%`}}),r("b",{children:Ae(f[a]??null)})]}))]})}function Tr({text:e}){return/^SCAN (?!CONSTANT)/.test(e)?/USING (COVERING )?INDEX/.test(e)?"\
+ numeric column."});let c=n.slice(0,kr),p=Math.max(...c.map(m=>Math.abs(Number(m[a]??0))),Number.MIN_VALUE),u=(m,f,d,g)=>r("label",{class:"pick",children:[m," ",
+r("select",{value:f,onChange:h=>d(Number(h.currentTarget.value)),children:t.map((h,b)=>g(b)&&r("option",{value:b,children:h}))})]});return r("div",{class:"resul\
+t-body bars",tabIndex:0,role:"group","aria-label":"Chart",children:[r("p",{children:[u("Values",a,s,m=>o[m]===!0)," ",u("Labels",i,l,()=>!0),n.length>kr&&r("spa\
+n",{class:"soft",children:[" Showing the first ",kr," rows."]})]}),c.map(m=>r("div",{children:[r("span",{children:Ae(m[i]??null)}),r("i",{style:{width:`${Math.abs(
+Number(m[a]??0))/p*62}%`}}),r("b",{children:Ae(m[a]??null)})]}))]})}function Tr({text:e}){return/^SCAN (?!CONSTANT)/.test(e)?/USING (COVERING )?INDEX/.test(e)?"\
 full index scan":"full table scan":/^USE TEMP B-TREE FOR (GROUP|ORDER|DISTINCT)/.test(e)?"temporary sort":/AUTOMATIC/.test(e)?"builds a temporary index":""}function Cr({
 statement:e}){let[t,n]=_(null);M(()=>{n(null);let a={...e,sql:`EXPLAIN QUERY PLAN ${e.sql}`};ot([a],"&level=none").then(([s])=>{let i=new Map([[0,-1]]),l=(s?.rows??
-[]).map(([c,p,,u])=>{let f=(i.get(p)??-1)+1;return i.set(c,f),{depth:f,text:String(u)}});n(l)},s=>n(s.message))},[e]);let o=$e(()=>Array.isArray(t)&&t.some(a=>Tr(
+[]).map(([c,p,,u])=>{let m=(i.get(p)??-1)+1;return i.set(c,m),{depth:m,text:String(u)}});n(l)},s=>n(s.message))},[e]);let o=$e(()=>Array.isArray(t)&&t.some(a=>Tr(
 a)==="full table scan"),[t]);return t===null?r("div",{class:"result-body empty soft delayed",children:"Loading\u2026"}):typeof t=="string"?r("div",{class:"resul\
 t-body",children:r("p",{class:"error",role:"alert",children:t})}):r("div",{class:"result-body",tabIndex:0,role:"group","aria-label":"Plan",children:[r("ol",{class:"\
 plan",children:t.map(a=>r("li",{class:Tr(a)==="full table scan"?"warn":"",style:{marginLeft:`${a.depth*24}px`},children:[r("code",{children:a.text}),r("span",{children:Tr(
@@ -431,18 +431,18 @@ currentTarget.value})})]}),r("label",{class:"pick",children:[r("input",{type:"ch
 checked})})," strict"]})]}),r("label",{class:"pick",children:["Read consistency"," ",r("select",{value:e.level,onChange:n=>t({level:n.currentTarget.value}),children:Go.
 map(n=>r("option",{children:n}))})]})]})}function zi(e){e.defaultPrevented||e.key!=="Enter"||!(e.ctrlKey||e.metaKey)||(e.preventDefault(),vt(e.shiftKey?Ce(he.value):
 In()))}function Cs(){M(()=>{ae()},[]);let e=Ce(he.value),t=_r(e,Gt.value),n=et.value&&t!==void 0&&!_e(t),o=T("execute");return r("section",{class:"page query",onKeyDown:zi,
-children:[r("h1",{class:"sr-only",children:"Query"}),r("div",{class:"write-area",children:[r(Hi,{}),r(Wi,{})]}),r("div",{class:"run",children:[fe.value?r("butto\
-n",{class:"main",onClick:()=>fe.value?.abort(),children:"Stop"}):r("button",{class:"main",disabled:!t||n||P.value!==null,onClick:()=>vt(In()),children:["Run ",r(
-"kbd",{children:"Ctrl \u21B5"})]}),e.length>1&&r("button",{class:"plain",disabled:fe.value!==null||et.value||P.value!==null,onClick:()=>vt(e),children:"Run all"}),
-U.value&&r(w,{children:[r("span",{children:U.value===at?"The transaction failed. None of its changes were committed.":"A transaction is open."}),r("button",{disabled:fe.
-value!==null,onClick:()=>Sr("COMMIT"),children:"Commit"}),r("button",{disabled:fe.value!==null,onClick:()=>Sr("ROLLBACK"),children:"Roll back"})]}),r(Vi,{parts:t?
+children:[r("h1",{class:"sr-only",children:"Query"}),r("div",{class:"write-area",children:[r(Hi,{}),r(Wi,{})]}),r("div",{class:"run",children:[me.value?r("butto\
+n",{class:"main",onClick:()=>me.value?.abort(),children:"Stop"}):r("button",{class:"main",disabled:!t||n||P.value!==null,onClick:()=>vt(In()),children:["Run ",r(
+"kbd",{children:"Ctrl \u21B5"})]}),e.length>1&&r("button",{class:"plain",disabled:me.value!==null||et.value||P.value!==null,onClick:()=>vt(e),children:"Run all"}),
+U.value&&r(w,{children:[r("span",{children:U.value===at?"The transaction failed. None of its changes were committed.":"A transaction is open."}),r("button",{disabled:me.
+value!==null,onClick:()=>Sr("COMMIT"),children:"Commit"}),r("button",{disabled:me.value!==null,onClick:()=>Sr("ROLLBACK"),children:"Roll back"})]}),r(Vi,{parts:t?
 [t]:[]}),n&&!xn("no_leader")&&r("span",{class:"soft",children:"Writes are unavailable until a leader is elected."}),et.value&&!n&&We.value.level!=="none"&&r("bu\
 tton",{onClick:()=>We.value={...We.value,level:"none"},children:"Switch to level none to read without a leader"}),!o&&r("span",{class:"soft",children:[Le.value.
 user?`${Le.value.user} has`:"You have"," read-only access."]}),r("span",{class:"grow"}),r(Rn,{disabled:U.value!==null}),r(Gi,{})]}),r(Ss,{settings:We.value})]})}var Pr="/quorlite/statements",Es="Statement statistics",$r=e=>e>0&&e<.001?`${Math.round(e*1e6)} \xB5s`:ht(e),Rr=[{field:"calls",label:"Calls",format:E},{field:"\
 total_time",label:"Total time",format:$r},{field:"mean_time",label:"Mean",format:$r},{field:"max_time",label:"Max",format:$r},{field:"rows",label:"Rows",format:E},
 {field:"errors",label:"Errors",format:E},{field:"full_scans",label:"Full scans",format:E}];function Qi(e){X.value={title:"Reset the statement statistics?",lines:[
 "Every node discards its statistics and starts counting again.","Your data is not affected."],request:{method:"DELETE",path:Pr},confirmLabel:"Reset",kind:"main",
-permission:"leader-ops",run:async()=>{let{nodes:t}=await ee(`${Pr}?${mr}`,{method:"DELETE"});e();let n=t.filter(o=>o.error).map(o=>o.id);if(n.length>0)throw new Error(
+permission:"leader-ops",run:async()=>{let{nodes:t}=await ee(`${Pr}?${fr}`,{method:"DELETE"});e();let n=t.filter(o=>o.error).map(o=>o.id);if(n.length>0)throw new Error(
 `${He(n)} did not respond. The statistics of the other nodes were reset.`)}}}function Ji({statement:{sql:e,has_plan:t}}){let n=$e(()=>({sql:e,values:Ce(e)[0]?.parameters.
 map(()=>null)??[]}),[e]);return r("div",{class:"details",children:[t?T("query")?r(Cr,{statement:n}):r("p",{class:"soft",children:"Viewing the query plan require\
 s the query permission."}):r("p",{class:"soft",children:"No query plan is available for this statement."}),r("p",{class:"command",children:[t&&r("button",{class:"\
@@ -496,11 +496,11 @@ api_addr??"").replace(/^https?:\/\//,"");function ul(e){return e.reachable?e.qua
 eachable"}function dl({member:e,lag:t}){let n=ul(e);return r("div",{class:"track",role:"cell",children:[(t??0)>Mr&&r("i",{class:`gap ${n==="unreachable"?"unreac\
 hable":""}`,style:{left:Jt(t??0)}}),r("i",{class:`dot ${n} ${t===void 0?"unknown":""}`,style:{left:Jt(t??0)}})]})}function pl({member:e}){return e.reachable?e.quarantine?
 r("span",{class:"state",children:"quarantined"}):e.leader?r(w,{children:"leader"}):e.id===R.value&&L.value?.store.raft?.state==="Candidate"?r(w,{children:"candi\
-date"}):r(w,{children:e.catching_up?"joining as voter":e.voter?"voter":"read replica"}):r("span",{class:"state",children:"unreachable"})}function ml(e){let t=e.
+date"}):r(w,{children:e.catching_up?"joining as voter":e.voter?"voter":"read replica"}):r("span",{class:"state",children:"unreachable"})}function fl(e){let t=e.
 reachable&&e.id!==R.value?[{name:"Open console",href:ye(e)}]:[],n=e.voter&&e.reachable&&!e.quarantine&&!e.leader&&z.value&&T("leader-ops");return[...t,...n?[{name:"\
 Make leader\u2026",run:()=>Ns(e)}]:[],...e.id===R.value&&z.value&&T("snapshot")?[{name:"Compact log\u2026",run:Hn}]:[],...e.id===R.value&&!e.leader&&T("load")?[
-{name:"Resync\u2026",red:!0,run:As}]:[],...T("remove")&&z.value?[{name:"Remove\u2026",red:!0,run:()=>Ms(e)}]:[]]}function fl({member:e,gridRow:t}){let n=At(e),o=(n??
-0)>Lr,a=n!==void 0&&e.reachable&&!e.quarantine&&!P.value,s=o?Sn(e.id):void 0,i=e.reachable?e.quarantine?"warn":"":"critical",l=P.value?[]:ml(e);return r("div",{
+{name:"Resync\u2026",red:!0,run:As}]:[],...T("remove")&&z.value?[{name:"Remove\u2026",red:!0,run:()=>Ms(e)}]:[]]}function ml({member:e,gridRow:t}){let n=At(e),o=(n??
+0)>Lr,a=n!==void 0&&e.reachable&&!e.quarantine&&!P.value,s=o?Sn(e.id):void 0,i=e.reachable?e.quarantine?"warn":"":"critical",l=P.value?[]:fl(e);return r("div",{
 class:`node ${i} ${(n??0)>Mr?"":"caught-up"}`,role:"row",style:{gridRow:t},children:[r("b",{class:"name",role:"cell",children:[e.id,e.id===R.value&&r("span",{class:"\
 faint",children:" this node"})]}),r("span",{role:"cell",class:`role ${e.leader?"leader":""}`,children:r(pl,{member:e})}),r("span",{class:"address",role:"cell",children:e.
 api_addr?r("a",{href:ye(e),children:cl(e)}):r("span",{class:"faint",children:"\u2013"})}),r(dl,{member:e,lag:n}),r("span",{role:"cell",class:"behind num",children:[
@@ -514,19 +514,19 @@ pan",{class:"title",children:"Entries behind"}),n&&r("span",{class:"old",style:{
 "span",{class:"tick","aria-hidden":"true",style:{left:Jt(o)},children:a}))]}),r("span",{role:"columnheader",class:"num",children:"Lag"}),r("span",{role:"columnh\
 eader",class:"num",children:"Latency"}),r("span",{role:"columnheader",class:"num",children:"Version"}),r("span",{role:"columnheader",children:r("span",{class:"s\
 r-only",children:"Actions"})})]}),r("i",{class:"log","aria-hidden":"true",style:{gridRow:`1 / ${I.value.length+2}`},children:e>0&&r("i",{style:{width:Jt(t)}})}),
-I.value.map((o,a)=>r(fl,{member:o,gridRow:a+2},o.id))]})}var Ar=y(null),gl=40,Ds=6;function bl(e){let t=10**Math.floor(Math.log10(e));return[1,1.5,2,3,4,5,6,8,10].map(n=>n*t).find(n=>n>=e*1.02)??t*10}function vl(e,t,n){
+I.value.map((o,a)=>r(ml,{member:o,gridRow:a+2},o.id))]})}var Ar=y(null),gl=40,Ds=6;function bl(e){let t=10**Math.floor(Math.log10(e));return[1,1.5,2,3,4,5,6,8,10].map(n=>n*t).find(n=>n>=e*1.02)??t*10}function vl(e,t,n){
 let o=be-e.length;return e.map((a,s)=>{if(Number.isNaN(a))return"";let i=s>0&&!Number.isNaN(e[s-1]);return`${i?"L":"M"}${t(o+s).toFixed(1)} ${n(a).toFixed(1)}${i?
 "":"h.1"}`}).join("")}function lt({title:e,unit:t,lines:n,format:o=E,minScale:a=1,placeholder:s}){let i=O(null),[l,c]=_({width:400,height:116});ue(()=>{let C=()=>{
 let re=i.current?.querySelector("svg")?.getBoundingClientRect();re?.width&&c({width:re.width,height:re.height})},K=new ResizeObserver(C);return i.current&&K.observe(
-i.current),C(),()=>K.disconnect()},[]);let{width:p,height:u}=l,[f,m]=[p-gl,u-20],d=bl(Math.max(a*.98,...n.flatMap(C=>C.points.filter(K=>!Number.isNaN(K))))),g=C=>C/
-(be-1)*f,h=C=>m-C/d*(m-Ds),b=Ar.value,v=C=>C.points[b===null?C.points.length-1:b-(be-C.points.length)]??NaN,x=C=>!Number.isNaN(v(C))||n.every(K=>Number.isNaN(v(
-K))),D=C=>C===n.length-1?"c1":"c2",N=C=>{let K=i.current?.getBoundingClientRect();K&&(Ar.value=Math.min(be-1,Math.max(0,Math.round((C.clientX-K.left)/f*(be-1)))))},
+i.current),C(),()=>K.disconnect()},[]);let{width:p,height:u}=l,[m,f]=[p-gl,u-20],d=bl(Math.max(a*.98,...n.flatMap(C=>C.points.filter(K=>!Number.isNaN(K))))),g=C=>C/
+(be-1)*m,h=C=>f-C/d*(f-Ds),b=Ar.value,v=C=>C.points[b===null?C.points.length-1:b-(be-C.points.length)]??NaN,x=C=>!Number.isNaN(v(C))||n.every(K=>Number.isNaN(v(
+K))),D=C=>C===n.length-1?"c1":"c2",N=C=>{let K=i.current?.getBoundingClientRect();K&&(Ar.value=Math.min(be-1,Math.max(0,Math.round((C.clientX-K.left)/m*(be-1)))))},
 B=b===null?"now":`${Math.round((be-1-b)*pt/60)} min ago`;return r("figure",{class:"chart",ref:i,onPointerMove:N,onPointerLeave:()=>Ar.value=null,children:[r("fi\
 gcaption",{children:[r("b",{children:e}),!s&&n.map((C,K)=>x(C)&&r("span",{class:`key ${D(K)} ${n.length===1?"only":""}`,children:[C.name," ",r("em",{children:Number.
 isNaN(v(C))?"\u2013":o(v(C))})," ",t]}))]}),s?r("p",{class:"placeholder soft",children:s}):null,r("svg",{role:"img","aria-label":`${e}, last 15 minutes`,children:[
-[0,.5,1].map(C=>r("line",{x1:"0",x2:f,y1:Math.round(h(d*C)),y2:Math.round(h(d*C))})),!s&&[.5,1].map(C=>r("text",{x:p,y:Math.round(h(d*C))+4,"text-anchor":"end",
-children:o(d*C)})),!s&&n.map((C,K)=>r("path",{class:D(K),d:vl(C.points,g,h)})),b!==null&&!s&&r("line",{class:"cursor",x1:g(b),x2:g(b),y1:Ds,y2:m}),r("text",{class:"\
-time",x:"0",y:u-4,children:"15 min ago"}),r("text",{class:"time",x:f,y:u-4,"text-anchor":"end",children:B})]})]})}function Fn(e=Ue.value){return Ps({localId:R.value,leader:z.value,members:I.value,offlineSince:P.value,isStatusDenied:Ie.value,problems:e,lagOf:At,catchUpSeconds:Sn})}
+[0,.5,1].map(C=>r("line",{x1:"0",x2:m,y1:Math.round(h(d*C)),y2:Math.round(h(d*C))})),!s&&[.5,1].map(C=>r("text",{x:p,y:Math.round(h(d*C))+4,"text-anchor":"end",
+children:o(d*C)})),!s&&n.map((C,K)=>r("path",{class:D(K),d:vl(C.points,g,h)})),b!==null&&!s&&r("line",{class:"cursor",x1:g(b),x2:g(b),y1:Ds,y2:f}),r("text",{class:"\
+time",x:"0",y:u-4,children:"15 min ago"}),r("text",{class:"time",x:m,y:u-4,"text-anchor":"end",children:B})]})]})}function Fn(e=Ue.value){return Ps({localId:R.value,leader:z.value,members:I.value,offlineSince:P.value,isStatusDenied:Ie.value,problems:e,lagOf:At,catchUpSeconds:Sn})}
 function Or(){let e=I.value.filter(t=>t.id!==R.value&&t.reachable&&t.api_addr);return e.length===0?null:r(w,{children:[" ","Try another node's console:"," ",e.map(
 (t,n)=>r(w,{children:[n>0&&", ",r("a",{href:ye(t,location.hash),children:t.id})]})),"."]})}function Dr({health:e}){return e.otherProblems?.map(({level:t,title:n,
 text:o})=>r("p",{children:[r("b",{class:t,children:n})," ",o]}))}function _l(){let e=Fn(),t=L.value?.store.open&&!P.value,n=`quorlited -node-id n2 -join ${L.value?.
@@ -571,15 +571,15 @@ ize"}),r("td",{})]})}),r("tbody",{children:e.backups.toReversed().map(s=>r("tr",
 g",children:", missing"}),s.is_suspect&&r("span",{class:"warning",children:", suspect"})]}),r("td",{class:"num",children:te(s.bytes)}),r("td",{class:"num",children:r(
 "button",{disabled:n,"aria-label":`Verify backup ${s.label}`,onClick:()=>o(s),children:"Verify"})})]},s.name))})]})})}function Hs({listing:e,setListing:t}){let[
 n,o]=_(!1),[a,s]=_(""),[i,l]=_(null),c=O(null),p=h=>l({status:"running",text:h}),u=async()=>{try{t(await ee(Kn)),s("")}catch(h){s(h.message)}};M(()=>(T("backup")&&
-u(),()=>c.current?.abort()),[]);let f=async()=>{p("Taking a backup\u2026");try{let{index:h}=await yt(Kn,{method:"POST"},p);T("backup")&&await u(),l({status:"suc\
+u(),()=>c.current?.abort()),[]);let m=async()=>{p("Taking a backup\u2026");try{let{index:h}=await yt(Kn,{method:"POST"},p);T("backup")&&await u(),l({status:"suc\
 ceeded",text:h===null?"There is nothing to back up, because the database has never been written to.":"Stored a backup of the database."})}catch(h){l({status:"fa\
-iled",text:h.message})}},m=()=>{X.value={title:"Back up the database now?",lines:["The leader uploads a backup, even if nothing has changed.","Like a scheduled \
-backup, it can expire earlier backups."],request:{method:"POST",path:Kn},confirmLabel:"Back up",kind:"main",permission:"snapshot",run:async()=>{f()}}},d=async h=>{
+iled",text:h.message})}},f=()=>{X.value={title:"Back up the database now?",lines:["The leader uploads a backup, even if nothing has changed.","Like a scheduled \
+backup, it can expire earlier backups."],request:{method:"POST",path:Kn},confirmLabel:"Back up",kind:"main",permission:"snapshot",run:async()=>{m()}}},d=async h=>{
 let{signal:b}=c.current=new AbortController;p(`Verifying ${h?.label??"the newest state"}\u2026`);try{let v=await yt(`${Kn}/verify${h?`?${new URLSearchParams({name:h.
 name})}`:""}`,{method:"POST",signal:b},p);l({status:v.is_valid?"succeeded":"failed",text:Cl(v)})}catch(v){l({status:"failed",text:v.message})}},g=i?.status==="r\
 unning";return r("section",{class:"automatic",children:[r("div",{class:"toolbar",children:[r("h2",{children:"Automatic backups"}),T("backup")&&r(w,{children:[r(
 "label",{children:[r("input",{type:"checkbox",checked:n,onChange:h=>o(h.currentTarget.checked)})," Show names"]}),r("button",{class:"plain",onClick:u,children:"\
-Refresh"}),r("button",{class:"plain",disabled:g,onClick:()=>d(),children:"Verify latest"})]}),T("snapshot")&&r("button",{class:"plain",disabled:g,onClick:m,children:"\
+Refresh"}),r("button",{class:"plain",disabled:g,onClick:()=>d(),children:"Verify latest"})]}),T("snapshot")&&r("button",{class:"plain",disabled:g,onClick:f,children:"\
 Back up now\u2026"})]}),e&&e.backups.length>0&&r(Rl,{listing:e,showsNames:n,isBusy:g,verify:d}),e&&r("p",{class:"soft",children:[e.backups.length>0?A(e.backups.
 length,"backup"):"There is no backup"," at ",e.destination,"."]}),e?.histories.map(h=>r("p",{children:[e.histories.length>1&&r($l,{history:h}),El(h)]},h.id)),e?.
 default&&e.histories.length>1&&r("p",{class:"soft",children:["An empty cluster would restore history ",e.default.history,"."]}),e?.no_default_reason&&e.histories.
@@ -587,12 +587,12 @@ length>0&&!xn("backup_conflict")&&r("p",{class:"warning",children:["A restore ne
 Taking a backup requires the snapshot permission."}),!T("backup")&&r("p",{class:"soft",children:"Listing and verifying backups requires the backup permission."}),
 r("div",{role:"status",children:i&&i.status!=="failed"&&r("p",{class:g?"soft":"",children:i.text})}),[...new Set([a,i?.status==="failed"&&i.text])].filter(Boolean).
 map(h=>r("p",{class:"error",role:"alert",children:h}))]})}function Fs(e,t){let n=a=>Math.abs(Date.parse(a)-t),o=null;for(let{from:a,until:s}of e){if(Date.parse(a)<t&&t<Date.parse(s))return new Date(t).toISOString();for(let i of[
-a,s])(o===null||n(i)<=n(o))&&(o=i)}return o}function Ks({listing:e,selectedMs:t,selectTime:n}){let o=e.histories.find(({is_own:m})=>m)??e.histories.find(({id:m})=>m===e.default?.history),a=o?.ranges[0],s=o?.
-ranges.at(-1);if(!o||!a||!s)return null;let i=Date.parse(a.from),l=Date.parse(s.until),c=Math.max(1,l-i),p=m=>Math.min(1,Math.max(0,(m-i)/c))*100,u=e.backups.filter(
-m=>m.history===o.id&&!m.is_missing);return r("div",{"aria-hidden":"true",children:[r("div",{class:"timeline",onClick:m=>{let d=m.currentTarget.getBoundingClientRect(),
-g=Math.round(i+(m.clientX-d.left)/d.width*c),h=Fs(o.ranges,g);h&&n(h)},children:[o.gaps.map(m=>{let d=Date.parse(m.from),g=Date.parse(m.until),h=`Not restorable\
- between ${pe(d)} and ${pe(g)}`;return r("span",{class:"gap",title:h,style:{left:`${p(d)}%`,right:`${100-p(g)}%`}})}),u.map(m=>r("i",{title:`Backup ${m.label}`,
-style:{left:`${p(Date.parse(m.time))}%`}})),t!==void 0&&r("b",{style:{left:`${p(t)}%`}})]}),r("p",{class:"ends soft",children:[r("span",{children:pe(i)}),r("spa\
+a,s])(o===null||n(i)<=n(o))&&(o=i)}return o}function Ks({listing:e,selectedMs:t,selectTime:n}){let o=e.histories.find(({is_own:f})=>f)??e.histories.find(({id:f})=>f===e.default?.history),a=o?.ranges[0],s=o?.
+ranges.at(-1);if(!o||!a||!s)return null;let i=Date.parse(a.from),l=Date.parse(s.until),c=Math.max(1,l-i),p=f=>Math.min(1,Math.max(0,(f-i)/c))*100,u=e.backups.filter(
+f=>f.history===o.id&&!f.is_missing);return r("div",{"aria-hidden":"true",children:[r("div",{class:"timeline",onClick:f=>{let d=f.currentTarget.getBoundingClientRect(),
+g=Math.round(i+(f.clientX-d.left)/d.width*c),h=Fs(o.ranges,g);h&&n(h)},children:[o.gaps.map(f=>{let d=Date.parse(f.from),g=Date.parse(f.until),h=`Not restorable\
+ between ${pe(d)} and ${pe(g)}`;return r("span",{class:"gap",title:h,style:{left:`${p(d)}%`,right:`${100-p(g)}%`}})}),u.map(f=>r("i",{title:`Backup ${f.label}`,
+style:{left:`${p(Date.parse(f.time))}%`}})),t!==void 0&&r("b",{style:{left:`${p(t)}%`}})]}),r("p",{class:"ends soft",children:[r("span",{children:pe(i)}),r("spa\
 n",{children:["Ticks are backups.",o.gaps.length>0&&" Hatched times cannot be restored."]}),r("span",{children:pe(l)})]})]})}var Pl="The restore either took effect completely or not at all. Check the data before you repeat it.",js=({position:e,time:t})=>({at:e.replace(/\d+$/,n=>String(
 Number(n)-1)),description:`before entry ${e}`,time:Date.parse(t)}),Ws=e=>({at:e,description:`at ${pe(Date.parse(e))}`,time:Date.parse(e)}),Vs=(e,t)=>`/quorlite/\
 restore/tables?${new URLSearchParams({tables:t,at:e})}`,Ll=e=>new Date(e-new Date(e).getTimezoneOffset()*6e4).toISOString().slice(0,19);async function Gs(e,t,n,o){
@@ -608,28 +608,28 @@ ructing the database\u2026"});try{b({plan:await Gs("GET",l,v=>b({progress:v}),h)
 v=Vs(h.restore_point.at,t);X.value={title:`Restore ${b}?`,lines:[`This restores the state ${e.description}. All later changes to ${b} are lost.`,"The restore is\
  atomic. It runs no cascade and no trigger, so other tables are not affected."],request:{method:"POST",path:v},confirmLabel:"Restore",kind:"danger",permission:"\
 load",run:async()=>{try{a({plan:await Gs("POST",v,x=>a({plan:h,progress:x})),isRestored:!0})}catch(x){throw a({plan:h}),x}Y(`Restored ${b} to the state ${e.description}\
-.`),await ae()}}},{progress:f,error:m,plan:d,isRestored:g}=o;return r("section",{class:"restore-point","aria-label":"Restore point",children:[r("h3",{children:[
+.`),await ae()}}},{progress:m,error:f,plan:d,isRestored:g}=o;return r("section",{class:"restore-point","aria-label":"Restore point",children:[r("h3",{children:[
 "The database ",e.description]}),r("p",{children:[r("a",{class:"button",href:de(`/db/backup?at=${encodeURIComponent(e.at)}`),download:"before.sqlite3",children:"\
 Download database"}),r("span",{class:"soft",children:"or restore tables:"}),r("input",{"aria-label":"Tables",list:"past-tables",placeholder:"customers, orders",
 value:t,onInput:h=>n(h.currentTarget.value)}),r("datalist",{id:"past-tables",children:(H.value?.tables??[]).filter(h=>h.type==="table").map(h=>r("option",{value:h.
-name}))}),r("button",{class:"plain",disabled:!t.trim()||!!f,onClick:p,children:"Preview"}),T("load")&&r("button",{class:"plain",disabled:!d||g||!!f,onClick:()=>d&&
-u(d),children:"Restore\u2026"})]}),r("div",{role:"status",children:[f&&r("p",{class:"soft",children:f}),!f&&!d&&!m&&r("p",{class:"soft",children:t.trim()?"Click\
+name}))}),r("button",{class:"plain",disabled:!t.trim()||!!m,onClick:p,children:"Preview"}),T("load")&&r("button",{class:"plain",disabled:!d||g||!!m,onClick:()=>d&&
+u(d),children:"Restore\u2026"})]}),r("div",{role:"status",children:[m&&r("p",{class:"soft",children:m}),!m&&!d&&!f&&r("p",{class:"soft",children:t.trim()?"Click\
  Preview to see what would change. A restore requires a preview of the same tables and time.":"To restore tables, enter their names and click Preview."}),d&&!T(
 "load")&&r("p",{class:"soft",children:"Restoring tables requires the load permission."}),d&&r("p",{class:"soft",children:g?"The restore made these changes:":"Th\
-e restore would make these changes:"}),d&&r(Nl,{plan:d,addTable:c})]}),m&&r("p",{class:"error",role:"alert",children:m})]})}function zs({listing:e}){let[t,n]=_(
+e restore would make these changes:"}),d&&r(Nl,{plan:d,addTable:c})]}),f&&r("p",{class:"error",role:"alert",children:f})]})}function zs({listing:e}){let[t,n]=_(
 {status:"idle"}),[o,a]=_(""),[s,i]=_(""),[l,c]=_(null),p=O(null);M(()=>()=>p.current?.abort(),[]);let u=async()=>{p.current?.abort();let{signal:g}=p.current=new AbortController,
 h=v=>g.aborted||n(v),b=new URLSearchParams({contains:o});s&&b.set("at",new Date(s).toISOString()),h({status:"running",progress:"Searching\u2026"});try{let v=await yt(
-`/quorlite/archive?${b}&progress`,{signal:g},x=>h({status:"running",progress:x}));h({status:"done",result:v})}catch(v){h({status:"failed",error:v.message})}},f=g=>{
-c(Ws(g)),i(Ll(Date.parse(g)))},m=t.status==="done"?t.result:null,d=m?.entries??[];return r("section",{class:"archive",children:[r("h2",{children:"Point-in-time \
-recovery"}),e&&r(Ks,{listing:e,selectedMs:l?.time,selectTime:f}),r("form",{onSubmit:g=>{g.preventDefault(),u()},children:[r("label",{children:["Statements conta\
+`/quorlite/archive?${b}&progress`,{signal:g},x=>h({status:"running",progress:x}));h({status:"done",result:v})}catch(v){h({status:"failed",error:v.message})}},m=g=>{
+c(Ws(g)),i(Ll(Date.parse(g)))},f=t.status==="done"?t.result:null,d=f?.entries??[];return r("section",{class:"archive",children:[r("h2",{children:"Point-in-time \
+recovery"}),e&&r(Ks,{listing:e,selectedMs:l?.time,selectTime:m}),r("form",{onSubmit:g=>{g.preventDefault(),u()},children:[r("label",{children:["Statements conta\
 ining ",r("input",{placeholder:"DELETE FROM customers",value:o,onInput:g=>a(g.currentTarget.value)})]}),r("label",{children:["in the hour before ",r("input",{type:"\
 datetime-local",step:"1",value:s,onInput:g=>i(g.currentTarget.value)})]}),r("button",{class:"plain",children:"Find"}),r("button",{type:"button",class:"plain",disabled:!s,
 onClick:()=>c(Ws(new Date(s).toISOString())),children:"Use this time"})]}),t.status==="failed"&&r("p",{class:"error",role:"alert",children:t.error}),r("div",{role:"\
 status",children:[t.status==="idle"&&r("p",{class:"soft",children:"Click the timeline to choose a time, or enter part of a statement and click Find."}),t.status===
-"running"&&r("p",{class:"soft",children:t.progress}),m&&d.length===0&&r("p",{class:"soft",children:"No matching statements in that hour."})]}),m?.gaps.map(({message:g})=>r(
+"running"&&r("p",{class:"soft",children:t.progress}),f&&d.length===0&&r("p",{class:"soft",children:"No matching statements in that hour."})]}),f?.gaps.map(({message:g})=>r(
 "p",{class:"warn",children:["Warning: ",g]})),d.length>0&&r("ol",{class:"entries",tabIndex:0,"aria-label":"Log entries, newest first",children:[d.toReversed().map(
 g=>r("li",{children:[r("span",{class:"num",children:pe(Date.parse(g.time))}),r("code",{children:[g.has_error&&r("b",{class:"failed",children:"Returned an error"}),
-" ",g.text]}),r("button",{"aria-pressed":l?.at===js(g).at,onClick:()=>c(js(g)),children:"Before this\u2026"})]})),m?.has_more&&r("li",{class:"soft",children:"Th\
+" ",g.text]}),r("button",{"aria-pressed":l?.at===js(g).at,onClick:()=>c(js(g)),children:"Before this\u2026"})]})),f?.has_more&&r("li",{class:"soft",children:"Th\
 ere are older entries. Narrow the search or choose an earlier time."})]}),l&&r(Ml,{restorePoint:l})]})}async function Qs(e){let t=new Uint8Array(await e.slice(0,16).arrayBuffer());if(t.length===0)throw new Error("The file is empty.");let n=t[0]===31&&t[1]===139,o=new TextDecoder().
 decode(n?await Al(e):t);if(o.startsWith("PGDMP")||o.startsWith("toc.dat\0")||n&&o.startsWith(`--
 -- PostgreSQL`))throw new Error("This is a PostgreSQL dump, which SQLite cannot load. To migrate the database, see docs/guides/postgresql.md.");if(n)throw new Error(
@@ -641,7 +641,7 @@ c,p]of Object.entries(lr()))l.setRequestHeader(c,p);l.upload.onprogress=({loaded
 size,isSent:!0}),l.onerror=()=>i(new Error("The connection to the node was lost. Check whether the data was restored before you retry.")),l.onabort=()=>i(new Error(
 "Upload canceled. The database was not changed.")),l.onload=()=>{let c=l.responseText.trim();if(l.status<200||l.status>299)return i(new Error(c||`The node retur\
 ned HTTP ${l.status}.`));let p=Ol(c);return p?i(new Error(p)):s()},a.addEventListener("abort",()=>l.abort()),l.send(e)})}function Ol(e){if(!e)return;let{error:t,
-results:n=[]}=JSON.parse(e);return t??n.find(o=>o.error)?.error}var Ir=({name:e,severity:t})=>t==="critical"&&/^(backup|archive)_/.test(e);function Dl(e){if(!e&&ft.value)return{level:"",title:"This read replica has no backup\
+results:n=[]}=JSON.parse(e);return t??n.find(o=>o.error)?.error}var Ir=({name:e,severity:t})=>t==="critical"&&/^(backup|archive)_/.test(e);function Dl(e){if(!e&&mt.value)return{level:"",title:"This read replica has no backup\
  configuration.",text:"The voters manage automatic backups."};let t=L.value?.last_backup_time;if(!e)return{level:"",title:"Automatic backups are disabled.",text:`\
 Start each node with -auto-backup FILE, and the leader will upload backups automatically. Set "continuous": true in that file to enable point-in-time recovery. \
 Alternatively, run the command below from cron.${t?` The last backup was taken from this node at ${tt(Date.parse(t))}.`:""}`};let n=Bo(e.upload_destination??""),
@@ -649,7 +649,7 @@ o=e.upload_interval??"",a=`The leader uploads a backup to ${n} every ${Q(Un(o))}
 behind${s.recoverable_until?`: it ends at ${tt(Date.parse(s.recoverable_until))}`:""}.`,text:`${s.last_error}. ${a}`};if(s?.recoverable_until&&!e.last_error){let u=(Date.
 now()-Date.parse(s.recoverable_until))/1e3;return{level:"",title:"Point-in-time recovery is available.",text:`You can restore to any time up to ${Q(u)} ago. The\
  leader archives every write to ${n}.`}}let i=Date.parse(e.last_upload_time??"");if(e.last_error)return{level:"warn",title:`Backups need attention${i>0?`; the l\
-ast successful backup was at ${tt(i)}`:""}.`,text:`${e.last_error}. ${a}`};if(!(i>0))return{level:"warn",title:"No backup has been taken yet.",text:a};let l=(Date.
+ast successful backup was at ${tt(i)}`:""}.`,text:`${e.last_error}. ${a}`};if(!(i>0))return{level:"warn",title:"No backup has been reported yet.",text:a};let l=(Date.
 now()-i)/1e3,c=(L.value?.store.raft?.applied_index??0)-Number(e.last_index??0),p=c>0?`${A(c,"log entry has","log entries have")} been written since the last bac\
 kup.`:"Nothing has been written since the last backup.";return{level:e.overdue?"warn":"",title:`Backed up ${Q(l)} ago.`,text:`${a} ${p}`}}function wt({group:e,label:t,
 description:n,onChange:o,...a}){return r("label",{class:"choice",children:[r("input",{...e?{type:"radio",name:e}:{type:"checkbox"},...a,onChange:s=>o(s.currentTarget.
@@ -658,42 +658,42 @@ Only these tables"}),(H.value?.tables??[]).filter(n=>n.type==="table").map(({nam
 o.currentTarget.checked?[...e,n]:e.filter(a=>a!==n))})," ",n]}))]})}function Il(){let[e,t]=_("sqlite3"),[n,o]=_({vacuum:!1,deleteMode:!1,gzip:!1,local:!1}),[a,s]=_(
 []),i=d=>({checked:n[d],onChange:g=>o({...n,[d]:g})}),l=(Ze.value?.get("quorlite_database_bytes")??0)+(Ze.value?.get("quorlite_wal_bytes")??0),c=[n.vacuum?"vacu\
 um":n.deleteMode&&"fmt=delete"],p=["fmt=sql",a.length>0&&`tables=${a.map(encodeURIComponent).join()}`],u=[...e==="sql"?p:c,n.gzip&&"compress",n.local&&"noleader"].
-filter(Boolean),f=`backup.${e}${n.gzip?".gz":""}`,m=`/db/backup${u.length?`?${u.join("&")}`:""}`;return r("section",{children:[r("h2",{children:"Download"}),r(wt,
+filter(Boolean),m=`backup.${e}${n.gzip?".gz":""}`,f=`/db/backup${u.length?`?${u.join("&")}`:""}`;return r("section",{children:[r("h2",{children:"Download"}),r(wt,
 {group:"format",label:"SQLite file",description:l?`${te(l)} on disk`:"",checked:e==="sqlite3",onChange:()=>t("sqlite3")}),r(wt,{group:"format",label:"SQL text",
 description:a.length>0?`only ${A(a.length,"table")}`:"all tables",checked:e==="sql",onChange:()=>t("sql")}),r("details",{children:[r("summary",{children:"More o\
 ptions"}),e==="sql"?r(ql,{tables:a,setTables:s}):r(w,{children:[r(wt,{label:"Vacuum",description:"smaller; needs disk space for a second copy on the node",...i(
 "vacuum")}),r(wt,{label:"DELETE journal mode",description:"can be opened from a read-only directory",...i("deleteMode"),checked:n.deleteMode||n.vacuum,disabled:n.
 vacuum})]}),r(wt,{label:"gzip",description:"decompress the file before you restore it",...i("gzip")}),r(wt,{label:"From this node",description:"bypasses the lea\
-der; may be missing the latest writes",...i("local")})]}),r("p",{children:r("a",{class:"button",href:de(m),download:f,children:"Download"})})]})}function Ul({upload:e,
+der; may be missing the latest writes",...i("local")})]}),r("p",{children:r("a",{class:"button",href:de(f),download:m,children:"Download"})})]})}function Ul({upload:e,
 cancel:t}){let{file:n,kind:o,startedAt:a,progress:s}=e,i=(Date.now()-a)/1e3,l=s.sent>0?i*(s.total-s.sent)/s.sent:0;return r("div",{class:"upload",role:"status",
 children:[r("p",{children:[r("b",{children:n.name})," ",r("span",{class:"soft",children:o})]}),r("progress",{max:s.total||1,value:s.sent,"aria-label":"Upload pr\
 ogress"}),r("p",{class:"num soft",children:[s.isSent?`Uploaded ${te(s.total)}. Validating\u2026`:`${te(s.sent)} of ${te(s.total)}, about ${Q(l)} left`,!s.isSent&&
-r("button",{onClick:t,children:"Cancel"})]})]})}function Bl(){let[e,t]=_(null),[n,o]=_(""),[a,s]=_(!1),i=O(null),l=O(null),c=I.value.length,p=async(m,d)=>{let g=Date.
-now();l.current=new AbortController;let h=b=>t({file:m,kind:d,startedAt:g,progress:b});h({sent:0,total:m.size,isSent:!1});try{await Js(m,d,qr(d,c),h,l.current.signal),
-Y(d==="SQL text"?`Executed ${m.name}.`:`Restored the database from ${m.name}.`),location.hash="data"}catch(b){o(b.message)}t(null)},u=async m=>{if(o(""),!!m)try{
-let d=await Qs(m),g=c===1?"this node":c?`all ${c} nodes`:"all nodes";X.value={title:d==="SQL text"?`Run ${m.name}?`:`Replace the database with ${m.name}?`,lines:[
+r("button",{onClick:t,children:"Cancel"})]})]})}function Bl(){let[e,t]=_(null),[n,o]=_(""),[a,s]=_(!1),i=O(null),l=O(null),c=I.value.length,p=async(f,d)=>{let g=Date.
+now();l.current=new AbortController;let h=b=>t({file:f,kind:d,startedAt:g,progress:b});h({sent:0,total:f.size,isSent:!1});try{await Js(f,d,qr(d,c),h,l.current.signal),
+Y(d==="SQL text"?`Executed ${f.name}.`:`Restored the database from ${f.name}.`),location.hash="data"}catch(b){o(b.message)}t(null)},u=async f=>{if(o(""),!!f)try{
+let d=await Qs(f),g=c===1?"this node":c?`all ${c} nodes`:"all nodes";X.value={title:d==="SQL text"?`Run ${f.name}?`:`Replace the database with ${f.name}?`,lines:[
 d==="SQL text"?`The script runs atomically on ${g}. The tables that it creates must not exist yet.`:`All current data will be overwritten on ${g}.`,...d==="SQLi\
 te file"?["If there is a -wal or -journal file next to this file, upload a copy made with the .backup command of sqlite3 instead."]:[],r(w,{children:[r("a",{href:de(
-"/db/backup"),download:"before.sqlite3",children:"Download a backup of the current data"})," ","first."]})],request:{method:"POST",path:qr(d,c),body:`@${m.name}`},
-confirmLabel:d==="SQL text"?"Run script":"Replace",kind:"danger",permission:"load",run:async()=>{p(m,d)}}}catch(d){o(d.message)}};return r("section",{children:[
-r("h2",{children:"Restore from a file"}),e?r(Ul,{upload:e,cancel:()=>l.current?.abort()}):r("div",{class:`upload drop ${a?"over":""}`,onDragOver:m=>(m.preventDefault(),
-s(!0)),onDragLeave:()=>s(!1),onDrop:m=>{m.preventDefault(),s(!1),u(m.dataTransfer?.files[0])},children:[r("p",{children:[r("span",{class:"soft",children:"Drop a\
+"/db/backup"),download:"before.sqlite3",children:"Download a backup of the current data"})," ","first."]})],request:{method:"POST",path:qr(d,c),body:`@${f.name}`},
+confirmLabel:d==="SQL text"?"Run script":"Replace",kind:"danger",permission:"load",run:async()=>{p(f,d)}}}catch(d){o(d.message)}};return r("section",{children:[
+r("h2",{children:"Restore from a file"}),e?r(Ul,{upload:e,cancel:()=>l.current?.abort()}):r("div",{class:`upload drop ${a?"over":""}`,onDragOver:f=>(f.preventDefault(),
+s(!0)),onDragLeave:()=>s(!1),onDrop:f=>{f.preventDefault(),s(!1),u(f.dataTransfer?.files[0])},children:[r("p",{children:[r("span",{class:"soft",children:"Drop a\
  SQLite file or SQL text here."}),r("button",{class:"plain",onClick:()=>i.current?.click(),children:"Choose a file\u2026"})]}),r("input",{ref:i,type:"file",hidden:!0,
-"aria-label":"File to load",onChange:m=>{u(m.currentTarget.files?.[0]),m.currentTarget.value=""}})]}),n&&r("p",{class:"error",role:"alert",children:n}),r("p",{class:"\
+"aria-label":"File to load",onChange:f=>{u(f.currentTarget.files?.[0]),f.currentTarget.value=""}})]}),n&&r("p",{class:"error",role:"alert",children:n}),r("p",{class:"\
 soft",children:["Nothing changes until the file is fully uploaded and validated. It then replaces the database on ",c===1?"this node":c?`all ${E(c)} nodes`:"all\
  nodes","."]})]})}function Ys(){let[e,t]=_(null);M(()=>{ae()},[]);let n=Nr(Ue.value.filter(Ir))??Dl(L.value?.auto_backups),o=L.value!==null&&!L.value.auto_backups,
 a=I.value.find(i=>i.voter&&i.reachable),s=`quorlite backup download backup.sqlite3 --host ${de("/").slice(0,-1)}`;return r("section",{class:"page backup",children:[
 r("div",{class:`headline ${n.level}`,children:r("div",{role:"status",children:[r("h1",{children:L.value?n.title:"Backup"}),r("p",{children:L.value&&n.text}),r(Dr,
-{health:n}),o&&ft.value&&a&&r("p",{children:r("a",{href:ye(a,"#backup"),children:["Open this page on ",a.id]})}),o&&!ft.value&&r("p",{class:"command",children:[
+{health:n}),o&&mt.value&&a&&r("p",{children:r("a",{href:ye(a,"#backup"),children:["Open this page on ",a.id]})}),o&&!mt.value&&r("p",{class:"command",children:[
 r("code",{children:s}),r("button",{onClick:()=>W(s),children:"Copy"})]})]})}),!P.value&&L.value?.auto_backups&&r(Hs,{listing:e,setListing:t}),!P.value&&L.value?.
 auto_backups&&T("backup")&&r(zs,{listing:e}),!P.value&&r("div",{class:"pair",children:[T("backup")?r(Il,{}):r("p",{class:"soft",children:"Downloading backups re\
-quires the backup permission."}),T("load")?r(Bl,{}):r("p",{class:"soft",children:"Restoring the database requires the load permission."})]})]})}var Zt=200,we=y({}),Hl=e=>["rowid","_rowid_","oid"].find(t=>e.columns.every(n=>n.name.toLowerCase()!==t))??"rowid";function xt(e){if(e.type!=="table")return[];let t=fr(
+quires the backup permission."}),T("load")?r(Bl,{}):r("p",{class:"soft",children:"Restoring the database requires the load permission."})]})]})}var Zt=200,we=y({}),Hl=e=>["rowid","_rowid_","oid"].find(t=>e.columns.every(n=>n.name.toLowerCase()!==t))??"rowid";function xt(e){if(e.type!=="table")return[];let t=mr(
 e),n=t.map(s=>e.columns.find(i=>i.name===s));return n.length===1&&n[0]?.type==="integer"||e.withoutRowid||t.length>0&&n.every(s=>s?.notNull)?t.map(Z):[Hl(e)]}function en(e,t){
-return typeof e=="string"&&/^x'([0-9a-f]{2})*'$/i.test(e)?Ke(e):e instanceof me&&!Number.isFinite(Number(e))?e.text:(t.push(e),"?")}async function Xs(e,t,n,o){let a=xt(
+return typeof e=="string"&&/^x'([0-9a-f]{2})*'$/i.test(e)?Ke(e):e instanceof fe&&!Number.isFinite(Number(e))?e.text:(t.push(e),"?")}async function Xs(e,t,n,o){let a=xt(
 e),s=e.columns.map(v=>Z(v.name)),i=n?.direction==="newer",l=[],c=t.trim()?[`(${t}
 )`]:[],p=v=>v.length===1?v[0]:`(${v.join(", ")})`;n&&a.length&&c.push(`${p(a)} ${i?">":"<"} ${p(n.key.map(v=>en(v,l)))}`);let u=a.length?` ORDER BY ${a.map(v=>`${v}\
- ${i?"ASC":"DESC"}`).join(", ")}`:"",f=c.length?` WHERE ${c.join(" AND ")}`:"",m=`SELECT ${[...a,...s].join(", ")} FROM ${Z(e.name)}${f}${u} LIMIT ${Zt+1}`,[d]=await ot(
-[{sql:m,values:l}],`&level=${o}`),g=(d?.rows??[]).map(v=>({key:v.slice(0,a.length),cells:v.slice(a.length)})),h=g.length>Zt,b=g.slice(0,Zt);return i&&b.reverse(),
+ ${i?"ASC":"DESC"}`).join(", ")}`:"",m=c.length?` WHERE ${c.join(" AND ")}`:"",f=`SELECT ${[...a,...s].join(", ")} FROM ${Z(e.name)}${m}${u} LIMIT ${Zt+1}`,[d]=await ot(
+[{sql:f,values:l}],`&level=${o}`),g=(d?.rows??[]).map(v=>({key:v.slice(0,a.length),cells:v.slice(a.length)})),h=g.length>Zt,b=g.slice(0,Zt);return i&&b.reverse(),
 {rows:b,hasNewer:i?h:n!==null,hasOlder:a.length>0&&(i||h)}}async function St(e,t="",n=""){let o=t.trim()?` WHERE (${t}
 )`:"",a=`&level=none${n&&`&db_timeout=${n}`}`,i=(await ot([{sql:`SELECT count(*) FROM ${Z(e.name)}${o}`}],a).catch(()=>[]))[0]?.rows[0]?.[0]??null;return st(i)?
 Number(i):null}var xe=y(new Map),Ur=(e,t)=>JSON.stringify([e.name,...t.key.map(n=>`${typeof n} ${ve(n)}`)]),kt=(e,t)=>xe.value.get(Ur(e,t)),Wn=e=>[...xe.value.values()].filter(
@@ -701,18 +701,18 @@ t=>t.table.name===e.name);function Zs(e){let t=new Map(xe.value),n=Ur(e.table,e.
 let a=kt(e,t),s=new Map(a?.changes);Ke(o)===Ke(t.cells[n]??null)?s.delete(n):s.set(n,o),Zs({table:e,row:t,changes:s,isDeleted:!1})}function ea(e,t){Zs({table:e,
 row:t,changes:new Map,isDeleted:!kt(e,t)?.isDeleted})}function Hr(e){let t=new Map(xe.value);for(let n of e)t.delete(Ur(n.table,n.row));xe.value=t}function Fr(e,t,n){
 let o=kt(e,t)?.changes;return o?.has(n)?o.get(n)??null:t.cells[n]??null}function ta({table:e,row:t,changes:n,isDeleted:o},a=en){let s=[],i=h=>Z(e.columns[h]?.name??
-""),l=[...n].map(([h,b])=>`${i(h)} = ${a(b,s)}`),c=xt(e),p=c.map((h,b)=>`${h} = ${a(t.key[b]??null,s)}`),m=(o||!e.columns.some(h=>h.key>0)||c.some(h=>/^(_?rowid_?|oid)$/.
-test(h))?e.columns.map((h,b)=>b):[...n.keys()]).filter(h=>!c.includes(i(h))).map(h=>`${i(h)} IS ${a(t.cells[h]??null,s)}`),d=[...p,...m].join(" AND ");return{sql:o?
+""),l=[...n].map(([h,b])=>`${i(h)} = ${a(b,s)}`),c=xt(e),p=c.map((h,b)=>`${h} = ${a(t.key[b]??null,s)}`),f=(o||!e.columns.some(h=>h.key>0)||c.some(h=>/^(_?rowid_?|oid)$/.
+test(h))?e.columns.map((h,b)=>b):[...n.keys()]).filter(h=>!c.includes(i(h))).map(h=>`${i(h)} IS ${a(t.cells[h]??null,s)}`),d=[...p,...f].join(" AND ");return{sql:o?
 `DELETE FROM ${Z(e.name)} WHERE ${d}`:`UPDATE ${Z(e.name)} SET ${l.join(", ")} WHERE ${d}`,values:s}}var Kr=e=>ta(e,Ke).sql,jn={text:"",key:""};async function na(e){
 let t=e.map(i=>ta(i)),n=e.map(Kr).join(";");jn.text!==n&&(jn={text:n,key:Fe()});let o=await Me("/db/execute",t,()=>!0,{headers:{"idempotency-key":jn.key}});if(o.
 code==="outcome_unknown")throw new Error("The outcome of this write is unknown. It is safe to save again: the changes will not be applied twice.");let a=o.error??
 o.results.find(i=>i.error)?.error;if(jn={text:"",key:""},a)throw new Error(`${a}
 No changes were saved.`);let s=e.filter((i,l)=>!o.results[l]?.rows_affected);return Hr(e),{index:o.index,savedCount:e.length-s.length,conflicts:s}}addEventListener(
 "beforeunload",e=>{xe.value.size>0&&e.preventDefault()});var Gn=new Set([""]);function Se(e,t=""){return Gn.add(t),`#data/${encodeURIComponent(e)}${t&&`/${encodeURIComponent(t)}`}`}var ra=2,Vn=104,Fl=[8,175];function oa({
-slot:e,isAbove:t,related:n,isCentered:o}){let a=o?92:Fl[e]??0,s=a+Vn/2+.5,i=o?s:e===0?116.5:171.5,[l,c,p]=t?[30,51,70]:[141,117,100],u=e===1&&!o,f=m=>m.length>14?
-`${m.slice(0,13)}\u2026`:m;return r("a",{href:Se(n.table),children:[r("path",{d:`M${s} ${l}V${c}H${i}V${p}`}),r("circle",{cx:t?s:i,cy:t?30.5:100.5,r:"3"}),r("re\
-ct",{x:a+.5,y:t?.5:141.5,width:Vn,height:"26",rx:"3"}),r("text",{x:a+Vn/2,y:t?18:159,"text-anchor":"middle",children:f(n.table)}),r("text",{class:"on",x:u?s-4:s+
-4,y:t?46:134,"text-anchor":u?"end":"start",children:f(n.on)})]})}function Kl({table:e}){let t=e.foreignKeys.map(i=>({table:i.table,on:i.from.join(", ")})),n=i=>i.
+slot:e,isAbove:t,related:n,isCentered:o}){let a=o?92:Fl[e]??0,s=a+Vn/2+.5,i=o?s:e===0?116.5:171.5,[l,c,p]=t?[30,51,70]:[141,117,100],u=e===1&&!o,m=f=>f.length>14?
+`${f.slice(0,13)}\u2026`:f;return r("a",{href:Se(n.table),children:[r("path",{d:`M${s} ${l}V${c}H${i}V${p}`}),r("circle",{cx:t?s:i,cy:t?30.5:100.5,r:"3"}),r("re\
+ct",{x:a+.5,y:t?.5:141.5,width:Vn,height:"26",rx:"3"}),r("text",{x:a+Vn/2,y:t?18:159,"text-anchor":"middle",children:m(n.table)}),r("text",{class:"on",x:u?s-4:s+
+4,y:t?46:134,"text-anchor":u?"end":"start",children:m(n.on)})]})}function Kl({table:e}){let t=e.foreignKeys.map(i=>({table:i.table,on:i.from.join(", ")})),n=i=>i.
 table.toLowerCase()===e.name.toLowerCase(),o=(H.value?.tables??[]).flatMap(i=>i===e?[]:i.foreignKeys.filter(n).map(l=>({table:i.name,on:l.from.join(", ")})));if(t.
 length+o.length===0)return r("p",{class:"soft first",children:"None."});if(t.length>ra||o.length>ra)return r("ul",{class:"columns two",children:[t.map(i=>r("li",
 {children:[r("b",{children:i.on}),r("span",{children:["\u2192 ",r("a",{href:Se(i.table),children:i.table})]})]})),o.map(i=>r("li",{children:[r("b",{children:r("\
@@ -730,13 +730,13 @@ map(s=>r("li",{children:[r("b",{title:s.name,children:s.name}),r("span",{childre
 r("b",{title:s.name,children:s.name}),r("span",{title:s.sql,children:/\b(before|after|instead\s+of)\s+(insert|delete|update)(\s+of\s+[^\s,]+)?/i.exec(s.sql)?.[0].
 toLowerCase()??""})]}))}),r("p",{children:r("button",{class:"link","aria-expanded":t,onClick:()=>n(!t),children:["CREATE ",e.type==="view"?"VIEW":"TABLE"]})}),t&&
 r(w,{children:[r("pre",{class:"create",children:e.sql}),r("button",{class:"plain",onClick:()=>W(e.sql),children:"Copy"})]})]})}var jl=e=>e.default!==null?e.default:e.key&&e.type==="integer"?"auto":e.notNull?"":"NULL";function aa({table:e,close:t}){let[n,o]=_({}),[a,s]=_(""),i=O(Fe()),l=e.
-columns.filter(p=>!p.generated),c=async()=>{let p=l.filter(d=>n[d.name]),u=[],f=p.map(d=>{let g=n[d.name]??"";return en(/char|clob|text/.test(d.type)?g:gt(g),u)}),
-m=p.length?`(${p.map(d=>Z(d.name)).join(", ")}) VALUES (${f.join(", ")})`:"DEFAULT VALUES";try{let d=await Me("/db/execute",[{sql:`INSERT INTO ${Z(e.name)} ${m}`,
+columns.filter(p=>!p.generated),c=async()=>{let p=l.filter(d=>n[d.name]),u=[],m=p.map(d=>{let g=n[d.name]??"";return en(/char|clob|text/.test(d.type)?g:gt(g),u)}),
+f=p.length?`(${p.map(d=>Z(d.name)).join(", ")}) VALUES (${m.join(", ")})`:"DEFAULT VALUES";try{let d=await Me("/db/execute",[{sql:`INSERT INTO ${Z(e.name)} ${f}`,
 values:u}],()=>!0,{headers:{"idempotency-key":i.current}});d.code!=="outcome_unknown"&&(i.current=Fe());let g=d.error??d.results[0]?.error;if(g)throw new Error(
 g);Y(`1 row inserted at log index ${E(d.index)}.`),t(!0)}catch(d){s(d.message)}};return r(Te,{label:`Insert a row into ${e.name}`,class:"insert",onClose:()=>t(!1),
 children:[r("h2",{children:["Insert a row into ",e.name]}),r("form",{onSubmit:p=>(p.preventDefault(),void c()),children:[r("div",{class:"fields",children:l.map(
 (p,u)=>r("label",{children:[r("code",{children:p.name}),r("span",{class:"faint",children:p.type}),r("input",{autofocus:u===0,value:n[p.name]??"",placeholder:jl(
-p),autocomplete:"off",spellcheck:!1,onInput:f=>{o({...n,[p.name]:f.currentTarget.value}),i.current=Fe()}})]}))}),a&&r("p",{class:"error",role:"alert",children:a}),
+p),autocomplete:"off",spellcheck:!1,onInput:m=>{o({...n,[p.name]:m.currentTarget.value}),i.current=Fe()}})]}))}),a&&r("p",{class:"error",role:"alert",children:a}),
 r("button",{type:"button",class:"plain",onClick:()=>t(!1),children:"Cancel"}),r("button",{class:"write",children:"Insert row"})]})]})}var Wl={rows:[],hasNewer:!1,hasOlder:!1},Vl=64*1024,Gl=(e,t,n,o)=>{let a=e.columns[t]?.type??"";return(/char|clob|text/.test(a)||a===""&&typeof o=="string")&&!(o instanceof
 Uint8Array)?n:gt(n)};function ia(e,t,n){let o=`DROP ${e.toUpperCase()} ${Z(t)}`,a=nt([rt(),{sql:o}]);X.value={title:`Drop ${e} ${t}?`,lines:[e==="table"?`The ta\
 ble and ${n?`its ${A(n,"row")}`:"all its rows"} will be deleted on every node.`:"No rows are deleted.",...e==="table"?Pn():[],"You can get it back only by resto\
@@ -747,13 +747,13 @@ permission:"execute",run:async()=>{let s=await Me("/db/execute",[{sql:o}],()=>!0
 cell-field mono","aria-label":"New value",style:{left:`${a.left}px`,top:`${a.top}px`,width:`${Math.max(120,a.width)}px`},defaultValue:t.text,spellcheck:!1,onKeyDown:s,
 onBlur:i=>n(i.currentTarget.value===t.text?null:i.currentTarget.value)})}function Ql({table:e,onSaved:t}){let[n,o]=_({busy:!1,error:""}),a=Wn(e),s=pn(async()=>{
 o({busy:!0,error:""});try{let u=await na(Wn(e));o({busy:!1,error:""}),u.savedCount&&Y(`${A(u.savedCount,"row")} changed at log index ${E(u.index)}.`),t(u.conflicts)}catch(u){
-o({busy:!1,error:u.message})}},[e,t]);if(M(()=>{let u=f=>{(f.ctrlKey||f.metaKey)&&f.key==="Enter"&&Wn(e).length&&!document.querySelector("dialog[open]")&&s()};return addEventListener(
-"keydown",u),()=>removeEventListener("keydown",u)},[s]),a.length===0)return null;let i=a.reduce((u,f)=>u+f.changes.size,0),l=a.filter(u=>u.isDeleted).length,c=[
+o({busy:!1,error:u.message})}},[e,t]);if(M(()=>{let u=m=>{(m.ctrlKey||m.metaKey)&&m.key==="Enter"&&Wn(e).length&&!document.querySelector("dialog[open]")&&s()};return addEventListener(
+"keydown",u),()=>removeEventListener("keydown",u)},[s]),a.length===0)return null;let i=a.reduce((u,m)=>u+m.changes.size,0),l=a.filter(u=>u.isDeleted).length,c=[
 i>0&&`${A(i,"cell")} changed`,l>0&&`${A(l,"row")} deleted`].filter(Boolean).join(", "),p=et.value||P.value!==null;return r("section",{class:"pending","aria-labe\
 l":"Unsaved changes",children:[r("header",{children:[r("b",{children:[c," (unsaved)"]}),r("span",{class:"grow"}),r("button",{onClick:()=>Hr(a),children:"Discard"}),
 r("button",{class:"write",disabled:n.busy||p,onClick:s,children:[n.busy?"Saving\u2026":`Save ${A(a.length,"row")}`," ",r("kbd",{children:"Ctrl \u21B5"})]})]}),r(
 "pre",{tabIndex:0,children:es(a.map(u=>`${Kr(u)};`).join(`
-`)).map((u,f)=>f%2===0?u:u.startsWith("'")?r("i",{children:u}):r("b",{children:u}))}),n.error&&r("p",{class:"error",role:"alert",children:n.error}),r("p",{children:p?
+`)).map((u,m)=>m%2===0?u:u.startsWith("'")?r("i",{children:u}):r("b",{children:u}))}),n.error&&r("p",{class:"error",role:"alert",children:n.error}),r("p",{children:p?
 "Saving requires a reachable leader. Your changes are kept in this tab.":"If another client has changed a row, the console reports the conflict and does not ove\
 rwrite the row."})]})}function Jl({table:e,onInserted:t,filter:n}){let[o,a]=_(!1),s=we.value[e.name],i=T("execute"),l=e.type==="view"?"view":"table",c=[{name:"C\
 opy CREATE statement",run:()=>{W(e.sql)}},...i?e.indexes.filter(u=>u.isExplicit).map(u=>({name:`Drop index ${u.name}\u2026`,red:!0,run:()=>ia("index",u.name,null)})):
@@ -764,16 +764,16 @@ LIMIT 100;`);return r("header",{children:[r("h1",{children:e.name}),r("select",{
 currentTarget.value),children:H.value?.tables.map(u=>r("option",{children:u.name}))}),r("span",{class:"soft",children:typeof s=="number"?A(s,"row"):e.type==="ta\
 ble"?"":`${e.type}, read-only`}),r("span",{class:"grow"}),i&&e.type==="table"&&r(Rn,{}),i&&e.type==="table"&&r("button",{class:"plain",onClick:()=>a(!0),children:"\
 Insert row"}),r("button",{class:"plain",onClick:p,children:"Query\u2026"}),r(Oe,{label:`Actions for ${e.name}`,class:"icon",actions:()=>c,children:r(Ln,{})}),o&&
-r(aa,{table:e,close:u=>{a(!1),u&&t()}})]})}function la({table:e,filter:t}){let[n,o]=_(null),[a,s]=_(null),[i,l]=_(1),[c,p]=_(""),[u,f]=_(null),[m,d]=_(null),[g,
+r(aa,{table:e,close:u=>{a(!1),u&&t()}})]})}function la({table:e,filter:t}){let[n,o]=_(null),[a,s]=_(null),[i,l]=_(1),[c,p]=_(""),[u,m]=_(null),[f,d]=_(null),[g,
 h]=_(0),b=O(null),v=T("execute")&&xt(e).length>0,x=pn(async S=>{let k=et.value?"none":"weak";try{o(await Xs(e,t,S,k)),p("")}catch(F){p(F.message)}},[e,t]);M(()=>{
 x(a)},[a,x]),M(()=>{t&&St(e,t,"1s").then(d)},[e,t]);let D=pn((S=[])=>{let k=S.map(F=>F.row.key.map(ve).join(", "));k.length&&Y(`Row ${k.join("; ")} was changed \
 by another client and was not overwritten.`),x(a),St(e,"","200ms").then(F=>we.value={...we.value,[e.name]:F})},[x,a,e]),N=S=>{let k=S==="older"?n?.rows.at(-1):n?.
-rows[0];k&&(l(Math.max(1,S==="older"?i+(n?.rows.length??0):i-Zt)),s({key:k.key,direction:S}))},{rows:B}=n??Wl,C=t?m:we.value[e.name],K=xt(e),re={columns:e.columns.
+rows[0];k&&(l(Math.max(1,S==="older"?i+(n?.rows.length??0):i-Zt)),s({key:k.key,direction:S}))},{rows:B}=n??Wl,C=t?f:we.value[e.name],K=xt(e),re={columns:e.columns.
 map(S=>S.name),numbered:!1,label:`Rows of ${e.name}`,value:(S,k)=>{let F=B[S];return F?Fr(e,F,k):null},mark:(S,k)=>{let F=B[S]&&kt(e,B[S]);return F?k<0?`changed\
  ${F.isDeleted?"removed":""}`:F.changes.has(k)?"edited":"":""},link:(S,k)=>{let F=e.columns[k]?.name??"",nn=e.foreignKeys.find(Gr=>Gr.from.length===1&&Gr.from[0]===
 F);return nn&&Se(nn.table,`${nn.to[0]??"rowid"} = ${Ke(B[S]?.cells[k]??null)}`)},selected:h,open:(S,k)=>{let F=B[S]?.cells[k];!(!v||e.columns[k]?.generated||F instanceof
-Uint8Array&&F.length>Vl)&&B[S]&&f({row:S,column:k,text:ve(Fr(e,B[S],k))})},clear:(S,k)=>v&&B[S]&&Br(e,B[S],k,null)},tn=S=>{let k=u&&B[u.row];k&&S!==null&&Br(e,k,
-u.column,Gl(e,u.column,S,k.cells[u.column]??null)),f(null),b.current?.element.focus()},oe=B[g],Ee=i+B.length-1;return r("div",{class:"table",children:[r(Jl,{table:e,
+Uint8Array&&F.length>Vl)&&B[S]&&m({row:S,column:k,text:ve(Fr(e,B[S],k))})},clear:(S,k)=>v&&B[S]&&Br(e,B[S],k,null)},tn=S=>{let k=u&&B[u.row];k&&S!==null&&Br(e,k,
+u.column,Gl(e,u.column,S,k.cells[u.column]??null)),m(null),b.current?.element.focus()},oe=B[g],Ee=i+B.length-1;return r("div",{class:"table",children:[r(Jl,{table:e,
 filter:t,onInserted:D}),r("form",{class:"where",onSubmit:S=>(S.preventDefault(),location.hash=Se(e.name,new FormData(S.currentTarget).get("filter"))),children:[
 r("code",{children:"WHERE"}),r("input",{class:"mono",name:"filter","data-search":!0,defaultValue:t,placeholder:`${e.columns[1]?.name??e.columns[0]?.name} = \u2026`,
 "aria-label":"Filter",autocomplete:"off",spellcheck:!1})]}),c&&!P.value&&r("p",{class:"error",role:"alert",children:c}),n&&B.length===0&&!c?r("p",{class:"result\
@@ -821,9 +821,9 @@ class:"plain",autofocus:!0,children:"Close"})})]})}var ac={c:"cluster",q:"query"
 , textarea, select")||t.isContentEditable)};function pa(){let e="";addEventListener("keydown",t=>{if((t.ctrlKey||t.metaKey)&&t.key.toLowerCase()==="k"){t.preventDefault(),
 ce.value=ce.value==="palette"?"":"palette";return}if(ic(t)||t.ctrlKey||t.metaKey||t.altKey||document.querySelector("dialog[open]"))return;let n=ac[t.key];if(e===
 "g"&&n)location.hash=n;else if(t.key==="?")ce.value="shortcuts";else if(t.key==="/"){let o=document.querySelector("main [data-search]");o&&t.preventDefault(),o?.
-focus()}e=t.key})}var Wr={cluster:Bs,query:Cs,data:ca,statements:$s,events:Fo,backup:Ys},ma=y(location.hash.slice(1));addEventListener("hashchange",()=>ma.value=location.hash.slice(
-1));function lc(){let[e="",...t]=ma.value.split("/");return{name:e in Wr?e:"cluster",rest:t.map(decodeURIComponent)}}function cc(){let e=P.value?"unreachable":L.
-value&&!z.value?"no leader":"",t=e||(Be.value?"leader":ft.value?"read replica":"follower"),n=()=>[...I.value.filter(o=>o.id!==R.value&&o.api_addr).map(o=>({name:`\
+focus()}e=t.key})}var Wr={cluster:Bs,query:Cs,data:ca,statements:$s,events:Fo,backup:Ys},fa=y(location.hash.slice(1));addEventListener("hashchange",()=>fa.value=location.hash.slice(
+1));function lc(){let[e="",...t]=fa.value.split("/");return{name:e in Wr?e:"cluster",rest:t.map(decodeURIComponent)}}function cc(){let e=P.value?"unreachable":L.
+value&&!z.value?"no leader":"",t=e||(Be.value?"leader":mt.value?"read replica":"follower"),n=()=>[...I.value.filter(o=>o.id!==R.value&&o.api_addr).map(o=>({name:`\
 Open ${o.id}'s console`,href:ye(o,location.hash)})),{name:`Version ${L.value?.build.version.replace(/^v/,"")}`,href:de("/licenses")},...Le.value.user?[{name:`Si\
 gned in as ${Le.value.user}`,run:()=>{}}]:[]];return R.value?r(Oe,{label:`This console is served by ${R.value}, ${t}. Open another node's console`,class:`here ${e?
 "bad":Be.value?"is-leader":""}`,actions:n,children:[r("b",{children:R.value})," ",r("i",{children:t})]}):null}function uc({name:e}){return r("header",{class:"to\
