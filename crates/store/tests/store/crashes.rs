@@ -222,7 +222,7 @@ async fn database_older_than_log_start_is_rejected() {
     assert!(found[0].text.contains("a log that starts after entry"), "{found:?}");
     let error = fixture.start().await.err().expect("rejected").to_string();
     assert!(
-        error.contains("a log that starts after entry") && error.contains("localhost:4001/boot"),
+        error.contains("a log that starts after entry") && error.contains("`quorlite restore file "),
         "{error}"
     );
 }
