@@ -1,7 +1,7 @@
 # A three-node cluster, which tolerates the failure of any one node.
 #
 #   docker compose -f deploy/compose-cluster.yaml up --detach
-#   curl -s --retry 20 --retry-all-errors --fail localhost:4001/readyz
+#   curl -sS --retry 20 --retry-all-errors --fail localhost:4001/readyz
 #   curl 'localhost:4001/nodes?pretty&ver=2'
 #
 # On a single host, this protects only against a node crash. To survive a host failure, run each node on its own host.

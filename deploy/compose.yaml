@@ -1,7 +1,7 @@
 # A single node.
 #
 #   docker compose -f deploy/compose.yaml up --detach
-#   curl -s --retry 20 --retry-all-errors --fail localhost:4001/readyz
+#   curl -sS --retry 20 --retry-all-errors --fail localhost:4001/readyz
 #
 # The database is stored in the `data` volume. `docker compose down` keeps the volume, and `down --volumes` deletes it.
 services:
