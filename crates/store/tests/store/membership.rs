@@ -1,5 +1,7 @@
 //! Tests membership changes and the behavior of removed nodes.
 
+#![expect(clippy::expect_used, reason = "test helpers may panic")]
+
 use std::sync::Arc;
 
 use protocol::request::ReadLevel;
