@@ -4,7 +4,7 @@ package quorlite.jdbc;
 final class DriverVersion {
     static final int MAJOR = 0;
     static final int MINOR = 1;
-    static final String TEXT = MAJOR + "." + MINOR + ".0-rc.2";
+    static final String TEXT = MAJOR + "." + MINOR + ".0";
 
     private DriverVersion() {}
 }
