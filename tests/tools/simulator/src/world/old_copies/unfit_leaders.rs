@@ -76,6 +76,9 @@ impl OldCopyRun<'_> {
         for machine in &intact {
             within("remove a voter", remove_voter(world, machine)).await?;
         }
+        // This process may predate the last change of the configured extensions, and would then reject the new voters.
+        restored.power_off(CrashKind::Kill);
+        restored.power_on();
         self.write_rows().await?;
         let copy = take_copy(restored)?;
         for machine in &intact {
