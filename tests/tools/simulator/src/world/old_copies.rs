@@ -297,14 +297,20 @@ impl OldCopyRun<'_> {
         Ok(())
     }
 
-    /// Recovers each node as a cluster of its own, as an operator would, and returns the rows of all nodes.
+    /// Recovers each node as a cluster of its own, as an operator would, and returns their combined rows.
     async fn recover_every_node(&self) -> Result<BTreeSet<i64>, String> {
         let machines = &self.world.machines;
+        // Recovery rejects a quarantined node, e.g. an old copy with a torn load. The other nodes must have all rows.
+        let mut recoverable = Vec::new();
         for machine in machines {
+            let running = machine.running();
+            if running.is_none_or(|running| running.node.integrity().check_quarantine().is_ok()) {
+                recoverable.push(machine);
+            }
             machine.power_off(CrashKind::Kill);
         }
         let mut rows = BTreeSet::new();
-        for machine in machines {
+        for machine in recoverable {
             *machine.recovery.lock() = Some(vec![RecoveryMember {
                 name: machine.name.clone(),
                 address: machine.address.clone(),
