@@ -147,7 +147,7 @@ fn clients_see_no_errors_when_the_leader_freezes_or_crashes() {
         // from that node.
         let first = poll_until("a leader", || fetch_leader_id(address)).unwrap();
         let frozen = nodes.iter().position(|node| node.id() == first).unwrap();
-        send_signal(nodes[frozen].pid(), Signal::STOP);
+        nodes[frozen].pause().unwrap();
         wait_for_writes(numbers, "writing without the frozen leader");
         send_signal(nodes[frozen].pid(), Signal::CONT);
         let second = poll_until("another leader", || fetch_leader_id(address).filter(|id| *id != first)).unwrap();
@@ -199,7 +199,7 @@ fn a_follower_stops_waiting_for_a_frozen_leader() {
         send_request(&proxy.address, "POST /v2/pipeline", PIPELINE_INSERT).0,
         200
     );
-    send_signal(nodes[0].pid(), Signal::STOP);
+    nodes[0].pause().unwrap();
     let mut health_check = Request::get("/readyz?timeout=1h")
         .start(&nodes[1].http_address())
         .unwrap();
@@ -377,7 +377,7 @@ fn a_read_that_may_crash_nodes_is_resent_once() {
 fn a_frozen_node_holds_a_request_only_until_the_retry_timeout() {
     let node = Node::start();
     let proxy = Proxy::start_with(node.port, "127.0.0.1:0", 1, &["--retry-timeout", "1s"]);
-    send_signal(node.pid(), Signal::STOP);
+    node.pause().unwrap();
     let response = Request::get("/db/query?q=SELECT+1").send(&proxy.address).unwrap();
     assert_eq!(response.status, 502, "{response}");
     assert_eq!(

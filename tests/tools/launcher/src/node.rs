@@ -69,6 +69,11 @@ impl Node {
         self.process.id()
     }
 
+    /// Sends SIGSTOP, and waits until the process has stopped.
+    pub fn pause(&self) -> io::Result<()> {
+        self.process.pause()
+    }
+
     /// Starts a node with extra flags and waits until it is ready.
     pub fn start_with(flags: &[&str]) -> Node {
         let mut node = Node::spawn(Addresses::free(), flags).unwrap();
