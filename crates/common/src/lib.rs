@@ -9,6 +9,7 @@ pub mod pg_dump;
 pub mod restore_point;
 pub mod sqlite_header;
 pub mod state_file;
+pub mod terminal;
 
 use std::error::Error;
 use std::net::{IpAddr, Ipv6Addr};

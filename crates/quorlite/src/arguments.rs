@@ -3,14 +3,14 @@
 //! Without options, the address comes from `QUORLITE_URL` or `RQLITE_HOST`, the CA from `QUORLITE_CA_CERT`, and the
 //! credentials from `QUORLITE_USER` and `QUORLITE_PASSWORD`, or from `QUORLITE_TOKEN`.
 
-use std::io::{self, BufRead as _, IsTerminal as _, Write as _};
+use std::io::{self, IsTerminal as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::builder::{BoolishValueParser, PossibleValuesParser, TypedValueParser as _};
 use clap::{Arg, ArgAction, Args};
 use client::{ClientSettings, ClientTlsOptions, Credentials, Endpoints, PORT_DEFAULT, Scheme, split_host_port};
-use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
+use common::terminal::read_password;
 
 #[cfg(test)]
 mod tests;
@@ -319,20 +319,10 @@ fn read_secret(option: &str, path: &Path) -> Result<String, String> {
 
 /// Prompts for a password with echo disabled. Returns `None` if stdin is not a terminal.
 fn prompt_password(name: &str) -> io::Result<Option<String>> {
-    let stdin = io::stdin();
-    if !stdin.is_terminal() {
+    if !io::stdin().is_terminal() {
         return Ok(None);
     }
-    write!(io::stderr(), "Password for {name}:\x20")?;
-    let original = tcgetattr(&stdin)?;
-    let mut no_echo = original.clone();
-    no_echo.local_modes.remove(LocalModes::ECHO);
-    tcsetattr(&stdin, OptionalActions::Flush, &no_echo)?;
-    let mut line = String::new();
-    let read = stdin.lock().read_line(&mut line);
-    tcsetattr(&stdin, OptionalActions::Flush, &original)?;
-    writeln!(io::stderr())?;
-    read.map(|_| Some(line.trim_end_matches(['\r', '\n']).to_owned()))
+    read_password(&format!("Password for {name}: ")).map(Some)
 }
 
 /// Returns the value of an environment variable, or `None` if it is unset or empty.

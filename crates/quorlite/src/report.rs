@@ -101,20 +101,6 @@ pub fn print_lines(mut out: impl io::Write, lines: impl IntoIterator<Item = impl
     }
 }
 
-/// Aligns `rows` below `header`, with two spaces between the columns. An empty cell is shown as `-`.
-pub fn format_columns<const N: usize>(header: [&str; N], rows: impl IntoIterator<Item = [String; N]>) -> Vec<String> {
-    let rows = Vec::from_iter([header.map(str::to_owned)].into_iter().chain(rows));
-    let mut lines = vec![String::new(); rows.len()];
-    for column in 0..N {
-        let width = rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
-        for (line, row) in lines.iter_mut().zip(&rows) {
-            let cell = if row[column].is_empty() { "-" } else { &row[column] };
-            line.push_str(&format!("{cell:width$}  "));
-        }
-    }
-    lines.iter().map(|line| line.trim_end().to_owned()).collect()
-}
-
 /// Shows progress on stderr. On a terminal, each message replaces the previous one, and dropping clears the line.
 pub struct StatusLine {
     started: Instant,

@@ -4,6 +4,7 @@ use std::process::ExitCode;
 
 use anyhow::anyhow;
 use bytesize::ByteSize;
+use common::terminal::format_columns;
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -11,7 +12,7 @@ use crate::admin::members::fetch_member_status;
 use crate::client::{ApiClient, ClientError, Member, OutgoingRequest};
 use crate::doctor::HealthReport;
 use crate::output::tree::format_key_value_lines;
-use crate::report::{CommonArguments, Report, format_columns, format_time};
+use crate::report::{CommonArguments, Report, format_time};
 
 /// The start of the time that `/status` reports for an event that has not happened.
 const ZERO_DATE: &str = "0001-01-01";

@@ -8,12 +8,13 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
+use common::terminal::format_columns;
 use serde::Deserialize;
 use serde_json::json;
 
 use crate::admin::members::{check_quorlite_leader, fetch_member_status, locate_members};
 use crate::client::{ApiClient, Member, OutgoingRequest};
-use crate::report::{CommonArguments, Report, StatusLine, format_columns};
+use crate::report::{CommonArguments, Report, StatusLine};
 
 #[cfg(test)]
 mod tests;

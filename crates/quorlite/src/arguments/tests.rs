@@ -1,5 +1,7 @@
 //! Tests for durations, node addresses and the precedence of credential sources.
 
+use std::io::Write as _;
+
 use clap::Parser;
 
 use super::*;

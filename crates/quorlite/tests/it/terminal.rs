@@ -31,7 +31,15 @@ struct Terminal {
 }
 
 impl Terminal {
+    /// Starts the shell, and waits for its first prompt.
     fn open(node: &Node, width: u16, environment: &[(&str, &str)]) -> Terminal {
+        let mut terminal = Terminal::spawn(node, width, environment);
+        terminal.wait_for_text("Welcome to the ");
+        terminal.wait_for_prompt();
+        terminal
+    }
+
+    fn spawn(node: &Node, width: u16, environment: &[(&str, &str)]) -> Terminal {
         let keys = crate::node::open_pseudoterminal();
         grantpt(&keys).unwrap();
         unlockpt(&keys).unwrap();
@@ -71,16 +79,13 @@ impl Terminal {
                 }
             }
         });
-        let mut terminal = Terminal {
+        Terminal {
             child,
             keys,
             output,
             screen: vt100::Parser::new(24.try_into().unwrap(), width.try_into().unwrap(), 0),
             may_have_timed_out: false,
-        };
-        terminal.wait_for_text("Welcome to the ");
-        terminal.wait_for_prompt();
-        terminal
+        }
     }
 
     fn type_keys(&mut self, keys: &str) {
@@ -531,4 +536,21 @@ fn warns_on_connecting_if_foreign_keys_are_not_enforced() {
         let screen = terminal.screen.screen().contents();
         assert_eq!(screen.contains("they are not enforced"), has_warning, "{screen}");
     }
+}
+
+#[test]
+fn password_prompt_does_not_echo() {
+    let users = tempfile::NamedTempFile::new().unwrap();
+    let entries = serde_json::json!([
+        {"username": "ana", "password": "open sesame", "perms": ["all"]},
+        {"username": "*", "perms": ["ready"]},
+    ]);
+    std::fs::write(&users, entries.to_string()).unwrap();
+    let node = Node::start_with(&["-auth", users.path().to_str().unwrap()]);
+    let mut terminal = Terminal::spawn(&node, 80, &[("QUORLITE_USER", "ana")]);
+    terminal.wait_for_text("Password for ana:");
+    terminal.type_keys(&format!("open sesame{ENTER}"));
+    let screen = terminal.wait_for_text("Welcome to the ");
+    assert!(!screen.contains("sesame"), "{screen}");
+    terminal.enter_and_wait("SELECT upper('logged in');", "LOGGED IN");
 }

@@ -4,7 +4,7 @@
 //! receives only a generated secret, so that a script can store it, e.g. with `>app.token`.
 
 use std::fs;
-use std::io::{self, BufRead, IsTerminal, Write};
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, anyhow, bail, ensure};
@@ -12,7 +12,7 @@ use auth::Permissions;
 use auth::users::WILDCARD_USER;
 use chrono::{NaiveDate, Utc};
 use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser};
-use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
+use common::terminal::{format_columns, read_password};
 use serde_json::{Value, json};
 
 use super::files::{
@@ -108,7 +108,7 @@ impl SecretArguments {
     /// Returns the secret that the options select, if any. A prompt can take long, so call this before locking.
     fn obtain_secret(&self) -> Result<Option<Secret>> {
         if self.password_stdin {
-            let value = read_password()?.trim_end_matches(['\r', '\n']).to_owned();
+            let value = read_password("Password: ")?;
             ensure!(!value.is_empty(), "no password on standard input");
             return Ok(Some(Secret {
                 kind: SecretKind::Password,
@@ -383,18 +383,9 @@ fn list_users(path: &Path) -> Result<Vec<Value>> {
 }
 
 fn format_table(users: &[Value]) -> String {
-    let mut rows = vec![["USER", "SECRET", "PERMISSIONS", "TABLES", "EXPIRES"].map(str::to_owned)];
-    for user in users {
-        rows.push(["username", "secret", "perms", "tables", "expires"].map(|field| format_cell(&user[field])));
-    }
-    let mut lines = vec![String::new(); rows.len()];
-    for column in 0..rows[0].len() {
-        let width = rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
-        for (line, row) in lines.iter_mut().zip(&rows) {
-            *line += &format!("{}  {}", row[column], " ".repeat(width - row[column].chars().count()));
-        }
-    }
-    Vec::from_iter(lines.iter().map(|line| line.trim_end())).join("\n")
+    let fields = ["username", "secret", "perms", "tables", "expires"];
+    let rows = users.iter().map(|user| fields.map(|field| format_cell(&user[field])));
+    format_columns(["USER", "SECRET", "PERMISSIONS", "TABLES", "EXPIRES"], rows).join("\n")
 }
 
 fn format_cell(value: &Value) -> String {
@@ -402,25 +393,6 @@ fn format_cell(value: &Value) -> String {
         Value::String(text) => text.clone(),
         Value::Array(items) if items.is_empty() => "(none)".to_owned(),
         Value::Array(items) => Vec::from_iter(items.iter().map(format_cell)).join(","),
-        _ => "-".to_owned(),
+        _ => String::new(),
     }
-}
-
-/// Reads a line from standard input. On a terminal, prints a prompt and disables echo.
-fn read_password() -> io::Result<String> {
-    let stdin = io::stdin();
-    let mut line = String::new();
-    if !stdin.is_terminal() {
-        stdin.lock().read_line(&mut line)?;
-        return Ok(line);
-    }
-    write!(io::stderr(), "Password: ")?;
-    let original = tcgetattr(&stdin)?;
-    let mut no_echo = original.clone();
-    no_echo.local_modes.remove(LocalModes::ECHO);
-    tcsetattr(&stdin, OptionalActions::Flush, &no_echo)?;
-    let read = stdin.lock().read_line(&mut line);
-    tcsetattr(&stdin, OptionalActions::Flush, &original)?;
-    writeln!(io::stderr())?;
-    read.map(|_| line)
 }
