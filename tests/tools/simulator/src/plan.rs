@@ -112,9 +112,9 @@ pub enum OldCopyFault {
     Staggered,
 }
 
-/// A node that can win an election, but must not lead the cluster.
+/// A fault that lets a node win an election although it must not lead the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum UnfitLeader {
+pub enum LeaderFault {
     /// The leader accepts no connections, while its own connections keep working.
     Unreachable,
     /// A clone of the only voter starts with the address of the original, which is still running.
@@ -267,7 +267,7 @@ pub struct SimPlan {
     /// How the run restores old copies of data directories after all other checks, if it does.
     pub old_copies: Option<OldCopyFault>,
     /// The faults that follow `old_copies`, in this order.
-    pub unfit_leaders: &'static [UnfitLeader],
+    pub leader_faults: &'static [LeaderFault],
 }
 
 impl SimPlan {
@@ -355,7 +355,7 @@ impl SimPlan {
             },
             verify_range_bytes: *SeededRng::new(seed, "ranges").pick(&[4 << 10, 16 << 10, 64 << 20]),
             old_copies,
-            unfit_leaders: list_unfit_leaders(old_copies, mutation, voters),
+            leader_faults: list_leader_faults(old_copies, mutation, voters),
         }
     }
 }
@@ -467,20 +467,20 @@ fn pick_old_copy_fault(
 }
 
 /// Returns the faults that end the run.
-fn list_unfit_leaders(
+fn list_leader_faults(
     old_copies: Option<OldCopyFault>,
     mutation: Option<Mutation>,
     voters: usize,
-) -> &'static [UnfitLeader] {
+) -> &'static [LeaderFault] {
     // This fault leaves three separate clusters.
     if old_copies == Some(OldCopyFault::Unwitnessed) {
         return &[];
     }
     match (mutation, voters) {
-        (None, VOTERS_MAX) => &[UnfitLeader::Unreachable, UnfitLeader::Outdated],
-        (None, 1) | (Some(Mutation::ElectBeforeIdentityCheck), _) => &[UnfitLeader::Clone],
-        (Some(Mutation::KeepUnreachableLeader), _) => &[UnfitLeader::Unreachable],
-        (Some(Mutation::IgnoreJoinPosition), _) => &[UnfitLeader::Outdated],
+        (None, VOTERS_MAX) => &[LeaderFault::Unreachable, LeaderFault::Outdated],
+        (None, 1) | (Some(Mutation::ElectBeforeIdentityCheck), _) => &[LeaderFault::Clone],
+        (Some(Mutation::KeepUnreachableLeader), _) => &[LeaderFault::Unreachable],
+        (Some(Mutation::IgnoreJoinPosition), _) => &[LeaderFault::Outdated],
         _ => &[],
     }
 }

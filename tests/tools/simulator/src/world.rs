@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  form cluster ─► fault phase: clients ∥ nemesis ∥ operator ∥ auditor ─► heal ─► availability ─► checkers
-//!                                                                        unfit leaders ◄─ old copies ◄──┘
+//!                                                                        leader faults ◄─ old copies ◄──┘
 //! ```
 //!
 //! The *nemesis* injects faults. The *operator* repairs the cluster as a person would, e.g. by adding a wiped machine

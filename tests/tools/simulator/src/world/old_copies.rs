@@ -10,7 +10,7 @@
 //! | [`OldCopyFault::Staggered`] | The cluster continues from the newest copy. No node has the later writes. |
 //!
 //! Before that, each read replica starts from an old copy while the cluster keeps running, and must catch up.
-//! Afterward, a cluster that is still complete is tested with [`unfit_leaders`].
+//! Afterward, a cluster that is still complete is tested with [`leader_faults`].
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -28,7 +28,7 @@ use crate::process::CrashKind;
 use crate::rng::SeededRng;
 use crate::sql;
 
-mod unfit_leaders;
+mod leader_faults;
 
 /// The time within which every running node must have stored the floors of a write, in the worst conditions.
 const EVIDENCE_DELAY: Duration = Duration::from_secs(8);
@@ -60,10 +60,10 @@ impl World {
             self.fail(format!("old copies ({fault:?}): {error}: {}", self.describe_nodes()));
             return;
         }
-        for leader in self.plan.unfit_leaders {
-            self.trace.record_line("sim", format_args!("unfit leader: {leader:?}"));
-            if let Err(error) = run.inject_unfit_leader(*leader).await {
-                self.fail(format!("unfit leader ({leader:?}): {error}: {}", self.describe_nodes()));
+        for fault in self.plan.leader_faults {
+            self.trace.record_line("sim", format_args!("leader fault: {fault:?}"));
+            if let Err(error) = run.inject_leader_fault(*fault).await {
+                self.fail(format!("leader fault ({fault:?}): {error}: {}", self.describe_nodes()));
                 return;
             }
         }

@@ -2,9 +2,9 @@
 //!
 //! | Fault | Required outcome |
 //! | --- | --- |
-//! | [`UnfitLeader::Unreachable`] | Another voter takes over, and accepts writes. |
-//! | [`UnfitLeader::Clone`] | The clone stops. The read replicas keep following the original. |
-//! | [`UnfitLeader::Outdated`] | The old copy rejects the joins. The intact voters elect a leader, and lose no write. |
+//! | [`LeaderFault::Unreachable`] | Another voter takes over, and accepts writes. |
+//! | [`LeaderFault::Clone`] | The clone stops. The read replicas keep following the original. |
+//! | [`LeaderFault::Outdated`] | The old copy rejects the joins. The intact voters elect a leader, and lose no write. |
 //!
 //! These outcomes are guaranteed only without other faults, so the nemesis cannot check them. As in every phase, the run
 //! fails if a node stops unexpectedly.
@@ -18,7 +18,7 @@ use super::{OldCopyRun, take_copy, wait_until, within};
 use crate::clones::{self, CLONE_MACHINE, CloneAddress};
 use crate::machine::Machine;
 use crate::network::Route;
-use crate::plan::UnfitLeader;
+use crate::plan::LeaderFault;
 use crate::process::CrashKind;
 use crate::world::{POLL_INTERVAL_MS, World, make_filler_write};
 
@@ -27,15 +27,15 @@ use crate::world::{POLL_INTERVAL_MS, World, make_filler_write};
 const CLONE_DISTANCE_MAX_MS: u64 = 150;
 
 impl OldCopyRun<'_> {
-    /// Injects one fault into a complete cluster. Only [`UnfitLeader::Outdated`] leaves the cluster incomplete.
-    pub(super) async fn inject_unfit_leader(&mut self, fault: UnfitLeader) -> Result<(), String> {
+    /// Injects one fault into a complete cluster. Only [`LeaderFault::Outdated`] leaves the cluster incomplete.
+    pub(super) async fn inject_leader_fault(&mut self, fault: LeaderFault) -> Result<(), String> {
         let world = self.world;
         let (leader, _) = within("become healthy", world.wait_until_settled()).await?;
         let leader = &world.machines[leader];
         match fault {
-            UnfitLeader::Unreachable => self.block_connections_to(leader).await,
-            UnfitLeader::Clone => self.clone_only_voter(leader).await,
-            UnfitLeader::Outdated => self.restore_single_node_copy(leader).await,
+            LeaderFault::Unreachable => self.block_connections_to(leader).await,
+            LeaderFault::Clone => self.clone_only_voter(leader).await,
+            LeaderFault::Outdated => self.restore_single_node_copy(leader).await,
         }
     }
 
