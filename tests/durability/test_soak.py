@@ -1,4 +1,4 @@
-"""Runs three nodes for 25 minutes, to find lost writes and resources that grow while the database does not.
+"""Runs three nodes for 30 minutes, to find lost writes and resources that grow while the database does not.
 
 Clients on every node send single writes, both kinds of transaction, and reads. The writes have BLOB parameters, and
 the followers forward the reads, so small values arrive in large network buffers. Meanwhile the leader takes encrypted
@@ -34,7 +34,7 @@ from harness.operations import (
     write_backup_config,
 )
 
-pytestmark = pytest.mark.soak
+pytestmark = [pytest.mark.soak, pytest.mark.timeout(35 * 60)]
 
 
 ACCOUNTS = 20_000
@@ -235,7 +235,7 @@ def check_restore(cluster, config, writers):
 
 
 def test_soak(make_cluster, quorlited, scale, request):
-    duration_s = scale(25 * 60, short=10)
+    duration_s = scale(30 * 60, short=10)
     cycles_per_quarter = scale(6, short=1)
     cluster = make_cluster()
     key = cluster.directory / "backup.key"
