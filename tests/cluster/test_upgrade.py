@@ -11,6 +11,7 @@ node may be quarantined. Finally, the current build restores the encrypted log a
 import collections
 import http.client
 import io
+import json
 import pathlib
 import shutil
 import subprocess
@@ -196,6 +197,20 @@ def check_restore(binary, config, content_hash, writes, transactions):
         check_content([node], writes, transactions)
 
 
+def check_commands(shell, cluster):
+    """Runs the current administration commands, as a workstation that is upgraded before the cluster would."""
+    follower = cluster.followers()[0]
+
+    def run(*args):
+        return json.loads(output(shell, *args, "--json", "--port", str(follower.http_port)))
+
+    assert [node["state"] for node in run("status")["nodes"]] == ["up"] * len(cluster.nodes)
+    assert run("verify")["is_verified"]
+    run("node", "wait", follower.name)
+    run("node", "transfer-leadership", follower.name)
+    assert cluster.leader() is follower
+
+
 def upgrade_under_load(cluster, current, workload):
     first, second, third = cluster.nodes
     make_leader(cluster, third)
@@ -217,7 +232,7 @@ def upgrade_under_load(cluster, current, workload):
     verify(cluster)
 
 
-def test_rolling_upgrade(make_cluster, baseline, quorlited):
+def test_rolling_upgrade(make_cluster, baseline, quorlited, shell):
     cluster = make_cluster(binary=baseline)
     key = cluster.directory / "backup.key"
     output(baseline, "backup", "key", key)
@@ -230,6 +245,7 @@ def test_rolling_upgrade(make_cluster, baseline, quorlited):
     with Workload(cluster) as workload:
         workload.wait_for_progress("the baseline runs on all nodes")
         verify(cluster)
+        check_commands(shell, cluster)
     old_writes, old_transactions = workload.finish()
     wait_until_archived(cluster)
     _, old_hash = cluster.leader().content_hash()
