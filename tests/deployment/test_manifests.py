@@ -23,6 +23,7 @@ from harness import tools
 from harness.cluster import ROOT, output
 from harness.packages import read_tar
 from harness.pages import BLOCK
+from harness.tools import KUBERNETES_MIN
 
 pytestmark = pytest.mark.deployment
 
@@ -45,8 +46,6 @@ INVALID_VALUES = {
     "users[0].username=_system_quorlite,users[0].perms={all}": "reserved",
     "users[0].username=ada,users[0].perms={all},existingUsersSecret=users": "not both",
 }
-# The oldest Kubernetes version that the chart supports.
-KUBERNETES_MIN = "1.25"
 # The default of `helm upgrade --timeout`.
 HELM_TIMEOUT_S = 300
 

@@ -107,6 +107,7 @@ def test_renamed_projects_build(clone):
     assert "<groupId>com.example.acme<" in (clone / "examples/java/pom.xml").read_text()
 
     values = "podMonitor.enabled=true,prometheusRule.enabled=true"
-    rendered = output(tools.helm(), "template", clone / "deploy/helm/quorlite", "--set", values)
+    chart = clone / "deploy/helm/quorlite"
+    rendered = output(tools.helm(), "template", chart, "--kube-version", tools.KUBERNETES_MIN, "--set", values)
     assert "image: registry.example.com:5000/db:" in rendered
     assert f"runbook: {ADDRESS}/blob/main/docs/" in rendered
