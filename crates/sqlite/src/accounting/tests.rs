@@ -297,10 +297,12 @@ fn vector_tables_survive_allocation_failures() {
          INSERT INTO v VALUES(1, '[1, 2]', 'a long tag that is stored separately', 'note')",
         &[
             "SELECT rowid, note FROM v WHERE at MATCH '[1, 1]' AND k = 1 AND tag > 'a'",
+            "SELECT rowid FROM v WHERE at MATCH '[1, 1]' AND k = 1 AND tag IN ('a', 'a long tag that is stored separately')",
             "SELECT * FROM v",
             "INSERT INTO v VALUES(2, '[3, 4]', 'tag', 'note')",
             "DELETE FROM v; INSERT INTO v VALUES(2, '[3, 4]', 'a long tag in a new chunk', 'note')",
             "UPDATE v SET at = '[5, 6]' WHERE rowid = 1",
+            "UPDATE v SET tag = 'short', note = 'changed' WHERE rowid = 1",
             "DELETE FROM v WHERE rowid = 1",
             "CREATE VIRTUAL TABLE w USING vec0(at float[2])",
         ],
