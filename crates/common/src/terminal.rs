@@ -18,7 +18,7 @@ pub fn read_password(prompt: &str) -> io::Result<String> {
     let original = tcgetattr(&stdin)?;
     let mut no_echo = original.clone();
     no_echo.local_modes.remove(LocalModes::ECHO);
-    // This call discards pending input, so it must precede the prompt, to which a program may respond at once.
+    // This call discards pending input, so it must precede the prompt, to which a program may respond immediately.
     tcsetattr(&stdin, OptionalActions::Flush, &no_echo)?;
     let password = write!(io::stderr(), "{prompt}").and_then(|()| read_line());
     tcsetattr(&stdin, OptionalActions::Flush, &original)?;
