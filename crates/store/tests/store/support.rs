@@ -65,13 +65,24 @@ pub struct TestNetwork {
     pub dialed: Mutex<BTreeSet<[String; 2]>>,
 }
 
-/// A network and its registered nodes refer to each other, so they are never freed. This list keeps them reachable, so
-/// that LeakSanitizer does not report that cycle. It still reports an unregistered node that is not freed.
-static NETWORKS: Mutex<Vec<Arc<TestNetwork>>> = Mutex::new(Vec::new());
+/// Removes all nodes from a network when it is dropped.
+struct UnregisterOnDrop(Arc<TestNetwork>);
+
+impl Drop for UnregisterOnDrop {
+    fn drop(&mut self) {
+        // Release the lock before the nodes are dropped.
+        let _nodes = std::mem::take(&mut *self.0.nodes.lock());
+    }
+}
 
 impl TestNetwork {
     pub fn register(self: &Arc<Self>, node: &Node) {
-        NETWORKS.lock().push(self.clone());
+        // The network and its nodes refer to each other. Break that cycle when the test's runtime shuts down.
+        let guard = UnregisterOnDrop(self.clone());
+        tokio::spawn(async move {
+            let _guard = guard;
+            std::future::pending::<()>().await;
+        });
         self.nodes.lock().insert(node.peer().address.clone(), node.clone());
     }
 
