@@ -5,7 +5,9 @@ target/upgrade-baseline, unless --upgrade-from=PATH names a server that is alrea
 
 Writes and interactive transactions run on every node throughout. While the builds differ, each build leads once, sends
 its database to a node of the other build, and takes part in a verification. No acknowledged write may be lost, and no
-node may be quarantined. Finally, the current build restores the encrypted log archive that the earlier build wrote.
+node may be quarantined. One node is downgraded again before the cluster version is raised. A read replica is offline
+when that happens, and returns with the earlier build. Finally, the current build restores points before and after the
+upgrade from the encrypted log archive.
 """
 
 import collections
@@ -21,7 +23,7 @@ import threading
 import pytest
 
 from harness.binaries import TARGET
-from harness.cluster import ROOT, Cluster, output, wait_for
+from harness.cluster import ROOT, Cluster, Node, free_ports, output, wait_for
 from harness.load import RETRY_DELAY_S, TABLE, Load
 from harness.operations import (
     TIMEOUT_S,
@@ -37,6 +39,8 @@ pytestmark = pytest.mark.upgrade
 
 
 BASELINE_FILE = pathlib.Path(__file__).resolve().with_name("upgrade-baseline")
+OLD_CLUSTER_VERSION = 2
+NEW_CLUSTER_VERSION = 3
 WRITERS = 6
 # Every writer must complete this many writes or transactions after each step.
 WRITES_PER_STEP = 10
@@ -160,11 +164,22 @@ def restart(node, binary):
 
 
 def transfer_database(cluster, sender, receiver):
-    """Kills `receiver` and compacts the log of `sender`, so that only a snapshot can bring `receiver` up to date."""
-    (third,) = [node for node in cluster.nodes if node not in (sender, receiver)]
+    """Makes `sender` send a snapshot to `receiver`."""
+    check_not_quarantined(receiver)
+    kill_and_compact(cluster, sender, receiver)
+    term = sender.status("store.raft.term")
+    receiver.start().wait_ready(TIMEOUT_S)
+    wait_for(lambda: has_installed_snapshot(receiver), f"{receiver.name} to install a snapshot", TIMEOUT_S, poll_s=0.1)
+    assert sender.status("store.raft.term") == term, (
+        f"{sender.name} did not remain the leader, so it may not have sent the snapshot"
+    )
+
+
+def kill_and_compact(cluster, sender, receiver):
+    """Kills `receiver` and compacts the log of `sender`, which then leads. Only a snapshot can update `receiver`."""
+    third = next(node for node in cluster.nodes if node not in (sender, receiver))
     # The sender compacts its log as a follower, because a leader retains the entries that it is trying to replicate.
     make_leader(cluster, third)
-    check_not_quarantined(receiver)
     receiver.kill()
     last_index = third.status("store.raft.last_log_index")
 
@@ -174,12 +189,6 @@ def transfer_database(cluster, sender, receiver):
 
     wait_for(is_compacted, f"{sender.name} to compact its log", TIMEOUT_S, poll_s=0.5)
     make_leader(cluster, sender)
-    term = sender.status("store.raft.term")
-    receiver.start().wait_ready(TIMEOUT_S)
-    wait_for(lambda: has_installed_snapshot(receiver), f"{receiver.name} to install a snapshot", TIMEOUT_S, poll_s=0.1)
-    assert sender.status("store.raft.term") == term, (
-        f"{sender.name} did not remain the leader, so it may not have sent the snapshot"
-    )
 
 
 def has_installed_snapshot(node):
@@ -187,11 +196,11 @@ def has_installed_snapshot(node):
     return any(line.startswith("quorlite_snapshots_installed_total ") and float(line.split()[1]) > 0 for line in lines)
 
 
-def check_restore(binary, config, content_hash, writes, transactions):
+def check_restore(binary, config, content_hash, writes, transactions, *options):
     """Restores the archive in `config` with the server `binary`, and checks the resulting node."""
     with Cluster(1, binary) as restored:
         (node,) = restored.nodes
-        output(binary, "restore", "--from", config, node.data)
+        output(binary, "restore", "--from", config, *options, node.data)
         restored.start(TIMEOUT_S)
         assert node.content_hash()[1] == content_hash, f"the restore from {config.name} has another content hash"
         check_content([node], writes, transactions)
@@ -211,7 +220,52 @@ def check_commands(shell, cluster):
     assert cluster.leader() is follower
 
 
-def upgrade_under_load(cluster, current, workload):
+def start_replica(cluster, binary):
+    flags = ["-raft-non-voter", "-join", ",".join(node.raft_addr for node in cluster.nodes)]
+    replica = Node("replica", cluster.directory / "replica", binary, free_ports(2), flags)
+    replica.start().wait_ready(TIMEOUT_S)
+    return replica
+
+
+def wait_for_log(node, text):
+    wait_for(lambda: text in node.log.read_text(), f"{node.name} to log {text!r}", TIMEOUT_S, poll_s=0.2)
+
+
+def check_outdated_replica(cluster, replica, current):
+    """Starts `replica` with the earlier build after the cluster version has been raised, and then upgrades it."""
+    new_index = cluster.leader().applied()
+    replica.start()
+    wait_for_log(replica, "upgrade it to Quorlite")
+    wait_for_log(replica, f"unsupported command version {NEW_CLUSTER_VERSION}")
+    assert not replica.is_running() or replica.applied() < new_index
+
+    kill_and_compact(cluster, cluster.nodes[0], replica)
+    replica.start()
+    wait_for_log(replica, "which was written by a newer release")
+    assert replica.process.wait(TIMEOUT_S) != 0
+
+    replica.binary = str(current)
+    replica.start().wait_ready(TIMEOUT_S)
+    assert replica.status("store.cluster_version") == NEW_CLUSTER_VERSION
+
+
+def finish_upgrade(cluster, replica, current, shell):
+    """Upgrades the last voter while `replica` is offline."""
+    last = cluster.nodes[-1]
+
+    def show_status():
+        return output(shell, "status", "--port", str(cluster.leader().http_port))
+
+    assert cluster.leader().status("store.cluster_version") == OLD_CLUSTER_VERSION
+    assert f"unfinished; waiting for {last.name}, {replica.name}\n" in show_status()
+    replica.kill()
+    restart(last, current)
+    for node in cluster.nodes:
+        wait_for(lambda: node.status("store.cluster_version") == NEW_CLUSTER_VERSION, "the new version", TIMEOUT_S)
+    assert "unfinished" not in show_status()
+
+
+def upgrade_two_nodes(cluster, baseline, current, workload):
     first, second, third = cluster.nodes
     make_leader(cluster, third)
     restart(first, current)
@@ -227,12 +281,13 @@ def upgrade_under_load(cluster, current, workload):
     transfer_database(cluster, second, third)
     workload.wait_for_progress(f"the current build has sent its database to {third.name}")
     verify(cluster)
-    restart(third, current)
-    workload.wait_for_progress(f"upgraded {third.name}")
+    restart(first, baseline)
+    workload.wait_for_progress(f"downgraded {first.name}")
+    restart(first, current)
     verify(cluster)
 
 
-def test_rolling_upgrade(make_cluster, baseline, quorlited, shell):
+def test_rolling_upgrade(make_cluster, baseline, quorlited, shell, request):
     cluster = make_cluster(binary=baseline)
     key = cluster.directory / "backup.key"
     output(baseline, "backup", "key", key)
@@ -248,12 +303,20 @@ def test_rolling_upgrade(make_cluster, baseline, quorlited, shell):
         check_commands(shell, cluster)
     old_writes, old_transactions = workload.finish()
     wait_until_archived(cluster)
-    _, old_hash = cluster.leader().content_hash()
+    old_index, old_hash = cluster.leader().content_hash()
     old_storage = shutil.copytree(cluster.directory / "storage", cluster.directory / "old-storage")
     old_config = write_backup_config(cluster.directory / "old-backup.json", old_storage, key)
 
+    replica = start_replica(cluster, baseline)
+    request.addfinalizer(replica.kill)
     with Workload(cluster) as workload:
-        upgrade_under_load(cluster, quorlited, workload)
+        upgrade_two_nodes(cluster, baseline, quorlited, workload)
+        finish_upgrade(cluster, replica, quorlited, shell)
+        workload.wait_for_progress("raised the cluster version")
+        verify(cluster)
+        check_outdated_replica(cluster, replica, quorlited)
+        workload.wait_for_progress(f"upgraded {replica.name}")
+    cluster.nodes.append(replica)
     writes, transactions = workload.finish()
     writes.add(old_writes)
     transactions |= old_transactions
@@ -265,5 +328,6 @@ def test_rolling_upgrade(make_cluster, baseline, quorlited, shell):
 
     check_restore(quorlited, old_config, old_hash, old_writes, old_transactions)
     wait_until_archived(cluster)
+    check_restore(quorlited, config, old_hash, old_writes, old_transactions, "--at", str(old_index))
     check_restore(quorlited, config, cluster.leader().content_hash()[1], writes, transactions)
     print("restored the archive from before and from after the upgrade")

@@ -140,6 +140,11 @@ impl Applier {
         self.database.applied()
     }
 
+    /// Returns what the applier reports about itself.
+    pub fn status(&self) -> &ApplyStatus {
+        &self.status
+    }
+
     /// Returns the pending commits, which another thread can publish while the applier is busy.
     pub fn publisher(&self) -> &Arc<Publisher> {
         &self.publisher

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use protocol::Position;
-use protocol::entry::{Command, CommandAction, LoadEntry};
+use protocol::entry::{Command, CommandAction, LoadEntry, TransactionVerdict};
 use protocol::request::{WriteReply, WriteRequest};
 use sqlite::{DatabaseWriter, RetryState, SavepointPolicy};
 
@@ -32,6 +32,9 @@ pub enum EntryBody {
 pub(crate) enum EntryOutcome {
     /// The entry's effects are part of the transaction.
     Applied(WriteReply),
+    /// Like `Applied`, for an interactive transaction that this node has validated. The leader must add the verdict to
+    /// the entry before it proposes the entry.
+    Decided(WriteReply, TransactionVerdict),
     /// The transaction must be rolled back, and the entry retried with this savepoint policy and retry state.
     Retry(SavepointPolicy, RetryState),
 }
@@ -42,6 +45,14 @@ impl Entry {
         match &self.body {
             EntryBody::Blank | EntryBody::Membership(_) => None,
             EntryBody::Command(command) => command.action.as_ref(),
+        }
+    }
+
+    /// Returns the leader's decision, if the entry is a transaction that records one.
+    pub(crate) fn verdict(&self) -> Option<&TransactionVerdict> {
+        match &self.body {
+            EntryBody::Blank | EntryBody::Membership(_) => None,
+            EntryBody::Command(command) => command.verdict.as_deref(),
         }
     }
 

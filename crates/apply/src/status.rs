@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use protocol::request::WriteRequest;
+use protocol::version::ClusterVersion;
 use sqlite::{CheckpointGauge, Interrupt, PendingCommit};
 use tokio::time::Instant;
 
@@ -14,6 +15,8 @@ use crate::replica::ReplicaDatabase;
 /// What the applier is doing, and the state of its database as of the last published commit.
 #[derive(Default)]
 pub struct ApplyStatus {
+    cluster_version: Mutex<ClusterVersion>,
+    unreproduced_index: Mutex<Option<u64>>,
     known_keys: Mutex<KnownKeys>,
     enforces_foreign_keys: AtomicBool,
     captures_changes: AtomicBool,
@@ -40,6 +43,16 @@ pub struct MaintenanceTimes {
 }
 
 impl ApplyStatus {
+    /// Returns the version whose rules apply to the next entry.
+    pub fn cluster_version(&self) -> ClusterVersion {
+        *self.cluster_version.lock()
+    }
+
+    /// Returns the index of the first transaction since the last call that this node could not apply as the leader had.
+    pub fn take_unreproduced_index(&self) -> Option<u64> {
+        self.unreproduced_index.lock().take()
+    }
+
     /// Returns the range of client idempotency keys that are still stored.
     pub fn known_keys(&self) -> KnownKeys {
         *self.known_keys.lock()
@@ -135,6 +148,7 @@ impl ApplyStatus {
     /// Reports that `database` has been opened.
     pub(crate) fn report_opened(&self, database: &ReplicaDatabase) {
         self.report_applied(database);
+        *self.cluster_version.lock() = database.writer.committed().version;
         *self.interrupt.lock() = database.writer.interrupt_handle();
         *self.checkpoint_gauge.lock() = database.writer.checkpoint_gauge();
         let index = database.writer.committed().applied.map_or(0, |at| at.index);
@@ -163,9 +177,14 @@ impl ApplyStatus {
 
     /// Reports that `commit` has been published.
     pub(crate) fn report_published(&self, commit: &PendingCommit, known_keys: KnownKeys) {
+        *self.cluster_version.lock() = commit.state().version;
         *self.known_keys.lock() = known_keys;
         let enforces = commit.enforces_foreign_keys();
         self.enforces_foreign_keys.store(enforces, Ordering::Relaxed);
+    }
+
+    pub(crate) fn report_unreproduced(&self, index: u64) {
+        self.unreproduced_index.lock().get_or_insert(index);
     }
 
     pub(crate) fn report_schema_change(&self, index: u64) {

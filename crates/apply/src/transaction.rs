@@ -8,7 +8,7 @@
 //!  Transaction ──► key stored? ──yes──► return the stored outcome
 //!                      │ no
 //!                      ▼
-//!          replay and compare the results ──► committed, or a conflict with no effect
+//!          validate (leader), or follow the verdict ──► committed, or a conflict with no effect
 //!
 //!  Abort ────────► key stored? ──yes──► return the stored outcome
 //!                      │ no
@@ -17,17 +17,18 @@
 
 use protocol::entry::{AbortTransaction, TransactionCommit};
 use protocol::request::{ABORTED_CODE, IdempotencyKey, WriteReply};
-use sqlite::{Error, ReplayOutcome, RetryState, SavepointPolicy};
+use sqlite::{Error, ExecutedEntry, ReplayOutcome, RetryState, SavepointPolicy, ValidationOutcome};
 
 use crate::entry::{Entry, EntryOutcome, with_entry_index};
 use crate::idempotency::KeyLookup;
 use crate::replica::ReplicaDatabase;
+use crate::status::ApplyStatus;
 
 const ABORTED_MESSAGE: &str = "the transaction was aborted before its COMMIT and had no effect";
 
 impl ReplicaDatabase {
-    /// Replays an interactive transaction within the current SQLite transaction.
-    pub(crate) fn apply_transaction(
+    /// Decides whether an interactive transaction commits, by replaying it within the current SQLite transaction.
+    pub(crate) fn validate_transaction(
         &mut self,
         entry: &Entry,
         transaction: &TransactionCommit,
@@ -37,16 +38,60 @@ impl ReplicaDatabase {
             return Ok(EntryOutcome::Applied(reply));
         }
         let is_unchanged = self.writer.state().content_id() == transaction.base;
-        let outcome = self.writer.run_transaction(transaction, is_unchanged, retry_state)?;
+        match self
+            .writer
+            .validate_transaction(transaction, is_unchanged, retry_state)?
+        {
+            ValidationOutcome::Decided(executed, verdict) => {
+                let reply = self.finish_transaction(entry, transaction, executed)?;
+                Ok(EntryOutcome::Decided(reply, verdict))
+            }
+            ValidationOutcome::RolledBack(retry_state) => Ok(EntryOutcome::Retry(SavepointPolicy::Always, retry_state)),
+        }
+    }
+
+    /// Applies an interactive transaction as the leader has decided, or reports to `status` that it could not.
+    pub(crate) fn follow_verdict(
+        &mut self,
+        entry: &Entry,
+        transaction: &TransactionCommit,
+        retry_state: RetryState,
+        status: &ApplyStatus,
+    ) -> Result<EntryOutcome, Error> {
+        // The leader records a verdict exactly if the key is new. Otherwise, the two nodes store different keys.
+        let outcome = match (self.lookup_key(entry, transaction.key.as_ref())?, entry.verdict()) {
+            (KeyLookup::New, Some(verdict)) => self.writer.apply_verdict(transaction, verdict, retry_state)?,
+            (KeyLookup::New, None) => ReplayOutcome::NotReproduced(self.writer.make_unreproduced_result()),
+            (KeyLookup::Resolved(reply), verdict) => {
+                if verdict.is_some() {
+                    status.report_unreproduced(entry.position.index);
+                }
+                return Ok(EntryOutcome::Applied(reply));
+            }
+        };
         let executed = match outcome {
-            ReplayOutcome::Committed(executed) | ReplayOutcome::Conflict(executed) => executed,
+            ReplayOutcome::Reproduced(executed) => executed,
+            ReplayOutcome::NotReproduced(executed) => {
+                status.report_unreproduced(entry.position.index);
+                executed
+            }
             ReplayOutcome::RolledBack(retry_state) => {
                 return Ok(EntryOutcome::Retry(SavepointPolicy::Always, retry_state));
             }
         };
+        self.finish_transaction(entry, transaction, executed)
+            .map(EntryOutcome::Applied)
+    }
+
+    /// Records the effect hash and the outcome of a transaction, and returns the stored reply.
+    pub(crate) fn finish_transaction(
+        &mut self,
+        entry: &Entry,
+        transaction: &TransactionCommit,
+        executed: ExecutedEntry,
+    ) -> Result<WriteReply, Error> {
         self.writer.state_mut().effect = executed.effect;
         self.store_outcome(entry, transaction.key.as_ref(), executed.reply)
-            .map(EntryOutcome::Applied)
     }
 
     /// Aborts an interactive transaction by storing its key, so that a later COMMIT is treated as a duplicate.

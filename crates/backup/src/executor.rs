@@ -292,6 +292,7 @@ impl<'r> Reader<'r> {
         progress: &Progress,
     ) -> Result<ArchiveReplay, Error> {
         let until = plan.until;
+        replay.is_forced = self.is_forced;
         for run in &plan.runs {
             let last = run.last().min(plan.last.index);
             if last <= replay.index() {

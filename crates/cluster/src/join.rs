@@ -15,6 +15,7 @@ use common::Backoff;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
+use protocol::version::ClusterVersion;
 use service::message::RemoveNodeRequest;
 use service::peers::{NodeDescription, PeerError, Standing};
 use service::{Caller, Service};
@@ -249,6 +250,7 @@ pub fn make_join_request(node: &Node, voter: bool) -> JoinRequest {
         settings: node.writer().initial_settings().clone(),
         former: node.membership().former_member().map(Into::into),
         committed: node.membership().committed_position(),
+        cluster_version_max: ClusterVersion::NEWEST.number(),
     }
 }
 
@@ -342,6 +344,7 @@ pub enum JoinOutcome {
 /// ```text
 ///  not the leader ──► redirect
 ///  the node has a committed entry that this leader lacks ──► reject; the node retries
+///  the node does not support the cluster version ──► reject
 ///  not a member, and different settings that affect results ──► reject
 ///  same name, address or data directory as another incarnation ──► is that member alive? ──yes──► reject
 ///                                                                    └──no──► the store replaces it
@@ -398,6 +401,14 @@ pub async fn validate_join(node: &Node, client: &PeerClient, join: &JoinRequest)
     {
         warn!(node = %peer, entry = %committed.position, "join rejected because this leader is missing a committed entry");
         return Err(JoinOutcome::OutdatedLeader);
+    }
+    let version = node.cluster_version();
+    if ClusterVersion::from_number(join.cluster_version_max) < version {
+        warn!(node = %peer, %version, "join rejected because the node does not support the cluster version");
+        return Err(JoinOutcome::Rejected(format!(
+            "the joining node does not support cluster version {version}; upgrade it to Quorlite {} or later",
+            version.first_release()
+        )));
     }
     // A member may be restarted with different flags, which is how the cluster's extensions are changed.
     let is_member = node.membership().members().iter().any(|member| member.peer == peer);

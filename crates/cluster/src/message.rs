@@ -115,6 +115,9 @@ pub struct JoinRequest {
     /// The node's last committed entry. Missing if the node is new, or runs an earlier release.
     #[prost(message, optional, tag = "5")]
     pub committed: Option<CommittedPosition>,
+    /// The number of the newest [cluster version](protocol::version) that the node supports, or 0 if it runs 0.1.0.
+    #[prost(uint32, tag = "6")]
+    pub cluster_version_max: u32,
 }
 
 /// Announces a node that is waiting to bootstrap a cluster.

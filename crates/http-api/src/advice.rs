@@ -1,8 +1,9 @@
 //! Replaces outdated advice in the error of a statement, before a client receives it.
 //!
-//! The message of a failed write is replicated: it is part of transaction digests and of the replies that are stored
-//! with idempotency keys. If two releases in one cluster used different words, their nodes would diverge (invariant
-//! D11). The state machine therefore keeps its original text.
+//! Under the [legacy rules](protocol::version::ClusterVersion::uses_legacy_rules), the message of a failed write is
+//! replicated state: replicas compare it through transaction digests and stored replies. If two releases used different
+//! words, their nodes would diverge (invariant D11). Once those rules are deleted, reword the messages themselves, and
+//! delete this module.
 
 use std::borrow::Cow;
 

@@ -9,20 +9,18 @@ use prost::Message;
 
 use crate::Position;
 use crate::history::{Lineage, RestoreRecord, TimelineStart};
-use crate::request::{IdempotencyKey, RequestKind, Statement, WriteRequest};
-
-/// The command format version that this release writes. A command with a higher version is rejected with an error that
-/// reports the command's version (invariant D11).
-pub const VERSION: u32 = 2;
+use crate::request::{IdempotencyKey, RequestKind, SessionCounters, Statement, WriteRequest};
+use crate::version::ClusterVersion;
 
 /// A replicated command: the content of a log entry.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Command {
-    /// Format version of the command, [`VERSION`].
+    /// The [`ClusterVersion`] whose rules apply to this command. A version that this release does not support is
+    /// rejected with an error that reports it (invariant D11).
     #[prost(uint32, tag = "1")]
     pub version: u32,
     /// The action to apply. `None` is a no-op entry, which a `strong` read commits to confirm leadership.
-    #[prost(oneof = "CommandAction", tags = "2, 4, 5, 6, 7, 8, 9, 10")]
+    #[prost(oneof = "CommandAction", tags = "2, 4, 5, 6, 7, 8, 9, 10, 13")]
     pub action: Option<CommandAction>,
     /// The log position that the leader expected this command to get when it executed the command before proposing it.
     /// If the entry is appended at any other position, it has no effect, because the database state may differ from the
@@ -33,16 +31,33 @@ pub struct Command {
     /// log archive read this field. It has no effect on how the command is applied.
     #[prost(bool, tag = "12")]
     pub has_error: bool,
+    /// What the leader decided about a [`TransactionCommit`]. `None` under the legacy rules, and if an earlier entry with
+    /// the same idempotency key has determined the outcome.
+    #[prost(message, optional, boxed, tag = "14")]
+    pub verdict: Option<Box<TransactionVerdict>>,
 }
 
 impl Command {
-    /// Creates a command with the current format version, [`VERSION`].
+    /// Creates a command of the newest version. The leader must [stamp](Self::stamp_version) it before proposing it.
     pub fn new(action: Option<CommandAction>) -> Self {
         Self {
-            version: VERSION,
+            version: ClusterVersion::NEWEST.number(),
             action,
             executed_at: None,
             has_error: false,
+            verdict: None,
+        }
+    }
+
+    /// Returns the version whose rules apply to this command.
+    pub fn cluster_version(&self) -> ClusterVersion {
+        ClusterVersion::from_number(self.version)
+    }
+
+    /// Gives the command the `current` version of the cluster, unless its purpose is to raise that version.
+    pub fn stamp_version(&mut self, current: ClusterVersion) {
+        if !matches!(self.action, Some(CommandAction::RaiseVersion(_))) {
+            self.version = current.number();
         }
     }
 
@@ -93,7 +108,8 @@ impl Command {
                 | CommandAction::Chunk(_)
                 | CommandAction::Verify(_)
                 | CommandAction::ChangeSettings(_)
-                | CommandAction::Abort(_),
+                | CommandAction::Abort(_)
+                | CommandAction::RaiseVersion(_),
             )
             | None => None,
         }
@@ -111,7 +127,8 @@ impl Command {
                 | CommandAction::Chunk(_)
                 | CommandAction::Verify(_)
                 | CommandAction::ChangeSettings(_)
-                | CommandAction::Abort(_),
+                | CommandAction::Abort(_)
+                | CommandAction::RaiseVersion(_),
             )
             | None => {}
         }
@@ -125,7 +142,7 @@ impl Command {
     /// Decodes the output of [`Self::to_bytes`] without copying BLOBs.
     pub fn from_bytes(bytes: Bytes) -> Result<Self, Error> {
         let command = Self::decode(bytes)?;
-        if command.version > VERSION {
+        if command.version > ClusterVersion::NEWEST.number() {
             return Err(Error::Version { found: command.version });
         }
         Ok(command)
@@ -139,7 +156,10 @@ pub enum Error {
     #[error("could not decode command: {0}")]
     Malformed(#[from] prost::DecodeError),
     /// The command was written by a newer release.
-    #[error("unsupported command version {found}: this release supports up to version {VERSION}; upgrade this node")]
+    #[error(
+        "unsupported command version {found}: this release supports up to version {}; upgrade this node",
+        ClusterVersion::NEWEST
+    )]
     Version {
         /// The command's version.
         found: u32,
@@ -168,20 +188,27 @@ pub enum CommandAction {
     /// Changes cluster settings, effective from the next entry.
     #[prost(message, tag = "8")]
     ChangeSettings(SettingsChange),
-    /// Replays an interactive transaction, and commits the transaction if every statement has the same result that the
-    /// client received.
+    /// Commits an interactive transaction, unless it conflicts with another write.
     #[prost(message, tag = "9")]
     Transaction(TransactionCommit),
     /// Prevents an interactive transaction from committing. Has no effect if the transaction has already committed.
     #[prost(message, tag = "10")]
     Abort(AbortTransaction),
+    /// Raises the cluster version to [`Command::version`].
+    #[prost(message, tag = "13")]
+    RaiseVersion(RaiseVersion),
 }
+
+/// The first command of a new [`ClusterVersion`]. It has no timestamp, and does not count as a write.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub struct RaiseVersion {}
 
 /// The COMMIT of an interactive transaction. The client has already run the statements, over several requests, in a
 /// fork (a private copy-on-write view of the database) on one node.
 ///
-/// Each replica replays the statements, and commits them if every result matches the digest of the result that the
-/// client received. Otherwise the transaction fails with a conflict and has no effect.
+/// The leader replays the statements, and commits them if every result matches the digest of the result that the client
+/// received. Otherwise the transaction fails with a conflict and has no effect. The other replicas follow the leader's
+/// [`TransactionVerdict`].
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct TransactionCommit {
     /// The statements in execution order, including failed statements.
@@ -248,6 +275,51 @@ pub struct TransactionStatement {
     /// A 16-byte hash of the result that the client received.
     #[prost(bytes = "bytes", tag = "6")]
     pub digest: Bytes,
+}
+
+/// The leader's decision about a [`TransactionCommit`]. The default is a conflict.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct TransactionVerdict {
+    /// Whether the transaction has committed.
+    #[prost(bool, tag = "1")]
+    pub is_committed: bool,
+    /// For a commit, one record per element of [`TransactionCommit::statements`].
+    #[prost(message, repeated, tag = "2")]
+    pub statements: Vec<StatementRecord>,
+    /// Whether the transaction ran an INSERT, UPDATE or DELETE. Only then do the next entries see its
+    /// `last_insert_rowid()` and `changes()`.
+    #[prost(bool, tag = "3")]
+    pub has_dml: bool,
+}
+
+/// What a [`TransactionStatement`] did on the leader.
+#[derive(Clone, Copy, PartialEq, prost::Message)]
+pub struct StatementRecord {
+    /// The effect that replicas must reproduce. `None` if they skip the statement, e.g. because it is a query.
+    #[prost(message, optional, tag = "1")]
+    pub effect: Option<StatementEffect>,
+    /// The session's counters after the statement.
+    #[prost(message, required, tag = "2")]
+    pub counters: SessionCounters,
+}
+
+/// The effect of a SQL string, up to its last statement that may have changed the database or the connection. For
+/// example, the effect of `DELETE FROM t; SELECT absent` is that of the DELETE. It contains no text, because the wording
+/// of errors can differ between builds.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub struct StatementEffect {
+    /// How many statements of the string replicas execute.
+    #[prost(uint64, tag = "1")]
+    pub statement_count: u64,
+    /// The number of rows that those statements have inserted, updated or deleted, without triggers and cascades.
+    #[prost(uint64, tag = "2")]
+    pub row_count: u64,
+    /// `last_insert_rowid()` after those statements.
+    #[prost(sint64, tag = "3")]
+    pub last_insert_rowid: i64,
+    /// SQLite's primary result code if the last of those statements failed, as with `OR FAIL`, and otherwise 0.
+    #[prost(int32, tag = "4")]
+    pub error_code: i32,
 }
 
 /// Aborts a transaction whose COMMIT has an unknown outcome, unless that COMMIT is already in the log.

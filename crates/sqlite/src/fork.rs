@@ -11,8 +11,8 @@
 //!                      └─ ForkSnapshot   a read transaction on the replicated database; any thread can abort it
 //! ```
 //!
-//! A fork never commits. Instead, the transaction's statements are appended to the Raft log, and every replica replays
-//! them when it applies that entry ([`DatabaseWriter::run_transaction`]).
+//! A fork never commits. Instead, the leader replays the transaction's statements
+//! ([`DatabaseWriter::validate_transaction`]), and appends them to the Raft log with its verdict.
 //!
 //! A fork can also start at the *head*, which includes the leader's pending commits (`ffi::head`). Raft may still lose
 //! those commits, so the fork tracks which of their pages it reads. The caller must withhold each result until
@@ -38,6 +38,7 @@ use memory::Share;
 use parking_lot::Mutex;
 use protocol::request::{RequestKind, SessionCounters, Statement, StatementDescription};
 use protocol::rows::CellRef;
+use protocol::version::ClusterVersion;
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags, ffi};
 use sql_syntax::Setting;
@@ -78,8 +79,8 @@ const CACHED_STATEMENTS_MAX: usize = 64;
 /// connection caches the same pages.
 const SNAPSHOT_CACHE_PAGES: &str = "16";
 
-/// Query for the applied index and for the two values from which [`system_tables::content_id`] is computed.
-const SELECT_APPLIED_STATE: &str = "SELECT idx, effect, clock_us FROM sqlite_quorlite WHERE id=1";
+/// Query for the applied index, the two inputs of [`system_tables::content_id`], and the cluster version.
+const SELECT_APPLIED_STATE: &str = "SELECT idx, effect, clock_us, format FROM sqlite_quorlite WHERE id=1";
 const SELECT_PAGE_COUNT: &str = "PRAGMA page_count";
 /// Offset of the schema version in the first page.
 ///
@@ -209,7 +210,7 @@ impl ForkPool {
         state.snapshots.retain(|(known, _)| known.strong_count() > 0);
         state.snapshots.push((Arc::downgrade(&snapshot), (self.clock)()));
         drop(state);
-        let mut run = TransactionRun::new(options.counters, options.is_read_only);
+        let mut run = TransactionRun::new(options.counters, snapshot.version, options.is_read_only);
         run.is_measured = true;
         Ok(Fork {
             connection: Some(connection),
@@ -447,9 +448,17 @@ fn take_snapshot(
     let mut pending = pending.map_err(convert_error)?;
     let mut applied = 0;
     let mut content_id = 0;
+    let mut version = ClusterVersion::default();
     reader
         .for_each_row(SELECT_APPLIED_STATE, &[], |row| {
-            if let [index, CellRef::Integer(effect), CellRef::Integer(clock_us)] = row {
+            if let [
+                index,
+                CellRef::Integer(effect),
+                CellRef::Integer(clock_us),
+                CellRef::Integer(format),
+            ] = row
+            {
+                version = system_tables::to_version(*format);
                 // The index is NULL until the first entry is applied.
                 applied = if let CellRef::Integer(index) = index {
                     *index as u64
@@ -484,6 +493,7 @@ fn take_snapshot(
         is_aborted: AtomicBool::new(false),
         interrupt,
         applied_index: applied,
+        version,
         content_id: last_commit.map_or(content_id, |commit| commit.content_id),
         page_bytes,
         page_count: last_commit.map_or(page_count, |commit| commit.page_count().into()),
@@ -623,6 +633,7 @@ impl Fork {
             kind,
             clock_us,
             seed,
+            statements_max: None,
         };
         let started_at = Instant::now();
         let outcome = self.run.execute_sql(connection.engine(), &self.limits, &timed);

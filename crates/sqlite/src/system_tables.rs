@@ -22,6 +22,7 @@ use bytes::Bytes;
 use protocol::Position;
 use protocol::request::SessionCounters;
 use protocol::rows::CellRef;
+use protocol::version::ClusterVersion;
 use rusqlite::config::DbConfig;
 use rusqlite::hooks::AuthAction;
 use rusqlite::types::Value;
@@ -43,9 +44,6 @@ const VISIBILITY_ACTION_CODE: i32 = 0x514c;
 
 /// The error message for a foreign key whose parent is a system table.
 pub(crate) const FOREIGN_KEY_MESSAGE: &str = "foreign key refers to sqlite_quorlite, which is reserved for Quorlite";
-
-/// Version of the system table format that this release writes.
-const FORMAT_VERSION: i64 = 1;
 
 /// The `PRAGMA schema_version` of a new database. Each statement of [`CREATE_TABLES`] increments it.
 pub(crate) const INITIAL_SCHEMA_VERSION: i64 = 5;
@@ -78,6 +76,9 @@ const REPLACE_STATE: &str = "REPLACE INTO sqlite_quorlite(id, format, term, idx,
 /// that are replicated with the user's data.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReplicaState {
+    /// The newest version of any applied command. It is stored in the `format` column, so that a release that does not
+    /// support this version refuses to open the database.
+    pub version: ClusterVersion,
     /// The last applied entry, or `None` if no entry has been applied.
     pub applied: Option<Position>,
     /// Rolling hash of the effects of all applied entries. Replicas that have applied the same entries must have the
@@ -127,6 +128,23 @@ impl ReplicaState {
 /// then normally differs.
 pub(crate) fn content_id(effect: u64, clock_us: i64) -> u64 {
     xxh3_64(&[effect.to_le_bytes(), clock_us.to_le_bytes()].concat())
+}
+
+/// Returns the value of the `format` column that represents `version`.
+fn to_format(version: ClusterVersion) -> i64 {
+    match version {
+        ClusterVersion::V2 => 1,
+        ClusterVersion::V3 => 2,
+    }
+}
+
+/// Returns the supported version that is closest to a value of the `format` column. [`read_status`] rejects the values
+/// that are not supported.
+pub(crate) fn to_version(format: i64) -> ClusterVersion {
+    match format {
+        ..=1 => ClusterVersion::V2,
+        2.. => ClusterVersion::V3,
+    }
 }
 
 /// Returns whether `table` is one of Quorlite's system tables.
@@ -190,8 +208,8 @@ pub fn read_status(connection: &Connection) -> Result<SystemTableStatus, Error> 
         .optional()
         .map_err(Error::sqlite("read the format version from the sqlite_quorlite table"))?;
     match format {
-        Some(FORMAT_VERSION) => read_state(connection).map(SystemTableStatus::Present),
-        Some(newer) if newer > FORMAT_VERSION => Ok(SystemTableStatus::Newer(newer)),
+        Some(newer) if newer > to_format(ClusterVersion::NEWEST) => Ok(SystemTableStatus::Newer(newer)),
+        Some(1..) => read_state(connection).map(SystemTableStatus::Present),
         Some(_) | None => Ok(SystemTableStatus::Foreign),
     }
 }
@@ -255,6 +273,7 @@ pub fn read_state(connection: &Connection) -> Result<ReplicaState, Error> {
                 })
             };
             Ok(ReplicaState {
+                version: to_version(row.get(0)?),
                 applied: position(1)?,
                 effect: row.get::<_, i64>(3)? as u64,
                 clock_us: row.get(4)?,
@@ -283,7 +302,7 @@ fn state_row(state: &ReplicaState) -> [CellRef<'_>; 12] {
     let [term, index] = position(state.applied);
     let [membership_term, membership_index] = position(state.membership_at);
     [
-        CellRef::Integer(FORMAT_VERSION),
+        CellRef::Integer(to_format(state.version)),
         term,
         index,
         CellRef::Integer(state.effect as i64),

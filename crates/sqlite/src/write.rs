@@ -1,13 +1,14 @@
 //! Applies log entries to SQLite, deterministically and within resource limits.
 //!
 //! Start with [`writer`], which owns the write connection and its transactions. `execute` runs an ordinary write,
-//! `script` loads an SQL dump, and `transaction` replays an interactive transaction. All three run their statements
+//! `script` loads an SQL dump, and `commit` replays an interactive transaction. All three run their statements
 //! through the loop in `statement`.
 
 pub(crate) mod alter_column;
 pub(crate) mod authorizer;
 pub(crate) mod changes;
 pub(crate) mod checkpoint;
+pub(crate) mod commit;
 pub(crate) mod context;
 mod dump_parser;
 pub(crate) mod engine;

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use protocol::entry::ClusterSettings;
+use protocol::version::ClusterVersion;
 use sqlite::Extensions;
 use tracing::warn;
 
@@ -116,6 +117,8 @@ pub struct Config {
     pub log: raft_log::LogOptions,
     /// The SQLite version that this node reports to its peers. Tests override it to simulate an upgrade.
     pub sqlite_version: String,
+    /// The newest cluster version that this node reports to support. Tests lower it to simulate the previous release.
+    pub cluster_version_max: ClusterVersion,
 }
 
 impl Config {
@@ -169,6 +172,7 @@ impl Config {
             recovery: None,
             log: raft_log::LogOptions::default(),
             sqlite_version: sqlite::version().to_owned(),
+            cluster_version_max: ClusterVersion::NEWEST,
         }
     }
 

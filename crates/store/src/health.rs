@@ -32,6 +32,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use apply::ApplyStatus;
 use apply::state_hash::{HashKind, StateHash, StateHashes};
 use parking_lot::Mutex;
+use protocol::version::ClusterVersion;
 use sqlite::Generation;
 use tokio::sync::watch;
 use tracing::warn;
@@ -112,6 +113,7 @@ pub(crate) struct ReplicaHealth {
     /// Number of databases from other nodes that this node has installed, as a snapshot or in a resync.
     pub installs: AtomicU64,
     sqlite_version: String,
+    cluster_version_max: ClusterVersion,
     origin: Mutex<Option<DatabaseOrigin>>,
     /// The fitness that this node reports to its peers.
     pub fitness: Mutex<Fitness>,
@@ -139,6 +141,7 @@ impl ReplicaHealth {
             pending_feed_reset: PendingFeedReset::open(&config.dir)?,
             verifier: Arc::new(Verifier::open(&config.dir, current.number())),
             sqlite_version: config.sqlite_version.clone(),
+            cluster_version_max: config.cluster_version_max,
             origin: Mutex::new(origin),
             ..Self::default()
         })
@@ -203,6 +206,7 @@ impl ReplicaHealth {
             source: origin.as_ref().map(|origin| origin.source.0),
             root: origin.as_ref().map(|origin| origin.root.0),
             sqlite_version: self.sqlite_version.clone(),
+            cluster_version_max: self.cluster_version_max.number(),
             release: RELEASE.to_owned(),
             backup: self.backup_report.lock().clone(),
             ..HealthReport::default()

@@ -47,6 +47,7 @@ use std::time::Duration;
 use apply::KnownKeys;
 use metrics::Registry;
 use net::{BoxFuture, Channel, Duplex};
+use protocol::version::ClusterVersion;
 use tokio::sync::watch;
 
 use crate::config::Config;
@@ -332,8 +333,7 @@ impl Node {
                 return Ok(());
             }
             // A timeout is ignored here because readiness is checked again below.
-            let ready = self.inner.consensus.node.wait_until(|| self.is_ready());
-            let _ = tokio::time::timeout(timeout, ready).await;
+            let _ = tokio::time::timeout(timeout, self.inner.monitor.readiness.wait()).await;
             if self.is_ready() { Ok(()) } else { Err(Error::NotReady) }
         })
     }
@@ -363,6 +363,11 @@ impl Node {
     /// Returns [`Error::ReadTimeout`] if `timeout` expires first, and [`Error::Stopped`] if this node has stopped.
     pub fn wait_applied(&self, index: u64, timeout: Duration) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move { self.inner.consensus.node.wait_applied(index, timeout).await })
+    }
+
+    /// Returns the cluster version as of this node's applied index.
+    pub fn cluster_version(&self) -> ClusterVersion {
+        self.inner.state.applier.cluster_version()
     }
 
     /// Returns the range of idempotency keys that this node's database stores.

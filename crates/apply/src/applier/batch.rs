@@ -14,7 +14,7 @@
 
 use std::slice;
 
-use protocol::entry::ClusterSettings;
+use protocol::entry::{ClusterSettings, CommandAction};
 use protocol::error::SqlError;
 use protocol::fault;
 use protocol::request::WriteReply;
@@ -161,7 +161,7 @@ impl Applier {
         self.begin_transaction(Finality::Committed)?;
         for (earlier_count, entry) in entries.iter().enumerate() {
             match self.apply_entry(entry, SavepointPolicy::AsNeeded, RetryState::default())? {
-                EntryOutcome::Applied(reply) => {
+                EntryOutcome::Applied(reply) | EntryOutcome::Decided(reply, _) => {
                     self.hashes.record(self.database.writer.state());
                     bytes += reply_bytes(&reply);
                     replies.push(reply);
@@ -240,7 +240,9 @@ impl Applier {
         self.begin_transaction(Finality::Committed)?;
         loop {
             match self.apply_entry(entry, savepoint_policy, retry_state)? {
-                EntryOutcome::Applied(reply) => return self.commit_entry(entry, reply),
+                EntryOutcome::Applied(reply) | EntryOutcome::Decided(reply, _) => {
+                    return self.commit_entry(entry, reply);
+                }
                 EntryOutcome::Retry(next, next_state) => {
                     savepoint_policy = next;
                     retry_state = next_state;
@@ -250,12 +252,20 @@ impl Applier {
         }
     }
 
-    /// Marks an entry as applied after its transaction failed to commit. The entry has no effect, and its reply is
-    /// `error`.
+    /// Marks an entry as applied after its transaction failed to commit. The entry has no effect.
     fn apply_as_failed(&mut self, entry: &Entry, error: SqlError) -> Result<WriteReply, Error> {
         self.restart_transaction()?;
         self.set_applied(entry);
-        let reply = with_entry_index(WriteReply::from(error), entry);
+        let reply = match entry.action() {
+            // The leader proposes a verdict only if its own commit has succeeded.
+            Some(CommandAction::Transaction(transaction)) if entry.verdict().is_some() => {
+                self.status.report_unreproduced(entry.position.index);
+                self.database.writer.state_mut().advance_clock(transaction.clock_us);
+                let executed = self.database.writer.make_unreproduced_result();
+                self.database.finish_transaction(entry, transaction, executed)?
+            }
+            _ => with_entry_index(WriteReply::from(error), entry),
+        };
         match self.commit()? {
             SqliteCommitResult::Committed => Ok(reply),
             SqliteCommitResult::Failed(error) => Err(Error::NodeFailure {

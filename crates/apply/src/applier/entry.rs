@@ -1,7 +1,8 @@
 //! Applies one entry within the open transaction. The result is the same whether Raft has committed the entry or the
 //! leader is executing it ahead of the log.
 
-use protocol::entry::CommandAction;
+use protocol::entry::{CommandAction, TransactionCommit};
+use protocol::fault;
 use protocol::request::{KeyOrigin, WriteReply, WriteRequest};
 use sqlite::{AttemptOutcome, Error, RetryState, SavepointPolicy};
 
@@ -34,7 +35,7 @@ impl Applier {
                 WriteReply::default()
             }
             EntryBody::Command(command) => match &command.action {
-                None | Some(CommandAction::Verify(_)) => WriteReply::default(),
+                None | Some(CommandAction::Verify(_) | CommandAction::RaiseVersion(_)) => WriteReply::default(),
                 Some(CommandAction::Write(write)) => {
                     return self.apply_write(entry, write, savepoint_policy, retry_state);
                 }
@@ -52,12 +53,28 @@ impl Applier {
                 // Unreachable, because the final entry of a load is applied by `run_load` instead.
                 Some(CommandAction::Load(_)) => WriteReply::default(),
                 Some(CommandAction::Transaction(transaction)) => {
-                    return self.database.apply_transaction(entry, transaction, retry_state);
+                    return self.apply_transaction(entry, transaction, retry_state);
                 }
                 Some(CommandAction::Abort(abort)) => return self.database.apply_abort(entry, abort),
             },
         };
         Ok(EntryOutcome::Applied(with_entry_index(reply, entry)))
+    }
+
+    fn apply_transaction(
+        &mut self,
+        entry: &Entry,
+        transaction: &TransactionCommit,
+        retry_state: RetryState,
+    ) -> Result<EntryOutcome, Error> {
+        let is_leader = matches!(self.state, State::ExecutingAhead(_));
+        fault!(IgnoreVerdict, let is_leader = true);
+        if is_leader || self.database.writer.state().version.uses_legacy_rules() {
+            self.database.validate_transaction(entry, transaction, retry_state)
+        } else {
+            self.database
+                .follow_verdict(entry, transaction, retry_state, &self.status)
+        }
     }
 
     fn apply_write(
@@ -95,8 +112,8 @@ impl Applier {
         Ok(EntryOutcome::Applied(reply))
     }
 
-    /// Advances the applied position to `entry` within the current transaction. Panics unless `entry` directly follows
-    /// the last applied entry.
+    /// Advances the applied position and the cluster version to `entry` within the current transaction. Panics unless
+    /// `entry` directly follows the last applied entry.
     pub(super) fn set_applied(&mut self, entry: &Entry) {
         let index = entry.position.index;
         self.changes.collect(&self.database.writer, index);
@@ -111,5 +128,8 @@ impl Applier {
             );
         }
         state.applied = Some(entry.position);
+        if let EntryBody::Command(command) = &entry.body {
+            state.version = state.version.max(command.cluster_version());
+        }
     }
 }

@@ -205,8 +205,8 @@ impl Applier {
     }
 
     /// Sets [`Command::has_error`] in the last entry of the open transaction if that entry returned an error. Returns the
-    /// entry's command, which may also have gained [`RecordedFailure`]s. The caller must propose it instead of the
-    /// original, so that the commit matches the log.
+    /// entry's command, which may also have gained a verdict or [`RecordedFailure`]s. The caller must propose it instead
+    /// of the original, so that the commit matches the log.
     pub fn mark_last_entry_if_failed(&mut self) -> Option<Arc<Command>> {
         let State::ExecutingAhead(executed) = &mut self.state else {
             return None;
@@ -236,6 +236,14 @@ impl Applier {
         loop {
             attempt = match self.apply_entry(entry, attempt.0, attempt.1)? {
                 EntryOutcome::Applied(reply) => return Ok(Some(reply)),
+                EntryOutcome::Decided(reply, verdict) => {
+                    if let EntryBody::Command(command) = &mut entry.body
+                        && !command.cluster_version().uses_legacy_rules()
+                    {
+                        Arc::make_mut(command).verdict = Some(Box::new(verdict));
+                    }
+                    return Ok(Some(reply));
+                }
                 EntryOutcome::Retry(..) if has_earlier_entries => return Ok(None),
                 EntryOutcome::Retry(savepoint_policy, retry_state) => (savepoint_policy, retry_state),
             };
@@ -253,15 +261,20 @@ impl Applier {
     ///
     /// # Errors
     ///
-    /// See [`Self::execute_ahead`].
+    /// See [`Self::execute_ahead`]. A rejected commit is [`Error::Unrepeatable`] if an entry has a verdict, because the
+    /// verdict may depend on the responsible entry.
     pub fn commit_ahead(&mut self) -> Result<bool, Error> {
         let State::ExecutingAhead(executed) = &mut self.state else {
             return Ok(true);
         };
         let executed = mem::take(executed);
         self.database.writer.check_writable()?;
-        let Ok(publication) = self.commit_pending()? else {
-            return self.undo_transaction().map(|()| false);
+        let publication = match self.commit_pending()? {
+            Ok(publication) => publication,
+            Err(error) if executed.entries.iter().any(|entry| entry.verdict().is_some()) => {
+                return Err(Error::Unrepeatable(error));
+            }
+            Err(_) => return self.undo_transaction().map(|()| false),
         };
         self.publisher.push(publication, executed);
         Ok(true)

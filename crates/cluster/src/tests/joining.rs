@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use net::BoxFuture;
 use protocol::entry::{ClusterSettings, ExtensionId};
+use protocol::version::ClusterVersion;
 use service::peers::{PeerError, Peers as _};
 use service::testing::TEST_TIMEOUT;
 use store::Node;
@@ -54,6 +55,7 @@ fn make_voter_join_request(peer: &Peer) -> JoinRequest {
         settings: ClusterSettings::default(),
         former: None,
         committed: None,
+        cluster_version_max: ClusterVersion::NEWEST.number(),
     }
 }
 
@@ -133,6 +135,19 @@ async fn node_with_different_settings_is_rejected() {
     assert_eq!(member_names(&leader), ["n1", "n2"]);
     // A member may come back with other extensions, as in a rolling restart.
     send_join(&joiner, leader.address(), &other).await.unwrap();
+}
+
+#[tokio::test]
+async fn previous_release_is_rejected_once_the_version_has_been_raised() {
+    let leader = TestNode::start_leader("n1").await;
+    let joiner = TestNode::start("n2").await;
+    let request = JoinRequest {
+        cluster_version_max: 0,
+        ..make_voter_join_request(joiner.peer())
+    };
+    let error = send_join(&joiner, leader.address(), &request).await.unwrap_err();
+    assert!(error.to_string().contains("upgrade it to Quorlite 0.2.0"), "{error}");
+    assert_eq!(member_names(&leader), ["n1"]);
 }
 
 #[tokio::test]

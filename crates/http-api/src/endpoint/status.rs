@@ -534,6 +534,8 @@ fn store_section(state: &ApiState, backend: &Backend, status: &NodeStatus) -> Va
         "node_id": status.peer.name,
         "addr": status.peer.address,
         "cluster_id": format!("{:016x}", status.cluster_id),
+        "cluster_version": status.cluster_version.number(),
+        "upgrade_waits_for": status.upgrade_waits_for,
         "leader": {
             "node_id": leader.map_or("", |leader| &leader.name),
             "addr": leader.map_or("", |leader| &leader.address),

@@ -94,12 +94,17 @@ fn summarize_cluster(client: &ApiClient, own_status: &Value) -> anyhow::Result<R
     if leader.is_none() {
         lines.push("Leader:      none, so writes are unavailable".to_owned());
     }
+    let upgrade = UnfinishedUpgrade::find(client, status, &members);
+    if let Some(upgrade) = &upgrade {
+        lines.push(format!("Upgrade:     {}", upgrade.describe()));
+    }
     lines.push(format!("Database:    {size}"));
     lines.push(format!("Last backup: {}", last_backup.describe()));
     lines.push(format!("Problems:    {problem_count}{hint}"));
     let json = json!({
         "leader": leader.map(|leader| &leader.id),
         "nodes": nodes,
+        "upgrade": upgrade,
         "database_bytes": database_bytes,
         "last_backup": last_backup,
         "problems": problem_count,
@@ -113,6 +118,38 @@ fn find_database_bytes(status: &Value) -> Option<u64> {
     // A node that cannot read its database reports zeros.
     let page_bytes = sizes["page_size"].as_u64().filter(|bytes| *bytes > 0)?;
     sizes["page_count"].as_u64()?.checked_mul(page_bytes)
+}
+
+/// An upgrade whose cluster version has not been raised yet.
+#[derive(Serialize)]
+struct UnfinishedUpgrade {
+    /// The members that are unreachable, or still run the previous release.
+    waits_for: Vec<String>,
+}
+
+impl UnfinishedUpgrade {
+    /// Reads the upgrade from the leader's `status`. Only upgraded nodes know about it, so if the leader reports none,
+    /// this also tries the members that run another release.
+    fn find(client: &ApiClient, status: &Value, members: &[Member]) -> Option<Self> {
+        let leader = members.iter().find(|member| member.leader)?;
+        let mut others = members
+            .iter()
+            .filter(|member| member.reachable && member.version != leader.version);
+        Self::from_status(status)
+            .or_else(|| others.find_map(|member| Self::from_status(&fetch_member_status(client, member).ok()?)))
+    }
+
+    fn from_status(status: &Value) -> Option<Self> {
+        let waits_for = serde_json::from_value(status["store"]["upgrade_waits_for"].clone()).ok()?;
+        Some(Self { waits_for })
+    }
+
+    fn describe(&self) -> String {
+        if self.waits_for.is_empty() {
+            return "unfinished; the leader is raising the cluster version".to_owned();
+        }
+        format!("unfinished; waiting for {}", self.waits_for.join(", "))
+    }
 }
 
 /// What is known about the latest automatic backup.

@@ -46,11 +46,13 @@ const SELECT_TABLES_FROM: &str = "SELECT s.name, s.rootpage>0, l.wr FROM sqlite_
 const SELECT_INTERNAL_TABLES: &str = "SELECT ?1 UNION ALL SELECT name FROM sqlite_schema \
                       WHERE type='table' AND name LIKE 'sqlite\\_quorlite%' ESCAPE '\\'";
 
+const SELECT_REPLIES: &str = "SELECT * FROM sqlite_quorlite_replies ORDER BY idx";
+
 /// Queries for the rows of the system tables, each in a deterministic order.
 const SYSTEM_TABLE_QUERIES: [&str; 5] = [
     "SELECT * FROM sqlite_quorlite ORDER BY id",
     "SELECT * FROM sqlite_quorlite_keys ORDER BY idx",
-    "SELECT * FROM sqlite_quorlite_replies ORDER BY idx",
+    SELECT_REPLIES,
     "SELECT * FROM sqlite_quorlite_windows ORDER BY incarnation, boot",
     "SELECT * FROM sqlite_quorlite_loads ORDER BY id",
 ];
@@ -123,8 +125,9 @@ impl ContentSnapshot {
         })
     }
 
-    /// Returns the XXH3-64 of the system tables, which contain the replica state, the idempotency keys with their stored
-    /// replies, and the loads in progress. Their size does not depend on the size of the database.
+    /// Returns the XXH3-64 of the system tables, which contain the replica state, the idempotency keys and the loads in
+    /// progress. Their size does not depend on the size of the database. The stored replies are omitted, because they
+    /// contain error messages and query results, which can differ between builds.
     ///
     /// # Errors
     ///
@@ -133,6 +136,9 @@ impl ContentSnapshot {
         self.run_hash_scan(progress, || {
             let mut row_hasher = RowHasher::default();
             for sql in SYSTEM_TABLE_QUERIES {
+                if sql == SELECT_REPLIES && !self.snapshot_guard.state().version.uses_legacy_rules() {
+                    continue;
+                }
                 row_hasher.add_number(HASH_FORMAT_VERSION);
                 self.for_each_row(sql, None, |cells| row_hasher.add_row(b'M', cells))?;
             }

@@ -319,6 +319,17 @@ fn verification_hashes_system_tables_separately() {
 }
 
 #[test]
+fn verification_omits_replies_after_the_upgrade() {
+    let fixture = Fixture::new(SCHEMA);
+    fixture.execute_sql("UPDATE sqlite_quorlite SET format=2");
+    let before = fixture.verify();
+    fixture.execute_sql("INSERT INTO sqlite_quorlite_replies VALUES(5, 1, x'00ff')");
+    assert_eq!(fixture.verify(), before);
+    fixture.execute_sql("INSERT INTO sqlite_quorlite_keys VALUES(5, x'02', 3, 4, 5, 6)");
+    assert_ne!(fixture.verify().system_tables_hash, before.system_tables_hash);
+}
+
+#[test]
 fn verification_detects_inconsistent_index() {
     let fixture = Fixture::new("CREATE TABLE t(id INTEGER PRIMARY KEY, a); CREATE INDEX i ON t(a)");
     fixture.execute_sql("INSERT INTO t(a) VALUES('first'),('second'),('third')");

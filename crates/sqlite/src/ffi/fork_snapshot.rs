@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use protocol::rows::CellRef;
+use protocol::version::ClusterVersion;
 
 use crate::disk::{self, FailureCause, LocalFailure};
 use crate::ffi::head::PendingPages;
@@ -23,6 +24,8 @@ pub(crate) struct ForkSnapshot {
     pub(crate) pending: Option<PendingPages>,
     /// The index of the last log entry that had been published when the snapshot was taken.
     pub(crate) applied_index: u64,
+    /// The cluster version as of `applied_index`.
+    pub(crate) version: ClusterVersion,
     /// See [`crate::ReplicaState::content_id`].
     pub(crate) content_id: u64,
     pub(crate) page_bytes: usize,

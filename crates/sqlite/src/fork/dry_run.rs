@@ -36,7 +36,10 @@ impl Fork {
         let settings = engine.context.settings();
         let mut retry_state = RetryState::default();
         while !self.snapshot.is_aborted() {
-            let mut state = ReplicaState::default();
+            let mut state = ReplicaState {
+                version: self.snapshot.version,
+                ..ReplicaState::default()
+            };
             let executor = EntryExecutor::new(engine, &mut state, request, SavepointPolicy::Always, &self.limits);
             retry_state = match executor.run(retry_state)? {
                 AttemptOutcome::Done(executed) => return Ok(executed.reply),

@@ -13,8 +13,9 @@ use crate::disk;
 use crate::generations::GenerationStore;
 use crate::open::DatabaseOptions;
 use crate::read::pool::{ReaderPool, ReaderPoolOptions};
+use crate::write::commit::ValidationOutcome;
 use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
-use crate::write::transaction::{ForkStatementResult, ReplayOutcome};
+use crate::write::transaction::ForkStatementResult;
 use crate::write::writer::DatabaseWriter;
 
 mod differential;
@@ -123,16 +124,16 @@ impl TestDatabase {
         let mut retry_state = RetryState::default();
         loop {
             self.writer.begin().unwrap();
-            match self.writer.run_transaction(entry, is_unchanged, retry_state).unwrap() {
-                ReplayOutcome::Committed(ran) => {
+            match self
+                .writer
+                .validate_transaction(entry, is_unchanged, retry_state)
+                .unwrap()
+            {
+                ValidationOutcome::Decided(ran, verdict) => {
                     self.commit_next_index(ran.effect);
-                    return true;
+                    return verdict.is_committed;
                 }
-                ReplayOutcome::Conflict(ran) => {
-                    self.commit_next_index(ran.effect);
-                    return false;
-                }
-                ReplayOutcome::RolledBack(state) => retry_state = state,
+                ValidationOutcome::RolledBack(state) => retry_state = state,
             }
             self.writer.rollback().unwrap();
         }

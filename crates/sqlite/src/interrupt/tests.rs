@@ -16,9 +16,9 @@ use crate::fork::{ForkOptions, ForkPool};
 use crate::generations::{Generation, GenerationStore};
 use crate::open::{self, DatabaseOptions};
 use crate::read::pool::{ReaderPool, ReaderPoolOptions};
+use crate::write::commit::ValidationOutcome;
 use crate::write::context::Finality;
 use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
-use crate::write::transaction::ReplayOutcome;
 use crate::write::writer::DatabaseWriter;
 
 /// Number of points at which each write is interrupted.
@@ -98,8 +98,11 @@ impl Write {
                 assert!(!has_error, "{reply:?}");
             }
             Self::Transaction(transaction) => {
-                let outcome = writer.run_transaction(transaction, false, RetryState::default())?;
-                assert!(matches!(outcome, ReplayOutcome::Committed(_)), "{transaction:?}");
+                let outcome = writer.validate_transaction(transaction, false, RetryState::default())?;
+                assert!(
+                    matches!(outcome, ValidationOutcome::Decided(_, verdict) if verdict.is_committed),
+                    "{transaction:?}"
+                );
             }
         }
         Ok(())

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use protocol::Position;
+use protocol::version::ClusterVersion;
 
 use super::ReplicaState;
 use crate::open::DatabaseOptions;
@@ -14,6 +15,7 @@ use crate::write::writer::DatabaseWriter;
 /// Returns the state stored in the version 1 fixture.
 fn fixture_state() -> ReplicaState {
     ReplicaState {
+        version: ClusterVersion::V2,
         applied: Some(Position { term: 3, index: 7 }),
         effect: 0xfedc_ba98_7654_3210,
         clock_us: 1_700_000_000_000_001,

@@ -58,6 +58,9 @@ pub(crate) fn authorize(context: &WriterContext, action: &AuthContext<'_>) -> Au
     if system_tables::is_visibility_check(&action.action) {
         return Authorization::Ignore;
     }
+    if action.accessor.is_some() {
+        context.add_flags(StatementFlags::TRIGGER_OR_VIEW);
+    }
     match authorize_action(context, action) {
         Ok(authorization) => authorization,
         Err(reason) => {

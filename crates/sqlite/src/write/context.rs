@@ -254,6 +254,8 @@ impl StatementFlags {
     pub(crate) const SETS_QUERY_ONLY: Self = Self(1 << 27);
     /// The statement runs `integrity_check` or `quick_check` in a read-only transaction.
     pub(crate) const CHECKS_INTEGRITY: Self = Self(1 << 28);
+    /// The statement can fire a trigger, or uses a view.
+    pub(crate) const TRIGGER_OR_VIEW: Self = Self(1 << 31);
 
     /// Returns whether all flags in `other` are set.
     pub(crate) fn has(self, other: Self) -> bool {

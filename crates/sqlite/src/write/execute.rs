@@ -647,7 +647,7 @@ impl<'a> EntryExecutor<'a> {
         }
     }
 
-    fn counters(&self) -> SessionCounters {
+    pub(super) fn counters(&self) -> SessionCounters {
         let offset = self.engine.context.callbacks.total_changes_offset.load(Relaxed);
         SessionCounters {
             last_insert_rowid: self.engine.last_rowid(),
@@ -915,6 +915,11 @@ impl<'a> EntryExecutor<'a> {
         let context = self.engine.context;
         if let Some(reason) = context.take_denial_reason() {
             failure.error.message = reason.to_owned();
+        }
+        #[cfg(all(debug_assertions, feature = "mutations"))]
+        if !self.state.version.uses_legacy_rules() {
+            let path = self.engine.connection().path().unwrap_or_default();
+            mutation::reword_if_upgraded(path.as_ref(), &mut failure.error.message);
         }
         Ok(Err(failure))
     }

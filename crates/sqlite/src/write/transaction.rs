@@ -1,42 +1,30 @@
-//! Executes the statements of an interactive transaction, first in a fork and then again during apply.
+//! Executes the statements of an interactive transaction, first in a fork and then again at its [commit](super::commit).
 //!
-//! The client runs its statements in a fork (a private copy-on-write view of the database), and each result is hashed
-//! into a digest. COMMIT proposes the statements and their digests as one log entry. Every replica replays the
-//! statements, and commits only if all digests match. For example, if the client read a balance of 100 and another
-//! write has since changed the balance to 90, the replayed SELECT has a different digest and the transaction fails with
-//! a conflict.
+//! The client runs its statements in a fork (a private copy-on-write view of the database). Each execution of a statement
+//! is summarized in two ways:
 //!
-//! ```text
-//!  fork    statement ──► TransactionRun ──► result, digest ──► client, log entry
-//!  apply   log entry ──► TransactionRun ──► digests ─┬─ all match ──► part of the writer's transaction
-//!                                                    └─ mismatch ───► conflict, rolled back
-//! ```
+//! * The *digest* is a hash of everything that the client receives. The leader compares its digest with the fork's.
+//! * The [effect](StatementEffect) describes only what has changed. A replica compares its effect with the leader's.
 //!
 //! As in SQLite, a failed statement rolls back only its own changes and the transaction continues. This differs from an
 //! ordinary write, where the statements in one SQL string succeed or fail together.
 //!
 //! Invariants:
 //!
-//! * Whether a transaction commits depends only on the entry and the database (invariant D3). A result that can differ
-//!   between nodes, e.g. from EXPLAIN, is left out of the digest. The transaction can then commit only if the database
-//!   has not changed since the fork was created.
+//! * A result that can differ between nodes, e.g. from EXPLAIN, is left out of the digest. The transaction can then
+//!   commit only if the database has not changed since the fork was created.
 //! * Everything that the client received is covered by a digest, or else the statement is marked as requiring an
 //!   unchanged database.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
 use prost::Message;
-use protocol::entry::TransactionCommit;
-use protocol::fault;
-use protocol::request::{
-    OutcomeKind, RequestKind, SessionCounters, Statement as Text, StatementResult, WriteCounters, WriteReply,
-    WriteRequest,
-};
+use protocol::entry::{StatementEffect, TransactionStatement};
+use protocol::request::{OutcomeKind, RequestKind, SessionCounters, Statement as Text, StatementResult, WriteRequest};
+use protocol::version::ClusterVersion;
 use rusqlite::Connection;
-use rusqlite::ffi::{SQLITE_BUSY, SQLITE_CONSTRAINT_FOREIGNKEY};
-use sql_syntax::Setting;
+use rusqlite::ffi::SQLITE_CONSTRAINT_FOREIGNKEY;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::error::Error;
@@ -45,33 +33,30 @@ use crate::ffi::statement::SqlError;
 use crate::ffi::vfs::ClockGuard;
 use crate::limits::SqlLimits;
 use crate::system_tables::ReplicaState;
-use crate::write::context::{StatementFlags, WriterMode};
+use crate::write::context::StatementFlags;
 use crate::write::engine::Engine;
 use crate::write::execute::{
-    DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry, FOREIGN_KEY_FAILED_MESSAGE,
-    FinishedEntry, RetryState, SavepointPolicy, StatementFailure, StatementOutcome, StatementProperties,
-    StatementScope, UNIT_SAVEPOINT, read_only_error,
+    EntryExecutor, FOREIGN_KEY_FAILED_MESSAGE, SavepointPolicy, StatementFailure, StatementOutcome,
+    StatementProperties, StatementScope, UNIT_SAVEPOINT, read_only_error,
 };
 use crate::write::results::{RowPolicy, RowSpool, put_rows_hash};
 use crate::write::script::NESTED_BEGIN_MESSAGE;
-use crate::write::writer::DatabaseWriter;
-
-/// Error code for a transaction that failed with a conflict.
-pub const CONFLICT_CODE: &str = "transaction_conflict";
 
 const COMMIT_NOT_SEPARATE_MESSAGE: &str =
     "COMMIT and ROLLBACK cannot be combined with other statements in an interactive transaction; send them separately";
-const CONFLICT_MESSAGE: &str = "database is locked: a concurrent write changed data that this transaction read, so the transaction was rolled \
-     back; retry the whole transaction";
+/// Ends a SQL string on a replica. No client receives this error.
+const SKIPPED_MESSAGE: &str = "the remaining statements had no effect on the leader";
 
 /// The result of a statement in a fork, with the metadata needed to replay it at commit.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ForkStatementResult {
     /// The result that the client receives.
     pub result: StatementResult,
-    /// Hash of the result, for [`protocol::entry::TransactionStatement`]. At commit, each replica replays the statement
-    /// and compares its own result with this hash.
+    /// Hash of the result, for [`TransactionStatement`]. At commit, the leader replays the statement and compares its
+    /// own result with this hash.
     pub digest: [u8; 16],
+    /// What the statement has changed, or `None` if it has certainly changed nothing.
+    pub effect: Option<StatementEffect>,
     /// Whether the replay at commit can omit this statement if the database has not changed since the fork was opened.
     /// This is true for a successful query, but not for statements such as PRAGMA or SAVEPOINT.
     pub can_skip: bool,
@@ -92,6 +77,7 @@ impl ForkStatementResult {
         Self {
             result: StatementResult::new(OutcomeKind::Error(error)),
             digest: [0; 16],
+            effect: None,
             can_skip: false,
             requires_unchanged: true,
             has_written: false,
@@ -107,12 +93,27 @@ pub(crate) struct TimedStatement<'a> {
     pub(crate) kind: RequestKind,
     pub(crate) clock_us: i64,
     pub(crate) seed: u64,
+    /// On a replica, the [`StatementEffect::statement_count`] that the leader has recorded.
+    pub(crate) statements_max: Option<u64>,
+}
+
+impl<'a> TimedStatement<'a> {
+    /// Returns a statement of a log entry, or `None` if it has no text.
+    pub(super) fn from_entry(statement: &'a TransactionStatement) -> Option<Self> {
+        Some(Self {
+            text: statement.statement.as_ref()?,
+            kind: statement.kind(),
+            clock_us: statement.clock_us,
+            seed: statement.seed,
+            statements_max: None,
+        })
+    }
 }
 
 /// The state that a transaction keeps between statements.
 #[derive(Clone)]
 pub(crate) struct TransactionRun {
-    /// Holds the session's change counters. The other fields of [`ReplicaState`] are unused.
+    /// Holds the cluster version and the session's change counters. The other fields are unused.
     state: ReplicaState,
     /// The union of the flags of all statements so far.
     flags: StatementFlags,
@@ -139,13 +140,19 @@ struct ExecutionSummary {
     requires_unchanged: bool,
     /// SQLite's `total_changes()` before the running statement.
     total_changes_before: i64,
+    /// See [`TimedStatement::statements_max`].
+    statements_max: Option<u64>,
+    /// The number of statements that have begun.
+    statement_count: u64,
+    effect: Option<StatementEffect>,
 }
 
 impl TransactionRun {
     /// Creates the state of a transaction that has just begun.
-    pub(crate) fn new(counters: SessionCounters, is_read_only: bool) -> Self {
+    pub(crate) fn new(counters: SessionCounters, version: ClusterVersion, is_read_only: bool) -> Self {
         Self {
             state: ReplicaState {
+                version,
                 last_rowid: counters.last_insert_rowid,
                 changes: counters.changes,
                 total_changes: counters.total_changes,
@@ -157,6 +164,25 @@ impl TransactionRun {
             row_policy: RowPolicy::Require,
             row_spool: None,
         }
+    }
+
+    /// Like [`Self::new`], for a replay at commit, whose rows no client receives.
+    pub(super) fn for_replay(counters: SessionCounters, version: ClusterVersion) -> Self {
+        Self {
+            row_policy: RowPolicy::Omit,
+            ..Self::new(counters, version, false)
+        }
+    }
+
+    /// Returns the union of the flags of all statements so far.
+    pub(super) fn flags(&self) -> StatementFlags {
+        self.flags
+    }
+
+    pub(super) fn set_counters(&mut self, counters: SessionCounters) {
+        self.state.last_rowid = counters.last_insert_rowid;
+        self.state.changes = counters.changes;
+        self.state.total_changes = counters.total_changes;
     }
 
     /// Returns the session's change counters after the last statement.
@@ -194,6 +220,7 @@ impl TransactionRun {
         }
         let mut summary = ExecutionSummary {
             is_read_only: self.is_read_only || statement.kind == RequestKind::Query,
+            statements_max: statement.statements_max,
             ..ExecutionSummary::default()
         };
         let outcome = executor.run_statements(statement.text, &mut summary)?;
@@ -207,12 +234,18 @@ impl TransactionRun {
         let mut result =
             StatementResult::new(outcome.map_or_else(StatementFailure::into_outcome, |output| output.outcome));
         let is_prepare_error = result.error().is_some_and(|error| error.is_prepare_error);
+        // `PRAGMA defer_foreign_keys=ON x` takes effect before its syntax error. A replica prepares one statement more
+        // than it executes, so the effect must include every statement before the PRAGMA.
+        if is_prepare_error && engine.context.has_flags(StatementFlags::DEFERS_FOREIGN_KEYS) {
+            summary.extend_effect(self.state.last_rowid);
+        }
         let digest = result_digest(&result, &self.state, is_node_local);
         result.has_temp_table = has_temp_table;
         result.elapsed_ns = u64::try_from(started_at.elapsed().as_nanos()).unwrap_or(u64::MAX);
         Ok(ForkStatementResult {
             result,
             digest,
+            effect: summary.effect,
             can_skip: !summary.must_replay && !is_prepare_error,
             requires_unchanged: summary.requires_unchanged,
             has_written: summary.has_written,
@@ -226,7 +259,8 @@ impl TransactionRun {
 /// the session's `last_insert_rowid()` and `changes()`. If `is_node_local` is true, `result` can differ between nodes
 /// and is left out of the hash.
 ///
-/// The digest is stored in log entries, so consecutive Quorlite releases must compute the same value (invariant D11).
+/// Under the legacy rules, every node must compute the same value (invariant D11). Otherwise, a fork that computes
+/// another value than the leader only causes a conflict.
 fn result_digest(result: &StatementResult, state: &ReplicaState, is_node_local: bool) -> [u8; 16] {
     let mut hash = Xxh3::new();
     match &result.kind {
@@ -265,6 +299,10 @@ impl StatementScope for ExecutionSummary {
         executor: &EntryExecutor<'_>,
         info: StatementProperties,
     ) -> Result<Option<SqlError>, Error> {
+        if self.statements_max == Some(self.statement_count) {
+            return Ok(Some(SqlError::new(SKIPPED_MESSAGE)));
+        }
+        self.statement_count += 1;
         self.record_statement(info);
         if let Some(error) = disallowed_statement_error(info.flags, info.is_explain, !info.is_read && self.is_read_only)
         {
@@ -295,18 +333,47 @@ impl StatementScope for ExecutionSummary {
             Err(_) => executor.validate_partial_write(true),
         };
         let mut outcome = violation.map_or(outcome, |error| Err(error.into()));
-        if info.is_read {
-            return Ok(outcome);
+        let has_effect = if info.is_read {
+            // Even with EXPLAIN, a PRAGMA can take effect.
+            has_changed || info.flags.has(StatementFlags::PRAGMA) || !is_query(info) && outcome.is_ok()
+        } else {
+            let is_kept = end_write_savepoint(executor, info, &mut outcome)?;
+            // SQLite does not count the rows that a trigger has written before `OR FAIL` or `RAISE(FAIL)`.
+            let may_have_written = has_changed || info.flags.has(StatementFlags::TRIGGER_OR_VIEW);
+            outcome.is_ok() || is_kept && may_have_written || can_failure_leave_traces(executor, info)
+        };
+        // A replica does not decide again whether the leader's last statement had an effect.
+        if has_effect || self.statements_max == Some(self.statement_count) {
+            self.record_effect(executor.counters(), info, &outcome);
         }
-        if executor.should_keep_changes(&outcome, info.flags) {
-            match executor.engine.flush_virtual_tables(info.flags)? {
-                Ok(()) => return executor.engine.run_internal(UNIT_SAVEPOINT.release).map(|()| outcome),
-                Err(error) => outcome = Err(error.into()),
-            }
-        }
-        executor.rollback_savepoint(&UNIT_SAVEPOINT, executor.flags)?;
         Ok(outcome)
     }
+}
+
+/// Releases or rolls back the savepoint around a write, and returns whether it was released. Replaces `outcome` if a
+/// virtual table cannot write its changes.
+fn end_write_savepoint(
+    executor: &EntryExecutor<'_>,
+    info: StatementProperties,
+    outcome: &mut StatementOutcome,
+) -> Result<bool, Error> {
+    if executor.should_keep_changes(outcome, info.flags) {
+        match executor.engine.flush_virtual_tables(info.flags)? {
+            Ok(()) => return executor.engine.run_internal(UNIT_SAVEPOINT.release).map(|()| true),
+            Err(error) => *outcome = Err(error.into()),
+        }
+    }
+    executor.rollback_savepoint(&UNIT_SAVEPOINT, executor.flags)?;
+    Ok(false)
+}
+
+/// Returns whether a failed write can affect later statements even if it has changed no row. For example, FTS4 counts
+/// the pages that it has written, also those that were rolled back, in order to decide when to merge its segments. A
+/// reload of the schema resets that count.
+fn can_failure_leave_traces(executor: &EntryExecutor<'_>, info: StatementProperties) -> bool {
+    let reloads_schema = StatementFlags::SCHEMA.union(StatementFlags::STATISTICS);
+    info.flags.has_any(reloads_schema.union(StatementFlags::VIRTUAL))
+        || executor.flags.has_any(reloads_schema) && executor.flags.has(StatementFlags::VIRTUAL)
 }
 
 /// Returns an error if the statement cannot be executed inside an interactive transaction. This applies to BEGIN,
@@ -349,170 +416,23 @@ impl ExecutionSummary {
         self.is_node_local = info.is_node_local();
         self.requires_unchanged |= self.is_node_local;
     }
-}
 
-/// The outcome of replaying an interactive transaction.
-pub enum ReplayOutcome {
-    /// All results matched, and the changes are now part of the writer's transaction.
-    Committed(ExecutedEntry),
-    /// A replayed result differed from the result that the client received, or could not be verified, or the final
-    /// checks (e.g. of deferred foreign keys) failed. The transaction had no effect.
-    Conflict(ExecutedEntry),
-    /// The transaction failed as with `Conflict`, but SQLite also rolled back the writer's whole transaction. The
-    /// caller must reapply the preceding entries of the batch, and then retry this entry in its own transaction,
-    /// passing the [`RetryState`].
-    RolledBack(RetryState),
-}
-
-impl DatabaseWriter {
-    /// Replays an interactive transaction inside the writer's transaction, and compares each result with the result
-    /// that the client received. If `is_unchanged` is true, the database has not changed since
-    /// [`TransactionCommit::base`], and queries without side effects are skipped.
-    ///
-    /// Advances the clock and counters in [`Self::state`].
-    ///
-    /// # Errors
-    ///
-    /// Any error is a node failure, and the caller must stop applying entries.
-    pub fn run_transaction(
-        &mut self,
-        transaction: &TransactionCommit,
-        is_unchanged: bool,
-        mut retry_state: RetryState,
-    ) -> Result<ReplayOutcome, Error> {
-        self.state_mut().advance_clock(transaction.clock_us);
-        if let Some(finished) = retry_state.finished.take() {
-            return Ok(ReplayOutcome::Conflict(finished.executed));
-        }
-        if transaction.requires_unchanged_base && !is_unchanged {
-            return Ok(ReplayOutcome::Conflict(make_conflict_result(self.state().effect)));
-        }
-        let before = SessionCounters {
-            last_insert_rowid: transaction.last_insert_rowid,
-            changes: transaction.changes,
-            total_changes: transaction.total_changes,
-        };
-        let mut run = TransactionRun::new(before, false);
-        run.row_policy = RowPolicy::Omit;
-        let engine = self.engine();
-        engine.apply_settings(self.settings().with(Setting::ForeignKeys, transaction.foreign_keys))?;
-        let replay = || run.replay(engine, self.limits(), transaction, is_unchanged);
-        let mode = WriterMode::Transaction(engine.context.mode().finality());
-        let is_committed = engine.context.run_in_mode(mode, || {
-            let bytes_max = self.limits().entry_memory_max;
-            engine.cached_connection.with_memory_limit(bytes_max, replay)
-        });
-        let is_committed = self.finish_write(is_committed)?;
-        let is_rolled_back = engine.is_rolled_back();
-        let effect = self.state().effect;
-        if is_rolled_back {
-            let finished = FinishedEntry {
-                executed: make_conflict_result(effect),
-                counters: self.state().counters(),
-            };
-            return Ok(ReplayOutcome::RolledBack(RetryState {
-                finished: Some(Box::new(finished)),
-                ..RetryState::default()
-            }));
-        }
-        if !is_committed {
-            return Ok(ReplayOutcome::Conflict(make_conflict_result(effect)));
-        }
-        let after = run.counters();
-        let state = self.state_mut();
-        if run.flags.has(StatementFlags::DML) {
-            state.last_rowid = after.last_insert_rowid;
-            state.changes = after.changes;
-        }
-        // Use wrapping arithmetic, because the client supplies the initial counters and they can have any value.
-        let added = after.total_changes.wrapping_sub(before.total_changes);
-        state.total_changes = state.total_changes.wrapping_add(added);
-        let mut effect_hash = EffectHash::new(effect);
-        effect_hash.add_changes(&WriteCounters {
-            last_insert_id: after.last_insert_rowid,
-            rows_affected: after.changes,
-        });
-        Ok(ReplayOutcome::Committed(ExecutedEntry {
-            has_node_local_rows: false,
-            reply: WriteReply::default(),
-            effect: effect_hash.finish(),
-        }))
-    }
-}
-
-/// Builds the result of a transaction that failed with a conflict. `effect` is the [`EffectHash`] value of the
-/// preceding entries.
-fn make_conflict_result(effect: u64) -> ExecutedEntry {
-    let mut effect_hash = EffectHash::new(effect);
-    effect_hash.add_error(SQLITE_BUSY);
-    ExecutedEntry {
-        has_node_local_rows: false,
-        reply: WriteReply::failed(CONFLICT_MESSAGE, CONFLICT_CODE),
-        effect: effect_hash.finish(),
-    }
-}
-
-impl TransactionRun {
-    /// Replays the transaction's statements inside a savepoint, and returns whether their changes were kept. A return
-    /// value of `false` means that the changes have been rolled back: either this method rolled back to the savepoint,
-    /// or SQLite rolled back the writer's whole transaction.
-    fn replay(
-        &mut self,
-        engine: Engine<'_>,
-        limits: &SqlLimits,
-        transaction: &TransactionCommit,
-        is_unchanged: bool,
-    ) -> Result<bool, Error> {
-        engine.run_internal(ENTRY_SAVEPOINT.open)?;
-        let all_match = self.verify_results(engine, limits, transaction, is_unchanged)?;
-        if engine.is_rolled_back() {
-            return Ok(false);
-        }
-        let is_committed = all_match
-            && deferred_violation_error(engine.connection()).is_none()
-            && engine.flush_virtual_tables(self.flags)?.is_ok();
-        if is_committed {
-            engine.run_internal(ENTRY_SAVEPOINT.release)?;
-        } else {
-            engine.run_internal(ENTRY_SAVEPOINT.rollback)?;
-            engine.run_internal(ENTRY_SAVEPOINT.release)?;
-            engine.context.callbacks.max_rowid_used.store(false, Relaxed);
-            engine.reload_schema_after_rollback(self.flags)?;
-        }
-        if self.flags.has(StatementFlags::DEFERS_FOREIGN_KEYS) {
-            engine.run_internal(DEFER_FOREIGN_KEYS_OFF)?;
-        }
-        Ok(is_committed)
+    /// Makes replicas execute all statements so far.
+    fn extend_effect(&mut self, last_insert_rowid: i64) -> &mut StatementEffect {
+        let effect = self.effect.get_or_insert_default();
+        effect.statement_count = self.statement_count;
+        effect.last_insert_rowid = last_insert_rowid;
+        effect
     }
 
-    /// Replays statements up to the first digest mismatch. Returns whether all digests matched.
-    fn verify_results(
-        &mut self,
-        engine: Engine<'_>,
-        limits: &SqlLimits,
-        transaction: &TransactionCommit,
-        is_unchanged: bool,
-    ) -> Result<bool, Error> {
-        for statement in &transaction.statements {
-            if is_unchanged && statement.can_skip {
-                continue;
-            }
-            let Some(text) = statement.statement.as_ref() else {
-                continue;
-            };
-            let timed = TimedStatement {
-                text,
-                kind: statement.kind(),
-                clock_us: statement.clock_us,
-                seed: statement.seed,
-            };
-            let outcome = self.execute_sql(engine, limits, &timed)?;
-            let digest_matches = statement.digest == outcome.digest[..];
-            fault!(NoResultComparison, let digest_matches = true);
-            if outcome.ended_transaction || !digest_matches {
-                return Ok(false);
-            }
+    /// Adds the statement that has just ended to the effect.
+    fn record_effect(&mut self, counters: SessionCounters, info: StatementProperties, outcome: &StatementOutcome) {
+        let effect = self.extend_effect(counters.last_insert_rowid);
+        effect.error_code = outcome
+            .as_ref()
+            .map_or_else(|failure| failure.error.primary_code(), |_| 0);
+        if !info.is_read && info.flags.has(StatementFlags::DML) && !info.flags.has(StatementFlags::SCHEMA) {
+            effect.row_count = effect.row_count.wrapping_add_signed(counters.changes);
         }
-        Ok(true)
     }
 }

@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use apply::state_hash::{HashKind, INTACT, StateHash};
 use prost::Message;
 use protocol::entry::ExtensionSet;
+use protocol::version::ClusterVersion;
 use tokio::time::Instant;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -88,6 +89,9 @@ pub(crate) struct HealthReport {
     /// The version of Quorlite that the node runs.
     #[prost(string, tag = "30")]
     pub release: String,
+    /// The number of the newest [`ClusterVersion`] that the node supports, or 0 if it runs 0.1.0.
+    #[prost(uint32, tag = "80")]
+    pub cluster_version_max: u32,
     #[prost(message, required, tag = "25")]
     pub fitness: Fitness,
     /// The other voters that did not respond to the node's latest round of requests.
@@ -293,6 +297,17 @@ impl PeerReports {
         self.members
             .iter()
             .filter(|member| !self.offline_replicas.contains(&member.peer.id))
+    }
+
+    /// Returns the names of the [required members](Self::required_members) that are unreachable or do not support
+    /// `version`, other than `me`, which is this node.
+    pub(crate) fn list_members_below(&self, version: ClusterVersion, me: NodeId) -> Vec<String> {
+        let supports_version =
+            |report: &HealthReport| ClusterVersion::from_number(report.cluster_version_max) >= version;
+        self.required_members()
+            .filter(|member| member.peer.id != me && !self.get(member.peer.id).is_some_and(supports_version))
+            .map(|member| member.peer.name.clone())
+            .collect()
     }
 
     /// Returns the members that count toward the quorum.

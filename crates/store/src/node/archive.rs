@@ -291,12 +291,15 @@ impl ArchiveSegment {
         (index(self.entries.first()), index(self.entries.last()))
     }
 
-    /// Returns whether the entries are all verifications or barriers, which do not change the database.
+    /// Returns whether the entries are all verifications, barriers or version changes, which do not change the content.
     pub fn is_idle(&self) -> bool {
         self.entries.iter().all(|archived| {
             archived.decode_entry().is_ok_and(|entry| {
                 matches!(entry.body, EntryBody::Command(_))
-                    && matches!(entry.action(), None | Some(CommandAction::Verify(_)))
+                    && matches!(
+                        entry.action(),
+                        None | Some(CommandAction::Verify(_) | CommandAction::RaiseVersion(_))
+                    )
             })
         })
     }
@@ -450,7 +453,8 @@ fn describe_entry(entry: &Entry) -> EntryDescription {
             | CommandAction::Chunk(_)
             | CommandAction::Verify(_)
             | CommandAction::ChangeSettings(_)
-            | CommandAction::Abort(_),
+            | CommandAction::Abort(_)
+            | CommandAction::RaiseVersion(_),
         )
         | None => return EntryDescription::default(),
     };
@@ -517,7 +521,7 @@ pub fn release_versions() -> String {
 ///
 /// * Entries are applied as on a running node: in log order and exactly once.
 /// * The replay stops if it diverges from the cluster. It compares the [`Revision`] after each segment that records
-///   one, and the hash of the range that each `Verify` entry names.
+///   one, the hash of the range that each `Verify` entry names, and the effects of each committed transaction.
 pub struct ArchiveReplay {
     databases: Arc<Databases>,
     applier: Applier,
@@ -532,6 +536,8 @@ pub struct ArchiveReplay {
     last_verified_index: u64,
     /// Number of the cluster's hashes that the replay has matched.
     matched_hashes: u64,
+    /// Whether the replay continues without a committed transaction that it cannot reproduce.
+    pub is_forced: bool,
 }
 
 impl ArchiveReplay {
@@ -604,6 +610,7 @@ impl ArchiveReplay {
             last_valid_index: index,
             last_verified_index: index,
             matched_hashes: 0,
+            is_forced: false,
         })
     }
 
@@ -663,7 +670,10 @@ impl ArchiveReplay {
             self.applier.apply_prefix(batch, &mut replies)?;
             batch.drain(..replies.len());
         }
-        Ok(())
+        match self.applier.status().take_unreproduced_index() {
+            Some(index) if !self.is_forced => Err(Error::ArchiveMismatch(index)),
+            Some(_) | None => Ok(()),
+        }
     }
 
     /// Compares the cluster's hash of a range with the replay's.

@@ -11,6 +11,7 @@ use std::time::Duration;
 use apply::KnownKeys;
 use metrics::Registry;
 use protocol::Position;
+use protocol::version::ClusterVersion;
 use raft_log::Log;
 use tokio::sync::watch;
 
@@ -82,6 +83,10 @@ pub struct NodeStatus {
     pub matched: Vec<(String, Option<u64>)>,
     /// The cluster ID, or 0 if this node is not in a cluster.
     pub cluster_id: u64,
+    /// The cluster version as of this node's applied index.
+    pub cluster_version: ClusterVersion,
+    /// If this node supports a newer cluster version, the names of the members that are unreachable or do not support it.
+    pub upgrade_waits_for: Option<Vec<String>>,
     /// The results of consistency checks against the other replicas.
     pub health: DatabaseHealth,
     /// The names of the nodes whose clocks are skewed by more than a second. Each name is paired with how far that
@@ -167,6 +172,7 @@ impl Monitor {
             Some((member.peer.name.clone(), link.status.round_trip()?))
         };
         let named_match_index = |(id, index): (&u64, &Option<u64>)| Some((raft.membership.peer(*id)?.name, *index));
+        let cluster_version = self.state.applier.cluster_version();
         NodeStatus {
             peer: self.peer.clone(),
             leader: self.raft_node.leader(),
@@ -186,6 +192,8 @@ impl Monitor {
             round_trips: members.iter().filter_map(round_trip).collect(),
             members,
             cluster_id: raft.membership.cluster_id(),
+            cluster_version,
+            upgrade_waits_for: self.list_members_to_upgrade(cluster_version),
             is_changing_membership: raft.membership != raft.committed_membership,
             membership_index: raft.membership.position().map_or(0, |at| at.index),
             last_contact: if raft.is_elected {
@@ -212,6 +220,12 @@ impl Monitor {
             extensions: extensions::status(&self.config, &self.databases, self.pending_extensions.borrow().clone()),
             enforces_foreign_keys: self.state.applier.enforces_foreign_keys(),
         }
+    }
+
+    /// Computes [`NodeStatus::upgrade_waits_for`].
+    fn list_members_to_upgrade(&self, current: ClusterVersion) -> Option<Vec<String>> {
+        let target = self.config.cluster_version_max;
+        (current < target).then(|| self.health.peers().list_members_below(target, self.peer.id))
     }
 
     /// Returns the list to which components report their problems.

@@ -13,7 +13,7 @@
 //! ```
 //!
 //! `maintenance` observes this node several times per second, and `scheduled_statements` runs VACUUM and ANALYZE.
-//! `evidence` stores the voters' floors and the leaders' histories.
+//! `evidence` stores the voters' floors and the leaders' histories. `cluster_version` finishes a rolling upgrade.
 
 use std::sync::Arc;
 
@@ -27,6 +27,7 @@ use crate::node::membership::Membership;
 use crate::node::readiness::Readiness;
 use crate::node::tasks::change_capture::CaptureMonitor;
 use crate::node::tasks::clocks::SkewMonitor;
+use crate::node::tasks::cluster_version::VersionUpgrade;
 use crate::node::tasks::divergence::DivergenceMonitor;
 use crate::node::tasks::evidence::EvidenceWriter;
 use crate::node::tasks::extensions::ExtensionMonitor;
@@ -42,6 +43,7 @@ use crate::supervisor::restart_on_panic;
 
 mod change_capture;
 mod clocks;
+mod cluster_version;
 mod divergence;
 mod downtime;
 mod evidence;
@@ -79,6 +81,8 @@ pub(super) async fn start(components: &Components, handles: TaskHandles) {
 
     let writer = handles.writer;
     let spawner = Spawner::new(components);
+    let upgrade = VersionUpgrade::new(components, writer.clone(), handles.readiness.clone());
+    spawner.spawn("cluster-version", upgrade);
     let maintenance = Maintenance::new(
         components,
         writer.clone(),

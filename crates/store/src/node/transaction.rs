@@ -1,7 +1,7 @@
 //! Interactive transactions, which span several requests.
 //!
 //! The statements run optimistically in a fork, a private view of this node's database. COMMIT appends them to the log
-//! as a single entry. Every replica replays that entry and commits it only if each result matches what the client
+//! as a single entry. The leader replays that entry and commits it only if each result matches what the client
 //! received (see [`protocol::entry::TransactionCommit`]). For example, if a transaction read a balance of 100 and
 //! another client has since changed it to 90, the replayed SELECT returns a different result and the COMMIT fails with
 //! a conflict.

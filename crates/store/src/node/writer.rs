@@ -370,9 +370,12 @@ impl Writer {
         if conflicts_with_restore(command) {
             self.check_not_restoring()?;
         }
-        let is_settings = matches!(command.action, Some(CommandAction::Settings(_)));
-        if !is_settings && !self.shared.settings_initialized.initialized() {
-            // The cluster settings must precede every other command in the log.
+        let needs_settings = !matches!(
+            command.action,
+            Some(CommandAction::Settings(_) | CommandAction::RaiseVersion(_))
+        );
+        if needs_settings && !self.shared.settings_initialized.initialized() {
+            // The cluster settings must precede every command that can depend on them.
             let initialized = timeout_at(deadline, self.initialize_settings()).await;
             initialized.map_err(|_| Error::EnqueueTimeout)??;
         }

@@ -243,6 +243,11 @@ problem_kinds! {
         "node has replaced a corrupt or diverged database",
         "check the machine's disk and memory",
     }
+    CommitNotReproduced("commit_not_reproduced", Warning, 0) {
+        "node could not reproduce a committed transaction",
+        "this node or the leader has diverged; a verification starts automatically, and the node that differs from the \
+         majority resyncs; run `quorlite doctor` again for the result",
+    }
     VerificationOverdue("verification_overdue", Warning, 25) {
         "verification is overdue",
         "check the node's log, then run `quorlite verify`",

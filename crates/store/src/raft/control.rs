@@ -44,11 +44,12 @@ pub(crate) async fn request_feed_reset(raft_node: &RaftNode, leader: &Peer) -> i
 ///
 /// Fails if this node is not the leader.
 pub(super) async fn propose_feed_reset(raft_node: &RaftNode, node: u64) -> io::Result<()> {
-    let command = Command::new(Some(CommandAction::ChangeSettings(SettingsChange {
+    let mut command = Command::new(Some(CommandAction::ChangeSettings(SettingsChange {
         resets_change_feed: true,
         repaired_node: Some(node),
         ..SettingsChange::default()
     })));
+    command.stamp_version(raft_node.state.applier.cluster_version());
     let proposal = Proposal::new(Arc::new(command), Instant::now());
     let result = raft_node.propose_batch(vec![proposal]).await.next().await;
     result

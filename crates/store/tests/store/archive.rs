@@ -4,15 +4,17 @@
 use std::ops::ControlFlow;
 
 use protocol::entry::LoadFormat;
-use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, RequestKind, Statement};
+use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, RequestKind, SessionCounters, Statement};
 use sqlite::QueryCancelToken;
 use store::environment::Runner;
 use store::node::archive::{ArchiveReplay, ArchiveSegment, NextSegment, RecoveryTarget, ReplayStop};
 use store::node::backup;
+use store::node::transaction::TransactionMode;
 use store::{Error, Node};
 
 use crate::load::{append_chunks, load_bytes, make_database_file, split_into_chunks};
 use crate::support::{Cluster, TIMEOUT, execute_ok, wait_for};
+use crate::transactions::make_commit_key;
 use crate::verification::{form_cluster, wait_for_pass};
 
 /// The size limit of an archive segment. It is small enough that the tests produce several segments.
@@ -183,6 +185,38 @@ async fn replay_stops_at_gap_or_divergence() {
     };
     let failed = replay.apply(&other, RecoveryTarget::End);
     assert!(matches!(&failed, Err(Error::ArchiveMismatch(_))), "{failed:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replay_fails_at_a_commit_that_it_cannot_reproduce() {
+    let cluster = Cluster::form(&["a"]).await;
+    let node = cluster.leader().await;
+    execute_ok(&node, &["CREATE TABLE t(v)", "INSERT INTO t VALUES('intact')"]).await;
+    let (base_index, mut bytes) = take_base_backup(&node).expect("a copy");
+    let offset = bytes.windows(6).position(|text| text == b"intact").expect("the row");
+    bytes[offset] ^= 1;
+    let begun = node
+        .transactions()
+        .begin(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
+    let mut transaction = begun.await.unwrap();
+    let statements = vec![Statement::new("DELETE FROM t WHERE v = 'intact'")];
+    transaction
+        .run(statements, RequestKind::Execute, TIMEOUT)
+        .await
+        .unwrap();
+    transaction.commit(make_commit_key("a"), TIMEOUT).await.unwrap();
+    let mut segment = read_segments_after(&node, base_index).await.remove(0);
+    segment.discard_hashes();
+
+    let (_dir, mut replay) = begin_replay(&bytes);
+    let failed = replay.apply(&segment, RecoveryTarget::End);
+    assert!(
+        matches!(failed, Err(Error::ArchiveMismatch(index)) if index == base_index + 1),
+        "{failed:?}"
+    );
+    let (_dir, mut replay) = begin_replay(&bytes);
+    replay.is_forced = true;
+    replay.apply(&segment, RecoveryTarget::End).expect("forced");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -21,8 +21,9 @@ use tokio::time::{Instant, advance, sleep};
 use crate::availability::{partition, set_latencies};
 use crate::disk_full::{LARGE_INSERT, SmallDisk};
 use crate::support::{
-    Cluster, Fault, TIMEOUT, config, execute, execute_ok, insert_until_stopped, open_with_runner, wait_for,
+    Cluster, Fault, TIMEOUT, config, execute, execute_ok, insert_until_stopped, open_with_runner, read_ids, wait_for,
 };
+use crate::transactions::make_commit_key;
 
 const SECOND: Duration = Duration::from_secs(1);
 const HOUR: Duration = Duration::from_secs(3600);
@@ -43,6 +44,7 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
     (ProblemKind::DiskLow, |it| raise_watermark(it, 50).boxed_local()),
     (ProblemKind::ReplicaDiverged, |it| diverge_without_majority(it).boxed_local()),
     (ProblemKind::ReplicaRepaired, |it| diverge_from_majority(it).boxed_local()),
+    (ProblemKind::CommitNotReproduced, |it| commit_on_diverged_leader(it).boxed_local()),
     (ProblemKind::Quarantined, |it| block_resync(it).boxed_local()),
     (ProblemKind::DatabaseCorrupt, |it| make_index_stale(it).boxed_local()),
     (ProblemKind::NotReady, |it| add_stuck_replica(it).boxed_local()),
@@ -268,6 +270,36 @@ async fn diverge_from_majority(expected: Expected) {
         .await;
     advance(HOUR).await;
     expected.assert_disappears(&cluster.nodes[2]).await;
+}
+
+/// Only the leader accepts the second statement of a transaction. The followers must keep their databases, and must not
+/// show the first statement.
+async fn commit_on_diverged_leader(expected: Expected) {
+    let cluster = form_cluster(&["a", "b", "c"], |config| {
+        if config.name != "a" {
+            config.limits.length_max = 100_000;
+        }
+    })
+    .await;
+    let leader = &cluster.nodes[0];
+    let begun = leader
+        .transactions()
+        .begin(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
+    let mut transaction = begun.await.unwrap();
+    let statements = [INSERT, "INSERT INTO t(v) VALUES(length(hex(zeroblob(100000))))"].map(Statement::new);
+    transaction
+        .run(statements.into(), RequestKind::Execute, TIMEOUT)
+        .await
+        .unwrap();
+    transaction.commit(make_commit_key("a"), TIMEOUT).await.unwrap();
+    expected.assert_appears(&cluster.nodes[1], "rolled it back").await;
+    wait_for("a resync", || (leader.status().health.resyncs == 1).then_some(())).await;
+    for follower in &cluster.nodes[1..] {
+        assert_eq!(follower.status().health.quarantines, 0);
+        assert!(read_ids(follower).await.is_empty());
+    }
+    advance(HOUR).await;
+    expected.assert_disappears(&cluster.nodes[1]).await;
 }
 
 async fn block_resync(expected: Expected) {

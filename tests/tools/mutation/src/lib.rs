@@ -78,6 +78,9 @@ pub enum Mutation {
     AgeByClock,
     /// A transaction commits even if its statements return different results when they are replayed (invariant D3).
     NoResultComparison,
+    /// Every replica decides again whether a transaction commits, instead of following the leader's verdict (invariant
+    /// D3).
+    IgnoreVerdict,
     /// Row changes of rolled-back statements remain in the change feed (invariant D4).
     KeepRolledBackChanges,
     /// The leader publishes its SQLite commits before Raft has committed their entries (invariant D1).
@@ -159,6 +162,7 @@ pub const MUTATION_NAMES: &[(&str, Mutation)] = &[
     ("own-foreign-keys", Mutation::OwnForeignKeys),
     ("own-extensions", Mutation::OwnExtensions),
     ("no-result-comparison", Mutation::NoResultComparison),
+    ("ignore-verdict", Mutation::IgnoreVerdict),
     ("no-final-confirmation", Mutation::NoFinalConfirmation),
     ("keep-rolled-back-changes", Mutation::KeepRolledBackChanges),
     ("publish-before-quorum", Mutation::PublishBeforeQuorum),
@@ -233,7 +237,7 @@ pub fn is_diverging(path: &Path) -> bool {
 }
 
 /// Makes the nodes whose data is stored under `dir` behave as if they ran a newer Quorlite release, by adding
-/// [`UNKNOWN_FIELD`] to their proposals. This tests invariant D11.
+/// [`UNKNOWN_FIELD`] to their proposals and rewording their errors. This tests invariant D11.
 pub fn start_simulating_upgrade(dir: PathBuf) {
     UPGRADED_DIRS.add(dir);
 }
@@ -246,6 +250,22 @@ pub fn stop_simulating_upgrade(dir: &Path) {
 /// Returns whether the node at `path` simulates the next release.
 pub fn is_simulating_upgrade(path: &Path) -> bool {
     UPGRADED_DIRS.contains_ancestor_of(path)
+}
+
+/// Whether the next release rewords errors. See [`start_rewording_errors`].
+static REWORDS_ERRORS: AtomicBool = AtomicBool::new(false);
+
+/// Makes the next release reword every error for the rest of this process. The SQL oracle does not call this, because it
+/// compares the messages with those of plain SQLite.
+pub fn start_rewording_errors() {
+    REWORDS_ERRORS.store(true, Ordering::Relaxed);
+}
+
+/// Changes the `message` of a failed statement if the database at `path` belongs to the next release.
+pub fn reword_if_upgraded(path: &Path, message: &mut String) {
+    if REWORDS_ERRORS.load(Ordering::Relaxed) && is_simulating_upgrade(path) {
+        message.push_str(" (reworded)");
+    }
 }
 
 /// A global set of directories.

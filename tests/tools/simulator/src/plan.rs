@@ -563,6 +563,7 @@ fn fault_that_exposes(mutation: Mutation) -> Option<SimFault> {
         Mutation::AgeByClock => Some(SimFault::WrongClock),
         Mutation::NoFinalConfirmation | Mutation::NoPageGate => Some(SimFault::Isolation),
         Mutation::ReadBeforeCurrent => Some(SimFault::SlowApply),
+        Mutation::IgnoreVerdict => Some(SimFault::ReleaseChange),
         Mutation::NoWithheldChecksum => Some(SimFault::Kill),
         Mutation::NoLogFlush
         | Mutation::AckBeforeMajority

@@ -1,8 +1,9 @@
 //! Simulates a mixed-version cluster (invariant D11), in which any machine can run a hypothetical next release.
 //!
 //! The next release makes every change that the compatibility rules in `docs/internals/formats.md` allow. It supports a
-//! newer protocol version, and its messages and proposals carry a field that is unknown to this release. Its
-//! local files may have a newer version, which this release must reject with an error that names the version.
+//! newer protocol version, and its messages and proposals carry a field that is unknown to this release. It rewords
+//! the error of every failed statement. Its local files may have a newer version, which this release must reject with an
+//! error that names the version.
 //!
 //! ```text
 //!  current ──upgrade──► next ──┬─ files still have the old version ──► current
@@ -25,6 +26,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::corruption;
 use crate::machine::format_error_chain;
+use crate::plan::SimWorkload;
 use crate::process::SimProcess;
 use crate::rng::SeededRng;
 use crate::world::World;
@@ -79,6 +81,9 @@ impl InstalledRelease {
             world.counts.add("upgrades");
             self.release = Release::Next;
             mutation::start_simulating_upgrade(machine.to_owned());
+            if world.plan.workload == SimWorkload::Mixed {
+                mutation::start_rewording_errors();
+            }
             return Ok(None);
         }
         if may_reject && rng.one_in(2) {

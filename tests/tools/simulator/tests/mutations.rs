@@ -208,6 +208,7 @@ fn detects_the_remaining_mutations() {
         "keep-identity",
         "age-by-clock",
         "no-result-comparison",
+        "ignore-verdict",
     ];
     for mutation in others {
         assert_detected(mutation, "1..60", &[""]);

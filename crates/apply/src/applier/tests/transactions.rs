@@ -1,13 +1,14 @@
-//! Tests commits and aborts of interactive transactions.
+//! Tests commits and aborts of interactive transactions, on the leader and on a follower.
 
 use std::sync::Arc;
 use std::time::Instant;
 
-use protocol::entry::{AbortTransaction, CommandAction, TransactionCommit, TransactionStatement};
-use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, RequestKind, Statement, WriteReply};
+use protocol::entry::{AbortTransaction, Command, CommandAction, TransactionCommit, TransactionStatement};
+use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, ReplyOutcome, RequestKind, Statement, WriteReply};
+use protocol::version::ClusterVersion;
 use sqlite::{Fork, ForkOptions, ForkPool, ReaderPool, ReaderPoolOptions};
 
-use super::{Entry, Fixture, command_entry, make_execute_request, make_write_entry, without_timings};
+use super::{Entry, EntryBody, Fixture, command_entry, make_execute_request, publish_or_apply};
 
 const CLOCK_US: i64 = 1_700_000_000_000_000;
 
@@ -54,8 +55,8 @@ impl Client {
         self
     }
 
-    fn make_commit_entry(&self, index: u64) -> Entry {
-        command_entry(index, CommandAction::Transaction(self.transaction.clone()))
+    fn commit(&self) -> CommandAction {
+        CommandAction::Transaction(self.transaction.clone())
     }
 }
 
@@ -69,118 +70,259 @@ fn client_key(name: &str) -> IdempotencyKey {
     }
 }
 
-fn make_abort_entry(index: u64, name: &str) -> Entry {
-    command_entry(
-        index,
-        CommandAction::Abort(AbortTransaction {
-            key: Some(client_key(name)),
-        }),
-    )
+fn abort(name: &str) -> CommandAction {
+    CommandAction::Abort(AbortTransaction {
+        key: Some(client_key(name)),
+    })
 }
 
 fn error_code(reply: &WriteReply) -> &str {
     reply.error.as_ref().map_or("", |failure| failure.code.as_str())
 }
 
-fn fixture_with_accounts() -> Fixture {
-    let mut fixture = Fixture::new();
-    fixture.execute("CREATE TABLE account(id INTEGER PRIMARY KEY, balance)");
-    fixture.execute("INSERT INTO account VALUES(1, 100), (2, 100)");
-    fixture
+const ACCOUNTS: &str =
+    "CREATE TABLE account(id INTEGER PRIMARY KEY, balance); INSERT INTO account VALUES(1, 100), (2, 100)";
+const BALANCES: &str = "SELECT group_concat(balance) FROM account";
+
+/// A leader and a follower that apply the same log.
+struct Replicas {
+    leader: Fixture,
+    follower: Fixture,
+    version: ClusterVersion,
 }
 
-fn begin_withdrawal(fixture: &Fixture, name: &str) -> Client {
-    Client::begin(fixture, name)
-        .run("SELECT balance FROM account WHERE id = 1")
-        .run("UPDATE account SET balance = 90 WHERE id = 1")
+impl Replicas {
+    fn new(version: ClusterVersion) -> Self {
+        let mut replicas = Self {
+            leader: Fixture::new(),
+            follower: Fixture::new(),
+            version,
+        };
+        replicas.execute(ACCOUNTS);
+        replicas
+    }
+
+    fn for_each_version() -> [Self; 2] {
+        [ClusterVersion::V2, ClusterVersion::V3].map(Self::new)
+    }
+
+    /// Executes and commits `action` on the leader. Returns the entry as the follower receives it, and the reply.
+    fn propose(&mut self, action: CommandAction) -> (Entry, WriteReply) {
+        let mut entry = command_entry(self.leader.next_index(), action);
+        if let EntryBody::Command(command) = &mut entry.body {
+            Arc::make_mut(command).stamp_version(self.version);
+        }
+        let applier = self.leader.applier();
+        applier.execute_ahead(entry.clone(), i64::MAX).unwrap();
+        let command = applier.mark_last_entry_if_failed().unwrap();
+        assert!(applier.commit_ahead().unwrap());
+        entry.body = EntryBody::Command(Arc::new(Command::from_bytes(command.to_bytes()).unwrap()));
+        let reply = publish_or_apply(applier, std::slice::from_ref(&entry)).remove(0);
+        (entry, reply)
+    }
+
+    /// Proposes the `actions` one by one, applies them on the follower in one batch, and asserts that both replicas
+    /// agree. Returns the leader's replies.
+    fn replicate(&mut self, actions: impl IntoIterator<Item = CommandAction>) -> Vec<WriteReply> {
+        let (entries, replies): (Vec<_>, Vec<_>) = actions.into_iter().map(|action| self.propose(action)).unzip();
+        self.follow(&entries, &replies);
+        replies
+    }
+
+    fn follow(&mut self, entries: &[Entry], replies: &[WriteReply]) {
+        let follower = self.follower.applier();
+        assert_eq!(error_codes(&follower.apply(entries).unwrap()), error_codes(replies));
+        assert_eq!(follower.status().take_unreproduced_index(), None);
+        assert_eq!(
+            follower.database.writer.state(),
+            self.leader.applier().database.writer.state()
+        );
+        assert_eq!(self.follower.content_hash(), self.leader.content_hash());
+    }
+
+    fn execute(&mut self, sql: &str) {
+        let replies = self.replicate([CommandAction::Write(make_execute_request(&[sql]))]);
+        assert_eq!(super::first_statement_error(&replies[0]), None);
+    }
+
+    fn begin(&self, name: &str, statements: &[&str]) -> Client {
+        statements
+            .iter()
+            .fold(Client::begin(&self.leader, name), |client, sql| client.run(sql))
+    }
+
+    fn begin_withdrawal(&self, name: &str) -> Client {
+        self.begin(
+            name,
+            &[
+                "SELECT balance FROM account WHERE id = 1",
+                "UPDATE account SET balance = 90 WHERE id = 1",
+            ],
+        )
+    }
+}
+
+fn error_codes(replies: &[WriteReply]) -> Vec<&str> {
+    replies.iter().map(error_code).collect()
 }
 
 #[test]
 fn resent_transaction_commits_once() {
-    let mut fixture = fixture_with_accounts();
-    let client = begin_withdrawal(&fixture, "a");
-    let replies = fixture
-        .applier()
-        .apply(&[client.make_commit_entry(3), client.make_commit_entry(4)])
-        .unwrap();
-    assert_eq!((error_code(&replies[0]), replies[0].index), ("", 3));
-    assert_eq!(without_timings(replies[1].clone()), without_timings(replies[0].clone()));
-    fixture.execute("UPDATE account SET balance = 50 WHERE id = 1");
-    fixture.reopen();
-    let again = fixture
-        .applier()
-        .apply(&[client.make_commit_entry(6), make_abort_entry(7, "a")])
-        .unwrap();
-    assert!(again.iter().all(|reply| reply.error.is_none() && reply.index == 3));
-    assert_eq!(
-        fixture.query_value("SELECT balance FROM account WHERE id = 1"),
-        "Integer(50)"
-    );
+    for mut replicas in Replicas::for_each_version() {
+        let client = replicas.begin_withdrawal("a");
+        let mut replies = replicas.replicate([client.commit(), client.commit()]);
+        replicas.execute("UPDATE account SET balance = 50 WHERE id = 1");
+        replicas.leader.reopen();
+        replies.extend(replicas.replicate([client.commit(), abort("a")]));
+        assert!(replies.iter().all(|reply| reply.error.is_none() && reply.index == 2));
+        assert_eq!(replicas.follower.query_value(BALANCES), "50,100");
+    }
 }
 
 #[test]
 fn transaction_conflicts_if_data_it_read_has_changed() {
-    let mut fixture = fixture_with_accounts();
-    let first = begin_withdrawal(&fixture, "a");
-    let second = begin_withdrawal(&fixture, "b");
-    let replies = fixture
-        .applier()
-        .apply(&[first.make_commit_entry(3), second.make_commit_entry(4)])
-        .unwrap();
-    assert_eq!(
-        (error_code(&replies[0]), error_code(&replies[1])),
-        ("", "transaction_conflict")
-    );
-    // Different batch boundaries give the same result.
-    let mut unbatched = fixture_with_accounts();
-    for entry in [first.make_commit_entry(3), second.make_commit_entry(4)] {
-        unbatched.applier().apply(&[entry]).unwrap();
+    for mut replicas in Replicas::for_each_version() {
+        let first = replicas.begin_withdrawal("a");
+        let second = replicas.begin_withdrawal("b");
+        let replies = replicas.replicate([first.commit(), second.commit(), abort("b")]);
+        assert_eq!(
+            error_codes(&replies),
+            ["", "transaction_conflict", "transaction_conflict"]
+        );
     }
-    assert_eq!(unbatched.content_hash(), fixture.content_hash());
-    assert_eq!(unbatched.applier().applied(), fixture.applier().applied());
 }
 
 #[test]
 fn unrelated_change_does_not_conflict() {
-    let mut fixture = fixture_with_accounts();
-    let client = begin_withdrawal(&fixture, "a");
-    fixture.execute("UPDATE account SET balance = 1 WHERE id = 2");
-    assert_eq!(
-        error_code(&fixture.applier().apply(&[client.make_commit_entry(4)]).unwrap()[0]),
-        ""
-    );
-    assert_eq!(fixture.query_value("SELECT sum(balance) FROM account"), "Integer(91)");
+    for mut replicas in Replicas::for_each_version() {
+        let client = replicas.begin_withdrawal("a");
+        replicas.execute("UPDATE account SET balance = 1 WHERE id = 2");
+        assert_eq!(error_codes(&replicas.replicate([client.commit()])), [""]);
+        assert_eq!(replicas.follower.query_value(BALANCES), "90,1");
+    }
 }
 
 #[test]
 fn transaction_with_node_local_result_conflicts_after_any_write() {
-    let mut fixture = fixture_with_accounts();
-    let explained =
-        |fixture: &Fixture, name| begin_withdrawal(fixture, name).run("EXPLAIN SELECT balance FROM account");
-    let first = explained(&fixture, "a");
-    let second = explained(&fixture, "b");
-    let write = make_write_entry(4, make_execute_request(&["INSERT INTO account VALUES(3, 0)"]));
-    let replies = fixture
-        .applier()
-        .apply(&[first.make_commit_entry(3), write, second.make_commit_entry(5)])
-        .unwrap();
-    assert_eq!(
-        (error_code(&replies[0]), error_code(&replies[2])),
-        ("", "transaction_conflict")
-    );
+    for mut replicas in Replicas::for_each_version() {
+        let statements = ["EXPLAIN SELECT balance FROM account", "UPDATE account SET balance = 0"];
+        let first = replicas.begin("a", &statements);
+        let second = replicas.begin("b", &statements);
+        let replies = replicas.replicate([first.commit(), second.commit()]);
+        assert_eq!(error_codes(&replies), ["", "transaction_conflict"]);
+    }
 }
 
 #[test]
 fn abort_before_commit_aborts_the_transaction() {
-    let mut fixture = fixture_with_accounts();
-    let client = begin_withdrawal(&fixture, "a");
-    let replies = fixture
-        .applier()
-        .apply(&[make_abort_entry(3, "a"), client.make_commit_entry(4)])
-        .unwrap();
-    assert!(replies.iter().all(|reply| error_code(reply) == "transaction_aborted"));
-    assert_eq!(
-        fixture.query_value("SELECT balance FROM account WHERE id = 1"),
-        "Integer(100)"
+    for mut replicas in Replicas::for_each_version() {
+        let client = replicas.begin_withdrawal("a");
+        let replies = replicas.replicate([abort("a"), client.commit()]);
+        assert_eq!(error_codes(&replies), ["transaction_aborted"; 2]);
+        assert_eq!(replicas.follower.query_value(BALANCES), "100,100");
+    }
+}
+
+#[test]
+fn follower_skips_what_had_no_effect_on_the_leader() {
+    let without_effect = [
+        "SELECT absent",
+        "SELECT json('{')",
+        "SELECT 1",
+        "INSERT INTO account VALUES(7, 0), (1, 0)",
+    ];
+    for sql in without_effect {
+        let mut replicas = Replicas::new(ClusterVersion::V3);
+        let script = format!("UPDATE account SET balance = 5; {sql}");
+        let store_counters = "INSERT INTO account(balance) VALUES(changes() || last_insert_rowid() || total_changes())";
+        let client = replicas.begin("a", &[&script, store_counters, sql, store_counters]);
+        replicas.execute("CREATE TABLE unrelated(a)");
+        let (mut entry, reply) = replicas.propose(client.commit());
+        assert_eq!(reply.error, None);
+        // Simulate another build, in which the statement means something else, and every digest differs.
+        if let EntryBody::Command(command) = &mut entry.body
+            && let Some(CommandAction::Transaction(transaction)) = &mut Arc::make_mut(command).action
+        {
+            transaction.requires_unchanged_base = true;
+            for statement in &mut transaction.statements {
+                statement.digest.clear();
+                let text = statement.statement.as_mut().unwrap();
+                text.sql = text.sql.replace(sql, "DELETE FROM account");
+            }
+        }
+        replicas.follow(&[entry], &[reply]);
+    }
+}
+
+#[test]
+fn follower_repeats_failed_statements_that_had_an_effect() {
+    let mut replicas = Replicas::new(ClusterVersion::V3);
+    replicas.execute(
+        "CREATE VIEW opening AS SELECT 0 AS id;
+         CREATE TRIGGER open INSTEAD OF INSERT ON opening BEGIN
+           INSERT OR FAIL INTO account VALUES(new.id, 4), (1, 0);
+         END",
     );
+    let statements = [
+        "INSERT OR FAIL INTO account VALUES(3, 3), (1, 0)",
+        "INSERT INTO opening VALUES(4)",
+        "SAVEPOINT s",
+        "DELETE FROM account",
+        "ROLLBACK TO s; SELECT absent",
+    ];
+    let client = replicas.begin("a", &statements);
+    replicas.replicate([client.commit()]);
+    assert_eq!(replicas.follower.query_value(BALANCES), "100,100,3,4");
+}
+
+#[test]
+fn rolled_back_full_text_writes_leave_no_trace_on_the_leader() {
+    let insert = "INSERT INTO search WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 20000) \
+                  SELECT hex(randomblob(8)) FROM n";
+    let mut replicas = Replicas::new(ClusterVersion::V3);
+    replicas.execute("CREATE VIRTUAL TABLE search USING fts4(a)");
+    for _ in 0..20 {
+        replicas.execute("INSERT INTO search VALUES('one segment')");
+    }
+    replicas.execute("INSERT INTO search(search) VALUES('automerge=2')");
+    let client = replicas.begin("a", &[insert, BALANCES]);
+    replicas.execute("DELETE FROM account");
+    assert_eq!(
+        error_codes(&replicas.replicate([client.commit()])),
+        ["transaction_conflict"]
+    );
+}
+
+#[test]
+fn follower_that_cannot_reproduce_a_commit_rolls_all_of_it_back() {
+    for write in [
+        "UPDATE account SET balance = 0 WHERE id = 3; UPDATE account SET balance = 0 WHERE id = 2",
+        "INSERT INTO account(balance) VALUES(0)",
+        "INSERT INTO account VALUES(9, 0)",
+        "INSERT OR ROLLBACK INTO account VALUES(9, 0)",
+    ] {
+        let mut replicas = Replicas::new(ClusterVersion::V3);
+        replicas
+            .leader
+            .execute("INSERT INTO account VALUES(3, 7); REPLACE INTO account VALUES(2, 100)");
+        replicas
+            .follower
+            .execute("INSERT INTO account VALUES(9, 7); REPLACE INTO account VALUES(2, 100)");
+        assert_eq!(
+            replicas.follower.applier().applied(),
+            replicas.leader.applier().applied()
+        );
+        let client = replicas.begin_withdrawal("a").run(write);
+        let (commit, reply) = replicas.propose(client.commit());
+        assert_eq!(reply.error, None);
+        let (retry, _) = replicas.propose(client.commit());
+
+        let follower = replicas.follower.applier();
+        for reply in follower.apply(&[commit, retry]).unwrap() {
+            assert_eq!(reply.outcome(), ReplyOutcome::Evicted, "{write}");
+        }
+        assert_eq!(follower.status().take_unreproduced_index(), Some(3));
+        assert_ne!(follower.applied().effect, replicas.leader.applier().applied().effect);
+        assert_eq!(replicas.follower.query_value(BALANCES), "100,100,7");
+    }
 }

@@ -249,6 +249,7 @@ impl BatchBuilder {
         };
         let command = Arc::make_mut(&mut request.command);
         command.executed_at = Some(position);
+        command.stamp_version(applier.database().writer().state().version);
         command.set_clock_us(self.environment.clock.now_us());
         request.phase = Phase::Running;
         let item = BatchItem {

@@ -23,6 +23,12 @@ use crate::network::MachineId;
 /// About one client operation in this many is an interactive transaction.
 const INTERACTIVE_ONE_IN: u64 = 6;
 
+/// About one request of a transaction in this many starts with a statement that fails. The client ignores that error.
+const FAILING_STATEMENT_ONE_IN: u64 = 4;
+
+/// Statements that fail without any effect, when they are prepared or while they run.
+const FAILING_STATEMENTS: [&str; 3] = ["SELECT absent", "DELETE FROM absent", "SELECT json('{')"];
+
 const TRANSACTION_MODES: [TransactionMode; 3] = [
     TransactionMode::Write,
     TransactionMode::Deferred,
@@ -43,8 +49,9 @@ impl SimClient {
     pub(super) fn should_run_interactive_transaction(&mut self) -> bool {
         // In a mutation run, interactive transactions run only if the mutation targets them, because the extra
         // operations would change which seeds detect the other mutations.
-        let is_enabled =
-            self.world.plan.has_all_safeguards || mutation::is_active(mutation::Mutation::NoResultComparison);
+        let is_enabled = self.world.plan.has_all_safeguards
+            || mutation::is_active(mutation::Mutation::NoResultComparison)
+            || mutation::is_active(mutation::Mutation::IgnoreVerdict);
         runs_only_lock_holders() || is_enabled && self.interactive_rng.one_in(INTERACTIVE_ONE_IN)
     }
 
@@ -122,9 +129,13 @@ impl SimTransport {
     pub(super) async fn run_in_transaction(
         &mut self,
         open: &mut OpenTransaction,
-        statements: Vec<Statement>,
+        mut statements: Vec<Statement>,
         kind: RequestKind,
     ) -> Option<StatementResults> {
+        let has_failing_statement = !runs_only_lock_holders() && self.rng.one_in(FAILING_STATEMENT_ONE_IN);
+        if has_failing_statement {
+            statements.insert(0, Statement::new(*self.rng.pick(&FAILING_STATEMENTS)));
+        }
         let machine = &self.world.machines[open.machine];
         machine.wait_unpaused().await;
         let ran = tokio::select! {
@@ -132,7 +143,7 @@ impl SimTransport {
             _ = open.running.process.crashed() => return None,
             ran = open.transaction.run(statements, kind, REQUEST_TIMEOUT) => ran,
         };
-        match ran.map(|results| convert_results(&results)) {
+        match ran.map(|results| convert_results(&results[usize::from(has_failing_statement)..])) {
             // This machine's database may be corrupt, or its process has crashed. Do not compute new values from
             // results that may be wrong.
             Ok(_) if machine.may_be_corrupt() || !open.running.process.is_alive() => None,

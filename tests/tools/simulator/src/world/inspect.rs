@@ -193,7 +193,11 @@ impl World {
         let has_failed_check = health.integrity_check.is_some_and(|check| check.hash != INTACT);
         let is_divergence = |problem: &Problem| problem.name == ProblemKind::ReplicaDiverged.name();
         let mut problems = node.monitor().list_problems();
-        problems.retain(|it| is_divergence(it) || has_failed_check && it.name == ProblemKind::DatabaseCorrupt.name());
+        problems.retain(|it| {
+            is_divergence(it)
+                || it.name == ProblemKind::CommitNotReproduced.name()
+                || has_failed_check && it.name == ProblemKind::DatabaseCorrupt.name()
+        });
         let previous = std::mem::replace(&mut observed.data_problems, problems.clone());
         for problem in problems
             .iter()

@@ -1,0 +1,311 @@
+//! Commits an interactive transaction: the leader validates it, and the other replicas follow the leader's verdict.
+//!
+//! The leader replays the statements, and commits only if each result has the digest of the result that the client
+//! received in its [fork](super::transaction). For example, if the client read a balance of 100 and another write has
+//! since changed the balance to 90, the replayed SELECT has a different digest, and the verdict is a conflict.
+//!
+//! ```text
+//!  leader    statements ──► digests ─┬─ all match ──► commit, and record each effect ─┬─► verdict in the log entry
+//!                                    └─ mismatch ───► conflict, rolled back ──────────┘
+//!  replica   verdict ─┬─ conflict ──► execute nothing
+//!                     └─ commit ────► statements with an effect ─┬─ same effects ──► commit
+//!                                                                └─ otherwise ─────► roll back all, and report it
+//! ```
+//!
+//! A digest covers error messages and query results, which can differ between builds. If replicas compared digests, as
+//! they do under the [legacy rules](protocol::version::ClusterVersion::uses_legacy_rules), they could drop a transaction
+//! that the leader has acknowledged.
+//!
+//! Invariant: whatever only the leader executes leaves no trace in its database or its connection (invariant D3).
+
+use std::sync::atomic::Ordering::Relaxed;
+
+use protocol::entry::{StatementRecord, TransactionCommit, TransactionVerdict};
+use protocol::fault;
+use protocol::request::{REPLY_NOT_KEPT, SessionCounters, WriteCounters, WriteReply};
+use rusqlite::ffi::{SQLITE_ABORT, SQLITE_BUSY};
+use sql_syntax::Setting;
+
+use crate::error::Error;
+use crate::limits::SqlLimits;
+use crate::write::context::{StatementFlags, WriterMode};
+use crate::write::engine::Engine;
+use crate::write::execute::{
+    DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, ExecutedEntry, FinishedEntry, RetryState,
+};
+use crate::write::transaction::{TimedStatement, TransactionRun, deferred_violation_error};
+use crate::write::writer::DatabaseWriter;
+
+/// Error code for a transaction that failed with a conflict.
+pub const CONFLICT_CODE: &str = "transaction_conflict";
+
+const CONFLICT_MESSAGE: &str = "database is locked: a concurrent write changed data that this transaction read, so the transaction was rolled \
+     back; retry the whole transaction";
+const NOT_REPRODUCED_MESSAGE: &str = "the outcome of this transaction is unknown, because the replicas disagree about it; check the data to see \
+     whether it committed";
+
+/// The outcome of [`DatabaseWriter::validate_transaction`].
+pub enum ValidationOutcome {
+    /// The verdict has been reached. If it is a commit, the changes are part of the writer's transaction.
+    Decided(ExecutedEntry, TransactionVerdict),
+    /// The caller must roll back the writer's transaction, unless SQLite has already done so, and retry this entry in
+    /// its own transaction, passing the [`RetryState`].
+    RolledBack(RetryState),
+}
+
+/// The outcome of [`DatabaseWriter::apply_verdict`].
+pub enum ReplayOutcome {
+    /// The entry had the same effect as on the leader.
+    Reproduced(ExecutedEntry),
+    /// The leader committed the transaction, but it had no effect here. Either of the two nodes has diverged.
+    NotReproduced(ExecutedEntry),
+    /// See [`ValidationOutcome::RolledBack`].
+    RolledBack(RetryState),
+}
+
+impl DatabaseWriter {
+    /// Replays an interactive transaction inside the writer's transaction, and compares each result with the result
+    /// that the client received. If `is_unchanged` is true, the database has not changed since
+    /// [`TransactionCommit::base`], and queries without side effects are skipped.
+    ///
+    /// Advances the clock and counters in [`Self::state`].
+    ///
+    /// # Errors
+    ///
+    /// Any error is a node failure, and the caller must stop applying entries.
+    pub fn validate_transaction(
+        &mut self,
+        transaction: &TransactionCommit,
+        is_unchanged: bool,
+        retry_state: RetryState,
+    ) -> Result<ValidationOutcome, Error> {
+        self.state_mut().advance_clock(transaction.clock_us);
+        let conflict = |executed| ValidationOutcome::Decided(executed, TransactionVerdict::default());
+        if let Some(finished) = retry_state.finished {
+            return Ok(conflict(finished.executed));
+        }
+        if transaction.requires_unchanged_base && !is_unchanged {
+            return Ok(conflict(self.make_conflict_result()));
+        }
+        let mut replay = Replay::new(self, transaction);
+        let mut statements = Vec::new();
+        let is_committed = replay.run_atomically(|replay| replay.compare_digests(is_unchanged, &mut statements))?;
+        let flags = replay.run.flags();
+        if is_committed {
+            let verdict = TransactionVerdict {
+                is_committed,
+                statements,
+                has_dml: flags.has(StatementFlags::DML),
+            };
+            let executed = self.record_commit_counters(transaction, &verdict);
+            return Ok(ValidationOutcome::Decided(executed, verdict));
+        }
+        // A virtual table can keep state in memory that a rollback to a savepoint does not reset. For example, FTS4
+        // would merge segments at the next commit because of rows that no other replica has ever inserted.
+        let may_leave_traces = flags.has_any(StatementFlags::VIRTUAL.union(StatementFlags::SCHEMA))
+            && !self.state().version.uses_legacy_rules();
+        let executed = self.make_conflict_result();
+        if self.engine().is_rolled_back() || may_leave_traces {
+            return Ok(ValidationOutcome::RolledBack(self.make_retry_state(executed)));
+        }
+        Ok(conflict(executed))
+    }
+
+    /// Applies an interactive transaction according to the leader's `verdict`, inside the writer's transaction. Advances
+    /// the clock and counters in [`Self::state`].
+    ///
+    /// # Errors
+    ///
+    /// Any error is a node failure, and the caller must stop applying entries.
+    pub fn apply_verdict(
+        &mut self,
+        transaction: &TransactionCommit,
+        verdict: &TransactionVerdict,
+        retry_state: RetryState,
+    ) -> Result<ReplayOutcome, Error> {
+        self.state_mut().advance_clock(transaction.clock_us);
+        if let Some(finished) = retry_state.finished {
+            return Ok(ReplayOutcome::NotReproduced(finished.executed));
+        }
+        if !verdict.is_committed {
+            return Ok(ReplayOutcome::Reproduced(self.make_conflict_result()));
+        }
+        if Replay::new(self, transaction).run_atomically(|replay| replay.repeat_effects(&verdict.statements))? {
+            return Ok(ReplayOutcome::Reproduced(
+                self.record_commit_counters(transaction, verdict),
+            ));
+        }
+        Ok(ReplayOutcome::RolledBack(
+            self.make_retry_state(self.make_unreproduced_result()),
+        ))
+    }
+
+    /// Returns the result of a transaction that this replica could not apply as the leader did. Its effect hash differs
+    /// from the leader's, but is the same on all such replicas, so that they can form a majority.
+    pub fn make_unreproduced_result(&self) -> ExecutedEntry {
+        self.make_failed_result(SQLITE_ABORT, WriteReply::failed(NOT_REPRODUCED_MESSAGE, REPLY_NOT_KEPT))
+    }
+
+    fn make_conflict_result(&self) -> ExecutedEntry {
+        self.make_failed_result(SQLITE_BUSY, WriteReply::failed(CONFLICT_MESSAGE, CONFLICT_CODE))
+    }
+
+    fn make_failed_result(&self, code: i32, reply: WriteReply) -> ExecutedEntry {
+        let mut effect_hash = EffectHash::new(self.state().effect);
+        effect_hash.add_error(code);
+        ExecutedEntry {
+            has_node_local_rows: false,
+            reply,
+            effect: effect_hash.finish(),
+        }
+    }
+
+    /// Returns the state for a retry that executes nothing, and returns `executed`.
+    fn make_retry_state(&self, executed: ExecutedEntry) -> RetryState {
+        let counters = self.state().counters();
+        RetryState {
+            finished: Some(Box::new(FinishedEntry { executed, counters })),
+            ..RetryState::default()
+        }
+    }
+
+    /// Updates the replicated counters after a transaction has committed, and returns its result.
+    fn record_commit_counters(
+        &mut self,
+        transaction: &TransactionCommit,
+        verdict: &TransactionVerdict,
+    ) -> ExecutedEntry {
+        let before = initial_counters(transaction);
+        let after = verdict.statements.last().map_or(before, |last| last.counters);
+        let state = self.state_mut();
+        if verdict.has_dml {
+            state.last_rowid = after.last_insert_rowid;
+            state.changes = after.changes;
+        }
+        // Use wrapping arithmetic, because the client supplies the initial counters and they can have any value.
+        let added = after.total_changes.wrapping_sub(before.total_changes);
+        state.total_changes = state.total_changes.wrapping_add(added);
+        let mut effect_hash = EffectHash::new(state.effect);
+        effect_hash.add_changes(&WriteCounters {
+            last_insert_id: after.last_insert_rowid,
+            rows_affected: after.changes,
+        });
+        ExecutedEntry {
+            has_node_local_rows: false,
+            reply: WriteReply::default(),
+            effect: effect_hash.finish(),
+        }
+    }
+}
+
+fn initial_counters(transaction: &TransactionCommit) -> SessionCounters {
+    SessionCounters {
+        last_insert_rowid: transaction.last_insert_rowid,
+        changes: transaction.changes,
+        total_changes: transaction.total_changes,
+    }
+}
+
+/// One execution of a transaction's statements on the write connection.
+struct Replay<'a> {
+    writer: &'a DatabaseWriter,
+    engine: Engine<'a>,
+    limits: &'a SqlLimits,
+    transaction: &'a TransactionCommit,
+    run: TransactionRun,
+}
+
+impl<'a> Replay<'a> {
+    fn new(writer: &'a DatabaseWriter, transaction: &'a TransactionCommit) -> Self {
+        Self {
+            writer,
+            engine: writer.engine(),
+            limits: writer.limits(),
+            transaction,
+            run: TransactionRun::for_replay(initial_counters(transaction), writer.state().version),
+        }
+    }
+
+    /// Calls `execute` inside a savepoint, and keeps the changes if it returns true and the final checks pass, e.g. of
+    /// deferred foreign keys. Returns whether they were kept. If not, SQLite may have rolled back the writer's whole
+    /// transaction.
+    fn run_atomically(&mut self, execute: impl FnOnce(&mut Self) -> Result<bool, Error>) -> Result<bool, Error> {
+        let engine = self.engine;
+        let settings = self.writer.settings();
+        engine.apply_settings(settings.with(Setting::ForeignKeys, self.transaction.foreign_keys))?;
+        let bytes_max = self.limits.entry_memory_max;
+        let run_in_savepoint = || {
+            engine.run_internal(ENTRY_SAVEPOINT.open)?;
+            let all_match = execute(self)?;
+            self.end_savepoint(all_match)
+        };
+        let mode = WriterMode::Transaction(engine.context.mode().finality());
+        let is_committed = engine.context.run_in_mode(mode, || {
+            engine.cached_connection.with_memory_limit(bytes_max, run_in_savepoint)
+        });
+        self.writer.finish_write(is_committed)
+    }
+
+    fn end_savepoint(&self, all_match: bool) -> Result<bool, Error> {
+        let engine = self.engine;
+        let flags = self.run.flags();
+        if engine.is_rolled_back() {
+            return Ok(false);
+        }
+        let is_committed = all_match
+            && deferred_violation_error(engine.connection()).is_none()
+            && engine.flush_virtual_tables(flags)?.is_ok();
+        if is_committed {
+            engine.run_internal(ENTRY_SAVEPOINT.release)?;
+        } else {
+            engine.run_internal(ENTRY_SAVEPOINT.rollback)?;
+            engine.run_internal(ENTRY_SAVEPOINT.release)?;
+            engine.context.callbacks.max_rowid_used.store(false, Relaxed);
+            engine.reload_schema_after_rollback(flags)?;
+        }
+        if flags.has(StatementFlags::DEFERS_FOREIGN_KEYS) {
+            engine.run_internal(DEFER_FOREIGN_KEYS_OFF)?;
+        }
+        Ok(is_committed)
+    }
+
+    /// Replays statements up to the first digest mismatch, and appends a record for each. Returns whether all digests
+    /// matched.
+    fn compare_digests(&mut self, is_unchanged: bool, records: &mut Vec<StatementRecord>) -> Result<bool, Error> {
+        for statement in &self.transaction.statements {
+            let mut effect = None;
+            if !(is_unchanged && statement.can_skip)
+                && let Some(timed) = TimedStatement::from_entry(statement)
+            {
+                let outcome = self.run.execute_sql(self.engine, self.limits, &timed)?;
+                let digest_matches = statement.digest == outcome.digest[..];
+                fault!(NoResultComparison, let digest_matches = true);
+                if outcome.ended_transaction || !digest_matches {
+                    return Ok(false);
+                }
+                effect = outcome.effect;
+            }
+            let counters = self.run.counters();
+            records.push(StatementRecord { effect, counters });
+        }
+        Ok(true)
+    }
+
+    /// Executes the statements that had an effect on the leader, and returns whether each had the same effect here.
+    fn repeat_effects(&mut self, records: &[StatementRecord]) -> Result<bool, Error> {
+        for (statement, record) in self.transaction.statements.iter().zip(records) {
+            if let Some(effect) = record.effect
+                && let Some(mut timed) = TimedStatement::from_entry(statement)
+            {
+                timed.statements_max = Some(effect.statement_count);
+                let outcome = self.run.execute_sql(self.engine, self.limits, &timed)?;
+                if outcome.ended_transaction || outcome.effect.unwrap_or_default() != effect {
+                    return Ok(false);
+                }
+            }
+            // Even a skipped statement can change the counters, which later statements can store.
+            self.run.set_counters(record.counters);
+        }
+        Ok(records.len() == self.transaction.statements.len())
+    }
+}
