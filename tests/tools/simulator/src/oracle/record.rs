@@ -144,7 +144,8 @@ fn extract_write_request(body: &EntryBody) -> Option<WriteRequest> {
                 | CommandAction::Verify(_)
                 | CommandAction::ChangeSettings(_)
                 | CommandAction::Transaction(_)
-                | CommandAction::Abort(_),
+                | CommandAction::Abort(_)
+                | CommandAction::RaiseVersion(_),
             )
             | None => None,
         },
