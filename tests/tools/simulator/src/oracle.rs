@@ -29,11 +29,14 @@ mod expression;
 pub mod grammar;
 mod model;
 mod node_query;
+mod objects;
+mod operation;
 mod queries;
 mod record;
 mod reference;
 mod rng;
 mod shrink;
+mod standalone;
 
 pub use contents::DatabaseContents;
 pub use record::{ContentSample, Oracle};

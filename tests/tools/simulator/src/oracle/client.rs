@@ -4,13 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use protocol::entry::SettingsChange;
-use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, WriteReply};
-use store::Error;
+use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, SessionCounters, WriteReply};
+use store::node::transaction::{CommitOutcome, TransactionMode};
+use store::{Error, Node};
 
 use crate::client::is_definite_rejection;
 use crate::machine::RunningNode;
 use crate::network::MachineId;
-use crate::oracle::grammar::GeneratedRequest;
+use crate::oracle::grammar::{GeneratedRequest, Grouping};
 use crate::oracle::{ContentSample, DatabaseContents, node_query};
 use crate::rng::SeededRng;
 use crate::world::World;
@@ -83,6 +84,9 @@ impl OracleClient {
     async fn send_generated_request(&mut self) {
         self.sequence += 1;
         let request = self.world.oracle.grammar.lock().generate();
+        if request.grouping == Grouping::Interactive {
+            return self.send_transaction(&request).await;
+        }
         let key = self.rng.one_in(6).then(|| self.make_idempotency_key());
         let sends = if key.is_some() && self.rng.one_in(3) { 2 } else { 1 };
         for _ in 0..sends {
@@ -96,6 +100,25 @@ impl OracleClient {
         }
         if key.is_some() {
             self.world.counts.add("requests with a key");
+        }
+    }
+
+    /// Runs `request` as an interactive transaction on the leader, without retries.
+    async fn send_transaction(&mut self, request: &GeneratedRequest) {
+        let Some((machine, RunningNode { process, node, .. })) = self.world.leader() else {
+            return;
+        };
+        self.world.machines[machine].wait_unpaused().await;
+        let reply = tokio::select! {
+            biased;
+            _ = process.crashed() => None,
+            reply = run_transaction(&node, request, self.make_idempotency_key()) => reply,
+        };
+        self.world.machines[machine].wait_unpaused().await;
+        if let Some(reply) = reply
+            && process.is_alive()
+        {
+            self.record_reply(request, reply);
         }
     }
 
@@ -183,9 +206,11 @@ impl OracleClient {
             return AttemptResult::Rejected;
         };
         self.world.machines[machine].wait_unpaused().await;
-        let mut write = node
-            .writer()
-            .stamp(request.statements.clone(), request.kind, request.is_atomic);
+        let mut write = node.writer().stamp(
+            request.statements.clone(),
+            request.kind,
+            request.grouping == Grouping::Atomic,
+        );
         write.key = key.cloned();
         let result = tokio::select! {
             biased;
@@ -231,6 +256,27 @@ impl OracleClient {
             }
             Ok(_) | Err(_) => {}
         }
+    }
+}
+
+/// Returns the results of the statements and the index of their entry, if the transaction is known to have committed.
+async fn run_transaction(node: &Node, request: &GeneratedRequest, key: IdempotencyKey) -> Option<WriteReply> {
+    let begun = node
+        .transactions()
+        .begin(TransactionMode::Write, SessionCounters::default(), REQUEST_TIMEOUT)
+        .await;
+    let mut transaction = begun.ok()?;
+    let outcomes = transaction
+        .run(request.statements.clone(), request.kind, REQUEST_TIMEOUT)
+        .await
+        .ok()?;
+    match transaction.commit(key, REQUEST_TIMEOUT).await {
+        Ok(CommitOutcome::Committed(index)) => Some(WriteReply {
+            index,
+            outcomes,
+            ..WriteReply::default()
+        }),
+        Ok(_) | Err(_) => None,
     }
 }
 

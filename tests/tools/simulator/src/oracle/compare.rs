@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use protocol::request::{OutcomeKind, ResultSet, Row, WriteReply, WriteRequest};
+use protocol::request::{OutcomeKind, ResultSet, Row, WriteReply};
 use protocol::rows::{Columns, MalformedRows};
 
 use crate::counts::EventCounts;
 use crate::oracle::contents;
+use crate::oracle::operation::Operation;
 use crate::oracle::record::{ReceivedReply, Recording};
 use crate::oracle::reference::{EntryResult, REJECTED_PLACEHOLDER, ReferenceDatabase};
 use crate::oracle::shrink;
@@ -46,7 +47,7 @@ pub fn check_recording(recording: &Recording, foreign_keys: bool, counts: &Event
 fn replay_and_compare(
     recording: &Recording,
     foreign_keys: bool,
-    writes: &mut Vec<WriteRequest>,
+    writes: &mut Vec<Operation>,
     counts: &EventCounts,
 ) -> Result<(), String> {
     let mut reference = ReferenceDatabase::new(foreign_keys)?;
@@ -63,14 +64,18 @@ fn replay_and_compare(
             counts.add("settings changes");
             reference.set_foreign_keys(on, clock_us);
         }
-        if let Some(write) = &entry.write {
+        if let Some(Operation::Transaction(conflicting)) = &entry.write
+            && entry.has_error
+        {
+            reference.advance_clock(conflicting.clock_us);
+        } else if let Some(write) = &entry.write {
             match reference.run(write) {
                 EntryResult::Duplicate => {}
-                EntryResult::AlterColumn => {
+                EntryResult::AlterColumn(request) => {
                     writes.push(write.clone());
                     if !entry.has_error {
                         counts.add("columns altered");
-                        reference.alter_column(write)?;
+                        reference.alter_column(request)?;
                     }
                 }
                 EntryResult::Executed(reply) => {
@@ -96,16 +101,12 @@ fn replay_and_compare(
     Ok(())
 }
 
-fn compare_reply(
-    index: u64,
-    write: &WriteRequest,
-    received: &ReceivedReply,
-    expected: &WriteReply,
-) -> Result<(), String> {
-    if write.statements != received.request.statements {
+fn compare_reply(index: u64, write: &Operation, received: &ReceivedReply, expected: &WriteReply) -> Result<(), String> {
+    if write.statements() != received.request.statements {
         return Err(format!(
             "entry {index} contains {:?}, but its index was returned to a client that sent {:?}",
-            write.statements, received.request.statements
+            write.statements(),
+            received.request.statements
         ));
     }
     match describe_difference(&received.reply, expected) {

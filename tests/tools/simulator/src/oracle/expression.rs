@@ -94,7 +94,8 @@ impl Grammar {
 
     /// Returns the SQL expression `total_changes()`, or a constant if the oracle cannot predict that function's value.
     pub(super) fn total_changes_expression(&self) -> &'static str {
-        if self.has_vacuum || self.foreign_keys || self.hazard == SchemaHazard::AlterColumn {
+        if self.has_vacuum || self.has_object_requests || self.foreign_keys || self.hazard == SchemaHazard::AlterColumn
+        {
             "2"
         } else {
             "total_changes()"

@@ -5,16 +5,18 @@
 //!           ├─ every form of ALTER TABLE                                             alterations
 //!           ├─ DML: INSERT, UPDATE, DELETE, upsert, RETURNING, CTEs                 changes
 //!           ├─ queries: window functions, recursion, JSON, MATCH                    queries
+//!           ├─ any statement on any object, also in interactive transactions         objects
 //!           └─ atomic and non-atomic batches; statements that must fail             this module
 //! ```
 //!
 //! Most statements are valid. Some fail, either deliberately or because the schema model is out of date.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 
 use protocol::request::{Parameter, RequestKind, Statement, Value};
 
 use crate::oracle::model::{ColumnType, SchemaModel};
+use crate::oracle::objects::{self, OBJECTS, TEMPLATES, TargetObject};
 use crate::rng::SeededRng;
 
 /// Statements that read the schema, in which the system tables must be hidden on every replica. The last one is also an
@@ -25,6 +27,10 @@ const SCHEMA_READS: [&str; 4] = [
     "INSERT INTO audit(what, n) SELECT max(a.name), count(*) FROM sqlite_master a JOIN sqlite_master b USING(type)",
     "SELECT name, sql FROM sqlite_schema WHERE type='table'",
 ];
+
+/// The last statement of every interactive transaction. It sets both `last_insert_rowid()` and `changes()`, so that later
+/// requests see the same values as the oracle's only connection.
+pub(super) const LAST_TRANSACTION_SQL: &str = "INSERT INTO audit(what) VALUES('end'), ('transaction')";
 
 /// The target number of tables. While the schema has fewer ordinary tables than `start`, every request creates a table.
 /// Once the schema has at least `end + 4` tables and views, DDL requests drop a table or view instead of creating
@@ -37,6 +43,7 @@ pub const STATEMENT_KINDS: &[&str] = &[
     "alter",
     "alter column",
     "alter constraint",
+    "any object",
     "atomic",
     "collation",
     "conflict clause",
@@ -58,6 +65,7 @@ pub const STATEMENT_KINDS: &[&str] = &[
     "generated column",
     "insert",
     "instead of",
+    "interactive transaction",
     "json",
     "maintenance",
     "now",
@@ -84,13 +92,24 @@ pub const STATEMENT_KINDS: &[&str] = &[
     "without rowid",
 ];
 
+/// How the statements of a request are sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Grouping {
+    /// In one request, in which each statement succeeds or fails on its own.
+    Independent,
+    /// In one request, in which the statements succeed or fail together.
+    Atomic,
+    /// In an interactive transaction.
+    Interactive,
+}
+
 /// A generated request.
 #[derive(Clone, Debug)]
 pub struct GeneratedRequest {
     /// The statements of the request.
     pub statements: Vec<Statement>,
-    /// Whether the statements succeed or fail together.
-    pub is_atomic: bool,
+    /// How the statements are sent.
+    pub grouping: Grouping,
     /// Whether the request follows the rules of `/db/execute` or of `/db/request`.
     pub kind: RequestKind,
     /// The names from [`STATEMENT_KINDS`] that apply to the request's statements, for the coverage check.
@@ -132,6 +151,11 @@ pub struct Grammar {
     /// With [`SchemaHazard::AlterColumn`], neither `changes()` nor `total_changes()` is generated, because the oracle's
     /// emulation alters both.
     pub(super) hazard: SchemaHazard,
+    /// Whether this seed uses [`objects`] and interactive transactions. If so, neither `changes()` nor `total_changes()`
+    /// is generated, because some objects are virtual tables, and each transaction has its own counters.
+    pub(super) has_object_requests: bool,
+    /// The remaining requests for the current [`TargetObject`].
+    object_requests: VecDeque<(Grouping, Vec<Statement>)>,
     /// The statement kinds in the request that is being generated.
     pub(super) kinds: BTreeSet<&'static str>,
     pub(super) created: Vec<String>,
@@ -147,13 +171,17 @@ impl Grammar {
             (2, SchemaHazard::AlterColumn),
             (1, SchemaHazard::StaleIndex),
         ]);
+        let has_object_requests = rng.one_in(2);
         Grammar {
             hazard,
+            has_object_requests,
+            object_requests: VecDeque::new(),
             has_virtual_tables,
             has_vacuum,
             uses_changes_function: !has_virtual_tables
                 && !foreign_keys
                 && !has_vacuum
+                && !has_object_requests
                 && hazard != SchemaHazard::AlterColumn,
             rng,
             foreign_keys,
@@ -192,11 +220,74 @@ impl Grammar {
         } else {
             RequestKind::Request
         };
+        let (grouping, statements) = if self.has_object_requests && self.rng.one_in(3) {
+            self.next_object_request()
+        } else {
+            self.generate_schema_request(&mut kind)
+        };
+        GeneratedRequest {
+            statements,
+            grouping,
+            kind,
+            kinds: std::mem::take(&mut self.kinds),
+            created: std::mem::take(&mut self.created),
+        }
+    }
+
+    fn next_object_request(&mut self) -> (Grouping, Vec<Statement>) {
+        let request = self.object_requests.pop_front().unwrap_or_else(|| self.begin_object());
+        self.record_kind(if request.0 == Grouping::Interactive {
+            "interactive transaction"
+        } else {
+            "any object"
+        });
+        request
+    }
+
+    /// Returns a request that creates a random object, and queues the requests that use it and then drop it.
+    fn begin_object(&mut self) -> (Grouping, Vec<Statement>) {
+        let object = self.rng.pick(OBJECTS);
+        for _ in 0..self.rng.between(6, 16) {
+            let request = if self.rng.one_in(3) {
+                (Grouping::Interactive, self.generate_interactive_transaction(object))
+            } else {
+                (
+                    Grouping::Independent,
+                    object.apply_templates(&[*self.rng.pick(TEMPLATES)]),
+                )
+            };
+            if !request.1.is_empty() {
+                self.object_requests.push_back(request);
+            }
+        }
+        self.object_requests
+            .push_back((Grouping::Independent, objects::cleanup_statements()));
+        self.kinds.clear();
+        (Grouping::Independent, object.setup_statements())
+    }
+
+    fn generate_interactive_transaction(&mut self, object: &TargetObject) -> Vec<Statement> {
+        let mut statements = Vec::new();
+        for _ in 0..self.rng.between(2, 10) {
+            match self.rng.below(10) {
+                0 => statements.push(self.generate_select()),
+                1 | 2 => statements.push(self.generate_dml()),
+                3 => statements.push(Statement::new("SAVEPOINT mine")),
+                4 => statements.push(Statement::new(*self.rng.pick(&["ROLLBACK TO mine", "RELEASE mine"]))),
+                _ => statements.extend(object.apply_templates(&[*self.rng.pick(TEMPLATES)])),
+            }
+        }
+        statements.push(Statement::new(LAST_TRANSACTION_SQL));
+        statements
+    }
+
+    /// Generates a request for the objects in the schema model. Changes `kind` if the request needs its rows.
+    fn generate_schema_request(&mut self, kind: &mut RequestKind) -> (Grouping, Vec<Statement>) {
         let mut is_atomic = self.rng.one_in(2);
         let statements = match self.pick_request_type() {
             0 => vec![self.generate_dml()],
             1 => {
-                kind = RequestKind::Request;
+                *kind = RequestKind::Request;
                 vec![self.generate_select()]
             }
             2 => self.generate_batch(&mut is_atomic),
@@ -214,13 +305,12 @@ impl Grammar {
             9 => self.generate_alteration(),
             _ => vec![self.generate_parameterized_statement()],
         };
-        GeneratedRequest {
-            statements,
-            is_atomic,
-            kind,
-            kinds: std::mem::take(&mut self.kinds),
-            created: std::mem::take(&mut self.created),
-        }
+        let grouping = if is_atomic {
+            Grouping::Atomic
+        } else {
+            Grouping::Independent
+        };
+        (grouping, statements)
     }
 
     fn pick_request_type(&mut self) -> u64 {
@@ -377,7 +467,11 @@ impl Grammar {
             }
             2 => {
                 self.record_kind("maintenance");
-                Statement::new("ANALYZE")
+                let target = self.model.pick_table(&mut self.rng, |_| small.is_multiple_of(2));
+                Statement::new(format!(
+                    "ANALYZE {}",
+                    target.map(|table| table.name).unwrap_or_default()
+                ))
             }
             3 => {
                 self.record_kind("maintenance");

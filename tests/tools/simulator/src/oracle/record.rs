@@ -9,11 +9,12 @@ use apply::set_batch_listener;
 use apply::{Entry, EntryBody};
 use parking_lot::Mutex;
 use protocol::entry::CommandAction;
-use protocol::request::{WriteReply, WriteRequest};
+use protocol::request::WriteReply;
 
 use crate::counts::EventCounts;
 use crate::oracle::DatabaseContents;
 use crate::oracle::grammar::{GeneratedRequest, Grammar};
+use crate::oracle::operation::Operation;
 use crate::rng::SeededRng;
 
 /// The oracle's state during a run.
@@ -44,7 +45,7 @@ pub struct AppliedEntry {
     /// The entry's term.
     pub term: u64,
     /// The entry's write, if any.
-    pub write: Option<WriteRequest>,
+    pub write: Option<Operation>,
     /// Whether the write returned an error on the leader.
     pub has_error: bool,
     /// The new foreign key setting and the entry's timestamp, if the entry changes that setting.
@@ -118,7 +119,7 @@ impl Recording {
         for entry in batch {
             let applied = AppliedEntry {
                 term: entry.position.term,
-                write: extract_write_request(&entry.body),
+                write: extract_operation(&entry.body),
                 has_error: matches!(&entry.body, EntryBody::Command(command) if command.has_error),
                 foreign_keys: foreign_keys_change(&entry.body),
             };
@@ -132,18 +133,18 @@ impl Recording {
     }
 }
 
-fn extract_write_request(body: &EntryBody) -> Option<WriteRequest> {
+fn extract_operation(body: &EntryBody) -> Option<Operation> {
     match body {
         EntryBody::Blank | EntryBody::Membership(_) => None,
         EntryBody::Command(command) => match &command.action {
-            Some(CommandAction::Write(write)) => Some(write.clone()),
+            Some(CommandAction::Write(write)) => Some(Operation::Request(write.clone())),
+            Some(CommandAction::Transaction(transaction)) => Some(Operation::Transaction(transaction.clone())),
             Some(
                 CommandAction::Settings(_)
                 | CommandAction::Chunk(_)
                 | CommandAction::Load(_)
                 | CommandAction::Verify(_)
                 | CommandAction::ChangeSettings(_)
-                | CommandAction::Transaction(_)
                 | CommandAction::Abort(_)
                 | CommandAction::RaiseVersion(_),
             )

@@ -23,9 +23,11 @@ use sqlite::values::NO_VALUES_HINT;
 
 use crate::oracle::contents::DatabaseContents;
 use crate::oracle::model::unquote;
+use crate::oracle::operation::Operation;
 use crate::oracle::rng::ReferenceRng;
 
 mod alter_column;
+mod transaction;
 
 /// The placeholder error for a statement that Quorlite forbids. The comparison accepts any error message in its place,
 /// because other tests check the exact wording.
@@ -66,7 +68,7 @@ pub struct ReferenceDatabase {
 }
 
 /// The result of running an entry.
-pub enum EntryResult {
+pub enum EntryResult<'w> {
     /// The entry ran, and this is its reply.
     Executed(WriteReply),
     /// The entry did not run, because an earlier entry had the same idempotency key. The client must receive that
@@ -74,7 +76,7 @@ pub enum EntryResult {
     Duplicate,
     /// The entry is libSQL's `ALTER COLUMN … TO`, which plain SQLite does not support. If it succeeded in Quorlite, the
     /// caller must call [`ReferenceDatabase::alter_column`].
-    AlterColumn,
+    AlterColumn(&'w WriteRequest),
 }
 
 /// A statement's error, and any rows that it returned before failing.
@@ -130,30 +132,49 @@ impl ReferenceDatabase {
     }
 
     /// Runs one entry.
-    pub fn run(&mut self, write: &WriteRequest) -> EntryResult {
+    pub fn run<'w>(&mut self, operation: &'w Operation) -> EntryResult<'w> {
+        let result = match operation {
+            Operation::Request(write) => self.run_write(write),
+            Operation::Transaction(transaction) => EntryResult::Executed(self.run_transaction(transaction)),
+        };
+        let statements = operation.statements();
+        if statements.iter().any(|text| text.sql.contains("PRAGMA")) {
+            self.execute_ignoring_errors(RESET_SETTINGS_SQL);
+            self.enforce_foreign_keys(self.foreign_keys);
+        }
+        if statements.iter().any(|text| text.sql.starts_with("CREATE TEMP TABLE")) {
+            // Changing this setting discards the TEMP tables.
+            self.execute_ignoring_errors("PRAGMA temp_store=MEMORY; PRAGMA temp_store=DEFAULT");
+        }
+        result
+    }
+
+    /// Accounts for an entry with the timestamp `clock_us`.
+    pub fn advance_clock(&mut self, clock_us: i64) {
+        self.clock_us = sqlite::clock::next_timestamp(self.clock_us, clock_us);
+    }
+
+    fn run_write<'w>(&mut self, write: &'w WriteRequest) -> EntryResult<'w> {
         if let Some(ClientKey { key, body_hash, .. }) = client_key(write) {
             if self.keys.contains_key(key) {
                 return EntryResult::Duplicate;
             }
             self.keys.insert(key.clone(), *body_hash);
         }
-        self.clock_us = sqlite::clock::next_timestamp(self.clock_us, write.clock_us);
+        self.advance_clock(write.clock_us);
         if alter_column::is_alter_column(write) {
-            return EntryResult::AlterColumn;
+            return EntryResult::AlterColumn(write);
         }
         *self.rng.lock() = ReferenceRng::new(write.seed);
-        let reply = sqlite::clock::with_sqlite_clock(self.clock_us, || self.run_request(write));
-        if write.statements.iter().any(|text| text.sql.contains("PRAGMA")) {
-            self.execute_ignoring_errors(RESET_SETTINGS_SQL);
-            self.enforce_foreign_keys(self.foreign_keys);
-        }
-        EntryResult::Executed(reply)
+        EntryResult::Executed(sqlite::clock::with_sqlite_clock(self.clock_us, || {
+            self.run_request(write)
+        }))
     }
 
     /// Mirrors a change of the cluster's foreign key setting. The new value applies to all later requests.
     pub fn set_foreign_keys(&mut self, on: bool, clock_us: i64) {
         if self.clock_us != 0 {
-            self.clock_us = sqlite::clock::next_timestamp(self.clock_us, clock_us);
+            self.advance_clock(clock_us);
         }
         self.foreign_keys = on;
         self.enforce_foreign_keys(on);
@@ -377,7 +398,8 @@ impl ReferenceDatabase {
     /// The query planner's statistics depend on the connection's history: after ALTER TABLE, a connection is missing
     /// statistics that a new connection would load. The reference connection must behave like a new connection.
     fn reload_schema_if_changed(&self, sql: &str) {
-        if starts_with_keyword(sql, &["ALTER", "ANALYZE", "CREATE", "DROP", "REINDEX"]) {
+        let writes_statistics = updates_changes_counter(sql) && sql.contains("sqlite_stat");
+        if writes_statistics || starts_with_keyword(sql, &["ALTER", "ANALYZE", "CREATE", "DROP", "REINDEX"]) {
             self.execute_ignoring_errors("PRAGMA writable_schema=RESET");
         }
     }

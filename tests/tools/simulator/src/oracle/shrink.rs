@@ -6,19 +6,15 @@
 //! D3).
 
 use std::fmt::Write as _;
-use std::path::Path;
-use std::sync::Arc;
 
-use apply::{Applier, ApplierParts, Entry, EntryBody, ReplicaDatabase};
-use protocol::Position;
-use protocol::entry::{Command, CommandAction};
-use protocol::request::{RequestKind, Value, WriteRequest};
-use sqlite::DatabaseOptions;
+use protocol::request::{RequestKind, Statement, Value, WriteRequest};
 
 use crate::oracle::client::reply_errors;
 use crate::oracle::compare;
 use crate::oracle::contents::DatabaseContents;
+use crate::oracle::operation::Operation;
 use crate::oracle::reference::{EntryResult, ReferenceDatabase};
+use crate::oracle::standalone::StandaloneReplica;
 
 /// Maximum number of replays while shrinking.
 const REPLAYS_MAX: usize = 400;
@@ -35,13 +31,7 @@ struct ApplyMode {
     restarts: bool,
 }
 
-/// The baseline, which applies entries one by one without restarts.
-const BASELINE_MODE: ApplyMode = ApplyMode {
-    batch_size: 1,
-    restarts: false,
-};
-
-/// The modes that must reach the same state as the baseline.
+/// The modes that must reach the same state as a replica that runs the operations one by one, without restarts.
 const COMPARED_MODES: [ApplyMode; 2] = [
     ApplyMode {
         batch_size: 24,
@@ -59,9 +49,9 @@ const APPLY_STATE_SQL: &str = "SELECT last_rowid, changes, total_changes, effect
 
 /// Shrinks `writes` to a shorter list that still shows a mismatch, and formats that list as SQL. If the mismatch cannot
 /// be reproduced without a cluster, formats all of `writes`.
-pub fn shrink_and_format_report(writes: &[WriteRequest], foreign_keys: bool) -> String {
+pub fn shrink_and_format_report(writes: &[Operation], foreign_keys: bool) -> String {
     for batch in BATCH_SIZES {
-        let differs = |writes: &[WriteRequest]| find_mismatch(writes, foreign_keys, batch);
+        let differs = |writes: &[Operation]| find_mismatch(writes, foreign_keys, batch);
         if let Some((left, mismatch)) = shrink_writes(writes, differs) {
             return format!(
                 "-- also reproducible without a cluster, in batches of {batch} entries: {}\n{}",
@@ -79,9 +69,9 @@ pub fn shrink_and_format_report(writes: &[WriteRequest], foreign_keys: bool) -> 
 /// Shrinks `writes` by removing groups of consecutive writes, in decreasing group sizes, as long as `search` still
 /// finds a mismatch. Returns the remaining writes and their mismatch, or `None` if there is no mismatch to begin with.
 pub fn shrink_writes(
-    writes: &[WriteRequest],
-    search: impl Fn(&[WriteRequest]) -> Option<Mismatch>,
-) -> Option<(Vec<WriteRequest>, Mismatch)> {
+    writes: &[Operation],
+    search: impl Fn(&[Operation]) -> Option<Mismatch>,
+) -> Option<(Vec<Operation>, Mismatch)> {
     let mut mismatch = search(writes)?;
     let mut left = writes[..mismatch.entries].to_vec();
     let mut size = left.len().div_ceil(2);
@@ -116,57 +106,41 @@ pub struct Mismatch {
 
 /// Applies `writes` in batches of `batch` entries and also runs them on plain SQLite. Returns the first mismatch, if
 /// any.
-pub fn find_mismatch(writes: &[WriteRequest], foreign_keys: bool, batch: usize) -> Option<Mismatch> {
+pub fn find_mismatch(writes: &[Operation], foreign_keys: bool, batch: usize) -> Option<Mismatch> {
     apply_and_compare(writes, foreign_keys, batch).unwrap_or_else(|error| {
         Some(Mismatch {
             entries: writes.len(),
-            description: error,
+            description: error.to_string(),
         })
     })
 }
 
-fn open_applier(path: &Path, options: &DatabaseOptions) -> Result<Applier, String> {
-    let database = ReplicaDatabase::open(path, options).map_err(|error| error.to_string())?;
-    Ok(Applier::new(database, ApplierParts::default()))
-}
-
-fn apply_and_compare(writes: &[WriteRequest], foreign_keys: bool, batch: usize) -> Result<Option<Mismatch>, String> {
-    let dir = crate::run::create_scratch_dir().map_err(|error| error.to_string())?;
-    let path = dir.path().join("db");
-    let options = DatabaseOptions {
-        foreign_keys,
-        ..DatabaseOptions::default()
-    };
-    let mut applier = open_applier(&path, &options)?;
-    let mut reference = ReferenceDatabase::new(foreign_keys)?;
+fn apply_and_compare(writes: &[Operation], foreign_keys: bool, batch: usize) -> anyhow::Result<Option<Mismatch>> {
+    let mut replica = StandaloneReplica::create(foreign_keys)?;
+    let mut reference = ReferenceDatabase::new(foreign_keys).map_err(anyhow::Error::msg)?;
     let mut done = 0;
     for writes in writes.chunks(batch) {
-        let entries: Vec<Entry> = writes
-            .iter()
-            .zip(done + 1..)
-            .map(|(write, index)| make_entry(index, write))
-            .collect();
-        let replies = applier.apply(&entries).map_err(|error| error.to_string())?;
-        for (write, reply) in writes.iter().zip(replies) {
+        for (write, reply) in writes.iter().zip(replica.run(writes)?) {
             done += 1;
+            let Some(reply) = reply else { continue };
             let difference = match reference.run(write) {
                 EntryResult::Executed(expected) => compare::describe_difference(&reply, &expected),
-                EntryResult::AlterColumn if reply_errors(&reply).is_empty() => reference.alter_column(write).err(),
-                EntryResult::AlterColumn | EntryResult::Duplicate => None,
+                EntryResult::AlterColumn(request) if reply_errors(&reply).is_empty() => {
+                    reference.alter_column(request).err()
+                }
+                EntryResult::AlterColumn(_) | EntryResult::Duplicate => None,
             };
             if let Some(description) = difference {
                 return Ok(Some(Mismatch {
-                    entries: usize::try_from(done).unwrap_or(usize::MAX),
+                    entries: done,
                     description: format!("entry {done} of this script: {description}"),
                 }));
             }
         }
-        let reader = sqlite::open::open_reader(&path, &options).map_err(|error| error.to_string())?;
-        let contents = DatabaseContents::read(&mut |sql| crate::oracle::reference::query(&reader, sql))?;
-        let expected = reference.read_contents()?;
-        if let Some(description) = contents.describe_difference(&expected) {
+        let expected = reference.read_contents().map_err(anyhow::Error::msg)?;
+        if let Some(description) = read_contents(&replica)?.describe_difference(&expected) {
             return Ok(Some(Mismatch {
-                entries: usize::try_from(done).unwrap_or(usize::MAX),
+                entries: done,
                 description: format!("after entry {done} of this script: {description}"),
             }));
         }
@@ -174,18 +148,21 @@ fn apply_and_compare(writes: &[WriteRequest], foreign_keys: bool, batch: usize) 
     Ok(None)
 }
 
+fn read_contents(replica: &StandaloneReplica) -> anyhow::Result<DatabaseContents> {
+    let reader = replica.open_reader()?;
+    DatabaseContents::read(&mut |sql| crate::oracle::reference::query(&reader, sql)).map_err(anyhow::Error::msg)
+}
+
 /// Checks that the applier's internal state does not depend on batching or restarts. If the state differs, returns a
 /// report with a reduced list of entries that still shows the difference.
-pub fn check_batch_independence(writes: &[WriteRequest], foreign_keys: bool) -> Option<String> {
+pub fn check_batch_independence(writes: &[Operation], foreign_keys: bool) -> Option<String> {
     for mode in COMPARED_MODES {
-        let differs = |writes: &[WriteRequest], mode| {
-            let expected = read_state_after_apply(writes, foreign_keys, BASELINE_MODE);
-            let actual = read_state_after_apply(writes, foreign_keys, mode);
-            (expected != actual).then(|| Mismatch {
+        let differs = |writes: &[Operation], mode| {
+            let description =
+                compare_with_follower(writes, foreign_keys, mode).unwrap_or_else(|error| Some(error.to_string()))?;
+            Some(Mismatch {
                 entries: writes.len(),
-                description: format!(
-                    "the applier's state is {actual:?}, but is {expected:?} when the entries are applied one by one"
-                ),
+                description,
             })
         };
         let Some(mismatch) = differs(writes, mode) else {
@@ -211,71 +188,77 @@ pub fn check_batch_independence(writes: &[WriteRequest], foreign_keys: bool) -> 
     None
 }
 
-/// Applies `writes` and returns the result of [`APPLY_STATE_SQL`].
-fn read_state_after_apply(writes: &[WriteRequest], foreign_keys: bool, mode: ApplyMode) -> Result<String, String> {
-    let dir = crate::run::create_scratch_dir().map_err(|error| error.to_string())?;
-    let path = dir.path().join("db");
-    let options = DatabaseOptions {
-        foreign_keys,
-        ..DatabaseOptions::default()
-    };
-    let open = || open_applier(&path, &options);
-    let mut applier = open()?;
-    let mut index = 0;
-    for writes in writes.chunks(mode.batch_size) {
-        if mode.restarts {
-            drop(applier);
-            applier = open()?;
-        }
-        let entries: Vec<Entry> = writes
-            .iter()
-            .zip(index + 1..)
-            .map(|(write, index)| make_entry(index, write))
-            .collect();
-        applier.apply(&entries).map_err(|error| error.to_string())?;
-        index += entries.len() as u64;
+/// Runs `writes` one by one, applies the resulting log to another replica in `mode`, and describes how the two differ.
+fn compare_with_follower(writes: &[Operation], foreign_keys: bool, mode: ApplyMode) -> anyhow::Result<Option<String>> {
+    let mut leader = StandaloneReplica::create(foreign_keys)?;
+    for write in writes.chunks(1) {
+        // A stale index fails a write here if the cluster had other settings, and so did not record that failure.
+        match leader.run(write) {
+            Err(error) if error.downcast_ref().is_some_and(sqlite::Error::is_corruption) => return Ok(None),
+            result => result?,
+        };
     }
-    let reader = sqlite::open::open_reader(&path, &options).map_err(|error| error.to_string())?;
-    let rows = crate::oracle::reference::query(&reader, APPLY_STATE_SQL)?;
+    let mut follower = StandaloneReplica::create(foreign_keys)?;
+    for entries in leader.log.chunks(mode.batch_size) {
+        if mode.restarts {
+            follower = follower.restart()?;
+        }
+        follower.apply(entries)?;
+    }
+    let expected = read_apply_state(&leader)?;
+    let actual = read_apply_state(&follower)?;
+    Ok((expected != actual)
+        .then(|| format!("the applier's state is {actual}, but is {expected} when the entries are applied one by one")))
+}
+
+/// Returns the result of [`APPLY_STATE_SQL`].
+fn read_apply_state(replica: &StandaloneReplica) -> anyhow::Result<String> {
+    let rows = crate::oracle::reference::query(&replica.open_reader()?, APPLY_STATE_SQL).map_err(anyhow::Error::msg)?;
     Ok(rows.first().map(super::contents::format_row).unwrap_or_default())
 }
 
-fn make_entry(index: u64, write: &WriteRequest) -> Entry {
-    Entry {
-        position: Position { term: 1, index },
-        body: EntryBody::Command(Arc::new(Command::new(Some(CommandAction::Write(write.clone()))))),
-    }
-}
-
 /// Formats entries as a script for the SQLite shell. Timestamps, seeds and parameters appear as comments.
-pub fn format_script(writes: &[WriteRequest], foreign_keys: bool) -> String {
+pub fn format_script(writes: &[Operation], foreign_keys: bool) -> String {
     let mut text = format!("PRAGMA foreign_keys = {};\n", u8::from(foreign_keys));
     for (write, index) in writes.iter().zip(1..) {
-        let is_atomic = write.atomic && write.statements.len() > 1;
-        let kind = match write.kind() {
-            RequestKind::Execute => "execute",
-            RequestKind::Request => "request",
-            RequestKind::Query => "query",
+        let entry = match write {
+            Operation::Request(request) => format_request(request),
+            Operation::Transaction(_) => format!(
+                "interactive transaction\nBEGIN;\n{}COMMIT;\n",
+                format_statements(&write.statements())
+            ),
         };
         // Writing to a `String` cannot fail.
-        let _ = writeln!(
-            text,
-            "-- entry {index}: {kind}, atomic {is_atomic}, clock_us {}, seed {}",
-            write.clock_us, write.seed
-        );
-        if is_atomic {
-            text += "BEGIN;\n";
+        let _ = write!(text, "-- entry {index}: {entry}");
+    }
+    text
+}
+
+fn format_request(write: &WriteRequest) -> String {
+    let is_atomic = write.atomic && write.statements.len() > 1;
+    let kind = match write.kind() {
+        RequestKind::Execute => "execute",
+        RequestKind::Request => "request",
+        RequestKind::Query => "query",
+    };
+    let mut sql = format_statements(&write.statements);
+    if is_atomic {
+        sql = format!("BEGIN;\n{sql}COMMIT;\n");
+    }
+    format!(
+        "{kind}, atomic {is_atomic}, clock_us {}, seed {}\n{sql}",
+        write.clock_us, write.seed
+    )
+}
+
+fn format_statements(statements: &[Statement]) -> String {
+    let mut text = String::new();
+    for statement in statements {
+        for parameter in &statement.parameters {
+            let value = parameter.value.as_ref().map_or("NULL".to_owned(), sql_literal);
+            let _ = writeln!(text, "-- parameter {}: {value}", parameter.name);
         }
-        for statement in &write.statements {
-            for parameter in &statement.parameters {
-                let value = parameter.value.as_ref().map_or("NULL".to_owned(), sql_literal);
-                let _ = writeln!(text, "-- parameter {}: {value}", parameter.name);
-            }
-            let _ = writeln!(text, "{};", statement.sql);
-        }
-        if is_atomic {
-            text += "COMMIT;\n";
-        }
+        let _ = writeln!(text, "{};", statement.sql);
     }
     text
 }

@@ -2,9 +2,12 @@
 
 use chacha20::ChaCha8Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
-use protocol::request::WriteRequest;
+use protocol::entry::{TransactionCommit, TransactionStatement};
+use protocol::request::{RequestKind, Statement, WriteRequest};
 
-use crate::oracle::grammar::Grammar;
+use crate::oracle::grammar::{Grammar, Grouping, LAST_TRANSACTION_SQL};
+use crate::oracle::objects::{OBJECTS, TEMPLATES};
+use crate::oracle::operation::Operation;
 use crate::oracle::reference::{EntryResult, ReferenceDatabase};
 use crate::oracle::rng::ReferenceRng;
 use crate::oracle::shrink;
@@ -26,26 +29,60 @@ fn reference_rng_matches_the_production_rng() {
     }
 }
 
+/// Returns an operation whose timestamp increases with its `seed`.
+fn make_operation(statements: Vec<Statement>, grouping: Grouping, kind: RequestKind, seed: u64) -> Operation {
+    let clock_us = 1_790_000_000_000_000 + i64::try_from(seed * 1_234_567).unwrap();
+    let kind = kind.into();
+    if grouping != Grouping::Interactive {
+        let atomic = grouping == Grouping::Atomic;
+        return Operation::Request(WriteRequest {
+            statements,
+            atomic,
+            kind,
+            clock_us,
+            seed,
+            ..WriteRequest::default()
+        });
+    }
+    let make_step = |statement| TransactionStatement {
+        statement: Some(statement),
+        kind,
+        clock_us,
+        seed,
+        ..TransactionStatement::default()
+    };
+    Operation::Transaction(TransactionCommit {
+        statements: statements.into_iter().map(make_step).collect(),
+        clock_us,
+        ..TransactionCommit::default()
+    })
+}
+
 /// Generates the writes for `seed`, as if one client sent them in sequence.
-fn generate_writes(seed: u64, count: u64) -> Vec<WriteRequest> {
+fn generate_writes(seed: u64, count: u64) -> Vec<Operation> {
     let mut grammar = Grammar::new(SeededRng::new(seed, "grammar"), seed.is_multiple_of(2));
     let mut reference = ReferenceDatabase::new(seed.is_multiple_of(2)).unwrap();
     let mut writes = Vec::new();
     for number in 0..count {
         let request = grammar.generate();
-        let statements = if number == 0 {
-            Grammar::setup_statements()
+        let mut write = if number == 0 {
+            make_operation(
+                Grammar::setup_statements(),
+                Grouping::Independent,
+                request.kind,
+                seed * 1000,
+            )
         } else {
-            request.statements.clone()
+            make_operation(
+                request.statements.clone(),
+                request.grouping,
+                request.kind,
+                seed * 1000 + number,
+            )
         };
-        let write = WriteRequest {
-            statements,
-            atomic: request.is_atomic,
-            kind: request.kind.into(),
-            clock_us: 1_790_000_000_000_000 + i64::try_from(number * 1_234_567).unwrap(),
-            seed: seed * 1000 + number,
-            ..WriteRequest::default()
-        };
+        if let Operation::Transaction(transaction) = &mut write {
+            transaction.foreign_keys = seed.is_multiple_of(2);
+        }
         if let EntryResult::Executed(reply) = reference.run(&write) {
             // Only a leader can execute a write that finds a stale index, so the applier's test ends here.
             let mut errors = reply.outcomes.iter().filter_map(|outcome| outcome.error());
@@ -73,4 +110,36 @@ fn standalone_applier_matches_plain_sqlite() {
             }
         }
     }
+}
+
+/// Applies every template to every object, each in its own entry.
+fn check_every_combination(grouping: Grouping) {
+    let mut reports = Vec::new();
+    for object in OBJECTS {
+        let setup = [Grammar::setup_statements(), object.setup_statements()].concat();
+        let mut writes = vec![make_operation(setup, Grouping::Independent, RequestKind::Request, 0)];
+        for (template, seed) in TEMPLATES.iter().zip(1..) {
+            let mut statements = object.apply_templates(&[template]);
+            if grouping == Grouping::Interactive {
+                statements.push(Statement::new(LAST_TRANSACTION_SQL));
+            }
+            writes.push(make_operation(statements, grouping, RequestKind::Request, seed));
+        }
+        if shrink::find_mismatch(&writes, false, 1).is_some() {
+            reports.push(shrink::shrink_and_format_report(&writes, false));
+        } else {
+            reports.extend(shrink::check_batch_independence(&writes, false));
+        }
+    }
+    assert!(reports.is_empty(), "{}", reports.join("\n"));
+}
+
+#[test]
+fn every_statement_on_every_object_matches_plain_sqlite_in_a_request() {
+    check_every_combination(Grouping::Independent);
+}
+
+#[test]
+fn every_statement_on_every_object_matches_plain_sqlite_in_a_transaction() {
+    check_every_combination(Grouping::Interactive);
 }

@@ -1,0 +1,65 @@
+//! Runs an interactive transaction on plain SQLite, between BEGIN and COMMIT.
+
+use protocol::entry::TransactionCommit;
+use protocol::request::{OutcomeKind, RequestKind, Statement, WriteReply};
+use rusqlite::ffi::{SQLITE_CONSTRAINT, SQLITE_CONSTRAINT_DATATYPE};
+
+use super::{
+    ReferenceDatabase, StatementError, error_message, error_outcome, make_reply, starts_with_keyword,
+    updates_changes_counter,
+};
+use crate::oracle::rng::ReferenceRng;
+
+impl ReferenceDatabase {
+    /// Returns the results of the statements, or the error of the COMMIT.
+    pub(super) fn run_transaction(&mut self, transaction: &TransactionCommit) -> WriteReply {
+        self.advance_clock(transaction.clock_us);
+        self.changes.set(transaction.changes);
+        if let Err(error) = self.set_last_insert_rowid(transaction.last_insert_rowid) {
+            return WriteReply::failed(error_message(error), "");
+        }
+        self.enforce_foreign_keys(transaction.foreign_keys);
+        self.execute_ignoring_errors("BEGIN");
+        let mut outcomes = Vec::new();
+        for step in &transaction.statements {
+            let Some(text) = &step.statement else { continue };
+            *self.rng.lock() = ReferenceRng::new(step.seed);
+            let outcome = sqlite::clock::with_sqlite_clock(step.clock_us, || self.run_step(text, step.kind()));
+            outcomes.push(outcome.unwrap_or_else(error_outcome));
+        }
+        let committed = self.connection.execute_batch("COMMIT");
+        self.roll_back();
+        self.enforce_foreign_keys(self.foreign_keys);
+        match committed {
+            Ok(()) => make_reply(outcomes),
+            Err(error) => WriteReply::failed(error_message(error), ""),
+        }
+    }
+
+    /// Runs a write in a savepoint. SQLite alone would keep some rows of a statement that fails unexpectedly, e.g. in a
+    /// function. Only a constraint with `OR FAIL` may do that in Quorlite.
+    fn run_step(&self, text: &Statement, kind: RequestKind) -> Result<OutcomeKind, StatementError> {
+        if starts_with_keyword(&text.sql, &["SAVEPOINT", "RELEASE", "ROLLBACK"]) {
+            self.connection.execute_batch(&text.sql)?;
+            // The rollback may have restored earlier statistics.
+            self.execute_ignoring_errors("PRAGMA writable_schema=RESET");
+            return Ok(self.empty_result(kind));
+        }
+        let prepared = self.connection.prepare(&text.sql)?;
+        let is_read = prepared.readonly() || prepared.is_explain() != 0;
+        drop(prepared);
+        if is_read {
+            return self.run_sql(text, kind);
+        }
+        self.execute_ignoring_errors("SAVEPOINT step");
+        let outcome = self.run_sql(text, kind);
+        if let Err(StatementError { error, .. }) = &outcome {
+            let is_constraint = error.primary_code() == SQLITE_CONSTRAINT && error.code != SQLITE_CONSTRAINT_DATATYPE;
+            if !is_constraint || !updates_changes_counter(&text.sql) {
+                self.execute_ignoring_errors("ROLLBACK TO step");
+            }
+        }
+        self.execute_ignoring_errors("RELEASE step");
+        outcome
+    }
+}

@@ -1,0 +1,161 @@
+//! Runs operations on production code without a cluster, and keeps the resulting log for other replicas.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use apply::{Applier, ApplierParts, Entry, EntryBody, ReplicaDatabase};
+use protocol::Position;
+use protocol::entry::{Command, CommandAction, TransactionCommit, TransactionStatement};
+use protocol::request::WriteReply;
+use rusqlite::Connection;
+use sqlite::{DatabaseOptions, ForkOptions, ForkPool, Generation, GenerationStore, ReaderPool, ReaderPoolOptions};
+
+use crate::oracle::operation::Operation;
+
+/// A database in a scratch directory.
+pub struct StandaloneReplica {
+    applier: Applier,
+    forks: ForkPool,
+    generation: Generation,
+    options: DatabaseOptions,
+    /// The entries that have been applied.
+    pub log: Vec<Entry>,
+    _dir: tempfile::TempDir,
+}
+
+impl StandaloneReplica {
+    /// Creates an empty database.
+    pub fn create(foreign_keys: bool) -> Result<Self> {
+        let options = DatabaseOptions {
+            foreign_keys,
+            ..DatabaseOptions::default()
+        };
+        let dir = crate::run::create_scratch_dir()?;
+        let generation = GenerationStore::open(dir.path())?.current().clone();
+        let clock = Arc::new(Instant::now);
+        let readers = ReaderPool::new(
+            generation.clone(),
+            options.clone(),
+            ReaderPoolOptions::default(),
+            clock.clone(),
+        );
+        Ok(Self {
+            applier: open_applier(&generation, &options)?,
+            forks: ForkPool::new(Arc::new(readers), options.clone(), 1, clock),
+            generation,
+            options,
+            log: Vec::new(),
+            _dir: dir,
+        })
+    }
+
+    /// Replaces the applier and its connection.
+    pub fn restart(self) -> Result<Self> {
+        drop(self.applier);
+        Ok(Self {
+            applier: open_applier(&self.generation, &self.options)?,
+            ..self
+        })
+    }
+
+    /// Opens a read connection.
+    pub fn open_reader(&self) -> Result<Connection> {
+        Ok(sqlite::open::open_reader(&self.generation.database(), &self.options)?)
+    }
+
+    /// Applies `entries` in one batch, as a follower does.
+    pub fn apply(&mut self, entries: &[Entry]) -> Result<Vec<WriteReply>> {
+        self.log.extend_from_slice(entries);
+        Ok(self.applier.apply(entries)?)
+    }
+
+    /// Runs `operations`, with consecutive requests in one batch. Returns their replies, or `None` for a transaction that
+    /// ended before its COMMIT.
+    pub fn run(&mut self, operations: &[Operation]) -> Result<Vec<Option<WriteReply>>> {
+        let mut replies = Vec::new();
+        let mut batch = Vec::new();
+        for operation in operations {
+            match operation {
+                Operation::Request(write) => {
+                    batch.push(make_entry(
+                        self.log.len() + batch.len() + 1,
+                        CommandAction::Write(write.clone()),
+                    ));
+                }
+                Operation::Transaction(transaction) => {
+                    replies.extend(self.apply(&std::mem::take(&mut batch))?.into_iter().map(Some));
+                    replies.push(self.run_transaction(transaction)?);
+                }
+            }
+        }
+        replies.extend(self.apply(&batch)?.into_iter().map(Some));
+        Ok(replies)
+    }
+
+    /// Runs the statements of `original` in a fork, and commits them.
+    fn run_transaction(&mut self, original: &TransactionCommit) -> Result<Option<WriteReply>> {
+        let foreign_keys = original.foreign_keys;
+        let mut fork = self.forks.open(&ForkOptions {
+            foreign_keys,
+            ..ForkOptions::default()
+        })?;
+        let mut transaction = TransactionCommit {
+            base: fork.content_id(),
+            foreign_keys,
+            clock_us: original.clock_us,
+            ..TransactionCommit::default()
+        };
+        let mut reply = WriteReply::default();
+        for step in &original.statements {
+            let statement = step.statement.as_ref().context("a statement is missing")?;
+            let ran = fork.run(statement, step.kind(), step.clock_us, step.seed)?;
+            if ran.ended_transaction {
+                return Ok(None);
+            }
+            transaction.statements.push(TransactionStatement {
+                can_skip: ran.can_skip,
+                digest: ran.digest.to_vec().into(),
+                ..step.clone()
+            });
+            reply.outcomes.push(ran.result);
+        }
+        // The last statement sets the counters. It fails if its table has been removed while a case is being shrunk.
+        let has_failed = reply.outcomes.last().is_some_and(|result| result.error().is_some());
+        if has_failed || fork.check_deferred_foreign_keys().is_err() {
+            return Ok(None);
+        }
+        drop(fork);
+        self.commit_as_leader(transaction)?;
+        Ok(Some(reply))
+    }
+
+    fn commit_as_leader(&mut self, transaction: TransactionCommit) -> Result<()> {
+        let mut entry = make_entry(self.log.len() + 1, CommandAction::Transaction(transaction));
+        self.applier.execute_ahead(entry.clone(), i64::MAX)?;
+        let command = self.applier.mark_last_entry_if_failed();
+        entry.body = EntryBody::Command(command.context("the transaction was not executed")?);
+        ensure!(self.applier.commit_ahead()?, "SQLite rejected the commit");
+        let (replies, _) = self.applier.publisher().publish_committed(std::slice::from_ref(&entry));
+        if let Some(error) = &replies.first().context("the commit was not published")?.error {
+            bail!("a transaction failed without a concurrent write: {}", error.message);
+        }
+        self.log.push(entry);
+        Ok(())
+    }
+}
+
+fn open_applier(generation: &Generation, options: &DatabaseOptions) -> Result<Applier> {
+    let database = ReplicaDatabase::open(&generation.database(), options)?;
+    Ok(Applier::new(database, ApplierParts::default()))
+}
+
+fn make_entry(index: usize, action: CommandAction) -> Entry {
+    Entry {
+        position: Position {
+            term: 1,
+            index: index as u64,
+        },
+        body: EntryBody::Command(Arc::new(Command::new(Some(action)))),
+    }
+}
