@@ -24,6 +24,10 @@ pub(crate) struct CallbackState {
     /// Set once a row has been stored with the largest possible rowid in a table without AUTOINCREMENT. The write must
     /// then fail, because SQLite would pick later rowids in that table at random.
     pub(crate) max_rowid_used: AtomicBool,
+    /// Set once SQLite has looked up a collation that does not exist.
+    pub(crate) has_missed_collation: AtomicBool,
+    /// Set while a [`WriteGuard`] exists.
+    is_writing: AtomicBool,
     /// The table being dropped by the current statement.
     pub(crate) dropped_table: DroppedTable,
     /// Row changes captured from the current entry.
@@ -38,9 +42,23 @@ impl CallbackState {
             changes: AtomicI64::new(0),
             total_changes_offset: AtomicI64::new(0),
             max_rowid_used: AtomicBool::new(false),
+            has_missed_collation: AtomicBool::new(false),
+            is_writing: AtomicBool::new(false),
             dropped_table: DroppedTable::default(),
             row_changes: RowChanges::default(),
         }
+    }
+
+    /// Records that the running statement can store its values, until the guard is dropped.
+    pub(crate) fn begin_write(&self) -> WriteGuard<'_> {
+        debug_assert!(!self.is_writing(), "statements of clients cannot be nested");
+        self.is_writing.store(true, Relaxed);
+        WriteGuard(self)
+    }
+
+    /// Returns whether the running statement must not read values that depend on the build, e.g. `sqlite_version()`.
+    pub(crate) fn is_writing(&self) -> bool {
+        self.is_writing.load(Relaxed)
     }
 
     /// Seeds the random number generator for the current log entry.
@@ -71,6 +89,15 @@ impl CallbackState {
     /// Fills `bytes` from the entry's random number generator.
     pub(crate) fn fill_random(&self, bytes: &mut [u8]) {
         self.random.lock().fill_bytes(bytes);
+    }
+}
+
+/// See [`CallbackState::begin_write`].
+pub(crate) struct WriteGuard<'a>(&'a CallbackState);
+
+impl Drop for WriteGuard<'_> {
+    fn drop(&mut self) {
+        self.0.is_writing.store(false, Relaxed);
     }
 }
 

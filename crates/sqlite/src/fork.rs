@@ -397,6 +397,9 @@ impl ForkConnection {
         if self.context.schema_changed.load(Ordering::Relaxed) {
             self.schema_version = None;
         }
+        if self.context.has_deferring_statements.swap(false, Ordering::Relaxed) {
+            self.cached_connection.clear_cache();
+        }
         let is_rolled_back = matches!(self.engine().try_rollback(), Ok(true));
         self.reader = snapshot.end();
         if !is_rolled_back {

@@ -10,6 +10,7 @@ pub(crate) mod changes;
 pub(crate) mod checkpoint;
 pub(crate) mod commit;
 pub(crate) mod context;
+mod determinism;
 mod dump_parser;
 pub(crate) mod engine;
 pub(crate) mod execute;

@@ -4,6 +4,7 @@
 //! | --- | --- | --- |
 //! | `random()`, `randomblob()` | a generator seeded by the log entry | the writer |
 //! | `changes()`, `total_changes()` | the replicated counters | the writer |
+//! | `sqlite_version()`, etc. | the same results, but an error in a write | the writer |
 //! | `instr()`, `replace()` | linear-time implementations with the same results | the writer |
 //! | `sin()`, `exp()`, `log()`, etc. | the bundled `libm` | all connections |
 //!
@@ -16,6 +17,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::{ptr, slice};
 
 use memchr::memmem;
+use rusqlite::functions::{Context, FunctionFlags};
 use rusqlite::{Connection, ffi};
 
 use crate::callback_state::CallbackState;
@@ -55,6 +57,96 @@ pub(crate) fn install_functions(connection: &Connection, context: &Arc<CallbackS
             let flags = FUNCTION_FLAGS | ffi::SQLITE_DETERMINISTIC;
             register_function(connection, context, name, *arguments, flags, *callback)
         })
+}
+
+/// The functions without arguments that describe the build, and the flags with which they are originally registered.
+const BUILD_CONSTANTS: [(&str, FunctionFlags); 5] = [
+    ("sqlite_version", FunctionFlags::empty()),
+    ("sqlite_source_id", FunctionFlags::empty()),
+    ("fts5_source_id", FunctionFlags::SQLITE_DETERMINISTIC),
+    ("vec_version", FunctionFlags::SQLITE_DETERMINISTIC),
+    ("vec_debug", FunctionFlags::SQLITE_DETERMINISTIC),
+];
+
+/// Makes the functions that describe the build fail while [`CallbackState::is_writing`]. The authorizer could not do
+/// that, because it does not see the calls in CHECK constraints, indexes and generated columns. Call this after loading
+/// the extensions.
+pub(crate) fn install_build_functions(connection: &Connection, context: &Arc<CallbackState>) -> Result<(), Error> {
+    for (name, flags) in BUILD_CONSTANTS {
+        let value: rusqlite::types::Value =
+            match connection.query_row(&format!("SELECT {name}()"), [], |row| row.get(0)) {
+                Ok(value) => value,
+                // The function's extension is not enabled.
+                Err(rusqlite::Error::SqlInputError { error, .. } | rusqlite::Error::SqliteFailure(error, _))
+                    if error.extended_code == ffi::SQLITE_ERROR =>
+                {
+                    continue;
+                }
+                Err(error) => return Err(Error::sqlite("read the version of SQLite")(error)),
+            };
+        let context = Arc::clone(context);
+        let function = move |_: &mut Context<'_>| {
+            if context.is_writing() {
+                return Err(rusqlite::Error::UserFunctionError(build_function_message(name).into()));
+            }
+            Ok(value.clone())
+        };
+        let flags = flags | FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_INNOCUOUS;
+        connection
+            .create_scalar_function(name, 0, flags, function)
+            .map_err(Error::sqlite("register a SQL function"))?;
+    }
+    register_function(
+        connection,
+        context,
+        c"sqlite_compileoption_get",
+        1,
+        FUNCTION_FLAGS,
+        get_compile_option,
+    )?;
+    register_function(
+        connection,
+        context,
+        c"sqlite_compileoption_used",
+        1,
+        FUNCTION_FLAGS,
+        has_compile_option,
+    )
+}
+
+fn build_function_message(name: &str) -> String {
+    format!(
+        "{name}() can differ between nodes and cannot be used in a write; compute its value in a query and write the \
+         result"
+    )
+}
+
+unsafe extern "C" fn get_compile_option(call: Call, _: c_int, values: *mut Value) {
+    // SAFETY: this callback is registered with `register_function` as a one-argument function. SQLite copies the message.
+    // The option is a static string or null.
+    unsafe {
+        if callback_state(call).is_writing() {
+            let message = build_function_message("sqlite_compileoption_get");
+            return ffi::sqlite3_result_error(call, message.as_ptr().cast(), message.len() as c_int);
+        }
+        let option = ffi::sqlite3_compileoption_get(ffi::sqlite3_value_int(*values));
+        ffi::sqlite3_result_text(call, option, -1, ffi::SQLITE_STATIC());
+    }
+}
+
+unsafe extern "C" fn has_compile_option(call: Call, _: c_int, values: *mut Value) {
+    // SAFETY: this callback is registered with `register_function` as a one-argument function. SQLite copies the message.
+    // The name is NUL-terminated unless it is null.
+    unsafe {
+        if callback_state(call).is_writing() {
+            let message = build_function_message("sqlite_compileoption_used");
+            return ffi::sqlite3_result_error(call, message.as_ptr().cast(), message.len() as c_int);
+        }
+        let name = ffi::sqlite3_value_text(*values);
+        if !name.is_null() {
+            ffi::sqlite3_result_int(call, ffi::sqlite3_compileoption_used(name.cast()));
+        }
+    }
 }
 
 fn register_function(

@@ -207,3 +207,17 @@ unsafe fn borrow_value<'v>(value: *mut ffi::sqlite3_value) -> CellRef<'v> {
         }
     }
 }
+
+/// Makes `connection` set [`CallbackState::has_missed_collation`]. An extension that is loaded later can replace the hook
+/// in order to supply the collations. `context` must outlive the connection.
+pub(crate) fn install_collation_hook(connection: &Connection, context: &Arc<CallbackState>) {
+    let data = Arc::as_ptr(context).cast_mut().cast();
+    // SAFETY: the handle is alive, and `context` outlives it. The call cannot fail on an open connection.
+    unsafe { ffi::sqlite3_collation_needed(connection.handle(), data, Some(on_missing_collation)) };
+}
+
+unsafe extern "C" fn on_missing_collation(data: *mut c_void, _: *mut ffi::sqlite3, _: c_int, _: *const c_char) {
+    // SAFETY: `install_collation_hook` has passed a `CallbackState` that outlives the connection.
+    let context = unsafe { &*data.cast::<CallbackState>() };
+    context.has_missed_collation.store(true, Relaxed);
+}

@@ -561,3 +561,18 @@ fn frozen_format_of_result_digests() {
     let digests = statements.map(|sql| (sql, client.try_run(sql).unwrap().digest.to_vec()));
     fixtures::check_encodings("result-digests", digests);
 }
+
+#[test]
+fn deferring_foreign_keys_does_not_affect_the_next_fork_on_the_connection() {
+    let mut database = TestDatabase::new();
+    database.apply_write(
+        "CREATE TABLE p(id INTEGER PRIMARY KEY); CREATE TABLE c(p REFERENCES p ON DELETE RESTRICT DEFERRABLE INITIALLY \
+         DEFERRED); INSERT INTO p VALUES(1); INSERT INTO c VALUES(1)",
+    );
+    let mut client = database.begin_transaction();
+    client.try_run("PRAGMA defer_foreign_keys=ON").unwrap();
+    assert!(client.try_run("DELETE FROM p").unwrap().result.error().is_none());
+    drop(client);
+    let mut client = database.begin_transaction();
+    assert!(client.try_run("DELETE FROM p").unwrap().result.error().is_some());
+}

@@ -49,6 +49,20 @@ const ALTER_TABLE_PRAGMA: &str = "quick_check";
 /// already denied at prepare time.
 const VIRTUAL_TABLE_PRAGMAS: &[&str] = &["data_version", "page_size"];
 
+/// Pragmas whose results depend on the build of SQLite.
+const BUILD_PRAGMAS: &[&str] = &["collation_list", "function_list", "pragma_list"];
+/// SQLite's core functions that the writer replaces because their results differ between nodes.
+const REPLACED_FUNCTIONS: &[&str] = &[
+    "changes",
+    "random",
+    "randomblob",
+    "sqlite_compileoption_get",
+    "sqlite_compileoption_used",
+    "sqlite_source_id",
+    "sqlite_version",
+    "total_changes",
+];
+
 /// The authorizer callback. Allows, ignores or denies one action. If a denial has a specific error message, stores that
 /// message in `context`.
 pub(crate) fn authorize(context: &WriterContext, action: &AuthContext<'_>) -> Authorization {
@@ -251,6 +265,11 @@ fn check_system_tables(
 }
 
 fn authorize_write(context: &WriterContext, request: &AuthContext<'_>, table: &str) -> Result<(), &'static str> {
+    // FTS5 is changing its configuration; see `reload_after_hidden_change`. The reload also makes it prepare this statement
+    // again for the next change.
+    if context.phase() == StatementPhase::Running && table.ends_with("_config") && context.is_shadow_table(table) {
+        context.add_flags(StatementFlags::SCHEMA);
+    }
     // Do not collect flags from the statements that a virtual table module prepares internally.
     let is_temp = request.database_name == Some("temp");
     if context.phase() != StatementPhase::Preparing || !is_temp && context.is_shadow_table(table) {
@@ -369,6 +388,9 @@ fn authorize_function(context: &WriterContext, name: &str) -> Authorization {
     if !is_allowed_here(context, allowlist::function_allowed_on(name)) {
         return Authorization::Deny;
     }
+    if context.has_flags(StatementFlags::ALTER_TABLE) && sql_syntax::is_one_of(name, REPLACED_FUNCTIONS) {
+        context.add_flags(StatementFlags::CALLS_BUILT_IN_FUNCTION);
+    }
     if name.eq_ignore_ascii_case("bm25") {
         context.add_flags(StatementFlags::FTS_RANK);
     }
@@ -388,6 +410,9 @@ fn authorize_pragma(context: &WriterContext, name: &str, value: Option<&str>) ->
             && value.is_none();
         if is_module_read || name.eq_ignore_ascii_case(ALTER_TABLE_PRAGMA) {
             return Ok(Authorization::Allow);
+        }
+        if context.callbacks.is_writing() && sql_syntax::is_one_of(name, BUILD_PRAGMAS) {
+            return Err(NODE_LOCAL_PRAGMA_MESSAGE);
         }
         PragmaForm::Table
     };

@@ -166,6 +166,12 @@ pub(crate) struct WriterContext {
     /// Set once the connection has enabled `case_sensitive_like`. Even after that setting is disabled again, SQLite
     /// rejects LIKE in a new index, so the connection must not be used for another entry (invariant D3).
     pub(crate) has_replaced_like: AtomicBool,
+    /// Set once a statement may have been compiled under `PRAGMA defer_foreign_keys`. ROLLBACK ends that setting, but does
+    /// not expire the statement.
+    pub(crate) has_deferring_statements: AtomicBool,
+    /// Set once a write to an FTS3 or FTS4 table may have been rolled back to a savepoint. The table then keeps an
+    /// `automerge` setting that the database does not have.
+    pub(crate) has_rolled_back_fts3: AtomicBool,
     /// Flags of the statement being prepared.
     flags: AtomicU32,
     /// Why the authorizer denied the statement. Replaces SQLite's generic `not authorized` message.
@@ -254,6 +260,9 @@ impl StatementFlags {
     pub(crate) const SETS_QUERY_ONLY: Self = Self(1 << 27);
     /// The statement runs `integrity_check` or `quick_check` in a read-only transaction.
     pub(crate) const CHECKS_INTEGRITY: Self = Self(1 << 28);
+    /// The statement is ALTER TABLE, and evaluates a function that is safe only in the writer's own version. The nested
+    /// query that validates a new constraint always calls SQLite's version.
+    pub(crate) const CALLS_BUILT_IN_FUNCTION: Self = Self(1 << 29);
     /// The statement can fire a trigger, or uses a view.
     pub(crate) const TRIGGER_OR_VIEW: Self = Self(1 << 31);
 
@@ -264,6 +273,10 @@ impl StatementFlags {
 
     pub(crate) const fn union(self, other: Self) -> Self {
         Self(self.0 | other.0)
+    }
+
+    pub(crate) const fn without(self, other: Self) -> Self {
+        Self(self.0 & !other.0)
     }
 
     /// Returns whether any flag in `other` is set.
@@ -299,6 +312,8 @@ impl WriterContext {
             has_seen_corruption: AtomicBool::new(false),
             schema_changed: AtomicBool::new(false),
             has_replaced_like: AtomicBool::new(false),
+            has_deferring_statements: AtomicBool::new(false),
+            has_rolled_back_fts3: AtomicBool::new(false),
             flags: AtomicU32::new(0),
             denial_reason: Mutex::new(None),
             schema: Mutex::default(),

@@ -89,6 +89,7 @@ impl<'a> Engine<'a> {
         // SQLite carries out `PRAGMA defer_foreign_keys` while preparing it, but expires the statements that were
         // compiled with the old setting only if the PRAGMA then runs, which it does not under EXPLAIN (invariant D3).
         if flags.has(StatementFlags::DEFERS_FOREIGN_KEYS) {
+            self.context.has_deferring_statements.store(true, Relaxed);
             self.cached_connection.clear_cache();
         }
         let (statement, tail) = prepared?;
@@ -341,6 +342,9 @@ impl<'a> Engine<'a> {
     /// Reloads the schema, if necessary, after a rollback to a savepoint. SQLite discards its parsed schema on such a
     /// rollback if any statement in the transaction changed the schema, even a statement in an earlier log entry.
     pub(crate) fn reload_schema_after_rollback(&self, flags: StatementFlags) -> Result<(), Error> {
+        if flags.has(StatementFlags::VIRTUAL) && self.context.schema.lock().has_fts3_or_fts4_tables {
+            self.context.has_rolled_back_fts3.store(true, Relaxed);
+        }
         if self.context.schema_changed.load(Relaxed) {
             self.reload_schema(flags.union(StatementFlags::SCHEMA))
         } else {

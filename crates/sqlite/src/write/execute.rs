@@ -154,7 +154,7 @@ pub(crate) struct EntryExecutor<'a> {
     pub(crate) outcomes: Vec<StatementResult>,
     pub(crate) effect_hash: EffectHash,
     /// The value of `changes()` that the client sees. Only INSERT, UPDATE and DELETE update this value.
-    changes: i64,
+    pub(super) changes: i64,
     /// Rows affected by the last INSERT, UPDATE or DELETE in the current unit, or 0 if there was none.
     changed_rows: i64,
     pub(super) row_policy: RowPolicy,
@@ -878,6 +878,10 @@ impl<'a> EntryExecutor<'a> {
             rows.spool.clone_from(&self.row_spool);
         }
         rows
+    }
+
+    pub(super) fn uses_legacy_rules(&self) -> bool {
+        self.state.version.uses_legacy_rules()
     }
 
     /// Returns whether the statements belong to an interactive transaction.

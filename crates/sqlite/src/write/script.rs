@@ -27,6 +27,7 @@ use sql_syntax::Setting;
 
 use crate::accounting::MemoryCharge;
 use crate::error::Error;
+use crate::ffi::connection;
 use crate::ffi::statement::{SqlError, StepStatus, to_sql_error};
 use crate::limits::{SQLITE_LENGTH_MAX, SqlLimits};
 use crate::system_tables::ReplicaState;
@@ -344,7 +345,7 @@ impl<'a> ScriptRun<'a> {
     /// Fails unless the row describes a virtual table.
     fn read_schema_row(&self, values: &str) -> Result<(Vec<u8>, Vec<u8>), SqlError> {
         let invalid_row = || SqlError::new(INVALID_SCHEMA_ROW_MESSAGE);
-        let (statement, _, tail) = self.engine.prepare(values)?;
+        let (statement, flags, tail) = self.engine.prepare(values)?;
         let mut statement = statement.ok_or_else(invalid_row)?;
         if !tail.trim().is_empty() {
             return Err(invalid_row());
@@ -352,6 +353,16 @@ impl<'a> ScriptRun<'a> {
         statement.exclude_from_cache();
         if !statement.is_readonly() {
             return Err(invalid_row());
+        }
+        let callbacks = &self.engine.context.callbacks;
+        let mut _write_guard = None;
+        if !self.state.version.uses_legacy_rules() {
+            if flags.has(StatementFlags::READS_CHANGE_COUNT) {
+                return Err(invalid_row());
+            }
+            callbacks.seed_random(self.seed);
+            connection::set_last_insert_rowid(self.engine.connection(), self.state.last_rowid);
+            _write_guard = Some(callbacks.begin_write());
         }
         let mut execution = statement.begin();
         self.engine.begin_statement();

@@ -149,6 +149,9 @@ impl<'a> EntryExecutor<'a> {
     /// Like [`Self::prepare_program`], but first reloads the schema if the statement is an integrity check. The outer
     /// error is a node failure.
     fn prepare_for_execution<'q>(&self, sql: &'q str) -> Result<Result<PreparedProgram<'a, 'q>, SqlError>, Error> {
+        if let Err(error) = self.reload_after_missing_collation()? {
+            return Ok(Err(error));
+        }
         let prepared = self.prepare_program(sql);
         if !matches!(&prepared, Ok((_, flags, _)) if flags.has(StatementFlags::CHECKS_INTEGRITY)) {
             return Ok(prepared);
@@ -166,6 +169,7 @@ impl<'a> EntryExecutor<'a> {
             return Ok((Program::AlterColumn(change), AlterColumn::FLAGS, tail));
         }
         let (statement, flags, tail) = self.engine.prepare(sql)?;
+        let flags = self.correct_flags(flags, sql)?;
         Ok((statement.map_or(Program::Empty, Program::Sqlite), flags, tail))
     }
 
@@ -194,12 +198,16 @@ impl<'a> EntryExecutor<'a> {
         {
             return Ok(Err(error.into()));
         }
+        if let Err(error) = self.clear_history(info) {
+            return Ok(Err(error.into()));
+        }
         let schema_change = engine.begin_schema_change(info, sql)?;
         // A schema change may have to rewrite rows that exceed the normal length limit.
         let length_guard = flags
             .has(StatementFlags::MAY_REWRITE_ROWS)
             .then(|| engine.allow_long_values());
         let length_guard = length_guard.transpose()?;
+        let write_guard = self.guard_write(info);
         let mut outcome = match program {
             Program::Empty => Ok(StatementOutput::empty()),
             Program::AlterColumn(change) => change
@@ -211,6 +219,7 @@ impl<'a> EntryExecutor<'a> {
             }
             Program::Sqlite(statement) => self.run_statement(statement, flags, bindings),
         };
+        drop(write_guard);
         drop(length_guard);
         if engine.is_rolled_back() {
             return Ok(outcome);
@@ -232,6 +241,9 @@ impl<'a> EntryExecutor<'a> {
             None => {}
         }
         engine.capture_column_names()?;
+        if let Err(error) = self.reload_after_hidden_change(flags)? {
+            outcome = Err(error.into());
+        }
         if outcome.is_ok()
             && !info.is_explain
             && let Some(error) = self.emulate_statement(flags)?

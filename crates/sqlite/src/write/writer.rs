@@ -322,6 +322,10 @@ impl DatabaseWriter {
         connection::reset_spill_count(self.cached_connection.connection());
         let engine = self.engine();
         engine.close_temp_database()?;
+        if !self.state.version.uses_legacy_rules() && self.context.has_rolled_back_fts3.load(Relaxed) {
+            engine.reload_schema(StatementFlags::SCHEMA)?;
+            self.context.has_rolled_back_fts3.store(false, Relaxed);
+        }
         self.context.schema_changed.store(false, Relaxed);
         self.context.has_enforced_foreign_keys.store(false, Relaxed);
         // Restoring the settings after the previous entry may have failed because the disk was full.
@@ -972,8 +976,10 @@ pub(crate) fn install_callbacks(
 ) -> Result<(), Error> {
     let random = Arc::clone(&context.callbacks);
     let random: FillRandom = Arc::new(move |bytes| random.fill_random(bytes));
+    hooks::install_collation_hook(connection, &context.callbacks);
     options.extensions.install_for_writes(connection, &random)?;
     functions::install_functions(connection, &context.callbacks)?;
+    functions::install_build_functions(connection, &context.callbacks)?;
     hooks::install_update_hook(connection, &context.callbacks);
     savepoints::install(connection, &context.callbacks)?;
     allowlist::remove_forbidden_modules(connection, context.mode().role());

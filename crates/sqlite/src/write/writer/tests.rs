@@ -14,6 +14,7 @@ mod alter_column;
 mod corruption;
 mod determinism;
 mod hidden_tables;
+mod history;
 mod interrupts;
 mod pending_commits;
 mod replies;

@@ -1,0 +1,102 @@
+//! Keeps a connection's history and the build of SQLite out of a statement's result (invariant D3).
+//!
+//! The authorizer's flags describe a statement only approximately. They include the nested SQL that SQLite compiles into
+//! it, and they miss what SQLite has compiled earlier or compiles later:
+//!
+//! | Statement | What the authorizer reports | Correction |
+//! | --- | --- | --- |
+//! | `ANALYZE` of a view | only a DELETE from `sqlite_stat1` | [`EntryExecutor::correct_flags`] |
+//! | a write to a table with `CHECK(changes() < 5)` | no function | [`EntryExecutor::has_stale_change_count`] |
+//! | a write to a table with `CHECK(sqlite_version() > '3')` | no function | [`EntryExecutor::guard_write`] |
+//! | `INSERT INTO fts(fts) VALUES('automerge=2')`, which creates a table | only an INSERT | [`EntryExecutor::reload_after_hidden_change`] |
+//!
+//! None of this applies under the legacy rules.
+
+use std::sync::atomic::Ordering::Relaxed;
+
+use crate::callback_state::{CallbackState, WriteGuard};
+use crate::error::Error;
+use crate::ffi::statement::SqlError;
+use crate::write::context::{StatementFlags, WriterMode};
+use crate::write::execute::{EntryExecutor, StatementProperties};
+
+const UNREPEATABLE_CHECK_MESSAGE: &str = "ALTER TABLE cannot add a CHECK constraint that calls random(), changes(), sqlite_version() or a similar \
+     function, because its result can differ between nodes";
+
+impl<'a> EntryExecutor<'a> {
+    /// Returns the flags of the first statement in `sql`, for which the authorizer has collected `flags`.
+    pub(super) fn correct_flags(&self, flags: StatementFlags, sql: &str) -> Result<StatementFlags, SqlError> {
+        if self.uses_legacy_rules() {
+            return Ok(flags);
+        }
+        if flags.has(StatementFlags::CALLS_BUILT_IN_FUNCTION) {
+            return Err(SqlError::new(UNREPEATABLE_CHECK_MESSAGE));
+        }
+        // SQLite reports ANALYZE once per ordinary table, and so possibly never. Only the text identifies it then.
+        let verb = sql_syntax::tokenize(sql).find(|word| *word != ";");
+        if verb.is_some_and(|verb| verb.eq_ignore_ascii_case("ANALYZE")) {
+            // Whether SQLite clears the statistics with a nested DELETE depends on the connection's hooks.
+            let flags = flags.without(StatementFlags::DML);
+            return Ok(flags.union(StatementFlags::SCHEMA).union(StatementFlags::STATISTICS));
+        }
+        Ok(flags)
+    }
+
+    /// Returns whether a statement could observe a `changes()` that an unrelated statement has left on the connection. A
+    /// CHECK constraint, or a view that a virtual table reads, can call that function without the authorizer.
+    fn has_stale_change_count(&self, info: StatementProperties) -> bool {
+        let has_hidden_calls = !info.is_read || info.flags.has(StatementFlags::VIRTUAL);
+        has_hidden_calls
+            && ![0, self.changes].contains(&self.engine.changes())
+            && self.engine.context.mode() != WriterMode::ReadOnlyTransaction
+    }
+
+    /// Removes what earlier statements have left on the connection, before the statement with `info` runs.
+    pub(super) fn clear_history(&self, info: StatementProperties) -> Result<(), SqlError> {
+        if self.uses_legacy_rules() {
+            return Ok(());
+        }
+        self.engine.context.callbacks.changes.store(self.changes, Relaxed);
+        // ALTER COLUMN is not prepared, which would have cleared the reason.
+        self.engine.context.take_denial_reason();
+        if self.has_stale_change_count(info) {
+            self.engine.reset_change_count()?;
+        }
+        Ok(())
+    }
+
+    /// Makes the functions and PRAGMAs that describe the build fail until the guard is dropped, unless `info` is a read.
+    pub(super) fn guard_write(&self, info: StatementProperties) -> Option<WriteGuard<'a>> {
+        let callbacks: &'a CallbackState = &self.engine.context.callbacks;
+        (!info.is_read && !self.uses_legacy_rules()).then(|| callbacks.begin_write())
+    }
+
+    /// Reloads the schema if a virtual table has changed the schema or its own configuration while the statement with
+    /// `flags` ran. A later rollback then reloads it too. FTS5 would otherwise keep e.g. `secure-delete` enabled, but only
+    /// until the next restart. The inner error is the statement's.
+    pub(super) fn reload_after_hidden_change(&self, flags: StatementFlags) -> Result<Result<(), SqlError>, Error> {
+        let is_hidden = !flags.has(StatementFlags::SCHEMA) && self.engine.context.has_flags(StatementFlags::SCHEMA);
+        if !is_hidden || self.uses_legacy_rules() {
+            return Ok(Ok(()));
+        }
+        self.flush_and_reload()
+    }
+
+    /// Reloads the schema if an earlier statement has needed an unknown collation. A view with such a collation fails only
+    /// on its first use, because SQLite caches its columns in spite of the error.
+    pub(super) fn reload_after_missing_collation(&self) -> Result<Result<(), SqlError>, Error> {
+        let has_missed = &self.engine.context.callbacks.has_missed_collation;
+        if !has_missed.load(Relaxed) || self.uses_legacy_rules() {
+            return Ok(Ok(()));
+        }
+        let flushed = self.flush_and_reload()?;
+        has_missed.store(false, Relaxed);
+        Ok(flushed)
+    }
+
+    fn flush_and_reload(&self) -> Result<Result<(), SqlError>, Error> {
+        let flushed = self.engine.flush_virtual_tables(self.flags)?;
+        self.engine.reload_schema(StatementFlags::SCHEMA)?;
+        Ok(flushed)
+    }
+}

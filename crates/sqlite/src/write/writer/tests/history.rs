@@ -1,0 +1,142 @@
+//! Tests that no result depends on what the connection ran earlier, or on the build of SQLite.
+
+use protocol::version::ClusterVersion;
+
+use super::Fixture;
+use crate::extensions::{BuiltIn, Extensions, LocalExtension};
+use crate::open::DatabaseOptions;
+
+fn create_database(version: ClusterVersion) -> Fixture {
+    let mut db = Fixture::with_options(DatabaseOptions {
+        extensions: Extensions::new(vec![LocalExtension::BuiltIn(BuiltIn::Vec)]),
+        ..DatabaseOptions::default()
+    });
+    db.writer.state_mut().version = version;
+    db.execute("CREATE TABLE t(a); INSERT INTO t VALUES(1), (2), (3)");
+    db
+}
+
+/// Returns the result of the last statement, without restarts and with a restart before each statement.
+fn run_with_and_without_restarts(version: ClusterVersion, statements: &[&str]) -> [String; 2] {
+    [false, true].map(|restarts| {
+        let mut db = create_database(version);
+        let mut result = String::new();
+        for sql in statements {
+            if restarts {
+                db = db.reopen();
+            }
+            result = db.request(sql);
+        }
+        result
+    })
+}
+
+/// Also asserts that the legacy rules still have the bug, which shows that `statements` trigger it.
+#[track_caller]
+fn assert_independent_of_restarts(statements: &[&str]) {
+    let [running, restarted] = run_with_and_without_restarts(ClusterVersion::V3, statements);
+    assert_eq!(running, restarted, "{statements:?}");
+    let [running, restarted] = run_with_and_without_restarts(ClusterVersion::V2, statements);
+    assert_ne!(running, restarted, "{statements:?}");
+}
+
+#[test]
+fn analyze_keeps_the_change_count() {
+    let setup = "CREATE VIEW v AS SELECT 1; CREATE VIRTUAL TABLE f USING fts5(a); ANALYZE";
+    for sql in [
+        "ANALYZE v",
+        "ANALYZE f",
+        "; /**/ analyze sqlite_schema",
+        "ANALYZE json_each",
+    ] {
+        assert_independent_of_restarts(&[setup, sql]);
+    }
+}
+
+#[test]
+fn check_constraint_reads_the_replicated_change_count() {
+    assert_independent_of_restarts(&["CREATE TABLE c(a CHECK(changes() = 3))", "INSERT INTO c VALUES(1)"]);
+}
+
+#[test]
+fn new_constraint_cannot_call_the_built_in_nondeterministic_functions() {
+    assert_independent_of_restarts(&["ALTER TABLE t ADD CHECK(total_changes() > 2)"]);
+    let mut db = create_database(ClusterVersion::V3);
+    for call in ["random()", "sqlite_version()"] {
+        let result = db.execute(&format!("ALTER TABLE t ADD CHECK({call} > 0)"));
+        assert!(result.contains("can differ between nodes"), "{result}");
+    }
+    let sql = "CREATE TABLE e(a DEFAULT (random())); ALTER TABLE e ADD b DEFAULT (randomblob(4)); \
+               ALTER TABLE e ADD CHECK(a <> b); ALTER TABLE e ADD c; ALTER TABLE e DROP c; ALTER TABLE e RENAME TO f";
+    assert_eq!(db.execute(sql), "3/3");
+}
+
+#[test]
+fn view_with_an_unknown_collation_fails_every_time() {
+    let insert = "INSERT INTO t SELECT count(*) FROM v";
+    for earlier in [insert, "PRAGMA table_list"] {
+        assert_independent_of_restarts(&["CREATE VIEW v AS SELECT a COLLATE unknown FROM t", earlier, insert]);
+    }
+}
+
+#[test]
+fn fts5_option_ends_with_its_rollback() {
+    assert_independent_of_restarts(&[
+        "CREATE VIRTUAL TABLE f USING fts5(a); INSERT INTO f VALUES('one'), ('two')",
+        "INSERT INTO f(f, rank) VALUES('automerge', 8)",
+        "BEGIN; INSERT INTO f(f, rank) VALUES('secure-delete', 1); ROLLBACK",
+        "DELETE FROM f WHERE rowid = 1",
+        "SELECT hex(block) FROM f_data",
+    ]);
+}
+
+#[test]
+fn fts4_option_ends_with_its_rollback() {
+    let insert = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 300) \
+                  INSERT INTO f SELECT hex(randomblob(500)) FROM n";
+    assert_independent_of_restarts(&[
+        "CREATE VIRTUAL TABLE f USING fts4(a); INSERT INTO f VALUES('one')",
+        "INSERT INTO f VALUES('two')",
+        "INSERT INTO f(f) VALUES('merge=100,2')",
+        "BEGIN; INSERT INTO f(f) VALUES('automerge=2'); ROLLBACK",
+        insert,
+        insert,
+        "SELECT level, idx FROM f_segdir",
+    ]);
+}
+
+#[test]
+fn write_cannot_reach_a_value_that_depends_on_the_build() {
+    let writes = [
+        "INSERT INTO t VALUES(sqlite_version())",
+        "UPDATE t SET a = sqlite_source_id()",
+        "DELETE FROM t WHERE sqlite_compileoption_used('ENABLE_FTS5')",
+        "DELETE FROM t RETURNING sqlite_compileoption_get(0)",
+        "CREATE TABLE c AS SELECT vec_version()",
+        "CREATE TEMP TABLE c AS SELECT vec_debug()",
+        "CREATE VIEW v AS SELECT sqlite_version(); INSERT INTO t SELECT * FROM v",
+        "CREATE TRIGGER r AFTER DELETE ON t BEGIN SELECT sqlite_version(); END; DELETE FROM t",
+        "CREATE TABLE c(a DEFAULT (sqlite_version())); INSERT INTO c DEFAULT VALUES",
+        "CREATE TABLE c(a CHECK(a <> sqlite_version())); INSERT INTO c VALUES(1)",
+        "CREATE TABLE c(a, b AS (fts5_source_id()) STORED); INSERT INTO c VALUES(1)",
+        "CREATE INDEX i ON t(a || fts5_source_id())",
+        "ALTER TABLE t ADD b DEFAULT 1 CHECK(b <> sqlite_version())",
+        "ALTER TABLE t ALTER COLUMN a TO a CHECK(a <> sqlite_version())",
+        "CREATE VIEW v AS SELECT 1 AS id, sqlite_version() AS a; \
+         CREATE VIRTUAL TABLE f USING fts5(a, content=v, content_rowid=id); INSERT INTO t SELECT a FROM f",
+        "INSERT INTO t SELECT name FROM pragma_function_list",
+        "INSERT INTO t SELECT count(*) FROM pragma_pragma_list",
+        "INSERT INTO t SELECT name FROM (SELECT 'RTRIM' AS name) JOIN pragma_collation_list USING(name)",
+    ];
+    let mut db = create_database(ClusterVersion::V3);
+    for sql in writes {
+        let result = db.request(sql);
+        assert!(result.contains("cannot be used in a write"), "{sql}: {result}");
+        assert_eq!(db.request("SELECT a FROM t"), "[a: 1;2;3]");
+        let result = create_database(ClusterVersion::V2).request(sql);
+        assert!(!result.starts_with('!'), "{sql}: {result}");
+    }
+    let query = "SELECT sqlite_version() AS v, sqlite_compileoption_used('ENABLE_FTS5') AS u, \
+                 sqlite_compileoption_get(9999) AS g FROM pragma_function_list LIMIT 1";
+    assert_eq!(db.request(query), format!("[v,u,g: {},1,NULL]", crate::version()));
+}
