@@ -384,7 +384,7 @@ def test_wal_corrupt(quorlited, known):
     """After a checkpoint, a WAL that SQLite would ignore as invalid is detected, and the node resyncs."""
     node = known.follower
     database = pathlib.Path(node.status("store.sqlite3.path"))
-    floor = database.with_name(database.name + "-floor")
+    floor = database.with_suffix(".floor")
     purge_log(node)
     for _ in range(60):
         if floor.exists():

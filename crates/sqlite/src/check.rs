@@ -161,7 +161,7 @@ pub fn inspect_wal(database: &Path) -> Result<Option<WalReport>, Error> {
             trailing_frames: 0,
         }));
     };
-    let floor = wal::read_floor(&disk::sidecar_path(database, wal::FLOOR_SUFFIX))?;
+    let floor = wal::read_floor(&wal::find_floor(database))?;
     let floor = floor.filter(|floor| floor.salts == frames.salts());
     let count = frames.read_valid_frames(u32::MAX).map_err(read_error())?;
     Ok(Some(WalReport {

@@ -7,7 +7,7 @@
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufReader, ErrorKind, Read};
 use std::os::unix::fs::FileExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -23,8 +23,8 @@ mod tests {
     mod wal_frames;
 }
 
-/// Suffix of the file that stores the [`WalFloor`].
-pub(crate) const FLOOR_SUFFIX: &str = "-floor";
+/// The suffix that 0.1.0 appends to a database's name for the file that stores the [`WalFloor`].
+const LEGACY_FLOOR_SUFFIX: &str = "-floor";
 
 const FLOOR_MAGIC: [u8; 8] = *b"QRLFLOOR";
 const FLOOR_VERSION: u64 = 1;
@@ -49,7 +49,7 @@ const FLOOR_FILE_BYTES: usize = 48;
 ///                     └─► WAL and index both gone or both empty: the database file must have reached the applied index
 ///                     └─► WAL missing or header invalid: corrupt; it was valid when the floor was written
 ///
-///  db.sqlite-floor, 48 bytes:  "QRLFLOOR" | version | salts | frames | applied index | XXH3-64   (u64, little-endian)
+///  db.floor, 48 bytes:  "QRLFLOOR" | version | salts | frames | applied index | XXH3-64   (u64, little-endian)
 /// ```
 ///
 /// Invariants:
@@ -85,6 +85,31 @@ pub(crate) enum FileAccess {
     Shared,
 }
 
+/// Returns the path of the floor file. An operator who deletes the WAL with `rm db.sqlite-*` must not delete this file too.
+fn floor_path(database: &Path) -> PathBuf {
+    database.with_extension("floor")
+}
+
+/// Returns the path of the floor file that is in effect. If both names exist, 0.1.0 has run more recently, after a
+/// downgrade.
+pub(crate) fn find_floor(database: &Path) -> PathBuf {
+    let legacy = disk::sidecar_path(database, LEGACY_FLOOR_SUFFIX);
+    if legacy.exists() { legacy } else { floor_path(database) }
+}
+
+/// Durably gives a floor file of 0.1.0 its current name.
+pub(crate) fn rename_legacy_floor(database: &Path) -> Result<(), Error> {
+    let found = find_floor(database);
+    let path = floor_path(database);
+    if found == path {
+        return Ok(());
+    }
+    let injector = disk::injector_for(&path);
+    fs::rename(&found, &path)
+        .and_then(|()| disk::sync_parent_dir(&path, injector.as_deref()))
+        .map_err(Error::io(format!("rename {}", found.display())))
+}
+
 /// Durably records `floor` for `database`, but keeps a higher number of frames with the same salts. Blocks on disk I/O.
 ///
 /// The caller must have fsynced the frames that the floor covers, and the commit of its applied index.
@@ -95,7 +120,7 @@ pub(crate) enum FileAccess {
 /// if disk space or file descriptors run out. [`Error::CorruptFile`] or [`Error::UnrecognizedFile`] if the existing
 /// floor file is invalid.
 pub(crate) fn raise_floor(database: &Path, floor: WalFloor) -> Result<(), Error> {
-    let path = disk::sidecar_path(database, FLOOR_SUFFIX);
+    let path = find_floor(database);
     if disk::is_poisoned(&path) {
         return Err(Error::Poisoned { path });
     }
@@ -139,7 +164,7 @@ pub(crate) fn raise_floor_to_end(database: &Path, applied_index: u64) -> Result<
 /// Durably removes the floor file of a database whose WAL is gone and no longer needed. Otherwise the next startup
 /// would report a new, empty WAL as corrupt.
 pub(crate) fn remove_floor(database: &Path) -> Result<(), Error> {
-    let path = disk::sidecar_path(database, FLOOR_SUFFIX);
+    let path = find_floor(database);
     disk::remove_if_exists(&path)?;
     let injector = disk::injector_for(&path);
     disk::sync_parent_dir(&path, injector.as_deref()).map_err(Error::io(format!("remove {}", path.display())))

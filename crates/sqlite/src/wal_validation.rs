@@ -13,7 +13,7 @@ use crate::open;
 use crate::system_tables::{self, SystemTableStatus};
 use crate::wal::index::IndexHeader;
 use crate::wal::{
-    FLOOR_SUFFIX, FileAccess, LastClosedBy, WalFrameReader, corrupt_file_error, invalid_header_error, read_floor,
+    FileAccess, LastClosedBy, WalFrameReader, corrupt_file_error, find_floor, invalid_header_error, read_floor,
 };
 
 /// Verifies that all WAL frames up to the floor are intact, and returns which program last closed `database`. No
@@ -29,7 +29,7 @@ pub(crate) fn verify_floor(database: &Path, access: FileAccess) -> Result<LastCl
     // On a clean close, SQLite removes both the WAL and the WAL index (`-shm`). If only the WAL is missing, something
     // other than SQLite deleted it.
     let is_wal_removed = database.exists() && !wal.exists() && !disk::sidecar_path(database, "-shm").exists();
-    let floor = read_floor(&disk::sidecar_path(database, FLOOR_SUFFIX))?;
+    let floor = read_floor(&find_floor(database))?;
     let Some(floor) = floor else {
         if is_wal_removed {
             return Ok(LastClosedBy::OtherProgram);

@@ -20,6 +20,7 @@ pub(crate) mod results;
 mod schema_summary;
 mod schema_update;
 pub(crate) mod script;
+mod shadow_tables;
 mod statement;
 pub(crate) mod transaction;
 pub mod writer;

@@ -229,7 +229,7 @@ async fn write_fixture(fixture: &Path) {
     let changes_from = JsonLineStream::open(&node, "/db/changes").await.next().await["id"].clone();
     post(&node, "/db/execute", &[], &make_insert("checkpoint")).await;
     wait_until_archived(&node).await;
-    let floor = dir.path().join("db/1/db.sqlite-floor");
+    let floor = dir.path().join("db/1/db.floor");
     launcher::poll_until("a checkpoint", || floor.exists().then_some(())).unwrap();
     node.stop().await;
 

@@ -46,6 +46,11 @@ const LAZY_MODULES: [&str; 5] = ["carray", "json_each", "json_tree", "jsonb_each
 /// A schema statement with any of these flags does more than create or drop one ordinary object.
 const IRREGULAR_CHANGE: StatementFlags = StatementFlags::TEMP.union(StatementFlags::ALTER_TABLE);
 
+/// Returns whether the lowercase `name` may be a module that a connection has only after using its table-valued function.
+pub(super) fn is_lazy_module(name: &str) -> bool {
+    name.starts_with("pragma_") || LAZY_MODULES.contains(&name)
+}
+
 impl Engine<'_> {
     /// Updates the connection after a statement has succeeded. Does nothing unless the statement has changed the schema
     /// or the planner statistics.
@@ -168,7 +173,7 @@ impl Engine<'_> {
 
     /// Returns whether the lowercase `name` may also be the name of a table-valued function.
     fn may_hide_function(&self, name: &str) -> Result<bool, Error> {
-        if name.starts_with("pragma_") || LAZY_MODULES.contains(&name) {
+        if is_lazy_module(name) {
             return Ok(true);
         }
         if let Some(modules) = &self.context.schema.lock().modules {

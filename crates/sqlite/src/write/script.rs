@@ -30,6 +30,7 @@ use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::statement::{SqlError, StepStatus, to_sql_error};
 use crate::limits::{SQLITE_LENGTH_MAX, SqlLimits};
+use crate::open::DatabaseOptions;
 use crate::system_tables::ReplicaState;
 use crate::write::context::StatementFlags;
 use crate::write::dump_parser::{DumpDirective, DumpParser, DumpReadError, SEQUENCE_TABLE, SqliteTable};
@@ -86,6 +87,7 @@ pub(crate) enum ScriptFormat {
 pub(crate) struct ScriptRun<'a> {
     engine: Engine<'a>,
     state: &'a mut ReplicaState,
+    options: &'a DatabaseOptions,
     limits: &'a SqlLimits,
     seed: u64,
     /// The [`EffectHash`] value before the dump, which is restored if the dump fails.
@@ -94,6 +96,8 @@ pub(crate) struct ScriptRun<'a> {
     is_schema_writable: bool,
     /// Names and definitions of the virtual tables that have not been inserted into the schema yet.
     pending_virtual_tables: Vec<(Vec<u8>, Vec<u8>)>,
+    /// Names of the virtual tables that have been inserted into the schema.
+    restored_virtual_tables: Vec<String>,
     /// Covers every row that has been added to `pending_virtual_tables`.
     virtual_table_memory: MemoryCharge,
     /// The union of the flags of all statements so far.
@@ -111,16 +115,24 @@ fn abort_dump(message: &str) -> DumpStepResult {
 
 impl<'a> ScriptRun<'a> {
     /// Creates a loader. The `n`th statement of the dump, counting from 1, uses the random seed `seed + n`.
-    pub(crate) fn new(engine: Engine<'a>, state: &'a mut ReplicaState, limits: &'a SqlLimits, seed: u64) -> Self {
+    pub(crate) fn new(
+        engine: Engine<'a>,
+        state: &'a mut ReplicaState,
+        options: &'a DatabaseOptions,
+        limits: &'a SqlLimits,
+        seed: u64,
+    ) -> Self {
         Self {
             engine,
             initial_effect: state.effect,
             state,
+            options,
             limits,
             seed,
             is_in_transaction: false,
             is_schema_writable: false,
             pending_virtual_tables: Vec::new(),
+            restored_virtual_tables: Vec::new(),
             virtual_table_memory: MemoryCharge::default(),
             flags: StatementFlags::default(),
             last_result: None,
@@ -406,6 +418,8 @@ impl<'a> ScriptRun<'a> {
                 .callbacks
                 .row_changes
                 .add_schema_change(&String::from_utf8_lossy(sql));
+            self.restored_virtual_tables
+                .push(String::from_utf8_lossy(name).into_owned());
         }
         self.engine.set_schema_writable(false)?;
         self.engine.increment_schema_version()?;
@@ -441,6 +455,10 @@ impl<'a> ScriptRun<'a> {
             return Ok(Err(error));
         }
         self.engine.finish_dump(self.flags)?;
+        if self.engine.is_tentative() {
+            self.engine
+                .check_shadow_tables(&self.restored_virtual_tables, self.options)?;
+        }
         // The reload may have added statistics to the schema.
         self.engine.check_schema_memory(self.flags)?;
         self.engine.run_internal(ENTRY_SAVEPOINT.release)?;

@@ -485,7 +485,7 @@ impl DatabaseWriter {
             context: &self.context,
         };
         engine.apply_settings(self.settings)?;
-        let run = || ScriptRun::new(engine, &mut self.state, &self.limits, seed).run(script, format);
+        let run = || ScriptRun::new(engine, &mut self.state, &self.options, &self.limits, seed).run(script, format);
         let outcome = self
             .cached_connection
             .with_memory_limit(self.limits.entry_memory_max, run);
@@ -920,6 +920,7 @@ fn validate_wal(path: &Path) -> Result<LastClosedBy, Error> {
     let lock = path.exists().then(|| DatabaseLock::acquire(path)).transpose()?;
     let access = lock.as_ref().map_or(FileAccess::Exclusive, DatabaseLock::access);
     let last_closed = wal_validation::verify_floor(path, access)?;
+    wal::rename_legacy_floor(path)?;
     if last_closed == LastClosedBy::OtherProgram {
         wal::remove_floor(path)?;
     }

@@ -164,7 +164,7 @@ fn configure_frequent_checkpoints(config: &mut Config) {
 /// Inserts rows until the database in `dir` is checkpointed. Returns the log index of the last insert and the row
 /// count.
 async fn insert_until_checkpoint(node: &Node, dir: &Path) -> (u64, usize) {
-    let floor = database_path(dir).with_file_name("db.sqlite-floor");
+    let floor = database_path(dir).with_file_name("db.floor");
     let insert = "INSERT INTO t VALUES(zeroblob(3000))";
     execute_ok(node, &[insert]).await;
     let before = std::fs::read(&floor).ok();

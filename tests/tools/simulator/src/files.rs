@@ -132,11 +132,11 @@ impl MachineFiles {
         let mut images = self.0.lock();
         let floors: Vec<(PathBuf, usize)> = images
             .iter()
-            .filter(|(path, _)| path_ends_with(path, b"-floor") && dir.join(path).exists())
+            .filter(|(path, _)| path_ends_with(path, b".floor") && dir.join(path).exists())
             .map(|(path, image)| (path.clone(), checkpointed_bytes(image.current())))
             .collect();
         for (floor, copied) in floors {
-            let wal = PathBuf::from(floor.to_string_lossy().replace("-floor", "-wal"));
+            let wal = floor.with_extension("sqlite-wal");
             let Some(image) = images.get_mut(&wal) else {
                 continue;
             };
@@ -356,7 +356,7 @@ impl FileFaults for ProcessFiles {
         }
         self.trace.hash_event("data", &[offset], &xxh3_64(data).to_le_bytes());
         let offset = usize::try_from(offset).unwrap_or(usize::MAX);
-        if path_ends_with(path, b"-floor")
+        if path_ends_with(path, b".floor")
             && let Some((operations, crash)) = self.checkpoint_crash.lock().take()
         {
             self.process.crash_after(operations, crash);

@@ -175,7 +175,7 @@ impl NewerFiles {
             VersionedFile::Pointer => set_state_file_version(&self.dir.join("db/current"), version),
             // Only the current generation's WAL floor is ever read.
             VersionedFile::Floor => match corruption::read_current_generation(&self.dir) {
-                Some(name) => set_state_file_version(&self.dir.join("db").join(name).join("db.sqlite-floor"), version),
+                Some(name) => set_state_file_version(&self.dir.join("db").join(name).join("db.floor"), version),
                 None => Ok(0),
             },
         }

@@ -52,7 +52,8 @@ impl Fixture {
         let connection = open::open_writer(&fixture.path, &DatabaseOptions::default()).unwrap();
         connection.execute_batch("PRAGMA wal_checkpoint(TRUNCATE)").unwrap();
         drop(connection);
-        for suffix in ["-wal", "-shm", "-floor"] {
+        crate::wal::remove_floor(&fixture.path).unwrap();
+        for suffix in ["-wal", "-shm"] {
             disk::remove_if_exists(&disk::sidecar_path(&fixture.path, suffix)).unwrap();
         }
         fixture

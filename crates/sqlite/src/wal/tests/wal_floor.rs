@@ -32,7 +32,7 @@ impl Fixture {
     }
 
     fn floor_path(&self) -> PathBuf {
-        self.dir.path().join("db-floor")
+        self.dir.path().join("db.floor")
     }
 
     fn raise_and_read_floor(&self, floor: WalFloor) -> Option<WalFloor> {
@@ -87,7 +87,7 @@ fn corrupt_floor_is_rejected() {
         bytes[bit / 8] ^= 1 << (bit % 8);
         let error = fixture.write_bytes_and_read_floor(&bytes).unwrap_err();
         assert!(matches!(error, Error::CorruptFile { .. }), "bit {bit}: {error}");
-        assert!(error.to_string().contains("db-floor is corrupt at offset 0"), "{error}");
+        assert!(error.to_string().contains("db.floor is corrupt at offset 0"), "{error}");
     }
     assert!(matches!(
         fixture.write_bytes_and_read_floor(&encode_floor(HIGH_FLOOR)[..FLOOR_FILE_BYTES - 1]),

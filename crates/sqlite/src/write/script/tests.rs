@@ -9,6 +9,7 @@ use super::ScriptOutcome;
 use crate::limits::SqlLimits;
 use crate::open::{self, DatabaseOptions};
 use crate::system_tables::{self, ReplicaState};
+use crate::write::context::Finality;
 use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
 use crate::write::writer::DatabaseWriter;
 
@@ -252,6 +253,54 @@ fn insert_or_rollback_fails_the_dump() {
     );
     assert_eq!(db.table_names(), "t");
     assert_eq!(db.load("INSERT INTO t VALUES(2)"), "2/1");
+}
+
+#[test]
+fn leader_rejects_a_virtual_table_without_its_shadow_tables() {
+    let without = |text: &str| {
+        let lines: Vec<&str> = SQLITE_SHELL_DUMP.lines().filter(|line| !line.contains(text)).collect();
+        lines.join("\n")
+    };
+    let define = |module: &str| {
+        format!(
+            "CREATE TABLE t(a); PRAGMA writable_schema=ON; INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)\
+             VALUES('table','x','x',0,'CREATE VIRTUAL TABLE x USING {module}');"
+        )
+    };
+    let mut db = Fixture::new();
+    db.writer.set_finality(Finality::Tentative);
+    for (dump, expected) in [
+        (without("notes_"), "shadow table notes_data is missing"),
+        (without("notes_docsize"), "shadow table notes_docsize is missing"),
+        (
+            without("INSERT INTO notes_config"),
+            "could not load virtual table notes",
+        ),
+        (define("rtree(id, a, b)"), "is missing"),
+        (define("fts3(a)"), "x_content is missing"),
+        (define("fts4(content=t)"), "x_segments is missing"),
+        (define("json_each"), "is a table-valued function"),
+    ] {
+        db.writer.begin().unwrap();
+        let error = db
+            .writer
+            .run_script(&mut dump.as_bytes(), 1_000_000, 7)
+            .err()
+            .expect(&dump);
+        assert!(error.to_string().contains(expected), "{error}");
+        db.writer.rollback().unwrap();
+    }
+    for dump in [
+        SQLITE_SHELL_DUMP,
+        &define("fts5vocab(notes, row)"),
+        &define("from_an_extension"),
+    ] {
+        let mut db = Fixture::new();
+        db.writer.set_finality(Finality::Tentative);
+        assert!(!db.load(dump).starts_with('!'), "{dump}");
+    }
+    // A leader of the previous release may have logged such a dump.
+    assert!(!Fixture::new().load(&without("notes_")).starts_with('!'));
 }
 
 #[test]

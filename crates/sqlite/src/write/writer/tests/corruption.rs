@@ -25,7 +25,7 @@ const FRAME_BYTES: usize = 4096 + 24;
 /// Number of entries applied before the checkpoint.
 const ENTRY_COUNT: u64 = 20;
 
-/// A point-in-time copy of the database file, the WAL and the `-floor` file. That file stores the WAL floor: the number
+/// A point-in-time copy of the database file, the WAL and the floor file. That file stores the WAL floor: the number
 /// of WAL frames that were durable when a checkpoint started copying.
 #[derive(Clone)]
 struct DatabaseFiles {
@@ -64,7 +64,7 @@ impl FileFaults for CheckpointFault {
 
     fn on_sync(&self, path: &Path) -> FaultAction {
         match self.fail_point {
-            FailPoint::WalFloorSync if path.ends_with("db.sqlite-floor") => FaultAction::Fail,
+            FailPoint::WalFloorSync if path.ends_with("db.floor") => FaultAction::Fail,
             FailPoint::Page(_) | FailPoint::WalFloorSync | FailPoint::DirSync => FaultAction::Proceed,
         }
     }
@@ -83,7 +83,7 @@ impl DatabaseFiles {
         Self {
             database: read("db.sqlite").unwrap(),
             wal: read("db.sqlite-wal"),
-            floor: read("db.sqlite-floor"),
+            floor: read("db.floor"),
         }
     }
 
@@ -307,6 +307,43 @@ fn create_checkpointed_database() -> (tempfile::TempDir, PathBuf) {
     fixture.writer.checkpoint().unwrap();
     let path = fixture.path();
     (fixture.dir, path)
+}
+
+#[test]
+fn floor_of_the_previous_release_is_read_and_renamed() {
+    let (dir, path) = create_checkpointed_database();
+    let [floor, legacy, wal] = ["db.floor", "db.sqlite-floor", "db.sqlite-wal"].map(|name| dir.path().join(name));
+    let content = std::fs::read(&floor).unwrap();
+    std::fs::rename(&floor, &legacy).unwrap();
+    let frames = std::fs::read(&wal).unwrap();
+    std::fs::write(&wal, &frames[..100]).unwrap();
+    let opened = DatabaseWriter::open(&path, &DatabaseOptions::default());
+    assert!(matches!(opened, Err(Error::CorruptFile { .. })));
+
+    std::fs::write(&wal, frames).unwrap();
+    std::fs::write(&floor, "from before a downgrade").unwrap();
+    DatabaseWriter::open(&path, &DatabaseOptions::default()).unwrap();
+    assert_eq!(std::fs::read(&floor).unwrap(), content);
+    assert!(!legacy.exists());
+}
+
+#[test]
+fn deleting_all_sidecar_files_after_a_partial_checkpoint_is_detected() {
+    let mut fixture = create_populated_database();
+    let path = fixture.path();
+    let reader = Connection::open_with_flags(&path, OpenFlags::SQLITE_OPEN_READ_ONLY).unwrap();
+    reader.execute_batch("BEGIN; SELECT * FROM t").unwrap();
+    fixture.writer.state_mut().applied.as_mut().unwrap().index += 1;
+    fixture.execute("CREATE TABLE later(a)");
+    fixture.writer.checkpoint().unwrap();
+    drop((reader, fixture.writer));
+    for entry in std::fs::read_dir(fixture.dir.path()).unwrap().flatten() {
+        if entry.file_name().to_string_lossy().starts_with("db.sqlite-") {
+            std::fs::remove_file(entry.path()).unwrap();
+        }
+    }
+    let error = DatabaseWriter::open(&path, &DatabaseOptions::default()).err().unwrap();
+    assert!(error.to_string().contains("the WAL was lost"), "{error}");
 }
 
 #[test]

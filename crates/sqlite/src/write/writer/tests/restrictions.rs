@@ -320,8 +320,8 @@ fn corrupt_page_in_a_committed_entry_is_a_node_failure() {
     let last = bytes.len() - 4096 * 2;
     bytes[last..].fill(0xee);
     std::fs::write(&path, bytes).unwrap();
-    for suffix in ["-wal", "-floor"] {
-        std::fs::remove_file(dir.path().join(format!("db.sqlite{suffix}"))).unwrap();
+    for name in ["db.sqlite-wal", "db.floor"] {
+        std::fs::remove_file(dir.path().join(name)).unwrap();
     }
     let writer = DatabaseWriter::open(&path, &options).unwrap();
     let mut db = Fixture { writer, dir, options };
@@ -348,8 +348,8 @@ fn corrupt_system_table_page_is_detected() {
         bytes[(root as usize - 1) * 4096..][..4096].fill(0xee);
     }
     std::fs::write(&path, bytes).unwrap();
-    for suffix in ["-wal", "-floor"] {
-        std::fs::remove_file(dir.path().join(format!("db.sqlite{suffix}"))).ok();
+    for name in ["db.sqlite-wal", "db.floor"] {
+        std::fs::remove_file(dir.path().join(name)).ok();
     }
     let writer = DatabaseWriter::open(&path, &options).unwrap();
     let found = writer.find_key("k");
@@ -382,8 +382,8 @@ fn corruption_missed_by_integrity_check_is_detected() {
     let index = bytes.len() - 4096;
     bytes.copy_within(index - 4096..index, index);
     std::fs::write(&path, bytes).unwrap();
-    for suffix in ["-wal", "-floor"] {
-        std::fs::remove_file(dir.path().join(format!("db.sqlite{suffix}"))).unwrap();
+    for name in ["db.sqlite-wal", "db.floor"] {
+        std::fs::remove_file(dir.path().join(name)).unwrap();
     }
     let writer = DatabaseWriter::open(&path, &options).unwrap();
     let mut db = Fixture { writer, dir, options };
@@ -603,8 +603,8 @@ fn unreported_corruption_is_detected_before_the_commit() {
     let last = bytes.len() - 4096;
     bytes[last..].fill(0xee);
     std::fs::write(&path, bytes).unwrap();
-    for suffix in ["-wal", "-floor"] {
-        std::fs::remove_file(dir.path().join(format!("db.sqlite{suffix}"))).unwrap();
+    for name in ["db.sqlite-wal", "db.floor"] {
+        std::fs::remove_file(dir.path().join(name)).unwrap();
     }
     let mut writer = DatabaseWriter::open(&path, &options).unwrap();
     writer.begin().unwrap();

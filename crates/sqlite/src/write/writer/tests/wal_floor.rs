@@ -1,5 +1,5 @@
 //! Tests that only checkpoints write to the database file, and that they copy only frames below the WAL floor. The
-//! floor is the number of WAL frames that is durably recorded in the `-floor` file before a checkpoint starts copying.
+//! floor is the number of WAL frames that is durably recorded in the floor file before a checkpoint starts copying.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -31,7 +31,7 @@ impl PageValidator {
     fn validate_page(&self, offset: u64, page: &[u8]) -> Result<(), String> {
         let read = |name: &str| std::fs::read(self.dir.join(name)).map_err(|error| format!("{name}: {error}"));
         let wal = read("db.sqlite-wal")?;
-        let floor = read("db.sqlite-floor")?;
+        let floor = read("db.floor")?;
         if wal[16..24] != floor[16..24] {
             return Err("the WAL floor predates the last WAL restart".to_owned());
         }
