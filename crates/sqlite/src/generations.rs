@@ -10,7 +10,7 @@
 //!  db/7/db.sqlite    the current database, with its -wal and -shm
 //!  db/8/db.sqlite    a database being built, or an old database that still has readers
 //!  db/incoming-ID    the part of another node's database that has been received so far
-//!  db/corrupt-5      a database that could not be opened, kept for inspection
+//!  db/corrupt-5      the newest corrupt or diverged database, kept for inspection
 //!  db/scratch-0      temporary backup files, or an old database being deleted
 //!
 //!  begin ──► db/8 ──► built, validated, fsynced ──switch──► current = 8 ──► last user deletes db/7
@@ -38,6 +38,7 @@ use crate::error::Error;
 use crate::generations::invalidate::invalidate_database;
 
 mod invalidate;
+mod kept;
 mod link;
 #[cfg(test)]
 mod tests;
@@ -45,7 +46,7 @@ mod tests;
 const DB_DIR: &str = "db";
 const POINTER_FILE: &str = "current";
 const DATABASE_FILE: &str = "db.sqlite";
-/// Name prefix of directories whose database could not be opened.
+/// Name prefix of directories whose database was corrupt or had diverged.
 const CORRUPT_PREFIX: &str = "corrupt-";
 
 /// Format of the `current` file.
@@ -142,6 +143,7 @@ impl GenerationStore {
             }
             remove_dir(&unused, remover)?;
         }
+        current.remove_unfinished_copy()?;
         disk::remove_scratch_dirs(&dir, remover)?;
         Ok(Self {
             dir,
@@ -220,7 +222,7 @@ impl GenerationStore {
         let previous = self.make_current(pending)?;
         // If the process crashes before this rename, the next startup deletes the corrupt database instead of keeping
         // it for inspection.
-        let corrupt_dir = self.dir.join(format!("{CORRUPT_PREFIX}{}", previous.number()));
+        let corrupt_dir = previous.kept_dir();
         fs::rename(previous.dir(), &corrupt_dir).map_err(Error::io(format!("rename {}", previous.dir().display())))?;
         sync_dir(&self.dir)?;
         Ok((self.current.clone(), corrupt_dir))
@@ -325,7 +327,7 @@ fn list_generations(db_dir: &Path) -> Result<Vec<u64>, Error> {
     Ok(numbers)
 }
 
-/// Lists the directories of databases that could not be opened.
+/// Lists the directories of databases that are kept for inspection.
 fn list_corrupt_dirs(db_dir: &Path) -> Result<Vec<PathBuf>, Error> {
     let what = || format!("list {}", db_dir.display());
     let mut dirs = Vec::new();

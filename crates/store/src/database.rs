@@ -10,6 +10,7 @@ pub(crate) mod spill;
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use apply::GenerationSwitch;
@@ -19,12 +20,13 @@ use sqlite::{
     DatabaseOptions, Extensions, FileRemover, ForkPool, Generation, GenerationStore, MonotonicClock, PendingGeneration,
     ReaderPool, ReaderPoolOptions,
 };
+use tracing::warn;
 
 use crate::config::Config;
 use crate::config::EXTENSIONS_DIR;
 use crate::database::budget::DiskBudget;
 use crate::environment::Runner;
-use crate::error::Error;
+use crate::error::{Error, error_chain};
 use crate::jobs::Jobs;
 
 /// Maximum number of idle read connections. Each one retains its page cache.
@@ -44,6 +46,10 @@ pub struct Databases {
     read_pause: Arc<ReadPause>,
     options: DatabaseOptions,
     compresses_transfers: bool,
+    /// See [`Self::kept_bytes`].
+    kept_bytes: AtomicU64,
+    /// Locked while the kept database is replaced or deleted.
+    kept_lock: Mutex<()>,
     /// The disk space that readers of whole databases and slow clients may use.
     pub(crate) budget: Arc<DiskBudget>,
     /// The transfers, backups and restores that are running.
@@ -89,6 +95,8 @@ impl Databases {
         Ok(Self {
             budget,
             jobs: Jobs::default(),
+            kept_bytes: AtomicU64::new(generations.current().measure_kept_copy()),
+            kept_lock: Mutex::default(),
             generations: Mutex::new(generations),
             forks: Arc::new(ForkPool::new(
                 readers.clone(),
@@ -189,6 +197,43 @@ impl Databases {
     ) -> Result<(Generation, PathBuf), sqlite::Error> {
         let (generation, previous_dir) = self.generations.lock().replace_corrupt(pending)?;
         self.readers.switch(generation.clone());
+        self.kept_bytes.store(generation.measure_kept_copy(), Ordering::Relaxed);
         Ok((generation, previous_dir))
+    }
+}
+
+/// The newest corrupt or diverged database, which is kept for inspection until the node needs its disk space.
+impl Databases {
+    /// Keeps the current database, which must be replaced next, and returns its new path. Blocks on the disk.
+    pub(crate) fn keep_current(&self) -> Result<PathBuf, sqlite::Error> {
+        let _guard = self.kept_lock.lock();
+        let current = self.current();
+        let kept = current.keep_copy();
+        self.kept_bytes.store(current.measure_kept_copy(), Ordering::Relaxed);
+        kept
+    }
+
+    /// Returns the size of the kept database in bytes, or 0 if there is none. Does not block, and does not notice if an
+    /// operator has deleted it.
+    pub(crate) fn kept_bytes(&self) -> u64 {
+        self.kept_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Deletes the kept database, if there is one. Blocks on the disk.
+    pub(crate) fn discard_kept(&self) {
+        let _guard = self.kept_lock.lock();
+        if self.kept_bytes.swap(0, Ordering::Relaxed) == 0 {
+            return;
+        }
+        match self.current().remove_kept_copy() {
+            Ok(None) => {}
+            Ok(Some(dir)) => {
+                warn!(dir = %dir.display(), "deleted the database from before the last repair, because disk space is low")
+            }
+            Err(error) => warn!(
+                error = error_chain(&error),
+                "could not delete the database from before the last repair"
+            ),
+        }
     }
 }

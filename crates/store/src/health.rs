@@ -42,6 +42,7 @@ use crate::database::Databases;
 use crate::error::{Error, error_chain};
 use crate::health::corruption::KnownCorruption;
 use crate::health::feed_reset::PendingFeedReset;
+use crate::health::former_database::FormerDatabase;
 use crate::health::origin::{DatabaseOrigin, OriginStatus};
 use crate::health::quarantine::Quarantine;
 use crate::health::report::{BackupReport, Fitness, HealthReport, PeerReports};
@@ -51,6 +52,7 @@ use crate::member::NodeId;
 
 pub(crate) mod corruption;
 pub(crate) mod feed_reset;
+pub(crate) mod former_database;
 pub(crate) mod origin;
 pub(crate) mod quarantine;
 pub(crate) mod report;
@@ -90,6 +92,9 @@ pub struct DatabaseHealth {
 /// The reason for a quarantine that an operator has requested.
 pub(crate) const REQUESTED_RESYNC_REASON: &str = "an operator requested a resync";
 
+/// The beginning of the reason for a quarantine that only skips a blocked entry.
+pub(crate) const BLOCKED_ENTRY_REASON: &str = "this node cannot apply entry";
+
 /// The version of Quorlite that this node reports to its peers.
 pub(crate) const RELEASE: &str = env!("CARGO_PKG_VERSION");
 
@@ -103,6 +108,7 @@ const ONLY_VOTER_CORRUPT_HINT: &str = "there is no other voter to resync from, s
 #[derive(Debug, Default)]
 pub(crate) struct ReplicaHealth {
     pub quarantine: Quarantine,
+    pub former_database: FormerDatabase,
     pub corruption: Arc<KnownCorruption>,
     pub pending_feed_reset: PendingFeedReset,
     pub state_hashes: Arc<StateHashes>,
@@ -256,6 +262,15 @@ impl ReplicaHealth {
             hashing: self.hash_requests.progress(),
             sqlite_versions,
         }
+    }
+
+    /// Returns whether `current` is quarantined because of its content, and is not the placeholder of a lost database.
+    pub(crate) fn is_worth_keeping(&self, current: &Generation) -> bool {
+        let is_suspect = self
+            .quarantine
+            .reason()
+            .is_some_and(|reason| reason != REQUESTED_RESYNC_REASON && !reason.starts_with(BLOCKED_ENTRY_REASON));
+        is_suspect && !matches!(describe_missing_data(current), Ok(Some(_)))
     }
 
     /// Resets the health state after `current` has durably replaced this node's database.

@@ -315,3 +315,32 @@ fn database_that_is_kept_for_inspection_is_not_invalidated() {
     GenerationStore::open(dir.path()).unwrap();
     assert_eq!(count_rows(&reader), Ok(1));
 }
+
+#[test]
+fn kept_copy_is_readable_although_open_connections_are_invalidated() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut generations = GenerationStore::open(dir.path()).unwrap();
+    let mut older: Option<std::path::PathBuf> = None;
+    for _ in 0..2 {
+        let reader = open_outside_reader(&generations);
+        let kept = generations.current().keep_copy().unwrap();
+        let pending = generations.begin_generation().unwrap();
+        generations.switch(pending).unwrap();
+        assert!(count_rows(&reader).is_err());
+        drop(reader);
+        generations = GenerationStore::open(dir.path()).unwrap();
+        assert_eq!(count_rows(&rusqlite::Connection::open(&kept).unwrap()), Ok(1));
+        assert!(older.replace(kept).is_none_or(|path| !path.exists()));
+    }
+}
+
+#[test]
+fn crash_before_the_switch_leaves_no_link_to_the_current_database() {
+    let dir = tempfile::tempdir().unwrap();
+    let generations = GenerationStore::open(dir.path()).unwrap();
+    let reader = open_outside_reader(&generations);
+    let kept = generations.current().keep_copy().unwrap();
+    GenerationStore::open(dir.path()).unwrap();
+    assert!(!kept.exists());
+    assert_eq!(count_rows(&reader), Ok(1));
+}

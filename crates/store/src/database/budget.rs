@@ -158,11 +158,20 @@ impl DiskBudget {
         self.measure(&mut self.state.lock())
     }
 
+    /// Returns whether the free space would remain above the watermark with another file of `bytes` bytes.
+    pub(crate) fn has_room_for(&self, bytes: u64) -> bool {
+        self.measure_free_bytes() >= self.watermark.saturating_add(bytes)
+    }
+
+    fn measure_free_bytes(&self) -> u64 {
+        rustix::fs::statvfs(&self.dir).map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+    }
+
     fn measure(&self, state: &mut BudgetState) -> DiskBudgetStatus {
         state.claims.values_mut().for_each(Usage::measure_wal);
         let used_bytes = state.used_bytes();
         // If the free space is unknown, only the operator's limit applies.
-        let free = rustix::fs::statvfs(&self.dir).map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize));
+        let free = self.measure_free_bytes();
         // The other half of the space covers only the checkpoint of the WAL that claims have pinned.
         let free = free.saturating_sub(state.checkpoint_bytes.saturating_sub(state.pinned_wal_bytes()));
         let available = free.saturating_add(used_bytes).saturating_sub(self.watermark);

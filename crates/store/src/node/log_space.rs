@@ -26,6 +26,7 @@ use tokio::time::{Instant, sleep};
 use tracing::debug;
 
 use crate::config::Config;
+use crate::database::Databases;
 use crate::environment::Runner;
 use crate::error::Error;
 use crate::health::ReplicaHealth;
@@ -58,6 +59,7 @@ pub(crate) struct LogSpace {
     log: Log,
     snapshots: Snapshots,
     compaction: Arc<LogCompaction>,
+    databases: Arc<Databases>,
     disk_space: Arc<DiskSpace>,
     state: Arc<NodeState>,
     health: Arc<ReplicaHealth>,
@@ -79,6 +81,7 @@ impl LogSpace {
             log: components.log.clone(),
             snapshots: Snapshots::new(components),
             compaction: components.consensus.compaction.clone(),
+            databases: components.databases.clone(),
             disk_space: components.disk_space.clone(),
             state: components.state.clone(),
             health: components.health.clone(),
@@ -244,12 +247,25 @@ impl LogSpace {
         let reported = peers.reports.values().map(|report| report.archived).max().unwrap_or(0);
         Some(reported.max(self.state.archived_index.fetch_max(reported, Ordering::Relaxed)))
     }
+
+    fn can_compact(&self) -> bool {
+        let plan = self.observe().plan(CompactionGoal::Minimal);
+        plan.purge_through > self.attempted_through.load(Ordering::Relaxed) || plan.deletes_spares
+    }
+
+    /// Releases the space of the log or, if there is none, that of the database from before the last repair.
+    async fn release_space_for_write(&self) -> Result<(), Error> {
+        if !self.can_compact() && self.can_make_room() {
+            let databases = self.databases.clone();
+            self.runner.run_blocking(move || databases.discard_kept()).await?;
+        }
+        self.release_disk_space().await
+    }
 }
 
 impl ReclaimableSpace for LogSpace {
     fn can_make_room(&self) -> bool {
-        let plan = self.observe().plan(CompactionGoal::Minimal);
-        plan.purge_through > self.attempted_through.load(Ordering::Relaxed) || plan.deletes_spares
+        self.can_compact() || self.databases.kept_bytes() > 0 && !self.databases.budget.has_large_queries()
     }
 
     fn headroom_after_compaction(&self) -> u64 {
@@ -258,7 +274,7 @@ impl ReclaimableSpace for LogSpace {
 
     fn make_room(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            if let Err(error) = self.release_disk_space().await {
+            if let Err(error) = self.release_space_for_write().await {
                 // The write runs again, and reports either the full disk or that this node has stopped.
                 debug!(%error, "could not compact the log");
             }

@@ -241,7 +241,8 @@ problem_kinds! {
     }
     ReplicaRepaired("replica_repaired", Warning, 0) {
         "node has replaced a corrupt or diverged database",
-        "check the machine's disk and memory",
+        "check the machine's disk and memory; if the former database was kept, move its directory to another disk, and \
+         compare it with the cluster's data",
     }
     CommitNotReproduced("commit_not_reproduced", Warning, 0) {
         "node could not reproduce a committed transaction",

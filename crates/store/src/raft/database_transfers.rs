@@ -11,6 +11,7 @@ use tracing::{info, warn};
 
 use crate::database::Databases;
 use crate::error::error_chain;
+use crate::health::BLOCKED_ENTRY_REASON;
 use crate::jobs::{Job, JobKind, JobPhase};
 use crate::member::{Leadership, NodeId, Peer};
 use crate::raft::codec::{self, VoteMessage};
@@ -224,7 +225,7 @@ impl DatabaseTransfers {
             ));
         };
         let reason = format!(
-            "this node cannot apply entry {index} and is replacing its database with a copy from {}, which has \
+            "{BLOCKED_ENTRY_REASON} {index} and is replacing its database with a copy from {}, which has \
              applied it",
             leader.name
         );

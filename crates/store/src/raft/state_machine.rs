@@ -402,10 +402,17 @@ impl StateMachine {
     async fn replace_database(&mut self, pending: PendingGeneration) -> io::Result<()> {
         self.incomplete = Batch::default();
         let databases = self.databases.clone();
-        let replaced = self
-            .executor
-            .run(move |applier| applier.install_snapshot(|| databases.switch(pending)))
-            .await?;
+        let health = self.health.clone();
+        let install = move |applier: &mut apply::Applier| {
+            let last_index = applier.applied().position.map_or(0, |at| at.index);
+            applier.install_snapshot(|| {
+                if health.is_worth_keeping(&databases.current()) {
+                    health.former_database.keep(&databases, last_index)?;
+                }
+                databases.switch(pending)
+            })
+        };
+        let replaced = self.executor.run(install).await?;
         replaced.map_err(|error| {
             self.state
                 .stop(format!("could not install database: {}", error_chain(&error)));

@@ -14,9 +14,8 @@ use crate::support::{Cluster, TIMEOUT, config, execute_ok, open, query, reopen, 
 
 /// Returns the path of the database file in a data directory.
 fn database_path(dir: &Path) -> PathBuf {
-    let dirs = std::fs::read_dir(dir.join("db")).unwrap();
-    let files = dirs.map(|entry| entry.unwrap().path().join("db.sqlite"));
-    files.filter(|file| file.is_file()).max().unwrap()
+    let (current, _) = sqlite::GenerationStore::inspect(dir).unwrap();
+    current.unwrap().database()
 }
 
 /// Overwrites the database with garbage.

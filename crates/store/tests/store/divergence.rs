@@ -6,6 +6,7 @@ use std::time::Duration;
 use apply::changes::reader::{ChangeItem, WithoutValues};
 use protocol::request::ReadLevel;
 use store::config::Config;
+use store::environment::Runner;
 use store::problems::Problem;
 use store::recovery::check::{CheckSeverity, CheckedComponent};
 use store::{Error, Node};
@@ -117,6 +118,70 @@ async fn diverged_leader_steps_down_before_resync() {
     wait_for_resync(&diverged).await;
     let last = write_past_next_state_hash(&cluster).await;
     cluster.assert_converged(last).await;
+}
+
+/// Makes node c diverge, and returns the index of the diverging entry and the description of the repair.
+async fn diverge_and_repair(cluster: &Cluster, leader: &Node) -> (u64, String) {
+    let node_c = node_named(cluster, "c");
+    let file = format!("corrupt-{}/db.sqlite", node_c.status().health.resyncs + 1);
+    let reply = execute(leader, &["INSERT INTO t VALUES('acknowledged')", DIVERGING_INSERT]).await;
+    let index = reply.unwrap_or_else(|error| panic!("{error}")).index;
+    for _ in 0..4 {
+        // A diverged leader rejects these writes once it is outvoted.
+        execute(leader, &["INSERT INTO t VALUES(0)"]).await.ok();
+    }
+    let find_description = || {
+        let mut descriptions = node_c
+            .monitor()
+            .list_problems()
+            .into_iter()
+            .map(|problem| problem.description);
+        descriptions.find(|description| description.contains(&file))
+    };
+    (index, wait_for("a repair", find_description).await)
+}
+
+#[tokio::test(start_paused = true)]
+async fn outvoted_node_keeps_its_newest_former_database_until_the_disk_is_full() {
+    let cluster = Cluster::form_with_runner(Runner::Inline, &["a", "b", "c"], configure_divergence).await;
+    let leader = cluster.leader().await;
+    execute_ok(&leader, &["CREATE TABLE t(id)"]).await;
+    let last = write_past_next_state_hash(&cluster).await;
+    cluster.assert_converged(last).await;
+    let (index, description) = diverge_and_repair(&cluster, &leader).await;
+    let first_index = (index - 1) / 4 * 4 + 1;
+    assert!(
+        description.contains(&format!("entries {first_index} to ")),
+        "{description}"
+    );
+    assert!(!description.contains("acknowledged writes"), "{description}");
+
+    let node_c = node_named(&cluster, "c");
+    wait_for("a verification", || node_c.status().health.content).await;
+    let (_, description) = diverge_and_repair(&cluster, &elect_leader(&cluster, true).await).await;
+    assert!(
+        description.contains("acknowledged writes may exist only there"),
+        "{description}"
+    );
+    let dir = cluster.dirs[2].path().join("db");
+    assert!(!dir.join("corrupt-1").exists());
+    let kept = rusqlite::Connection::open(dir.join("corrupt-2/db.sqlite")).expect("a database");
+    let count = |condition| {
+        kept.query_row(&format!("SELECT count(*) FROM t WHERE {condition}"), [], |row| {
+            row.get::<_, i64>(0)
+        })
+    };
+    assert_eq!(count("id = 'acknowledged'"), Ok(2));
+    assert_eq!(count("id = 100001"), Ok(1), "the majority has two such rows");
+    drop(kept);
+
+    cluster
+        .network
+        .conditions
+        .lock()
+        .log_capacities
+        .insert("c".to_owned(), 64 << 20);
+    wait_for("the deletion", || (!dir.join("corrupt-2").exists()).then_some(())).await;
 }
 
 /// Writes until a write fails, and returns the error.

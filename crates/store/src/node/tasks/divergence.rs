@@ -24,11 +24,12 @@ use apply::state_hash::StateHash;
 use protocol::fault;
 
 use crate::database::Databases;
+use crate::health::former_database::DisputedEntries;
 use crate::health::report::{HealthReport, PeerReports};
 use crate::health::{ReplicaHealth, describe_hash_kind};
 use crate::member::NodeId;
 use crate::node::components::Components;
-use crate::node::tasks::divergence::hashes::{HashPoint, QuorumView, compare_hashes};
+use crate::node::tasks::divergence::hashes::{HashPoint, QuorumView, compare_hashes, find_last_match};
 use crate::node::tasks::divergence::repair::Repair;
 use crate::node::tasks::divergence::verification::VerificationScheduler;
 use crate::node::tasks::reports::Subscriber;
@@ -163,6 +164,11 @@ impl DivergenceMonitor {
             health.mark_confirmed(epoch);
         }
         if let Some((point, majority)) = result.minority.get(&self.id) {
+            let first_index = find_last_match(&state_hashes, self.id, majority, *point) + 1;
+            health.former_database.record_dispute(DisputedEntries {
+                first_index,
+                may_have_led: self.evidence.may_have_led_since(self.id.0, first_index),
+            });
             let reason = format!(
                 "{} differs from the majority ({})",
                 format_hash_point(*point),

@@ -203,7 +203,11 @@ impl ProblemChecks {
         }
         self.ended_quarantines = ended;
         if health.last_quarantine != REQUESTED_RESYNC_REASON {
-            let finding = Finding::new(ProblemKind::ReplicaRepaired, &health.last_quarantine);
+            let description = match self.health.former_database.take_description() {
+                Some(former) => format!("{}; {former}", health.last_quarantine),
+                None => health.last_quarantine.clone(),
+            };
+            let finding = Finding::new(ProblemKind::ReplicaRepaired, description);
             self.problems.report_incident(finding);
         }
     }

@@ -239,7 +239,11 @@ impl ReceivedFiles {
         let bytes = header.bytes;
         let loads = LoadFiles::with_guards(&transfers.databases.generations_dir());
         let pending = transfers.databases.begin_generation().map_err(io::Error::other)?;
+        let databases = transfers.databases.clone();
         let opened = run_phase(transfers.runner, job.clone(), JobPhase::Resuming, move |progress| {
+            if !databases.budget.has_room_for(bytes) {
+                databases.discard_kept();
+            }
             Ok::<_, sqlite::Error>(Self {
                 loads,
                 changes: IncomingChanges::new(pending.dir()),

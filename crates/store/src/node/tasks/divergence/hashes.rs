@@ -75,6 +75,30 @@ pub(super) fn compare_hashes(quorum_view: &QuorumView, reports: &BTreeMap<NodeId
     result
 }
 
+/// Returns the last index before `mismatch` at which `node` had the same hash as a node of the `majority`, or 0 if none is
+/// known. Matching effect hashes do not count if a verification has found the mismatch, because they have missed it.
+pub(super) fn find_last_match(
+    reports: &BTreeMap<NodeId, Vec<StateHash>>,
+    node: NodeId,
+    majority: &BTreeSet<NodeId>,
+    mismatch: HashPoint,
+) -> u64 {
+    let (mismatch_kind, mismatch_index) = mismatch;
+    let kind = match mismatch_kind {
+        HashKind::Effect | HashKind::InternalState => mismatch_kind,
+        HashKind::Range | HashKind::Content | HashKind::IntegrityCheck => HashKind::Content,
+    };
+    let is_shared = |own: &&StateHash| {
+        majority
+            .iter()
+            .filter_map(|peer| reports.get(peer))
+            .any(|hashes| hashes.contains(own))
+    };
+    let own_hashes = reports.get(&node).into_iter().flatten();
+    let earlier = own_hashes.filter(|own| own.kind == kind && own.index < mismatch_index);
+    earlier.filter(is_shared).map(|own| own.index).max().unwrap_or(0)
+}
+
 /// Returns the nodes whose content hash and internal state hash both matched the majority in a complete pass, each
 /// with the index at which the latest such pass ended.
 fn confirmed_nodes(quorum_view: &QuorumView, points: &BTreeMap<HashPoint, NodesByHash>) -> BTreeMap<NodeId, u64> {

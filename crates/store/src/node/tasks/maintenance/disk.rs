@@ -93,6 +93,10 @@ impl DiskCleanup {
         // Check the free disk space on every iteration. At 100 MB/s, free space can fall below the watermark and run
         // out within a second.
         self.disk_space.update();
+        if self.needs_space_of_kept_database() {
+            self.databases.discard_kept();
+            self.disk_space.update();
+        }
         if self.log_space.headroom_after_compaction() < CHANGES_HEADROOM_BYTES && self.changes.delete_oldest_segment() {
             self.disk_space.update();
         }
@@ -104,6 +108,17 @@ impl DiskCleanup {
         self.retention.review();
         self.databases.readers().release_idle_snapshots();
         reporter.report(self.check_disk_usage());
+    }
+
+    /// Returns whether to delete the database from before the last repair. A small one is kept for longer, because it
+    /// would release little space. A quarantined node keeps it until a replacement is being received.
+    fn needs_space_of_kept_database(&self) -> bool {
+        let bytes = self.databases.kept_bytes();
+        if bytes == 0 || self.health.is_quarantined() && !self.databases.jobs.is_receiving_database() {
+            return false;
+        }
+        let is_low = self.log_space.headroom_after_compaction() < bytes.min(CHANGES_HEADROOM_BYTES);
+        (is_low || self.state.apply_wait.is_disk_full()) && !self.databases.budget.has_large_queries()
     }
 
     /// Reports a WAL that cannot restart, and names the readers that have a snapshot open.
