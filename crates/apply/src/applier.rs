@@ -160,6 +160,10 @@ impl Applier {
 impl Applier {
     /// Begins a transaction for entries with the given `finality`. After an error, the caller must undo it.
     fn begin_transaction(&mut self, finality: Finality) -> Result<(), Error> {
+        debug_assert!(
+            finality == Finality::Tentative || !self.has_pending_commits(),
+            "committed entries must not run on top of pending commits (D14)"
+        );
         assert!(
             matches!(self.state, State::Idle),
             "the previous transaction should have ended"
@@ -184,6 +188,10 @@ impl Applier {
 
     /// Commits and publishes a transaction whose entries Raft has committed.
     fn commit(&mut self) -> Result<SqliteCommitResult, Error> {
+        debug_assert!(
+            matches!(self.state, State::Applying),
+            "only entries that Raft has committed may be published at once (D1)"
+        );
         let publication = match self.commit_pending()? {
             Ok(publication) => publication,
             Err(error) => return Ok(SqliteCommitResult::Failed(error)),
@@ -415,6 +423,7 @@ impl Applier {
 
     /// Calls `reopen`, which closes the write connection and opens another. That also ends the open transaction.
     fn reopen_database(&mut self, reopen: impl FnOnce(&mut ReplicaDatabase) -> Result<(), Error>) -> Result<(), Error> {
+        debug_assert!(!self.has_pending_commits(), "reopening would lose a pending commit");
         self.state = State::Stopped;
         self.checkpoints.close()?;
         reopen(&mut self.database).map_err(Error::into_fatal)?;

@@ -89,6 +89,7 @@ impl Publisher {
 
     /// Publishes a commit of entries that Raft has already committed. No commit may be pending.
     pub(crate) fn publish(&self, publication: &Publication) -> Result<(), Error> {
+        debug_assert!(self.last_pending_index().is_none(), "a commit is still pending (D1)");
         publication.commit.publish()?;
         self.announce(publication);
         Ok(())
@@ -99,6 +100,21 @@ impl Publisher {
         fault!(PublishBeforeQuorum, drop(publication.commit.publish()));
         let mut state = self.state.lock();
         let last = executed.entries.last().map_or(0, |entry| entry.position.index);
+        debug_assert_eq!(
+            executed.entries.len(),
+            executed.replies.len(),
+            "every entry needs one reply"
+        );
+        debug_assert_eq!(
+            publication.commit.state().applied.map(|at| at.index),
+            Some(last),
+            "a commit must store the index of its last entry (D2)"
+        );
+        debug_assert!(
+            self.last_pending_index()
+                .is_none_or(|previous| previous + executed.entries.len() as u64 == last),
+            "pending commits must be consecutive"
+        );
         self.last_pending_index.store(last, Ordering::Release);
         state.pending.push_back((publication, executed));
     }
@@ -106,6 +122,10 @@ impl Publisher {
     /// Publishes the pending commits whose entries are a prefix of `committed`, which must directly follow the last
     /// published entry. Returns the replies to those entries. Can block on the disk.
     pub fn publish_committed(&self, committed: &[Entry]) -> (Vec<WriteReply>, Remainder) {
+        debug_assert!(
+            committed.is_sorted_by(|one, next| one.position.index + 1 == next.position.index),
+            "committed entries must be consecutive (D2)"
+        );
         let mut state = self.state.lock();
         let mut replies = Vec::new();
         while replies.len() < committed.len() {
@@ -165,6 +185,14 @@ impl Publisher {
     /// Removes the pending commits, so that they can no longer be published.
     pub(crate) fn take_pending(&self) -> Vec<Publication> {
         let mut state = self.state.lock();
+        debug_assert_eq!(
+            self.last_pending_index(),
+            state
+                .pending
+                .back()
+                .and_then(|(_, executed)| Some(executed.entries.last()?.position.index)),
+            "the lock-free index must match the pending commits"
+        );
         self.last_pending_index.store(0, Ordering::Release);
         state.pending.drain(..).map(|(publication, _)| publication).collect()
     }

@@ -89,6 +89,10 @@ impl ReplicaDatabase {
     /// Turns this empty database into a placeholder for a lost database that had applied all entries up to `at`. The
     /// placeholder has the position and the membership, but none of the content.
     pub fn make_placeholder(mut self, at: Position, membership: Bytes, membership_at: Position) -> Result<(), Error> {
+        debug_assert!(
+            self.writer.state().applied.is_none(),
+            "only an empty database can become a placeholder"
+        );
         self.writer.begin()?;
         let state = self.writer.state_mut();
         state.applied = Some(at);

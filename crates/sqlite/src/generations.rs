@@ -231,6 +231,11 @@ impl GenerationStore {
     /// Makes `pending` the current generation, and returns the previous generation.
     fn make_current(&mut self, pending: PendingGeneration) -> Result<Generation, Error> {
         let next = pending.generation;
+        debug_assert_eq!(
+            next.db_dir(),
+            self.dir,
+            "the generation belongs to another data directory"
+        );
         sync_files(next.dir())?;
         sync_dir(&self.dir)?;
         write_pointer(&self.dir, next.number())?;

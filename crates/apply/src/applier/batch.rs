@@ -65,6 +65,7 @@ impl Applier {
     ///
     /// See [`Self::apply`].
     pub fn apply_prefix(&mut self, batch: &[Entry], replies: &mut Vec<WriteReply>) -> Result<(), Error> {
+        debug_assert!(replies.is_empty(), "the replies must line up with the batch");
         #[cfg(all(debug_assertions, feature = "mutations"))]
         crate::batch_listener::notify_batch_listener(batch);
         self.discard_pending_commits()?;
@@ -155,6 +156,10 @@ impl Applier {
         entries: &[Entry],
         replies: &mut Vec<WriteReply>,
     ) -> Result<usize, Error> {
+        debug_assert!(
+            !entries.iter().any(runs_outside_transaction),
+            "an entry needs its own transaction"
+        );
         let replies_start = replies.len();
         let mut bytes = 0;
         self.record_in_crash_guard(entries);
@@ -195,6 +200,11 @@ impl Applier {
         replies_start: usize,
         replies: &mut Vec<WriteReply>,
     ) -> Result<usize, Error> {
+        debug_assert_eq!(
+            replies.len(),
+            replies_start + entries.len(),
+            "every entry needs one reply"
+        );
         let committed = self.commit()?;
         fault!(DeferredForeignKey, let committed = self.fail_whole_batch(committed, entries, replies)?);
         if matches!(committed, SqliteCommitResult::Committed) {
@@ -327,6 +337,11 @@ impl Applier {
 
     /// Commits a transaction that contains only `entry`.
     pub(super) fn commit_entry(&mut self, entry: &Entry, reply: WriteReply) -> Result<WriteReply, Error> {
+        debug_assert_eq!(
+            self.last_executed(),
+            Some(entry.position),
+            "an entry must commit together with its index (D2)"
+        );
         match self.commit()? {
             SqliteCommitResult::Committed => Ok(reply),
             SqliteCommitResult::Failed(error) => self.apply_as_failed(entry, error),

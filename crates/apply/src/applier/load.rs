@@ -30,7 +30,7 @@ use sqlite::transfer::load;
 use sqlite::transfer::staging::with_exclusive_access;
 use sqlite::{Error, Finality, ScriptOutcome, clock};
 
-use crate::applier::Applier;
+use crate::applier::{Applier, State};
 use crate::entry::{Entry, with_entry_index};
 use crate::idempotency::KeyLookup;
 use crate::staging::LOAD_REJECTED_CODE;
@@ -64,6 +64,11 @@ impl Applier {
 
     /// Runs the final entry of a load in the current transaction, which must be empty.
     pub(super) fn run_load(&mut self, entry: &Entry, load: &LoadEntry) -> Result<LoadOutcome, Error> {
+        debug_assert_eq!(
+            self.last_executed(),
+            self.database.writer.committed().applied,
+            "a load must be the only entry in its transaction"
+        );
         if let KeyLookup::Resolved(reply) = self.database.lookup_key(entry, load.key.as_ref())? {
             self.loads
                 .end(&self.database.writer, entry.position.index, load.load_id)?;
@@ -127,6 +132,10 @@ impl Applier {
     /// Replaces the database with the staging file, after copying the replicated state as of this entry into the file.
     /// If the file is rejected, leaves an empty transaction open.
     fn swap_database(&mut self, entry: &Entry, load: &LoadEntry) -> Result<LoadOutcome, Error> {
+        debug_assert!(
+            matches!(self.state, State::Applying),
+            "only a committed entry may replace the database (D14)"
+        );
         let Some(generations) = self.loads.generations() else {
             return Ok(LoadOutcome::InTransaction(WriteReply::failed(
                 LOAD_INCOMPLETE_MESSAGE,

@@ -334,6 +334,10 @@ impl WriterContext {
     }
 
     pub(crate) fn set_mode(&self, mode: WriterMode) {
+        debug_assert!(
+            ![self.mode(), mode].contains(&WriterMode::ReadOnlyTransaction),
+            "cached statements depend on whether the connection is read-only"
+        );
         *self.mode.lock() = mode;
     }
 
@@ -385,6 +389,10 @@ impl WriterContext {
 
     /// Calls `prepare`, which prepares a user statement. Returns its result and the flags that the authorizer collected.
     pub(super) fn collect_flags<T>(&self, prepare: impl FnOnce() -> T) -> (T, StatementFlags) {
+        debug_assert!(
+            self.phase() != StatementPhase::Preparing,
+            "another statement is collecting its flags"
+        );
         self.flags.store(0, Relaxed);
         *self.denial_reason.lock() = None;
         let prepared = self.run_in_phase(StatementPhase::Preparing, prepare);

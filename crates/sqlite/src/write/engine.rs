@@ -249,6 +249,10 @@ impl<'a> Engine<'a> {
     /// DROP TABLE would not be enough, because it cannot remove `temp.sqlite_sequence`. That table would then hide the
     /// real `sqlite_sequence` on every replica that has not restarted (invariant D3).
     pub(crate) fn close_temp_database(&self) -> Result<(), Error> {
+        debug_assert!(
+            self.is_rolled_back() || !self.has_temp_database(),
+            "SQLite cannot close the TEMP database in a transaction"
+        );
         if !self.has_temp_database() {
             return Ok(());
         }

@@ -199,6 +199,7 @@ impl DatabaseWriter {
     ///
     /// See [`Self::open`]. After an error, the writer cannot write anymore.
     pub fn reopen(&mut self) -> Result<(), Error> {
+        debug_assert!(self.pending_frames().is_none(), "reopening would lose a pending commit");
         // A power loss can destroy one WAL frame and leave the later frames intact. Reapplying the entries rewrites the
         // lost frame, and SQLite's recovery would then treat the stale frames after it as committed.
         self.truncate_wal()?;
@@ -282,6 +283,10 @@ impl DatabaseWriter {
     /// Clears the statement cache, because SQLite compiles some statements differently when a preupdate hook is
     /// installed.
     pub fn set_change_capture(&mut self, is_on: bool) {
+        debug_assert!(
+            self.engine().is_rolled_back(),
+            "change capture must cover whole transactions"
+        );
         let row_changes = &self.context.callbacks.row_changes;
         if row_changes.is_enabled() == is_on {
             return;
@@ -419,6 +424,10 @@ impl DatabaseWriter {
         savepoint_policy: SavepointPolicy,
         retry_state: RetryState,
     ) -> Result<AttemptOutcome, Error> {
+        debug_assert!(
+            !self.engine().is_rolled_back(),
+            "statements would commit without the applied index (D2)"
+        );
         self.state.advance_clock(request.clock_us);
         let clock_us = self.state.clock_us;
         fault!(LocalClock, let clock_us = clock_us + i64::from(crate::write::execute::local_random() as u32));
@@ -478,6 +487,10 @@ impl DatabaseWriter {
         clock_us: i64,
         seed: u64,
     ) -> Result<ScriptOutcome, Error> {
+        debug_assert!(
+            !self.engine().is_rolled_back(),
+            "statements would commit without the applied index (D2)"
+        );
         self.state.advance_clock(clock_us);
         let _clock = vfs::ClockGuard::bind(self.state.clock_us);
         let engine = Engine {
@@ -519,6 +532,11 @@ impl DatabaseWriter {
     /// VACUUM commits and is published on its own, before the applied index is stored. After a crash it may therefore
     /// run again, which is harmless. No commit may be pending.
     pub fn run_outside_transaction(&mut self, request: &WriteRequest) -> Result<ExecutedEntry, Error> {
+        debug_assert!(
+            self.pending_frames().is_none(),
+            "VACUUM would publish a pending commit (D1)"
+        );
+        debug_assert!(self.engine().is_rolled_back(), "VACUUM cannot run in a transaction");
         disk::clear_failure();
         self.state.advance_clock(request.clock_us);
         let mut effect_hash = EffectHash::new(self.state.effect);
@@ -746,6 +764,10 @@ impl DatabaseWriter {
     /// Commits a transaction that leaves the content unchanged. After a complete checkpoint, this makes SQLite restart
     /// the WAL without waiting for the next write. Must be called between batches, and no commit may be pending.
     pub fn restart_wal(&mut self) -> Result<(), Error> {
+        debug_assert!(
+            self.pending_frames().is_none(),
+            "the WAL cannot restart while a commit is pending"
+        );
         // SQLite does not write a page if a row is replaced with identical bytes, so first write a different row.
         let different = ReplicaState {
             effect: !self.state.effect,

@@ -274,6 +274,7 @@ impl ProposalQueue {
             if state.requests.len() >= REQUESTS_MAX {
                 return Err((Err(QUEUE_FULL_ERROR), request.command));
             }
+            debug_assert!(!state.requests.contains_key(&ticket), "a ticket was issued twice");
             state.requests.insert(ticket, Box::new(request));
             state.waiting.insert(ticket);
             if is_expedited {
@@ -342,6 +343,10 @@ impl QueueState {
             return;
         };
         self.waiting.remove(&ticket);
+        debug_assert!(
+            result.is_err() || !request.is_cancelable(),
+            "only an executed request can succeed (D13)"
+        );
         self.expedited.remove(&ticket);
         if let Some(running) = self.running.as_ref().filter(|running| running.ticket == ticket) {
             running.interrupt.request();
@@ -374,6 +379,7 @@ impl QueueState {
     fn requeue(&mut self, tickets: impl DoubleEndedIterator<Item = Ticket>) {
         for ticket in tickets.rev() {
             if let Some(request) = self.requests.get_mut(&ticket) {
+                debug_assert_ne!(request.phase, Phase::Waiting, "a request would be queued twice (D2)");
                 request.phase = Phase::Waiting;
                 self.requeued.push_front(ticket);
             }
@@ -416,6 +422,11 @@ impl QueueState {
     /// Removes `ticket`, which [`Self::peek`] has returned, from the requests that are waiting.
     fn advance_past(&mut self, ticket: Ticket) {
         if !self.expedited.remove(&ticket) && !self.waiting.remove(&ticket) {
+            debug_assert_eq!(
+                self.requeued.front(),
+                Some(&ticket),
+                "requeued requests must run in order"
+            );
             self.requeued.pop_front();
         }
         self.last_client_id = ticket.client_id;

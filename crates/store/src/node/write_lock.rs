@@ -187,6 +187,7 @@ impl WriteLock {
         let closed_gate = timeout_at(deadline, self.close_gate()).await.ok()?;
         let mut state = self.state.lock();
         let now = Instant::now();
+        debug_assert!(state.holder.is_none(), "the write lock has two holders");
         state.grants += 1;
         state.holder = Some(Holder {
             grant_id: state.grants,
@@ -206,6 +207,10 @@ impl WriteLock {
 
     /// Closes the gate once all permits have been released and the lock is not paused.
     async fn close_gate(&self) -> OwnedRwLockWriteGuard<()> {
+        debug_assert!(
+            self.is_taken(),
+            "only the first transaction in the queue may close the gate"
+        );
         let mut pauses = self.pauses.subscribe();
         loop {
             let is_paused = *pauses.borrow_and_update() > 0;
@@ -264,12 +269,23 @@ impl WriteLock {
 
     fn release_if(&self, condition: impl FnOnce(&mut Holder) -> bool) {
         let holder = self.state.lock().holder.take_if(condition);
+        debug_assert!(
+            holder.is_none() || self.gate.try_read().is_err(),
+            "the gate must stay closed while the lock is held"
+        );
         drop(holder);
     }
 
     /// Calls `change` if the grant identified by `grant_id` still holds the lock. Returns whether `change` was called.
     fn update_holder(&self, grant_id: u64, change: impl FnOnce(&mut Holder)) -> bool {
         let mut state = self.state.lock();
+        debug_assert!(
+            state
+                .holder
+                .as_ref()
+                .is_none_or(|holder| holder.grant_id == state.grants),
+            "only the latest grant can hold the lock"
+        );
         let holder = state.holder.as_mut().filter(|holder| holder.grant_id == grant_id);
         holder.map(change).is_some()
     }

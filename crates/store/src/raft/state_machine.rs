@@ -689,6 +689,11 @@ impl Batch {
         metrics: &StateMachineMetrics,
         committed: Instant,
     ) {
+        debug_assert_eq!(
+            self.entries.len(),
+            self.responders.len(),
+            "a reply would reach the wrong client"
+        );
         let done = replies.len();
         let Some(last) = self.entries.drain(..done).next_back() else {
             return;

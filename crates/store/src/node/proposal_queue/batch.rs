@@ -104,6 +104,11 @@ impl BatchBuilder {
             let _ = applier.discard_pending_commits();
             return Err(error);
         }
+        debug_assert_eq!(batch.committed_count, batch.items.len(), "a transaction is still open");
+        debug_assert!(
+            !batch.needs_disk_space || batch.items.is_empty(),
+            "only an empty batch waits for disk space"
+        );
         Ok(batch)
     }
 
@@ -174,6 +179,11 @@ impl BatchBuilder {
         batch: &mut Batch,
         count_max: usize,
     ) -> Result<Option<BatchAbort>, sqlite::Error> {
+        debug_assert_eq!(
+            batch.committed_count,
+            batch.items.len(),
+            "the requests of an aborted transaction must have left the batch"
+        );
         let started_at = Instant::now();
         let interrupt = applier.interrupt_handle();
         let mut bytes = batch.items.iter().map(|item| command_size(&item.command)).sum();
@@ -251,6 +261,7 @@ impl BatchBuilder {
         command.executed_at = Some(position);
         command.stamp_version(applier.database().writer().state().version);
         command.set_clock_us(self.environment.clock.now_us());
+        debug_assert_eq!(request.phase, Phase::Waiting, "a request would run twice (D2)");
         request.phase = Phase::Running;
         let item = BatchItem {
             ticket,
@@ -273,6 +284,7 @@ impl BatchBuilder {
         if self.environment.runner == Runner::Inline {
             interrupt.request_after(self.simulated_polls_max(&running));
         }
+        debug_assert!(state.running.is_none(), "only one request can run at a time");
         state.running = Some(running);
         state.advance_past(ticket);
         Some(item)
@@ -329,6 +341,10 @@ impl BatchBuilder {
             }
             return Ok(BatchStep::EndsBatch);
         }
+        debug_assert!(
+            batching == Batching::Shared || !applier.has_pending_commits(),
+            "the command needs an empty pipeline"
+        );
         let guard = &self.environment.crash_guard;
         let fingerprint = RequestFingerprint::new(&item.command);
         guard.begin_request(fingerprint, || self.environment.clock.now_us())?;

@@ -64,6 +64,11 @@ impl ProposalQueue {
 
     /// Makes the waiting request `ticket` run next, and interrupts the running request unless it is expedited too.
     pub(super) fn expedite(&self, state: &mut QueueState, ticket: Ticket) {
+        debug_assert_eq!(
+            state.requests.get(&ticket).map(|request| request.phase),
+            Some(Phase::Waiting),
+            "a request that has started would run twice (D2)"
+        );
         state.waiting.remove(&ticket);
         state.requeued.retain(|requeued| *requeued != ticket);
         state.expedited.insert(ticket);

@@ -226,6 +226,17 @@ impl Proposer {
     /// Proposes a batch, and starts a task that responds to its requests. Returns false if the batch is certain not to be
     /// appended. Its requests then fail or run again.
     async fn propose(self: &Arc<Self>, items: &[BatchItem], base: Position) -> bool {
+        debug_assert!(
+            items
+                .iter()
+                .zip(base.index + 1..)
+                .all(|(item, index)| item.position == Position { term: base.term, index }),
+            "a batch must directly follow its base (D13)"
+        );
+        debug_assert!(
+            items.iter().all(|item| item.command.executed_at == Some(item.position)),
+            "an entry must record where it was executed (D13)"
+        );
         let encode = |item: &BatchItem| {
             let proposal = Proposal::new(item.command.clone(), item.submitted_at);
             fault!(is_simulating_upgrade(&self.config.dir), let proposal = proposal.with_unknown_field());
@@ -281,6 +292,10 @@ impl Proposer {
 
     /// Executes a batch on the apply thread, and interrupts the running request when necessary, e.g. after a timeout.
     async fn execute_batch(&self, base: Position) -> Batch {
+        debug_assert!(
+            self.raft_node.execution_lock.try_lock().is_err(),
+            "a membership change could move the base"
+        );
         let queue = &self.proposal_queue;
         let builder = BatchBuilder {
             queue: queue.clone(),

@@ -148,6 +148,7 @@ impl SharedCopy {
     /// Returns the hash of the whole copy. Fails unless all of it has been read.
     pub(super) async fn hash(&self) -> io::Result<u64> {
         let digest = self.pages.lock().await.digest();
+        debug_assert!(digest.bytes <= self.header.bytes, "a byte was hashed twice (D7)");
         if digest.bytes == self.header.bytes {
             Ok(digest.hash)
         } else {
@@ -174,6 +175,11 @@ impl SharedCopy {
                 );
             }
         };
+        debug_assert_eq!(
+            file.bytes(),
+            self.header.bytes,
+            "the spill file must contain exactly the copy"
+        );
         let mut pages = self.pages.lock().await;
         if matches!(pages.source, PageSource::Pinned(_)) {
             pages.source = PageSource::Spilled(file);

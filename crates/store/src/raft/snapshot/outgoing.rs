@@ -221,6 +221,10 @@ impl OutgoingTransfers {
     /// Returns the index through which the caller must now purge the log, or `None` if that index has not advanced.
     pub(crate) fn advance_purge(&self) -> Option<u64> {
         let mut state = self.state.lock();
+        debug_assert!(
+            state.purged_through <= state.purge_requested,
+            "the log was purged further than requested (D6)"
+        );
         let retained = state.retentions().map(|(retained_after, _)| retained_after);
         let through = retained.fold(state.purge_requested, u64::min);
         (through > state.purged_through).then(|| {
@@ -352,6 +356,14 @@ impl CopyEntry {
     }
 
     fn add_receiver(&mut self, transfers: &Arc<OutgoingTransfers>, request: CopyRequest) -> CopyLease {
+        debug_assert_eq!(
+            self.term, request.term,
+            "a copy is valid only in the term in which it was pinned"
+        );
+        debug_assert!(
+            self.copy.header.position.index >= request.requirement.index_min(),
+            "the copy lacks an entry that the receiver needs"
+        );
         if let CopyRequirement::LogContinuesAfter(index) = request.requirement {
             self.retained_after = self.retained_after.min(index);
         }
@@ -370,6 +382,10 @@ impl CopyEntry {
     }
 
     fn release_or_spill(&mut self) {
+        debug_assert!(
+            self.retained_after <= self.copy.header.position.index,
+            "the log must continue where the copy ends"
+        );
         let copy = self.copy.clone();
         if self.receivers.values().all(|receiver| receiver.has_all_pages) {
             // The receivers may need a long time for their integrity checks, so do not wait for them.
