@@ -32,7 +32,7 @@ pub const INFINITIES: [&str; 2] = ["9.0e+999", "-9.0e+999"];
 pub fn is_ambiguous_unquoted(text: &str) -> bool {
     let digits = text.strip_prefix('-').unwrap_or(text).as_bytes();
     let has_leading_zero = matches!(digits, [b'0', b'0'..=b'9', ..]);
-    let is_number = digits.first().is_some_and(u8::is_ascii_digit) && !has_leading_zero && text.parse::<f64>().is_ok();
+    let is_number = matches!(digits, [b'0'..=b'9' | b'.', ..]) && !has_leading_zero && text.parse::<f64>().is_ok();
     is_number || MISSING_VALUE_MARKERS.contains(&text) || parse_unquoted_field(text).is_some()
 }
 

@@ -764,8 +764,11 @@ fn is_missing_marker(text: &str) -> bool {
 ///
 /// This is true for `4.25` and `3.0`, but not for `1.10` (a version or an amount) or `557e92` (a hexadecimal color). An
 /// exponent is accepted only with an explicit sign, as in `1e+20`, because that is how programs format floating-point
-/// numbers.
+/// numbers. Some programs omit the zero before the decimal point, so `.097` counts as `0.097`.
 fn text_round_trips(text: &str) -> bool {
+    if text.starts_with('.') || text.starts_with("-.") {
+        return text_round_trips(&text.replacen('.', "0.", 1));
+    }
     if text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'-') {
         return text != "-0";
     }
@@ -802,7 +805,7 @@ fn significant_digits(text: &str) -> String {
 /// postal code, does not count as a number.
 fn numeric_type(text: &str) -> Option<ColumnType> {
     let digits = text.strip_prefix('-').unwrap_or(text);
-    if digits.is_empty() || !digits.as_bytes()[0].is_ascii_digit() {
+    if !matches!(digits.as_bytes(), [b'0'..=b'9' | b'.', ..]) {
         return None;
     }
     let has_leading_zero = digits.len() > 1 && digits.starts_with('0') && digits.as_bytes()[1].is_ascii_digit();
@@ -814,11 +817,11 @@ fn numeric_type(text: &str) -> Option<ColumnType> {
         // storing it as REAL would lose its last digits.
         return (digits.len() < 19 || text.parse::<i64>().is_ok()).then_some(ColumnType::Integer);
     }
-    let is_json = digits
+    let is_decimal = digits
         .bytes()
         .all(|byte| byte.is_ascii_digit() || b".eE+-".contains(&byte))
         && !digits.ends_with('.')
         && !digits.contains(".e")
         && !digits.contains(".E");
-    (is_json && text.parse::<f64>().is_ok_and(f64::is_finite)).then_some(ColumnType::Real)
+    (is_decimal && text.parse::<f64>().is_ok_and(f64::is_finite)).then_some(ColumnType::Real)
 }

@@ -45,6 +45,7 @@ fn every_kind_of_table_can_be_imported_again() {
         ),
         ("VIRTUAL TABLE \"my table\" USING rtree(id, a, b)", "VALUES(1, 0.1, 2)"),
         ("TABLE \"my table\"(\"\")", "VALUES('7'), (NULL), ('')"),
+        ("TABLE \"my table\"(a, b)", "VALUES('.5', '-.25')"),
         ("TABLE \"my table\"(\"a;b\")", "VALUES('x;y')"),
         ("TABLE \"my table\"(a, \"b;c;d\")", "VALUES('7', 'x;y;z')"),
         ("TABLE \"my table\"(\"\u{feff}a\", \"b\"\"\n,\t\")", "VALUES('7', 7)"),
