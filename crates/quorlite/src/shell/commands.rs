@@ -448,7 +448,7 @@ fn show_query_plan(session: &mut Session, argument: &str) -> Result<(), ClientEr
         &session.client,
         require_argument(query, "a query")?,
         session.settings.consistency,
-        session.transaction.token(),
+        &session.transaction.headers,
     )?;
     session.write_output(&format_plan(&steps))
 }

@@ -4,7 +4,7 @@ use std::io;
 
 use serde_json::Value;
 
-use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, Upload};
+use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, SessionHeaders, Upload};
 use crate::results::{self, CellValue, ResultSink, ResultSummary};
 use crate::syntax::parse_error_subject;
 
@@ -36,18 +36,30 @@ pub fn query_rows_at_level(
     fetch_rows(client, body, level, RequestTimeout::Default, transaction)
 }
 
-/// Returns the rows of `EXPLAIN QUERY PLAN` for `statement`, with NULL as the value of each parameter.
+/// Returns the rows of `EXPLAIN QUERY PLAN` for `statement`, with NULL as the value of each parameter. The plan of a
+/// write depends on the `session`'s foreign key setting.
 pub fn query_plan(
     client: &ApiClient,
     statement: &str,
     level: &str,
-    transaction: Option<&str>,
+    session: &SessionHeaders,
 ) -> Result<Vec<Vec<String>>, ClientError> {
     let parameter_count = sql_syntax::parameter_names(statement).map_or(0, |names| names.len());
     let mut explain = vec![Value::Null; 1 + parameter_count];
     explain[0] = format!("EXPLAIN QUERY PLAN {statement}").into();
     let body = Upload::json(Value::from([explain]).to_string());
-    fetch_rows(client, body, level, RequestTimeout::Default, transaction)
+    let path = make_query_path(level);
+    let request = OutgoingRequest::post(&path, body);
+    let request = match &session.transaction {
+        // The transaction already has the setting, and its session would expect the shell to keep the next state.
+        Some(token) => request.in_transaction(Some(token)),
+        None => request.in_session(session),
+    };
+    collect_rows(client, &request)
+}
+
+fn make_query_path(level: &str) -> String {
+    format!("db/query?skip_statistics&level={level}")
 }
 
 fn fetch_rows(
@@ -57,12 +69,16 @@ fn fetch_rows(
     timeout: RequestTimeout,
     transaction: Option<&str>,
 ) -> Result<Vec<Vec<String>>, ClientError> {
-    let path = format!("db/query?skip_statistics&level={level}");
+    let path = make_query_path(level);
     let request = OutgoingRequest::post(&path, body)
         .with_timeout(timeout)
         .in_transaction(transaction);
+    collect_rows(client, &request)
+}
+
+fn collect_rows(client: &ApiClient, request: &OutgoingRequest<'_>) -> Result<Vec<Vec<String>>, ClientError> {
     let mut rows = RowCollector::default();
-    results::parse_response(client.fetch(&request)?, &mut rows)?;
+    results::parse_response(client.fetch(request)?, &mut rows)?;
     match rows.error {
         Some(error) => Err(ClientError::Request(error)),
         None => Ok(rows.rows),

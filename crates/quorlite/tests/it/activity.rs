@@ -46,6 +46,27 @@ fn statements_are_listed_and_explained_by_id() {
 }
 
 #[test]
+fn plan_includes_the_scans_of_enforced_foreign_keys() {
+    let node = Node::start();
+    node.execute("CREATE TABLE parent(id INTEGER PRIMARY KEY); CREATE TABLE child(p REFERENCES parent)");
+    let scans_child = |setup: &str| {
+        let script = format!("{setup}\n.plan DELETE FROM parent WHERE id = 1\n");
+        let output = run_with_stdin(&mut node.shell_command(&[]), &script);
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).unwrap().contains("SCAN child")
+    };
+    assert!(scans_child("PRAGMA foreign_keys=ON;"));
+    assert!(!scans_child(""));
+    let output = node
+        .shell_command(&["settings", "set", "foreign_keys=on"])
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{output:?}");
+    assert!(scans_child(""));
+    assert!(!scans_child("PRAGMA foreign_keys=OFF;"));
+}
+
+#[test]
 fn events_are_listed_oldest_first() {
     let node = Node::start();
     wait_until("the election is listed", || {

@@ -4,8 +4,9 @@ use std::net::SocketAddr;
 use std::ops::ControlFlow;
 use std::time::Duration;
 
-use protocol::request::Statement;
+use protocol::request::{SessionContext, Statement};
 use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
+use sql_syntax::Setting;
 use sqlite::{QueryCancelToken, QueryOptions};
 use store::Node;
 use tracing::field::display;
@@ -53,11 +54,14 @@ fn explain_query_plan(node: &Node, statement: &Statement) -> String {
         parameters: statement.parameters.clone(),
         ..Statement::default()
     };
+    let mut session = SessionContext::default();
+    session.set(Setting::ForeignKeys.bit(), node.transactions().enforces_foreign_keys());
     // The EXPLAIN prefix only covers the first statement. Without `first_only`, any later statements in the text would
     // be executed.
     let options = QueryOptions {
         first_only: true,
         is_internal: true,
+        session,
         ..QueryOptions::default()
     };
     let mut plan = QueryPlanSink::default();

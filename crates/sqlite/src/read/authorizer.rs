@@ -287,12 +287,16 @@ impl ReadAuthorizer {
                         .set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, is_on);
                     set.map_err(|error| PrepareError::Statement(to_sql_error(error)))?;
                 }
+                // The plan of a write includes the scans for its foreign keys only if they are enforced.
+                let explains_write = statement
+                    .as_ref()
+                    .is_some_and(|statement| statement.is_explain() && !statement.is_readonly());
                 Ok(AuthorizedStatement {
                     statement,
                     tail,
                     is_pragma,
                     checks_integrity: state.checks_integrity,
-                    uses_settings: state.uses_settings,
+                    uses_settings: state.uses_settings || explains_write,
                 })
             }
             Err(error) => Err(match &state.denied {

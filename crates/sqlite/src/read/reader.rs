@@ -364,8 +364,9 @@ impl Reader {
         Ok(())
     }
 
-    /// Applies the session's settings other than `case_sensitive_like`. In a query, only PRAGMAs can observe them. They
-    /// are not applied for every query, because changing a setting invalidates all prepared statements.
+    /// Applies the session's settings other than `case_sensitive_like`. In a query, only PRAGMAs and the plans of
+    /// writes depend on them. They are not applied for every query, because changing a setting invalidates all prepared
+    /// statements.
     fn apply_pragma_settings(&self) -> rusqlite::Result<()> {
         for setting in Setting::ALL {
             let is_on = self.session.setting(setting.bit()).unwrap_or_default();
