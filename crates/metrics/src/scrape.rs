@@ -3,14 +3,16 @@
 use std::fmt;
 
 use prometheus_client::collector::Collector;
-use prometheus_client::encoding::{DescriptorEncoder, EncodeGaugeValue, EncodeLabelSet, EncodeMetric};
+use prometheus_client::encoding::{
+    DescriptorEncoder, EncodeCounterValue, EncodeGaugeValue, EncodeLabelSet, EncodeMetric,
+};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 
 /// The output of a collector. Each name may be reported once per scrape.
 ///
-/// The value of a gauge is an integer or a float. The labels of a series are an array of names and values, e.g.
+/// The value of a series is an integer or a float. The labels of a series are an array of names and values, e.g.
 /// `[("follower", name)]`.
 pub struct Scrape<'a> {
     encoder: DescriptorEncoder<'a>,
@@ -43,16 +45,16 @@ impl Scrape<'_> {
     }
 
     /// Reports a counter without labels. `name` ends in `_total`.
-    pub fn counter(&mut self, name: &str, help: &str, value: u64) {
+    pub fn counter(&mut self, name: &str, help: &str, value: impl EncodeCounterValue) {
         self.counter_family(name, help, [(NO_LABELS, value)]);
     }
 
     /// Reports a counter with the labels and the value of each of its series. `name` ends in `_total`.
-    pub fn counter_family<L: EncodeLabelSet>(
+    pub fn counter_family<L: EncodeLabelSet, V: EncodeCounterValue>(
         &mut self,
         name: &str,
         help: &str,
-        series: impl IntoIterator<Item = (L, u64)>,
+        series: impl IntoIterator<Item = (L, V)>,
     ) {
         let series = series
             .into_iter()

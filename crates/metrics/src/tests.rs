@@ -11,7 +11,7 @@ fn names_and_help_texts_are_exported_as_written() {
     registry.counter("a_total", "How many.").inc_by(3);
     registry.gauge("b_bytes", "How large.").set(7);
     registry.collect(|scrape| {
-        scrape.counter("c_total", "How often.", 2);
+        scrape.counter("c_total", "How often.", 2_u64);
         scrape.gauge_family("d_seconds", "How long.", [([("peer", "x\"y\\z\n")], 0.5)]);
     });
     let expected = r#"# HELP a_total How many.

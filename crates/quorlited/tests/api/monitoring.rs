@@ -160,6 +160,43 @@ async fn slow_query_is_logged_with_its_plan() {
 }
 
 #[tokio::test]
+async fn slow_delete_is_logged_with_the_scans_of_its_foreign_keys() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &["-fk", "-slow-query-threshold", "1ns"]).await;
+    let schema = r#"["CREATE TABLE parent(id INTEGER PRIMARY KEY)", "CREATE TABLE child(p REFERENCES parent)"]"#;
+    server.post_text("/db/execute", schema).await;
+    server
+        .post_text("/db/execute", r#"["DELETE FROM parent WHERE id = 1"]"#)
+        .await;
+    server.wait_for_log("SCAN child").await;
+}
+
+#[tokio::test]
+async fn write_latency_includes_commits_but_no_reads() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &[]).await;
+    server.post_text("/db/execute", r#"["CREATE TABLE m (a)"]"#).await;
+    server.post_text("/db/request", r#"["INSERT INTO m VALUES(1)"]"#).await;
+    server.post_text("/db/request", r#"["SELECT a FROM m"]"#).await;
+    let requests = [
+        "BEGIN IMMEDIATE",
+        "INSERT INTO m VALUES(2)",
+        "INSERT INTO m VALUES(3)",
+        "COMMIT",
+    ]
+    .map(|sql| serde_json::json!({"type": "execute", "stmt": {"sql": sql}}));
+    let pipeline = serde_json::json!({"requests": requests}).to_string();
+    server.post_text("/v2/pipeline", &pipeline).await;
+    let metrics = server.get("/metrics").await;
+    assert_eq!(metrics.metric("quorlite_write_duration_seconds_count"), Some(3));
+    let held_s = metrics
+        .body
+        .lines()
+        .find_map(|line| line.strip_prefix("quorlite_write_lock_held_seconds_total "));
+    assert!(held_s.unwrap().parse::<f64>().unwrap() > 0.0);
+}
+
+#[tokio::test]
 async fn metrics_use_the_prometheus_format() {
     let (_temp_dir, dir) = temp_data_dir();
     let server = TestServer::start(&dir, &["-node-id", "n1"]).await;

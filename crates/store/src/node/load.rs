@@ -215,10 +215,13 @@ impl Loader {
             ..WriteOptions::default()
         };
         let command = Arc::new(Command::new(Some(CommandAction::Load(load))));
-        self.writer
-            .submit(command, options, Instant::now() + timeout, WriteAccess::default())
-            .await
-            .0
+        let started_at = Instant::now();
+        let (result, _) = self
+            .writer
+            .submit(command, options, started_at + timeout, WriteAccess::default())
+            .await;
+        self.writer.record_latency(started_at, &result);
+        result
     }
 
     /// Discards loads that have received no chunk since log entry `index`, on the assumption that their clients have

@@ -121,12 +121,16 @@ pub(super) async fn open_node(mut config: Config, environment: Environment) -> R
     .await?;
     let closing = watch::Sender::new(false);
     let raft_node = consensus.node.clone();
+    let write_lock = WriteLock::new(config.transactions, move || raft_node.is_leader(Leadership::Elected));
+    environment
+        .metrics
+        .collect_from(&write_lock, WriteLock::collect_metrics);
     let components = Components {
         admission: Admission::new(consensus.node.clone(), state.clone(), health.clone()),
         disk_space: Arc::new(DiskSpace::new(&config, environment.disk.clone(), state.applier.clone())),
         problems: ProblemList::new(&config.name, state.clone()),
         proposal_queue: Arc::new(ProposalQueue::new()),
-        write_lock: WriteLock::new(config.transactions, move || raft_node.is_leader(Leadership::Elected)),
+        write_lock,
         peer: local_peer(&config, &identity),
         config: Arc::new(config),
         environment,

@@ -353,7 +353,10 @@ impl Transactions {
             ..WriteOptions::default()
         };
         let command = Command::new(Some(CommandAction::Transaction(entry)));
-        self.writer.submit_write(command, options, lock_guard, timeout).await
+        let started_at = Instant::now();
+        let (result, command) = self.writer.submit_write(command, options, lock_guard, timeout).await;
+        self.writer.record_latency(started_at, &result);
+        (result, command)
     }
 }
 

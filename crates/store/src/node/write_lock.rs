@@ -32,6 +32,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use metrics::Scrape;
 use parking_lot::Mutex;
 use tokio::sync::{self, OwnedMutexGuard, OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, watch};
 use tokio::time::{Instant, timeout, timeout_at};
@@ -76,12 +77,27 @@ pub(crate) struct WriteLock {
     state: Mutex<State>,
 }
 
-#[derive(Default)]
 struct State {
     holder: Option<Holder>,
     /// Number of times the lock has been granted. Used as the grant ID.
     grants: u64,
+    /// The number of [`Waiter`]s.
+    waiters: u32,
+    /// Must be updated before `holder` or `waiters` changes.
+    usage: LockUsage,
 }
+
+/// How much the lock has been used since the node started, including the holds and waits that have not ended yet.
+#[derive(Clone, Copy)]
+pub(crate) struct LockUsage {
+    pub measured_at: Instant,
+    pub held: Duration,
+    /// The sum over all transactions and ordinary writes, so it can grow faster than the time.
+    pub waited: Duration,
+}
+
+/// Counts a transaction or an ordinary write as waiting until dropped.
+struct Waiter<'l>(&'l WriteLock);
 
 /// The transaction that holds the lock. Dropping it releases the lock.
 struct Holder {
@@ -148,8 +164,38 @@ impl WriteLock {
             queue: Arc::default(),
             gate: Arc::default(),
             pauses: watch::Sender::new(0),
-            state: Mutex::default(),
+            state: Mutex::new(State {
+                holder: None,
+                grants: 0,
+                waiters: 0,
+                usage: LockUsage {
+                    measured_at: Instant::now(),
+                    held: Duration::ZERO,
+                    waited: Duration::ZERO,
+                },
+            }),
         })
+    }
+
+    pub(crate) fn measure_usage(&self) -> LockUsage {
+        let mut state = self.state.lock();
+        state.update_usage();
+        state.usage
+    }
+
+    pub(crate) fn collect_metrics(&self, scrape: &mut Scrape<'_>) {
+        let usage = self.measure_usage();
+        scrape.counter(
+            "quorlite_write_lock_held_seconds_total",
+            "Total time in seconds that transactions have held the write lock. Its rate is the lock's utilization.",
+            usage.held.as_secs_f64(),
+        );
+        scrape.counter(
+            "quorlite_write_lock_wait_seconds_total",
+            "Total time in seconds that transactions and other writes have waited for the write lock. Its rate is the \
+             average number of waiting writers.",
+            usage.waited.as_secs_f64(),
+        );
     }
 
     /// Returns whether a transaction holds the lock or is waiting for it.
@@ -174,6 +220,7 @@ impl WriteLock {
 
     /// Waits for the gate to open and returns a write permit, or `None` if the gate is still closed at `deadline`.
     pub(crate) async fn acquire_permit(&self, deadline: Instant) -> Option<WritePermit> {
+        let _waiter = Waiter::new(self);
         self.wait_revoking_expired(self.gate.clone().read_owned(), deadline)
             .await
     }
@@ -181,11 +228,14 @@ impl WriteLock {
     /// Acquires the lock in FIFO order, after all permits have been released. Returns `None` if the lock is not
     /// granted before `deadline`.
     pub(crate) async fn acquire(self: &Arc<Self>, deadline: Instant) -> Option<WriteLockGuard> {
+        let waiter = Waiter::new(self);
         let queue_position = self
             .wait_revoking_expired(self.queue.clone().lock_owned(), deadline)
             .await?;
         let closed_gate = timeout_at(deadline, self.close_gate()).await.ok()?;
+        drop(waiter);
         let mut state = self.state.lock();
+        state.update_usage();
         let now = Instant::now();
         debug_assert!(state.holder.is_none(), "the write lock has two holders");
         state.grants += 1;
@@ -268,7 +318,10 @@ impl WriteLock {
     }
 
     fn release_if(&self, condition: impl FnOnce(&mut Holder) -> bool) {
-        let holder = self.state.lock().holder.take_if(condition);
+        let mut state = self.state.lock();
+        state.update_usage();
+        let holder = state.holder.take_if(condition);
+        drop(state);
         debug_assert!(
             holder.is_none() || self.gate.try_read().is_err(),
             "the gate must stay closed while the lock is held"
@@ -288,6 +341,36 @@ impl WriteLock {
         );
         let holder = state.holder.as_mut().filter(|holder| holder.grant_id == grant_id);
         holder.map(change).is_some()
+    }
+}
+
+impl State {
+    /// Adds the time since the previous update to `usage`.
+    fn update_usage(&mut self) {
+        let now = Instant::now();
+        let elapsed = now - self.usage.measured_at;
+        self.usage.measured_at = now;
+        self.usage.waited += elapsed * self.waiters;
+        if self.holder.is_some() {
+            self.usage.held += elapsed;
+        }
+    }
+}
+
+impl<'l> Waiter<'l> {
+    fn new(lock: &'l WriteLock) -> Self {
+        let mut state = lock.state.lock();
+        state.update_usage();
+        state.waiters += 1;
+        Self(lock)
+    }
+}
+
+impl Drop for Waiter<'_> {
+    fn drop(&mut self) {
+        let mut state = self.0.state.lock();
+        state.update_usage();
+        state.waiters -= 1;
     }
 }
 

@@ -12,6 +12,7 @@ use apply::LastApplied;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use memory::Reservation;
+use metrics::Histogram;
 use net::BoxFuture;
 use protocol::entry::{AbortTransaction, ClusterSettings, Command, CommandAction, LoadFormat, SettingsChange};
 use protocol::request::{IdempotencyKey, KeyOrigin, RequestKind, Statement, WriteReply, WriteRequest};
@@ -63,10 +64,16 @@ struct Shared {
     /// Set once the cluster settings are known to be initialized.
     settings_initialized: OnceCell<()>,
     is_restoring: AtomicBool,
+    latency: Histogram,
 }
 
 impl Writer {
     pub(super) fn new(components: &Components, initial_settings: ClusterSettings, applied: &LastApplied) -> Self {
+        let latency = components.environment.metrics.histogram_family(
+            "quorlite_write_duration_seconds",
+            "Time in seconds that the leader takes for a write, a COMMIT or the last step of a load, including its \
+             wait for the write lock.",
+        );
         let shared = Arc::new(Shared {
             proposal_queue: components.proposal_queue.clone(),
             admission: components.admission.clone(),
@@ -80,6 +87,7 @@ impl Writer {
             initial_settings,
             settings_initialized: OnceCell::new_with(applied.settings.is_some().then_some(())),
             is_restoring: AtomicBool::new(false),
+            latency: latency.with_labels(&[]),
         });
         Self { shared }
     }
@@ -117,9 +125,18 @@ impl Writer {
         self.set_key_limits(write.key.as_mut());
         let command = Command::new(Some(CommandAction::Write(write)));
         Box::pin(async move {
+            let started_at = Instant::now();
             let (result, command) = self.submit_write(command, options, None, timeout).await;
+            self.record_latency(started_at, &result);
             (result, SubmittedWrite(command))
         })
+    }
+
+    /// Records the latency of a write, unless the write will be forwarded to another leader.
+    pub(super) fn record_latency(&self, started_at: Instant, result: &Result<WriteReply, Error>) {
+        if !matches!(result, Err(Error::NotLeader { .. } | Error::TransferInProgress)) {
+            self.shared.latency.observe(started_at.elapsed());
+        }
     }
 
     /// Builds a write request, stamped with this node's current time and a random seed.

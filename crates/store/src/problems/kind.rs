@@ -230,6 +230,11 @@ problem_kinds! {
         "commit or roll back the transaction, and keep transactions short; the leader's log shows its last \
          statement",
     }
+    WriteLockSaturated("write_lock_saturated", Warning, 18) {
+        "the write lock is limiting throughput",
+        "shorten the transactions, send each as one request, or use BEGIN CONCURRENT with retries and keys that do \
+         not conflict; more nodes do not help",
+    }
     QueuedWritesStalled("queued_writes_stalled", Warning, 20) {
         "queued writes are not being applied",
         "resolve the other problems of the cluster; the queued writes are lost if this node stops first",

@@ -53,6 +53,7 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
     (ProblemKind::FrequentElections, |it| isolate_leaders(it).boxed_local()),
     (ProblemKind::SlowFsync, |it| hang_disk(it).boxed_local()),
     (ProblemKind::WriteLockHeld, |it| hold_write_lock(it).boxed_local()),
+    (ProblemKind::WriteLockSaturated, |it| saturate_write_lock(it).boxed_local()),
     (ProblemKind::VerificationOverdue, |it| skip_verifications(it).boxed_local()),
     (ProblemKind::CdcBacklog, |it| withhold_changes(it).boxed_local()),
     (ProblemKind::ClockSkew, |it| skew_clock(it).boxed_local()),
@@ -414,6 +415,35 @@ async fn hold_write_lock(expected: Expected) {
     drop(transaction);
     expected.assert_disappears(leader).await;
     write.await.unwrap().unwrap();
+}
+
+async fn saturate_write_lock(expected: Expected) {
+    let cluster = form_cluster(&["a"], |_| {}).await;
+    let leader = &cluster.nodes[0];
+    let first = tokio::spawn(repeat_transaction(leader.clone()));
+    sleep(REPORT_TIME_MAX).await;
+    assert_eq!(leader.monitor().list_problems(), [], "no other writer is waiting");
+    let second = tokio::spawn(repeat_transaction(leader.clone()));
+    sleep(10 * SECOND).await;
+    assert_eq!(leader.monitor().list_problems(), [], "a burst is not a problem");
+    expected
+        .assert_appears(leader, "100% of the time, and an average of 1.0 writers")
+        .await;
+    second.abort();
+    expected.assert_disappears(leader).await;
+    first.abort();
+}
+
+/// Holds the write lock for 200 ms at a time.
+async fn repeat_transaction(leader: Node) {
+    let begin = || {
+        leader
+            .transactions()
+            .begin(TransactionMode::Write, SessionCounters::default(), TIMEOUT)
+    };
+    while let Ok(_transaction) = begin().await {
+        sleep(SECOND / 5).await;
+    }
 }
 
 fn set_clock_offset(cluster: &Cluster, name: &str, offset: Duration) {

@@ -25,6 +25,7 @@ use crate::node::readiness::Readiness;
 use crate::node::tasks::downtime::Downtimes;
 use crate::node::tasks::problem_checks::blocking_writes::BlockingWrites;
 use crate::node::tasks::problem_checks::disk_trend::DiskTrend;
+use crate::node::tasks::problem_checks::lock_saturation::LockSaturation;
 use crate::node::tasks::progress::{LocalCondition, ProgressMonitor};
 use crate::problems::{Finding, ProblemKind, ProblemList, Reporter};
 use crate::raft::election::Elections;
@@ -34,6 +35,7 @@ use crate::state::NodeState;
 
 mod blocking_writes;
 mod disk_trend;
+mod lock_saturation;
 
 /// Free disk space is low below this multiple of the watermark.
 const LOW_DISK_WATERMARK_MULTIPLE: u64 = 4;
@@ -73,6 +75,7 @@ pub(super) struct ProblemChecks {
     readiness: Readiness,
     reporter: Reporter,
     blocking_writes: BlockingWrites,
+    lock_saturation: LockSaturation,
     disk_trend: DiskTrend,
     /// The applied index and the last durable log index at the previous run.
     indexes: (u64, u64),
@@ -102,6 +105,7 @@ impl ProblemChecks {
             readiness,
             reporter: components.problems.add_reporter(),
             blocking_writes: BlockingWrites::new(components),
+            lock_saturation: LockSaturation::new(components.write_lock.clone()),
             disk_trend: DiskTrend::default(),
             indexes: (0, 0),
             lag: None,
@@ -121,6 +125,7 @@ impl ProblemChecks {
         findings.extend(self.check_catch_up(observed.status));
         findings.extend(self.check_disk(observed.condition));
         findings.extend(self.blocking_writes.check());
+        findings.extend(self.lock_saturation.check());
         findings.extend(self.check_database(&health));
         self.report_repair(&health);
         self.reporter.report(findings);

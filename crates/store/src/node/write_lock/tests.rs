@@ -179,3 +179,25 @@ async fn transfer_does_not_wait_for_a_transaction_that_is_behind_a_slow_write() 
     let (_, waited) = tokio::join!(biased; lock.acquire(deadline_in(10)), pause);
     assert_eq!(waited, Duration::ZERO);
 }
+
+#[tokio::test(start_paused = true)]
+async fn usage_includes_unfinished_holds_and_failed_waits() {
+    let lock = WriteLock::new(TransactionLimits::default(), || true);
+    let measure_seconds = || {
+        let usage = lock.measure_usage();
+        (usage.held.as_secs(), usage.waited.as_secs())
+    };
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    let guard = lock.acquire(deadline_in(1)).await.unwrap();
+    let running = guard.begin_request(Duration::ZERO);
+    let canceled = tokio::time::timeout_at(deadline_in(3), lock.acquire(deadline_in(60)));
+    let (permit, canceled) = tokio::join!(lock.acquire_permit(deadline_in(2)), canceled);
+    assert!(permit.is_none() && canceled.is_err());
+    assert_eq!(measure_seconds(), (3, 2 + 3));
+
+    // The lock is revoked after five idle seconds, although its guard still exists.
+    drop(running);
+    assert!(lock.acquire_permit(deadline_in(60)).await.is_some());
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    assert_eq!(measure_seconds(), (3 + 5, 2 + 3 + 5));
+}
