@@ -5,9 +5,9 @@ import { build } from "esbuild";
 const outDir = process.argv[2] ?? "dist";
 rmSync(outDir, { recursive: true, force: true });
 await build({
-  // The editor is a separate bundle, so that only the Query page has to load it.
-  entryPoints: { "js/theme": "src/theme.ts", "js/console": "src/main.tsx", "js/editor": "src/query/editor.ts", "css/console": "src/console.css" },
-  external: ["./editor.js"],
+  // The editor and the plot are separate bundles, so that only the Query page has to load them.
+  entryPoints: { "js/theme": "src/theme.ts", "js/console": "src/main.tsx", "js/editor": "src/query/editor.ts", "js/plot": "src/query/plot.ts", "css/console": "src/console.css" },
+  external: ["./editor.js", "./plot.js"],
   outdir: `${outDir}/static`,
   bundle: true,
   format: "esm",

@@ -16,14 +16,14 @@ mod tests;
 
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(3);
 
-/// Number of samples to retain, which covers 15 minutes. At about 300 bytes each, they use less than 100 kB.
+/// Number of samples to retain, which covers 15 minutes. At about 350 bytes each, they use about 100 kB.
 pub(crate) const SAMPLES_MAX: usize = 300;
 
 /// A series that exists once the store is open.
 const IS_LEADER_SERIES: &str = "quorlite_raft_is_leader";
 
 /// The series that the charts need. A series is sampled if its name and labels contain one of these strings.
-const CHARTED_SERIES: [&str; 11] = [
+const CHARTED_SERIES: [&str; 13] = [
     IS_LEADER_SERIES,
     "process_resident_memory_bytes",
     "quorlite_applied_entries_total",
@@ -33,8 +33,10 @@ const CHARTED_SERIES: [&str; 11] = [
     "quorlite_raft_committed_index",
     "quorlite_raft_follower_lag_entries",
     "quorlite_reads_total",
+    "quorlite_transactions_total",
     "quorlite_wal_bytes",
-    r#"operation="execute""#,
+    "quorlite_write_duration_seconds_bucket",
+    "quorlite_write_lock_",
 ];
 
 /// The values of the charted series at one point in time.

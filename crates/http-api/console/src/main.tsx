@@ -9,7 +9,7 @@ import { StatementsPage } from "./activity/statements";
 import { BackupPage, isBackupProblem } from "./backup/page";
 import { ClusterPage, OtherConsoles, currentHealth } from "./cluster/page";
 import { consoleUrl } from "./cluster/nodes";
-import { localId, isLeader, isReplica, leader, currentUser, members, offlineSince, problems, status, startPolling } from "./cluster/state";
+import { localId, isLeader, isReplica, leader, currentUser, hasPermission, isStatusDenied, members, offlineSince, problems, status, startPolling } from "./cluster/state";
 
 import { DataPage } from "./data/page";
 import { QueryPage } from "./query/page";
@@ -27,7 +27,8 @@ addEventListener("hashchange", () => (route.value = location.hash.slice(1)));
 
 function parseRoute(): { name: PageName; rest: string[] } {
   const [name = "", ...rest] = route.value.split("/");
-  return { name: name in PAGES ? (name as PageName) : "cluster", rest: rest.map(decodeURIComponent) };
+  const home = isStatusDenied.value && hasPermission("query") ? "data" : "cluster";
+  return { name: name in PAGES ? (name as PageName) : home, rest: rest.map(decodeURIComponent) };
 }
 
 /** Shows the ID and role of the node that serves this console. Its menu links to the consoles of the other nodes. */
@@ -37,13 +38,26 @@ function NodeBadge() {
   const actions = () => [
     ...members.value.filter((member) => member.id !== localId.value && member.api_addr).map((member) => ({ name: `Open ${member.id}'s console`, href: consoleUrl(member, location.hash) })),
     { name: `Version ${status.value?.build.version.replace(/^v/, "")}`, href: apiUrl("/licenses") },
-    ...(currentUser.value.user ? [{ name: `Signed in as ${currentUser.value.user}`, run: () => {} }] : []),
   ];
   if (!localId.value) return null;
   return (
     <MenuButton label={`This console is served by ${localId.value}, ${role}. Open another node's console`} class={`here ${problem ? "bad" : isLeader.value ? "is-leader" : ""}`} actions={actions}>
       <b>{localId.value}</b> <i>{role}</i>
     </MenuButton>
+  );
+}
+
+function UserBadge() {
+  const { user } = currentUser.value;
+  if (!user) return null;
+  return (
+    <span class="user" title={`Signed in as ${user}`}>
+      <svg viewBox="0 0 16 16" role="img" aria-label="Signed in as">
+        <circle cx="8" cy="5" r="2.8" />
+        <path d="M2.5 14.5a5.5 4.5 0 0 1 11 0" />
+      </svg>
+      <span>{user}</span>
+    </span>
   );
 }
 
@@ -66,6 +80,7 @@ function TopBar({ name }: { name: PageName }) {
         ))}
       </nav>
       <NodeBadge />
+      <UserBadge />
       <button class="find" onClick={() => (activeDialog.value = "palette")}>
         Go to… <kbd>Ctrl K</kbd>
       </button>

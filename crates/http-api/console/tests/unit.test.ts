@@ -11,6 +11,7 @@ import type { Member } from "../src/cluster/state";
 import { formatBytes, formatDuration, formatList, formatLatency } from "../src/format";
 import { formatRows } from "../src/query/export";
 import { parameterNames, inferredType, parseValue } from "../src/query/parameters";
+import { parseTime, toTimeSeries } from "../src/query/series";
 import { droppedTable, statementAt, isRead, splitStatements } from "../src/query/statements";
 import { computePoint } from "../src/cluster/points";
 
@@ -157,8 +158,31 @@ test("CSV and JSON distinguish NULL, empty strings, numbers, text and BLOBs", ()
   const row: Cell[] = [null, "", 7, "7", "007", 1, "true", 9007199254740993n, Uint8Array.of(0, 255), "\\x00"];
   const columns = row.map((_, i) => `c${i}`);
   assert.equal(formatRows("csv", columns, [row]).split("\r\n")[1], ',"",7,"7",007,1,true,9007199254740993,\\x00ff,"\\x00"');
+  assert.equal(formatRows("csv", ["a", "b"], [[".5", "."]]), 'a,b\r\n".5",.\r\n');
   assert.equal(formatRows("csv", ["a"], [[null]]), "a\r\n\\N\r\n");
   assert.equal(formatRows("json", ["a", "b", "c"], [[1, Uint8Array.of(0, 255), null]]), '[\n{"a":1,"b":{"$blob":"00ff"},"c":null}\n]\n');
+});
+
+test("a point has the utilization of the write lock and the conflicts", () => {
+  const sample = (at: number) =>
+    new Map([
+      ["at", at],
+      ["quorlite_raft_is_leader", 1],
+      ["quorlite_write_lock_held_seconds_total", at / 2],
+      ["quorlite_write_lock_wait_seconds_total", at * 7],
+      ['quorlite_transactions_total{outcome="committed"}', at * 10],
+      ['quorlite_transactions_total{outcome="conflict"}', at * 2],
+    ]);
+  const { lockHeld, lockWaiters, commits, conflicts } = computePoint([sample(3), sample(6)]);
+  assert.deepEqual({ lockHeld, lockWaiters, commits, conflicts }, { lockHeld: 50, lockWaiters: 7, commits: 10, conflicts: 2 });
+});
+
+test("a time series accepts SQLite's time formats in any order", () => {
+  const march = Date.UTC(2026, 2, 1) / 1000;
+  for (const cell of ["2026-03", "2026-03-01", "2026-03-01 00", "2026-03-01 00:00:00.000000", "2026-03-01T01:00+01:00", march, march * 1000]) assert.equal(parseTime(cell), march, String(cell));
+  for (const cell of ["Gent 1", "2026-13", 2026, null]) assert.equal(parseTime(cell), NaN, String(cell));
+  assert.deepEqual(toTimeSeries([[march + 2, 5], [null, 6], [march, 7n], [march + 1, null]], 0, 1), [[march, march + 1, march + 2], [7, null, 5]]);
+  assert.equal(toTimeSeries([["2026-03", 1], ["2026-04", 2], ["total", 3]], 0, 1), null);
 });
 
 test("a very short sampling interval reuses the previous rate", () => {

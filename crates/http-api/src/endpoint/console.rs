@@ -73,12 +73,13 @@ macro_rules! file {
     };
 }
 
-static ASSETS: [Asset; 6] = [
+static ASSETS: [Asset; 7] = [
     file!("index.html", "text/html; charset=utf-8"),
     file!("static/css/console.css", "text/css; charset=utf-8"),
     file!("static/js/theme.js", "text/javascript; charset=utf-8"),
     file!("static/js/console.js", "text/javascript; charset=utf-8"),
     file!("static/js/editor.js", "text/javascript; charset=utf-8"),
+    file!("static/js/plot.js", "text/javascript; charset=utf-8"),
     file!("static/favicon.ico", "image/svg+xml"),
 ];
 

@@ -18,10 +18,7 @@ async fn history_retains_at_most_the_maximum_number_of_samples() {
     let last = samples.last().unwrap();
     assert_eq!(last["quorlite_raft_is_leader"], 1.0);
     assert!(last["quorlite_applied_entries_total"].as_f64() > Some(0.0), "{last}");
-    assert_eq!(
-        last[r#"quorlite_request_duration_seconds_bucket{operation="execute",le="+Inf"}"#],
-        1.0
-    );
+    assert_eq!(last[r#"quorlite_write_duration_seconds_bucket{le="+Inf"}"#], 1.0);
     assert!(last["quorlite_raft_term"].is_null(), "{last}");
 }
 

@@ -27,7 +27,7 @@ export const labelValue = (labels: string, name: string): string => new RegExp(`
  * Estimates a quantile, in seconds, of the histogram observations recorded between two scrapes. Like Prometheus's
  * `histogram_quantile`, it interpolates linearly within a bucket. Returns NaN if there were no observations.
  */
-export function quantile(fraction: number, before: Metrics, after: Metrics, name: string, labels: string): number {
+export function quantile(fraction: number, before: Metrics, after: Metrics, name: string, labels = ""): number {
   const buckets: [number, number][] = [];
   for (const [bucketLabels, value] of familySamples(after, `${name}_bucket`)) {
     if (!bucketLabels.includes(labels)) continue;

@@ -87,7 +87,7 @@ function Headline() {
   );
 }
 
-const formatMs = (value: number): string => (value < 10 ? value.toFixed(1) : formatCount(value));
+const formatDecimal = (value: number): string => (value < 10 ? value.toFixed(1) : formatCount(value));
 
 /** Picks one unit, MB or GB, for a whole chart, based on its largest value. */
 function byteUnit(maxBytes: number): { unit: string; format: (value: number) => string } {
@@ -121,10 +121,22 @@ function Charts() {
           { name: "p50", points: series((point) => point.p50) },
           { name: "p99", points: series((point) => point.p99) },
         ]}
-        format={formatMs}
+        format={formatDecimal}
         minScale={5}
         placeholder={leaderOnlyNote}
       />
+      <Chart
+        title="Transactions"
+        unit="/s"
+        lines={[
+          { name: "commits", points: series((point) => point.commits) },
+          { name: "conflicts", points: series((point) => point.conflicts) },
+        ]}
+        format={formatDecimal}
+        minScale={10}
+      />
+      <Chart title="Write lock utilization" unit="%" lines={[{ points: series((point) => point.lockHeld) }]} fixedScale={100} placeholder={leaderOnlyNote} />
+      <Chart title="Waiting for the lock" unit="writers" lines={[{ points: series((point) => point.lockWaiters) }]} format={formatDecimal} placeholder={leaderOnlyNote} />
       <Chart
         title="Replication lag"
         unit="entries"

@@ -14,6 +14,12 @@ export interface Point {
   reads: number;
   p50: number;
   p99: number;
+  /** The percentage of the time for which a transaction held the write lock. */
+  lockHeld: number;
+  /** The average number of writers that waited for the write lock. */
+  lockWaiters: number;
+  commits: number;
+  conflicts: number;
   lag: Record<string, number>;
   log: number;
   database: number;
@@ -27,7 +33,7 @@ export function computePoint(samples: Metrics[]): Point {
   const now = samples.at(-1);
   const before = samples.at(-2);
   const earlier = samples.at(-1 - LATENCY_WINDOW_STEPS) ?? samples[0];
-  const empty = { writes: NaN, reads: NaN, p50: NaN, p99: NaN, lag: {}, log: NaN, database: NaN, memory: NaN };
+  const empty = { writes: NaN, reads: NaN, p50: NaN, p99: NaN, lockHeld: NaN, lockWaiters: NaN, commits: NaN, conflicts: NaN, lag: {}, log: NaN, database: NaN, memory: NaN };
   if (!now) return empty;
   const timeOf = (metrics?: Metrics) => metrics?.get("at") ?? 0;
   // The page's first scrape can immediately follow the last sample in the node's history. That interval is too short for a
@@ -39,7 +45,7 @@ export function computePoint(samples: Metrics[]): Point {
     return increase < 0 ? NaN : increase / (timeOf(to) - timeOf(from));
   };
   const latency = (fraction: number) =>
-    earlier && earlier !== now ? quantile(fraction, earlier, now, "quorlite_request_duration_seconds", 'operation="execute"') * 1000 : NaN;
+    earlier && earlier !== now ? quantile(fraction, earlier, now, "quorlite_write_duration_seconds") * 1000 : NaN;
   const isLeader = now.get("quorlite_raft_is_leader") === 1;
   const applyLag = (now.get("quorlite_raft_committed_index") ?? NaN) - (now.get("quorlite_raft_applied_index") ?? NaN);
   const followers = [...familySamples(now, "quorlite_raft_follower_lag_entries")].filter(([, lag]) => !Number.isNaN(lag));
@@ -48,6 +54,11 @@ export function computePoint(samples: Metrics[]): Point {
     reads: rate("quorlite_reads_total"),
     p50: isLeader ? latency(0.5) : NaN,
     p99: isLeader ? latency(0.99) : NaN,
+    // The page's clock times the scrapes, so their jitter can push the rate above 1.
+    lockHeld: isLeader ? Math.min(1, rate("quorlite_write_lock_held_seconds_total")) * 100 : NaN,
+    lockWaiters: isLeader ? rate("quorlite_write_lock_wait_seconds_total") : NaN,
+    commits: rate('quorlite_transactions_total{outcome="committed"}'),
+    conflicts: rate('quorlite_transactions_total{outcome="conflict"}'),
     lag: isLeader ? Object.fromEntries(followers.map(([labels, value]) => [labelValue(labels, "follower"), value])) : { "": applyLag },
     log: now.get("quorlite_log_bytes") ?? NaN,
     database: (now.get("quorlite_database_bytes") ?? NaN) + (now.get("quorlite_wal_bytes") ?? 0),

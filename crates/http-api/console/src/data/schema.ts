@@ -21,6 +21,8 @@ export interface ForeignKey {
   table: string;
   /** The referenced columns. They default to the parent table's primary key. */
   to: string[];
+  /** The ON DELETE action, e.g. `CASCADE` or `NO ACTION`. */
+  onDelete: string;
 }
 
 export interface Index {
@@ -55,7 +57,7 @@ const QUERIES = [
    WHERE l.schema = 'main' AND l.type <> 'shadow' AND l.name NOT LIKE 'sqlite\\_%' ESCAPE '\\' ORDER BY l.name COLLATE NOCASE`,
   `SELECT m.name, c.name, c.type, c."notnull", c.dflt_value, c.pk, c.hidden FROM sqlite_schema m JOIN pragma_table_xinfo(m.name) c
    WHERE m.type IN ('table', 'view') ORDER BY m.name, c.cid`,
-  `SELECT m.name, f.id, f."from", f."table", f."to" FROM sqlite_schema m JOIN pragma_foreign_key_list(m.name) f WHERE m.type = 'table' ORDER BY m.name, f.id DESC, f.seq`,
+  `SELECT m.name, f.id, f."from", f."table", f."to", f.on_delete FROM sqlite_schema m JOIN pragma_foreign_key_list(m.name) f WHERE m.type = 'table' ORDER BY m.name, f.id DESC, f.seq`,
   `SELECT m.name, i.name, i."unique", i.origin, c.name FROM sqlite_schema m JOIN pragma_index_list(m.name) i JOIN pragma_index_info(i.name) c
    WHERE m.type = 'table' ORDER BY m.name, i.name, c.seqno`,
   `SELECT tbl_name, name, sql FROM sqlite_schema WHERE type = 'trigger' ORDER BY name`,
@@ -75,9 +77,9 @@ function buildSchema([tables, columns, foreign, indexes, triggers]: Rows[]): Sch
     const column = { name: text(name), type: text(type).toLowerCase(), notNull: notNull === 1, key: Number(key), generated: hidden !== 0 };
     tablesByName.get(text(table))?.columns.push({ ...column, default: value === null ? null : text(value) });
   }
-  for (const [table, id, from, to, column] of foreign?.rows ?? []) {
+  for (const [table, id, from, to, column, onDelete] of foreign?.rows ?? []) {
     const keys = tablesByName.get(text(table))?.foreignKeys ?? [];
-    const key = keys.find((candidate) => candidate.id === id) ?? { id: Number(id), from: [], table: text(to), to: [] };
+    const key = keys.find((candidate) => candidate.id === id) ?? { id: Number(id), from: [], table: text(to), to: [], onDelete: text(onDelete) };
     if (!keys.includes(key)) keys.push(key);
     key.from.push(text(from));
     if (column !== null) key.to.push(text(column));

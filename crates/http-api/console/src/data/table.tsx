@@ -2,7 +2,7 @@
 
 import { useCallback, useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Cell } from "../api/rows";
-import { encodeStatements, foreignKeysPragma, sendWrites } from "../api/sql";
+import { encodeStatements, enforcesForeignKeys, foreignKeysPragma, sendWrites } from "../api/sql";
 import { isLeaderless, hasPermission, offlineSince } from "../cluster/state";
 import { formatCount, pluralize } from "../format";
 import { parseValue } from "../query/parameters";
@@ -15,6 +15,7 @@ import type { Grid } from "../ui/grid";
 import { Dots, MenuButton } from "../ui/menu";
 import { GridView } from "../ui/rows";
 import { countRows, rowCounts, type PageCursor, rowKeyColumns, type Page, PAGE_ROWS, readPage } from "./browse";
+import { describeCascades } from "./cascades";
 import { editCell, currentValue, discardEdits, type Edit, findEdit, edits, editsForTable, previewSql, toggleDeleted, saveEdits } from "./edits";
 import { InsertDialog } from "./insert";
 import { readSchema, schema, type Table } from "./schema";
@@ -114,6 +115,7 @@ function UnsavedEdits({ table, onSaved }: { table: Table; onSaved: (conflicts: E
   const cells = unsaved.reduce((sum, setEditing) => sum + setEditing.changes.size, 0);
   const deletedRows = unsaved.filter((setEditing) => setEditing.isDeleted).length;
   const summary = [cells > 0 && `${pluralize(cells, "cell")} changed`, deletedRows > 0 && `${pluralize(deletedRows, "row")} deleted`].filter(Boolean).join(", ");
+  const cascades = deletedRows > 0 && enforcesForeignKeys.value ? describeCascades(table, schema.value?.tables ?? []) : "";
   const isBlocked = isLeaderless.value || offlineSince.value !== null;
   return (
     <section class="pending" aria-label="Unsaved changes">
@@ -125,6 +127,11 @@ function UnsavedEdits({ table, onSaved }: { table: Table; onSaved: (conflicts: E
           {state.busy ? "Saving…" : `Save ${pluralize(unsaved.length, "row")}`} <kbd>Ctrl ↵</kbd>
         </button>
       </header>
+      {cascades && (
+        <p class="warning" role="status">
+          {cascades}
+        </p>
+      )}
       <pre tabIndex={0}>
         {splitForHighlighting(unsaved.map((setEditing) => `${previewSql(setEditing)};`).join("\n")).map((part, i) => (i % 2 === 0 ? part : part.startsWith("'") ? <i>{part}</i> : <b>{part}</b>))}
       </pre>

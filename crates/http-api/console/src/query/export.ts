@@ -17,7 +17,7 @@ const quote = (text: string): string => `"${text.replaceAll('"', '""')}"`;
 const csvField = (text: string): string => (/^ |[",\r\n]/.test(text) ? quote(text) : text);
 
 /** Matches text that would be imported as NULL, a number or a BLOB unless it is quoted. */
-const AMBIGUOUS_TEXT = /^(|NA|N\/A|NULL|null|NaN|nan|\\N|\\x[\da-fA-F]*|-?(0|[1-9]\d*)(\.\d*)?([eE][+-]?\d+)?)$/;
+const AMBIGUOUS_TEXT = /^(|NA|N\/A|NULL|null|NaN|nan|\\N|\\x[\da-fA-F]*|-?((0|[1-9]\d*)(\.\d*)?|\.\d+)([eE][+-]?\d+)?)$/;
 
 function csvValue(cell: Cell, columnCount: number): string {
   // CSV readers skip empty lines.

@@ -1,15 +1,16 @@
-// Shows statement results as a table, a bar chart or a query plan.
+// Shows statement results as a table, a chart or a query plan.
 
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { curlCommand } from "../api/request";
 import { encodeStatements, foreignKeysPragma, queryRows, type Statement } from "../api/sql";
 import { localId, leader } from "../cluster/state";
 import { formatCount, pluralize, formatLatency } from "../format";
-import { isNumber, cellPreview, cellText } from "../ui/cell";
+import { cellText } from "../ui/cell";
 import { copyToClipboard } from "../ui/copy";
 import { Dialog } from "../ui/dialog";
 import { MenuButton } from "../ui/menu";
 import { GridView } from "../ui/rows";
+import { ResultChart } from "./chart";
 import { downloadResult, formatRows } from "./export";
 import { message, dependsOnForeignKeys, describeOrigin, queryString, type Result, results, running, type Settings, transaction, stopWatching, startWatching, watching } from "./run";
 import { isRead } from "./statements";
@@ -104,7 +105,7 @@ function Body({ result, view }: { result: Result; view: View }) {
       </div>
     );
   }
-  if (view === "chart") return <BarChart result={result} />;
+  if (view === "chart") return <ResultChart key={result.columns.join()} result={result} />;
   const options = {
     columns: result.columns,
     value: (row: number, column: number) => result.rows[row]?.[column] ?? null,
@@ -129,42 +130,6 @@ function Body({ result, view }: { result: Result; view: View }) {
         </Dialog>
       )}
     </>
-  );
-}
-
-/** The chart becomes unreadable with more bars than this. */
-const BARS_MAX = 40;
-
-function BarChart({ result }: { result: Result }) {
-  const { columns, rows } = result;
-  const numeric = columns.map((_, i) => rows.length > 0 && rows.slice(0, 100).every((row) => row[i] === null || isNumber(row[i] ?? null)));
-  const [bars, setBars] = useState(Math.max(0, numeric.lastIndexOf(true)));
-  const [names, setNames] = useState(Math.max(0, numeric.indexOf(false)));
-  if (!numeric.includes(true)) return <div class="result-body empty">A chart requires a numeric column.</div>;
-  const shown = rows.slice(0, BARS_MAX);
-  const maxValue = Math.max(...shown.map((row) => Math.abs(Number(row[bars] ?? 0))), Number.MIN_VALUE);
-  const pick = (label: string, value: number, set: (value: number) => void, isEligible: (i: number) => boolean) => (
-    <label class="pick">
-      {label}{" "}
-      <select value={value} onChange={(event) => set(Number(event.currentTarget.value))}>
-        {columns.map((name, i) => isEligible(i) && <option value={i}>{name}</option>)}
-      </select>
-    </label>
-  );
-  return (
-    <div class="result-body bars" tabIndex={0} role="group" aria-label="Chart">
-      <p>
-        {pick("Values", bars, setBars, (i) => numeric[i] === true)} {pick("Labels", names, setNames, () => true)}
-        {rows.length > BARS_MAX && <span class="soft"> Showing the first {BARS_MAX} rows.</span>}
-      </p>
-      {shown.map((row) => (
-        <div>
-          <span>{cellPreview(row[names] ?? null)}</span>
-          <i style={{ width: `${(Math.abs(Number(row[bars] ?? 0)) / maxValue) * 62}%` }} />
-          <b>{cellPreview(row[bars] ?? null)}</b>
-        </div>
-      ))}
-    </div>
   );
 }
 

@@ -18,6 +18,8 @@ interface Props {
   format?: (value: number) => string;
   /** The minimum for the top of the y-axis, so that noise near zero does not look like a spike. */
   minScale?: number;
+  /** The top of the y-axis, for values that have an upper bound. */
+  fixedScale?: number;
   /** Shown instead of the lines. */
   placeholder?: preact.ComponentChildren;
 }
@@ -46,7 +48,7 @@ function svgPath(points: number[], x: (i: number) => number, y: (value: number) 
     .join("");
 }
 
-export function Chart({ title, unit, lines, format = formatCount, minScale = 1, placeholder }: Props) {
+export function Chart({ title, unit, lines, format = formatCount, minScale = 1, fixedScale, placeholder }: Props) {
   const figure = useRef<HTMLElement>(null);
   const [size, setSize] = useState({ width: 400, height: 116 });
   useLayoutEffect(() => {
@@ -61,7 +63,7 @@ export function Chart({ title, unit, lines, format = formatCount, minScale = 1, 
   }, []);
   const { width, height } = size;
   const [right, bottom] = [width - MARGIN, height - 20];
-  const yMax = roundUp(Math.max(minScale * 0.98, ...lines.flatMap((line) => line.points.filter((value) => !Number.isNaN(value)))));
+  const yMax = fixedScale ?? roundUp(Math.max(minScale * 0.98, ...lines.flatMap((line) => line.points.filter((value) => !Number.isNaN(value)))));
   const x = (i: number) => (i / (POINTS_MAX - 1)) * right;
   const y = (value: number) => bottom - (value / yMax) * (bottom - TOP);
   const hovered = hoveredIndex.value;

@@ -148,6 +148,28 @@ export const data = {
     page.check();
   },
 
+  "data page names the tables that a delete cascades to": async ({ nodes, leader, execute, open }) => {
+    const url = nodes[await leader()];
+    await execute(
+      url,
+      "CREATE TABLE project(id INTEGER PRIMARY KEY)",
+      "CREATE TABLE ticket(id INTEGER PRIMARY KEY, project REFERENCES Project ON DELETE CASCADE)",
+      "CREATE TABLE reply(id INTEGER PRIMARY KEY, ticket REFERENCES ticket ON DELETE CASCADE, parent REFERENCES reply ON DELETE CASCADE)",
+      "CREATE TABLE invoice(id INTEGER PRIMARY KEY, ticket REFERENCES ticket ON DELETE SET NULL)",
+      "CREATE TABLE payment(invoice REFERENCES invoice ON DELETE CASCADE, project REFERENCES project)",
+      "INSERT INTO project VALUES(1)",
+    );
+    const page = await open(url);
+    await page.goto(`${url}/console/#data/project`);
+    await page.getByRole("button", { name: "Delete row 1" }).click();
+    const warning = page.getByText("it also deletes all related rows in ticket and reply, and resets the references in invoice.");
+    await warning.waitFor();
+    await page.getByRole("checkbox", { name: "Foreign keys" }).uncheck();
+    await warning.waitFor({ state: "detached" });
+    await execute(url, ...["payment", "invoice", "reply", "ticket", "project"].map((table) => `DROP TABLE ${table}`));
+    page.check();
+  },
+
   "data page inserts a row and shows constraint errors": async (world) => {
     const { page } = await openData(world);
     await page.getByRole("button", { name: "Insert row" }).click();

@@ -51,8 +51,11 @@ export const permissions = {
     page.check();
   },
 
-  "a user without the status permission can still run statements": async (world) => {
+  "a user without the status permission starts on the Data page, and can run statements": async (world) => {
     const page = await openAs("writer", ["execute", "query", "ui"], world);
+    await page.getByRole("navigation", { name: "Tables" }).getByRole("link", { name: "seen" }).waitFor();
+    await page.getByRole("banner").getByText("writer").waitFor();
+    await page.getByRole("link", { name: "Cluster", exact: true }).click();
     await page.getByRole("heading", { name: "You cannot view the cluster status." }).waitFor();
     await page.getByRole("link", { name: "Query", exact: true }).click();
     await page.getByRole("textbox", { name: "SQL" }).click();

@@ -224,6 +224,23 @@ export const query = {
     page.check();
   },
 
+  "query page draws a time series over all rows, and keeps charts inside their panel": async (world) => {
+    const page = await openQuery(world);
+    await write(page, "WITH RECURSIVE k(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM k LIMIT 365) SELECT date('2026-01-01', i || ' days') AS day, i AS orders FROM k");
+    await run(page);
+    await page.getByText("365 rows in").waitFor();
+    await page.getByRole("button", { name: "Chart" }).click();
+    const area = await page.locator(".plot .u-over").boundingBox();
+    await page.mouse.move(area.x + area.width - 1, area.y + 10);
+    await page.locator(".plot").getByText("2026-12-31 00:00:00").waitFor();
+    const fitsPage = () => page.locator("main").evaluate((main) => main.scrollHeight <= main.clientHeight && main.scrollWidth <= main.clientWidth);
+    assert.ok(await fitsPage());
+    await page.getByLabel("Labels").selectOption({ label: "orders" });
+    await page.getByText("Showing the first 40 rows.").waitFor();
+    assert.ok(await fitsPage());
+    page.check();
+  },
+
   "query page shows plans and charts, and copies results": async (world) => {
     const page = await openQuery(world);
     await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);

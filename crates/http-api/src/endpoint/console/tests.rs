@@ -11,8 +11,8 @@ use crate::tests::TestServer;
 /// Size budget for all compressed files, so that the console loads over a slow connection.
 const COMPRESSED_BYTES_MAX: usize = 250 * 1024;
 
-/// Size budget for the compressed files that the browser fetches when it first opens the console. The SQL editor is
-/// excluded because it is loaded on demand.
+/// Size budget for the compressed files that the browser fetches when it first opens the console. The SQL editor and
+/// the plotting library are excluded because they are loaded on demand.
 const INITIAL_LOAD_BYTES_MAX: usize = 70 * 1024;
 
 #[tokio::test]
@@ -71,11 +71,8 @@ async fn content_security_policy_blocks_external_resources() {
 fn compressed_size_is_within_budget() {
     let bytes = |file: &super::Asset| file.compress_once().unwrap().gzip.len();
     let all: usize = ASSETS.iter().map(bytes).sum();
-    let editor = ASSETS.iter().find(|file| file.path.ends_with("/editor.js")).unwrap();
     assert!(all <= COMPRESSED_BYTES_MAX, "{all} bytes");
-    assert!(
-        all - bytes(editor) <= INITIAL_LOAD_BYTES_MAX,
-        "{} bytes",
-        all - bytes(editor)
-    );
+    let is_initial = |file: &&super::Asset| !file.path.ends_with("/editor.js") && !file.path.ends_with("/plot.js");
+    let initial: usize = ASSETS.iter().filter(is_initial).map(bytes).sum();
+    assert!(initial <= INITIAL_LOAD_BYTES_MAX, "{initial} bytes");
 }
