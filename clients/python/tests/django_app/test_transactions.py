@@ -98,9 +98,10 @@ class TransactionTests(TransactionTestCase):
                 yield "tea"
                 run_in_threads(lambda: place_orders(["coffee"]), 1)
 
+        Order.objects.create(product="water")
         products = Products()
         (order,) = place_orders(products)
-        self.assertEqual((products.iterations, Order.objects.count()), (1, 2))
+        self.assertEqual((products.iterations, Order.objects.count()), (1, 3))
         self.assertEqual(Order.objects.get(id=order.id).product, "tea")
 
 

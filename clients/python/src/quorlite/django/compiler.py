@@ -5,11 +5,12 @@ Most replacements use an argument more than once. That is possible only here, wh
 
 import contextlib
 import copy
+from collections.abc import Iterator
 from typing import Any
 
 import django
 from django.core.exceptions import FieldError, FullResultSet
-from django.db.models import Aggregate, Func
+from django.db.models import Aggregate, AutoField, Func
 from django.db.models.expressions import Combinable, CombinedExpression, DurationExpression
 from django.db.models.functions import Random
 from django.db.models.sql import compiler
@@ -144,7 +145,29 @@ def _is_date_arithmetic(node: Any) -> bool:
 
 
 class SQLInsertCompiler(compiler.SQLInsertCompiler, SQLCompiler):
-    pass
+    """Adds reserved keys to the statement, but never to the objects. As usual, they receive theirs from RETURNING."""
+
+    connection: Any
+    _reserved_keys: Iterator[int] | None = None
+
+    def execute_sql(self, returning_fields: Any = None) -> Any:  # type: ignore[override]
+        meta = self.query.get_meta()
+        if not isinstance(meta.pk, AutoField) or meta.pk in self.query.fields:
+            return super().execute_sql(returning_fields)
+        # Reserve no keys for a statement that Django is about to reject.
+        self.connection.validate_no_broken_transaction()
+        reservation = self.connection.key_reservations.reserve(meta.db_table, len(self.query.objs))
+        with self.connection.wrap_database_errors, reservation as keys:
+            if keys is not None:
+                self._reserved_keys = iter(keys)
+                self.query = copy.copy(self.query)
+                self.query.fields = [meta.pk, *self.query.fields]
+            return super().execute_sql(returning_fields)
+
+    def pre_save_val(self, field: Any, obj: Any) -> Any:
+        if self._reserved_keys is not None and field.primary_key:
+            return next(self._reserved_keys)
+        return super().pre_save_val(field, obj)
 
 
 class SQLDeleteCompiler(compiler.SQLDeleteCompiler, SQLCompiler):
@@ -152,7 +175,12 @@ class SQLDeleteCompiler(compiler.SQLDeleteCompiler, SQLCompiler):
 
 
 class SQLUpdateCompiler(compiler.SQLUpdateCompiler, SQLCompiler):
-    pass
+    connection: Any
+
+    def as_sql(self) -> Any:  # type: ignore[override]
+        if any(field.primary_key for field, _, _ in self.query.values):
+            self.connection.key_reservations.exclude_table(self.query.get_meta().db_table)
+        return super().as_sql()
 
 
 class SQLAggregateCompiler(compiler.SQLAggregateCompiler, SQLCompiler):
