@@ -1,9 +1,9 @@
 """The Django application that the benchmark runs against Quorlite and PostgreSQL, with the real drivers.
 
 usage: benchmark_application.py DATABASE_JSON create
-       benchmark_application.py DATABASE_JSON {page,order} CLIENTS SECONDS
+       benchmark_application.py DATABASE_JSON {page,order,pgbench,pgbench-uuid} CLIENTS SECONDS
 
-`create` adds a table of articles to the tables of `loadgen.py`. A workload runs in one process per client, and prints a
+`create` adds its own tables to the tables of `loadgen.py`. A workload runs in one process per client, and prints a
 report like the load generator's. It uses no templates or middleware, whose cost would hide that of the database.
 """
 
@@ -15,13 +15,15 @@ import random
 import statistics
 import sys
 import time
+import uuid
 
 import django
 from django.conf import settings
 from django.core import signals
-from django.db import connection, models, transaction
+from django.db import OperationalError, connection, models, transaction
 
-from harness.loadgen import ACCOUNTS
+from harness.loadgen import ACCOUNTS, NUMBERS
+from quorlite import RetryTransactionError
 from quorlite.django import run_transaction
 
 settings.configure(DATABASES={"default": {**json.loads(sys.argv[1]), "CONN_MAX_AGE": None}}, USE_TZ=True)
@@ -29,8 +31,13 @@ django.setup()
 
 ARTICLES = 1_000
 PAGES_PER_WRITE = 5
+# With few branches per client, the benchmark would mostly measure PostgreSQL's contention for their rows.
+BRANCHES = 100
+TELLERS = 10 * BRANCHES
+SERIALIZATION_FAILURE = "40001"
 # Long enough for the driver to find the leader.
 WARMUP_S = 0.5
+START_TIMEOUT_S = 60
 
 
 class Model(models.Model):
@@ -72,8 +79,33 @@ def create_articles():
         Article(id=n, title=f"Article {n}", summary="Lorem ipsum. " * 10, published_at=now, is_public=True, views=0)
         for n in range(1, ARTICLES + 1)
     )
+
+
+def create_entries():
+    """Replaces the load generator's table with Django's, in the state after its first insert."""
+    with connection.schema_editor() as editor:
+        editor.delete_model(Entry)
+        editor.create_model(Entry)
+    Entry.objects.create(v="first").delete()
+
+
+def create_pgbench_tables():
+    cursor = connection.cursor()
+    for table, rows in (("branches", BRANCHES), ("tellers", TELLERS), ("accounts", ACCOUNTS)):
+        cursor.execute(f"CREATE TABLE pgbench_{table} (id INTEGER PRIMARY KEY, balance INTEGER NOT NULL)")
+        cursor.execute(f"INSERT INTO pgbench_{table} {NUMBERS.format(rows)} SELECT k, 0 FROM number")
+    generated_key, options = ("BIGSERIAL", "") if connection.vendor == "postgresql" else ("INTEGER", "WITHOUT ROWID")
+    columns = "tid INTEGER, bid INTEGER, aid INTEGER, delta INTEGER, mtime TIMESTAMP DEFAULT CURRENT_TIMESTAMP"
+    cursor.execute(f"CREATE TABLE pgbench_history (id {generated_key} PRIMARY KEY, {columns})")
+    cursor.execute(f"CREATE TABLE pgbench_uuid_history (id TEXT PRIMARY KEY, {columns}) {options}")
+
+
+def create_tables():
+    create_articles()
+    create_entries()
+    create_pgbench_tables()
     if connection.vendor == "postgresql":
-        connection.cursor().execute("ANALYZE benchmark_article")
+        connection.cursor().execute("ANALYZE benchmark_article, pgbench_branches, pgbench_tellers, pgbench_accounts")
 
 
 def serve_page(number):
@@ -97,9 +129,8 @@ def place_order(_number):
     """Runs a transaction of two inserts and two updates. Returns the number of inserted rows."""
 
     def write():
-        # Generated keys would make concurrent transactions conflict.
         for text in ("order", "item"):
-            Entry.objects.create(k=random.getrandbits(62), v=text)
+            Entry.objects.create(v=text)
         # Update the accounts in a fixed order, so that transactions cannot deadlock on PostgreSQL.
         for account, amount in zip(sorted(random.sample(range(1, ACCOUNTS + 1), 2)), (-1, 1)):
             Account.objects.filter(id=account).update(balance=models.F("balance") + amount)
@@ -108,11 +139,52 @@ def place_order(_number):
     return 2
 
 
-def run_client(operation, cycle, seconds, _client):
+def insert_history(cursor, values):
+    cursor.execute("INSERT INTO pgbench_history (tid, bid, aid, delta) VALUES (%s, %s, %s, %s)", values)
+
+
+def insert_uuid_history(cursor, values):
+    sql = "INSERT INTO pgbench_uuid_history (id, tid, bid, aid, delta) VALUES (%s, %s, %s, %s, %s)"
+    cursor.execute(sql, (uuid.uuid4().hex, *values))
+
+
+def run_pgbench(insert, _number):
+    """Repeats pgbench's TPC-B transaction until it commits. Returns the number of inserted rows."""
+    account, teller, branch = (random.randint(1, rows) for rows in (ACCOUNTS, TELLERS, BRANCHES))
+    delta = random.randint(-5000, 5000)
+    while True:
+        try:
+            with transaction.atomic(), connection.cursor() as cursor:
+                cursor.execute("UPDATE pgbench_accounts SET balance = balance + %s WHERE id = %s", (delta, account))
+                cursor.execute("SELECT balance FROM pgbench_accounts WHERE id = %s", (account,))
+                cursor.fetchall()
+                cursor.execute("UPDATE pgbench_tellers SET balance = balance + %s WHERE id = %s", (delta, teller))
+                cursor.execute("UPDATE pgbench_branches SET balance = balance + %s WHERE id = %s", (delta, branch))
+                insert(cursor, (teller, branch, account, delta))
+        except OperationalError as error:
+            cause = error.__cause__
+            if not isinstance(cause, RetryTransactionError) and getattr(cause, "sqlstate", "") != SERIALIZATION_FAILURE:
+                raise
+        else:
+            return 1
+
+
+# Each workload's operation, and the number of operations after which it repeats.
+WORKLOADS = {
+    "page": (serve_page, PAGES_PER_WRITE),
+    "order": (place_order, 1),
+    "pgbench": (functools.partial(run_pgbench, insert_history), 1),
+    "pgbench-uuid": (functools.partial(run_pgbench, insert_uuid_history), 1),
+}
+
+
+def run_client(operation, cycle, seconds, start, _client):
     """Returns the latencies in seconds of whole cycles of `cycle` operations, and the number of inserted rows."""
     connection.ensure_connection()
     rows = 0
     for duration_s in (WARMUP_S, seconds):
+        # A client that keeps losing conflicts ends its warmup late, and would then be measured without competition.
+        start.wait(START_TIMEOUT_S)
         latencies, end = [], time.monotonic() + duration_s
         while (began := time.monotonic()) < end or len(latencies) % cycle:
             rows += operation(len(latencies))
@@ -121,12 +193,14 @@ def run_client(operation, cycle, seconds, _client):
 
 
 def measure(workload, clients, seconds):
-    operation, cycle = {"page": (serve_page, PAGES_PER_WRITE), "order": (place_order, 1)}[workload]
-    with multiprocessing.get_context("fork").Pool(clients) as processes:
-        results = processes.map(functools.partial(run_client, operation, cycle, seconds), range(clients), chunksize=1)
+    operation, cycle = WORKLOADS[workload]
+    context = multiprocessing.get_context("fork")
+    with context.Manager() as manager, context.Pool(clients) as processes:
+        client = functools.partial(run_client, operation, cycle, seconds, manager.Barrier(clients))
+        results = processes.map(client, range(clients), chunksize=1)
     latencies = sorted(latency for each, _ in results for latency in each)
     return {
-        "per_s": sum(len(each) / sum(each) for each, _ in results),
+        "per_s": len(latencies) / max(sum(each) for each, _ in results),
         "mean_ms": statistics.fmean(latencies) * 1e3,
         "inserted_rows": sum(rows for _, rows in results),
     }
@@ -134,6 +208,6 @@ def measure(workload, clients, seconds):
 
 if __name__ == "__main__":
     if sys.argv[2] == "create":
-        create_articles()
+        create_tables()
     else:
         print(json.dumps(measure(sys.argv[2], int(sys.argv[3]), float(sys.argv[4]))))

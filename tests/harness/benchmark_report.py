@@ -24,6 +24,7 @@ LABELS = {
     "quorlite": "Quorlite",
     "baseline": "Baseline build",
     "postgresql": "PostgreSQL",
+    "serializable": "PostgreSQL, `SERIALIZABLE`",
     "rqlite": "rqlite",
 }
 COLORS = ["#1f77b4", "#2ca02c", "#d95f02", "#888888", "#9467bd"]
@@ -66,7 +67,15 @@ SERVER_WORKLOADS = [
     PublishedWorkload("transactions", "`BEGIN CONCURRENT`", "Transactions, `BEGIN CONCURRENT`", (1, 8, 64), (64,)),
     PublishedWorkload("transactions", "One atomic request", "Transactions, one request", (8,)),
 ]
-PUBLISHED_WORKLOADS = APPLICATION_WORKLOADS + SERVER_WORKLOADS
+PGBENCH_WORKLOADS = [
+    PublishedWorkload("pgbench", title, title, (8,))
+    for title in (
+        "`BEGIN IMMEDIATE`, generated keys",
+        "`BEGIN CONCURRENT`, generated keys",
+        "`BEGIN CONCURRENT`, `WITHOUT ROWID`",
+    )
+]
+PUBLISHED_WORKLOADS = APPLICATION_WORKLOADS + PGBENCH_WORKLOADS + SERVER_WORKLOADS
 
 # Quorlite's throughput divided by rqlite's, by the number of clients. These ratios come from a separate run with
 # --rqlited, so every document that shows them names the commit of Quorlite that was measured.
@@ -203,7 +212,8 @@ def format_section(name, section):
     caption = f"Medians of {section['rounds']} runs of {section['seconds']:g} s"
     if delay_ms := section.get("delay_ms"):
         caption += f", with a delay of {delay_ms:g} ms in each direction ({2 * delay_ms:g} ms per round trip)"
-    if format_tables := {"pages": format_pages, "orm": format_orm_transactions}.get(name):
+    application_formats = {"pages": format_pages, "orm": format_orm_transactions, "pgbench": format_orm_transactions}
+    if format_tables := application_formats.get(name):
         return "\n\n".join([f"{caption}, with {section['packages']}.", *format_tables(section["cases"])])
     if name == "raw":
         rows = [[label, f"{median(section['runs'], field):,.0f}"] for field, label in RAW_LABELS.items()]
@@ -305,6 +315,29 @@ def format_rate_and_tail(runs, name):
     return f"{format_plain_rate(runs, name)} ({format_ms(median(runs[name], 'p99_ms'))})"
 
 
+def is_run_of_first_release(results):
+    """Returns whether `results` are those of 0.1.0, whose benchmark had neither automatic keys nor pgbench."""
+    return "pgbench" not in results["sections"]
+
+
+def describe_django_keys(results):
+    if is_run_of_first_release(results):
+        return "The Django transactions chose random keys, which is faster than reserving automatic keys."
+    return "The Django transactions use automatic keys."
+
+
+def format_pgbench(results):
+    keys = describe_django_keys(results)
+    if is_run_of_first_release(results):
+        return keys
+    caption = (
+        f"{keys} The next table shows pgbench's transaction, which inserts one row with raw SQL. PostgreSQL's default "
+        "isolation level is `READ COMMITTED`, and Quorlite is always serializable."
+    )
+    table = format_by_system(select_page_cases(results, PGBENCH_WORKLOADS), format_plain_rate, "Round trip")
+    return f"{textwrap.fill(caption, 120)}\n\n{table}"
+
+
 def format_summary(results):
     """Returns the README's comparison with PostgreSQL and rqlite."""
     cases = []
@@ -315,7 +348,8 @@ def format_summary(results):
         cases += select_cases(results, workload, workload.readme_clients)
     caption = (
         f"Operations per second, with three nodes and the clients sharing {results['environment']['CPU cores']} CPU "
-        "cores. PostgreSQL runs as a primary with one synchronous standby. Compare numbers only within a row."
+        "cores. PostgreSQL runs as a primary with one synchronous standby. Compare numbers only within a row. "
+        f"{describe_django_keys(results)}"
     )
     ratios = RQLITE_RATIOS["Durable writes"].values()
     rqlite = (
@@ -351,6 +385,7 @@ def render_documents(results):
     blocks = {
         "environment": format_environment(results),
         "applications": format_by_system(applications, format_plain_rate, "Round trip"),
+        "pgbench": format_pgbench(results),
         "throughput": format_by_system(select_page_cases(results, SERVER_WORKLOADS), format_rate_and_tail),
         "rqlite": format_rqlite_ratios(),
         "summary": format_summary(results),

@@ -96,6 +96,13 @@ class System(contextlib.ExitStack):
 
     def verify(self):
         rows = self.query_integer("SELECT count(*) FROM bench_write")
+        if self.has_application:
+            history = "(SELECT delta FROM pgbench_history UNION ALL SELECT delta FROM pgbench_uuid_history) AS history"
+            rows += self.query_integer(f"SELECT count(*) FROM {history}")
+            expected = self.query_integer(f"SELECT coalesce(sum(delta), 0) FROM {history}")
+            for table in ("branches", "tellers", "accounts"):
+                total = self.query_integer(f"SELECT sum(balance) FROM pgbench_{table}")
+                check(total == expected, f"the {table} have a balance of {total} instead of {expected}", Violation)
         check(
             rows == self.acknowledged_rows,
             f"{self.acknowledged_rows} rows were acknowledged, but {rows} exist",
@@ -263,3 +270,12 @@ class Postgres(System):
 
     def query_integer(self, sql):
         return int(self.execute(sql))
+
+
+class SerializablePostgres(Postgres):
+    """Runs the Django application at the isolation level that Quorlite always has."""
+
+    def describe_database(self, variant):
+        # A sequential scan of a small table takes a predicate lock on all of it, so all transactions would conflict.
+        options = {"options": "-c default_transaction_isolation=serializable -c enable_seqscan=off"}
+        return {**super().describe_database(variant), "OPTIONS": options}

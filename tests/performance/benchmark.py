@@ -1,9 +1,10 @@
 """Compares Quorlite with PostgreSQL, and prints the results as Markdown.
 
-Sections (all by default, which takes about twenty minutes):
+Sections (all by default, which takes about 25 minutes):
 
   pages         a Django page of ten queries, with network delay for the nodes and the client
   orm           Django transactions of two inserts and two updates from eight delayed clients, in both modes
+  pgbench       pgbench's transaction from eight delayed clients, with both kinds of keys and both isolation levels
   raw           fsync and plain SQLite, without a server
   latency       the tail latency of a single writer on one node
   writes        durable writes on three nodes and on one node
@@ -16,7 +17,7 @@ The systems' runs alternate, and the results are medians. Fails if a request fai
 transfers change the total balance. Use release builds on an idle machine. docs/internals/benchmarks.md describes the
 method.
 
---write runs only the cases that the documentation shows, which takes about ten minutes, and replaces all of its results.
+--write runs only the cases that the documentation shows, which takes about 15 minutes, and replaces all of its results.
 """
 
 import argparse
@@ -38,16 +39,17 @@ import tempfile
 import time
 
 from harness.benchmark_report import format_section, is_published, publish
-from harness.benchmark_systems import Postgres, PostgresInstallation, RaftCluster
+from harness.benchmark_systems import Postgres, PostgresInstallation, RaftCluster, SerializablePostgres
 from harness.cluster import ROOT, check, output, run_program
 
 RAFT_SYSTEMS = ("quorlite", "baseline", "rqlite")
 SQL_SYSTEMS = (*RAFT_SYSTEMS, "postgresql")
 # rqlite has no interactive transactions.
 TRANSACTION_SYSTEMS = ("quorlite", "baseline", "postgresql")
+PGBENCH_SYSTEMS = ("quorlite", "postgresql", "serializable")
 BUILDS = ("quorlite", "optimized")
 
-APPLICATION_SECTIONS = ("pages", "orm")
+APPLICATION_SECTIONS = ("pages", "orm", "pgbench")
 # The application sections run with this delay in each direction, which is typical within a region, and with --delay-ms.
 SHORT_DELAY_MS = 0.25
 
@@ -65,8 +67,8 @@ class Case:
     variant: dict | None = None
 
 
-def make_application_case(title, workload, clients, **variant):
-    return Case(3, [(title, workload, clients)], ("quorlite", "postgresql"), has_deferred_key=True, variant=variant)
+def make_application_case(title, workload, clients, systems=("quorlite", "postgresql"), **variant):
+    return Case(3, [(title, workload, clients)], systems, has_deferred_key=True, variant=variant)
 
 
 REPLICATED_WRITES = [Case(3, [("3 nodes", "write", clients)]) for clients in (1, 8, 64, 256)]
@@ -78,6 +80,14 @@ SECTIONS = {
     "orm": [
         make_application_case(f"`BEGIN {mode}`", "order", 8, transaction_mode=mode)
         for mode in ("IMMEDIATE", "CONCURRENT")
+    ],
+    "pgbench": [
+        make_application_case(f"`BEGIN {mode}`, {keys}", workload, 8, PGBENCH_SYSTEMS, transaction_mode=mode)
+        for mode, keys, workload in (
+            ("IMMEDIATE", "generated keys", "pgbench"),
+            ("CONCURRENT", "generated keys", "pgbench"),
+            ("CONCURRENT", "`WITHOUT ROWID`", "pgbench-uuid"),
+        )
     ],
     "raw": [],
     "latency": [Case(1, [("1 node", "write", 1)])],
@@ -241,7 +251,7 @@ def parse_arguments():
         "--delay-ms",
         type=float,
         default=10,
-        help="delay in each direction in the sections pages, orm and delay (default: 10)",
+        help="delay in each direction in the sections pages, orm, pgbench and delay (default: 10)",
     )
     parser.add_argument(
         "--write", action="store_true", help="update docs/concepts/performance.md, docs/perf and README.md"
@@ -260,9 +270,11 @@ def parse_arguments():
     if min(args.rounds, args.seconds, args.delay_ms) <= 0:
         parser.error("--rounds, --seconds and --delay-ms must be positive")
     if args.delay_ms <= SHORT_DELAY_MS and set(args.sections) & set(APPLICATION_SECTIONS):
-        parser.error(f"the sections pages and orm require a --delay-ms above {SHORT_DELAY_MS}")
+        parser.error(f"the sections pages, orm and pgbench require a --delay-ms above {SHORT_DELAY_MS}")
     if set(args.sections) & set(APPLICATION_SECTIONS) and not importlib.util.find_spec("django"):
-        parser.error("the sections pages and orm require Django; run scripts/install-test-env --group benchmark")
+        parser.error(
+            "the sections pages, orm and pgbench require Django; run scripts/install-test-env --group benchmark"
+        )
     args.loadgen = args.loadgen or args.bin.with_name("loadgen")
     for name in ("bin", "loadgen", "baseline", "optimized", "rqlited"):
         if (program := getattr(args, name)) and not (program.is_file() and os.access(program, os.X_OK)):
@@ -291,6 +303,7 @@ def main():
             installation = PostgresInstallation(args.postgres_dir, directory)
             environment["PostgreSQL"] = installation.version
             starters["postgresql"] = functools.partial(Postgres, installation)
+            starters["serializable"] = functools.partial(SerializablePostgres, installation)
         sections = {}
         for name in args.sections:
             began = time.monotonic()
