@@ -16,8 +16,10 @@ const REQUIRED_PATCHES: &[&str] = &[
     "sqlite/list-patches",
     "sqlite/preupdate-allocation",
     "sqlite/random-rowid",
+    "sqlite/word-size",
     "sqlite-vec/canonical-nan",
     "sqlite-vec/failed-allocations",
+    "sqlite-vec/word-size",
 ];
 
 /// The program was linked with a SQLite that lacks the named patches.
