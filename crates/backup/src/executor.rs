@@ -14,7 +14,7 @@ use service::CancelOnDrop;
 use sqlite::extensions::Extensions;
 use sqlite::transfer::load;
 use sqlite::{DatabaseOptions, QueryCancelToken};
-use store::environment::Runner;
+use store::environment::{Runner, THREADS_MAX};
 use store::history::{Origin, Point, RestoreRecord, TimelineId};
 use store::node::archive::{ArchiveReplay, ArchiveSegment, ReplayStop};
 use store::node::backup::Revision;
@@ -36,7 +36,7 @@ use crate::target::{Selector, Target, format_qualified_index};
 use crate::timestamp::format_rfc3339;
 
 /// Maximum number of log segments to prefetch. Most segments are small, so request latency dominates the download time.
-const PREFETCHED_SEGMENTS_MAX: u64 = 16;
+const PREFETCHED_SEGMENTS_MAX: u64 = THREADS_MAX.segment_downloads as u64;
 
 /// The entries of prefetched segments may use one part in this many of the memory limit.
 const PREFETCH_MEMORY_DIVISOR: u64 = 32;

@@ -17,7 +17,7 @@ use protocol::entry::{LoadFormat, SettingsChange};
 use protocol::request::{ReadLevel, ReplyOutcome, WriteReply};
 use service::backup_requests::AUTO_BACKUPS_OFF_MESSAGE;
 use service::message::{BackupPurpose, BackupRequest, TakeBackupRequest};
-use service::transfer::{BackupOrigin, check_disk_space, describe_user, reserve_backup_memory, stream_backup_of};
+use service::transfer::{BackupOrigin, check_disk_space, describe_user, reserve_backup_resources, stream_backup_of};
 use service::{
     Caller, CancelOnDrop, Error, FailureKind, LoadUpload, NonLeaderPolicy, Permission, ResponseBody, Service, audit,
     authorize,
@@ -640,13 +640,13 @@ impl Backups {
         let read = ReadRequest::new(ReadLevel::Linearizable, caller.timeout);
         let confirmed = node.reader().confirm_read(read).await;
         confirmed.map_err(Error::from).map_err(fail)?;
-        let memory = reserve_backup_memory()?;
+        let resources = reserve_backup_resources()?;
         let cancel = CancelOnDrop(QueryCancelToken::new());
         let (token, request) = (cancel.0.clone(), request.clone());
         let prepared = tokio::task::spawn_blocking(move || {
             // Move all of `past`, so that its directory is removed on this thread, and only afterward.
             let past: RecoveredDatabase = past;
-            let _memory = memory;
+            let _resources = resources;
             let archive = node.archive();
             let restore = archive.prepare_table_restore(&past.replay, &request.tables, &request.suffix, &token)?;
             let script = (!request.is_preview).then(|| restore.write_script(&past.replay, &token));

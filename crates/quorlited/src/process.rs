@@ -14,7 +14,7 @@ use chacha20::rand_core::{Rng, SeedableRng};
 use parking_lot::Mutex;
 use rustix::process::{Resource, getrlimit, setrlimit};
 use store::environment::crash_guard::CrashGuard;
-use store::environment::{Clock, HostMachine, Random};
+use store::environment::{Clock, HostMachine, Random, THREADS_MAX};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tracing::{info, warn};
 
@@ -126,8 +126,13 @@ pub(crate) fn file_error<E: std::fmt::Display>(operation: &str, path: &Path) -> 
 
 /// Runs `future` on a new Tokio runtime. Tasks that are still running when it completes are abandoned.
 pub fn block_on<T>(future: impl Future<Output = T>) -> io::Result<T> {
-    // Any of the runtime's threads may run SQLite, which needs a large stack for deeply nested statements.
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
+    runtime.max_blocking_threads(THREADS_MAX.blocking);
+    if let Some(workers_max) = THREADS_MAX.workers {
+        let cpus = std::thread::available_parallelism().map_or(1, usize::from);
+        runtime.worker_threads(cpus.min(workers_max));
+    }
+    // Any of the runtime's threads may run SQLite, which needs a large stack for deeply nested statements.
     let runtime = runtime.thread_stack_size(store::STACK_BYTES).enable_all().build()?;
     let output = runtime.block_on(future);
     runtime.shutdown_background();

@@ -33,7 +33,7 @@ use store::node::load;
 use store::{Node, environment};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::error::SendTimeoutError;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{Semaphore, SemaphorePermit, mpsc, oneshot};
 use tracing::{info, warn};
 
 use crate::body::{BodyChunk, BodyReceiver, CHUNKS_MAX, CancelOnDrop, ResponseBody, TruncatedBody};
@@ -175,8 +175,8 @@ pub async fn stream_base_backup(node: &Node, backup: &BackupRequest) -> Result<B
 
 /// Starts a backup of `origin` for a client. Returns as soon as the first bytes are ready.
 pub async fn stream_backup_of(origin: impl BackupOrigin, backup: &BackupRequest) -> Result<BackupStream, store::Error> {
-    let memory = reserve_backup_memory()?;
-    stream_backup(origin, backup_kind(backup), backup.compress, Some(memory)).await
+    let resources = reserve_backup_resources()?;
+    stream_backup(origin, backup_kind(backup), backup.compress, Some(resources)).await
 }
 
 /// Takes a backup on a follower after catching up with the leader. Returns `None` if the leader must take the backup
@@ -223,11 +223,23 @@ async fn start_local_backup(node: &Node, backup: &BackupRequest) -> Result<Backu
     stream_backup_of(node.clone(), backup).await
 }
 
-/// Reserves memory for a backup that a client has requested. The node's own backups need no reservation, because there
-/// is a fixed number of them, and clients must not be able to prevent them.
-pub fn reserve_backup_memory() -> Result<Reservation, store::Error> {
-    let reserved = Share::Results.reserve(BACKUP_MEMORY_BYTES);
-    reserved.map_err(|_| store::Error::Overloaded("not enough memory for another backup; try again later"))
+/// The memory and the thread of one backup, which are released on drop.
+pub struct BackupResources {
+    _memory: Reservation,
+    _thread: SemaphorePermit<'static>,
+}
+
+/// Reserves memory and a thread for a backup that a client has requested. The node's own backups need no reservation,
+/// because there is a fixed number of them, and clients must not be able to prevent them.
+pub fn reserve_backup_resources() -> Result<BackupResources, store::Error> {
+    static THREADS: Semaphore = Semaphore::const_new(environment::THREADS_MAX.backups);
+    let memory = Share::Results.reserve(BACKUP_MEMORY_BYTES);
+    let thread = THREADS.try_acquire();
+    Ok(BackupResources {
+        _memory: memory
+            .map_err(|_| store::Error::Overloaded("not enough memory for another backup; try again later"))?,
+        _thread: thread.map_err(|_| store::Error::Overloaded("too many backups are running; try again later"))?,
+    })
 }
 
 /// Rejects a vacuumed backup if there is not enough disk space for its temporary copy of the database. Otherwise the
@@ -257,13 +269,13 @@ fn backup_kind(backup: &BackupRequest) -> BackupKind {
     }
 }
 
-/// Starts a backup of `origin` on a blocking thread, which keeps `origin` and `memory` alive until the backup finishes.
-/// Returns as soon as the first bytes are ready.
+/// Starts a backup of `origin` on a blocking thread, which keeps `origin` and `resources` alive until the backup
+/// finishes. Returns as soon as the first bytes are ready.
 async fn stream_backup(
     origin: impl BackupOrigin,
     form: BackupKind,
     compress: bool,
-    memory: Option<Reservation>,
+    resources: Option<BackupResources>,
 ) -> Result<BackupStream, store::Error> {
     let (tx, chunks) = mpsc::channel(CHUNKS_MAX);
     let (started_tx, started_rx) = oneshot::channel();
@@ -275,7 +287,7 @@ async fn stream_backup(
         BackupKind::File(_) | BackupKind::Compact | BackupKind::Sql(_) => Handle::current(),
     };
     runtime.spawn_blocking(move || {
-        let _memory = memory;
+        let _resources = resources;
         let backup = match origin.begin(&form, &cancel_token) {
             Ok(backup) => backup,
             // If the send fails, the client has disconnected.

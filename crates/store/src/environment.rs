@@ -6,6 +6,7 @@
 //! This module also contains the threads for low-priority work, and clock skew detection.
 
 pub mod crash_guard;
+mod threads;
 
 use std::collections::BTreeMap;
 use std::fs::DirBuilder;
@@ -31,6 +32,7 @@ use crate::error::Error;
 use crate::member::{ClusterMember, NodeId, Peer};
 
 pub use net::{BoxFuture, Channel, Duplex, FRAME_BYTES_MAX, QUEUED_FRAMES_MAX};
+pub use threads::{THREADS_MAX, ThreadLimits};
 
 #[cfg(test)]
 pub(crate) mod tests;
@@ -137,6 +139,7 @@ pub enum Runner {
 static QUERY_THREADS: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
     Builder::new_current_thread()
         .thread_name("query")
+        .max_blocking_threads(THREADS_MAX.queries)
         .thread_stack_size(STACK_BYTES)
         .on_thread_start(|| lower_thread_priority(BackgroundWork::Query))
         .build()
@@ -236,6 +239,7 @@ static TRANSFER_RUNTIME: LazyLock<Option<Handle>> = LazyLock::new(|| {
 fn start_transfer_runtime() -> io::Result<Handle> {
     let runtime = Builder::new_current_thread()
         .thread_name("transfer")
+        .max_blocking_threads(THREADS_MAX.transfers)
         .thread_stack_size(STACK_BYTES)
         .on_thread_start(|| lower_thread_priority(BackgroundWork::Transfer))
         .enable_all()

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use metrics::{Counter, Registry};
+use store::environment::THREADS_MAX;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::caller::Caller;
@@ -11,10 +12,6 @@ use crate::error::{Error, FailureKind};
 use crate::read::queries::QueryRegistry;
 use crate::read::query::{now, read_error};
 use crate::read::slow_log::SlowQueryLog;
-
-/// Maximum number of reader threads. The rest of the 512 low-priority threads is left for interactive transactions,
-/// loads and snapshots.
-const READER_THREADS_MAX: usize = 384;
 
 /// Maximum time that a read waits for a thread and a connection.
 const ADMISSION_TIMEOUT: Duration = Duration::from_secs(10);
@@ -51,8 +48,8 @@ pub struct ReadLimits {
 impl Reads {
     pub(crate) fn new(limits: ReadLimits, slow_queries: SlowQueryLog, registry: &Registry) -> Self {
         let threads = match limits.readers_max {
-            0 => READER_THREADS_MAX,
-            limit => limit.min(READER_THREADS_MAX),
+            0 => THREADS_MAX.reads,
+            limit => limit.min(THREADS_MAX.reads),
         };
         let queries = Arc::new(QueryRegistry::new(limits.count_max));
         registry.collect_from(&queries, |queries, scrape| {
