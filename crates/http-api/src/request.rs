@@ -102,7 +102,7 @@ impl ApiRequest {
         };
         let memory_bytes_max = Share::Requests.reservation_max() / 2;
         let received = self.receive_body(&mut body, bytes_max.min(memory_bytes_max)).await;
-        if received.is_err() && self.content_length().is_some_and(|length| length <= bytes_max) {
+        if received.is_err() && self.content_length().is_some_and(|length| length <= bytes_max as u64) {
             // Read and discard the rest of the rejected body, because most clients read the response only after they
             // have sent the whole body. If the connection closed now, the client would miss the error and could not
             // know whether its write was applied.
@@ -113,7 +113,7 @@ impl ApiRequest {
     }
 
     async fn receive_body(&mut self, body: &mut RequestBody, bytes_max: usize) -> Result<Bytes, ApiResponse> {
-        let declared_length = self.content_length().unwrap_or(0);
+        let declared_length = usize::try_from(self.content_length().unwrap_or(0)).unwrap_or(usize::MAX);
         let mut first_frame = Bytes::new();
         let mut combined: Vec<u8> = Vec::new();
         while let Some(data) = body.next().await.map_err(body_error)? {
@@ -130,7 +130,10 @@ impl ApiRequest {
                 continue;
             }
             if combined.is_empty() {
-                combined.reserve(declared_length);
+                // Unused capacity occupies only address space, which stalled uploads could exhaust on 32 bits.
+                if cfg!(target_pointer_width = "64") {
+                    combined.reserve(declared_length);
+                }
                 combined.extend_from_slice(&std::mem::take(&mut first_frame));
             }
             combined.extend_from_slice(&data);
@@ -141,7 +144,7 @@ impl ApiRequest {
             combined.into()
         };
         let overhead = estimate_parsing_overhead(&body);
-        self.reserve_memory(2 * body.len() + overhead)?;
+        self.reserve_memory(overhead.saturating_add(2 * body.len()))?;
         Ok(body)
     }
 
@@ -155,7 +158,7 @@ impl ApiRequest {
 
     /// Returns the body length that the client declared in `Content-Length`, or `None` if the header is missing or
     /// invalid.
-    pub fn content_length(&self) -> Option<usize> {
+    pub fn content_length(&self) -> Option<u64> {
         self.header(CONTENT_LENGTH)?.parse().ok()
     }
 

@@ -236,7 +236,7 @@ async fn load_from_body(
     let to_response = |error| Box::new(failure::operation_error(request, "", &error));
     let mut load = service.begin_load(&request.caller).await.map_err(to_response)?;
     check_disk_space(request, service)?;
-    load.expected_bytes = request.content_length().unwrap_or(0) as u64;
+    load.expected_bytes = request.content_length().unwrap_or(0);
     let Some(mut first) = chunks.next().await? else {
         return Err(bad_request(EMPTY_BODY_MESSAGE));
     };
@@ -285,7 +285,7 @@ async fn load_from_body(
 
 /// Rejects an upload whose `Content-Length` exceeds the available disk space, before any of the body is read.
 fn check_disk_space(request: &ApiRequest, service: &Service) -> Result<(), Box<ApiResponse>> {
-    let checked = transfer::check_disk_space(service.node(), request.content_length().unwrap_or(0) as u64);
+    let checked = transfer::check_disk_space(service.node(), request.content_length().unwrap_or(0));
     checked.map_err(|error| Box::new(ApiResponse::failure(StatusCode::INSUFFICIENT_STORAGE, error)))
 }
 
@@ -381,7 +381,7 @@ async fn boot_from_body(
     }
     let first = chunks.next().await?.unwrap_or_default();
     let mut boot = begin_boot(request, service, &first)?;
-    boot.expected_bytes = request.content_length().unwrap_or(0) as u64;
+    boot.expected_bytes = request.content_length().unwrap_or(0);
     let mut next = Some(first);
     while let Some(chunk) = next {
         boot = boot.write(chunk).await.map_err(to_response)?;

@@ -37,8 +37,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::MissedTickBehavior;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
-use tokio_tungstenite::tungstenite::protocol::frame::Frame;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
+use tokio_tungstenite::tungstenite::protocol::frame::{Frame, FrameHeader};
 use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message};
 
@@ -157,6 +157,37 @@ struct MeteredSocket<S> {
     /// The memory reserved for the read buffer. It is sized for the largest message so far, because the `tungstenite`
     /// WebSocket library never shrinks that buffer.
     memory: Reservation,
+    frames: FrameTracker,
+}
+
+/// Follows the frame headers that a client sends. `tungstenite` allocates the declared length of a frame before its
+/// payload arrives. That occupies only address space, but a few hundred headers would exhaust it on 32 bits.
+#[derive(Default)]
+struct FrameTracker {
+    incomplete_header: Vec<u8>,
+    /// The payload length in the latest header.
+    declared_bytes: usize,
+    payload_bytes_left: usize,
+}
+
+impl FrameTracker {
+    fn advance(&mut self, mut input: &[u8]) -> io::Result<()> {
+        loop {
+            let payload_bytes = self.payload_bytes_left.min(input.len());
+            self.payload_bytes_left -= payload_bytes;
+            let Some((byte, rest)) = input[payload_bytes..].split_first() else {
+                return Ok(());
+            };
+            input = rest;
+            self.incomplete_header.push(*byte);
+            let parsed = FrameHeader::parse(&mut io::Cursor::new(&self.incomplete_header));
+            if let Some((_, length)) = parsed.map_err(io::Error::other)? {
+                self.incomplete_header.clear();
+                self.declared_bytes = usize::try_from(length).unwrap_or(usize::MAX);
+                self.payload_bytes_left = self.declared_bytes;
+            }
+        }
+    }
 }
 
 impl<S: AsyncRead + Unpin> AsyncRead for MeteredSocket<S> {
@@ -165,7 +196,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for MeteredSocket<S> {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let bytes = self.meter.bytes.load(Ordering::Relaxed);
+        let bytes = self.meter.bytes.load(Ordering::Relaxed).max(self.frames.declared_bytes);
         let is_allowed = bytes <= LOGIN_BYTES_MAX || self.meter.is_logged_in.load(Ordering::Relaxed);
         let buffer_bytes = bytes.saturating_sub(SMALL_MESSAGE_BYTES_MAX).max(self.memory.bytes());
         if !is_allowed || self.memory.try_resize(buffer_bytes).is_err() {
@@ -176,6 +207,9 @@ impl<S: AsyncRead + Unpin> AsyncRead for MeteredSocket<S> {
         self.meter
             .bytes
             .fetch_add(buffer.filled().len() - before, Ordering::Relaxed);
+        if cfg!(target_pointer_width = "32") {
+            self.frames.advance(&buffer.filled()[before..])?;
+        }
         read
     }
 }
@@ -219,6 +253,7 @@ async fn serve_websocket(
         socket,
         meter: Arc::clone(&meter),
         memory: Reservation::new(Share::Requests),
+        frames: FrameTracker::default(),
     };
     let config = WebSocketConfig::default().read_buffer_size(READ_BUFFER_BYTES);
     let socket = WebSocketStream::from_raw_socket(socket, Role::Server, Some(config)).await;
