@@ -236,6 +236,7 @@ impl MemoryAccount {
     fn request_more_memory(&self, used: i64) -> bool {
         let mut reservation = self.reservation.borrow_mut();
         let granted = used + RESERVATION_STEP_BYTES;
+        let granted_bytes = usize::try_from(granted).unwrap_or(usize::MAX);
         match self.write_bytes_max.get() {
             Some(bytes_max) if used > bytes_max => {
                 record_limit_exceeded("write", bytes_max);
@@ -246,11 +247,11 @@ impl MemoryAccount {
                 self.granted.set(granted.min(bytes_max));
             }
             None if self.scan.get() != ScanState::Inactive => {
-                if Share::Apply.used() - reservation.bytes() + granted as usize > scan_bytes_max() {
+                if granted_bytes.saturating_add(Share::Apply.used() - reservation.bytes()) > scan_bytes_max() {
                     self.scan.set(ScanState::Denied);
                     return false;
                 }
-                reservation.resize(granted as usize);
+                reservation.resize(granted_bytes);
                 self.granted.set(granted);
             }
             None => {
@@ -258,7 +259,7 @@ impl MemoryAccount {
                 // three more steps, so that an ordinary query works even while large queries occupy all of
                 // `Share::Results`.
                 let free_bytes = PageCacheBudget::for_readers().cache_kib * 1024 + 3 * RESERVATION_STEP_BYTES as usize;
-                if let Err(denial) = reservation.try_resize((granted as usize).saturating_sub(free_bytes)) {
+                if let Err(denial) = reservation.try_resize(granted_bytes.saturating_sub(free_bytes)) {
                     self.denial.set(Some(denial));
                     return false;
                 }
@@ -307,15 +308,23 @@ pub(crate) fn record_result_denial(denial: Exhausted) {
         ACCOUNT.with(|account| account.denial.set(Some(denial)));
         return;
     }
-    disk::record_failure(LocalFailure {
-        operation: disk::MEMORY_LIMIT_OPERATION,
-        path: None,
-        message: format!(
-            "the rows that the write returns need more memory than this node has left for results ({} MB in total)",
-            Share::Results.limit() >> 20
-        ),
-        cause: FailureCause::ResourceExhausted,
-    });
+    deny_write(&format!(
+        "the rows that the write returns need more memory than this node has left for results ({} MB in total)",
+        Share::Results.limit() >> 20
+    ));
+}
+
+/// Records that this node cannot execute the current write, for the reason in `message`. The write then fails in the same
+/// way as if SQLite had been denied memory. Does nothing during a read.
+pub(crate) fn deny_write(message: &str) {
+    if ACCOUNT.with(|account| account.write_bytes_max.get().is_some()) {
+        disk::record_failure(LocalFailure {
+            operation: disk::MEMORY_LIMIT_OPERATION,
+            path: None,
+            message: message.to_owned(),
+            cause: FailureCause::ResourceExhausted,
+        });
+    }
 }
 
 /// Returns whether the memory monitor has canceled the read on this thread because the process is near its memory

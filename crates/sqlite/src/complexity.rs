@@ -249,7 +249,8 @@ impl SchemaCost {
 
     fn measure_size(&mut self, connection: &Connection) -> rusqlite::Result<()> {
         let sum = "SELECT ifnull(sum(octet_length(sql)), 0) FROM sqlite_schema";
-        let bytes = connection.query_row(sum, [], |row| row.get::<_, i64>(0))? as usize;
+        let bytes = connection.query_row(sum, [], |row| row.get::<_, i64>(0))?;
+        let bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
         let mut tokens = bytes;
         if (SCHEMA_TOKENS_MAX..=SCHEMA_BYTES_MAX).contains(&bytes) {
             tokens = 0;

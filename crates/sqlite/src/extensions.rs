@@ -28,10 +28,10 @@ use rusqlite::types::Value;
 use tracing::{info, warn};
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::clock;
 use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::scalar::{self, Call, ScalarFunction};
+use crate::{accounting, clock};
 
 #[cfg(test)]
 mod tests;
@@ -505,11 +505,23 @@ fn compile_regexp(pattern: &str, ignores_case: bool) -> Result<Regex, String> {
             "REGEXP pattern is longer than {REGEXP_PATTERN_BYTES_MAX} bytes; split it into several patterns"
         ));
     }
-    RegexBuilder::new(pattern)
-        .case_insensitive(ignores_case)
-        .size_limit(REGEXP_COMPILED_BYTES_MAX)
-        .build()
-        .map_err(|error| format!("invalid REGEXP pattern: {error}"))
+    let mut builder = RegexBuilder::new(pattern);
+    builder.case_insensitive(ignores_case);
+    let mut compile = |bytes_max| {
+        let compiled = builder.size_limit(bytes_max).build();
+        compiled.map_err(|error| format!("invalid REGEXP pattern: {error}"))
+    };
+    if cfg!(target_pointer_width = "64") {
+        return compile(REGEXP_COMPILED_BYTES_MAX);
+    }
+    // A compiled pattern is up to twice as large on 64 bits. Between half of the limit and the limit, this node cannot
+    // determine the result of a 64-bit node, so its own result must not become the result of a write (invariant D3).
+    compile(REGEXP_COMPILED_BYTES_MAX / 2).or_else(|_| {
+        compile(REGEXP_COMPILED_BYTES_MAX)?;
+        let message = "REGEXP pattern is too large for a 32-bit node; use ASCII classes such as [a-z] instead of \\w";
+        accounting::deny_write(message);
+        Err(message.to_owned())
+    })
 }
 
 /// Converts a value to text. Floating-point numbers with an exponent are formatted differently than in SQLite.

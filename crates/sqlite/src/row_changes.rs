@@ -355,7 +355,7 @@ impl Read for SpoolPartReader<'_> {
         let Range { start, end } = self.bytes.clone();
         let count = match &spool.file {
             Some(file) if start < spool.file_len => {
-                let count = buffer.len().min((end.min(spool.file_len) - start) as usize);
+                let count = (end.min(spool.file_len) - start).min(buffer.len() as u64) as usize;
                 file.read_exact_at(&mut buffer[..count], start)?;
                 count
             }

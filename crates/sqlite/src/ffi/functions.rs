@@ -205,7 +205,7 @@ unsafe extern "C" fn random_blob(call: Call, _: c_int, values: *mut Value) {
     // SAFETY: this callback is registered with `register_function` as a one-argument function, so `values` has one
     // element. SQLite takes ownership of the blob and frees it with `sqlite3_free`.
     unsafe {
-        let length = ffi::sqlite3_value_int64(*values).max(1) as usize;
+        let length = usize::try_from(ffi::sqlite3_value_int64(*values).max(1)).unwrap_or(usize::MAX);
         if length > value_length_max(call) {
             return ffi::sqlite3_result_error_toobig(call);
         }
@@ -586,10 +586,10 @@ fn char_position(value: &[u8], pattern: &[u8]) -> usize {
     })
 }
 
-/// Returns the length of `value` after replacing every `pattern` with `replacement`.
+/// Returns the length of `value` after replacing every `pattern` with `replacement`, at most `usize::MAX`.
 fn replaced_length(value: &[u8], pattern: &[u8], replacement: &[u8]) -> usize {
     let count = memmem::find_iter(value, pattern).count();
-    value.len() - count * pattern.len() + count * replacement.len()
+    (value.len() - count * pattern.len()).saturating_add(count.saturating_mul(replacement.len()))
 }
 
 /// Writes `value` to `out` with every `pattern` replaced. The length of `out` must be [`replaced_length`].

@@ -114,7 +114,7 @@ impl CollectedRows {
     pub(crate) fn append(&mut self, execution: &mut Execution<'_>, bytes_left: &mut u64) -> Result<(), SqlError> {
         self.set_columns(execution, bytes_left)?;
         let cells = execution.row()?;
-        let value_bytes = cells.iter().map(CellRef::bytes).sum();
+        let value_bytes = cells.iter().map(CellRef::bytes).fold(0, usize::saturating_add);
         self.subtract_from_limit(bytes_left, value_bytes, cells.len())?;
         self.buffer.append(|put| encode_row(cells, put))?;
         self.has_rows = true;
