@@ -109,7 +109,9 @@ impl Config {
             service_id: fields.raw_string("service_id")?.unwrap_or_default(),
             row_ids_only: fields.flag("row_ids_only")?,
             table_filter: table_filter.transpose()?,
-            batch_groups_max: positive("max_batch_size")?.map_or(DEFAULT_BATCH_GROUPS_MAX, |size| size as usize),
+            batch_groups_max: positive("max_batch_size")?.map_or(DEFAULT_BATCH_GROUPS_MAX, |size| {
+                usize::try_from(size).unwrap_or(usize::MAX)
+            }),
             batch_delay_max: fields.duration_or("max_batch_delay", DEFAULT_BATCH_DELAY_MAX)?,
             watermark_interval: watermark_interval.max(WATERMARK_INTERVAL_MIN),
             attempts_max: positive("transmit_max_retries")?,

@@ -407,7 +407,7 @@ fn bind_address(address: String) -> String {
 
 /// Returns the value of a signed integer flag as a count. A negative value becomes 0.
 fn count_flag_value(parsed: &ParsedArgs, name: &str) -> usize {
-    usize::try_from(parsed.int(name)).unwrap_or(0)
+    usize::try_from(parsed.int(name).max(0)).unwrap_or(usize::MAX)
 }
 
 fn clamp_to_u32(value: i64) -> u32 {

@@ -95,7 +95,7 @@ impl WriteQueue {
     /// Creates a queue and the receiver for its flusher. Sequence numbers start at the current Unix time in
     /// nanoseconds.
     pub(crate) fn new(options: QueueOptions, registry: &Registry) -> (Arc<Self>, BatchReceiver) {
-        let (tx, rx) = mpsc::channel(options.capacity.max(1));
+        let (tx, rx) = mpsc::channel(options.capacity.clamp(1, tokio::sync::Semaphore::MAX_PERMITS));
         let since_epoch = SystemTime::now()
             .duration_since(SystemTime::UNIX_EPOCH)
             .unwrap_or_default();

@@ -135,14 +135,14 @@ impl GoogleBucket {
                 };
                 let full = std::mem::replace(&mut buffer, Vec::with_capacity(PART_BYTES_MIN));
                 self.put_part(url, sent, full, "*").await?;
-                sent += PART_BYTES_MIN;
+                sent += PART_BYTES_MIN as u64;
             }
             buffer.extend_from_slice(&chunk);
         }
         let Some(url) = session else {
             return self.put_in_single_request(metadata, &buffer).await;
         };
-        let total = (sent + buffer.len()).to_string();
+        let total = (sent + buffer.len() as u64).to_string();
         if self.put_part(url, sent, buffer, &total).await?.status() == StatusCode::PERMANENT_REDIRECT {
             let message = "Google Cloud Storage did not complete the upload after receiving the last part";
             return Err(io::Error::other(message));
@@ -172,8 +172,11 @@ impl GoogleBucket {
 
     /// Uploads a part at `offset`. The request is idempotent. `total` is the object's total size, or `*` while that
     /// size is unknown. Passing the size completes the upload.
-    async fn put_part(&self, url: &str, offset: usize, part: Vec<u8>, total: &str) -> io::Result<Response> {
-        let range = format!("bytes {offset}-{}/{total}", (offset + part.len()).saturating_sub(1));
+    async fn put_part(&self, url: &str, offset: u64, part: Vec<u8>, total: &str) -> io::Result<Response> {
+        let range = format!(
+            "bytes {offset}-{}/{total}",
+            (offset + part.len() as u64).saturating_sub(1)
+        );
         let request = self.client.put(url).header("content-range", range);
         self.send(request.body(part)).await
     }
@@ -201,13 +204,13 @@ impl GoogleBucket {
     async fn read_chunk(
         &self,
         mut response: Response,
-        offset: usize,
+        offset: u64,
         pinned_url: Option<String>,
-    ) -> io::Result<Option<(Bytes, (Response, usize))>> {
+    ) -> io::Result<Option<(Bytes, (Response, u64))>> {
         let mut retries = 0;
         loop {
             let error = match response.chunk().await {
-                Ok(chunk) => return Ok(chunk.map(|chunk| (chunk.clone(), (response, offset + chunk.len())))),
+                Ok(chunk) => return Ok(chunk.map(|chunk| (chunk.clone(), (response, offset + chunk.len() as u64)))),
                 Err(error) => transport_error(error),
             };
             let request = match &pinned_url {

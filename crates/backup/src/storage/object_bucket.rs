@@ -161,7 +161,7 @@ impl ObjectBucket {
     }
 
     pub async fn put(&self, path: &str, mut body: Chunks<'_>, estimated_bytes: u64) -> io::Result<()> {
-        let part_bytes = PART_BYTES_MIN.max((estimated_bytes / PARTS_MAX) as usize);
+        let part_bytes = PART_BYTES_MIN.max(usize::try_from(estimated_bytes / PARTS_MAX).map_err(io::Error::other)?);
         let mut writer = BufWriter::with_capacity(self.store.current(), parse_path(path)?, part_bytes)
             .with_max_concurrency(PARTS_IN_FLIGHT_MAX);
         let sending = async {

@@ -142,7 +142,8 @@ fn determine_connections_max() -> usize {
     let _ = setrlimit(Resource::Nofile, limit);
     let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
     let memory_bytes = memory::detect_limit().unwrap_or(usize::MAX);
-    (memory_bytes / MEMORY_BYTES_PER_CONNECTION).min((files / FILES_PER_CONNECTION) as usize)
+    (memory_bytes / MEMORY_BYTES_PER_CONNECTION)
+        .min(usize::try_from(files / FILES_PER_CONNECTION).unwrap_or(usize::MAX))
 }
 
 /// A client connection.

@@ -92,7 +92,7 @@ impl ResultEncoder for RowEncoder {
 }
 
 pub(super) fn total_value_bytes(cells: &[CellRef<'_>]) -> usize {
-    cells.iter().map(CellRef::bytes).sum()
+    cells.iter().map(CellRef::bytes).fold(0, usize::saturating_add)
 }
 
 /// Wraps an encoder whose output is sent in chunks. Returns `Break` after a row or result that has filled a chunk, so
