@@ -25,12 +25,13 @@ jobs:
 
   package:
     if: github.event_name == 'push'
-    # Each architecture is built on its own hardware, because profile-guided optimization runs the server.
+    # Profile-guided optimization runs the server, so it needs native hardware. ARMv7 is cross-compiled without it.
     strategy:
       matrix:
         include:
           - { arch: amd64, runner: ubuntu-24.04 }
           - { arch: arm64, runner: ubuntu-24.04-arm }
+          - { arch: armv7, runner: ubuntu-24.04 }
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 90
     permissions:
@@ -51,6 +52,9 @@ jobs:
           tool: cargo-deny@0.19.0
       - run: apt-get update -qq && apt-get install --yes --no-install-recommends python3-venv
       - run: scripts/package
+        if: matrix.arch != 'armv7'
+      - run: scripts/release armv7 && scripts/package --bin-dir target/armv7
+        if: matrix.arch == 'armv7'
       - uses: actions/attest-build-provenance@v3
         with:
           subject-checksums: target/packages/SHA256SUMS
@@ -63,6 +67,7 @@ jobs:
           if-no-files-found: error
 
   # The CI workflow tests a debug build. This job tests a copy of the programs that users will run.
+  # For ARMv7, the `platforms` group of the long suite tests a debug build under emulation instead.
   test-package:
     needs: package
     strategy:
@@ -183,12 +188,12 @@ jobs:
       # Buildah and the attestation both read Docker's credentials.
       - run: docker login --username "$GITHUB_ACTOR" --password-stdin ghcr.io <<<"$GH_TOKEN"
       # Use Docker's manifest format (v2s2), because the OCI format cannot store the health check.
-      - name: Push one image for both architectures
+      - name: Push one image for all architectures
         id: push
         run: |
           version=${GITHUB_REF_NAME#v}
           buildah manifest create quorlite
-          for arch in amd64 arm64; do
+          for arch in amd64 arm64 armv7; do
             buildah manifest add quorlite "docker-archive:quorlite-$version-image-$arch.tar"
           done
           buildah manifest push --all --format v2s2 --digestfile digest quorlite "docker://ghcr.io/${GH_REPO,,}:$version"

@@ -1,22 +1,11 @@
 """Builds a .deb package from a staging directory that mirrors the installed layout."""
 
-import re
 import shutil
 
-from harness.cluster import ROOT, check, output
+from harness.cluster import ROOT, output
+from harness.platforms import find_required_glibc
 
 SCRIPTS = ("postinst", "prerm", "postrm")
-
-
-def libc_min(*programs):
-    """Returns the oldest glibc version that provides every symbol that the programs use."""
-    versions = [
-        tuple(map(int, version))
-        for program in programs
-        for version in re.findall(rb"\0GLIBC_(\d+)\.(\d+)", program.read_bytes())
-    ]
-    check(versions, f"{programs[0].name} references no glibc version")
-    return ".".join(map(str, max(versions)))
 
 
 def build(release, root, out):
@@ -29,10 +18,10 @@ def build(release, root, out):
     (control / "control").write_text(f"""\
 Package: quorlite
 Version: {version}
-Architecture: {release.arch}
+Architecture: {release.architecture.debian}
 Maintainer: The Quorlite authors <quorlite@localhost>
 Installed-Size: {size // 1024}
-Depends: adduser, libc6 (>= {libc_min(*(root / "usr/bin").iterdir())}), libgcc-s1
+Depends: adduser, libc6 (>= {find_required_glibc(*(root / "usr/bin").iterdir())}), libgcc-s1 | libgcc1
 Recommends: ca-certificates
 Section: database
 Priority: optional
@@ -46,6 +35,6 @@ Description: distributed SQL database built on SQLite and Raft
         shutil.copy(ROOT / "deploy/debian" / script, control / script)
         (control / script).chmod(0o755)
     # The file name avoids `~`, which GitHub replaces in the names of release assets.
-    path = out / f"quorlite_{release.version}_{release.arch}.deb"
+    path = out / f"quorlite_{release.version}_{release.architecture.debian}.deb"
     output("dpkg-deb", "--build", "--root-owner-group", "-Zxz", "-z3", root, path)
     return path

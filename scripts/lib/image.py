@@ -28,10 +28,16 @@ PACKAGES = ("libc6", "libgcc-s1", "ca-certificates", "busybox")
 LIBRARIES = (
     "ld-linux-x86-64.so.2",
     "ld-linux-aarch64.so.1",
+    "ld-linux-armhf.so.3",
     "libc.so.6",
     "libm.so.6",
     "libgcc_s.so.1",
     "libresolv.so.2",
+    # glibc 2.34 merged these libraries into libc, but programs for older versions still load them.
+    "libdl.so.2",
+    "libpthread.so.0",
+    "librt.so.1",
+    "libutil.so.1",
 )
 COMMANDS = """awk base64 cat chmod chown clear cp cut date dd df diff dirname du echo env expr false find free grep gunzip gzip head
 hexdump hostname id ip kill less ln ls mkdir mktemp more mv nc netstat nslookup pgrep pidof ping printf ps pwd rm rmdir sed sh sleep
@@ -106,8 +112,8 @@ def unpack(release, directory):
     # Use private package lists, because the host's lists may be stale or for another architecture.
     settings = {
         "Dir::State::lists": directory / "lists",
-        "APT::Architecture": release.arch,
-        "APT::Architectures": release.arch,
+        "APT::Architecture": release.architecture.debian,
+        "APT::Architectures": release.architecture.debian,
         "APT::Sandbox::User": "root",
         "Dir::Cache::pkgcache": "",
         "Dir::Cache::srcpkgcache": "",
@@ -192,9 +198,11 @@ def server_layer(release):
 
 def configuration(release, hashes):
     """Returns the image configuration."""
+    variant = release.architecture.image_variant
     return {
         "created": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(release.seconds)),
-        "architecture": release.arch,
+        "architecture": release.architecture.goarch,
+        **({"variant": variant} if variant else {}),
         "os": "linux",
         "config": {
             "User": f"{USER}:{USER}",
@@ -231,6 +239,6 @@ def build(release, scratch, out):
     for name, content in files.items():
         archive.add(name, content)
     archive.tar.close()
-    path = out / f"quorlite-{release.version}-image-{release.arch}.tar"
+    path = out / f"quorlite-{release.version}-image-{release.architecture.name}.tar"
     path.write_bytes(archive.bytes.getvalue())
     return path, packages

@@ -37,7 +37,7 @@ patches in crates/patched-sqlite/patches in its source code.
 
 @dataclasses.dataclass
 class Component:
-    """A crate or an npm package, with the texts of its licenses and notices."""
+    """A crate, an npm package or a runtime library, with the texts of its licenses and notices."""
 
     title: str
     license: str
@@ -110,6 +110,18 @@ def list_console_packages(scratch):
     return found
 
 
+def list_zig_runtime():
+    """Returns the runtime libraries that Zig links into the programs, if scripts/release has installed Zig."""
+    components = []
+    for zig in ROOT.glob("target/venv/lib/*/site-packages/ziglang"):
+        unwind_notices = read_notices(zig / "lib/libunwind")
+        components += [
+            Component("Zig compiler-rt", "MIT", "https://ziglang.org", [(zig / "LICENSE").read_text()]),
+            Component("LLVM libunwind", "Apache-2.0 WITH LLVM-exception", "https://llvm.org", unwind_notices),
+        ]
+    return components
+
+
 def format_notices(components):
     """Lists the components, and then prints each distinct text once, below the components that it applies to."""
     lines = [INTRODUCTION]
@@ -129,7 +141,7 @@ def collect(programs, target, scratch):
     """Returns the name and the content of each file with a license or a notice, including Quorlite's own licenses."""
     standard_library = pathlib.Path(output("rustc", "--print", "sysroot")) / "share/doc/rust/COPYRIGHT-library.html"
     check(standard_library.exists(), f"{standard_library} does not exist; install Rust with rustup")
-    components = list_crates(programs, target) + list_console_packages(scratch)
+    components = list_crates(programs, target) + list_console_packages(scratch) + list_zig_runtime()
     return {
         **{name: (ROOT / name).read_bytes() for name in OWN_LICENSES},
         THIRD_PARTY: format_notices(components).encode(),

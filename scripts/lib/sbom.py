@@ -83,14 +83,17 @@ def describe_console_package(package):
 
 def write(release, system, out):
     """Writes the SBOM with the crates, the console's packages, SQLite and the image's packages. Returns its path."""
-    components = [*describe_crates(release.target), *map(describe_console_package, console.list_packages())]
+    components = [
+        *describe_crates(release.architecture.rust_target),
+        *map(describe_console_package, console.list_packages()),
+    ]
     version_text = release.run_program("quorlited", "-version").decode()
     sqlite = next(word.removeprefix("sqlite") for word in version_text.split() if word.startswith("sqlite"))
     cpe = f"cpe:2.3:a:sqlite:sqlite:{sqlite}:*:*:*:*:*:*:*"
     components.append(describe_library("generic", "sqlite", sqlite) | {"cpe": cpe})
     for package in system:
         component = describe_library("deb/debian", package.name, package.version)
-        component["purl"] += f"?arch={release.arch}"
+        component["purl"] += f"?arch={release.architecture.debian}"
         components.append(component | {"description": "in the container image"})
     application = {"type": "application", "name": "quorlite", "version": release.version}
     text = json.dumps(
@@ -104,6 +107,6 @@ def write(release, system, out):
         },
         indent=1,
     )
-    path = out / f"quorlite-{release.version}-{release.arch}.cdx.json"
+    path = out / f"quorlite-{release.version}-{release.architecture.name}.cdx.json"
     path.write_text(text + "\n")
     return path
