@@ -21,7 +21,8 @@ jobs:
           [api, applications, backup, chaos, clients, containers, deployment, docs, durability, fuzz, java, mutations,
            overload, platforms, python, robustness, sanitizers, selftest, simulator, simulator_debug, soak, upgrade]
     runs-on: ubuntu-24.04
-    timeout-minutes: 75
+    # The `platforms` group builds the server for four targets.
+    timeout-minutes: ${{ matrix.group == 'platforms' && 120 || 75 }}
     container:
       image: rust:1.95-bookworm
       options: --privileged --cgroupns=host --init

@@ -1,42 +1,30 @@
-"""Tests that x86-64 and ARM64 nodes in one cluster compute identical data.
+"""Tests that x86-64 and ARM nodes in one cluster compute identical data.
 
-Runs two x86-64 nodes and one ARM64 node under qemu. Every node executes each write itself, so any difference between
+Runs two x86-64 nodes and one ARM node under qemu. Every node executes each write itself, so any difference between
 the platforms makes the replicas diverge (invariant D3). The writes use the operations whose results can depend on the
 CPU, the compiler or the C library: fused multiply-add, math functions, the bits of a NaN, conversions of out-of-range
-numbers, and the signedness of `char`. Both platforms take turns as the leader, send a snapshot to each other, and
-take over after the other has crashed.
+numbers, the signedness of `char`, and the word size. Both platforms take turns as the leader, send a snapshot to each
+other, and take over after the other has crashed.
 
-The test installs the cross compiler and builds the ARM64 server in the dev profile, which is much faster to
+The test installs the release toolchain and builds the ARM server in the dev profile, which is much faster to
 build. That profile also optimizes SQLite and sqlite-vec, so the compiler could use fused multiply-add in them.
 
-qemu reproduces the arithmetic of ARM64, but not its weaker memory ordering or its speed.
+qemu reproduces the arithmetic of ARM, but not its weaker memory ordering or its speed.
 """
 
 import json
 import math
-import os
-import platform
 import random
 import struct
-import subprocess
 import sys
 
 import pytest
 
-from harness.cluster import ROOT, wait_for
-from harness.tools import install_debian_packages, install_rust_target
+from harness.cluster import wait_for
+from harness.platforms import ARM64, ARMV7
 
 pytestmark = pytest.mark.platforms
 
-
-TARGET = "aarch64-unknown-linux-gnu"
-COMPILER = "aarch64-linux-gnu-gcc"
-LIBRARY_DIR = "/usr/aarch64-linux-gnu"
-TOOLS = {
-    COMPILER: "gcc-aarch64-linux-gnu",
-    "qemu-aarch64": "qemu-user",
-    f"{LIBRARY_DIR}/include/stdio.h": "libc6-dev-arm64-cross",
-}
 
 # An unoptimized server under emulation is slow.
 TIMEOUT_S = 120
@@ -140,6 +128,7 @@ EXPRESSIONS = [
     "json_valid(bytes, 15)",
     *(f"vec_distance_{metric}(v, w)" for metric in ("l1", "l2", "cosine")),
     *(f"vec_distance_{metric}(vec_int8(v), vec_int8(w))" for metric in ("l1", "l2", "cosine")),
+    "vec_distance_hamming(vec_bit(v), vec_bit(w))",
     "vec_add(v, w)",
     "vec_sub(v, w)",
     "vec_sub(v, v)",
@@ -171,21 +160,47 @@ QUERIES = [
     "SELECT nodeno, hex(data) FROM grid_node",
     "SELECT nodeno, hex(data) FROM region_node",
     *(f"SELECT id, hex(block) FROM {table}_data" for table in ("stemmed", "trigrams", "bytewise")),
+    "SELECT id, length(block) FROM bulk_fts5_data",
+    "SELECT blockid, length(block) FROM bulk_fts4_segments",
     "SELECT rowid, quote(distance) FROM embedding WHERE quantized MATCH vec_int8(zeroblob(24)) AND k = 20",
     # bm25() calls the C library's log(), whose last bit can differ. This is why writes cannot use it.
     "SELECT rowid, printf('%.9g', rank), highlight(stemmed, 0, '[', ']') FROM stemmed('run OR cafe OR кворум') ORDER BY rowid",
 ]
 
+# Enough distinct words to fill the buffers of the full-text indexes several times in one statement.
+BULK_WRITES = [
+    "CREATE TABLE document AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 30000)"
+    " SELECT printf('order %d of customer c%d', i, i * i % 4999) AS words FROM n",
+    *(f"CREATE VIRTUAL TABLE bulk_{module} USING {module}(words)" for module in ("fts4", "fts5")),
+    *(f"INSERT INTO bulk_{module} SELECT words FROM document" for module in ("fts4", "fts5")),
+    # The order of equal keys in a sort that does not fit in memory.
+    "CREATE TABLE sorted AS SELECT id FROM"
+    " (SELECT rowid AS id FROM document ORDER BY printf('%150d', rowid * 7919 % 13) LIMIT -1)",
+]
 
-def build_arm64_server():
-    """Cross-compiles the server and returns its path. Also builds the shell, to check that it compiles."""
-    install_rust_target(TARGET)
-    args = ["cargo", "build", "--locked", "--package", "quorlited", "--package", "quorlite", "--target", TARGET]
-    built = subprocess.run(
-        args, cwd=ROOT, env={**os.environ, "CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER": COMPILER}
-    )
-    assert built.returncode == 0, f"could not build the programs for {TARGET}"
-    return ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / TARGET / "debug" / "quorlited"
+# Statements with arguments that exceed 32 bits or a limit. Most fail, and the error message must be the same.
+OVERSIZED_STATEMENTS = [
+    *(
+        f"CREATE TABLE oversized AS SELECT {expression}"
+        for expression in (
+            "randomblob(4294967297)",
+            "zeroblob(4294967297)",
+            "substr('abc', 4294967297)",
+            "replace(hex(zeroblob(32768)), '0', hex(zeroblob(32768)))",
+            "printf('%.*c', 4294967297, 'x')",
+            "'[1, 2]' ->> 4294967297",
+            "datetime(4294967297, 'unixepoch', 'localtime')",
+            "'a' REGEXP 'a{100000}'",
+            "vec_int8('[4294967297]')",
+            "vec_slice('[1, 2, 3]', 0, 4294967298)",
+            "rowid FROM embedding WHERE l2 MATCH zeroblob(96) AND k = 4294967297",
+        )
+    ),
+    *(
+        f"CREATE VIRTUAL TABLE oversized USING vec0({columns})"
+        for columns in ("v float[4294967298]", "v float[100000]", "v float[2], chunk_size=4294967304")
+    ),
+]
 
 
 class Workload:
@@ -346,24 +361,38 @@ def verify(cluster):
     print(f"verification: hash {results[0]['hash']} on every node")
 
 
-def test_mixed_cluster(make_cluster, seed):
-    assert platform.machine() == "x86_64", "this test requires an x86-64 machine"
-    install_debian_packages(TOOLS)
-    arm64_binary = build_arm64_server()
+def run_oversized_statements(leader):
+    """Returns the error or the stored rows of each statement."""
+    outcomes = {}
+    for sql in OVERSIZED_STATEMENTS:
+        error = leader.request("POST", "/db/execute", [sql], timeout_s=TIMEOUT_S).error
+        outcomes[sql] = error or leader.query("SELECT * FROM oversized")
+        leader.execute("DROP TABLE IF EXISTS oversized", timeout_s=TIMEOUT_S)
+    return outcomes
+
+
+@pytest.mark.parametrize("architecture", [ARM64, ARMV7], ids=lambda architecture: architecture.name)
+def test_mixed_cluster(make_cluster, emulate, seed, architecture):
     workload = Workload(seed)
     cluster = make_cluster(flags=["-extensions", "vec"])
     x86, _, arm = cluster.nodes
-    launch = arm.launch
-    arm.launch = lambda args: launch(["qemu-aarch64", "-L", LIBRARY_DIR, arm64_binary, *args[1:]])
+    emulate(arm, architecture)
     cluster.start(TIMEOUT_S)
     architectures = [node.status("runtime.GOARCH") for node in cluster.nodes]
-    assert architectures == ["amd64", "amd64", "arm64"], f"the nodes run on {architectures}"
+    assert architectures == ["amd64", "amd64", architecture.goarch], f"the nodes run on {architectures}"
     x86.execute(*SCHEMA, timeout_s=TIMEOUT_S)
-    directions = [(x86, arm, "x86-64 to ARM64"), (arm, x86, "ARM64 to x86-64")]
+    transfer_leadership(cluster, x86)
+    for sql in BULK_WRITES:
+        x86.execute(sql, timeout_s=TIMEOUT_S)
+    cluster.wait_converged(TIMEOUT_S)
+    outcomes = {}
+    directions = [(x86, arm, "x86-64 to ARM"), (arm, x86, "ARM to x86-64")]
     for leader, follower, direction in directions:
         transfer_leadership(cluster, leader)
+        outcomes[leader] = run_oversized_statements(leader)
         workload.write_batch(follower)
         compare_nodes(cluster, workload, f"replication from {direction}")
+    assert outcomes[arm] == outcomes[x86]
     for sender, receiver, direction in directions:
         transfer_snapshot(cluster, workload, sender, receiver)
         compare_nodes(cluster, workload, f"snapshot from {direction}")
