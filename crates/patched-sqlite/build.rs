@@ -41,7 +41,7 @@ const SQLITE_OPTIONS: &[&str] = &[
 ];
 
 /// Makes every CPU compute the same results as x86-64 (invariant D3). By default, compilers use fused multiply-add on
-/// ARM64, and `char` is unsigned on ARM64 Linux. `tests/platforms/test_arm64.py` compares the two architectures.
+/// ARM64, and `char` is unsigned on ARM64 Linux. `tests/platforms/test_arm.py` compares the architectures.
 const DETERMINISM_FLAGS: &[&str] = &["-fno-fast-math", "-ffp-contract=off", "-fsigned-char"];
 
 fn main() -> ExitCode {
