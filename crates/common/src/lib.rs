@@ -10,6 +10,7 @@ pub mod restore_point;
 pub mod sqlite_header;
 pub mod state_file;
 pub mod terminal;
+pub mod undo;
 
 use std::error::Error;
 use std::net::{IpAddr, Ipv6Addr};

@@ -114,6 +114,7 @@ const AFTER_TAG: u32 = 6;
 const SQL_TAG: u32 = 7;
 const TEXT_TAG: u32 = 3;
 const BLOB_TAG: u32 = 4;
+const INVALID_TEXT_TAG: u32 = 6;
 
 /// Maximum encoded size of the numeric fields of a [`Change`], or of a numeric [`Cell`].
 const NUMERIC_FIELDS_BYTES_MAX: usize = 48;
@@ -256,6 +257,8 @@ pub struct ChangeRef<'a> {
     pub after: &'a [CellRef<'a>],
     /// For a schema change, the SQL statement that made it; otherwise empty.
     pub sql: &'a str,
+    /// Whether text is in the database's encoding, and is encoded unchanged as [`Value::InvalidText`].
+    pub has_stored_text: bool,
 }
 
 impl ChangeRef<'_> {
@@ -280,7 +283,15 @@ impl ChangeRef<'_> {
         };
         put_via_stack_buffer(put, |out| numbers.encode_raw(out));
         for (tag, cells) in [(BEFORE_TAG, self.before), (AFTER_TAG, self.after)] {
-            cells.iter().for_each(|cell| put_cell(tag, *cell, put));
+            for cell in cells {
+                match cell {
+                    CellRef::Text(bytes) if self.has_stored_text => {
+                        put_cell_header(tag, INVALID_TEXT_TAG, bytes.len(), put);
+                        put(bytes);
+                    }
+                    _ => put_cell(tag, *cell, put),
+                }
+            }
         }
         if !self.sql.is_empty() {
             put_key_and_length(SQL_TAG, self.sql.len(), put);

@@ -478,6 +478,11 @@ impl WriteReply {
         }
     }
 
+    /// Returns whether the request or any of its statements failed.
+    pub fn has_error(&self) -> bool {
+        self.error.is_some() || self.outcomes.iter().any(|outcome| outcome.error().is_some())
+    }
+
     /// Returns whether a result has only the hash of its rows, because this node had too little memory for them. Such a
     /// reply must be replaced with [`Self::without_results`] before it is stored or sent.
     pub fn has_omitted_rows(&self) -> bool {

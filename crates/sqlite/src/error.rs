@@ -138,6 +138,9 @@ pub enum Error {
     /// A table restore cannot create the copy with this name.
     #[error("{0} already exists; drop it, or choose another suffix")]
     CopyExists(String),
+    /// An entry cannot be undone for this reason, in which "it" is that entry.
+    #[error("{0}")]
+    UndoRefused(String),
     /// The operation was canceled because its client disconnected or the node is shutting down.
     #[error("interrupted")]
     Interrupted,
@@ -180,6 +183,7 @@ impl Error {
             | Self::InvalidDatabase(_)
             | Self::LoadInProgress
             | Self::CopyExists(_)
+            | Self::UndoRefused(_)
             | Self::Interrupted => false,
         }
     }
@@ -207,6 +211,7 @@ impl Error {
             | Self::InvalidDatabase(_)
             | Self::LoadInProgress
             | Self::CopyExists(_)
+            | Self::UndoRefused(_)
             | Self::Interrupted => false,
         }
     }
@@ -253,6 +258,7 @@ impl Error {
             | Self::InvalidDatabase(_)
             | Self::LoadInProgress
             | Self::CopyExists(_)
+            | Self::UndoRefused(_)
             | Self::Interrupted => false,
         }
     }

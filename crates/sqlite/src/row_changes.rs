@@ -18,14 +18,14 @@
 //! hook installed, SQLite deletes rows one by one instead of truncating a table, which can leave a different page
 //! layout.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::io::{self, Read};
-use std::iter;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
+use std::{iter, mem};
 
 use parking_lot::Mutex;
 use prost::Message;
@@ -55,6 +55,24 @@ pub type EncodedGroup<'g> = io::Take<&'g mut dyn Read>;
 pub(crate) struct RowChanges {
     is_enabled: AtomicBool,
     captured: Mutex<CapturedChanges>,
+    /// Whether the changes are recorded for an undo; see `write::recording`.
+    is_recording: AtomicBool,
+    recording: Mutex<Recording>,
+}
+
+#[derive(Default)]
+struct Recording {
+    /// The changes of each committed transaction, which a later rollback must not discard.
+    committed: Vec<CapturedChanges>,
+    writes: BTreeSet<TableWrite>,
+}
+
+/// An INSERT, UPDATE or DELETE that SQLite has compiled.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct TableWrite {
+    pub table: String,
+    /// The trigger that contains the statement.
+    pub trigger: Option<String>,
 }
 
 /// Changes that have been captured but not yet drained by [`RowChanges::drain_groups`].
@@ -96,6 +114,55 @@ impl RowChanges {
             ..CapturedChanges::default()
         };
         self.is_enabled.store(is_enabled, Relaxed);
+        self.is_recording.store(false, Relaxed);
+    }
+
+    /// Records the captured changes until the next call of [`Self::set_enabled`].
+    pub(crate) fn start_recording(&self) {
+        self.is_recording.store(true, Relaxed);
+    }
+
+    pub(crate) fn is_recording(&self) -> bool {
+        self.is_recording.load(Relaxed)
+    }
+
+    /// While recording, notes a write that the authorizer has seen.
+    pub(crate) fn record_write(&self, table: &str, trigger: Option<&str>) {
+        if self.is_recording() {
+            self.recording.lock().writes.insert(TableWrite {
+                table: table.to_owned(),
+                trigger: trigger.map(str::to_owned),
+            });
+        }
+    }
+
+    pub(crate) fn take_writes(&self) -> BTreeSet<TableWrite> {
+        mem::take(&mut self.recording.lock().writes)
+    }
+
+    /// While recording, keeps the changes of the transaction that has just committed for [`Self::drain_recorded`].
+    pub(crate) fn record_commit(&self) {
+        if !self.is_recording() {
+            return;
+        }
+        let mut captured = self.captured.lock();
+        let empty = CapturedChanges {
+            dir: captured.dir.clone(),
+            encoded_tables: mem::take(&mut captured.encoded_tables),
+            ..CapturedChanges::default()
+        };
+        self.recording.lock().committed.push(mem::replace(&mut captured, empty));
+    }
+
+    /// Like [`Self::drain_groups`], for the recorded transactions.
+    pub(crate) fn drain_recorded(
+        &self,
+        mut on_group: impl FnMut(EncodedGroup<'_>) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let committed = mem::take(&mut self.recording.lock().committed);
+        committed
+            .into_iter()
+            .try_for_each(|mut changes| changes.drain_groups(0, 0, &mut on_group))
     }
 
     /// Records a change to a table. [`is_captured_table`] must be true for `table`.
@@ -197,28 +264,12 @@ impl RowChanges {
         &self,
         index: u64,
         clock_us: i64,
-        mut on_group: impl FnMut(EncodedGroup<'_>) -> io::Result<()>,
+        on_group: impl FnMut(EncodedGroup<'_>) -> io::Result<()>,
     ) -> io::Result<()> {
-        let mut captured = self.captured.lock();
-        let failure = captured.failure.take().map_or(Ok(()), Err);
-        let taken = failure.and_then(|()| {
-            captured.spool.parts().try_for_each(|part| {
-                let head = ChangeGroup {
-                    index,
-                    clock_us,
-                    has_more: part.bytes.end < captured.spool.len(),
-                    ..ChangeGroup::default()
-                };
-                let mut head = head.encode_to_vec();
-                for table in &captured.tables {
-                    head.extend_from_slice(table.encoded.as_deref().unwrap_or_default());
-                }
-                let length = head.len() as u64 + part.bytes.end - part.bytes.start;
-                on_group(Read::take(&mut head.as_slice().chain(part), length))
-            })
-        });
-        captured.clear();
-        taken
+        if self.is_recording() {
+            return Ok(());
+        }
+        self.captured.lock().drain_groups(index, clock_us, on_group)
     }
 }
 
@@ -252,6 +303,33 @@ impl CapturedChanges {
         {
             self.failure = Some(error);
         }
+    }
+
+    fn drain_groups(
+        &mut self,
+        index: u64,
+        clock_us: i64,
+        mut on_group: impl FnMut(EncodedGroup<'_>) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let failure = self.failure.take().map_or(Ok(()), Err);
+        let taken = failure.and_then(|()| {
+            self.spool.parts().try_for_each(|part| {
+                let head = ChangeGroup {
+                    index,
+                    clock_us,
+                    has_more: part.bytes.end < self.spool.len(),
+                    ..ChangeGroup::default()
+                };
+                let mut head = head.encode_to_vec();
+                for table in &self.tables {
+                    head.extend_from_slice(table.encoded.as_deref().unwrap_or_default());
+                }
+                let length = head.len() as u64 + part.bytes.end - part.bytes.start;
+                on_group(Read::take(&mut head.as_slice().chain(part), length))
+            })
+        });
+        self.clear();
+        taken
     }
 
     fn clear(&mut self) {

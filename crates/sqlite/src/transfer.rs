@@ -7,3 +7,4 @@ pub mod staging;
 pub(crate) mod stream;
 pub(crate) mod strip;
 pub mod table_restore;
+pub mod undo;

@@ -15,6 +15,7 @@ mod dump_parser;
 pub(crate) mod engine;
 pub(crate) mod execute;
 pub(crate) mod idempotency;
+mod recording;
 pub(crate) mod restore_script;
 pub(crate) mod results;
 mod schema_summary;

@@ -85,6 +85,7 @@ fn borrowed_and_owned_changes_encode_identically() {
             before: row,
             after: row,
             sql: &change.sql,
+            has_stored_text: false,
         };
         borrowed.encode(&mut |part| encoded.extend_from_slice(part));
     }

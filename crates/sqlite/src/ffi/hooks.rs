@@ -142,18 +142,24 @@ unsafe fn capture_row(
             ffi::SQLITE_DELETE => ChangeKind::Delete,
             _ => ChangeKind::Update,
         },
+        has_stored_text: row_changes.is_recording(),
         ..ChangeRef::default()
+    };
+    let borrow = if change.has_stored_text {
+        borrow_stored_value
+    } else {
+        borrow_value
     };
     let (before, after);
     // SAFETY: guaranteed by the caller. The cells do not outlive this function.
     unsafe {
         if change.kind != ChangeKind::Insert {
-            before = row_cells(db, ffi::sqlite3_preupdate_old);
+            before = row_cells(db, ffi::sqlite3_preupdate_old, borrow);
             change.old_row_id = old_row_id;
             change.before = &before;
         }
         if change.kind != ChangeKind::Delete {
-            after = row_cells(db, ffi::sqlite3_preupdate_new);
+            after = row_cells(db, ffi::sqlite3_preupdate_new, borrow);
             change.new_row_id = new_row_id;
             change.after = &after;
         }
@@ -167,7 +173,11 @@ unsafe fn capture_row(
 ///
 /// Must be called inside a preupdate hook of `db`, with an accessor that is valid for the operation. The cells must not
 /// outlive the hook.
-unsafe fn row_cells<'hook>(db: *mut ffi::sqlite3, values: PreupdateAccessor) -> Vec<CellRef<'hook>> {
+unsafe fn row_cells<'hook>(
+    db: *mut ffi::sqlite3,
+    values: PreupdateAccessor,
+    borrow: unsafe fn(*mut ffi::sqlite3_value) -> CellRef<'hook>,
+) -> Vec<CellRef<'hook>> {
     // SAFETY: guaranteed by the caller. SQLite keeps a separate value for each column until the hook returns
     // (sqlite.org/c3ref/preupdate_blobwrite.html).
     unsafe {
@@ -178,7 +188,7 @@ unsafe fn row_cells<'hook>(db: *mut ffi::sqlite3, values: PreupdateAccessor) -> 
             match values(db, column, &raw mut value) {
                 // `SQLITE_RANGE` indicates a virtual generated column, which has no stored value.
                 ffi::SQLITE_RANGE => {}
-                ffi::SQLITE_OK if !value.is_null() => cells.push(borrow_value(value)),
+                ffi::SQLITE_OK if !value.is_null() => cells.push(borrow(value)),
                 _ => cells.push(CellRef::Null),
             }
         }
@@ -220,4 +230,30 @@ unsafe extern "C" fn on_missing_collation(data: *mut c_void, _: *mut ffi::sqlite
     // SAFETY: `install_collation_hook` has passed a `CallbackState` that outlives the connection.
     let context = unsafe { &*data.cast::<CallbackState>() };
     context.has_missed_collation.store(true, Relaxed);
+}
+
+// rusqlite's bindings omit the UTF-16 functions.
+unsafe extern "C" {
+    fn sqlite3_value_bytes16(value: *mut ffi::sqlite3_value) -> c_int;
+}
+
+/// Like [`borrow_value`], but does not convert UTF-16 text to UTF-8, which cannot represent every stored string.
+///
+/// # Safety
+///
+/// See [`borrow_value`].
+unsafe fn borrow_stored_value<'v>(value: *mut ffi::sqlite3_value) -> CellRef<'v> {
+    // SAFETY: guaranteed by the caller. For UTF-16 text, `sqlite3_value_blob` and `sqlite3_value_bytes16` return the
+    // existing buffer and its length, whatever the byte order.
+    unsafe {
+        if ffi::sqlite3_value_type(value) != ffi::SQLITE_TEXT || ffi::sqlite3_value_encoding(value) == ffi::SQLITE_UTF8
+        {
+            return borrow_value(value);
+        }
+        let start = ffi::sqlite3_value_blob(value).cast::<u8>();
+        CellRef::Text(match usize::try_from(sqlite3_value_bytes16(value)) {
+            Ok(length) if !start.is_null() => slice::from_raw_parts(start, length),
+            _ => &[],
+        })
+    }
 }

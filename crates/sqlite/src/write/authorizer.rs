@@ -270,6 +270,7 @@ fn authorize_write(context: &WriterContext, request: &AuthContext<'_>, table: &s
     if context.phase() == StatementPhase::Running && table.ends_with("_config") && context.is_shadow_table(table) {
         context.add_flags(StatementFlags::SCHEMA);
     }
+    context.callbacks.row_changes.record_write(table, request.accessor);
     // Do not collect flags from the statements that a virtual table module prepares internally.
     let is_temp = request.database_name == Some("temp");
     if context.phase() != StatementPhase::Preparing || !is_temp && context.is_shadow_table(table) {

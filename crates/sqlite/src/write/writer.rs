@@ -610,6 +610,7 @@ impl DatabaseWriter {
         let commit = self.record_commit()?;
         self.wal
             .start_writeback(self.wal_position().restarts, self.wal_bytes())?;
+        self.context.callbacks.row_changes.record_commit();
         self.committed = self.state.clone();
         self.committed_settings = self.settings;
         Ok(Ok(PendingCommit {

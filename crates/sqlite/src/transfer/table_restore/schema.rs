@@ -3,14 +3,14 @@
 use rusqlite::types::ValueRef;
 use rusqlite::{Connection, Params};
 
-pub(super) const SELECT_COLUMNS: &str = "SELECT name FROM pragma_table_xinfo(?1, ?2) ORDER BY cid";
-pub(super) const SELECT_STORED_COLUMNS: &str =
+pub(crate) const SELECT_COLUMNS: &str = "SELECT name FROM pragma_table_xinfo(?1, ?2) ORDER BY cid";
+pub(crate) const SELECT_STORED_COLUMNS: &str =
     "SELECT name FROM pragma_table_xinfo(?1, ?2) WHERE hidden=0 ORDER BY cid";
-pub(super) const SELECT_PRIMARY_KEY: &str = "SELECT name FROM pragma_table_xinfo(?1, ?2) WHERE pk>0 ORDER BY pk";
+pub(crate) const SELECT_PRIMARY_KEY: &str = "SELECT name FROM pragma_table_xinfo(?1, ?2) WHERE pk>0 ORDER BY pk";
 
 /// The kind of a schema object. The order is one in which objects can be created.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum ObjectKind {
+pub(crate) enum ObjectKind {
     Table,
     View,
     VirtualTable,
@@ -20,7 +20,7 @@ pub(super) enum ObjectKind {
 
 /// A row of `sqlite_schema`.
 #[derive(PartialEq, Eq)]
-pub(super) struct SchemaObject {
+pub(crate) struct SchemaObject {
     pub kind: ObjectKind,
     pub name: String,
     /// The table of an index or a trigger. Otherwise the same as `name`.
@@ -29,7 +29,7 @@ pub(super) struct SchemaObject {
 }
 
 /// Returns the objects in the database `schema`, except for internal tables and the shadow tables of virtual tables.
-pub(super) fn list_objects(connection: &Connection, schema: &str) -> rusqlite::Result<Vec<SchemaObject>> {
+pub(crate) fn list_objects(connection: &Connection, schema: &str) -> rusqlite::Result<Vec<SchemaObject>> {
     let sql = format!(
         "SELECT iif(type='table' AND rootpage=0, 'virtual', type), name, tbl_name, sql FROM {schema}.sqlite_schema \
          WHERE sql IS NOT NULL AND tbl_name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND NOT (type='table' AND name IN \
@@ -54,18 +54,18 @@ pub(super) fn list_objects(connection: &Connection, schema: &str) -> rusqlite::R
 }
 
 /// Returns the text encoding of the main database, e.g. `UTF-16le`.
-pub(super) fn read_encoding(connection: &Connection) -> rusqlite::Result<String> {
+pub(crate) fn read_encoding(connection: &Connection) -> rusqlite::Result<String> {
     connection.query_row("PRAGMA encoding", [], |row| row.get(0))
 }
 
 /// Runs a query that returns one text column.
-pub(super) fn query_names(connection: &Connection, sql: &str, params: impl Params) -> rusqlite::Result<Vec<String>> {
+pub(crate) fn query_names(connection: &Connection, sql: &str, params: impl Params) -> rusqlite::Result<Vec<String>> {
     let rows = query_rows(connection, sql, params)?;
     Ok(rows.into_iter().map(|[name]| name).collect())
 }
 
 /// Runs a query that returns `N` text columns. NULL becomes an empty string.
-pub(super) fn query_rows<const N: usize>(
+pub(crate) fn query_rows<const N: usize>(
     connection: &Connection,
     sql: &str,
     params: impl Params,
@@ -81,7 +81,7 @@ pub(super) fn query_rows<const N: usize>(
 }
 
 /// Returns the value of the `content` option if `sql` defines an FTS4 or FTS5 table.
-pub(super) fn find_content_table(sql: &str) -> Option<String> {
+pub(crate) fn find_content_table(sql: &str) -> Option<String> {
     let mut tokens = sql_syntax::tokenize(sql);
     tokens.find(|token| token.eq_ignore_ascii_case("USING"))?;
     if !tokens.accept("fts4") && !tokens.accept("fts5") {
@@ -95,7 +95,7 @@ pub(super) fn find_content_table(sql: &str) -> Option<String> {
     None
 }
 
-pub(super) fn unquote_name(token: &str) -> String {
+pub(crate) fn unquote_name(token: &str) -> String {
     for quote in ["\"", "'", "`"] {
         if let Some(name) = token.strip_prefix(quote).and_then(|rest| rest.strip_suffix(quote)) {
             return name.replace(&quote.repeat(2), quote);
@@ -105,15 +105,15 @@ pub(super) fn unquote_name(token: &str) -> String {
 }
 
 /// Returns a name of the rowid that none of `columns` hides.
-pub(super) fn find_rowid_name(columns: &[String]) -> Option<&'static str> {
+pub(crate) fn find_rowid_name(columns: &[String]) -> Option<&'static str> {
     let is_hidden = |name: &str| columns.iter().any(|column| column.eq_ignore_ascii_case(name));
     ["rowid", "_rowid_", "oid"].into_iter().find(|name| !is_hidden(name))
 }
 
-pub(super) fn contains_name(names: &[String], name: &str) -> bool {
+pub(crate) fn contains_name(names: &[String], name: &str) -> bool {
     names.iter().any(|other| other.eq_ignore_ascii_case(name))
 }
 
-pub(super) fn quote_string(text: &str) -> String {
+pub(crate) fn quote_string(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
 }

@@ -1,0 +1,223 @@
+//! Finds the conflicts of an undo by running its script on the private copy, so that SQLite itself decides about
+//! constraints, affinities and collations.
+
+use std::collections::BTreeSet;
+
+use common::undo::UndoneTable;
+use protocol::request::StatementResult;
+use rusqlite::Connection;
+
+use crate::error::Error;
+use crate::transfer::undo::history::{History, refuse};
+use crate::transfer::undo::row::{Operation, decode_conflict, read_rowid};
+use crate::transfer::undo::schema::{ColumnSet, KeyKind, Schema, Table};
+use crate::transfer::undo::script::{Script, Target, name_stage};
+use crate::transfer::undo::staging::{Purpose, write_script};
+use crate::transfer::undo::triggers::TriggerRules;
+use crate::write::script::ScriptOutcome;
+use crate::write::writer::DatabaseWriter;
+
+/// Skipping a row can cause further conflicts, and each round runs the whole script. Two or three rounds are normal.
+const ROUNDS_MAX: usize = 50;
+
+/// How an undo treats conflicts.
+#[derive(Clone, Debug, Default)]
+pub struct UndoOptions {
+    /// Whether a row whose INTEGER PRIMARY KEY was reused gets a new ID.
+    pub assigns_new_ids: bool,
+    /// Whether rows and cells with conflicts are skipped, instead of preventing the undo.
+    pub skips_conflicts: bool,
+    /// The tables to leave alone.
+    pub excepted: Vec<String>,
+}
+
+pub(super) struct Rehearsal<'a> {
+    pub history: &'a History,
+    pub options: &'a UndoOptions,
+    /// The index that planning reached, if this is the check after the commit.
+    pub planned_index: Option<u64>,
+}
+
+impl Rehearsal<'_> {
+    /// Builds the script for the present `schema`, which can have more child tables than the schema at the entry.
+    pub fn build_script<'s>(&self, writer: &mut DatabaseWriter, schema: &'s Schema) -> Result<Script<'s>, Error> {
+        let rules = TriggerRules {
+            schema,
+            excepted: &self.options.excepted,
+            entry_writes: &self.history.writes,
+        };
+        let mut targets = Vec::new();
+        for table in schema.sort_parents_first(&self.history.changed) {
+            let mut target = self.describe_target(table)?;
+            self.check_target(schema, &target)?;
+            rules.classify(writer, &mut target)?;
+            targets.push(target);
+        }
+        Ok(Script::new(schema, targets))
+    }
+
+    fn describe_target<'s>(&self, table: &'s Table) -> Result<Target<'s>, Error> {
+        let mut target = Target {
+            table,
+            operations: BTreeSet::new(),
+            updated_columns: ColumnSet::new(),
+            rowid_max: 0,
+            renumbered_column: None,
+            suspended_triggers: Vec::new(),
+            conflict_clause: "OR IGNORE",
+        };
+        let journal = &self.history.journal;
+        journal.for_each_row(table, |row| {
+            target.operations.insert(row.change.inverse());
+            if row.change.inverse() == Operation::Update {
+                target.updated_columns.extend(row.change.changed_columns());
+            }
+            target.rowid_max = target
+                .rowid_max
+                .max(read_rowid(table, row.change.latest()).unwrap_or(0));
+            Ok(())
+        })?;
+        journal.for_each_later_change(table, 0, |change| {
+            target.rowid_max = target.rowid_max.max(read_rowid(table, change.latest()).unwrap_or(0));
+            Ok(())
+        })?;
+        let may_renumber = self.options.assigns_new_ids || table.key_kind == KeyKind::HiddenRowid;
+        if may_renumber && target.operations.contains(&Operation::Insert) {
+            // An ID that is also a reference can only follow its parent.
+            let is_reference = |column: &usize| table.references.iter().any(|columns| columns.contains(column));
+            target.renumbered_column = table.rowid_position().filter(|column| !is_reference(column));
+        }
+        Ok(target)
+    }
+
+    fn check_target(&self, schema: &Schema, target: &Target<'_>) -> Result<(), Error> {
+        let table = target.table;
+        let name = &table.name;
+        if let Some(limitation) = table.limitation {
+            return refuse(format!("table {name} {limitation}"));
+        }
+        if !target.updated_columns.is_disjoint(&table.identity) {
+            return refuse(format!(
+                "it changed a key in {name} that a newer foreign key references"
+            ));
+        }
+        for key in schema.foreign_keys.iter().filter(|key| key.child == table.id) {
+            let parent = &schema.tables[key.parent].name;
+            if !self.history.guarded.contains(parent) {
+                return refuse(format!("the parent table {parent} was created later"));
+            }
+        }
+        if let Some(index) = self.history.vacuum_index
+            && table.key_kind == KeyKind::HiddenRowid
+            && target
+                .operations
+                .iter()
+                .any(|operation| *operation != Operation::Insert)
+        {
+            return refuse(format!(
+                "the VACUUM in entry {index} may have changed the hidden row IDs of {name}; to leave that table alone, \
+                 add --except {name}"
+            ));
+        }
+        Ok(())
+    }
+
+    /// Notes all conflicts in the journal, and returns what the rest of the undo changes. The copy remains unchanged.
+    pub fn run(&self, writer: &mut DatabaseWriter, script: &Script<'_>) -> Result<Vec<UndoneTable>, Error> {
+        for target in &script.targets {
+            self.compare_later_changes(target.table)?;
+        }
+        writer.set_change_capture(false);
+        for _ in 0..ROUNDS_MAX {
+            writer.begin()?;
+            let tables = self.run_round(writer, script);
+            writer.rollback()?;
+            if let Some(tables) = tables? {
+                return Ok(tables);
+            }
+        }
+        refuse("too many of its conflicts depend on each other")
+    }
+
+    fn compare_later_changes(&self, table: &Table) -> Result<(), Error> {
+        let journal = &self.history.journal;
+        journal.for_each_later_change(table, self.planned_index.unwrap_or(0), |later| {
+            if later.before.is_empty() {
+                if let Some(mut row) = journal.find_twin(table, &later.after)? {
+                    row.has_twin = true;
+                    journal.update_row(&row)?;
+                }
+            } else if let Some(mut row) = journal.find_by_key(table, &later.before)?
+                && row.add_later_change(table, &later)
+            {
+                row.has_raced = self.planned_index.is_some();
+                journal.update_row(&row)?;
+            }
+            Ok(())
+        })
+    }
+
+    /// Runs the script in the open transaction. Returns `None` if it found new conflicts.
+    fn run_round(&self, writer: &mut DatabaseWriter, script: &Script<'_>) -> Result<Option<Vec<UndoneTable>>, Error> {
+        let mut file = write_script(script, self.history, Purpose::Rehearsal, writer.path())?;
+        let outcome = writer.run_restore_script(&mut *file, writer.state().clock_us, 0)?;
+        let (ScriptOutcome::Done(executed) | ScriptOutcome::RolledBack(executed)) = outcome;
+        if let Some(error) = executed.reply.outcomes.iter().find_map(StatementResult::error) {
+            return refuse(format!(
+                "reverting its rows fails with \"{}\"; if a trigger protects a table, add --except TABLE",
+                error.message
+            ));
+        }
+        writer.without_authorizer(|connection| {
+            let mut has_new_conflicts = false;
+            let mut tables = Vec::new();
+            for target in &script.targets {
+                has_new_conflicts |= self.collect_findings(connection, target.table)?;
+                tables.push(count_rows(connection, script, target.table).map_err(to_error)?);
+            }
+            Ok((!has_new_conflicts).then_some(tables))
+        })
+    }
+
+    /// Copies the conflicts and pins from a staging table to the journal. Returns whether any conflict is new.
+    fn collect_findings(&self, connection: &Connection, table: &Table) -> Result<bool, Error> {
+        let journal = &self.history.journal;
+        let sql = format!(
+            "SELECT n, conflict, is_pinned FROM {} WHERE conflict NOT NULL OR is_pinned",
+            name_stage(table)
+        );
+        let mut statement = connection.prepare(&sql).map_err(to_error)?;
+        let mut has_new_conflicts = false;
+        for finding in statement.query_map((), |row| row.try_into()).map_err(to_error)? {
+            let (number, conflict, is_pinned): (i64, Option<i64>, bool) = finding.map_err(to_error)?;
+            let Some(mut row) = journal.find_by_number(number)?.filter(|row| row.conflict.is_none()) else {
+                continue;
+            };
+            row.is_pinned = is_pinned;
+            if let Some(code) = conflict {
+                row.conflict = Some(decode_conflict(code));
+                row.has_raced = self.planned_index.is_some();
+                has_new_conflicts = true;
+            }
+            journal.update_row(&row)?;
+        }
+        Ok(has_new_conflicts)
+    }
+}
+
+fn count_rows(connection: &Connection, script: &Script<'_>, table: &Table) -> rusqlite::Result<UndoneTable> {
+    connection.query_row(&script.count_rows(table), (), |row| {
+        let count = |column: usize| row.get(column).map(i64::unsigned_abs);
+        Ok(UndoneTable {
+            name: table.name.clone(),
+            rows_inserted: count(0)?,
+            rows_updated: count(1)?,
+            rows_deleted: count(2)?,
+            rows_renumbered: count(3)?,
+        })
+    })
+}
+
+fn to_error(error: rusqlite::Error) -> Error {
+    Error::sqlite("read the result of the undo's preview")(error)
+}

@@ -1,0 +1,697 @@
+//! Builds the SQL of an undo. This module is pure.
+//!
+//! The script checks its own preconditions, because the application keeps writing until the script runs. It stages the
+//! rows of each table in a TEMP table, and notes conflicts there. In the SQL, `s` is a staged row and `x` is a real row.
+//!
+//! | Staging column | Content |
+//! | --- | --- |
+//! | `n`, `op` | the row's number in the journal, and the [`Operation`] that reverts its change |
+//! | `mask` | the [`CellRole`] of each column |
+//! | `conflict`, `has_twin`, `is_pinned` | see [`UndoRow`](super::row::UndoRow) |
+//! | `before3`, `after3` | column 3 before and after the entry |
+//! | `moved3` | the new ID that has replaced `before3`, or NULL |
+//! | `parent5` | the `n` of the deleted row that foreign key 5 referenced, or NULL |
+//!
+//! A reference must be compared with the affinity and the collation of the parent key. Each foreign key therefore has
+//! indexed [`KeyTable`]s whose columns are declared like that key, and `+` removes the affinity of the other operand.
+
+use std::collections::BTreeSet;
+
+use common::undo::ConflictKind;
+
+use crate::identifier::quote_identifier;
+use crate::transfer::table_restore::schema::quote_string;
+use crate::transfer::undo::row::Operation;
+use crate::transfer::undo::schema::{ColumnSet, ForeignKey, KeyKind, Schema, Table, list_definitions};
+
+const INSERT: u8 = Operation::Insert as u8;
+const UPDATE: u8 = Operation::Update as u8;
+const DELETE: u8 = Operation::Delete as u8;
+
+/// Inserting anything but 1 into this table aborts the script.
+const GUARD: &str = "temp.quorlite_undo_guard";
+const GUARD_MESSAGE: &str = "a concurrent write conflicts with the undo; repeat the undo";
+
+/// A table with rows to revert.
+pub(super) struct Target<'a> {
+    pub table: &'a Table,
+    pub operations: BTreeSet<Operation>,
+    pub updated_columns: ColumnSet,
+    /// The highest rowid in any change. New IDs exceed even those of skipped rows, which orphans may still reference.
+    pub rowid_max: i64,
+    /// The position of the rowid, if rows whose rowid is in use get a new one.
+    pub renumbered_column: Option<usize>,
+    pub suspended_triggers: Vec<String>,
+    /// `OR IGNORE` overrides `ON CONFLICT REPLACE`, and lets the script find every row that violates a constraint.
+    pub conflict_clause: &'static str,
+}
+
+/// What the script does with a cell of a staged row.
+pub(super) enum CellRole {
+    Ignored,
+    /// The cell only completes a composite reference. It never follows a new ID, because other references may share it.
+    Checked,
+    Reverted,
+}
+
+/// A set of parent keys.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum KeyTable {
+    /// The keys of the rows to put back.
+    Lost,
+    /// The keys of the rows to remove.
+    Removed,
+    /// The keys that later entries inserted or deleted. Only a rehearsal has this table.
+    Unstable,
+}
+
+impl KeyTable {
+    pub fn name(self, key: &ForeignKey) -> String {
+        format!("temp.quorlite_undo_{self:?}{}", key.id)
+    }
+}
+
+/// Names the table that shows for the key of a child row whether a later entry has set its reference.
+pub(super) fn name_later_children(key: &ForeignKey) -> String {
+    format!("temp.quorlite_undo_children{}", key.id)
+}
+
+pub(super) fn name_stage(table: &Table) -> String {
+    format!("quorlite_undo_rows{}", table.id)
+}
+
+/// Lists the staging columns that are filled from the journal.
+pub(super) fn list_staged_columns(table: &Table) -> String {
+    let cells = join(0..table.columns.len(), ", ", |column| {
+        format!("before{column}, after{column}")
+    });
+    format!("n, op, mask, conflict, has_twin, is_pinned, {cells}")
+}
+
+/// One step in passing a new ID on to the rows that reference it.
+struct Repointing<'a> {
+    key: &'a ForeignKey,
+    child_column: usize,
+    parent_column: usize,
+}
+
+pub(super) struct Script<'a> {
+    pub schema: &'a Schema,
+    /// Parents come first.
+    pub targets: Vec<Target<'a>>,
+    repointings: Vec<Repointing<'a>>,
+}
+
+impl<'a> Script<'a> {
+    pub fn new(schema: &'a Schema, targets: Vec<Target<'a>>) -> Self {
+        let mut script = Self {
+            schema,
+            targets,
+            repointings: Vec::new(),
+        };
+        let mut repointings = Vec::new();
+        for target in &script.targets {
+            // A reference can itself be referenced, e.g. if it is part of a primary key.
+            let mut pending = Vec::from_iter(target.renumbered_column.map(|column| (target.table.id, column)));
+            let mut visited = BTreeSet::new();
+            while let Some(moved) = pending.pop() {
+                for key in script.list_outgoing_keys() {
+                    for (child_column, parent_column) in key.column_pairs() {
+                        if (key.parent, parent_column) == moved && visited.insert((key.id, child_column)) {
+                            repointings.push(Repointing {
+                                key,
+                                child_column,
+                                parent_column,
+                            });
+                            pending.push((key.child, child_column));
+                        }
+                    }
+                }
+            }
+        }
+        script.repointings = repointings;
+        script
+    }
+
+    /// Step 1: checks the definitions of the `guarded` tables, and creates the staging tables, which the caller fills.
+    pub fn create_stages(&self, guarded: &BTreeSet<String>) -> Vec<String> {
+        let mut sql = vec![
+            "PRAGMA foreign_keys=OFF".to_owned(),
+            format!("CREATE TABLE {GUARD}(ok CONSTRAINT \"{GUARD_MESSAGE}\" CHECK(ok IS 1))"),
+        ];
+        for name in guarded {
+            let definitions = list_definitions(&self.schema.objects, name);
+            sql.push(format!(
+                "INSERT INTO {GUARD} SELECT count(sql)={} AND min(sql IN ({})) FROM main.sqlite_schema \
+                 WHERE tbl_name={} COLLATE NOCASE",
+                definitions.len(),
+                join(&definitions, ", ", |object| quote_string(&object.sql)),
+                quote_string(name)
+            ));
+        }
+        for Target { table, .. } in &self.targets {
+            let mut columns = vec![list_staged_columns(table).replacen("n,", "n INTEGER PRIMARY KEY,", 1)];
+            columns.extend(
+                self.list_movable_columns(table.id)
+                    .iter()
+                    .map(|column| format!("moved{column}")),
+            );
+            columns.extend(self.list_keys_of(table).map(|key| format!("parent{} INTEGER", key.id)));
+            sql.push(format!(
+                "CREATE TEMP TABLE {}({})",
+                name_stage(table),
+                columns.join(", ")
+            ));
+        }
+        sql
+    }
+
+    /// Step 2: links the staged rows to their deleted parents, before any ID changes.
+    pub fn link_parents(&self) -> Vec<String> {
+        let mut sql = Vec::new();
+        for key in self.list_keys_to(Operation::Insert) {
+            sql.extend(self.collect_keys(KeyTable::Lost, key, "before", &format!("op={INSERT}")));
+            if self.find_target(key.child).is_some() {
+                sql.push(format!(
+                    "UPDATE {} AS s SET parent{}=(SELECT k.n FROM {} k WHERE {}) WHERE {}",
+                    name_stage(self.child(key)),
+                    key.id,
+                    KeyTable::Lost.name(key),
+                    match_staged_reference(key),
+                    restores_reference(key)
+                ));
+            }
+        }
+        sql
+    }
+
+    /// Step 3, only in a rehearsal: creates the tables for the later changes, which the caller fills.
+    pub fn create_history_tables(&self) -> Vec<String> {
+        let mut sql = Vec::from_iter(
+            self.list_restored_keys()
+                .map(|key| self.create_key_table(KeyTable::Unstable, key)),
+        );
+        for key in self.list_movable_keys() {
+            let columns = join(0..self.child(key).key.len(), ", ", |part| format!("key{part}"));
+            sql.push(format!(
+                "CREATE TABLE {}({columns}, is_later, UNIQUE({columns}))",
+                name_later_children(key)
+            ));
+        }
+        sql
+    }
+
+    /// Step 4, only in a rehearsal: finds the conflicts that the present state does not reveal.
+    pub fn check_history(&self) -> Vec<String> {
+        let mut sql = Vec::new();
+        for key in self.list_movable_keys() {
+            let same_row = match_key(&self.child(key).key, |column| {
+                format!("x.{} COLLATE BINARY", column.sql)
+            });
+            let is_survivor = format!(
+                "NOT EXISTS(SELECT 1 FROM {} k WHERE {same_row} AND is_later)",
+                name_later_children(key)
+            );
+            let has_survivor = self.has_child(KeyTable::Lost, key, &is_survivor);
+            sql.push(format!(
+                "UPDATE {} AS s SET is_pinned=1 WHERE {has_survivor}",
+                name_stage(self.parent(key))
+            ));
+        }
+        for key in self.list_keys_to(Operation::Insert) {
+            // Another row had this key in the meantime, and may have left these orphans behind.
+            let same_key = match_key(&key.parent_columns, |column| format!("s.before{column}"));
+            let has_parent = self.has_parent(key, |column| format!("x.{}", self.child(key).columns[column].sql));
+            let has_orphan = self.has_child(KeyTable::Lost, key, &format!("NOT {has_parent}"));
+            let condition = format!("{} AND {has_orphan}", is_unstable(key, &same_key));
+            sql.push(mark(self.parent(key), ConflictKind::NewChildren, &condition));
+        }
+        for key in self.list_outgoing_keys() {
+            let is_replaced = is_unstable(key, &match_staged_reference(key));
+            let condition = format!(
+                "{} AND s.parent{} IS NULL AND {is_replaced}",
+                restores_reference(key),
+                key.id
+            );
+            sql.push(mark(self.child(key), ConflictKind::MissingParent, &condition));
+            if key.child == key.parent {
+                sql.push(format!(
+                    "CREATE INDEX temp.quorlite_undo_tree{0} ON {1}(parent{0})",
+                    key.id,
+                    name_stage(self.child(key))
+                ));
+            }
+        }
+        sql.extend(self.skip_descendants());
+        sql
+    }
+
+    /// Marks the rows whose deleted parents cannot be put back.
+    fn skip_descendants(&self) -> Vec<String> {
+        let mut sql = Vec::new();
+        for key in self
+            .list_outgoing_keys()
+            .filter(|key| self.performs(key.parent, Operation::Insert))
+        {
+            let stage = name_stage(self.parent(key));
+            let mut skipped = format!("SELECT n FROM {stage} WHERE conflict NOT NULL");
+            if key.child == key.parent {
+                skipped = format!(
+                    "WITH RECURSIVE tree(n) AS ({skipped} UNION SELECT c.n FROM tree JOIN {stage} c ON c.parent{}=tree.n) \
+                     SELECT n FROM tree",
+                    key.id
+                );
+            }
+            sql.push(mark(
+                self.child(key),
+                ConflictKind::SkippedParent,
+                &format!("s.parent{} IN ({skipped})", key.id),
+            ));
+        }
+        sql
+    }
+
+    /// Step 5: reverts the rows that have no conflict. Removals come first, because they free keys and unique values.
+    pub fn revert_rows(&self) -> Vec<String> {
+        let mut sql = Vec::new();
+        for target in &self.targets {
+            let table = target.table;
+            let condition = format!("s.op<>{INSERT} AND NOT {}", has_same_row(table, "after"));
+            sql.push(mark(table, ConflictKind::ChangedSince, &condition));
+            for trigger in &target.suspended_triggers {
+                sql.push(format!("DROP TRIGGER main.{}", quote_identifier(trigger)));
+            }
+        }
+        for target in self.list_targets(Operation::Delete).rev() {
+            sql.extend(delete_rows(target.table));
+        }
+        for key in self.list_keys_to(Operation::Delete) {
+            sql.extend(self.check_new_children(key));
+        }
+        sql.extend(self.list_targets(Operation::Insert).flat_map(renumber_rows));
+        sql.extend(self.repoint_references());
+        for target in &self.targets {
+            if target.operations.contains(&Operation::Update) {
+                sql.extend(self.update_rows(target));
+            }
+            if target.operations.contains(&Operation::Insert) {
+                sql.extend(self.insert_rows(target));
+            }
+        }
+        for key in self.list_outgoing_keys() {
+            let has_parent = self.has_parent(key, |column| format!("s.before{column}"));
+            let condition = format!("{} AND NOT {has_parent}", restores_reference(key));
+            sql.push(mark(self.child(key), ConflictKind::MissingParent, &condition));
+        }
+        for target in self
+            .targets
+            .iter()
+            .filter(|target| !target.suspended_triggers.is_empty())
+        {
+            // Recreate the other triggers too, to keep their order.
+            for trigger in self.schema.list_triggers(target.table) {
+                if !target.suspended_triggers.contains(&trigger.name) {
+                    sql.push(format!("DROP TRIGGER main.{}", quote_identifier(&trigger.name)));
+                }
+                sql.push(trigger.sql.clone());
+            }
+        }
+        sql
+    }
+
+    /// Step 6, except in a rehearsal: aborts if any row has a conflict.
+    pub fn abort_on_conflict(&self) -> Vec<String> {
+        let stages = self.targets.iter().map(|target| name_stage(target.table));
+        stages
+            .map(|stage| format!("INSERT INTO {GUARD} SELECT count(conflict)=0 FROM {stage}"))
+            .collect()
+    }
+
+    /// Returns a query for the numbers of inserted, updated, deleted and renumbered rows after a rehearsal.
+    pub fn count_rows(&self, table: &Table) -> String {
+        let alias = table.rowid_position().filter(|_| table.key_kind == KeyKind::RowidAlias);
+        let new_id = alias.map_or("NULL".to_owned(), |column| self.new_id(table.id, "s", column));
+        let counts = join([INSERT, UPDATE, DELETE], ", ", |operation| {
+            format!("count(*) FILTER (WHERE op={operation})")
+        });
+        format!(
+            "SELECT {counts}, count({new_id}) FROM {} s WHERE conflict IS NULL",
+            name_stage(table)
+        )
+    }
+
+    fn check_new_children(&self, key: &ForeignKey) -> Vec<String> {
+        let mut sql = self.collect_keys(KeyTable::Removed, key, "after", &format!("op={DELETE}"));
+        let mut keeps_reference = "1".to_owned();
+        if self.performs(key.child, Operation::Update) {
+            let child = self.child(key);
+            let stage = name_stage(child);
+            let columns = join(&child.key, ", ", |column| format!("after{}", column.position));
+            sql.push(format!(
+                "CREATE INDEX temp.quorlite_undo_updated{} ON {stage}({columns})",
+                key.id
+            ));
+            let same_row = join(child.key_positions(), " AND ", |column| {
+                format!("s.after{column}=+x.{}", child.columns[column].sql)
+            });
+            let is_reverted = join(&key.child_columns, " OR ", |column| {
+                format!("s.before{column} IS NOT s.after{column}")
+            });
+            keeps_reference = format!(
+                "NOT EXISTS(SELECT 1 FROM {stage} s WHERE {same_row} AND s.op={UPDATE} AND s.conflict IS NULL AND ({is_reverted}))"
+            );
+        }
+        let has_child = self.has_child(KeyTable::Removed, key, &keeps_reference);
+        sql.push(mark(self.parent(key), ConflictKind::NewChildren, &has_child));
+        sql
+    }
+
+    fn repoint_references(&self) -> Vec<String> {
+        let mut sql = Vec::new();
+        for Repointing {
+            key,
+            child_column,
+            parent_column,
+        } in &self.repointings
+        {
+            // An identical row is no twin if it belongs to the row that has reused the parent's ID.
+            sql.push(format!(
+                "UPDATE {} AS s SET before{child_column}=p.moved{parent_column}, moved{child_column}=p.moved{parent_column}, \
+                 has_twin=s.has_twin AND p.has_twin FROM {} p WHERE p.n=s.parent{} AND p.moved{parent_column} NOT NULL",
+                name_stage(self.child(key)),
+                name_stage(self.parent(key)),
+                key.id
+            ));
+        }
+        // Foreign keys that share a column can require different values for it.
+        for key in self.list_outgoing_keys() {
+            let movable = self.list_movable_columns(key.child);
+            for (child_column, parent_column) in key.column_pairs().filter(|(column, _)| movable.contains(column)) {
+                let mut required = self.new_id(key.parent, "p", parent_column);
+                if self.find_target(key.parent).is_some() {
+                    required = format!(
+                        "(SELECT {required} FROM {} p WHERE p.n=s.parent{})",
+                        name_stage(self.parent(key)),
+                        key.id
+                    );
+                }
+                let condition = format!(
+                    "{} AND s.moved{child_column} IS NOT {required}",
+                    restores_reference(key)
+                );
+                sql.push(mark(self.child(key), ConflictKind::MissingParent, &condition));
+            }
+        }
+        sql
+    }
+
+    fn update_rows(&self, target: &Target<'_>) -> [String; 2] {
+        let table = target.table;
+        let assignments = join(&target.updated_columns, ", ", |column| {
+            let name = &table.columns[*column].sql;
+            let is_changed = format!("{}=x'{:02x}'", read_role(*column), CellRole::Reverted as u8);
+            format!("{name}=iif({is_changed}, s.before{column}, x.{name})")
+        });
+        let movable = self.list_movable_columns(table.id);
+        let is_reverted = join(0..table.columns.len(), " AND ", |column| {
+            let is_same = has_same_cell(table, "before", column);
+            if !movable.contains(&column) {
+                return is_same;
+            }
+            // The column's affinity can convert a new ID.
+            format!("({is_same} OR x.{}=+s.moved{column})", table.columns[column].sql)
+        });
+        let update = format!(
+            "UPDATE {} {} AS x SET {assignments} FROM {} s WHERE s.op={UPDATE} AND s.conflict IS NULL AND {}",
+            target.conflict_clause,
+            table.sql,
+            name_stage(table),
+            locate_row(table, "after")
+        );
+        let has_failed = format!("s.op={UPDATE} AND NOT {}", has_row(table, "after", &is_reverted));
+        [update, mark(table, ConflictKind::Constraint, &has_failed)]
+    }
+
+    fn insert_rows(&self, target: &Target<'_>) -> Vec<String> {
+        let table = target.table;
+        let exists = has_row(table, "before", "1");
+        let mut sql = vec![
+            mark(table, ConflictKind::AlreadyPutBack, "s.has_twin"),
+            mark(table, ConflictKind::ReusedId, &format!("s.op={INSERT} AND {exists}")),
+        ];
+        for key in self.list_movable_keys().filter(|key| key.parent == table.id) {
+            let has_moved = join(&key.parent_columns, " OR ", |column| {
+                format!("{} NOT NULL", self.new_id(table.id, "s", *column))
+            });
+            sql.push(mark(
+                table,
+                ConflictKind::SurvivingChildren,
+                &format!("s.is_pinned AND ({has_moved})"),
+            ));
+        }
+        sql.push(format!(
+            "INSERT {} INTO {}({}) SELECT {} FROM {} WHERE op={INSERT} AND conflict IS NULL ORDER BY n",
+            target.conflict_clause,
+            table.sql,
+            join(&table.columns, ", ", |column| column.sql.clone()),
+            join(0..table.columns.len(), ", ", |column| format!("before{column}")),
+            name_stage(table)
+        ));
+        sql.push(mark(
+            table,
+            ConflictKind::Constraint,
+            &format!("s.op={INSERT} AND NOT {exists}"),
+        ));
+        sql
+    }
+
+    fn create_key_table(&self, kind: KeyTable, key: &ForeignKey) -> String {
+        let definitions = join(key.parent_columns.iter().enumerate(), ", ", |(part, column)| {
+            let column = &self.parent(key).columns[*column];
+            format!(
+                "key{part} {} COLLATE {}",
+                column.affinity,
+                quote_identifier(&column.collation)
+            )
+        });
+        let names = join(0..key.parent_columns.len(), ", ", |part| format!("key{part}"));
+        format!("CREATE TABLE {}({definitions}, n, UNIQUE({names}))", kind.name(key))
+    }
+
+    /// Creates a key table from one `side` of the staged parents that meet `condition`.
+    fn collect_keys(&self, kind: KeyTable, key: &ForeignKey, side: &str, condition: &str) -> Vec<String> {
+        let values = join(&key.parent_columns, ", ", |column| format!("{side}{column}"));
+        let stage = name_stage(self.parent(key));
+        let insert = format!(
+            "INSERT OR IGNORE INTO {} SELECT {values}, n FROM {stage} WHERE {condition}",
+            kind.name(key)
+        );
+        vec![self.create_key_table(kind, key), insert]
+    }
+
+    /// Returns the condition that a real row `x` references the staged parent, and meets `condition`.
+    fn has_child(&self, kind: KeyTable, key: &ForeignKey, condition: &str) -> String {
+        let child = self.child(key);
+        let matches = match_key(&key.child_columns, |column| format!("x.{}", child.columns[*column].sql));
+        format!(
+            "s.n IN (SELECT k.n FROM {} x CROSS JOIN {} k ON {matches} WHERE {condition})",
+            child.sql,
+            kind.name(key)
+        )
+    }
+
+    /// Returns the condition that a real parent exists. `format_value` returns the value of a column of the child.
+    fn has_parent(&self, key: &ForeignKey, format_value: impl Fn(usize) -> String) -> String {
+        let parent = self.parent(key);
+        let matches = join(key.column_pairs(), " AND ", |(from, to)| {
+            format!("p.{}=+{}", parent.columns[to].sql, format_value(from))
+        });
+        format!("EXISTS(SELECT 1 FROM {} p WHERE {matches})", parent.sql)
+    }
+
+    /// Returns an expression for the new ID in a column of the staged row `alias`.
+    fn new_id(&self, table: usize, alias: &str, column: usize) -> String {
+        if self.list_movable_columns(table).contains(&column) {
+            format!("{alias}.moved{column}")
+        } else {
+            "NULL".to_owned()
+        }
+    }
+
+    /// Returns the columns of `table` that can receive a new ID.
+    fn list_movable_columns(&self, table: usize) -> ColumnSet {
+        let steps = self.repointings.iter().filter(|step| step.key.child == table);
+        let renumbered = self.find_target(table).and_then(|target| target.renumbered_column);
+        steps.map(|step| step.child_column).chain(renumbered).collect()
+    }
+
+    /// Returns the foreign keys whose parent key can receive a new ID.
+    pub fn list_movable_keys(&self) -> impl Iterator<Item = &'a ForeignKey> {
+        self.list_keys_to(Operation::Insert).filter(|key| {
+            let movable = self.list_movable_columns(key.parent);
+            key.parent_columns.iter().any(|column| movable.contains(column))
+        })
+    }
+
+    /// Returns the foreign keys for which the script can restore a reference or a parent.
+    pub fn list_restored_keys(&self) -> impl Iterator<Item = &'a ForeignKey> {
+        let keys = self.schema.foreign_keys.iter();
+        keys.filter(|key| self.find_target(key.child).is_some() || self.performs(key.parent, Operation::Insert))
+    }
+
+    fn list_outgoing_keys(&self) -> impl Iterator<Item = &'a ForeignKey> {
+        self.targets.iter().flat_map(|target| self.list_keys_of(target.table))
+    }
+
+    fn list_keys_of(&self, child: &Table) -> impl Iterator<Item = &'a ForeignKey> {
+        self.schema.foreign_keys.iter().filter(|key| key.child == child.id)
+    }
+
+    /// Returns the foreign keys on whose parent table the script performs `operation`.
+    fn list_keys_to(&self, operation: Operation) -> impl Iterator<Item = &'a ForeignKey> {
+        self.schema
+            .foreign_keys
+            .iter()
+            .filter(move |key| self.performs(key.parent, operation))
+    }
+
+    fn list_targets(&self, operation: Operation) -> impl DoubleEndedIterator<Item = &Target<'a>> {
+        self.targets
+            .iter()
+            .filter(move |target| target.operations.contains(&operation))
+    }
+
+    fn performs(&self, table: usize, operation: Operation) -> bool {
+        self.list_targets(operation).any(|target| target.table.id == table)
+    }
+
+    fn find_target(&self, table: usize) -> Option<&Target<'a>> {
+        self.targets.iter().find(|target| target.table.id == table)
+    }
+
+    pub fn child(&self, key: &ForeignKey) -> &'a Table {
+        &self.schema.tables[key.child]
+    }
+
+    pub fn parent(&self, key: &ForeignKey) -> &'a Table {
+        &self.schema.tables[key.parent]
+    }
+}
+
+fn delete_rows(table: &Table) -> [String; 2] {
+    let delete = format!(
+        "DELETE FROM {} WHERE ({}) IN (SELECT {} FROM {} WHERE op={DELETE} AND conflict IS NULL)",
+        table.sql,
+        join(&table.key, ", ", |column| column.sql.clone()),
+        join(&table.key, ", ", |column| format!("+after{}", column.position)),
+        name_stage(table)
+    );
+    let has_failed = format!("s.op={DELETE} AND {}", has_row(table, "after", "1"));
+    [delete, mark(table, ConflictKind::Constraint, &has_failed)]
+}
+
+/// Chooses the new IDs inside the write, because the application keeps taking IDs until then.
+fn renumber_rows(target: &Target<'_>) -> Vec<String> {
+    let table = target.table;
+    let stage = name_stage(table);
+    // A twin must be recognized while the row still has its ID.
+    let has_twin = has_same_row(table, "before");
+    let mut sql = vec![format!(
+        "UPDATE {stage} AS s SET has_twin=1 WHERE s.op={INSERT} AND {has_twin}"
+    )];
+    let Some(column) = target.renumbered_column else {
+        return sql;
+    };
+    let mut used = format!(
+        "{}, (SELECT max({}) FROM {})",
+        target.rowid_max, table.columns[column].sql, table.sql
+    );
+    if table.is_autoincrement {
+        let name = quote_string(&table.name);
+        used += &format!(", (SELECT ifnull(max(seq), 0) FROM main.sqlite_sequence WHERE name={name})");
+    }
+    sql.push(format!(
+        "UPDATE {stage} AS u SET before{column}=m.id, moved{column}=m.id FROM \
+         (SELECT n, max({used}) + row_number() OVER (ORDER BY before{column}) AS id FROM {stage} s \
+         WHERE s.op={INSERT} AND s.conflict IS NULL AND {}) m WHERE m.n=u.n",
+        has_row(table, "before", "1")
+    ));
+    sql
+}
+
+/// Returns a statement that notes a conflict for the staged rows that meet `condition`.
+fn mark(table: &Table, kind: ConflictKind, condition: &str) -> String {
+    format!(
+        "UPDATE {} AS s SET conflict={} WHERE s.conflict IS NULL AND {condition}",
+        name_stage(table),
+        kind as i64
+    )
+}
+
+fn locate_row(table: &Table, side: &str) -> String {
+    join(&table.key, " AND ", |column| {
+        format!("x.{}=+s.{side}{}", column.sql, column.position)
+    })
+}
+
+fn has_row(table: &Table, side: &str, condition: &str) -> String {
+    format!(
+        "EXISTS(SELECT 1 FROM {} x WHERE {} AND {condition})",
+        table.sql,
+        locate_row(table, side)
+    )
+}
+
+fn has_same_row(table: &Table, side: &str) -> String {
+    let same_cells = join(0..table.columns.len(), " AND ", |column| {
+        has_same_cell(table, side, column)
+    });
+    has_row(table, side, &same_cells)
+}
+
+/// Compares a cell by type and bytes, if it takes part.
+fn has_same_cell(table: &Table, side: &str, column: usize) -> String {
+    let real = format!("x.{}", table.columns[column].sql);
+    let staged = format!("s.{side}{column}");
+    format!(
+        "(NOT {} OR +{real} IS +{staged} COLLATE BINARY AND typeof({real})=typeof({staged}))",
+        is_staged(column)
+    )
+}
+
+fn is_staged(column: usize) -> String {
+    format!("{}<>x'{:02x}'", read_role(column), CellRole::Ignored as u8)
+}
+
+fn read_role(column: usize) -> String {
+    format!("substr(s.mask, {}, 1)", column + 1)
+}
+
+/// Returns the condition that the staged row gets back a reference without NULLs.
+fn restores_reference(key: &ForeignKey) -> String {
+    join(&key.child_columns, " AND ", |column| {
+        format!("{} AND s.before{column} NOT NULL", is_staged(*column))
+    })
+}
+
+fn is_unstable(key: &ForeignKey, condition: &str) -> String {
+    format!(
+        "EXISTS(SELECT 1 FROM {} k WHERE {condition})",
+        KeyTable::Unstable.name(key)
+    )
+}
+
+fn match_staged_reference(key: &ForeignKey) -> String {
+    match_key(&key.child_columns, |column| format!("s.before{column}"))
+}
+
+/// Compares the row `k` of a key table with one value for each of `columns`.
+fn match_key<C>(columns: &[C], format_value: impl Fn(&C) -> String) -> String {
+    join(columns.iter().enumerate(), " AND ", |(part, column)| {
+        format!("k.key{part}=+{}", format_value(column))
+    })
+}
+
+fn join<T>(items: impl IntoIterator<Item = T>, separator: &str, format_item: impl Fn(T) -> String) -> String {
+    Vec::from_iter(items.into_iter().map(format_item)).join(separator)
+}

@@ -1,0 +1,200 @@
+//! Combines the statements of a [`Script`] with the rows of the journal, in the format of a table restore.
+
+use std::io::{self, BufWriter, Seek as _, Write as _};
+use std::path::Path;
+
+use protocol::rows::CellRef;
+
+use crate::disk::{TemporaryFile, create_unlinked_file};
+use crate::error::Error;
+use crate::transfer::undo::history::History;
+use crate::transfer::undo::row::{Operation, select_cells};
+use crate::transfer::undo::schema::Table;
+use crate::transfer::undo::script::{CellRole, KeyTable, Script, list_staged_columns, name_later_children, name_stage};
+use crate::write::restore_script::RestoreScriptWriter;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// The script runs on the private copy, also checks the history, and leaves the conflicts in its staging tables.
+    Rehearsal,
+    /// The script omits the skipped rows, and aborts on any conflict.
+    Commit,
+}
+
+/// Writes `script` to a temporary file next to `database`, and rewinds that file.
+pub(super) fn write_script(
+    script: &Script<'_>,
+    history: &History,
+    purpose: Purpose,
+    database: &Path,
+) -> Result<TemporaryFile, Error> {
+    let mut file = create_unlinked_file(database.parent().unwrap_or(Path::new(""))).map_err(to_error)?;
+    let mut buffer = BufWriter::new(&mut *file);
+    let output = &mut RestoreScriptWriter::begin(&mut buffer, &script.schema.encoding).map_err(to_error)?;
+    write_statements(output, &script.create_stages(&history.guarded))?;
+    for target in &script.targets {
+        stage_rows(output, history, target.table, purpose)?;
+    }
+    write_statements(output, &script.link_parents())?;
+    if purpose == Purpose::Rehearsal {
+        write_statements(output, &script.create_history_tables())?;
+        stage_unstable_keys(output, history, script)?;
+        stage_later_children(output, history, script)?;
+        write_statements(output, &script.check_history())?;
+    }
+    write_statements(output, &script.revert_rows())?;
+    if purpose == Purpose::Commit {
+        write_statements(output, &script.abort_on_conflict())?;
+    }
+    buffer.flush().map_err(to_error)?;
+    drop(buffer);
+    file.rewind().map_err(to_error)?;
+    Ok(file)
+}
+
+fn write_statements(output: &mut RestoreScriptWriter<'_>, statements: &[String]) -> Result<(), Error> {
+    statements
+        .iter()
+        .try_for_each(|sql| output.write_statement(sql, &[]))
+        .map_err(to_error)
+}
+
+fn stage_rows(
+    output: &mut RestoreScriptWriter<'_>,
+    history: &History,
+    table: &Table,
+    purpose: Purpose,
+) -> Result<(), Error> {
+    let mut insert = Insert::new(format!(
+        "INSERT INTO {}({})",
+        name_stage(table),
+        list_staged_columns(table)
+    ));
+    let key = table.key_positions();
+    history.journal.for_each_row(table, |row| {
+        if purpose == Purpose::Commit && row.conflict.is_some() {
+            return Ok(());
+        }
+        let mut mask = vec![CellRole::Reverted as u8; table.columns.len()];
+        if row.change.inverse() == Operation::Update {
+            mask.fill(CellRole::Ignored as u8);
+            for column in row.list_staged_columns(table) {
+                let role = if row.change.changes(column) {
+                    CellRole::Reverted
+                } else {
+                    CellRole::Checked
+                };
+                mask[column] = role as u8;
+            }
+        }
+        let mut values = vec![
+            CellRef::Integer(row.number),
+            CellRef::Integer(row.change.inverse() as i64),
+            CellRef::Blob(&mask),
+            row.conflict.map_or(CellRef::Null, |kind| CellRef::Integer(kind as i64)),
+            CellRef::Integer(row.has_twin.into()),
+            CellRef::Integer(row.is_pinned.into()),
+        ];
+        for (column, role) in mask.iter().enumerate() {
+            let is_needed = *role != CellRole::Ignored as u8 || key.contains(&column);
+            for side in [&row.change.before, &row.change.after] {
+                values.push(
+                    side.get(column)
+                        .filter(|_| is_needed)
+                        .map_or(CellRef::Null, CellRef::from),
+                );
+            }
+        }
+        insert.write(output, &values)
+    })
+}
+
+fn stage_unstable_keys(
+    output: &mut RestoreScriptWriter<'_>,
+    history: &History,
+    script: &Script<'_>,
+) -> Result<(), Error> {
+    for key in script.list_restored_keys() {
+        let mut insert = Insert::new(format!("INSERT OR IGNORE INTO {}", KeyTable::Unstable.name(key)));
+        history.journal.for_each_later_change(script.parent(key), 0, |change| {
+            for side in [&change.before, &change.after] {
+                if !side.is_empty() && change.changes_any(&key.parent_columns) {
+                    let mut values = select_cells(side, key.parent_columns.iter().copied());
+                    values.push(CellRef::Null);
+                    insert.write(output, &values)?;
+                }
+            }
+            Ok(())
+        })?;
+    }
+    Ok(())
+}
+
+/// A child that is not staged here counts as having outlived its parent, which prevents a new ID.
+fn stage_later_children(
+    output: &mut RestoreScriptWriter<'_>,
+    history: &History,
+    script: &Script<'_>,
+) -> Result<(), Error> {
+    for key in script.list_movable_keys() {
+        let child = script.child(key);
+        if !history.can_locate_later_rows(child) {
+            continue;
+        }
+        let row_key = child.key_positions();
+        let mut insert = Insert::new(format!("REPLACE INTO {}", name_later_children(key)));
+        history.journal.for_each_later_change(child, 0, |change| {
+            let sets_reference = change.changes_any(&key.child_columns);
+            for (side, is_later) in [(&change.before, false), (&change.after, sets_reference)] {
+                if !side.is_empty() && (sets_reference || change.changes_any(&row_key)) {
+                    let mut values = select_cells(side, row_key.iter().copied());
+                    values.push(CellRef::Integer(is_later.into()));
+                    insert.write(output, &values)?;
+                }
+            }
+            Ok(())
+        })?;
+    }
+    Ok(())
+}
+
+/// Writes one INSERT per row. The format sends text as a BLOB, so the SQL changes when other columns contain text.
+struct Insert {
+    /// The SQL before VALUES.
+    head: String,
+    /// The columns whose last value, not counting NULL, was text.
+    is_text: Vec<bool>,
+    sql: String,
+}
+
+impl Insert {
+    fn new(head: String) -> Self {
+        Self {
+            head,
+            is_text: Vec::new(),
+            sql: String::new(),
+        }
+    }
+
+    fn write(&mut self, output: &mut RestoreScriptWriter<'_>, values: &[CellRef<'_>]) -> Result<(), Error> {
+        self.is_text.resize(values.len(), false);
+        for (is_text, value) in self.is_text.iter_mut().zip(values) {
+            if *value != CellRef::Null && *is_text != matches!(value, CellRef::Text(_)) {
+                *is_text = !*is_text;
+                self.sql.clear();
+            }
+        }
+        if self.sql.is_empty() {
+            let parameters = self
+                .is_text
+                .iter()
+                .map(|is_text| if *is_text { "CAST(? AS TEXT)" } else { "?" });
+            self.sql = format!("{} VALUES({})", self.head, Vec::from_iter(parameters).join(","));
+        }
+        output.write_statement(&self.sql, values).map_err(to_error)
+    }
+}
+
+fn to_error(error: io::Error) -> Error {
+    Error::io("write the script of the undo")(error)
+}

@@ -1,0 +1,253 @@
+//! Tests each conflict and refusal, and the traps that the oracle does not generate.
+
+use common::undo::{ConflictKind, UndoDetail};
+
+use crate::transfer::undo::UndoOptions;
+use crate::transfer::undo::tests::Database;
+
+const TICKETS: &str = "
+    CREATE TABLE t(id INTEGER PRIMARY KEY, name UNIQUE ON CONFLICT REPLACE, low, high, CHECK(low <= high));
+    CREATE TABLE c(t REFERENCES t ON DELETE CASCADE, body);
+    INSERT INTO t VALUES(1, 'a', 5, 9), (2, 'b', 5, 9), (3, 'c', 5, 9);
+    INSERT INTO c VALUES(2, 'of b'), (3, 'of c');
+    CREATE VIRTUAL TABLE f USING fts5(name);";
+const SELECT_COMMENTS: &str = "SELECT id || name || ' ' || body FROM t JOIN c ON t=id ORDER BY id";
+const DELETE: &str = "DELETE FROM t WHERE id=3";
+const INSERT: &str = "INSERT INTO t(name) VALUES('new')";
+
+/// Applies `setup` after [`TICKETS`], and then `entries`, of which the first is to be undone.
+fn start(setup: &str, entries: &[&str], flags: &str) -> Database {
+    let options = UndoOptions {
+        assigns_new_ids: flags.contains("--new-ids"),
+        skips_conflicts: flags.contains("--skip-conflicts"),
+        excepted: flags.split("--except ").skip(1).map(str::to_owned).collect(),
+    };
+    let mut database = Database::new("UTF-8");
+    database.execute(&format!("{TICKETS}{setup}")).unwrap();
+    database.cause_accident(entries[0], options).unwrap();
+    for sql in &entries[1..] {
+        database.execute(sql).unwrap();
+    }
+    database
+}
+
+#[track_caller]
+fn assert_refused(mut database: Database, text: &str) {
+    let reason = database.plan().err().unwrap_or_default();
+    assert!(reason.contains(text), "expected {text:?} in {reason:?}");
+}
+
+#[track_caller]
+fn assert_undone(mut database: Database, query: &str, expected: &[&str]) {
+    let mut plan = database.plan().unwrap();
+    database.commit(&mut plan).unwrap();
+    assert_eq!(database.query(query), expected);
+}
+
+#[test]
+fn conflicts_name_the_rows_and_the_flag() {
+    let check = |entries: &[&str], text| assert_refused(start("", entries, ""), text);
+    let update = "UPDATE t SET low=0 WHERE id=3";
+    check(&[DELETE, INSERT], "1 row in t with a reused ID (id=3)");
+    check(&[DELETE, INSERT], "add --new-ids");
+    check(
+        &[update, "UPDATE t SET low=0.0", update],
+        "changed since (id=3); to continue, add --skip-conflicts",
+    );
+    check(&[update, DELETE, "INSERT INTO t VALUES(3, 'c', 0, 9)"], "deleted since");
+    check(&[DELETE, "INSERT INTO t VALUES(3, 'c', 5, 9)"], "already put back");
+    check(
+        &["DELETE FROM c", "INSERT INTO c VALUES(3, 'of c')"],
+        "already put back",
+    );
+    check(&[update, "UPDATE t SET high=1 WHERE id=3"], "violating a constraint");
+    check(&[DELETE, "UPDATE t SET name='c' WHERE id=1"], "violating a constraint");
+    check(&["DELETE FROM c", DELETE], "missing or replaced parent");
+    check(&["DELETE FROM c", DELETE, INSERT], "missing or replaced parent");
+    check(&[INSERT, "INSERT INTO c VALUES('4', '')"], "new children");
+    check(
+        &[INSERT, "CREATE TABLE d(t REFERENCES t); INSERT INTO d VALUES(4)"],
+        "new children",
+    );
+    let leave_orphan = format!("PRAGMA foreign_keys=OFF; INSERT INTO c VALUES(3, 'of new'); {DELETE}");
+    check(&[DELETE, INSERT, &leave_orphan], "new children");
+}
+
+#[test]
+fn uncertain_entries_are_refused_whatever_the_flags() {
+    let check = |entries: &[&str], text| assert_refused(start("", entries, "--new-ids --skip-conflicts"), text);
+    check(&["DELETE FROM c; ALTER TABLE c ADD x"], "DDL");
+    check(&["DROP TABLE c"], "DDL");
+    check(&["UPDATE t SET id=9 WHERE id=1"], "referenced key in t");
+    check(&["UPDATE t SET low=low"], "changed no rows");
+    check(&["DELETE FROM c; INSERT INTO f VALUES('x')"], "add --except f");
+    check(&["DELETE FROM c", "ALTER TABLE t ADD x"], "replaced table t");
+    check(&[DELETE, "CREATE INDEX i ON c(t)", "DROP INDEX i"], "replaced table c");
+    check(
+        &[
+            DELETE,
+            "DROP TABLE c; CREATE TABLE c(t REFERENCES t ON DELETE CASCADE, body)",
+        ],
+        "replaced table c",
+    );
+    check(&["UPDATE c SET body=''", "VACUUM"], "VACUUM");
+    assert_refused(start("", &[DELETE], "--except typo"), "names typo");
+    assert_refused(
+        start("CREATE TABLE g(a, b AS (a) REFERENCES t)", &[DELETE], ""),
+        "generated",
+    );
+}
+
+#[test]
+fn unrelated_schema_changes_do_not_count() {
+    let entries = [
+        DELETE,
+        "ANALYZE",
+        "CREATE TABLE t_old AS SELECT * FROM t",
+        "DROP TABLE t_old",
+        "VACUUM",
+    ];
+    assert_undone(start("", &entries, ""), SELECT_COMMENTS, &["2b of b", "3c of c"]);
+}
+
+#[test]
+fn triggers_that_cannot_revert_a_virtual_table_need_an_exception() {
+    let mixed = "CREATE TRIGGER g AFTER INSERT ON t BEGIN INSERT INTO f VALUES(1); INSERT INTO c VALUES(1, ''); END";
+    let one_sided = "CREATE TRIGGER g AFTER DELETE ON t BEGIN DELETE FROM f WHERE rowid=old.id; END";
+    for (trigger, text) in [(mixed, "writes both c and"), (one_sided, "would not restore")] {
+        assert_refused(start(trigger, &[DELETE], ""), text);
+        assert_undone(
+            start(trigger, &[DELETE], "--except F"),
+            SELECT_COMMENTS,
+            &["2b of b", "3c of c"],
+        );
+    }
+    let protection = "CREATE TRIGGER g BEFORE INSERT ON c BEGIN SELECT raise(ROLLBACK, 'closed'); END";
+    assert_refused(start(protection, &[DELETE], ""), "closed");
+}
+
+#[test]
+fn running_triggers_keep_their_conflict_clauses() {
+    let trigger = "CREATE TRIGGER g AFTER UPDATE ON c BEGIN REPLACE INTO f(rowid, name) VALUES(new.t, new.body); END";
+    assert_undone(
+        start(trigger, &["UPDATE c SET body=''"], ""),
+        "SELECT name FROM f",
+        &["of b", "of c"],
+    );
+}
+
+#[test]
+fn new_ids_exceed_skipped_ids_and_the_autoincrement_counter() {
+    let entries = ["DELETE FROM t WHERE id>1", "INSERT INTO t(name) VALUES('c')"];
+    assert_undone(
+        start("", &entries, "--new-ids --skip-conflicts"),
+        SELECT_COMMENTS,
+        &["4b of b"],
+    );
+    let setup = "CREATE TABLE a(id INTEGER PRIMARY KEY AUTOINCREMENT, v); INSERT INTO a VALUES(1, 1)";
+    let entries = [
+        "DELETE FROM a",
+        "INSERT INTO a VALUES(1, 2); UPDATE sqlite_sequence SET seq=70",
+    ];
+    assert_undone(start(setup, &entries, "--new-ids"), "SELECT id FROM a", &["1", "71"]);
+}
+
+#[test]
+fn identical_child_of_another_parent_was_not_put_back() {
+    let entries = [DELETE, INSERT, "INSERT INTO c VALUES(3, 'of c')"];
+    assert_undone(
+        start("", &entries, "--new-ids"),
+        SELECT_COMMENTS,
+        &["2b of b", "3new of c", "4c of c"],
+    );
+}
+
+#[test]
+fn parent_with_surviving_children_is_never_renumbered() {
+    let accident = format!("PRAGMA foreign_keys=OFF; {DELETE}");
+    assert_refused(start("", &[&accident, INSERT], "--new-ids"), "surviving children");
+    let mut database = start("", &[&accident], "--new-ids");
+    let mut plan = database.plan().unwrap();
+    database.execute(INSERT).unwrap();
+    assert!(database.commit(&mut plan).unwrap_err().contains("concurrent write"));
+}
+
+#[test]
+fn descendants_of_a_skipped_row_are_skipped_at_any_depth() {
+    let setup = "CREATE TABLE n(id INTEGER PRIMARY KEY, up REFERENCES n ON DELETE CASCADE, v);
+        WITH RECURSIVE r(i) AS (SELECT 1 UNION SELECT i+1 FROM r LIMIT 200) INSERT INTO n SELECT i, nullif(i-1, 0), 0 FROM r";
+    let mut database = start(
+        setup,
+        &["DELETE FROM n", "INSERT INTO n(v) VALUES(1)"],
+        "--skip-conflicts",
+    );
+    assert_eq!(database.plan().unwrap().skipped.len(), 200);
+}
+
+#[test]
+fn later_entry_and_its_undo_cancel_out_unless_ids_change() {
+    for (traffic, cancels_out) in [("UPDATE t SET high=10", true), (INSERT, false)] {
+        let mut database = start("", &["UPDATE t SET low=0"], "");
+        let mut copy = database.replay();
+        let options = UndoOptions {
+            assigns_new_ids: true,
+            ..UndoOptions::default()
+        };
+        let second = format!("{DELETE}; UPDATE t SET low=1");
+        copy.cause_accident(&second, options).unwrap();
+        copy.execute(traffic).unwrap();
+        database.execute(&second).unwrap();
+        database.execute(traffic).unwrap();
+        database.apply(copy.plan().unwrap().entry).unwrap();
+        if cancels_out {
+            assert_undone(database, "SELECT low || '-' || high FROM t", &["5-10", "5-10", "5-9"]);
+        } else {
+            assert_refused(database, "deleted since");
+        }
+    }
+}
+
+#[test]
+fn writes_after_planning_abort_the_script_or_are_reported() {
+    let race = |sql: &str| {
+        let mut database = start("", &["DELETE FROM c"], "");
+        let mut plan = database.plan().unwrap();
+        database.execute(sql).unwrap();
+        database.commit(&mut plan)
+    };
+    assert_eq!(race(INSERT), Ok(Vec::new()));
+    for sql in [DELETE, "ALTER TABLE t ADD x"] {
+        assert!(race(sql).unwrap_err().contains("concurrent write"), "{sql}");
+    }
+    let details = race(&format!("{DELETE}; {INSERT}")).unwrap();
+    let [UndoDetail::Raced(row)] = &details[..] else {
+        panic!("{details:?}")
+    };
+    assert_eq!(
+        (row.kind, row.before["body"].as_str()),
+        (ConflictKind::MissingParent, "'of c'")
+    );
+}
+
+#[test]
+fn values_keep_their_types_and_bytes() {
+    let setup = r#"CREATE TABLE "a ""b"(v AS (1), k TEXT COLLATE NOCASE, x, r REAL, PRIMARY KEY(k COLLATE BINARY)) WITHOUT ROWID;
+        INSERT INTO "a ""b" VALUES('a', CAST(x'd8d84141ffff' AS TEXT), 1), ('A', 'é' || char(0) || 'z', 2), ('b', '', 9e999),
+            ('B', x'', NULL), ('c', 9007199254740993, 0), ('C', CAST(x'fffe4141' AS TEXT), 0), ('d', -0.0, 0);
+        ALTER TABLE "a ""b" ADD added DEFAULT 'ü'"#;
+    let query = r#"SELECT concat_ws(' ', k, typeof(x), hex(x), quote(r), added) FROM "a ""b""#;
+    for encoding in ["UTF-8", "UTF-16le", "UTF-16be"] {
+        for accident in [
+            r#"DELETE FROM "a ""b""#,
+            r#"UPDATE "a ""b" SET x='ö', r=3, added=NULL"#,
+            r#"INSERT INTO "a ""b" VALUES('D', 'ö', 1, zeroblob(3))"#,
+        ] {
+            println!("{encoding}: {accident}");
+            let mut database = Database::new(encoding);
+            database.execute(setup).unwrap();
+            let expected = database.query(query);
+            database.cause_accident(accident, UndoOptions::default()).unwrap();
+            assert_undone(database, query, &Vec::from_iter(expected.iter().map(String::as_str)));
+        }
+    }
+}

@@ -1,0 +1,158 @@
+//! Decides which triggers an undo suspends.
+//!
+//! What a trigger wrote to an ordinary table, e.g. a counter, is among the captured rows, so running the opposite trigger
+//! would revert it twice. A virtual table, e.g. a full-text index, cannot be reverted as data, so its triggers must run.
+
+use std::collections::BTreeSet;
+
+use crate::error::Error;
+use crate::row_changes::TableWrite;
+use crate::transfer::table_restore::schema::{ObjectKind, SchemaObject, contains_name};
+use crate::transfer::undo::history::refuse;
+use crate::transfer::undo::row::Operation;
+use crate::transfer::undo::schema::Schema;
+use crate::transfer::undo::script::Target;
+use crate::write::writer::DatabaseWriter;
+
+pub(super) struct TriggerRules<'a> {
+    pub schema: &'a Schema,
+    pub excepted: &'a [String],
+    /// The writes in the statements of the entry to undo.
+    pub entry_writes: &'a BTreeSet<TableWrite>,
+}
+
+impl TriggerRules<'_> {
+    /// Refuses an entry that wrote a virtual table other than through the trigger of an ordinary table.
+    pub fn check_direct_writes(&self) -> Result<(), Error> {
+        for TableWrite { table, trigger } in self.entry_writes {
+            let trigger = trigger
+                .as_ref()
+                .and_then(|name| self.schema.find_object(ObjectKind::Trigger, name));
+            let owner = trigger.and_then(|trigger| self.schema.find_table(&trigger.table));
+            if self.needs_triggers(table) && owner.is_none() {
+                return refuse_virtual("it wrote directly to", table);
+            }
+        }
+        Ok(())
+    }
+
+    /// Decides about the triggers that reverting the rows of `target` fires.
+    pub fn classify(&self, writer: &mut DatabaseWriter, target: &mut Target<'_>) -> Result<(), Error> {
+        let triggers = self.schema.list_triggers(target.table);
+        if triggers.is_empty() {
+            return Ok(());
+        }
+        for operation in target.operations.clone() {
+            let writes = writer.list_writes(&format_probe(target, operation))?;
+            let writes = writes.or_else(|error| refuse(format!("a trigger does not compile: {}", error.message)))?;
+            let mut written_by_entry = BTreeSet::new();
+            let mut written_by_undo = BTreeSet::new();
+            for trigger in &triggers {
+                let event = find_event(trigger);
+                if event == Some(find_opposite(operation)) {
+                    written_by_entry.extend(self.list_virtual_tables(trigger, self.entry_writes)?);
+                }
+                if event != Some(operation) || list_tables(trigger, &writes).is_empty() {
+                    continue;
+                }
+                let virtual_tables = self.list_virtual_tables(trigger, &writes)?;
+                if virtual_tables.is_empty() {
+                    target.suspended_triggers.push(trigger.name.clone());
+                } else if has_words(&trigger.sql, ["REPLACE", "INTO"]) || has_words(&trigger.sql, ["OR", "REPLACE"]) {
+                    self.keep_conflict_clauses(target)?;
+                }
+                written_by_undo.extend(virtual_tables);
+            }
+            // An UPDATE is reverted by the same triggers, unless it assigned their columns without changing them.
+            if operation != Operation::Update
+                && let Some(table) = written_by_entry.symmetric_difference(&written_by_undo).next()
+            {
+                let problem = format!("the triggers of {} would not restore", target.table.name);
+                return refuse_virtual(&problem, table);
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes the script omit OR IGNORE, which would also override the REPLACE in a running trigger.
+    fn keep_conflict_clauses(&self, target: &mut Target<'_>) -> Result<(), Error> {
+        let name = &target.table.name;
+        let definition = self.schema.find_object(ObjectKind::Table, name);
+        if definition.is_some_and(|definition| has_words(&definition.sql, ["ON", "CONFLICT"])) {
+            return refuse(format!(
+                "{name} has both an ON CONFLICT clause and a trigger that uses REPLACE"
+            ));
+        }
+        target.conflict_clause = "";
+        Ok(())
+    }
+
+    /// Returns the virtual tables that `trigger` must maintain, and refuses if it also writes another table.
+    fn list_virtual_tables<'w>(
+        &self,
+        trigger: &SchemaObject,
+        writes: &'w BTreeSet<TableWrite>,
+    ) -> Result<Vec<&'w str>, Error> {
+        let (maintained, others): (Vec<_>, Vec<_>) = list_tables(trigger, writes)
+            .into_iter()
+            .partition(|table| self.needs_triggers(table));
+        if let (Some(table), Some(other)) = (maintained.first(), others.first()) {
+            return refuse_virtual(&format!("trigger {} writes both {other} and", trigger.name), table);
+        }
+        Ok(maintained)
+    }
+
+    fn needs_triggers(&self, table: &str) -> bool {
+        self.schema.is_virtual(table) && !contains_name(self.excepted, table)
+    }
+}
+
+fn list_tables<'w>(trigger: &SchemaObject, writes: &'w BTreeSet<TableWrite>) -> Vec<&'w str> {
+    let own_writes = writes
+        .iter()
+        .filter(|write| write.trigger.as_ref() == Some(&trigger.name));
+    own_writes.map(|write| write.table.as_str()).collect()
+}
+
+/// Returns a statement that has the same triggers as the script's statement for `operation`.
+fn format_probe(target: &Target<'_>, operation: Operation) -> String {
+    let table = target.table;
+    match operation {
+        Operation::Insert => format!("INSERT INTO {} DEFAULT VALUES", table.sql),
+        Operation::Delete => format!("DELETE FROM {}", table.sql),
+        Operation::Update => {
+            let columns = target.updated_columns.iter();
+            let assignments = Vec::from_iter(columns.map(|column| format!("{}=NULL", table.columns[*column].sql)));
+            format!("UPDATE {} SET {}", table.sql, assignments.join(","))
+        }
+    }
+}
+
+/// Returns what fires `trigger`, which SQLite does not report. None of these keywords can be an unquoted name.
+fn find_event(trigger: &SchemaObject) -> Option<Operation> {
+    sql_syntax::tokenize(&trigger.sql).find_map(|token| match token.to_ascii_uppercase().as_str() {
+        "INSERT" => Some(Operation::Insert),
+        "UPDATE" => Some(Operation::Update),
+        "DELETE" => Some(Operation::Delete),
+        _ => None,
+    })
+}
+
+fn find_opposite(operation: Operation) -> Operation {
+    match operation {
+        Operation::Insert => Operation::Delete,
+        Operation::Update => Operation::Update,
+        Operation::Delete => Operation::Insert,
+    }
+}
+
+fn has_words(sql: &str, [first, second]: [&str; 2]) -> bool {
+    let mut pairs = sql_syntax::tokenize(sql).zip(sql_syntax::tokenize(sql).skip(1));
+    pairs.any(|(token, next)| token.eq_ignore_ascii_case(first) && next.eq_ignore_ascii_case(second))
+}
+
+fn refuse_virtual<T>(problem: &str, table: &str) -> Result<T, Error> {
+    refuse(format!(
+        "{problem} the virtual table {table}; to leave that table alone, add --except {table}"
+    ))
+}
