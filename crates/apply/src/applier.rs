@@ -134,6 +134,12 @@ impl Applier {
         &self.database
     }
 
+    /// Returns the write connection of a standalone applier. The caller must roll back any transaction that it begins.
+    pub fn writer_mut(&mut self) -> &mut sqlite::DatabaseWriter {
+        debug_assert!(matches!(self.state, State::Idle), "a transaction is still open");
+        &mut self.database.writer
+    }
+
     /// Returns the state as of the last published commit, which is not necessarily durable. If replacing the database
     /// has failed, returns the state of the old database.
     pub fn applied(&self) -> LastApplied {

@@ -182,6 +182,23 @@ impl ReplicaDatabase {
         state.settings = encode_settings(&settings, &state.settings);
     }
 
+    /// Records that the load `entry` has succeeded, which makes all planned undos stale.
+    pub(crate) fn record_load(&mut self, entry: &Entry) {
+        let state = self.writer.state_mut();
+        if !state.version.uses_legacy_rules()
+            && let Some(mut settings) = ClusterSettings::decode_stored(&state.settings)
+        {
+            settings.last_load_index = entry.position.index;
+            state.settings = encode_settings(&settings, &state.settings);
+        }
+    }
+
+    /// Returns whether a load has succeeded after the entry `index`. Always false under the legacy rules.
+    pub(crate) fn has_loaded_after(&self, index: u64) -> bool {
+        let settings = ClusterSettings::decode_stored(&self.writer.state().settings);
+        settings.is_some_and(|settings| settings.last_load_index > index)
+    }
+
     /// Ends the open timeline if `entry` begins a new term. A term begins with a blank entry, or with the membership
     /// entry of a recovery.
     pub(crate) fn end_timeline(&mut self, entry: &Entry) {

@@ -639,6 +639,7 @@ async fn load_through_log(mut file: File, record: RestoreRecord, node: &Node) ->
         key: None,
         execution_time_max: None,
         restore: Some(Box::new(record)),
+        undo: None,
     };
     match node.loader().finish_load(request, LOG_ENTRY_TIMEOUT).await?.error {
         None => Ok(offset),

@@ -16,13 +16,13 @@ use sqlite::transfer::load;
 use sqlite::{DatabaseOptions, QueryCancelToken};
 use store::environment::{Runner, THREADS_MAX};
 use store::history::{Origin, Point, RestoreRecord, TimelineId};
-use store::node::archive::{ArchiveReplay, ArchiveSegment, ReplayStop};
+use store::node::archive::{ArchiveReplay, ArchiveSegment, RecoveryTarget, ReplayStop};
 use store::node::backup::Revision;
 use store::{BuiltIn, LocalExtension};
 use tracing::warn;
 
 use crate::blocking::run_blocking;
-use crate::catalog::{Catalog, CorruptObjects, DatabasePosition};
+use crate::catalog::{Catalog, CorruptObjects, DatabasePosition, Run};
 use crate::download::save_database;
 use crate::error::{Error, Rejection};
 use crate::listing;
@@ -223,7 +223,9 @@ impl<'r> Reader<'r> {
             if replay.index() != index {
                 return Err(Error::corrupt(object, "belongs to another backup"));
             }
-            let replay = self.replay_log(plan, replay, progress).await?;
+            let replay = self
+                .replay_log(&plan.runs, plan.last.index, plan.until, replay, progress)
+                .await?;
             let revision = replay.revision();
             (index, clock_us) = (replay.index(), revision.clock_us);
             settings = Some(Settings::of(&revision));
@@ -285,16 +287,18 @@ impl<'r> Reader<'r> {
         }
     }
 
-    async fn replay_log(
+    /// Continues `replay` with the entries of `runs`, until it reaches `until` or else the entry `last_index`.
+    pub async fn replay_log(
         &self,
-        plan: &Plan,
+        runs: &[Run],
+        last_index: u64,
+        until: RecoveryTarget,
         mut replay: ArchiveReplay,
         progress: &Progress,
     ) -> Result<ArchiveReplay, Error> {
-        let until = plan.until;
         replay.is_forced = self.is_forced;
-        for run in &plan.runs {
-            let last = run.last().min(plan.last.index);
+        for run in runs {
+            let last = run.last().min(last_index);
             if last <= replay.index() {
                 continue;
             }
@@ -316,9 +320,9 @@ impl<'r> Reader<'r> {
                 }
             }
         }
-        if replay.index() != plan.last.index {
-            let (index, last) = (replay.index(), plan.last.index);
-            let reason = format!("the replay ended at entry {index} instead of entry {last}");
+        if replay.index() != last_index {
+            let index = replay.index();
+            let reason = format!("the replay ended at entry {index} instead of entry {last_index}");
             return Err(Error::Invalid(reason));
         }
         Ok(replay)
@@ -393,6 +397,14 @@ impl RebuiltDatabase {
         Ok(path)
     }
 
+    /// Like [`Self::into_replay`], but later entries can be applied to the result. The backup must be replayable.
+    pub async fn resume_replay(mut self) -> Result<ArchiveReplay, Error> {
+        match self.replay.take() {
+            Some(replay) => Ok(replay),
+            None => self.open_backup(ArchiveReplay::begin).await,
+        }
+    }
+
     /// Opens the restored data as a database.
     pub async fn into_replay(mut self) -> Result<ArchiveReplay, Error> {
         match self.replay.take() {
@@ -404,6 +416,9 @@ impl RebuiltDatabase {
 
 /// Adds to a failed replay what can still be restored.
 fn explain_replay_error(error: &store::Error, replay: &ArchiveReplay) -> Error {
+    if let store::Error::Sqlite(sqlite::Error::UndoRefused(reason)) = error {
+        return Error::Invalid(reason.clone());
+    }
     let last = replay.last_valid_index();
     let mut message = format!(
         "{}; the log is intact up to entry {last}, which you can restore",

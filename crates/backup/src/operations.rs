@@ -7,6 +7,8 @@
 //! A task reports its [`Progress`] while it runs. Dropping its future cancels it, unless the final entry of a restore
 //! has already been sent to the leader.
 
+pub(crate) mod undo;
+
 use std::fs::File;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -69,6 +71,9 @@ const LEADER_WAIT_MAX: Duration = Duration::from_secs(3);
 const ARCHIVE_WAIT_MAX: Duration = Duration::from_secs(15);
 
 const ARCHIVE_POLL_INTERVAL: Duration = Duration::from_millis(300);
+
+const ARCHIVING_OFF_MESSAGE: &str = "log archiving is not enabled; start the nodes with -auto-backup and set \
+     \"continuous\": true in the backup configuration file";
 
 /// The reasons for which a drill cannot run, as opposed to failing.
 const INCONCLUSIVE_REASONS: [RejectionReason; 3] = [
@@ -331,9 +336,7 @@ impl Backups {
         progress: &Progress,
     ) -> Result<SearchReport, Error> {
         if self.check_access(caller)?.archive_delay.is_none() && request.history.is_empty() {
-            let reason = "log archiving is not enabled; start the nodes with -auto-backup and set \"continuous\": true \
-                 in the backup configuration file";
-            return Err(reject(reason));
+            return Err(reject(ARCHIVING_OFF_MESSAGE));
         }
         let _guard = self.search_lock.lock().await;
         let reader = self.open(caller, &request.to_end_state(), Selector::Own).await?;

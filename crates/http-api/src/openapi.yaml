@@ -676,6 +676,54 @@ paths:
         "405": { $ref: "#/components/responses/NotAllowed" }
         "500": { $ref: "#/components/responses/Text" }
         "503": { $ref: "#/components/responses/RetryLater" }
+  /quorlite/undo:
+    get:
+      tags: [backup]
+      summary: Preview the undo of one write
+      operationId: previewUndo
+      parameters:
+        - $ref: "#/components/parameters/undo_entry"
+        - $ref: "#/components/parameters/undo_new_ids"
+        - $ref: "#/components/parameters/undo_skip_conflicts"
+        - $ref: "#/components/parameters/undo_except"
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: >-
+            The result has the `entry` and its `sql`, the changes to the `tables`, the `conflicts`, `warnings` and `notes`.
+            If conflicts prevent the undo, `required_flag` names the option of `quorlite undo` that helps.
+          content:
+            application/x-ndjson:
+              schema: { $ref: "#/components/schemas/TaskLines" }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "405": { $ref: "#/components/responses/NotAllowed" }
+        "500": { $ref: "#/components/responses/Text" }
+        "503": { $ref: "#/components/responses/RetryLater" }
+    post:
+      tags: [backup]
+      summary: Atomically undo one write, and keep all later writes
+      operationId: undoEntry
+      parameters:
+        - $ref: "#/components/parameters/undo_entry"
+        - $ref: "#/components/parameters/undo_new_ids"
+        - $ref: "#/components/parameters/undo_skip_conflicts"
+        - $ref: "#/components/parameters/undo_except"
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: >-
+            The result has the same fields as the preview, and the `index` of the undo. Earlier lines can have a `detail`
+            with a `skipped` row, the preliminary result once the undo is `applied`, a `new_id`, or a `raced` row that
+            conflicts with a write that arrived after planning.
+          content:
+            application/x-ndjson:
+              schema: { $ref: "#/components/schemas/TaskLines" }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "405": { $ref: "#/components/responses/NotAllowed" }
+        "500": { $ref: "#/components/responses/Text" }
+        "503": { $ref: "#/components/responses/RetryLater" }
   /quorlite/archive:
     get:
       tags: [backup]
@@ -1584,6 +1632,29 @@ components:
     key_since: { name: X-Quorlite-Key-Since, in: header, description: A log index that the client received before the first attempt of this write., schema: { type: integer, minimum: 0 } }
     backup_name: { name: name, in: query, description: The name of a backup. Defaults to the newest state of the history., schema: { type: string } }
     restore_tables: { name: tables, in: query, required: true, description: A comma-separated list of tables., schema: { type: string } }
+    undo_entry:
+      name: entry
+      in: query
+      required: true
+      description: The log index of the write to undo.
+      schema: { type: string }
+    undo_new_ids:
+      name: new_ids
+      in: query
+      allowEmptyValue: true
+      description: Give new IDs to rows whose IDs were reused, and repoint declared foreign keys.
+      schema: { type: string }
+    undo_skip_conflicts:
+      name: skip_conflicts
+      in: query
+      allowEmptyValue: true
+      description: Keep the later values where they conflict, and report the skipped rows.
+      schema: { type: string }
+    undo_except:
+      name: except
+      in: query
+      description: A comma-separated list of tables to leave alone.
+      schema: { type: string }
     restore_suffix: { name: suffix, in: query, description: "Leave the tables alone, and create copies whose names end with this suffix.", schema: { type: string } }
     restore_at: { name: at, in: query, required: true, description: "A time, such as a timestamp or `10m ago`, or the last log index to include, as `INDEX` or `CLUSTER:INDEX`.", schema: { type: string } }
     restore_optional_at: { name: at, in: query, description: "A time or a log index, as for a table restore. Cannot be combined with `name`.", schema: { type: string } }

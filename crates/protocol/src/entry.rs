@@ -401,6 +401,20 @@ pub struct LoadEntry {
     /// The settings and the ancestry of a file that was restored from a backup repository.
     #[prost(message, optional, boxed, tag = "7")]
     pub restore: Option<Box<RestoreRecord>>,
+    /// Set if the data is the script of an undo.
+    #[prost(message, optional, tag = "8")]
+    pub undo: Option<UndoRecord>,
+}
+
+/// Identifies a [`LoadFormat::Tables`] script as the undo of an earlier entry.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub struct UndoRecord {
+    /// The index of the entry that is undone.
+    #[prost(uint64, tag = "1")]
+    pub undone_index: u64,
+    /// The last entry that the plan takes into account. The undo fails if a load has succeeded after that entry.
+    #[prost(uint64, tag = "2")]
+    pub planned_index: u64,
 }
 
 /// The format of a load's data, which determines how the data is imported.
@@ -419,7 +433,7 @@ pub enum LoadFormat {
     /// A SQLite file, validated by the proposer, that replaces the database only if it has never been written to. Used
     /// to restore a new cluster from a backup.
     Restore = 4,
-    /// The script of a table restore. It is executed like [`Self::Sql`], but its values are binary.
+    /// The script of a table restore or an undo. It is executed like [`Self::Sql`], but its values are binary.
     Tables = 5,
 }
 
@@ -495,6 +509,9 @@ pub struct ClusterSettings {
     /// What the database descends from, or `None` until the cluster first stores a backup.
     #[prost(message, optional, tag = "7")]
     pub lineage: Option<Lineage>,
+    /// The index of the last load or undo that succeeded under cluster version 3 or later, or 0.
+    #[prost(uint64, tag = "12")]
+    pub last_load_index: u64,
 }
 
 impl ClusterSettings {

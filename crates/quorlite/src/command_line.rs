@@ -45,6 +45,7 @@ pub enum Command {
     RollingRestart(restart::RestartArguments),
     Settings(settings::SettingsArguments),
     Status(status::StatusArguments),
+    Undo(recovery::UndoArguments),
     Verify(verify::VerifyArguments),
 }
 
@@ -52,7 +53,7 @@ pub enum Command {
 const COMMAND_GROUPS: [(&str, &[&str]); 5] = [
     ("Check the cluster", &["status", "doctor", "verify"]),
     ("Manage the cluster", &["node", "rolling-restart", "settings"]),
-    ("Back up and restore", &["backup", "restore"]),
+    ("Back up and restore", &["backup", "restore", "undo"]),
     ("Run applications", &["migrate", "proxy", "bench"]),
     ("Install this tool", &["generate"]),
 ];
@@ -108,6 +109,7 @@ pub fn run_subcommand(args: &[String], url: Option<&str>) -> anyhow::Result<Exit
         Some(Command::RollingRestart(arguments)) => restart::run_rolling_restart_command(&arguments),
         Some(Command::Settings(arguments)) => settings::run_settings_command(&arguments),
         Some(Command::Status(arguments)) => status::run_status_command(&arguments),
+        Some(Command::Undo(arguments)) => recovery::run_undo_command(&arguments),
         Some(Command::Verify(arguments)) => verify::run_verify_command(&arguments),
         None => unreachable!("`run_subcommand` is called only if the first argument is the name of a subcommand"),
     }

@@ -8,7 +8,7 @@ pub(crate) mod transaction;
 use std::time::Duration;
 
 use auth::Credentials;
-use protocol::entry::{self, AbortTransaction, LoadChunk, LoadFormat, SettingsChange};
+use protocol::entry::{self, AbortTransaction, LoadChunk, LoadFormat, SettingsChange, UndoRecord};
 use protocol::history::RestoreRecord;
 use protocol::request::{IdempotencyKey, SessionContext, Statement};
 use store::Node;
@@ -221,6 +221,9 @@ pub struct FinishLoadRequest {
     /// What is being restored, for the event. Empty for a client's upload.
     #[prost(string, tag = "8")]
     pub target: String,
+    /// Set if the data is the script of an undo.
+    #[prost(message, optional, tag = "9")]
+    pub undo: Option<UndoRecord>,
 }
 
 /// A request to remove a node from the cluster; see [`OperationMessage::Remove`].
@@ -295,6 +298,7 @@ impl From<&FinishLoadRequest> for LoadRequest {
             key: load.key.clone(),
             execution_time_max: (load.db_timeout_us > 0).then(|| Duration::from_micros(load.db_timeout_us)),
             restore: load.restore.clone(),
+            undo: load.undo,
         }
     }
 }

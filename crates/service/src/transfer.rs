@@ -451,6 +451,7 @@ impl Service {
             db_timeout_us: 0,
             restore: None,
             target: String::new(),
+            undo: None,
         })
     }
 
@@ -515,6 +516,8 @@ pub struct LoadUpload {
     pub restore: Option<Box<RestoreRecord>>,
     /// What is being restored, for the event. Empty for a client's upload.
     pub target: String,
+    /// Set if the data is the script of an undo.
+    pub undo: Option<entry::UndoRecord>,
 }
 
 impl LoadUpload {
@@ -580,6 +583,7 @@ impl LoadUpload {
             db_timeout_us: self.db_timeout_us,
             restore: self.restore,
             target: self.target,
+            undo: self.undo,
         };
         let caller = Caller { timeout, ..self.caller };
         let served = self.service.authorize_and_run(&caller, request).await?;
@@ -646,12 +650,13 @@ impl Operation for FinishLoadRequest {
         let summary = match self.form() {
             entry::LoadFormat::Cancel => return Ok(reply),
             _ if self.restore.is_some() => "a backup was restored",
+            _ if self.undo.is_some() => "a write was undone",
             entry::LoadFormat::Sql => "a SQL dump was loaded",
             entry::LoadFormat::Tables => "tables were restored",
             entry::LoadFormat::File | entry::LoadFormat::Restore | entry::LoadFormat::Boot => FILE_LOADED_SUMMARY,
         };
         // The error is not included, because it may quote data.
-        let event = if reply.error.is_some() || reply.outcomes.iter().any(|outcome| outcome.error().is_some()) {
+        let event = if reply.has_error() {
             Event::warning(EventKind::Restore, "a load failed")
         } else {
             Event::info(EventKind::Restore, summary)

@@ -237,6 +237,7 @@ impl FlagSettings {
                 auto_backups_off: false,
                 captures_changes: config.captures_changes,
                 lineage: None,
+                last_load_index: 0,
             },
             has_foreign_keys_flag: config.has_foreign_keys_flag,
         }

@@ -36,6 +36,8 @@ use crate::idempotency::KeyLookup;
 use crate::staging::LOAD_REJECTED_CODE;
 
 const LOAD_INCOMPLETE_MESSAGE: &str = "the data for this load is missing or incomplete; start the load again";
+const STALE_UNDO_MESSAGE: &str =
+    "another undo, restore or load has succeeded since this undo was planned; repeat the undo";
 const NOT_SINGLE_NODE_MESSAGE: &str = "not single-node";
 const DATABASE_NOT_EMPTY_MESSAGE: &str = "could not restore from the backup: the database has already been written to";
 
@@ -90,6 +92,14 @@ impl Applier {
             LoadFormat::Boot if !self.loads.is_single_node(&self.database.writer) => {
                 WriteReply::failed(NOT_SINGLE_NODE_MESSAGE, LOAD_REJECTED_CODE)
             }
+            // Otherwise, two plans for the same entry could both put its rows back, with different IDs.
+            LoadFormat::Tables
+                if load
+                    .undo
+                    .is_some_and(|undo| self.database.has_loaded_after(undo.planned_index)) =>
+            {
+                WriteReply::failed(STALE_UNDO_MESSAGE, LOAD_REJECTED_CODE)
+            }
             LoadFormat::Sql | LoadFormat::Tables => self.run_script(load)?,
             LoadFormat::File | LoadFormat::Restore | LoadFormat::Boot => match self.swap_database(entry, load)? {
                 replaced @ LoadOutcome::Replaced(_) => return Ok(replaced),
@@ -101,6 +111,9 @@ impl Applier {
         // recognize an empty database.
         if load.form() != LoadFormat::Cancel && reply.error.is_none() {
             self.advance_clock(load.clock_us);
+            if !reply.has_error() {
+                self.database.record_load(entry);
+            }
         }
         self.loads
             .end(&self.database.writer, entry.position.index, load.load_id)?;
@@ -156,6 +169,7 @@ impl Applier {
         if let Some(restore) = &load.restore {
             self.database.record_restore(entry, restore);
         }
+        self.database.record_load(entry);
         self.database.writer.delete_load(load.load_id)?;
         self.database.store_key(entry, load.key.as_ref(), &reply)?;
         self.set_applied(entry);

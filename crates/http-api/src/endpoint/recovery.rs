@@ -9,6 +9,7 @@
 //! | `GET /quorlite/archive` | Searches the writes in the log archive. |
 //! | `GET`, `POST /quorlite/restore/backup` | Previews or performs the restore of the whole database. |
 //! | `GET`, `POST /quorlite/restore/tables` | Previews or performs the restore of tables to a point in time. |
+//! | `GET`, `POST /quorlite/undo` | Previews or performs the undo of one log entry. |
 //!
 //! Most of these tasks can take hours. Their response is therefore a stream of JSON lines: one with the
 //! progress every second, which also keeps proxies from closing the connection, and finally the result or the error.
@@ -16,16 +17,18 @@
 use std::time::Duration;
 
 use backup::reports::{Detail, Progress, SearchRequest};
-use backup::{Backups, TableChange, TableRestoreReport, TableRestoreRequest};
+use backup::{Backups, TableChange, TableRestoreReport, TableRestoreRequest, UndoOptions, UndoRequest};
 use bytes::Bytes;
+use common::undo::UndoDetail;
 use futures_util::stream;
 use hyper::StatusCode;
 use serde_json::{Value, json};
 use service::{Error, FailureKind, OUTCOME_UNKNOWN, Permission, ResponseBody};
+use tokio::sync::mpsc;
 
 use crate::endpoint::PathMatch::Exactly;
 use crate::endpoint::RouteHandler::Open;
-use crate::endpoint::transfer::{parse_restore_request, parse_tables};
+use crate::endpoint::transfer::{parse_restore_request, parse_tables, split_names};
 use crate::endpoint::{ApiRoute, GET, HandlerResult, POST, json_route};
 use crate::failure;
 use crate::request::ApiRequest;
@@ -44,12 +47,17 @@ pub const ROUTES: &[ApiRoute] = &[
     json_route("/quorlite/restore/backup", Exactly, POST, Permission::Load, Open(|request, backend| Box::pin(restore_backup(request, &backend.backups)))),
     json_route("/quorlite/restore/tables", Exactly, GET, Permission::Backup, Open(|request, backend| Box::pin(restore_tables(request, &backend.backups)))),
     json_route("/quorlite/restore/tables", Exactly, POST, Permission::Load, Open(|request, backend| Box::pin(restore_tables(request, &backend.backups)))),
+    json_route("/quorlite/undo", Exactly, GET, Permission::Backup, Open(|request, backend| Box::pin(undo_entry(request, &backend.backups)))),
+    json_route("/quorlite/undo", Exactly, POST, Permission::Load, Open(|request, backend| Box::pin(undo_entry(request, &backend.backups)))),
 ];
 
 const JSON_LINES_CONTENT_TYPE: &str = "application/x-ndjson";
 
 /// Maximum number of writes that a search returns.
 const SEARCH_ENTRIES_MAX: usize = 500;
+
+/// Maximum number of details that wait for a slow client. Each can contain a whole row.
+const QUEUED_DETAILS_MAX: usize = 2;
 
 /// Time between progress reports.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
@@ -171,25 +179,75 @@ async fn restore_tables(request: &mut ApiRequest, backups: &Backups) -> HandlerR
     }))
 }
 
+async fn undo_entry(request: &mut ApiRequest, backups: &Backups) -> HandlerResult {
+    let undo = UndoRequest {
+        entry: read_text(request, "entry"),
+        options: UndoOptions {
+            assigns_new_ids: request.params.has_flag("new_ids"),
+            skips_conflicts: request.params.has_flag("skip_conflicts"),
+            excepted: split_names(&read_text(request, "except")),
+        },
+    };
+    if undo.entry.is_empty() {
+        let text = "the entry parameter is required, e.g. ?entry=48213";
+        return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, text).into());
+    }
+    backups.check_access(&request.caller).map_err(reject(request))?;
+    let backups = backups.clone();
+    let caller = request.caller.clone();
+    if GET.contains(&request.method) {
+        return Ok(stream_task(move |progress| async move {
+            Ok(json!(backups.preview_undo(&caller, &undo, &progress).await?))
+        }));
+    }
+    Ok(stream_task_with_details(move |progress, details| async move {
+        Ok(json!(backups.undo(&caller, &undo, &progress, details).await?))
+    }))
+}
+
 /// Builds a response that runs a task and streams its progress and its result. The response owns the task, so the task
 /// is canceled if the client disconnects.
 fn stream_task<F>(start: impl FnOnce(Progress) -> F) -> ApiResponse
 where
     F: Future<Output = Result<Value, Error>> + Send + 'static,
 {
+    stream_task_with_details(|progress, _| start(progress))
+}
+
+/// Like [`stream_task`], and also streams the details that the task sends.
+fn stream_task_with_details<F>(start: impl FnOnce(Progress, mpsc::Sender<UndoDetail>) -> F) -> ApiResponse
+where
+    F: Future<Output = Result<Value, Error>> + Send + 'static,
+{
     let progress = Progress::default();
-    let task = Box::pin(start(progress.clone()));
-    let lines = stream::unfold(Some((task, progress)), |state| async move {
-        let (mut task, progress) = state?;
-        let (line, state) = match tokio::time::timeout(PROGRESS_INTERVAL, &mut task).await {
-            Err(_) => (json!({"progress": progress.stage()}), Some((task, progress))),
+    let (sender, details) = mpsc::channel(QUEUED_DETAILS_MAX);
+    let task = Box::pin(start(progress.clone(), sender));
+    let lines = stream::unfold(Some((task, progress, details)), |state| async move {
+        let (mut task, progress, mut details) = state?;
+        let format_detail = |detail: UndoDetail| format!("{}\n", json!({"detail": detail}));
+        let outcome = tokio::select! {
+            biased;
+            Some(detail) = details.recv() => {
+                return Some((Ok(Bytes::from(format_detail(detail))), Some((task, progress, details))));
+            }
+            outcome = tokio::time::timeout(PROGRESS_INTERVAL, &mut task) => outcome,
+        };
+        // The task may have sent details right before it ended.
+        let mut last_details = String::new();
+        while outcome.is_ok()
+            && let Ok(detail) = details.try_recv()
+        {
+            last_details += &format_detail(detail);
+        }
+        let (line, state) = match outcome {
+            Err(_) => (json!({"progress": progress.stage()}), Some((task, progress, details))),
             Ok(Ok(result)) => (json!({"result": result}), None),
             Ok(Err(error)) if error.kind() == FailureKind::Unknown => {
                 (json!({"error": error.to_string(), "code": OUTCOME_UNKNOWN}), None)
             }
             Ok(Err(error)) => (json!({"error": error.to_string()}), None),
         };
-        Some((Ok(Bytes::from(format!("{line}\n"))), state))
+        Some((Ok(Bytes::from(format!("{last_details}{line}\n"))), state))
     });
     ApiResponse {
         content_type: JSON_LINES_CONTENT_TYPE,

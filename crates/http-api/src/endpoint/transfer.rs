@@ -167,7 +167,11 @@ fn parse_backup_options(params: &Params) -> Result<BackupRequest, BackupParamErr
 }
 
 pub(super) fn parse_tables(params: &Params) -> Vec<String> {
-    let text = params.text("tables").unwrap_or_default();
+    split_names(&params.text("tables").unwrap_or_default())
+}
+
+/// Splits a comma-separated list of table names.
+pub(super) fn split_names(text: &str) -> Vec<String> {
     let names = text.split(',').map(|name| name.trim().to_owned());
     names.filter(|name| !name.is_empty()).collect()
 }

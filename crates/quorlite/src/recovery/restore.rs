@@ -97,9 +97,9 @@ struct TablesArguments {
 }
 
 /// Rejects a name that would select other tables, because the node splits the list at commas and trims each name.
-fn parse_table_name(name: &str) -> Result<String, &'static str> {
+pub fn parse_table_name(name: &str) -> Result<String, &'static str> {
     if name.contains(',') {
-        return Err("a table name cannot contain a comma; separate tables with spaces");
+        return Err("a table name cannot contain a comma; name each table separately");
     }
     if name.is_empty() || name.trim() != name {
         return Err("a table name cannot be empty, or start or end with whitespace");

@@ -74,6 +74,16 @@ impl TaskKind {
 
 /// Runs a task whose response is a stream of JSON lines. Shows its progress on stderr, and returns its result.
 pub fn run_task(client: &ApiClient, kind: TaskKind, path: &str) -> anyhow::Result<Value> {
+    run_task_with_details(client, kind, path, |_| Ok(()))
+}
+
+/// Like [`run_task`], and passes each detail that precedes the result to `on_detail`.
+pub fn run_task_with_details(
+    client: &ApiClient,
+    kind: TaskKind,
+    path: &str,
+    mut on_detail: impl FnMut(Value) -> anyhow::Result<()>,
+) -> anyhow::Result<Value> {
     let request = OutgoingRequest {
         method: if kind == TaskKind::Preview {
             Method::GET
@@ -93,6 +103,7 @@ pub fn run_task(client: &ApiClient, kind: TaskKind, path: &str) -> anyhow::Resul
             Some(error) if message["code"] == "outcome_unknown" => bail!(OutcomeUnknown(error.to_owned())),
             Some(error) => bail!("{error}; nothing was changed"),
             None if message["result"].is_object() => return Ok(message["result"].take()),
+            None if message["detail"].is_object() => on_detail(message["detail"].take())?,
             None => status.show(&format_progress(&message["progress"])),
         }
     }

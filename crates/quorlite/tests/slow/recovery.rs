@@ -1,5 +1,7 @@
 //! Tests `quorlite backup` and `quorlite restore` against real nodes.
 
+mod undo;
+
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -404,7 +406,11 @@ fn restores_require_the_backup_and_load_permissions() {
     let index = &fixture.run("backup now", 0)["index"];
     let tables = format!("restore tables orders --at {index}");
     fixture.run(&format!("{tables} --dry-run -u reader:pw"), 0);
-    for line in [tables.as_str(), "restore backup main.gz"] {
+    fixture.node().execute("DELETE FROM orders");
+    let found = fixture.run("backup search DELETE FROM orders -u reader:pw", 0);
+    let undo = format!("undo {}", found["entries"][0]["index"]);
+    fixture.run(&format!("{undo} --dry-run -u reader:pw"), 0);
+    for line in [undo.as_str(), tables.as_str(), "restore backup main.gz"] {
         fixture.assert_fails(&format!("{line} -u reader:pw"), "unauthorized");
         fixture.assert_fails(&format!("{line} -u loader:pw"), "unauthorized");
         fixture.run(&format!("{line} -u both:pw"), 0);

@@ -17,6 +17,7 @@
 
 pub mod restore;
 pub mod timeline;
+pub mod undo;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -34,11 +35,12 @@ use bytes::Bytes;
 use net::BoxFuture;
 use prost::Message;
 use protocol::Position;
-use protocol::entry::{CommandAction, LoadFormat, VerifyEntry};
+use protocol::entry::{CommandAction, LoadEntry, LoadFormat, VerifyEntry};
 use raft_log::Log;
 use sql_syntax::StatementKind;
 use sqlite::clock::SKEW_MAX_US;
 use sqlite::transfer::load;
+use sqlite::transfer::undo::UndoOptions;
 use sqlite::{HashedRange, JournalMode, LocalExtension, QueryCancelToken};
 
 use crate::config::Config;
@@ -47,6 +49,7 @@ use crate::environment::{Clock, Runner};
 use crate::error::Error;
 use crate::health::ReplicaHealth;
 use crate::health::verification::scan;
+use crate::node::archive::undo::{ReplayedUndo, UndoObserver};
 use crate::node::backup::{self, BackupSnapshot, BackupSource, Revision};
 use crate::node::components::Components;
 use crate::node::writer::Writer;
@@ -117,6 +120,11 @@ impl Archive {
     /// entries first.
     pub fn read_segment_after(&self, index: u64, bytes_max: usize) -> BoxFuture<'_, Result<NextSegment, Error>> {
         self.record_stored(index);
+        self.read_applied_after(index, bytes_max)
+    }
+
+    /// Like [`Self::read_segment_after`], for a caller that does not store the entries.
+    pub fn read_applied_after(&self, index: u64, bytes_max: usize) -> BoxFuture<'_, Result<NextSegment, Error>> {
         Box::pin(async move {
             let revision = self.backups.fetch_revision().await?;
             if revision.index <= index {
@@ -425,6 +433,11 @@ fn describe_entry(entry: &Entry) -> EntryDescription {
                 .collect();
             (write.clock_us, sql.join("; "))
         }
+        Some(CommandAction::Load(LoadEntry {
+            undo: Some(undo),
+            clock_us,
+            ..
+        })) => (*clock_us, format!("(an undo of entry {})", undo.undone_index)),
         Some(CommandAction::Load(load)) => {
             let text = match load.form() {
                 LoadFormat::Cancel => return EntryDescription::default(),
@@ -525,6 +538,7 @@ pub fn release_versions() -> String {
 pub struct ArchiveReplay {
     databases: Arc<Databases>,
     applier: Applier,
+    undo: Option<Box<UndoObserver>>,
     /// The ranges that the replay has hashed, by log index. Each is kept until a segment provides the cluster's hash for
     /// the same index or a later one.
     hashed_ranges: BTreeMap<u64, (VerifyEntry, HashedRange)>,
@@ -605,6 +619,7 @@ impl ArchiveReplay {
         Ok(Self {
             databases,
             applier,
+            undo: None,
             hashed_ranges: BTreeMap::new(),
             matched_ranges: BTreeSet::new(),
             last_valid_index: index,
@@ -665,6 +680,14 @@ impl ArchiveReplay {
     }
 
     fn apply_batch(&mut self, batch: &mut Vec<Entry>) -> Result<(), Error> {
+        if let Some(undo) = &mut self.undo {
+            for entry in batch.drain(..) {
+                if entry.position.index == undo.index {
+                    undo.set_sql(describe_entry(&entry).text);
+                }
+                undo.apply_entry(&mut self.applier, &entry)?;
+            }
+        }
         while !batch.is_empty() {
             let mut replies = Vec::new();
             self.applier.apply_prefix(batch, &mut replies)?;
@@ -721,6 +744,26 @@ impl ArchiveReplay {
             self.last_valid_index = revision.index;
         }
         Ok(())
+    }
+
+    /// Prepares the undo of the future entry `index`. [`Self::apply`] can then fail with [`sqlite::Error::UndoRefused`].
+    pub fn begin_undo(&mut self, index: u64, options: UndoOptions) {
+        debug_assert!(self.index() < index, "the entry has already been replayed");
+        self.undo = Some(Box::new(UndoObserver::new(index, options)));
+    }
+
+    /// Returns the undo that [`Self::begin_undo`] has prepared.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`sqlite::Error::UndoRefused`] if the replay has not reached the entry to undo.
+    pub fn undo(&mut self) -> Result<ReplayedUndo<'_>, sqlite::Error> {
+        let writer = self.applier.writer_mut();
+        let undo = self
+            .undo
+            .as_deref_mut()
+            .and_then(move |observer| observer.borrow_with(writer));
+        undo.ok_or_else(|| sqlite::Error::UndoRefused("the log has no such entry".to_owned()))
     }
 
     /// Returns the last index at which the replay is known to match the cluster. Use this index as the new recovery

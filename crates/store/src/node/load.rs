@@ -17,7 +17,7 @@ use apply::staging::Loads;
 use apply::{EntryBody, GenerationSwitch, ReplicaDatabase};
 use net::BoxFuture;
 use parking_lot::Mutex;
-use protocol::entry::{Command, CommandAction, LoadChunk, LoadEntry, LoadFormat};
+use protocol::entry::{Command, CommandAction, LoadChunk, LoadEntry, LoadFormat, UndoRecord};
 use protocol::history::RestoreRecord;
 use protocol::request::{IdempotencyKey, WriteReply};
 use raft_log::Log;
@@ -209,6 +209,7 @@ impl Loader {
             seed: self.random.next(),
             key: request.key,
             restore: request.restore,
+            undo: request.undo,
         };
         let options = WriteOptions {
             execution_time_max: request.execution_time_max.unwrap_or(Duration::MAX),
@@ -240,6 +241,7 @@ impl Loader {
                     key: None,
                     execution_time_max: None,
                     restore: None,
+                    undo: None,
                 };
                 self.propose_load(discard, timeout).await?;
                 info!(load, "discarded the uploaded data of an abandoned load");
@@ -305,6 +307,7 @@ impl Loader {
                 key: None,
                 execution_time_max: None,
                 restore: boot.restore,
+                undo: None,
             };
             let reply = self.propose_load(request, timeout).await?;
             if let Some(failure) = reply.error {
@@ -348,6 +351,8 @@ pub struct LoadRequest {
     pub execution_time_max: Option<Duration>,
     /// The settings and the ancestry of a file that was restored from a backup repository.
     pub restore: Option<Box<RestoreRecord>>,
+    /// Set if the data is the script of an undo.
+    pub undo: Option<UndoRecord>,
 }
 
 /// A file being uploaded for `/boot`.

@@ -542,6 +542,7 @@ fn sample_commands() -> impl Iterator<Item = Command> {
         seed: 2,
         key: None,
         restore: None,
+        undo: None,
     };
     let actions = [
         None,
@@ -637,6 +638,7 @@ fn sample_settings() -> ClusterSettings {
         auto_backups_off: true,
         captures_changes: true,
         lineage: None,
+        last_load_index: 0,
     }
 }
 

@@ -59,6 +59,7 @@ fn membership_and_settings_are_stored_and_survive_a_restart() {
         auto_backups_off: false,
         captures_changes: true,
         lineage: None,
+        last_load_index: 0,
     };
     let membership = Bytes::from_static(b"members");
     let replies = fixture.applier().apply(&[

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use protocol::entry::{CommandAction, LoadChunk, LoadEntry, LoadFormat};
+use protocol::entry::{ClusterSettings, CommandAction, LoadChunk, LoadEntry, LoadFormat, UndoRecord};
 use sqlite::disk::{self, FileFaults};
 use sqlite::{
     DatabaseOptions, DatabaseStream, Error, GenerationStore, JournalMode, PendingGeneration, QueryCancelToken,
@@ -120,6 +120,50 @@ fn loading_a_file_replaces_the_database() {
     fixture.apply_write(make_execute_request(&["CREATE TABLE later(a)"]));
     let tables = fixture.query_value("SELECT group_concat(name) FROM sqlite_schema WHERE name NOT LIKE 'sqlite%'");
     assert_eq!(tables, "loaded,later");
+}
+
+#[test]
+fn undo_fails_if_a_load_has_succeeded_since_planning() {
+    const EMPTY_SCRIPT: Bytes = Bytes::from_static(b"\x05\0\0\0UTF-8");
+    for (form, bytes, succeeds) in [
+        (LoadFormat::File, build_database_file(), true),
+        (LoadFormat::Tables, EMPTY_SCRIPT, true),
+        (LoadFormat::Sql, "CREATE TABLE t(a)".into(), true),
+        (LoadFormat::Sql, "DROP TABLE missing".into(), false),
+        (LoadFormat::Cancel, EMPTY_SCRIPT, false),
+    ] {
+        let dir = tempfile::tempdir().unwrap();
+        let mut fixture = Fixture::in_dir(dir.path(), DatabaseOptions::default());
+        let settings = command_entry(1, CommandAction::Settings(ClusterSettings::default()));
+        fixture.applier().apply(&[settings]).unwrap();
+        reopen_with_loads(&mut fixture, dir.path());
+        fixture.applier().apply(&make_load_entries(form, bytes)).unwrap();
+        let mut is_rejected = |index, planned_index| {
+            let chunk = LoadChunk {
+                load_id: index,
+                offset: 0,
+                bytes: EMPTY_SCRIPT,
+            };
+            let load = LoadEntry {
+                load_id: index,
+                bytes: chunk.bytes.len() as u64,
+                form: LoadFormat::Tables.into(),
+                undo: Some(UndoRecord {
+                    undone_index: 1,
+                    planned_index,
+                }),
+                ..LoadEntry::default()
+            };
+            let entries = [
+                command_entry(index, CommandAction::Chunk(chunk)),
+                command_entry(index + 1, CommandAction::Load(load)),
+            ];
+            fixture.applier().apply(&entries).unwrap()[1].has_error()
+        };
+        assert_eq!(is_rejected(4, 2), succeeds, "{form:?}");
+        assert!(!is_rejected(6, 5), "{form:?}");
+        assert!(is_rejected(8, 5), "{form:?}");
+    }
 }
 
 /// A disk that becomes full after a given number of SQLite writes.

@@ -269,6 +269,8 @@ const PERMISSIONS: &[(&str, Permission)] = &[
     ("/quorlite/restore/backup", Permission::Load),
     ("/quorlite/restore/tables", Permission::Backup),
     ("/quorlite/restore/tables", Permission::Load),
+    ("/quorlite/undo", Permission::Backup),
+    ("/quorlite/undo", Permission::Load),
     ("/nodes", Permission::Status),
     ("/leader", Permission::LeaderOps),
     ("/remove", Permission::Remove),

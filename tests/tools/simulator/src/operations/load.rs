@@ -287,6 +287,7 @@ impl LoadData {
             key: self.key.clone(),
             execution_time_max: None,
             restore: None,
+            undo: None,
         };
         let mut is_certain = true;
         for _ in 0..ATTEMPTS_MAX {

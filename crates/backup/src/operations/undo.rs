@@ -1,0 +1,325 @@
+//! Undoes one log entry on a running cluster. [`sqlite::transfer::undo`] explains the planning.
+//!
+//! ```text
+//!  backup ──► log archive ──► Raft log ──► plan ──► load the script ──► Raft log ──► check
+//! ```
+
+use common::undo::{UndoDetail, UndoReport, describe_unchecked};
+use protocol::entry::{LoadFormat, UndoRecord};
+use protocol::request::ReadLevel;
+use service::transfer::reserve_backup_memory;
+use service::{Caller, Error, FailureKind, Permission, audit, authorize};
+use sqlite::transfer::undo::UndoOptions;
+use sqlite::{Interrupt, TemporaryFile};
+use store::node::ReadRequest;
+use store::node::archive::undo::ReplayedUndo;
+use store::node::archive::{ArchiveReplay, NextSegment, RecoveryTarget};
+use tempfile::TempDir;
+use tokio::sync::{MutexGuard, mpsc};
+
+use crate::catalog::Run;
+use crate::executor::Reader;
+use crate::operations::{ARCHIVING_OFF_MESSAGE, Backups, fail, finish_load, reject, to_read_error};
+use crate::planner::Planner;
+use crate::reports::{Progress, RestoreRequest, Stage};
+use crate::target::{Selector, Target};
+
+/// Number of bytes that are read from the Raft log at a time.
+const LOG_READ_BYTES: usize = 1 << 20;
+
+/// The entry to undo, and how.
+#[derive(Clone, Debug)]
+pub struct UndoRequest {
+    /// `INDEX` or `CLUSTER:INDEX`.
+    pub entry: String,
+    /// How to treat conflicts.
+    pub options: UndoOptions,
+}
+
+/// A private copy that has reached the present, and the plan that was made on it.
+struct PlannedUndo<'b> {
+    replay: ArchiveReplay,
+    report: UndoReport,
+    /// `None` if conflicts prevent the undo.
+    script: Option<TemporaryFile>,
+    _dir: TempDir,
+    _guard: MutexGuard<'b, ()>,
+}
+
+impl Backups {
+    /// Returns what [`Self::undo`] would do, including the conflicts that would prevent it.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`FailureKind::Rejected`] if the entry cannot be undone for another reason.
+    pub async fn preview_undo(
+        &self,
+        caller: &Caller,
+        request: &UndoRequest,
+        progress: &Progress,
+    ) -> Result<UndoReport, Error> {
+        Ok(self.plan_undo(caller, request, progress).await?.report)
+    }
+
+    /// Atomically reverts the row changes of an entry, and sends the rows that need attention to `details`.
+    ///
+    /// # Errors
+    ///
+    /// The database is unchanged, unless the error is [`FailureKind::Unknown`]. A failure after the commit is a warning.
+    pub async fn undo(
+        &self,
+        caller: &Caller,
+        request: &UndoRequest,
+        progress: &Progress,
+        details: mpsc::Sender<UndoDetail>,
+    ) -> Result<UndoReport, Error> {
+        authorize(caller, Permission::Load)?;
+        let result = self.commit_undo(caller, request, progress, details.clone()).await;
+        audit(
+            self.service.access(),
+            caller,
+            &format!("undo entry {}", request.entry),
+            &result,
+        );
+        let (planned, index) = result?;
+        let mut report = UndoReport {
+            index: Some(index),
+            ..planned.report
+        };
+        let mut checked_report = report.clone();
+        let checked = async {
+            details
+                .send(UndoDetail::Applied(checked_report.clone()))
+                .await
+                .map_err(fail)?;
+            self.fetch_present_index(caller).await?;
+            let replay = self.replay_through(caller, planned.replay, index, progress).await?;
+            let finish = move |copy: ReplayedUndo<'_>| {
+                copy.undo
+                    .finish(&mut checked_report, &mut |detail| send_detail(&details, detail))?;
+                Ok(checked_report)
+            };
+            run_on_copy(replay, finish).await
+        };
+        match checked.await {
+            Ok((_, checked_report)) => report = checked_report,
+            Err(error) => report.warnings.push(describe_unchecked(error)),
+        }
+        Ok(report)
+    }
+
+    /// Plans and loads the script. Also returns the log index of the undo.
+    async fn commit_undo(
+        &self,
+        caller: &Caller,
+        request: &UndoRequest,
+        progress: &Progress,
+        details: mpsc::Sender<UndoDetail>,
+    ) -> Result<(PlannedUndo<'_>, u64), Error> {
+        let mut planned = self.plan_undo(caller, request, progress).await?;
+        let Some(script) = planned.script.take() else {
+            return Err(reject(planned.report.describe_refusal().unwrap_or_default()));
+        };
+        // The skipped rows are sent first, because they cannot be listed again once the entry has been undone.
+        let list =
+            move |copy: ReplayedUndo<'_>| copy.undo.list_skipped_rows(&mut |detail| send_detail(&details, detail));
+        (planned.replay, ()) = run_on_copy(planned.replay, list).await?;
+        let file = script.try_clone().map_err(to_read_error)?;
+        let target = format!("entry {}", planned.report.entry);
+        let mut load = self.send_file(caller, file, None, target, progress).await?;
+        if let Some(upload) = &mut load.0 {
+            upload.undo = Some(UndoRecord {
+                undone_index: planned.report.entry,
+                planned_index: planned.replay.index(),
+            });
+        }
+        let index = finish_load(load, LoadFormat::Tables, progress).await?;
+        Ok((planned, index))
+    }
+
+    async fn plan_undo(
+        &self,
+        caller: &Caller,
+        request: &UndoRequest,
+        progress: &Progress,
+    ) -> Result<PlannedUndo<'_>, Error> {
+        if self.check_access(caller)?.archive_delay.is_none() {
+            return Err(reject(ARCHIVING_OFF_MESSAGE));
+        }
+        let entry = &request.entry;
+        let planned = Box::pin(self.replay_and_plan(caller, request, progress)).await;
+        planned.map_err(|error| match error.kind() {
+            FailureKind::Rejected => reject(format!(
+                "cannot undo entry {entry}: {error}; to repair rows by hand, copy them with quorlite restore tables TABLE \
+                 --before {entry} --suffix _old"
+            )),
+            _ => fail(error),
+        })
+    }
+
+    async fn replay_and_plan(
+        &self,
+        caller: &Caller,
+        request: &UndoRequest,
+        progress: &Progress,
+    ) -> Result<PlannedUndo<'_>, Error> {
+        let Ok(Target::Index {
+            writer,
+            index: index @ 1..,
+        }) = Target::parse(&request.entry)
+        else {
+            return Err(fail("the entry must be a log index of at least 1, or CLUSTER:INDEX"));
+        };
+        if index > self.fetch_present_index(caller).await? && writer.is_none() {
+            return Err(reject("the cluster's log has no such entry"));
+        }
+        if self.service.node().cluster_version().uses_legacy_rules() {
+            return Err(reject(
+                "an undo needs the new cluster version, so finish upgrading all nodes first",
+            ));
+        }
+        let mut reader = self.open(caller, &RestoreRequest::default(), Selector::Own).await?;
+        // A vacuumed backup has other hidden rowids, and no log position.
+        let unusable = reader.catalog.backups.iter().filter(|backup| !backup.is_replayable);
+        reader.catalog.lost.extend(unusable);
+        let plan = {
+            let planner = create_planner(&reader)?;
+            let log = planner.find_log(writer, index)?;
+            if log.number != planner.latest_log().number {
+                return Err(reject("a restore has replaced the whole database since"));
+            }
+            let start = log.point(log.last_stored_index().unwrap_or(0).min(index - 1));
+            let plan = planner.plan_state(start)?;
+            if plan.last != start {
+                return Err(reject("the log archive has a gap after the preceding restore"));
+            }
+            plan
+        };
+        let (guard, dir, restored) = self.rebuild(&reader, &plan, progress).await?;
+        let _memory = reserve_backup_memory()?;
+        let mut replay = restored.database.resume_replay().await?;
+        if replay.index() != plan.last.index {
+            return Err(reject("no backup before it can be replayed"));
+        }
+        replay.begin_undo(index, request.options.clone());
+        // Segments may have been compacted during the download.
+        reader.reload().await?;
+        let replay = replay_archive(&reader, replay, u64::MAX, progress).await?;
+        let present = self.fetch_present_index(caller).await?;
+        let replay = self.replay_through(caller, replay, present, progress).await?;
+        progress.set(Stage::Comparing);
+        let plan = |copy: ReplayedUndo<'_>| {
+            let (mut report, script) = copy.undo.plan(copy.writer)?;
+            copy.sql.clone_into(&mut report.sql);
+            Ok((report, script))
+        };
+        let (replay, (report, script)) = run_on_copy(replay, plan).await?;
+        Ok(PlannedUndo {
+            replay,
+            report,
+            script,
+            _dir: dir,
+            _guard: guard,
+        })
+    }
+
+    /// Waits until this node has applied every acknowledged write, and returns its applied index.
+    async fn fetch_present_index(&self, caller: &Caller) -> Result<u64, Error> {
+        let node = self.service.node();
+        let read = ReadRequest::new(ReadLevel::Linearizable, caller.timeout);
+        node.reader().confirm_read(read).await?;
+        Ok(node.backups().fetch_revision().await?.index)
+    }
+
+    /// Continues `replay` through the entry `last`, from this node's Raft log, or from the archive if that was purged.
+    async fn replay_through(
+        &self,
+        caller: &Caller,
+        mut replay: ArchiveReplay,
+        last: u64,
+        progress: &Progress,
+    ) -> Result<ArchiveReplay, Error> {
+        let archive = self.service.node().archive();
+        while replay.index() < last {
+            let index = replay.index();
+            progress.set(Stage::Replaying { index });
+            if let NextSegment::Segment(segment) = archive.read_applied_after(index, LOG_READ_BYTES).await? {
+                let apply = move || replay.apply(&segment, RecoveryTarget::Index(last)).map(|_| replay);
+                replay = tokio::task::spawn_blocking(apply)
+                    .await
+                    .map_err(fail)?
+                    .map_err(convert_error)?;
+            } else {
+                let reader = self.open(caller, &RestoreRequest::default(), Selector::Own).await?;
+                replay = replay_archive(&reader, replay, last, progress).await?;
+            }
+            if replay.index() == index {
+                return Err(reject(format!(
+                    "the log archive has a gap after entry {index}, which this node's log does not fill"
+                )));
+            }
+        }
+        Ok(replay)
+    }
+}
+
+fn create_planner<'r>(reader: &'r Reader<'_>) -> Result<Planner<'r>, Error> {
+    let planner = Planner::for_own_history(&reader.catalog, reader.access.clone());
+    planner.ok_or_else(|| reject("this cluster has not stored a backup yet"))
+}
+
+/// Continues `replay` through the entry `last`, or to the end of the archive if that comes first.
+async fn replay_archive(
+    reader: &Reader<'_>,
+    replay: ArchiveReplay,
+    last: u64,
+    progress: &Progress,
+) -> Result<ArchiveReplay, Error> {
+    let runs: Vec<Run> = create_planner(reader)?
+        .latest_log()
+        .readable_runs(&reader.access)
+        .copied()
+        .collect();
+    let mut end = replay.index();
+    for run in runs.iter().filter(|run| run.start() < last) {
+        if run.start() > end {
+            return Err(reject(format!("the log archive has a gap after entry {end}")));
+        }
+        end = end.max(run.last().min(last));
+    }
+    Ok(reader
+        .replay_log(&runs, end, RecoveryTarget::Index(end), replay, progress)
+        .await?)
+}
+
+/// Runs `work` on a blocking thread. Dropping the future interrupts it.
+async fn run_on_copy<T: Send + 'static>(
+    mut replay: ArchiveReplay,
+    work: impl FnOnce(ReplayedUndo<'_>) -> Result<T, sqlite::Error> + Send + 'static,
+) -> Result<(ArchiveReplay, T), Error> {
+    let mut guard = InterruptOnDrop(Some(replay.undo().map_err(convert_error)?.writer.interrupt_handle()));
+    let result = tokio::task::spawn_blocking(move || replay.undo().and_then(work).map(|output| (replay, output))).await;
+    guard.0 = None;
+    result.map_err(fail)?.map_err(convert_error)
+}
+
+struct InterruptOnDrop(Option<Interrupt>);
+
+impl Drop for InterruptOnDrop {
+    fn drop(&mut self) {
+        if let Some(interrupt) = &self.0 {
+            interrupt.request();
+        }
+    }
+}
+
+fn send_detail(details: &mpsc::Sender<UndoDetail>, detail: UndoDetail) -> Result<(), sqlite::Error> {
+    details.blocking_send(detail).map_err(|_| sqlite::Error::Interrupted)
+}
+
+fn convert_error(error: impl Into<store::Error>) -> Error {
+    match error.into() {
+        store::Error::Sqlite(sqlite::Error::UndoRefused(reason)) => reject(reason),
+        error => fail(common::error_chain(&error)),
+    }
+}

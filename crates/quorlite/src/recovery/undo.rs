@@ -1,0 +1,202 @@
+//! `quorlite undo`, which reverts one write and keeps all later writes.
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use anyhow::{anyhow, bail};
+use common::restore_point::parse_previous_index;
+use common::undo::{ConflictRow, NewId, UndoDetail, UndoReport, describe_unchecked};
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::client::ApiClient;
+use crate::output::text::format_row_count;
+use crate::recovery::restore::parse_table_name;
+use crate::recovery::task::{ConfirmationArguments, TaskKind, build_path, run_task, run_task_with_details};
+use crate::report::{CommonArguments, OutcomeUnknown, Report, print_lines};
+
+/// Revert one write, e.g. an accidental DELETE, and keep all later writes.
+#[derive(clap::Args)]
+#[command(
+    after_help = "An undo is atomic, and requires log archiving. Undo several writes newest first. If standard input is
+a terminal, the command shows a preview and prompts for confirmation.
+Exit status: 0 on success, 1 if nothing was changed, 2 for invalid arguments, 3 if rows were skipped or
+need to be checked, 4 if it is unknown whether the undo took effect."
+)]
+pub struct UndoArguments {
+    /// The log entry to undo, as listed by quorlite backup search.
+    #[arg(value_name = "INDEX", value_parser = parse_entry)]
+    entry: String,
+    /// Give new IDs to rows whose IDs were reused, repoint declared foreign keys, and print the mapping.
+    #[arg(long)]
+    new_ids: bool,
+    /// Keep the later values where they conflict, and save the skipped rows to this new file as JSON lines.
+    #[arg(long, value_name = "FILE")]
+    skip_conflicts: Option<PathBuf>,
+    /// Leave this table alone, e.g. an audit log; can be repeated.
+    #[arg(long, value_name = "TABLE", value_parser = parse_table_name)]
+    except: Vec<String>,
+    /// Only show what would change.
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    confirmation: ConfirmationArguments,
+    #[command(flatten)]
+    common: CommonArguments,
+}
+
+/// The output with `--json`.
+#[derive(Default, Serialize)]
+struct UndoOutput {
+    #[serde(flatten)]
+    report: UndoReport,
+    new_ids: Vec<NewId>,
+    raced_rows: Vec<ConflictRow>,
+}
+
+fn parse_entry(entry: &str) -> Result<String, &'static str> {
+    parse_previous_index(entry).map(|_| entry.to_owned())
+}
+
+/// Runs `quorlite undo`.
+pub fn run_undo_command(arguments: &UndoArguments) -> anyhow::Result<ExitCode> {
+    arguments.common.run(|client| undo_entry(client, arguments))
+}
+
+fn undo_entry(client: &ApiClient, arguments: &UndoArguments) -> anyhow::Result<Report> {
+    let excepted = arguments.except.join(",");
+    let parameters = [
+        ("entry", Some(arguments.entry.as_str())),
+        ("new_ids", arguments.new_ids.then_some("")),
+        ("skip_conflicts", arguments.skip_conflicts.as_ref().map(|_| "")),
+        ("except", (!excepted.is_empty()).then_some(excepted.as_str())),
+    ];
+    let path = build_path("quorlite/undo", &parameters);
+    let mut confirmed = Vec::new();
+    if arguments.dry_run || arguments.confirmation.is_needed() {
+        let preview: UndoReport = serde_json::from_value(run_task(client, TaskKind::Preview, &path)?)?;
+        confirmed = format_plan(&preview);
+        if let Some(refusal) = preview.describe_refusal() {
+            print_lines(io::stderr(), &confirmed)?;
+            bail!("{refusal}; nothing was changed");
+        }
+        if arguments.dry_run {
+            confirmed.push("dry run: nothing was changed".to_owned());
+            return Ok(Report {
+                needs_attention: !preview.warnings.is_empty(),
+                json: serde_json::to_value(preview)?,
+                lines: confirmed,
+            });
+        }
+        print_lines(io::stderr(), &confirmed)?;
+        arguments
+            .confirmation
+            .confirm(&format!("Undo this write at {}?", client.url()))?;
+    }
+    client.catch_interrupts();
+    let output = commit_undo(client, &path, arguments.skip_conflicts.as_deref())?;
+    let mut lines = format_plan(&output.report);
+    // Repeat the plan only if writes have changed it since the prompt.
+    if lines == confirmed {
+        lines.clear();
+    }
+    for NewId { table, old, new } in &output.new_ids {
+        lines.push(format!("new ID in {table}: {old} -> {new}"));
+    }
+    for row in &output.raced_rows {
+        lines.push(format!("check {} where {}: row {}", row.table, row.key, row.kind));
+    }
+    if let Some(file) = arguments
+        .skip_conflicts
+        .as_ref()
+        .filter(|_| !output.report.conflicts.is_empty())
+    {
+        lines.push(format!("the skipped rows are in {}", file.display()));
+    }
+    lines.extend(
+        output
+            .report
+            .index
+            .map(|index| format!("entry {} was undone by entry {index}", arguments.entry)),
+    );
+    Ok(Report {
+        needs_attention: !output.report.warnings.is_empty(),
+        json: serde_json::to_value(output)?,
+        lines,
+    })
+}
+
+fn commit_undo(client: &ApiClient, path: &str, skipped_path: Option<&Path>) -> anyhow::Result<UndoOutput> {
+    let mut skipped_file = skipped_path.map(create_skipped_file).transpose()?;
+    let mut output = UndoOutput::default();
+    let mut add_detail = |detail: Value| -> io::Result<()> {
+        match serde_json::from_value(detail)? {
+            UndoDetail::Skipped(row) => {
+                if let Some(file) = &mut skipped_file {
+                    file.write_all((serde_json::to_string(&row)? + "\n").as_bytes())?;
+                }
+            }
+            UndoDetail::Applied(report) => {
+                output.report = report;
+                skipped_file.as_ref().map_or(Ok(()), File::sync_all)?;
+            }
+            UndoDetail::NewId(new_id) => output.new_ids.push(new_id),
+            UndoDetail::Raced(row) => output.raced_rows.push(row),
+        }
+        Ok(())
+    };
+    let result = run_task_with_details(client, TaskKind::Restore, path, |detail| {
+        add_detail(detail).map_err(|error| OutcomeUnknown(format!("could not save the reported rows: {error}")).into())
+    });
+    match result.and_then(|report| Ok(serde_json::from_value(report)?)) {
+        Ok(report) => output.report = report,
+        Err(error) if output.report.index.is_some() => {
+            let cause = error
+                .downcast()
+                .map_or_else(|error| error.to_string(), |OutcomeUnknown(cause)| cause);
+            output.report.warnings.push(describe_unchecked(cause));
+        }
+        Err(error) => {
+            if let Some(path) = skipped_path.filter(|_| !error.is::<OutcomeUnknown>()) {
+                // Nothing was skipped. If the file remains, the next attempt reports it.
+                fs::remove_file(path).ok();
+            }
+            return Err(error);
+        }
+    }
+    Ok(output)
+}
+
+/// Never overwrites a file, which may have the rows that an earlier undo skipped.
+fn create_skipped_file(path: &Path) -> anyhow::Result<File> {
+    let created = File::options().write(true).create_new(true).mode(0o600).open(path);
+    created.map_err(|error| anyhow!("could not create {}: {error}; nothing was changed", path.display()))
+}
+
+fn format_plan(report: &UndoReport) -> Vec<String> {
+    let mut lines = vec![format!(
+        "entry {}: {}",
+        report.entry,
+        report.sql.replace(['\n', '\r'], " ")
+    )];
+    for table in &report.tables {
+        let mut inserted = format_row_count(table.rows_inserted);
+        if table.rows_renumbered > 0 {
+            inserted += &format!(" ({} with a new ID)", table.rows_renumbered);
+        }
+        lines.push(format!(
+            "{}: insert {inserted}, update {}, delete {}",
+            table.name, table.rows_updated, table.rows_deleted
+        ));
+    }
+    // A refusal lists the conflicts itself.
+    if report.required_flag.is_none() {
+        lines.extend(report.conflicts.iter().map(|group| format!("skip {group}")));
+    }
+    lines.extend(report.notes.iter().map(|note| format!("note: {note}")));
+    lines.extend(report.warnings.iter().map(|warning| format!("warning: {warning}")));
+    lines
+}
