@@ -1,4 +1,4 @@
-// Point-in-time recovery: search the log archive, download an earlier state of the database, or restore tables.
+// Point-in-time recovery: search the log archive, undo a write, download an earlier state of the database, or restore tables.
 
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { apiUrl } from "../api/request";
@@ -10,6 +10,7 @@ import { confirmation } from "../ui/dialog";
 import type { Listing } from "./listing";
 import { runTask, TaskError } from "./task";
 import { Timeline } from "./timeline";
+import { UndoPanel } from "./undo";
 
 interface Entry {
   /** The log index. It has the form `CLUSTER:INDEX` if the index alone would be ambiguous, e.g. after a restore. */
@@ -202,13 +203,18 @@ function RestorePanel({ restorePoint }: { restorePoint: RestorePoint }) {
   );
 }
 
+type Selection = { kind: "restore"; point: RestorePoint } | { kind: "undo"; position: string };
+
 type SearchState = { status: "idle" } | { status: "running"; progress: string } | { status: "failed"; error: string } | { status: "done"; result: SearchResult };
 
 export function PointInTimeRecovery({ listing }: { listing: Listing | null }) {
   const [state, setState] = useState<SearchState>({ status: "idle" });
   const [contains, setContains] = useState("");
   const [until, setUntil] = useState("");
-  const [restorePoint, setRestorePoint] = useState<RestorePoint | null>(null);
+  const [selection, setSelection] = useState<Selection | null>(null);
+  const restorePoint = selection?.kind === "restore" ? selection.point : null;
+  const undoPosition = selection?.kind === "undo" ? selection.position : null;
+  const setRestorePoint = (point: RestorePoint) => setSelection({ kind: "restore", point });
   const currentSearch = useRef<AbortController | null>(null);
   useEffect(() => () => currentSearch.current?.abort(), []);
   const search = async () => {
@@ -274,6 +280,9 @@ export function PointInTimeRecovery({ listing }: { listing: Listing | null }) {
               <code>
                 {entry.has_error && <b class="failed">Returned an error</b>} {entry.text}
               </code>
+              <button aria-pressed={undoPosition === entry.position} onClick={() => setSelection(undoPosition === entry.position ? null : { kind: "undo", position: entry.position })}>
+                Undo…
+              </button>
               <button aria-pressed={restorePoint?.at === beforeEntry(entry).at} onClick={() => setRestorePoint(beforeEntry(entry))}>
                 Before this…
               </button>
@@ -282,6 +291,7 @@ export function PointInTimeRecovery({ listing }: { listing: Listing | null }) {
           {result?.has_more && <li class="soft">There are older entries. Narrow the search or choose an earlier time.</li>}
         </ol>
       )}
+      {undoPosition && <UndoPanel key={undoPosition} position={undoPosition} />}
       {restorePoint && <RestorePanel restorePoint={restorePoint} />}
     </section>
   );

@@ -182,6 +182,33 @@ export const backup = {
     page.check();
   },
 
+  "backup page undoes a write, and shows the command for a conflict": async ({ nodes, leader, execute, open }) => {
+    const url = nodes[await leader()];
+    await execute(url, "CREATE TABLE undone(id INTEGER PRIMARY KEY, name)", "INSERT INTO undone VALUES(1, 'a'), (2, 'b')");
+    const page = await open(url);
+    await page.getByRole("link", { name: "Backup", exact: true }).click();
+    await page.getByRole("heading", { name: "Point-in-time recovery is available." }).waitFor();
+    await execute(url, "DELETE FROM undone WHERE id=1");
+    await execute(url, "DELETE FROM undone WHERE id=2");
+    await execute(url, "INSERT INTO undone VALUES(1, 'later')");
+    await page.getByLabel("Statements containing").fill("DELETE FROM undone");
+    await page.getByRole("button", { name: "Find" }).click();
+    const preview = (hasText) => page.getByRole("listitem").filter({ hasText }).getByRole("button", { name: "Undo…" }).click();
+    const undo = page.getByRole("button", { name: "Undo this write…" });
+    await preview("id=1");
+    await page.getByText(/quorlite undo \S+ --new-ids/).waitFor();
+    assert.equal(await undo.count(), 0);
+    await preview("id=2");
+    await page.getByText("insert 1 row, update 0, delete 0").waitFor();
+    await undo.click();
+    await page.getByRole("dialog").getByRole("button", { name: "Undo", exact: true }).click();
+    await page.getByText("The undo made these changes:").waitFor();
+    const response = await fetch(`${url}/db/query?q=SELECT+name+FROM+undone`);
+    assert.deepEqual((await response.json()).results[0].values, [["later"], ["b"]]);
+    await execute(url, "DROP TABLE undone");
+    page.check();
+  },
+
   "backup page finds an accidental DELETE and restores only the selected tables": async ({ nodes, leader, execute, open }) => {
     const url = nodes[await leader()];
     await execute(url, "CREATE TABLE IF NOT EXISTS unrelated(a)");

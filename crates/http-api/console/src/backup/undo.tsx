@@ -1,0 +1,114 @@
+// Previews and performs the undo of one write. Conflicts need flags, for which the panel shows the shell's command.
+
+import { useEffect, useState } from "preact/hooks";
+import { hasPermission } from "../cluster/state";
+import { formatCount, pluralize } from "../format";
+import { confirmation } from "../ui/dialog";
+import { runTask, TaskError } from "./task";
+
+/** The result of `/quorlite/undo`; see `common::undo::UndoReport`. */
+interface UndoReport {
+  sql: string;
+  tables: { name: string; rows_inserted: number; rows_updated: number; rows_deleted: number }[];
+  conflicts: { table: string; kind: string; rows: number; examples: string[] }[];
+  required_flag: string | null;
+  warnings: string[];
+  notes: string[];
+  /** The log index of the undo, or null for a preview. */
+  index: number | null;
+}
+
+type UndoState = { status: "running"; progress: string } | { status: "failed"; error: string } | { status: "done"; report: UndoReport };
+
+const OUTCOME_UNKNOWN = "The undo either took effect completely or not at all. You can safely repeat it.";
+
+function describeOutcome({ index, required_flag }: UndoReport): string {
+  if (index !== null) return "The undo made these changes:";
+  return required_flag ? "Apart from the conflicts, the undo would make these changes:" : "The undo would make these changes:";
+}
+
+function UndoSummary({ position, report }: { position: string; report: UndoReport }) {
+  return (
+    <>
+      <p>
+        <code>{report.sql}</code>
+      </p>
+      <p class="soft">{describeOutcome(report)}</p>
+      {report.tables.map((table) => (
+        <p>
+          <b>{table.name}</b>
+          insert {pluralize(table.rows_inserted, "row")}, update {formatCount(table.rows_updated)}, delete {formatCount(table.rows_deleted)}
+        </p>
+      ))}
+      {report.conflicts.map(({ table, kind, rows, examples }) => (
+        <p class="warn">
+          Conflict in {table} ({kind.replaceAll("_", " ")}): {pluralize(rows, "row")}, e.g. {examples.join(", ")}
+        </p>
+      ))}
+      {report.warnings.map((warning) => (
+        <p class="warn">Warning: {warning}</p>
+      ))}
+      {report.notes.map((note) => (
+        <p class="soft">Note: {note}</p>
+      ))}
+      {report.required_flag && (
+        <p>
+          To resolve the conflicts, run <code>{`quorlite undo ${position} ${report.required_flag}`}</code>
+        </p>
+      )}
+    </>
+  );
+}
+
+export function UndoPanel({ position }: { position: string }) {
+  const [state, setState] = useState<UndoState>({ status: "running", progress: "Replaying the log…" });
+  const path = `/quorlite/undo?${new URLSearchParams({ entry: position })}`;
+  const run = async (method: "GET" | "POST", signal?: AbortSignal) => {
+    const update = (next: UndoState) => signal?.aborted || setState(next);
+    try {
+      update({ status: "done", report: await runTask<UndoReport>(path, { method, signal }, (progress) => update({ status: "running", progress })) });
+    } catch (error) {
+      const isUnknown = method === "POST" && (!(error instanceof TaskError) || error.isOutcomeUnknown);
+      update({ status: "failed", error: `${(error as Error).message}\n${isUnknown ? OUTCOME_UNKNOWN : "No changes were made."}` });
+    }
+  };
+  useEffect(() => {
+    const preview = new AbortController();
+    void run("GET", preview.signal);
+    return () => preview.abort();
+  }, [path]);
+  const confirmUndo = () => {
+    confirmation.value = {
+      title: `Undo entry ${position}?`,
+      lines: ["This reverts the rows that the write changed, and keeps all later writes.", "The undo is atomic, and is refused if a later write conflicts with it."],
+      request: { method: "POST", path },
+      confirmLabel: "Undo",
+      kind: "danger",
+      permission: "load",
+      run: () => run("POST"),
+    };
+  };
+  const isReady = state.status === "done" && state.report.index === null && !state.report.required_flag;
+  return (
+    <section class="restore-point" aria-label="Undo">
+      <h3>Undo entry {position}</h3>
+      <div role="status">
+        {state.status === "running" && <p class="soft">{state.progress}</p>}
+        {state.status === "done" && <UndoSummary position={position} report={state.report} />}
+      </div>
+      {isReady && !hasPermission("load") && <p class="soft">An undo requires the load permission.</p>}
+      {isReady && hasPermission("load") && (
+        <p>
+          <button class="plain" onClick={confirmUndo}>
+            Undo this write…
+          </button>
+        </p>
+      )}
+      {state.status === "failed" && (
+        <p class="error" role="alert">
+          {state.error}
+        </p>
+      )}
+    </section>
+  );
+}
