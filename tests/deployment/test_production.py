@@ -625,7 +625,7 @@ class Runbook:
         self.execute("DELETE FROM orders WHERE id > 1")
         self.execute("INSERT INTO orders(item) VALUES('later')")
         self.execute("DELETE FROM orders WHERE item = 'leash'")  # Deliberate, so the row must stay deleted.
-        self.follow("Undo a bad DELETE")
+        self.follow("Undo a bad DELETE or UPDATE")
         items = self.execute("SELECT item FROM orders").split()
         assert items == ["item", "bowl", "ball", "later"], f"the repaired table contains {items}"
 
