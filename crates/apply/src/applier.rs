@@ -28,7 +28,7 @@ use sqlite::{Error, Finality};
 
 use crate::changes::ChangeWriter;
 use crate::changes::capture::ChangeCapture;
-use crate::checkpoint::{CheckpointOptions, Checkpoints};
+use crate::checkpoint::{CheckpointOptions, Checkpoints, WalBudget};
 use crate::entry::as_load;
 use crate::hooks::{BatchGuard, ClockObserver};
 use crate::publisher::{ExecutedEntries, Publication, Publisher};
@@ -362,10 +362,20 @@ impl Applier {
         self.status.report_wal_pinned(is_pinned);
     }
 
-    /// Records whether the disk is close to its watermark. If so, checkpoints keep the WAL smaller, and also abort
-    /// short transactions that prevent an oversized WAL from shrinking.
+    /// Records whether the disk is close to its watermark. If so, checkpoints keep the WAL smaller.
     pub fn set_disk_space_low(&mut self, is_low: bool) {
         self.checkpoints.is_disk_space_low = is_low;
+    }
+
+    /// Sets the disk space that the WAL may use. Must be called periodically.
+    pub fn set_wal_budget(&mut self, budget: WalBudget) {
+        self.checkpoints.budget = budget;
+    }
+
+    /// Treats a large WAL as if it had reached its hard limit, because a write needs its disk space. Returns whether the
+    /// write should wait while [`Self::advance_checkpoint`] releases that space.
+    pub fn reclaim_wal(&mut self) -> bool {
+        self.checkpoints.reclaim_wal(self.database.writer.wal_position())
     }
 
     /// Starts a new change log segment if the active segment is old. The active segment is never deleted, so without

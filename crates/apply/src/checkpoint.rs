@@ -26,11 +26,11 @@
 //! truncates it. The restart of an oversized WAL does not wait for the next write, which a full disk might reject.
 //!
 //! Overlapping reads can prevent the restart indefinitely. Once the WAL is oversized, new reads are therefore briefly
-//! delayed ([`crate::read_pause`]). Long interactive transactions are eventually aborted; see `transactions`.
+//! delayed ([`crate::read_pause`]). At a hard limit, the reads that outlast such a pause are canceled; see `limit`.
 
+mod limit;
 mod options;
 mod pauses;
-mod transactions;
 
 use std::mem;
 use std::thread::{self, JoinHandle};
@@ -38,9 +38,10 @@ use std::thread::{self, JoinHandle};
 use sqlite::{CheckpointProgress, Checkpointer, DatabaseWriter, Error, WalPosition};
 use tracing::warn;
 
+use crate::checkpoint::limit::{CancelScope, ForcedPauses};
 use crate::checkpoint::pauses::PauseSchedule;
-use crate::checkpoint::transactions::TransactionPolicy;
 
+pub use crate::checkpoint::limit::WalBudget;
 pub use crate::checkpoint::options::{BackfillMode, CheckpointOptions, DEFAULT_THRESHOLD_FRAMES};
 
 /// The writer finishes a checkpoint itself once at most this many frames remain to be copied. With 4 KiB pages this is
@@ -66,12 +67,14 @@ pub(crate) struct Checkpoints {
     options: CheckpointOptions,
     /// The end of the WAL when the database was opened.
     opened_at: WalPosition,
+    frame_bytes: u64,
     cycle: WalCycle,
     worker: Worker,
     /// How far the WAL had been checkpointed when a reader in another process was first seen, while there is such a reader.
     outside_reader_at: Option<WalPosition>,
     /// See [`crate::Applier::set_disk_space_low`].
     pub(crate) is_disk_space_low: bool,
+    pub(crate) budget: WalBudget,
     /// Whether the latest transaction was executed by the leader before its entries were in the log.
     pub(crate) is_executing_ahead: bool,
 }
@@ -96,7 +99,18 @@ struct WalCycle {
     /// Whether the latest call could not finish a checkpoint because commits were pending.
     needs_empty_pipeline: bool,
     pauses: PauseSchedule,
-    transactions: TransactionPolicy,
+    forced_pauses: ForcedPauses,
+    /// Whether a write would be rejected without the disk space of the WAL.
+    is_space_needed: bool,
+}
+
+impl WalCycle {
+    fn progress(&self) -> CheckpointProgress {
+        CheckpointProgress {
+            log_frames: self.frames,
+            backfilled: self.backfilled,
+        }
+    }
 }
 
 /// The connection that copies frames.
@@ -123,10 +137,12 @@ impl Checkpoints {
         Self {
             options,
             opened_at: writer.wal_position(),
+            frame_bytes: writer.wal_frame_bytes(),
             cycle: WalCycle::default(),
             worker: Worker::Closed,
             outside_reader_at: None,
             is_disk_space_low: false,
+            budget: WalBudget::Bytes(u64::MAX),
             is_executing_ahead: false,
         }
     }
@@ -149,8 +165,35 @@ impl Checkpoints {
         let found = (end.frames > threshold).then(|| writer.find_outside_reader()).flatten();
         let earlier = self.outside_reader_at.filter(|at| at.restarts == end.restarts);
         self.outside_reader_at = found.map(|found| earlier.unwrap_or(found));
+        self.is_pinned_from_outside(end.frames)
+    }
+
+    fn is_pinned_from_outside(&self, frames: u32) -> bool {
         self.outside_reader_at
-            .is_some_and(|at| end.frames.saturating_sub(at.frames) > threshold)
+            .is_some_and(|at| frames.saturating_sub(at.frames) > self.options.threshold_frames)
+    }
+
+    /// See [`crate::Applier::reclaim_wal`].
+    pub(crate) fn reclaim_wal(&mut self, position: WalPosition) -> bool {
+        self.observe_wal(position);
+        let is_pending = self.options.has_open_reads() || self.options.pause.is_active() || self.is_backfilling();
+        let can_reclaim = is_pending && self.cycle.frames > self.low_disk_frames_max() && self.budget_bytes().is_some();
+        self.cycle.is_space_needed |= can_reclaim;
+        can_reclaim
+    }
+
+    /// Returns how large reads may let the WAL become, or `None` if canceling them would not let it restart.
+    fn budget_bytes(&self) -> Option<u64> {
+        match self.budget {
+            WalBudget::Claimed => None,
+            WalBudget::Bytes(_) if self.is_pinned_from_outside(self.cycle.frames) => None,
+            WalBudget::Bytes(_) if self.cycle.is_space_needed => Some(0),
+            WalBudget::Bytes(bytes) => Some(bytes),
+        }
+    }
+
+    fn is_backfilling(&self) -> bool {
+        matches!(self.worker, Worker::Backfilling { .. })
     }
 
     /// Advances the checkpoint as far as possible without waiting for a background backfill. Must be called between two
@@ -188,7 +231,8 @@ impl Checkpoints {
         self.observe_wal(position);
         let is_due = self.is_checkpoint_due();
         self.poll_backfill()?;
-        if matches!(self.worker, Worker::Backfilling { .. }) {
+        self.enforce_limit();
+        if self.is_backfilling() {
             return Ok(false);
         }
         let is_oversized = self.is_oversized();
@@ -197,9 +241,6 @@ impl Checkpoints {
             let is_backing_off = cycle.frames < cycle.retry_at_frames;
             if !is_due || (is_backing_off && !is_oversized) {
                 return Ok(false);
-            }
-            if cycle.idle_calls == 0 && !is_backing_off {
-                cycle.transactions.limit_growth(options, cycle.frames);
             }
             if !is_oversized || !self.try_pause() {
                 return Ok(true);
@@ -210,39 +251,61 @@ impl Checkpoints {
         let has_open_reads = self.options.has_open_reads();
         if has_open_reads {
             self.options.pause.record_open_reads();
+        } else {
+            self.cycle.forced_pauses.record_drained(self.cycle.frames);
         }
         Ok(!has_open_reads)
     }
 
-    /// Begins a pause if that may let the oversized WAL restart, and returns whether it has begun. Otherwise aborts the
-    /// open transactions if the disk is nearly full.
+    /// If the WAL has reached its hard limit, begins a pause, or cancels the reads whose grace period has ended.
+    fn enforce_limit(&mut self) {
+        if !self.is_oversized() {
+            return;
+        }
+        let cancel_at = self.options.pause.take_due_cancellation();
+        let wal_bytes = u64::from(self.cycle.frames) * self.frame_bytes;
+        let largest_write_bytes = u64::from(self.cycle.largest_write_frames) * self.frame_bytes;
+        let Some(budget_bytes) = self.budget_bytes() else {
+            return;
+        };
+        let Some(scope) = CancelScope::for_wal(wal_bytes, largest_write_bytes, budget_bytes) else {
+            return;
+        };
+        if let Some(cancel_at) = cancel_at {
+            // A long write may have delayed this call. Spare the reads that have begun in the meantime.
+            scope.cancel_reads(&self.options, cancel_at.elapsed());
+        } else if !self.options.pause.is_active() && !self.is_backfilling() && scope.has_open_reads(&self.options) {
+            let progress = self.cycle.progress();
+            self.cycle
+                .forced_pauses
+                .begin_if_useful(&self.options.pause, scope, progress);
+        }
+    }
+
+    /// Begins a pause if that may let the oversized WAL restart, and returns whether it has begun.
     fn try_pause(&mut self) -> bool {
         let Self { options, cycle, .. } = self;
         // Inline queries are not tracked. Unlike a backup, they let each attempt copy almost the whole WAL.
         let is_nearly_copied = cycle.frames.saturating_sub(cycle.backfilled) <= options.threshold_frames;
         let may_have_inline_reads = cycle.retry_at_frames > 0 && cycle.idle_calls == 0 && is_nearly_copied;
-        let progress = CheckpointProgress {
-            log_frames: cycle.frames,
-            backfilled: cycle.backfilled,
-        };
-        if (options.has_open_reads() || may_have_inline_reads) && cycle.pauses.try_begin(&options.pause, progress) {
-            return true;
-        }
-        if self.is_disk_space_low && cycle.frames > options.wal_frames_max() && options.has_open_forks() {
-            cycle.transactions.free_disk_space(options, cycle.frames);
-        }
-        false
+        let progress = cycle.progress();
+        (options.has_open_reads() || may_have_inline_reads) && cycle.pauses.try_begin(&options.pause, progress)
     }
 
     /// Returns the number of frames above which the WAL is oversized. A nearly full disk cannot afford the usual size.
     fn wal_frames_max(&self) -> u32 {
         if self.is_disk_space_low {
-            self.options
-                .scale_threshold(LOW_DISK_WAL_FACTOR)
-                .min(DEFAULT_THRESHOLD_FRAMES)
-        } else {
-            self.options.wal_frames_max()
+            return self.low_disk_frames_max();
         }
+        let budget_frames = self.budget_bytes().unwrap_or(u64::MAX) / self.frame_bytes;
+        let budget_frames = u32::try_from(budget_frames).unwrap_or(u32::MAX);
+        budget_frames.clamp(self.low_disk_frames_max(), self.options.wal_frames_max())
+    }
+
+    fn low_disk_frames_max(&self) -> u32 {
+        self.options
+            .scale_threshold(LOW_DISK_WAL_FACTOR)
+            .min(DEFAULT_THRESHOLD_FRAMES)
     }
 
     fn is_oversized(&self) -> bool {
@@ -272,9 +335,6 @@ impl Checkpoints {
         // The WAL is shorter after pending commits were discarded.
         let added = cycle.frames.saturating_sub(before);
         cycle.largest_write_frames = cycle.largest_write_frames.max(added);
-        if added > options.wal_frames_max() {
-            cycle.transactions.record_large_write(options, before..cycle.frames);
-        }
     }
 
     /// Returns whether to attempt a checkpoint. The backoff after an attempt normally ends when the WAL has grown

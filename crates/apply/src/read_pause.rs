@@ -49,6 +49,8 @@ struct Pause {
     started_at: Instant,
     /// Since when inline queries are delayed too.
     inline_since: Option<Instant>,
+    /// When the reads that are still open must be canceled, unless that has been done.
+    cancel_at: Option<Instant>,
 }
 
 impl Pause {
@@ -61,11 +63,13 @@ impl Pause {
 }
 
 impl ReadPause {
-    pub(crate) fn begin(&self) {
+    /// Begins a pause. With a `grace_period`, the reads that are still open after that time are due to be canceled.
+    pub(crate) fn begin(&self, grace_period: Option<Duration>) {
         self.has_waiter.store(false, Ordering::Relaxed);
         self.current.send_replace(Some(Pause {
             started_at: Instant::now(),
             inline_since: None,
+            cancel_at: grace_period.map(|period| Instant::now() + period),
         }));
     }
 
@@ -81,6 +85,22 @@ impl ReadPause {
         self.current.send_modify(|current| {
             current.take_if(|pause| pause.inline_since.get_or_insert_with(Instant::now).elapsed() >= INLINE_DRAIN_TIME);
         });
+    }
+
+    /// Returns whether the grace period has ended, and the apply thread has yet to cancel the open reads.
+    pub fn is_cancellation_due(&self) -> bool {
+        let cancel_at = self.current.borrow().and_then(|pause| pause.cancel_at);
+        cancel_at.is_some_and(|at| at <= Instant::now())
+    }
+
+    /// Returns the end of the grace period, at the first call after that time.
+    pub(crate) fn take_due_cancellation(&self) -> Option<Instant> {
+        let mut cancel_at = None;
+        if self.is_cancellation_due() {
+            self.current
+                .send_modify(|current| cancel_at = current.as_mut().and_then(|pause| pause.cancel_at.take()));
+        }
+        cancel_at
     }
 
     pub(crate) fn end(&self) {

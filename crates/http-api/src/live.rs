@@ -26,7 +26,7 @@ use protocol::request::Statement;
 use protocol::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
 use service::changes::enable_change_capture;
 use service::changes::{ChangeItem, ChangeReader, EventId, WithoutValues};
-use service::read::{CHUNK_BYTES, run_cpu_bound};
+use service::read::{CHUNK_BYTES, WAL_LIMIT_MESSAGE, run_cpu_bound};
 use service::{
     Caller, CallerIdentity, EncodeError, Error, FailureKind, ReadConsistency, ReadLevel, ResponseBody, ResultEncoder,
     Service, SqlRequest,
@@ -606,7 +606,7 @@ impl LiveQueryRunner {
         let mut lines = Vec::new();
         let mut memory = Reservation::new(Share::Subscriptions);
         while let Some(chunk) = chunks.next().await {
-            let chunk = chunk.map_err(|broken| Some(broken.0))?;
+            let chunk = chunk.map_err(|broken| (broken.0 != WAL_LIMIT_MESSAGE).then_some(broken.0))?;
             if lines.len() + chunk.len() > RESULT_BYTES_MAX {
                 return Err(Some(format!(
                     "the result exceeds the live query limit of {} MiB; select fewer rows or columns",

@@ -45,6 +45,7 @@ pub(crate) use self::remote::render;
 pub(crate) use self::slow_log::SlowQueryLog;
 pub(crate) use self::spool::ResultSpool;
 pub use self::spool::Spool;
+pub use self::thread::WAL_LIMIT_MESSAGE;
 
 #[cfg(test)]
 mod tests;

@@ -47,7 +47,7 @@ use crate::accounting::{self, MemoryScope};
 use crate::clock::MonotonicClock;
 use crate::disk;
 use crate::error::Error;
-use crate::ffi::fork_snapshot::{ForkSnapshot, SELECT_PAGE};
+use crate::ffi::fork_snapshot::{ForkSnapshot, Protection, SELECT_PAGE};
 use crate::ffi::fork_vfs;
 use crate::ffi::head::{Head, PendingPages};
 use crate::ffi::statement::{CachedConnection, ControlStatement, SqlError};
@@ -98,7 +98,8 @@ pub struct ForkOptions {
     /// Whether writes are rejected.
     pub is_read_only: bool,
     /// Whether the fork should include the pending commits. It cannot include them if they are large or change the
-    /// schema; see [`Fork::head_index`].
+    /// schema; see [`Fork::head_index`]. Only the holder of the write lock requests them, so the fork is also protected
+    /// until [`Fork::protect_while`] limits that.
     pub starts_at_head: bool,
     /// Whether foreign keys are enforced. The caller takes this value from the cluster settings in
     /// [`ReplicaState::settings`](crate::ReplicaState::settings).
@@ -194,6 +195,9 @@ impl ForkPool {
         let (snapshot, schema_version) =
             take_snapshot(reader, interrupt, head).map_err(accounting::busy_if_out_of_memory)?;
         let snapshot = Arc::new(snapshot);
+        if options.starts_at_head {
+            *snapshot.protection.lock() = Protection::Indefinite;
+        }
         let begin_result = connection.begin_transaction(&snapshot, schema_version, options);
         begin_result.map_err(accounting::busy_if_out_of_memory)?;
         // `begin_transaction` succeeds even if a virtual table runs out of memory while connecting, so check separately
@@ -232,9 +236,11 @@ impl ForkPool {
         outdated.map(|(snapshot, _)| snapshot.abort()).count()
     }
 
-    /// Aborts all forks that have been open for at least `age_min`, and returns how many there were.
+    /// Aborts the unprotected forks that have been open for at least `age_min`, and returns how many there were.
     pub fn abort_older_than(&self, age_min: Duration) -> usize {
-        let old = self.open_snapshots().filter(|(_, age)| *age >= age_min);
+        let old = self
+            .open_snapshots()
+            .filter(|(snapshot, age)| *age >= age_min && !snapshot.protection.lock().is_active());
         old.map(|(snapshot, _)| snapshot.abort()).count()
     }
 
@@ -494,6 +500,7 @@ fn take_snapshot(
     let snapshot = ForkSnapshot {
         reader: Mutex::new(Some(reader)),
         is_aborted: AtomicBool::new(false),
+        protection: Mutex::new(Protection::None),
         interrupt,
         applied_index: applied,
         version,
@@ -590,6 +597,11 @@ impl Fork {
         let outcome = self.execute(statement, kind, clock_us, seed);
         self.with_recorder(StatementRecorder::publish);
         outcome
+    }
+
+    /// Protects the fork from [`ForkPool::abort_older_than`] for exactly as long as `grant` exists.
+    pub fn protect_while(&self, grant: Weak<()>) {
+        *self.snapshot.protection.lock() = Protection::While(grant);
     }
 
     /// Sets the spool that receives the large results of later statements, if the fork is read-only. A statement's result
@@ -804,7 +816,7 @@ impl ForkHandle {
 #[derive(Debug, thiserror::Error)]
 pub enum ForkError {
     /// [`ForkHandle::abort`], [`ForkPool::abort_before`] or [`ForkPool::abort_older_than`] was called.
-    #[error("the transaction's database snapshot was released")]
+    #[error("the transaction's database snapshot was released, e.g. because the WAL grew too large")]
     Aborted,
     /// The fork includes a pending commit that has been discarded.
     #[error(

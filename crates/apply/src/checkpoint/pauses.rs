@@ -9,7 +9,7 @@ use tracing::debug;
 use crate::read_pause::{PAUSE_MAX, ReadPause};
 
 /// The time between the starts of two pauses doubles with each failure, up to this limit.
-const INTERVAL_MAX: Duration = Duration::from_secs(60);
+pub(super) const INTERVAL_MAX: Duration = Duration::from_secs(60);
 
 /// The pauses since the WAL last restarted.
 #[derive(Default)]
@@ -47,7 +47,7 @@ impl PauseSchedule {
             interval: INTERVAL_MAX.min(2 * self.last.map_or(PAUSE_MAX, |last| last.interval)),
             frames: progress.log_frames,
         });
-        pause.begin();
+        pause.begin(None);
         true
     }
 

@@ -48,11 +48,14 @@ const SPILL_BYTES_PER_STALL_TIMEOUT_MS: u64 = 32 * 1024;
 /// chunks count toward [`Share::Results`].
 const LARGE_CHUNK_BYTES_MIN: usize = 1 << 20;
 
-/// How often a read that waits for its client checks whether it must release its temporary files.
+/// How often a read that waits for its client checks whether it must release its snapshot or temporary files.
 const REVOCATION_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The error message for a client that has stopped reading its response.
 const STALLED_CLIENT_MESSAGE: &str = "timed out waiting for the client to read the response";
+
+/// The error message for a query that was canceled so that the WAL can restart.
+pub const WAL_LIMIT_MESSAGE: &str = "query canceled because the WAL grew too large while it was running; try again";
 
 /// Runs `query` on a reader thread. Returns as soon as the response is complete or its first chunk is full.
 pub(super) async fn run<E: ResultEncoder>(
@@ -77,6 +80,7 @@ pub(super) async fn run<E: ResultEncoder>(
         metered: MeteredEncoder::new(encoder),
         chunks: BodySender {
             registration: Some(registered),
+            cancel: cancel.0.clone(),
             runtime: Handle::current(),
             bytes_max: reads.result_bytes_max(query.caller),
             stall_timeout: reads.limits.stall_timeout,
@@ -127,6 +131,9 @@ fn execute_read<E: ResultEncoder>(
         Err(sqlite::Error::Interrupted) if registered.is_canceled() => {
             let message = "query was canceled by an operator".to_owned();
             return sink.chunks.fail(Error::new(FailureKind::Rejected, message));
+        }
+        Err(sqlite::Error::Interrupted) if cancel.is_cancelled_for_wal() => {
+            return sink.chunks.fail(Error::new(FailureKind::Busy, WAL_LIMIT_MESSAGE));
         }
         Err(sqlite::Error::Interrupted) => return,
         Err(error) if !sink.has_begun => return sink.chunks.fail(read_error(error)),
@@ -196,6 +203,7 @@ struct BodySender {
     /// Dropped before the response ends, so that a client's next request does not find its previous read still listed
     /// and counted toward [`super::ReadLimits::count_max`].
     registration: Option<QueryRegistration>,
+    cancel: QueryCancelToken,
     runtime: Handle,
     /// Maximum response size; 0 means no limit.
     bytes_max: u64,
@@ -377,11 +385,12 @@ impl BodySender {
         }
     }
 
-    /// Blocks until `progress` completes. Returns `None` after `timeout`, or if the query must release its temporary files.
+    /// Blocks until `progress` completes. Returns `None` after `timeout`, or if the query must release its snapshot or
+    /// its temporary files.
     fn wait_for_client<T>(&self, progress: impl Future<Output = T>, timeout: Duration) -> Option<T> {
         self.runtime.block_on(async {
             let mut progress = std::pin::pin!(tokio::time::timeout(timeout, progress));
-            while !disk::poll_revocation() {
+            while !disk::poll_revocation() && !self.cancel.is_cancelled_for_wal() {
                 if let Ok(result) = tokio::time::timeout(REVOCATION_POLL_INTERVAL, &mut progress).await {
                     return result.ok();
                 }
@@ -444,6 +453,8 @@ impl BodySender {
         });
         if is_sent.map_err(spill_error)? {
             Ok(())
+        } else if self.cancel.is_cancelled_for_wal() {
+            Err(TruncatedBody(WAL_LIMIT_MESSAGE.to_owned()))
         } else if disk::poll_revocation() {
             Err(TruncatedBody(disk::OVER_BUDGET_MESSAGE.to_owned()))
         } else {

@@ -1,5 +1,6 @@
 //! The snapshot of the replicated database from which the fork VFS reads pages.
 
+use std::sync::Weak;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
@@ -18,6 +19,7 @@ pub(crate) struct ForkSnapshot {
     /// The connection on which the read transaction is open, or `None` after the fork has been dropped.
     pub(crate) reader: Mutex<Option<CachedConnection>>,
     pub(crate) is_aborted: AtomicBool,
+    pub(crate) protection: Mutex<Protection>,
     /// Interrupts the statement that is running in the fork.
     pub(crate) interrupt: Interrupt,
     /// For a fork of the head, the pages that replace those of the read transaction.
@@ -30,6 +32,24 @@ pub(crate) struct ForkSnapshot {
     pub(crate) content_id: u64,
     pub(crate) page_bytes: usize,
     pub(crate) page_count: u64,
+}
+
+/// Whether a fork is exempt from the limit on the size of the WAL, because its transaction holds the write lock.
+pub(crate) enum Protection {
+    None,
+    Indefinite,
+    /// The fork is exempt for as long as this value exists.
+    While(Weak<()>),
+}
+
+impl Protection {
+    pub(crate) fn is_active(&self) -> bool {
+        match self {
+            Self::None => false,
+            Self::Indefinite => true,
+            Self::While(grant) => grant.strong_count() > 0,
+        }
+    }
 }
 
 /// The error returned when a snapshot page cannot be read. Either the snapshot has been aborted or ended, or the read

@@ -1,7 +1,7 @@
 //! Interrupts a read that is canceled or exceeds a time limit (invariant D10).
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -20,7 +20,23 @@ pub(crate) const STEPS_PER_PROGRESS_CALL: i32 = 500;
 /// Lets another thread cancel a query. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub struct QueryCancelToken {
-    is_canceled: Arc<AtomicBool>,
+    cause: Arc<OnceLock<CancelCause>>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum CancelCause {
+    Requested,
+    WalLimit,
+}
+
+/// The running queries of one database, other than inline queries, and when each began.
+#[derive(Default)]
+pub(crate) struct RunningQueries(Mutex<Vec<(QueryCancelToken, Instant)>>);
+
+/// Lists a query in [`RunningQueries`] until it is dropped.
+pub(crate) struct ListedQuery {
+    queries: Arc<RunningQueries>,
+    cancel: QueryCancelToken,
 }
 
 /// Why a statement was interrupted.
@@ -83,12 +99,46 @@ impl QueryCancelToken {
     /// Cancels the query. A running query stops at its next check of the token, which is usually within tens of
     /// microseconds. If the query is blocked in its sink, it stops after the sink returns.
     pub fn cancel(&self) {
-        self.is_canceled.store(true, Ordering::Release);
+        self.cause.get_or_init(|| CancelCause::Requested);
     }
 
-    /// Returns whether [`Self::cancel`] has been called.
+    /// Returns whether the query has been canceled, for any reason.
     pub fn is_cancelled(&self) -> bool {
-        self.is_canceled.load(Ordering::Acquire)
+        self.cause.get().is_some()
+    }
+
+    /// Returns whether the query was canceled so that the WAL can restart. It can then be run again.
+    pub fn is_cancelled_for_wal(&self) -> bool {
+        self.cause.get() == Some(&CancelCause::WalLimit)
+    }
+}
+
+impl RunningQueries {
+    pub(crate) fn add(self: &Arc<Self>, cancel: &QueryCancelToken, now: Instant) -> ListedQuery {
+        self.0.lock().push((cancel.clone(), now));
+        ListedQuery {
+            queries: Arc::clone(self),
+            cancel: cancel.clone(),
+        }
+    }
+
+    /// Cancels the queries that have run for at least `age_min`, and returns how many there were.
+    pub(crate) fn cancel_older_than(&self, age_min: Duration, now: Instant) -> usize {
+        let mut count = 0;
+        for (cancel, started_at) in self.0.lock().iter() {
+            if now.saturating_duration_since(*started_at) >= age_min && cancel.cause.set(CancelCause::WalLimit).is_ok()
+            {
+                count += 1;
+            }
+        }
+        count
+    }
+}
+
+impl Drop for ListedQuery {
+    fn drop(&mut self) {
+        let mut queries = self.queries.0.lock();
+        queries.retain(|(cancel, _)| !Arc::ptr_eq(&cancel.cause, &self.cancel.cause));
     }
 }
 

@@ -29,6 +29,7 @@ use crate::error::Error;
 use crate::generations::Generation;
 use crate::open::{self, DatabaseOptions};
 use crate::read::inline::InlineOutcome;
+use crate::read::monitor::RunningQueries;
 use crate::read::profiles::StatementProfiles;
 use crate::read::reader::{QueryOptions, Reader};
 use crate::read::scheduler::QueryScheduler;
@@ -77,6 +78,7 @@ struct GenerationPool {
     extensions_revision: u64,
     options: ReaderPoolOptions,
     statement_profiles: Arc<StatementProfiles>,
+    running_queries: Arc<RunningQueries>,
     state: Mutex<PoolState>,
     /// Notified when a reader is returned or closed.
     reader_available: Condvar,
@@ -233,6 +235,12 @@ impl ReaderPool {
         state.open > state.idle.len()
     }
 
+    /// Cancels the queries that have run for at least `age_min`, so that the WAL can restart. Returns their number.
+    pub fn cancel_older_than(&self, age_min: Duration) -> usize {
+        let pool = self.current_pool();
+        pool.running_queries.cancel_older_than(age_min, (self.clock)())
+    }
+
     /// Returns the pool's limits.
     pub fn options(&self) -> &ReaderPoolOptions {
         &self.options
@@ -276,6 +284,7 @@ impl ReaderPool {
         reader.cached_connection.reserve_retained_memory(&memory_scope);
         Ok(reader.with_shared_state(
             Arc::clone(&pool.statement_profiles),
+            Arc::clone(&pool.running_queries),
             Arc::clone(&self.scheduler),
             &self.database,
         ))
@@ -297,6 +306,7 @@ impl GenerationPool {
             extensions_revision: revision,
             options,
             statement_profiles: Arc::default(),
+            running_queries: Arc::default(),
             state: Mutex::default(),
             reader_available: Condvar::new(),
         })

@@ -44,7 +44,7 @@ use crate::ffi::statement::{CachedConnection, CachedStatement, ControlStatement,
 use crate::limits::INLINE_VALUE_BYTES_MAX;
 use crate::open::{DatabaseOptions, LengthLimitGuard, LengthLimits, READER_BUSY_TIMEOUT};
 use crate::read::authorizer::{self, DenyReason, PrepareError, ReadAuthorizer, SqlClass};
-use crate::read::monitor::{InterruptReason, QueryCancelToken, QueryLimits, QueryMonitor};
+use crate::read::monitor::{InterruptReason, QueryCancelToken, QueryLimits, QueryMonitor, RunningQueries};
 use crate::read::profiles::StatementProfiles;
 use crate::read::scheduler::QueryScheduler;
 use crate::statistics::recorder::{Sample, StatementRecorder};
@@ -86,6 +86,7 @@ pub struct Reader {
     pub(crate) monitor: Arc<QueryMonitor>,
     pub(crate) authorizer: Arc<ReadAuthorizer>,
     pub(crate) statement_profiles: Arc<StatementProfiles>,
+    running_queries: Arc<RunningQueries>,
     pub(super) recorder: RefCell<StatementRecorder>,
     /// `None` if this reader's queries are not time-sliced.
     scheduler: Option<Arc<QueryScheduler>>,
@@ -166,6 +167,7 @@ impl Reader {
             monitor,
             authorizer,
             statement_profiles: Arc::default(),
+            running_queries: Arc::default(),
             recorder: RefCell::default(),
             scheduler: None,
             disk_budget: None,
@@ -176,17 +178,19 @@ impl Reader {
         })
     }
 
-    /// Attaches the `statement_profiles` shared by the database's readers, and the `scheduler`, statistics and disk
-    /// budget shared by all of the node's readers.
+    /// Attaches the `statement_profiles` and `running_queries` shared by the database's readers, and the `scheduler`,
+    /// statistics and disk budget shared by all of the node's readers.
     pub(crate) fn with_shared_state(
         mut self,
         statement_profiles: Arc<StatementProfiles>,
+        running_queries: Arc<RunningQueries>,
         scheduler: Arc<QueryScheduler>,
         options: &DatabaseOptions,
     ) -> Self {
         self.recorder = RefCell::new(StatementRecorder::new(options.statistics.clone()));
         self.disk_budget.clone_from(&options.read_disk_budget);
         self.statement_profiles = statement_profiles;
+        self.running_queries = running_queries;
         self.scheduler = Some(scheduler);
         self
     }
@@ -211,6 +215,7 @@ impl Reader {
         cancel: &QueryCancelToken,
     ) -> Result<(), Error> {
         let memory_scope = MemoryScope::for_read();
+        let _listed = self.running_queries.add(cancel, self.monitor.now());
         // Wait until the scheduler lets this query run before taking a snapshot, so that the snapshot is not open
         // during the wait.
         let permit = self.scheduler.as_ref().map(QueryScheduler::acquire);

@@ -732,9 +732,14 @@ impl DatabaseWriter {
         self.head.find_outside_reader()
     }
 
+    /// Returns the size of one WAL frame, in bytes.
+    pub fn wal_frame_bytes(&self) -> u64 {
+        self.page_bytes + wal::FRAME_HEADER_BYTES
+    }
+
     /// Returns the length in bytes of a WAL that has `frames` frames.
     fn wal_length(&self, frames: u32) -> u64 {
-        wal::WAL_HEADER_BYTES + u64::from(frames) * (self.page_bytes + wal::FRAME_HEADER_BYTES)
+        wal::WAL_HEADER_BYTES + u64::from(frames) * self.wal_frame_bytes()
     }
 
     /// Replaces the progress handler with `on_step`, which SQLite calls at every virtual machine step.

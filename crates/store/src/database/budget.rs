@@ -20,6 +20,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use apply::checkpoint::WalBudget;
 use parking_lot::Mutex;
 use sqlite::disk::{ReadDiskBudget, ReadDiskClaim};
 use sqlite::{Generation, QueryCancelToken};
@@ -175,14 +176,28 @@ impl DiskBudget {
         // The other half of the space covers only the checkpoint of the WAL that claims have pinned.
         let free = free.saturating_sub(state.checkpoint_bytes.saturating_sub(state.pinned_wal_bytes()));
         let available = free.saturating_add(used_bytes).saturating_sub(self.watermark);
-        let limit_bytes = (available / 2).max(BUDGET_BYTES_MIN);
         DiskBudgetStatus {
             used_bytes,
-            limit_bytes: if self.bytes_max == 0 {
-                limit_bytes
-            } else {
-                limit_bytes.min(self.bytes_max)
-            },
+            limit_bytes: self.limit_bytes(available),
+        }
+    }
+
+    /// Returns the size of the budget, given the space above the watermark that would be free without its users.
+    fn limit_bytes(&self, available_bytes: u64) -> u64 {
+        let limit_bytes = (available_bytes / 2).max(BUDGET_BYTES_MIN);
+        if self.bytes_max == 0 {
+            limit_bytes
+        } else {
+            limit_bytes.min(self.bytes_max)
+        }
+    }
+
+    /// Returns the budget for a WAL that has `wal_bytes` bytes, while `headroom_bytes` are free above the watermark.
+    pub(crate) fn wal_budget(&self, wal_bytes: u64, headroom_bytes: u64) -> WalBudget {
+        if self.list_wal_holders().is_empty() {
+            WalBudget::Bytes(self.limit_bytes(headroom_bytes.saturating_add(wal_bytes)))
+        } else {
+            WalBudget::Claimed
         }
     }
 

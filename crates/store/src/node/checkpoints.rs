@@ -16,12 +16,15 @@ use crate::node::components::Components;
 use crate::node::disk_space::DiskSpace;
 use crate::state::NodeState;
 
-/// When free disk space is less than this many bytes above the watermark, even short transactions are aborted if they
-/// keep an oversized WAL from restarting.
+/// When free disk space is less than this many bytes above the watermark, the WAL is kept as small as possible.
 const WAL_HEADROOM_BYTES: u64 = 16 * 1024 * 1024;
 
 /// How often a checkpoint is attempted while it delays new reads.
 const PAUSE_POLL_INTERVAL: Duration = Duration::from_millis(2);
+
+/// How long a write waits for the disk space of the WAL. This is enough for several pauses.
+const RECLAIM_WAIT_MAX: Duration = Duration::from_secs(5);
+const RECLAIM_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Wakes the apply thread to finish a WAL checkpoint.
 #[derive(Clone)]
@@ -61,7 +64,8 @@ impl Checkpoints {
                 let databases = &checkpoints.databases;
                 let quarantine = &checkpoints.health.quarantine;
                 while databases.read_pause().is_active() && !quarantine.is_active() {
-                    if !databases.forks().has_open_snapshots() && !databases.readers().has_leases() {
+                    let has_open_reads = databases.forks().has_open_snapshots() || databases.readers().has_leases();
+                    if !has_open_reads || databases.read_pause().is_cancellation_due() {
                         checkpoints.finish().await;
                     }
                     tokio::time::sleep(PAUSE_POLL_INTERVAL).await;
@@ -74,13 +78,30 @@ impl Checkpoints {
         started_at.elapsed()
     }
 
+    /// Waits until the WAL has released the disk space that reads have made it use; see [`Applier::reclaim_wal`].
+    pub(super) async fn reclaim_wal(&self) {
+        let started_at = Instant::now();
+        while started_at.elapsed() < RECLAIM_WAIT_MAX && !self.health.is_quarantined() {
+            self.finish().await;
+            if !matches!(self.executor.run(Applier::reclaim_wal).await, Ok(true)) {
+                return;
+            }
+            tokio::time::sleep(RECLAIM_POLL_INTERVAL).await;
+        }
+    }
+
     /// Lets the apply thread finish checkpoints and delete obsolete staging files between batches.
     pub(super) async fn finish(&self) {
-        let is_disk_space_low =
-            self.disk_space.headroom_bytes() < WAL_HEADROOM_BYTES || self.state.apply_wait.is_disk_full();
+        let headroom_bytes = if self.state.apply_wait.is_disk_full() {
+            0
+        } else {
+            self.disk_space.headroom_bytes()
+        };
+        let budget = self.databases.budget.clone();
         let advance = move |applier: &mut Applier| {
             applier.check_outside_readers();
-            applier.set_disk_space_low(is_disk_space_low);
+            applier.set_disk_space_low(headroom_bytes < WAL_HEADROOM_BYTES);
+            applier.set_wal_budget(budget.wal_budget(applier.database().writer().wal_bytes(), headroom_bytes));
             applier.remove_obsolete_loads()?;
             applier.advance_checkpoint()
         };

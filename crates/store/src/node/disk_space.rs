@@ -45,6 +45,9 @@ pub(crate) trait ReclaimableSpace: Send + Sync {
 
     /// Releases as much space as possible, and waits until the file system has it.
     fn make_room(&self) -> BoxFuture<'_, ()>;
+
+    /// Cancels the reads that hold a large WAL, and waits until the file system has its space.
+    fn reclaim_wal(&self) -> BoxFuture<'_, ()>;
 }
 
 /// Free space as last measured.

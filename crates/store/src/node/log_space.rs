@@ -30,6 +30,7 @@ use crate::database::Databases;
 use crate::environment::Runner;
 use crate::error::Error;
 use crate::health::ReplicaHealth;
+use crate::node::checkpoints::Checkpoints;
 use crate::node::components::Components;
 use crate::node::disk_space::{DiskSpace, ReclaimableSpace};
 use crate::node::log_space::plan::{CompactionGoal, CompactionPlan, LogResources};
@@ -58,6 +59,7 @@ pub(crate) struct LogSpace {
     config: Arc<Config>,
     log: Log,
     snapshots: Snapshots,
+    checkpoints: Checkpoints,
     compaction: Arc<LogCompaction>,
     databases: Arc<Databases>,
     disk_space: Arc<DiskSpace>,
@@ -80,6 +82,7 @@ impl LogSpace {
             config: components.config.clone(),
             log: components.log.clone(),
             snapshots: Snapshots::new(components),
+            checkpoints: Checkpoints::new(components),
             compaction: components.consensus.compaction.clone(),
             databases: components.databases.clone(),
             disk_space: components.disk_space.clone(),
@@ -270,6 +273,10 @@ impl ReclaimableSpace for LogSpace {
 
     fn headroom_after_compaction(&self) -> u64 {
         self.observe().headroom_after_compaction()
+    }
+
+    fn reclaim_wal(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.checkpoints.reclaim_wal())
     }
 
     fn make_room(&self) -> BoxFuture<'_, ()> {

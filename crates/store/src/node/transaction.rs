@@ -630,6 +630,14 @@ impl InteractiveTransaction {
         self.lock_guard.as_ref().is_some_and(WriteLockGuard::is_held)
     }
 
+    /// Exempts `fork` from the limit on the size of the WAL while this transaction holds the write lock. Aborting it
+    /// would gain nothing, because no other write can grow the WAL during that time.
+    fn protect_fork(&self, fork: &Fork) {
+        if let Some(guard) = &self.lock_guard {
+            fork.protect_while(guard.watch_grant());
+        }
+    }
+
     /// Suspends the idle timeout of the write lock, if this transaction has acquired it.
     fn begin_request(&self) -> Option<RunningRequest> {
         let hold_max = self
@@ -717,6 +725,7 @@ impl InteractiveTransaction {
                 transactions.open_fork(options).await?
             }
         };
+        self.protect_fork(&fork);
         self.head_fork = (!fork.is_published()).then(|| fork.handle());
         let entry = entry::TransactionCommit {
             base: fork.content_id(),
@@ -752,6 +761,7 @@ impl InteractiveTransaction {
             state.fork.close();
         }
         self.acquire_write_lock(deadline).await?;
+        self.protect_fork(&state.fork);
         match self.begin_request() {
             // A transaction on a former leader has no lock, but an outdated fork would certainly conflict at COMMIT.
             None if !state.fork.is_closed() && !self.transactions.limits.uses_write_lock => Ok((state, results)),

@@ -29,7 +29,7 @@
 //! Invariant: writes that are waiting at the gate proceed before the lock is granted again.
 
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use metrics::Scrape;
@@ -108,6 +108,8 @@ struct Holder {
     idle_deadline: Option<Instant>,
     has_blocked_others: bool,
     last_request: Option<Arc<ActiveWrite>>,
+    /// See [`WriteLockGuard::watch_grant`].
+    grant: Arc<()>,
     // Declared before `_queue_position`, so that waiting writes pass the gate before the next transaction closes it.
     _closed_gate: OwnedRwLockWriteGuard<()>,
     _queue_position: OwnedMutexGuard<()>,
@@ -246,6 +248,7 @@ impl WriteLock {
             idle_deadline: Some(now + UNUSED_LOCK_TIMEOUT),
             has_blocked_others: false,
             last_request: None,
+            grant: Arc::default(),
             _closed_gate: closed_gate,
             _queue_position: queue_position,
         });
@@ -387,6 +390,14 @@ impl WriteLockGuard {
     /// Returns whether this guard still holds the lock, i.e. the lock has not been revoked.
     pub(crate) fn is_held(&self) -> bool {
         self.lock.update_holder(self.grant_id, |_| {})
+    }
+
+    /// Returns a reference whose value exists until the lock is released or revoked.
+    pub(crate) fn watch_grant(&self) -> Weak<()> {
+        let mut grant = Weak::new();
+        self.lock
+            .update_holder(self.grant_id, |holder| grant = Arc::downgrade(&holder.grant));
+        grant
     }
 
     /// Sets [`HolderStatus::last_request`].

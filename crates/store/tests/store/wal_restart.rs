@@ -18,14 +18,21 @@ use crate::transactions::make_commit_key;
 /// A sixteenth of the default checkpoint threshold. The writes in these tests are scaled down with it.
 const THRESHOLD_BYTES: u64 = 256 * 1024;
 
-/// Old transactions are aborted when the WAL reaches this size.
+/// The disk budget in the tests of the hard limit.
 const ABORT_WAL_BYTES: u64 = 16 * THRESHOLD_BYTES;
 
 /// Adds about a quarter of the threshold to the WAL.
 const LARGE_WRITE: &str = "REPLACE INTO t VALUES(1, randomblob(60000))";
 
 async fn form_node() -> (Cluster, Node) {
-    let configure = |config: &mut Config| config.snapshot_wal_bytes = THRESHOLD_BYTES;
+    form_node_with_budget(0).await
+}
+
+async fn form_node_with_budget(disk_budget: u64) -> (Cluster, Node) {
+    let configure = |config: &mut Config| {
+        config.snapshot_wal_bytes = THRESHOLD_BYTES;
+        config.disk_budget = disk_budget;
+    };
     let cluster = Cluster::form_with_runner(Runner::Inline, &["a"], configure).await;
     let node = cluster.leader().await;
     execute_ok(&node, &["CREATE TABLE t(id INTEGER PRIMARY KEY, v)"]).await;
@@ -85,11 +92,11 @@ async fn short_overlapping_transactions_succeed_and_keep_the_wal_small() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn transaction_that_outlasts_the_pause_is_aborted_only_after_ten_seconds() {
-    let (cluster, node) = form_node().await;
+async fn transaction_that_outlasts_the_pause_is_aborted_only_at_the_hard_limit() {
+    let (cluster, node) = form_node_with_budget(ABORT_WAL_BYTES).await;
     let mut long = open_transaction(&node, TransactionMode::Read).await;
     let mut delays = Vec::new();
-    while wal_file_bytes(&cluster) < ABORT_WAL_BYTES + 2 * THRESHOLD_BYTES {
+    while wal_file_bytes(&cluster) < ABORT_WAL_BYTES - THRESHOLD_BYTES {
         execute_ok(&node, &[LARGE_WRITE]).await;
         let started_at = Instant::now();
         node.storage().wait_for_read_pause(ReadLength::Inline, TIMEOUT).await;
@@ -100,20 +107,57 @@ async fn transaction_that_outlasts_the_pause_is_aborted_only_after_ten_seconds()
     // Timers are rounded up to the next millisecond.
     delays.retain(|delay| *delay > 50);
     assert!(matches!(delays[..], [..=1001]), "{delays:?}");
+    sleep(Duration::from_secs(20)).await;
     run(&mut long, "SELECT count(*) FROM t")
         .await
-        .expect("a short transaction");
+        .expect("a WAL below the limit");
 
-    sleep(Duration::from_secs(10)).await;
-    let mut short = open_transaction(&node, TransactionMode::Read).await;
-    for _ in 0..4 {
+    for _ in 0..8 {
         execute_ok(&node, &[LARGE_WRITE]).await;
     }
+    let delay = node.storage().wait_for_read_pause(ReadLength::Unbounded, TIMEOUT).await;
+    assert!(delay < Duration::from_secs(1), "{delay:?}");
     let aborted = run(&mut long, "SELECT 1").await;
     assert!(matches!(aborted, Err(Error::TransactionAborted(_))), "{aborted:?}");
-    run(&mut short, "SELECT count(*) FROM t")
+    assert!(wal_file_bytes(&cluster) <= 8 * THRESHOLD_BYTES);
+}
+
+#[tokio::test(start_paused = true)]
+async fn lock_holder_is_exempt_from_the_hard_limit_until_it_loses_the_lock() {
+    let (cluster, node) = form_node_with_budget(ABORT_WAL_BYTES).await;
+    let mut reader = open_transaction(&node, TransactionMode::Read).await;
+    execute_ok(&node, &["INSERT INTO t VALUES(2, zeroblob(5000000))"]).await;
+    let mut holder = open_transaction(&node, TransactionMode::Write).await;
+    sleep(Duration::from_secs(4)).await;
+    run(&mut reader, "SELECT 1").await.expect_err("an aborted transaction");
+    run(&mut holder, "SELECT count(*) FROM t")
         .await
-        .expect("a short transaction");
+        .expect("the lock holder");
+
+    // This write revokes the idle lock.
+    execute_ok(&node, &[LARGE_WRITE]).await;
+    sleep(Duration::from_secs(20)).await;
+    run(&mut holder, "SELECT 1").await.expect_err("an aborted transaction");
+    assert!(wal_file_bytes(&cluster) <= 8 * THRESHOLD_BYTES);
+}
+
+#[tokio::test(start_paused = true)]
+async fn transactions_that_wait_for_a_paused_query_do_not_defeat_the_hard_limit() {
+    let (cluster, node) = form_node_with_budget(ABORT_WAL_BYTES).await;
+    let run_client = async |client: u64| {
+        sleep(Duration::from_millis(30 * client)).await;
+        loop {
+            let _transaction = open_transaction(&node, TransactionMode::Read).await;
+            sleep(Duration::from_millis(100 + 7 * client)).await;
+            start_query(&node).await;
+            sleep(Duration::from_millis(1)).await;
+        }
+    };
+    let observed = tokio::select! {
+        observed = write_during_queries(&cluster, &node, Duration::from_millis(300)) => observed,
+        _ = join_all((0..3).map(run_client)) => unreachable!("the clients never end"),
+    };
+    assert!(observed.wal_bytes_max < ABORT_WAL_BYTES * 3 / 2, "{observed:?}");
 }
 
 /// Acts like a query that runs until the result is dropped. A real query would take no virtual time.

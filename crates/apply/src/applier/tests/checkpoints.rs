@@ -12,7 +12,7 @@ use sqlite::{
 };
 
 use super::{Fixture, make_execute_request, make_write_entry};
-use crate::checkpoint::{BackfillMode, CheckpointOptions};
+use crate::checkpoint::{BackfillMode, CheckpointOptions, WalBudget};
 
 const THRESHOLD_FRAMES: u32 = 1024;
 const FRAME_BYTES: u64 = 4096 + 24;
@@ -138,8 +138,7 @@ fn wal_stays_bounded_when_large_writes_follow_each_other() {
     }
 }
 
-/// Creates a table, and a pool of forks that measures their age with `clock`. The WAL is oversized above 128 frames,
-/// and old transactions are aborted at 256 frames.
+/// Creates a table, and a pool of forks that measures their age with `clock`. The WAL is oversized above 128 frames.
 fn create_table_and_forks(fixture: &mut Fixture, clock: MonotonicClock) -> Arc<ForkPool> {
     fixture.execute("CREATE TABLE t(a)");
     let readers = Arc::new(ReaderPool::new(
@@ -182,18 +181,22 @@ async fn overlapping_reads_do_not_keep_an_idle_wal_oversized() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn short_transaction_is_aborted_only_if_disk_space_is_low() {
+async fn transaction_is_aborted_only_at_the_hard_limit() {
     let mut fixture = Fixture::new();
-    let now = Instant::now();
-    let forks = create_table_and_forks(&mut fixture, Arc::new(move || now));
-    let _short = forks.open(&ForkOptions::default()).unwrap();
+    let forks = create_table_and_forks(&mut fixture, Arc::new(|| tokio::time::Instant::now().into_std()));
+    let _open = forks.open(&ForkOptions::default()).unwrap();
     for bytes in [2_000_000, 2_000_000, 100_000, 100_000] {
         fixture.execute(&format!("INSERT INTO t VALUES(zeroblob({bytes}))"));
         run_maintenance(&mut fixture).await;
     }
     assert!(forks.has_open_snapshots());
 
-    fixture.applier().set_disk_space_low(true);
+    fixture.applier().set_wal_budget(WalBudget::Claimed);
+    assert!(!fixture.applier().reclaim_wal());
+    run_maintenance(&mut fixture).await;
+    assert!(forks.has_open_snapshots());
+
+    fixture.applier().set_wal_budget(WalBudget::Bytes(0));
     run_maintenance(&mut fixture).await;
     assert!(!forks.has_open_snapshots());
     assert!(fixture.wal_bytes() < 16 * FRAME_BYTES);
@@ -227,42 +230,17 @@ async fn discarding_a_commit_does_not_count_as_a_wal_restart() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn old_transaction_is_aborted_only_if_the_wal_keeps_growing() {
+async fn write_that_needs_the_space_of_the_wal_aborts_transactions() {
     let mut fixture = Fixture::new();
-    // A minute passes whenever the clock is read, so every fork is old.
-    let started_at = Instant::now();
-    let minutes = AtomicU64::new(0);
-    let clock = move || started_at + Duration::from_secs(60 * minutes.fetch_add(1, Ordering::Relaxed));
-    let forks = create_table_and_forks(&mut fixture, Arc::new(clock));
-
-    // After an ordinary checkpoint, a large write restarts the WAL but leaves it larger than before. The restart must
-    // still be detected.
-    fixture.execute("INSERT INTO t VALUES(zeroblob(100000))");
+    let forks = create_table_and_forks(&mut fixture, Arc::new(|| tokio::time::Instant::now().into_std()));
+    let _open = forks.open(&ForkOptions::default()).unwrap();
+    assert!(!fixture.applier().reclaim_wal());
+    fixture.execute("INSERT INTO t VALUES(zeroblob(400000))");
+    assert!(fixture.applier().reclaim_wal());
     run_maintenance(&mut fixture).await;
-    fixture.execute("INSERT INTO t VALUES(zeroblob(2000000))");
-    let _after_large_write = forks.open(&ForkOptions::default()).unwrap();
-    run_maintenance(&mut fixture).await;
-    fixture.execute("INSERT INTO t VALUES(zeroblob(100000))");
-    run_maintenance(&mut fixture).await;
-    assert_eq!(forks.abort_before(u64::MAX), 1, "the fork was still open");
-
-    // The WAL also restarts if a smaller write directly follows the checkpoint of a larger one.
-    fixture.execute("INSERT INTO t VALUES(zeroblob(4000000))");
-    fixture.applier().checkpoints.wait_for_backfill();
-    fixture.execute("INSERT INTO t VALUES(zeroblob(2000000))");
-    let _after_two_writes = forks.open(&ForkOptions::default()).unwrap();
-    run_maintenance(&mut fixture).await;
-    fixture.execute("INSERT INTO t VALUES(zeroblob(100000))");
-    assert_eq!(forks.abort_before(u64::MAX), 1, "the fork was still open");
-
-    for (count, bytes) in [(3, 2_000_000), (20, 100_000)] {
-        let _blocking = forks.open(&ForkOptions::default()).unwrap();
-        for _ in 0..count {
-            fixture.execute(&format!("INSERT INTO t VALUES(zeroblob({bytes}))"));
-            run_maintenance(&mut fixture).await;
-        }
-        assert_eq!(forks.abort_before(u64::MAX), 0, "the checkpoint aborted the fork");
-    }
+    assert!(!forks.has_open_snapshots());
+    assert!(fixture.wal_bytes() < 16 * FRAME_BYTES);
+    assert!(!fixture.applier().reclaim_wal());
 }
 
 /// While a reader pins the WAL, the WAL is fsynced periodically but not excessively. This bounds the data that the next

@@ -121,12 +121,12 @@ impl BatchBuilder {
             let Some(abort) = filled? else { return Ok(()) };
             let count = batch.items.len();
             let aborted = batch.items.split_off(batch.committed_count);
+            let is_oversized_vacuum = |item: &BatchItem| self.is_oversized_vacuum(applier, &item.command);
             let can_get_space = matches!(&abort, BatchAbort::Failed(error) if self.can_get_disk_space(error))
-                && !aborted
-                    .last()
-                    .is_some_and(|item| self.is_oversized_vacuum(applier, &item.command));
+                && !aborted.last().is_some_and(is_oversized_vacuum);
             let can_cancel_queries = matches!(&abort, BatchAbort::Failed(error) if error.is_disk_full())
-                && self.disk_budget.has_large_queries();
+                && !can_get_space
+                && (self.disk_budget.has_large_queries() || applier.reclaim_wal());
             let mut state = self.queue.state.lock();
             state.requeue(aborted.iter().map(|item| item.ticket));
             // Fail a request only if it was alone in its batch. Otherwise the earlier requests may have used up the
@@ -136,10 +136,7 @@ impl BatchBuilder {
                 // The error may depend on data that can still be lost. If so, the request runs again later.
                 needs_empty_pipeline = applier.has_pending_commits();
                 batch.needs_disk_space = can_get_space;
-                if can_cancel_queries
-                    && !can_get_space
-                    && let Some(request) = state.requests.get_mut(&only.ticket)
-                {
+                if can_cancel_queries && let Some(request) = state.requests.get_mut(&only.ticket) {
                     // Only once, because the write may be too large for the disk in any case.
                     batch.needs_disk_space = !std::mem::replace(&mut request.has_canceled_queries, true);
                 }

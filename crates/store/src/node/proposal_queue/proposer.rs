@@ -175,11 +175,13 @@ impl Proposer {
         })
     }
 
-    /// Releases disk space for a write. The log gives up its space first, and then the temporary files of queries do.
+    /// Releases disk space for a write. The log gives up its space first. Then reads give up their temporary files
+    /// and the WAL.
     async fn make_room(&self) {
         if !self.log_space.can_make_room() {
             self.databases.budget.cancel_large_queries();
             self.databases.budget.wait_for_canceled_queries().await;
+            self.log_space.reclaim_wal().await;
         }
         // This also measures the free space again.
         self.log_space.make_room().await;
