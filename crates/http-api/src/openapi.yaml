@@ -216,12 +216,16 @@ paths:
           in: header
           description: Equivalent to `from`. Browsers send this header when they reconnect.
           schema: { type: string, pattern: "^([0-9a-f]+-)?[0-9]+$" }
+        - $ref: "#/components/parameters/level"
+        - $ref: "#/components/parameters/freshness"
+        - $ref: "#/components/parameters/freshness_strict"
         - $ref: "#/components/parameters/timeout"
       responses: &stream
         "200":
           description: >-
-            A stream of messages that continues until the node stops. See docs/guides/change-data-capture.md for the
-            format. If the stream cannot be opened, e.g. because the query is invalid, a JSON object with an `error` field.
+            A stream of messages that continues until the node stops or cannot keep it current. See
+            docs/guides/change-data-capture.md for the format.
+            If the stream cannot be opened, e.g. because the query is invalid, a JSON object with an `error` field.
           content:
             application/json: { schema: { $ref: "#/components/schemas/Results" } }
             application/jsonl: { schema: { type: string } }
@@ -252,6 +256,8 @@ paths:
         - $ref: "#/components/parameters/stored_values"
         - $ref: "#/components/parameters/lossy_text"
         - $ref: "#/components/parameters/level"
+        - $ref: "#/components/parameters/freshness"
+        - $ref: "#/components/parameters/freshness_strict"
         - $ref: "#/components/parameters/timeout"
       responses: *stream
     post:
@@ -267,6 +273,8 @@ paths:
         - $ref: "#/components/parameters/stored_values"
         - $ref: "#/components/parameters/lossy_text"
         - $ref: "#/components/parameters/level"
+        - $ref: "#/components/parameters/freshness"
+        - $ref: "#/components/parameters/freshness_strict"
         - $ref: "#/components/parameters/timeout"
       requestBody: { $ref: "#/components/requestBodies/Statements" }
       responses: *stream

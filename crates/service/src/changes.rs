@@ -12,12 +12,51 @@ use tokio::time::Instant;
 
 use crate::caller::{Caller, authorize};
 use crate::error::{Error, FailureKind};
+use crate::executor::make_read_request;
+use crate::message::ReadConsistency;
 
 pub use apply::changes::ChangeLog;
 pub use apply::changes::reader::{ChangeItem, ChangeReader, ChangeSelection, WithoutValues};
 
 /// How often to check whether change capture has become active.
 const CAPTURE_POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// How often an idle stream checks that its node is current. Each check wakes the stream's task.
+const STREAM_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The condition under which a live query or a change feed continues on this node.
+pub struct StreamCondition {
+    node: Node,
+    read: ReadRequest,
+}
+
+impl StreamCondition {
+    /// Admits a new stream with the given `consistency`.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`FailureKind::Busy`] if `node` cannot keep the stream current.
+    pub fn admit(node: &Node, caller: &Caller, consistency: ReadConsistency) -> Result<Self, Error> {
+        let read = make_read_request(caller, consistency);
+        if let Err(reason) = node.reader().check_stream(&read) {
+            return Err(Error::new(
+                FailureKind::Busy,
+                format!("{reason}; connect to another node"),
+            ));
+        }
+        Ok(Self {
+            node: node.clone(),
+            read,
+        })
+    }
+
+    /// Waits until the node can no longer keep the stream current. This method is cancel safe.
+    pub async fn wait_until_outdated(&self) {
+        while self.node.reader().check_stream(&self.read).is_ok() {
+            tokio::time::sleep(STREAM_CHECK_INTERVAL).await;
+        }
+    }
+}
 
 /// A position in the change feed, written as `<cluster ID in hexadecimal>-<log index>`.
 ///

@@ -7,6 +7,7 @@
 
 pub mod crash_guard;
 mod threads;
+mod suspend;
 
 use std::collections::BTreeMap;
 use std::fs::DirBuilder;
@@ -28,6 +29,7 @@ use tracing::warn;
 
 use crate::config::LOG_DIR;
 use crate::environment::crash_guard::CrashGuard;
+use crate::environment::suspend::Suspensions;
 use crate::error::Error;
 use crate::member::{ClusterMember, NodeId, Peer};
 
@@ -87,6 +89,12 @@ impl<T: Dial> Transport for T {
 pub trait Clock: Send + Sync + 'static {
     /// Returns the current time in microseconds since the Unix epoch.
     fn now_us(&self) -> i64;
+
+    /// Returns the time, in microseconds, of a clock that keeps running during system suspend. A test in virtual time
+    /// must not use the real wall clock for this, because slow work would look like a suspend.
+    fn now_including_suspend_us(&self) -> i64 {
+        self.now_us()
+    }
 
     /// Returns the simulated duration of a log fsync, derived from the arbitrary number `random`. Only used with
     /// [`Runner::Inline`].
@@ -293,11 +301,13 @@ pub(crate) struct ClockMonitor {
     offsets_us: Mutex<BTreeMap<NodeId, i64>>,
     /// The nodes with skewed clocks, by name, and how far each is ahead of the median clock.
     skews_us: Mutex<BTreeMap<String, i64>>,
+    suspensions: Mutex<Suspensions>,
 }
 
 impl ClockMonitor {
     pub(crate) fn new(local: Arc<dyn Clock>) -> Self {
         Self {
+            suspensions: Mutex::new(Suspensions::new(local.now_including_suspend_us())),
             local,
             offsets_us: Mutex::default(),
             skews_us: Mutex::default(),
@@ -307,6 +317,18 @@ impl ClockMonitor {
     /// Returns this node's current time in microseconds since the Unix epoch.
     pub(crate) fn now_us(&self) -> i64 {
         self.local.now_us()
+    }
+
+    /// Checks whether the machine was suspended since the last call. Must be called periodically.
+    pub(crate) fn detect_suspend(&self) {
+        let mut suspensions = self.suspensions.lock();
+        suspensions.observe(self.local.now_including_suspend_us());
+    }
+
+    /// Returns for how long the machine was suspended during the last `elapsed` of the monotonic clock.
+    pub(crate) fn time_suspended_within(&self, elapsed: Duration) -> Duration {
+        self.detect_suspend();
+        self.suspensions.lock().sum_within(elapsed)
     }
 
     /// Returns [`Clock::simulated_apply_lag`] of this node's clock.

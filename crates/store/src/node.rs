@@ -76,7 +76,7 @@ use crate::raft::Consensus;
 use crate::state::{NodeState, StopCause};
 use crate::supervisor::stop_on_panic;
 
-pub use crate::node::reader::{ReadConfirmation, ReadRequest, Reader};
+pub use crate::node::reader::{OutdatedStream, ReadConfirmation, ReadRequest, Reader};
 pub use crate::recovery::identity::{is_data_directory, reject_rqlite_dir};
 
 /// A running node. Cloning it is cheap.

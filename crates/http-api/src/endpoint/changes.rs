@@ -14,8 +14,8 @@ use futures_util::stream;
 use hyper::header::{ACCEPT, CACHE_CONTROL, HeaderMap, HeaderValue};
 use hyper::{Method, StatusCode};
 use memory::{OutputBuffer, Share};
-use service::changes::open_change_reader;
 use service::changes::{ChangeItem, ChangeReader, EventId};
+use service::changes::{StreamCondition, open_change_reader};
 use service::read::{CHUNK_BYTES, INLINE_BYTES_MAX, run_cpu_bound};
 use service::{
     AccessDenied, CallerIdentity, Credentials, Error, Permission, ResponseBody, Service, Ticket, TruncatedBody,
@@ -83,6 +83,7 @@ async fn handle_changes(request: &mut ApiRequest, service: &Service) -> HandlerR
              message that you have received, or a log index such as the raft_index of a write";
         return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, error).into());
     }
+    let condition = admit_stream(request, service)?;
     let (reader, cluster) = match open_change_reader(service.node(), &request.caller, after.flatten()).await {
         Ok(opened) => opened,
         Err(error) if client_should_reconnect(request, &error) => return Ok(make_reconnect_response()),
@@ -99,7 +100,16 @@ async fn handle_changes(request: &mut ApiRequest, service: &Service) -> HandlerR
         feed: FeedEncoder::new(ChangeView::all()),
     };
     source.restrict_to(&request.caller.identity);
-    Ok(make_streaming_response(request, service.node(), source))
+    Ok(make_streaming_response(request, service.node(), condition, source))
+}
+
+/// Checks that this node can keep a new stream current.
+fn admit_stream(request: &ApiRequest, service: &Service) -> Result<StreamCondition, Box<ApiResponse>> {
+    match StreamCondition::admit(service.node(), &request.caller, request.params.query_consistency()) {
+        Ok(condition) => Ok(condition),
+        Err(error) if client_should_reconnect(request, &error) => Err(make_reconnect_response().into()),
+        Err(error) => Err(failure::operation_error(request, "", &error).into()),
+    }
 }
 
 /// Returns the names in the `tables` parameter, in lowercase.
@@ -116,6 +126,7 @@ async fn handle_subscribe(request: &mut ApiRequest, service: &Service) -> Handle
     }
     let read = sql::parse_read_request(request).await?;
     let key = request.params.text("key").unwrap_or_default().into_owned();
+    let condition = admit_stream(request, service)?;
     match Subscription::subscribe(
         service,
         &request.state.live_queries,
@@ -126,7 +137,12 @@ async fn handle_subscribe(request: &mut ApiRequest, service: &Service) -> Handle
     )
     .await
     {
-        Ok(subscription) => Ok(make_streaming_response(request, service.node(), subscription)),
+        Ok(subscription) => Ok(make_streaming_response(
+            request,
+            service.node(),
+            condition,
+            subscription,
+        )),
         Err(error) if client_should_reconnect(request, &error) => Ok(make_reconnect_response()),
         Err(error) => Err(failure::sql_error(request, &error).into()),
     }
@@ -346,12 +362,18 @@ impl MessageSource for ChangeSource {
     }
 }
 
-/// Streams the messages of `source` until the client disconnects or the node stops.
-fn make_streaming_response(request: &ApiRequest, node: &Node, source: impl MessageSource) -> ApiResponse {
+/// Streams the messages of `source` until the client disconnects, the node stops, or `condition` no longer holds.
+fn make_streaming_response(
+    request: &ApiRequest,
+    node: &Node,
+    condition: StreamCondition,
+    source: impl MessageSource,
+) -> ApiResponse {
     let is_event_stream = accepts_event_stream(request);
     let open = OpenStream {
         state: Arc::clone(&request.state),
         node: node.clone(),
+        condition,
         credentials: request.caller.identity.credentials().cloned(),
         ticket: parse_ticket(request),
         checked_at: Instant::now(),
@@ -385,6 +407,7 @@ fn make_streaming_response(request: &ApiRequest, node: &Node, source: impl Messa
 struct OpenStream<S> {
     state: Arc<ApiState>,
     node: Node,
+    condition: StreamCondition,
     credentials: Option<Credentials>,
     ticket: Option<Ticket>,
     /// When the permission was last checked.
@@ -395,7 +418,7 @@ struct OpenStream<S> {
 }
 
 impl<S: MessageSource> OpenStream<S> {
-    /// Returns the next chunk and whether the stream continues after it, or `None` when the node is stopping.
+    /// Returns the next chunk and whether the stream continues after it, or `None` if the client must reconnect.
     async fn next_chunk(&mut self) -> Option<(Bytes, bool)> {
         if !std::mem::replace(&mut self.has_begun, true) {
             // Send a heartbeat immediately, because the response headers are only flushed with the first chunk.
@@ -411,13 +434,15 @@ impl<S: MessageSource> OpenStream<S> {
             }
             let check_at = (self.checked_at + PERMISSION_CHECK_INTERVAL).min(next_heartbeat);
             tokio::select! {
+                biased;
+                // End the stream without an error, which would be final, so that the client reconnects to another node.
+                _ = stopping.wait_for(|is_stopping| *is_stopping) => return None,
+                () = self.condition.wait_until_outdated() => return None,
                 messages = self.source.next() => return Some(match messages.and_then(|messages| self.try_render(&messages)) {
                     Ok(chunk) => (chunk, true),
                     Err(error) => (self.render_error(&error), false),
                 }),
                 () = tokio::time::sleep_until(check_at) => {}
-                // End the stream, so that the client reconnects to another node.
-                _ = stopping.wait_for(|is_stopping| *is_stopping) => return None,
             }
             if Instant::now() >= next_heartbeat {
                 return Some((self.render_heartbeat().into(), true));

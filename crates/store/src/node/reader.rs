@@ -22,6 +22,7 @@ use crate::member::Leadership;
 use crate::node::components::Components;
 use crate::node::read_metrics::ReadMetrics;
 use crate::node::writer::Writer;
+use crate::problems::{ProblemKind, ProblemList};
 use crate::raft::RaftNode;
 use crate::raft::read_index::ReadIndexes;
 
@@ -37,6 +38,8 @@ pub struct Reader {
     databases: Arc<Databases>,
     writer: Writer,
     metrics: Arc<ReadMetrics>,
+    problems: ProblemList,
+    started_at: Instant,
 }
 
 impl Reader {
@@ -48,6 +51,8 @@ impl Reader {
             databases: components.databases.clone(),
             writer,
             metrics: Arc::new(ReadMetrics::register(&components.environment.metrics)),
+            problems: components.problems.clone(),
+            started_at: Instant::now(),
         }
     }
 
@@ -172,7 +177,8 @@ impl Reader {
         Ok(ReadConfirmation { index })
     }
 
-    /// Checks the freshness bound of a read at level `none`. A current leader's data is always fresh.
+    /// Checks the freshness bound of a read at level `none`. A current leader's data is fresh, unless its machine has
+    /// just resumed from suspend.
     fn check_freshness(&self, read: &ReadRequest) -> Result<(), Error> {
         let Some(freshness) = read.freshness else { return Ok(()) };
         let fresh_state = if read.freshness_strict {
@@ -180,18 +186,50 @@ impl Reader {
         } else {
             Leadership::Active
         };
+        let suspended_within = |elapsed| self.raft_node.state.clocks.time_suspended_within(elapsed);
         if self.raft_node.is_leader(fresh_state) {
-            return Ok(());
+            return match self.raft_node.time_since_quorum_ack() {
+                Some(elapsed) if suspended_within(elapsed) > freshness => Err(Error::StaleRead),
+                Some(_) | None => Ok(()),
+            };
         }
         let fresh_at = if read.freshness_strict {
             self.raft_node.data_current_at()
         } else {
             self.raft_node.last_leader_contact().request_at
         };
-        if fresh_at.is_none_or(|at| at.elapsed() > freshness) {
+        let elapsed = fresh_at.ok_or(Error::StaleRead)?.elapsed();
+        if elapsed + suspended_within(elapsed) > freshness {
             return Err(Error::StaleRead);
         }
         Ok(())
+    }
+
+    /// Checks that this node can keep a live query or a change feed with the consistency of `read` current. At level
+    /// `none` without a freshness bound, the client accepts this node's data regardless.
+    pub fn check_stream(&self, read: &ReadRequest) -> Result<(), OutdatedStream> {
+        if read.level == ReadLevel::None && read.freshness.is_none() {
+            return Ok(());
+        }
+        if self.raft_node.is_removed() {
+            return Err(OutdatedStream::Removed);
+        }
+        if self.raft_node.leader_id().is_none() {
+            // The leader does not send a follower its own removal, so the follower has to request it from the voters.
+            if !self
+                .problems
+                .select(|kind, _| kind == ProblemKind::NodeRemoved)
+                .is_empty()
+            {
+                return Err(OutdatedStream::Removed);
+            }
+            let contact = self.raft_node.last_leader_contact();
+            let leaderless_since = contact.at.max(contact.last_led_at).unwrap_or(self.started_at);
+            if leaderless_since.elapsed() >= self.raft_node.timeouts.stall {
+                return Err(OutdatedStream::NoLeader);
+            }
+        }
+        self.check_freshness(read).map_err(|_| OutdatedStream::Stale)
     }
 
     /// Returns the pool of read-only connections to the current database. Queries block, so do not run them on a Tokio
@@ -204,6 +242,20 @@ impl Reader {
     pub fn statement_statistics(&self) -> &StatementStatistics {
         &self.databases.options().statistics
     }
+}
+
+/// Why a node cannot keep a live query or a change feed current.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum OutdatedStream {
+    /// The node is no longer a member.
+    #[error("this node was removed from the cluster")]
+    Removed,
+    /// The node has had no leader for the stall timeout.
+    #[error("this node has no leader")]
+    NoLeader,
+    /// The node exceeds the freshness bound.
+    #[error("stale read: this node exceeds the requested freshness")]
+    Stale,
 }
 
 /// The consistency requirements of a read.

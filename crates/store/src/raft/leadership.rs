@@ -131,6 +131,14 @@ impl RaftNode {
             || self.last_leader_contact().quorum_until > Some((metrics.current_term, Instant::now()))
     }
 
+    /// Returns the age of this leader's latest request that a quorum has acknowledged, or `None` for the only voter.
+    pub(crate) fn time_since_quorum_ack(&self) -> Option<Duration> {
+        self.with_metrics(|metrics| {
+            let sent_at = metrics.last_quorum_acked.as_ref()?;
+            (!membership::is_only_voter(metrics)).then(|| openraft::Instant::elapsed(&**sent_at))
+        })
+    }
+
     fn has_applied_earlier_terms(&self, metrics: &RaftMetrics) -> bool {
         let term = metrics.current_term;
         // openraft's applied index is not enough, because it also advances while the node is in quarantine.
@@ -181,6 +189,11 @@ impl RaftNode {
         let wait = self.timeouts.silence(latency) + self.timeouts.lease(latency);
         let last_active = contact.at.max(contact.last_led_at);
         last_active.is_some_and(|at| at.elapsed() < wait) || self.is_election_running()
+    }
+
+    /// Returns whether this node has received its own removal from the cluster.
+    pub(crate) fn is_removed(&self) -> bool {
+        self.with_metrics(membership::is_removed)
     }
 
     /// Returns whether this node was the last leader that it knows of, and has lost its contact with a quorum. The other

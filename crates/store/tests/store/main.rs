@@ -34,6 +34,7 @@ mod recovery;
 mod restarts;
 mod single_node;
 mod statement_corruption;
+mod streams;
 mod support;
 mod transactions;
 mod transfers;

@@ -106,6 +106,7 @@ struct TestHost {
     network: Arc<TestNetwork>,
     name: String,
     runner: Runner,
+    started_at: tokio::time::Instant,
 }
 
 impl Transport for TestHost {
@@ -157,6 +158,12 @@ impl Clock for TestHost {
         let offset = self.network.conditions.lock().clock_offsets.get(&self.name).copied();
         let since = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970") + offset.unwrap_or_default();
         i64::try_from(since.as_micros()).expect("before the year 294,000")
+    }
+
+    fn now_including_suspend_us(&self) -> i64 {
+        let offset = self.network.conditions.lock().clock_offsets.get(&self.name).copied();
+        let elapsed = self.started_at.elapsed() + offset.unwrap_or_default();
+        i64::try_from(elapsed.as_micros()).expect("less than 292,000 years")
     }
 
     fn simulated_apply_delay(&self) -> Duration {
@@ -216,6 +223,7 @@ pub async fn open_with_runner(runner: Runner, config: Config, network: &Arc<Test
         network: network.clone(),
         name: config.name.clone(),
         runner,
+        started_at: tokio::time::Instant::now(),
     });
     let (conditions, name) = (network.conditions.clone(), config.name.clone());
     let environment = Environment {

@@ -165,6 +165,7 @@ impl Maintenance {
     }
 
     fn observe(&mut self, status: &RaftStatus) {
+        self.raft_node.state.clocks.detect_suspend();
         self.leader_monitor.observe(status);
         let silence = |id| Some((id, self.raft_node.links.find(id)?.status.time_since_response()));
         let silences = status.membership.ids().filter_map(silence);
