@@ -4,7 +4,7 @@
 //!  leader ──► Session: the catalog and the timeline of this term
 //!               ├─► LogUploader: uploads and compacts segments, with `continuous`
 //!               └─► BackupTaker: takes scheduled, requested and extra backups, exports, expires, reports conflicts
-//!  follower ──► copies the status from the leader's health report, and never accesses the storage
+//!  follower ──► copies the status from the leader's health report, and never accesses the repository
 //! ```
 //!
 //! The two halves run concurrently, so that a long backup does not delay the log.
@@ -14,6 +14,7 @@ mod counters;
 mod head_watch;
 mod log;
 mod session;
+mod shared_directory;
 mod upload;
 
 use std::sync::atomic::AtomicU64;
@@ -35,6 +36,7 @@ use crate::scheduler::backups::BackupTaker;
 use crate::scheduler::counters::SchedulerMetrics;
 use crate::scheduler::log::LogUploader;
 use crate::scheduler::session::{Notice, Session};
+use crate::scheduler::shared_directory::SharingCheck;
 use crate::scheduler::upload::LEADER_CHANGED_MESSAGE;
 use crate::status::{AutoBackupState, BackupStatus, report_status};
 
@@ -60,6 +62,7 @@ pub struct Scheduler {
     uploaded_content: AtomicU64,
     metrics: SchedulerMetrics,
     reporter: Reporter,
+    sharing: SharingCheck,
 }
 
 impl Scheduler {
@@ -92,6 +95,7 @@ impl Scheduler {
             uploaded_content: AtomicU64::new(0),
             metrics: SchedulerMetrics::register(node.metrics()),
             reporter: node.monitor().problems().add_reporter(),
+            sharing: SharingCheck::default(),
             config,
             service,
             status,
@@ -105,7 +109,14 @@ impl Scheduler {
 
     /// Runs until the sender of `stop` is dropped. A leader then aborts a backup in progress, and archives the remaining
     /// entries.
-    pub async fn run(self, mut stop: watch::Receiver<()>) {
+    pub async fn run(self, stop: watch::Receiver<()>) {
+        tokio::select! {
+            () = self.lead_or_follow(stop) => {}
+            never = self.sharing.run(self.node(), &self.config.repository.destination) => match never {},
+        }
+    }
+
+    async fn lead_or_follow(&self, mut stop: watch::Receiver<()>) {
         let destination = self.config.repository.destination.describe();
         let delay = self.config.archive_delay.map(format_duration);
         info!(%destination, interval = format_duration(self.config.interval), delay, "automatic backups enabled");
@@ -222,6 +233,7 @@ impl Scheduler {
         self.node().backups().publish_report(BackupReport {
             destination: own,
             status,
+            directory_probe: self.sharing.written_probe(),
         });
         reports
     }

@@ -245,10 +245,20 @@ impl Acceptor {
         self.certificate.load_count()
     }
 
-    /// Returns when the certificate that the next handshake would present expires, in seconds since the Unix epoch.
+    /// Returns the earliest expiry in the chain that the next handshake would present, in seconds since the Unix epoch.
     /// Returns `None` if that is unknown, e.g. for an X.509 version 1 certificate.
     pub fn certificate_expires_at_s(&self) -> Option<u64> {
-        expires_at_s(self.certificate.reload_if_changed().cert.first()?)
+        self.certificate
+            .reload_if_changed()
+            .cert
+            .iter()
+            .filter_map(expires_at_s)
+            .min()
+    }
+
+    /// Calls [`find_expiring`] for the chain that the next handshake would present.
+    pub fn find_expiring_certificate(&self, warning_time: Duration) -> Option<ExpiringCertificate> {
+        find_expiring(&self.certificate.reload_if_changed().cert, warning_time)
     }
 }
 
@@ -594,12 +604,10 @@ impl Certificate {
         }
         let is_due = |last: Instant| last.elapsed() >= EXPIRY_WARNING_INTERVAL;
         if current.last_warning.is_none_or(is_due)
-            && let Some(expiry_s) = current.pair.cert.first().and_then(expires_at_s)
-            && let now_s = UnixTime::now().as_secs()
-            && expiry_s < now_s + EXPIRY_WARNING_THRESHOLD.as_secs()
+            && let Some(expiring) = find_expiring(&current.pair.cert, EXPIRY_WARNING_THRESHOLD)
         {
-            let (cert, valid_until) = (self.cert.display(), format_unix_time(expiry_s));
-            if expiry_s < now_s {
+            let (cert, valid_until) = (self.cert.display(), format_unix_time(expiring.expires_at_s));
+            if expiring.expires_at_s < UnixTime::now().as_secs() {
                 warn!(%cert, %valid_until, "certificate has expired; renew it");
             } else {
                 warn!(%cert, %valid_until, "certificate expires soon; renew it");
@@ -626,18 +634,49 @@ impl ResolvesClientCert for Certificate {
     }
 }
 
+/// A certificate that has expired, or should have been renewed by now.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ExpiringCertificate {
+    /// The expiry time in seconds since the Unix epoch.
+    pub expires_at_s: u64,
+    /// Whether it is the certificate of an issuer, as opposed to the first certificate of its chain.
+    pub is_issuer: bool,
+}
+
+/// Returns the certificate in `chain` that expires first, among those that expire within `warning_time` and have less
+/// than a quarter of their lifetime left. Automatic CAs issue certificates for days or hours, and their clients renew
+/// them when a third is left.
+pub fn find_expiring(chain: &[CertificateDer<'_>], warning_time: Duration) -> Option<ExpiringCertificate> {
+    let now_s = UnixTime::now().as_secs();
+    let expiring = chain.iter().enumerate().filter_map(|(position, certificate)| {
+        let expires_at_s = expires_at_s(certificate)?;
+        let lifetime_s = expires_at_s.saturating_sub(find_validity_bound_s(certificate, 0).unwrap_or(0));
+        let is_due = expires_at_s.saturating_sub(now_s) <= warning_time.as_secs().min(lifetime_s / 4);
+        is_due.then_some(ExpiringCertificate {
+            expires_at_s,
+            is_issuer: position > 0,
+        })
+    });
+    expiring.min_by_key(|certificate| certificate.expires_at_s)
+}
+
 /// Returns a certificate's expiry time in seconds since the Unix epoch, or `None` if it cannot be determined.
-///
-/// rustls has no accessor for the expiry time, but includes it in the error for an expired certificate. This function
-/// therefore verifies the certificate as of the latest possible time, and reads the expiry time from the resulting
-/// error.
 pub fn expires_at_s(certificate: &CertificateDer<'_>) -> Option<u64> {
-    let end_of_time = UnixTime::since_unix_epoch(Duration::from_secs(u64::MAX));
+    find_validity_bound_s(certificate, u64::MAX)
+}
+
+/// Returns the start of a certificate's validity if `time_s` precedes it, and the end if `time_s` follows it.
+///
+/// rustls has no accessor for these times, but includes them in its errors. This function therefore verifies the
+/// certificate as of `time_s`, and reads the time from the resulting error.
+fn find_validity_bound_s(certificate: &CertificateDer<'_>, time_s: u64) -> Option<u64> {
+    let time = UnixTime::since_unix_epoch(Duration::from_secs(time_s));
     let parsed = ParsedCertificate::try_from(certificate).ok()?;
-    match verify_server_cert_signed_by_trust_anchor(&parsed, &RootCertStore::empty(), &[], end_of_time, &[]) {
-        Err(rustls::Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. })) => {
-            Some(not_after.as_secs())
-        }
+    match verify_server_cert_signed_by_trust_anchor(&parsed, &RootCertStore::empty(), &[], time, &[]) {
+        Err(rustls::Error::InvalidCertificate(
+            CertificateError::ExpiredContext { not_after: bound, .. }
+            | CertificateError::NotValidYetContext { not_before: bound, .. },
+        )) => Some(bound.as_secs()),
         Ok(()) | Err(_) => None,
     }
 }

@@ -14,7 +14,7 @@ use store::supervisor::{panic_counts, restart_on_panic};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// A certificate is reported this long before it expires.
+/// A certificate is reported this long before it expires, unless it is short-lived.
 const CERTIFICATE_WARNING_TIME: Duration = Duration::from_secs(7 * 24 * 3600);
 
 /// A change is overdue for a backup only after this time, even if the interval is shorter than one backup takes.
@@ -99,19 +99,23 @@ impl ProcessChecks {
         }
         let now = UNIX_EPOCH.elapsed().unwrap_or_default();
         for (port, acceptor) in &self.tls_ports {
-            let Some(expires_at_s) = acceptor.certificate_expires_at_s() else {
+            let Some(expiring) = acceptor.find_expiring_certificate(CERTIFICATE_WARNING_TIME) else {
                 continue;
             };
-            let (kind, state) = match Duration::from_secs(expires_at_s).checked_sub(now) {
-                Some(left) if left >= CERTIFICATE_WARNING_TIME => continue,
+            let (kind, state) = match Duration::from_secs(expiring.expires_at_s).checked_sub(now) {
                 Some(left) => (
                     ProblemKind::CertificateExpiring,
                     format!("expires in {} hours", left.as_secs() / 3600),
                 ),
                 None => (ProblemKind::CertificateExpired, "has expired".to_owned()),
             };
-            let expiry = format_unix_time(expires_at_s);
-            let description = format!("the certificate of the {port} port {state} (not valid after {expiry})");
+            let expiry = format_unix_time(expiring.expires_at_s);
+            let subject = if expiring.is_issuer {
+                "a CA certificate in the chain"
+            } else {
+                "the certificate"
+            };
+            let description = format!("{subject} of the {port} port {state} (not valid after {expiry})");
             findings.push(Finding::new(kind, description).with_subject(*port));
         }
         findings

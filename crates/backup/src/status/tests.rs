@@ -22,6 +22,7 @@ fn follower_reports_an_error_while_the_leader_takes_no_backups() {
     let report = BackupReport {
         destination: healthy.destination.clone(),
         status: serde_json::to_string(&healthy).unwrap(),
+        directory_probe: None,
     };
     state.follow("n3", &report);
     assert_eq!(state, healthy);

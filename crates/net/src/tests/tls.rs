@@ -81,6 +81,29 @@ async fn exchange_frames(duplex: &mut Duplex, frames: &[Bytes]) -> Vec<Bytes> {
 }
 
 #[test]
+fn expiry_warning_covers_the_chain_and_depends_on_the_lifetime() {
+    let hours = std::time::Duration::from_hours;
+    let issue = |age_hours, hours_left| {
+        let now = std::time::SystemTime::now();
+        let mut params = CertificateParams::default();
+        params.not_before = (now - hours(age_hours)).into();
+        params.not_after = (now + hours(hours_left)).into();
+        params.self_signed(&KeyPair::generate().unwrap()).unwrap().der().clone()
+    };
+    for (chain, is_issuer) in [
+        (vec![issue(0, 160)], None),
+        (vec![issue(106, 54)], None),
+        (vec![issue(130, 30)], Some(false)),
+        (vec![issue(9000, 200)], None),
+        (vec![issue(9000, 100), issue(9000, 50)], Some(true)),
+        (vec![issue(0, 24), issue(9000, 100)], Some(true)),
+    ] {
+        let expiring = tls::find_expiring(&chain, hours(168));
+        assert_eq!(expiring.map(|certificate| certificate.is_issuer), is_issuer);
+    }
+}
+
+#[test]
 fn certificate_expiry_is_parsed() {
     let dir = tempfile::tempdir().unwrap();
     let cert = dir.path().join("cert");

@@ -53,6 +53,7 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
     (ProblemKind::BackupConflict, |it| share_backup_location(it).boxed_local()),
     (ProblemKind::BackupUnrestorable, |it| damage_backup(it).boxed_local()),
     (ProblemKind::BackupDestinationsDiffer, |it| omit_backup_flag(it).boxed_local()),
+    (ProblemKind::BackupDestinationsDiffer, |it| use_local_backup_directories(it).boxed_local()),
     (ProblemKind::BackupDeletionFailing, |it| deny_deletions(it).boxed_local()),
     (ProblemKind::ArchiveFailing, |it| fail_uploads(it, r#""interval": "24h", "continuous": true,"#, Fault::Hang).boxed_local()),
     (ProblemKind::ArchiveWaiting, |it| hang_backup_after_gap(it).boxed_local()),
@@ -359,6 +360,35 @@ async fn omit_backup_flag(expected: Expected) {
     leader.send(Method::DELETE, "/remove", &[], r#"{"id": "voter"}"#).await;
     expected.assert_disappears(&leader).await;
     drop(voter);
+}
+
+async fn use_local_backup_directories(expected: Expected) {
+    let temp_dir = tempfile::tempdir().unwrap();
+    let root = temp_dir.path();
+    // This path leads to another directory in each process.
+    let sub = json!({"dir": "/proc/self/cwd/backups", "name": "main.sqlite"});
+    let config = json!({"version": 1, "type": "file", "interval": "24h", "sub": sub});
+    std::fs::write(root.join("backup.json"), config.to_string()).unwrap();
+    let start = async |name: &str, args: &[&str]| {
+        let machine = root.join(name);
+        std::fs::create_dir(&machine).unwrap();
+        let args = [args, &["-node-id", name, "-auto-backup", "../backup.json"]].concat();
+        TestServer::start_in_shell(
+            &format!("cd '{}'", machine.display()),
+            &[],
+            &machine.join("data"),
+            &args,
+        )
+        .await
+    };
+    let leader = start("first", &["-raft-leader-priority=1"]).await;
+    let voter = start("second", &["-join", &leader.raft]).await;
+    expected
+        .assert_appears(&voter, "is not shared with the leader, first")
+        .await;
+    std::fs::remove_dir_all(root.join("second/backups")).unwrap();
+    std::os::unix::fs::symlink(root.join("first/backups"), root.join("second/backups")).unwrap();
+    expected.assert_disappears(&voter).await;
 }
 
 async fn deny_deletions(expected: Expected) {

@@ -110,6 +110,10 @@ pub struct BackupReport {
     /// On the leader, the backup status as JSON. Otherwise empty.
     #[prost(string, tag = "2")]
     pub status: String,
+    /// On the leader, the number that it has written to its backup directory, so that the other voters can check that
+    /// they share the directory.
+    #[prost(fixed64, optional, tag = "7")]
+    pub directory_probe: Option<u64>,
 }
 
 impl HealthReport {

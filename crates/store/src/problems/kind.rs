@@ -165,7 +165,8 @@ problem_kinds! {
     }
     BackupDestinationsDiffer("backup_destinations_differ", Critical, 20) {
         "voters have different backup destinations",
-        "start every voter with the same -auto-backup file, because only the leader stores backups",
+        "start every voter with the same -auto-backup file, and use a bucket or a network share, because only the \
+         leader stores backups",
     }
     RestoreStalled("restore_stalled", Critical, 20) {
         "automatic restore makes no progress",
