@@ -43,6 +43,7 @@ use prost::Message;
 use protocol::changes::ChangeGroup;
 use sqlite::EncodedGroup;
 use tokio::sync::watch;
+use tokio::time::Instant;
 use tracing::{info, warn};
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
@@ -126,12 +127,22 @@ struct Segment {
     groups: u64,
     /// Timestamp of the entry that precedes this file, in microseconds since the Unix epoch.
     since_us: i64,
+    /// When this node noticed that `since_us` is in the future. The timestamp is not corrected, because this node's own
+    /// clock may be the wrong one, and all segments would then expire when that clock is set.
+    found_ahead_at: Option<Instant>,
     /// The value of [`ChangeWriter::import_count`] when this segment was added. Importing another node's segments can
     /// replace a file with a different file of the same name, and readers use this field to detect the replacement.
     import_count: u32,
 }
 
 impl Segment {
+    /// Returns the time since this segment began.
+    fn age(&self, now_us: i64) -> Duration {
+        let age_us = u64::try_from(now_us.saturating_sub(self.since_us)).unwrap_or(0);
+        let observed_age = self.found_ahead_at.map_or(Duration::ZERO, |at| at.elapsed());
+        observed_age.max(Duration::from_micros(age_us))
+    }
+
     fn path(&self, dir: &Path) -> PathBuf {
         segment_path(dir, self.after)
     }
@@ -187,6 +198,7 @@ impl Segment {
             groups_before: number(2),
             groups: 0,
             since_us: number(3) as i64,
+            found_ahead_at: None,
             import_count: 0,
         };
         Ok((segment, number(1)))
@@ -322,10 +334,9 @@ impl ChangeLog {
 
     /// Returns the active segment (the segment being appended to) if it has changes and is old enough to be rotated.
     fn segment_to_rotate(&self, now_us: i64) -> Option<Segment> {
-        let span_us =
-            i64::try_from((self.0.limits.age_max / SEGMENTS_PER_RETENTION_LIMIT).as_micros()).unwrap_or(i64::MAX);
+        let span = self.0.limits.age_max / SEGMENTS_PER_RETENTION_LIMIT;
         let last = self.0.segments.lock().back().copied();
-        last.filter(|last| last.groups > 0 && last.since_us < now_us.saturating_sub(span_us))
+        last.filter(|last| last.groups > 0 && last.age(now_us) > span)
     }
 
     /// Returns whether [`crate::Applier::rotate_change_log_if_old`] would start a new segment.
@@ -335,12 +346,14 @@ impl ChangeLog {
 
     /// Deletes the segments that exceed the retention limits.
     pub fn trim(&self, now_us: i64) {
-        let age_us = i64::try_from(self.0.limits.age_max.as_micros()).unwrap_or(i64::MAX);
         let mut segments = self.0.segments.lock();
+        for segment in segments.iter_mut().filter(|segment| segment.since_us > now_us) {
+            segment.found_ahead_at.get_or_insert_with(Instant::now);
+        }
         while let (Some(first), Some(next)) = (segments.front(), segments.get(1)) {
             // The timestamp of a segment's newest change is not stored, so approximate it with the start time of the
             // next segment.
-            let is_old = next.since_us < now_us.saturating_sub(age_us);
+            let is_old = next.age(now_us) > self.0.limits.age_max;
             let is_too_large = self.exceeds_size_limit(&segments);
             let reason = if self.awaits_delivery(first) {
                 if !is_too_large || !self.0.limits.discards_undelivered {
@@ -719,6 +732,7 @@ impl ChangeWriter {
             groups_before: last.map_or(0, |last| last.groups_before + last.groups),
             groups: 0,
             since_us: clock_us,
+            found_ahead_at: None,
             import_count: self.import_count,
         };
         let dir = &self.log.0.dir;

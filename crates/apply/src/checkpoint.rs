@@ -102,6 +102,8 @@ struct WalCycle {
     forced_pauses: ForcedPauses,
     /// Whether a write would be rejected without the disk space of the WAL.
     is_space_needed: bool,
+    /// Whether the WAL contains a VACUUM. The database file shrinks only when that has been checkpointed.
+    has_vacuum: bool,
 }
 
 impl WalCycle {
@@ -173,6 +175,13 @@ impl Checkpoints {
             .is_some_and(|at| frames.saturating_sub(at.frames) > self.options.threshold_frames)
     }
 
+    /// Requests a checkpoint regardless of the size of the WAL, in which a VACUUM ends at `position`.
+    pub(crate) fn record_vacuum(&mut self, position: WalPosition) {
+        self.observe_wal(position);
+        self.cycle.has_vacuum = true;
+        self.cycle.retry_at_frames = 0;
+    }
+
     /// See [`crate::Applier::reclaim_wal`].
     pub(crate) fn reclaim_wal(&mut self, position: WalPosition) -> bool {
         self.observe_wal(position);
@@ -239,7 +248,7 @@ impl Checkpoints {
         let Self { options, cycle, .. } = self;
         if !options.pause.is_active() {
             let is_backing_off = cycle.frames < cycle.retry_at_frames;
-            if !is_due || (is_backing_off && !is_oversized) {
+            if !is_due || (is_backing_off && !is_oversized && !cycle.has_vacuum) {
                 return Ok(false);
             }
             if !is_oversized || !self.try_pause() {
@@ -341,6 +350,9 @@ impl Checkpoints {
     /// further. An oversized WAL that has stopped growing is retried regardless, because the next write may never come.
     fn is_checkpoint_due(&self) -> bool {
         let cycle = &self.cycle;
+        if cycle.has_vacuum && (cycle.retry_at_frames == 0 || cycle.idle_calls > 0) {
+            return true;
+        }
         let is_idle = cycle.idle_calls >= 2;
         let is_deferred =
             self.is_executing_ahead && !is_idle && !self.is_disk_space_low && cycle.last_backfill_frames.is_none();
@@ -442,12 +454,16 @@ impl Checkpoints {
         let progress = checkpointer.finish(writer.published_index())?;
         self.options.close_idle_snapshots();
         self.cycle.backfilled = progress.map_or(self.cycle.backfilled, |progress| progress.backfilled);
-        let frames_max = self.wal_frames_max();
+        let mut frames_max = self.wal_frames_max();
+        if self.cycle.has_vacuum {
+            frames_max = frames_max.min(self.options.threshold_frames);
+        }
         writer.set_wal_size_limit(frames_max)?;
         // A commit that cannot restart the WAL would append to it. New readers would then need the WAL again, so
         // overlapping readers could keep it oversized forever.
         let is_complete = progress.is_some_and(|progress| !progress.is_blocked_by_reader());
-        if self.cycle.frames > frames_max && is_complete && !checkpointer.has_wal_readers() {
+        let should_shrink = self.cycle.frames > frames_max || self.cycle.has_vacuum;
+        if should_shrink && is_complete && !checkpointer.has_wal_readers() {
             writer.restart_wal()?;
             self.options.pause.end();
         } else {

@@ -422,3 +422,19 @@ fn changes_of_a_pending_commit_are_removed_before_the_database_is_replaced() {
     let (log, _) = ChangeLog::open(fixture.dir.clone(), CHANGE_LIMITS, 1000);
     assert_eq!(log.last_index(), 2);
 }
+
+#[tokio::test(start_paused = true)]
+async fn segment_from_the_future_ages_from_when_it_is_noticed() {
+    const NOW_US: i64 = 1_700_000_000_000_000;
+    let mut fixture = CaptureFixture::new();
+    fixture.inner.applier().rotate_change_log_if_old(2 * NOW_US);
+    fixture.inner.execute("INSERT INTO t VALUES(1)");
+    fixture.reopen();
+    fixture.log.trim(NOW_US);
+    assert!(fixture.log.starts_after() < 2 && !fixture.log.needs_rotation(NOW_US));
+
+    tokio::time::advance(2 * CHANGE_LIMITS.age_max).await;
+    fixture.log.trim(NOW_US);
+    assert_eq!(fixture.log.starts_after(), 2);
+    assert!(fixture.log.needs_rotation(NOW_US));
+}

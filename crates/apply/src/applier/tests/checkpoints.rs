@@ -94,6 +94,23 @@ fn oversized_wal_shrinks_without_another_write_after_its_reader_finishes() {
 }
 
 #[test]
+fn vacuum_shrinks_the_database_file_without_another_write() {
+    for has_reader in [false, true] {
+        let mut fixture = Fixture::new();
+        fixture.reopen_with_checkpoints(make_options(256, BackfillMode::Inline));
+        let path = fixture.generations.current().database();
+        fixture.execute("CREATE TABLE t AS SELECT zeroblob(2000000)");
+        fixture.execute("DELETE FROM t");
+        assert!(path.metadata().unwrap().len() > 2_000_000);
+        let reader = has_reader.then(|| pin_snapshot(&fixture));
+        fixture.execute("VACUUM");
+        drop(reader);
+        fixture.applier().advance_checkpoint().unwrap();
+        assert!(path.metadata().unwrap().len() < 100_000);
+    }
+}
+
+#[test]
 fn gauge_reports_the_growth_of_the_next_checkpoint() {
     let mut fixture = Fixture::new();
     fixture.reopen_with_checkpoints(make_options(16, BackfillMode::Inline));
