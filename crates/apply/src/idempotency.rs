@@ -27,12 +27,16 @@
 //! An evicted client key is indistinguishable from a new key. A client can therefore also send a log index from before
 //! its first attempt, which lets the applier determine whether the key may have been evicted.
 //!
+//! When disk space is short, the leader lowers the size limit in its entries. Eviction comes first, so that a write can
+//! reuse the pages that it frees.
+//!
 //! Invariants:
 //!
 //! * Which keys are stored and evicted depends only on the log, because each entry carries the age and size limits
 //!   (invariant D3).
 //! * A forwarded write, or a write that carries such an index, never runs if its key may have been evicted. It
 //!   is rejected with an error that reports its outcome as unknown.
+//! * The newest key is never evicted, because an empty table would not show that keys have been evicted.
 //! * A clock jump cannot expire all keys, because stored keys age by at most [`AGE_STEP_MAX_US`] each time a new key is
 //!   added.
 
@@ -51,6 +55,8 @@ use sqlite::{StoredKey, StoredReply, StoredWindow};
 const STORED_REPLY_BYTES_MAX: usize = 16 * 1024;
 // Stored replies are replicated state, so no node may omit rows from a reply that is small enough (invariant D3).
 const _: () = assert!(STORED_REPLY_BYTES_MAX <= sqlite::UNRESERVED_ROWS_BYTES_MAX);
+/// A reply of this size, such as the outcome of a COMMIT, is stored in full regardless of the size limit.
+const SMALL_REPLY_BYTES_MAX: usize = 512;
 /// Number of sequence numbers that a sliding window of forward keys covers. The forwarding node keeps its pending
 /// writes inside the window.
 const WINDOW_SIZE: u64 = ForwardKey::WINDOW_SIZE;
@@ -117,6 +123,16 @@ struct CachedReply {
 }
 
 impl KnownKeys {
+    /// Returns the next size limit to try for a write that would grow the database on a full disk despite the limit
+    /// `bytes_max`, or `None` if there is nothing left to evict. The first limit evicts only replies, the second also
+    /// half of the keys, and the third all that it can.
+    pub fn find_lower_limit(&self, bytes_max: u64) -> Option<u64> {
+        let key_bytes = (self.count + 1) * ESTIMATED_KEY_BYTES;
+        let fitting_bytes = key_bytes + key_bytes.div_ceil(REPLY_BYTES_DIVISOR - 1);
+        let mut limits = [fitting_bytes, fitting_bytes / 2, 1].into_iter();
+        limits.find(|limit| *limit < nonzero_or(bytes_max, DEFAULT_KEYS_BYTES_MAX))
+    }
+
     fn new(first: &StoredKey, last: &StoredKey) -> Self {
         Self {
             since_index: keys_complete_since(first),
@@ -181,6 +197,22 @@ impl IdempotencyKeys {
         }
     }
 
+    /// Evicts what exceeds a lowered size limit in `key`, before the statements of its write run. On a full disk, they
+    /// could not allocate a page otherwise, and their failure would also undo any later eviction.
+    pub(crate) fn make_room(&self, writer: &DatabaseWriter, key: Option<&IdempotencyKey>) -> Result<(), Error> {
+        if let Some(KeyOrigin::Client(key)) = key_origin(key)
+            && (1..DEFAULT_KEYS_BYTES_MAX).contains(&key.bytes_max)
+            && !writer.state().version.uses_legacy_rules()
+            && let Some(newest) = writer.last_key()?
+        {
+            let limits = KeyLimits::of(key);
+            evict_replies(writer, read_cumulative_reply_bytes(writer)?, &limits)?;
+            // `store_key` follows in the same entry, and records the new range of keys.
+            evict_keys(writer, &newest, &limits)?;
+        }
+        Ok(())
+    }
+
     /// Stores the key and the reply of a write that has run.
     pub(crate) fn store_key(
         &mut self,
@@ -200,7 +232,7 @@ impl IdempotencyKeys {
                 self.cache_reply(CachedReply {
                     key: *key,
                     index,
-                    encoded: encode_for_retry(reply),
+                    encoded: encode_for_retry(reply, STORED_REPLY_BYTES_MAX),
                 });
                 Ok(())
             }
@@ -362,7 +394,7 @@ fn set_sequence_bit(window: &mut StoredWindow, sequence: u64, is_applied: bool) 
 /// Default retention time for client keys, in microseconds.
 const DEFAULT_KEY_AGE_MAX_US: u64 = 24 * 3600 * 1_000_000;
 /// Default size limit for client keys and their replies.
-const DEFAULT_KEYS_BYTES_MAX: u64 = 256 * 1024 * 1024;
+pub const DEFAULT_KEYS_BYTES_MAX: u64 = 256 * 1024 * 1024;
 
 /// Stored replies may use at most `1 / REPLY_BYTES_DIVISOR` of the size limit. The rest is reserved for keys.
 const REPLY_BYTES_DIVISOR: u64 = 4;
@@ -374,7 +406,7 @@ const REPLY_OVERHEAD_BYTES: u64 = 16;
 /// Maximum amount, in microseconds, by which the stored keys age when a new key is added. This cap prevents a forward
 /// clock jump from expiring all keys.
 const AGE_STEP_MAX_US: i64 = 60 * 1_000_000;
-/// Maximum number of keys that a single write evicts. The same limit applies separately to evicted replies. Evicting
+/// Maximum number of keys that are evicted at a time. The same limit applies separately to evicted replies. Evicting
 /// this many replies of minimal size frees enough space for one reply of maximum size.
 const EVICTIONS_PER_WRITE_MAX: usize = STORED_REPLY_BYTES_MAX / REPLY_OVERHEAD_BYTES as usize;
 
@@ -414,7 +446,26 @@ fn check_client_key(writer: &DatabaseWriter, index: u64, key: &ClientKey) -> Res
     })
 }
 
-/// Stores a client key with the reply of its write, and evicts keys that exceed the age or size limit.
+/// The limits that an entry sets for the stored client keys.
+struct KeyLimits {
+    reply_bytes_max: u64,
+    keys_max: u64,
+    age_max_us: i64,
+}
+
+impl KeyLimits {
+    fn of(key: &ClientKey) -> Self {
+        let bytes_max = nonzero_or(key.bytes_max, DEFAULT_KEYS_BYTES_MAX);
+        let reply_bytes_max = bytes_max / REPLY_BYTES_DIVISOR;
+        Self {
+            reply_bytes_max,
+            keys_max: (bytes_max - reply_bytes_max) / ESTIMATED_KEY_BYTES,
+            age_max_us: i64::try_from(nonzero_or(key.age_max_us, DEFAULT_KEY_AGE_MAX_US)).unwrap_or(i64::MAX),
+        }
+    }
+}
+
+/// Stores a client key with the reply of its write, after evicting the keys and replies that they displace.
 fn store_client_key(
     writer: &DatabaseWriter,
     index: u64,
@@ -438,31 +489,52 @@ fn store_client_key(
         age_us: last.age_us.saturating_add(step_us),
         clock_us,
     };
-    writer.store_key(&key.key, &stored)?;
-    let bytes_max = nonzero_or(key.bytes_max, DEFAULT_KEYS_BYTES_MAX);
+    let limits = KeyLimits::of(key);
     let reply = WriteReply {
         attempt_id: key.attempt_id,
         ..without_timings(reply)
     };
-    store_reply(writer, index, &reply, bytes_max / REPLY_BYTES_DIVISOR)?;
-    let keys_max = (bytes_max - bytes_max / REPLY_BYTES_DIVISOR) / ESTIMATED_KEY_BYTES;
-    let age_max_us = i64::try_from(nonzero_or(key.age_max_us, DEFAULT_KEY_AGE_MAX_US)).unwrap_or(i64::MAX);
-    let mut first = writer.first_key()?.unwrap_or(stored);
-    for _ in 0..EVICTIONS_PER_WRITE_MAX {
-        let is_old = stored.age_us - first.age_us > age_max_us;
-        let is_within_limit = stored.number - first.number < keys_max;
-        if first == stored || (is_within_limit && !is_old) {
-            break;
-        }
-        writer.delete_key(first.index)?;
-        first = writer.first_key()?.unwrap_or(stored);
-    }
+    let full_reply_bytes_max = if writer.state().version.uses_legacy_rules() {
+        STORED_REPLY_BYTES_MAX
+    } else {
+        let bytes_max = usize::try_from(limits.reply_bytes_max).unwrap_or(usize::MAX);
+        bytes_max.clamp(SMALL_REPLY_BYTES_MAX, STORED_REPLY_BYTES_MAX)
+    };
+    let encoded = encode_for_retry(&reply, full_reply_bytes_max);
+    let cumulative_bytes = read_cumulative_reply_bytes(writer)? + encoded.len() as u64 + REPLY_OVERHEAD_BYTES;
+    // The order affects only the page layout, and not the rows, so it is the same in every cluster version.
+    evict_replies(writer, cumulative_bytes, &limits)?;
+    let first = evict_keys(writer, &stored, &limits)?;
+    writer.store_key(&key.key, &stored)?;
+    writer.store_reply(
+        StoredReply {
+            index,
+            cumulative_bytes,
+        },
+        &encoded,
+    )?;
     Ok(KnownKeys::new(&first, &stored))
 }
 
-/// Encodes what a retry receives: `reply` itself, or its summary if it is too large.
-fn encode_for_retry(reply: &WriteReply) -> Vec<u8> {
-    if reply.encoded_len() <= STORED_REPLY_BYTES_MAX && !reply.has_omitted_rows() {
+/// Evicts the keys before `newest` that exceed `limits`, and returns the oldest remaining key. `newest` must be stored
+/// by the end of the entry.
+fn evict_keys(writer: &DatabaseWriter, newest: &StoredKey, limits: &KeyLimits) -> Result<StoredKey, Error> {
+    let mut first = writer.first_key()?.unwrap_or(*newest);
+    for _ in 0..EVICTIONS_PER_WRITE_MAX {
+        let is_old = newest.age_us - first.age_us > limits.age_max_us;
+        let is_within_limit = newest.number - first.number < limits.keys_max;
+        if first == *newest || (is_within_limit && !is_old) {
+            break;
+        }
+        writer.delete_key(first.index)?;
+        first = writer.first_key()?.unwrap_or(*newest);
+    }
+    Ok(first)
+}
+
+/// Encodes what a retry receives: `reply` itself, or its summary if it exceeds `bytes_max`.
+fn encode_for_retry(reply: &WriteReply, bytes_max: usize) -> Vec<u8> {
+    if reply.encoded_len() <= bytes_max && !reply.has_omitted_rows() {
         return reply.encode_to_vec();
     }
     let summary = WriteReply {
@@ -472,19 +544,15 @@ fn encode_for_retry(reply: &WriteReply) -> Vec<u8> {
     summary.encode_to_vec()
 }
 
-fn store_reply(writer: &DatabaseWriter, index: u64, reply: &WriteReply, bytes_max: u64) -> Result<(), Error> {
-    let bytes = encode_for_retry(reply);
-    // `cumulative_bytes` is a running total of reply sizes, so subtracting the totals of two rows gives the space that
-    // the replies between them use.
-    let before = writer.last_reply()?.map_or(0, |last| last.cumulative_bytes);
-    let cumulative_bytes = before + bytes.len() as u64 + REPLY_OVERHEAD_BYTES;
-    writer.store_reply(
-        StoredReply {
-            index,
-            cumulative_bytes,
-        },
-        &bytes,
-    )?;
+/// Returns the running total of reply sizes. Subtracting the totals of two rows gives the space that the replies between
+/// them use.
+fn read_cumulative_reply_bytes(writer: &DatabaseWriter) -> Result<u64, Error> {
+    Ok(writer.last_reply()?.map_or(0, |last| last.cumulative_bytes))
+}
+
+/// Evicts the replies that exceed `limits` once the running total has reached `cumulative_bytes`.
+fn evict_replies(writer: &DatabaseWriter, cumulative_bytes: u64, limits: &KeyLimits) -> Result<(), Error> {
+    let bytes_max = limits.reply_bytes_max;
     for _ in 0..EVICTIONS_PER_WRITE_MAX {
         match writer.first_reply()? {
             Some(first) if cumulative_bytes - first.cumulative_bytes > bytes_max => writer.delete_reply(first.index)?,

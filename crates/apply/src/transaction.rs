@@ -37,6 +37,7 @@ impl ReplicaDatabase {
         if let KeyLookup::Resolved(reply) = self.lookup_key(entry, transaction.key.as_ref())? {
             return Ok(EntryOutcome::Applied(reply));
         }
+        self.keys.make_room(&self.writer, transaction.key.as_ref())?;
         let is_unchanged = self.writer.state().content_id() == transaction.base;
         match self
             .writer
@@ -60,7 +61,10 @@ impl ReplicaDatabase {
     ) -> Result<EntryOutcome, Error> {
         // The leader records a verdict exactly if the key is new. Otherwise, the two nodes store different keys.
         let outcome = match (self.lookup_key(entry, transaction.key.as_ref())?, entry.verdict()) {
-            (KeyLookup::New, Some(verdict)) => self.writer.apply_verdict(transaction, verdict, retry_state)?,
+            (KeyLookup::New, Some(verdict)) => {
+                self.keys.make_room(&self.writer, transaction.key.as_ref())?;
+                self.writer.apply_verdict(transaction, verdict, retry_state)?
+            }
             (KeyLookup::New, None) => ReplayOutcome::NotReproduced(self.writer.make_unreproduced_result()),
             (KeyLookup::Resolved(reply), verdict) => {
                 if verdict.is_some() {

@@ -88,6 +88,7 @@ impl Applier {
             return Ok(EntryOutcome::Applied(reply));
         }
         let writer = &mut self.database.writer;
+        self.database.keys.make_room(writer, write.key.as_ref())?;
         let attempt = writer.run(write, savepoint_policy, retry_state)?;
         let executed = match attempt {
             AttemptOutcome::Done(executed) => executed,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use apply::LastApplied;
+use apply::{DEFAULT_KEYS_BYTES_MAX, LastApplied};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use memory::Reservation;
@@ -28,6 +28,7 @@ use crate::member::{Leadership, Peer};
 use crate::node::active_write::ActiveWrite;
 use crate::node::admission::Admission;
 use crate::node::components::Components;
+use crate::node::disk_space::DiskSpace;
 use crate::node::proposal_queue::{
     COMMAND_COPIES, Completion, ProposalQueue, QueuedRequest, WriteOptions, has_own_key,
 };
@@ -44,6 +45,10 @@ const RUNNING_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Approximate size of a task that waits for the write lock.
 const WAITING_TASK_BYTES: usize = 2048;
 
+/// The idempotency keys may use this much space even on a full disk, unless a write would be rejected because of them.
+/// It holds almost 8,000 keys.
+const LOW_DISK_KEY_BYTES: u64 = 1 << 20;
+
 /// Submits writes and changes the cluster settings. Cloning it is cheap.
 #[derive(Clone)]
 pub struct Writer {
@@ -56,6 +61,7 @@ struct Shared {
     write_lock: Arc<WriteLock>,
     raft_node: Arc<RaftNode>,
     executor: Executor,
+    disk_space: Arc<DiskSpace>,
     state: Arc<NodeState>,
     config: Arc<Config>,
     clock: Arc<dyn Clock>,
@@ -80,6 +86,7 @@ impl Writer {
             write_lock: components.write_lock.clone(),
             raft_node: components.consensus.node.clone(),
             executor: components.executor.clone(),
+            disk_space: components.disk_space.clone(),
             state: components.state.clone(),
             config: components.config.clone(),
             clock: components.environment.clock.clone(),
@@ -157,12 +164,21 @@ impl Writer {
     }
 
     /// If `key` was supplied by a client, sets its retention limits (maximum age and size) from this node's
-    /// configuration.
+    /// configuration. The keys may use no more space than is still free, so they never take more than half of it.
     pub(super) fn set_key_limits(&self, key: Option<&mut IdempotencyKey>) {
         if let Some(KeyOrigin::Client(key)) = key.and_then(|key| key.origin.as_mut()) {
             let config = &self.shared.config;
             key.age_max_us = u64::try_from(config.key_age_max.as_micros()).unwrap_or(u64::MAX);
             key.bytes_max = config.key_bytes_max;
+            let configured_bytes = if key.bytes_max == 0 {
+                DEFAULT_KEYS_BYTES_MAX
+            } else {
+                key.bytes_max
+            };
+            let affordable_bytes = self.shared.disk_space.headroom_bytes().max(LOW_DISK_KEY_BYTES);
+            if affordable_bytes < configured_bytes {
+                key.bytes_max = affordable_bytes;
+            }
         }
     }
 

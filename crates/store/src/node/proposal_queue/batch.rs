@@ -14,8 +14,9 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use apply::{Applier, Entry, EntryBody};
-use apply::{BatchStep, Batching};
+use apply::{BatchStep, Batching, KnownKeys};
 use protocol::entry::{Command, CommandAction};
+use protocol::request::KeyOrigin;
 use protocol::{Position, fault};
 use sqlite::Interrupt;
 use tokio::time::Instant;
@@ -141,8 +142,14 @@ impl BatchBuilder {
                     batch.needs_disk_space = !std::mem::replace(&mut request.has_canceled_queries, true);
                 }
                 if !needs_empty_pipeline && !batch.needs_disk_space {
-                    applier.publish_statistics();
-                    state.complete(only.ticket, Err(error));
+                    let known_keys = applier.database().known_keys();
+                    let request = state.requests.get_mut(&only.ticket);
+                    let can_evict_keys = matches!(error, Error::DiskFull { .. })
+                        && request.is_some_and(|request| lower_key_limit(&mut request.command, known_keys));
+                    if !can_evict_keys {
+                        applier.publish_statistics();
+                        state.complete(only.ticket, Err(error));
+                    }
                 }
             }
             drop(state);
@@ -415,6 +422,25 @@ fn commit(applier: &mut Applier, batch: &mut Batch) -> Result<(), sqlite::Error>
     batch.committed_count = batch.items.len();
     applier.publish_statistics();
     Ok(())
+}
+
+/// Makes a write that did not fit on the disk evict more idempotency keys when it runs again. Returns false if it cannot.
+fn lower_key_limit(command: &mut Arc<Command>, known_keys: KnownKeys) -> bool {
+    if command.key().is_none() {
+        return false;
+    }
+    let key = match &mut Arc::make_mut(command).action {
+        Some(CommandAction::Write(write)) => write.key.as_mut(),
+        Some(CommandAction::Transaction(transaction)) => transaction.key.as_mut(),
+        Some(_) | None => None,
+    };
+    if let Some(KeyOrigin::Client(key)) = key.and_then(|key| key.origin.as_mut())
+        && let Some(bytes_max) = known_keys.find_lower_limit(key.bytes_max)
+    {
+        key.bytes_max = bytes_max;
+        return true;
+    }
+    false
 }
 
 fn estimate_vacuum_bytes(applier: &Applier) -> Result<u64, sqlite::Error> {
