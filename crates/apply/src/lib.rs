@@ -52,4 +52,4 @@ pub use crate::hooks::{BatchGuard, ClockObserver};
 pub use crate::idempotency::{DEFAULT_KEYS_BYTES_MAX, KnownKeys};
 pub use crate::replica::{LastApplied, ReplicaDatabase};
 pub use crate::staging::{GenerationSwitch, Generations};
-pub use crate::status::{ApplyStatus, MaintenanceTimes};
+pub use crate::status::ApplyStatus;

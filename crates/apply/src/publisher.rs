@@ -23,7 +23,7 @@ use protocol::request::WriteReply;
 use sqlite::{Error, PendingCommit};
 
 use crate::changes::PendingChanges;
-use crate::entry::{Entry, EntryBody, as_write};
+use crate::entry::{Entry, EntryBody};
 use crate::hooks::ClockObserver;
 use crate::idempotency::KnownKeys;
 use crate::state_hash::PendingHashes;
@@ -152,8 +152,6 @@ impl Publisher {
             self.announce(publication);
             #[cfg(all(debug_assertions, feature = "mutations"))]
             crate::batch_listener::notify_batch_listener(&executed.entries);
-            let writes = executed.entries.iter().filter_map(as_write);
-            writes.for_each(|write| self.status.report_maintenance(write));
             replies.extend(state.pending.pop_front().into_iter().flat_map(|(_, it)| it.replies));
             if state.pending.is_empty() {
                 self.last_pending_index.store(0, Ordering::Release);

@@ -20,7 +20,7 @@ pub struct ApplyStatus {
     known_keys: Mutex<KnownKeys>,
     enforces_foreign_keys: AtomicBool,
     captures_changes: AtomicBool,
-    last_maintenance: Mutex<MaintenanceTimes>,
+    last_vacuum: Mutex<Option<Instant>>,
     applying: Mutex<Option<(u64, Instant)>>,
     /// Interrupts the statements of the current write connection.
     interrupt: Mutex<Interrupt>,
@@ -31,15 +31,6 @@ pub struct ApplyStatus {
     has_seen_corruption: AtomicBool,
     is_wal_pinned: AtomicBool,
     is_wal_oversized: AtomicBool,
-}
-
-/// When this process last applied a VACUUM, and when it last applied a whole-database ANALYZE.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct MaintenanceTimes {
-    /// `None` if this process has not applied a VACUUM.
-    pub vacuum: Option<Instant>,
-    /// `None` if this process has not applied an ANALYZE.
-    pub analyze: Option<Instant>,
 }
 
 impl ApplyStatus {
@@ -70,9 +61,9 @@ impl ApplyStatus {
         self.captures_changes.load(Ordering::Relaxed)
     }
 
-    /// Returns when the statements that the maintenance schedule runs were last applied.
-    pub fn last_maintenance(&self) -> MaintenanceTimes {
-        *self.last_maintenance.lock()
+    /// Returns when this process last applied a VACUUM.
+    pub fn last_vacuum(&self) -> Option<Instant> {
+        *self.last_vacuum.lock()
     }
 
     /// Returns the index of the committed entry that is being applied, and when its first attempt started.
@@ -203,13 +194,10 @@ impl ApplyStatus {
         self.apply_time_max_ms.fetch_max(elapsed_ms, Ordering::Relaxed);
     }
 
-    /// If `write` is a VACUUM or a whole-database ANALYZE, records the current time for the maintenance schedule.
-    pub(crate) fn report_maintenance(&self, write: &WriteRequest) {
-        let [only] = &write.statements[..] else { return };
-        match only.sql.as_str() {
-            "VACUUM" => self.last_maintenance.lock().vacuum = Some(Instant::now()),
-            "ANALYZE" => self.last_maintenance.lock().analyze = Some(Instant::now()),
-            _ => {}
+    /// If `write` is a plain VACUUM, records the current time for its schedule.
+    pub(crate) fn report_vacuum(&self, write: &WriteRequest) {
+        if matches!(&write.statements[..], [only] if only.sql == "VACUUM") {
+            *self.last_vacuum.lock() = Some(Instant::now());
         }
     }
 

@@ -51,6 +51,7 @@ pub mod limits;
 pub mod open;
 mod opened_tables;
 mod patches;
+pub mod planner_statistics;
 pub mod read;
 mod read_ahead;
 mod row_changes;

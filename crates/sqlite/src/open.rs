@@ -18,6 +18,7 @@ use std::fs::File;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use rusqlite::config::DbConfig;
@@ -58,6 +59,8 @@ pub struct DatabaseOptions {
     pub statistics: StatementStatistics,
     /// Limits the temporary files of queries, including those in interactive transactions.
     pub read_disk_budget: Option<Arc<dyn ReadDiskBudget>>,
+    /// Counts `PRAGMA optimize`, which only requests that the leader check the planner statistics.
+    pub optimize_requests: Arc<AtomicU64>,
 }
 
 /// Opens a read-only connection to the database at `path`.

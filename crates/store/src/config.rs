@@ -89,7 +89,7 @@ pub struct Config {
     pub verify_range_bytes: u64,
     /// Interval at which the leader makes all nodes run VACUUM. Zero means never.
     pub vacuum_interval: Duration,
-    /// Interval at which the leader makes all nodes run ANALYZE. Zero means never.
+    /// Interval at which the leader checks the planner statistics. Zero disables all automatic analysis.
     pub analyze_interval: Duration,
     /// Whether change capture is enabled in a cluster that this node bootstraps.
     pub captures_changes: bool,

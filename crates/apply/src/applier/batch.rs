@@ -309,7 +309,7 @@ impl Applier {
             }
             KeyLookup::New => {
                 let executed = self.database.writer.run_outside_transaction(write)?;
-                self.status.report_maintenance(write);
+                self.status.report_vacuum(write);
                 self.checkpoints.record_vacuum(self.database.writer.wal_position());
                 self.begin_transaction(Finality::Committed)?;
                 self.database.writer.state_mut().effect = executed.effect;

@@ -100,9 +100,6 @@ impl Applier {
             }
         };
         writer.state_mut().effect = executed.effect;
-        if matches!(self.state, State::Applying) {
-            self.status.report_maintenance(write);
-        }
         let reply = with_entry_index(executed.reply, entry);
         // The reply to a client key is replicated state, so it must be the same on every node (invariant D3).
         let origin = write.key.as_ref().and_then(|key| key.origin.as_ref());

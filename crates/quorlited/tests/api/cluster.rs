@@ -454,7 +454,9 @@ async fn database_is_vacuumed_and_analyzed_on_a_schedule() {
     let written = node
         .post_text(
             "/db/execute",
-            &format!(r#"["CREATE TABLE t (a)","CREATE INDEX i ON t (a)","{insert}","DELETE FROM t WHERE rowid > 10"]"#),
+            &format!(
+                r#"["CREATE TABLE t (a)","CREATE INDEX i ON t (a)","{insert}","DELETE FROM t WHERE rowid > 1000"]"#
+            ),
         )
         .await;
     assert!(!written.contains("error"), "{written}");
@@ -463,10 +465,10 @@ async fn database_is_vacuumed_and_analyzed_on_a_schedule() {
     })
     .await;
     node.wait_for("/db/query?q=SELECT%20stat%20FROM%20sqlite_stat1", |response| {
-        response.body.contains("10 1")
+        response.body.contains("1000 1")
     })
     .await;
-    assert!(dir.join("vacuumed").exists() && dir.join("analyzed").exists());
+    assert!(dir.join("vacuumed").exists());
 }
 
 #[tokio::test]

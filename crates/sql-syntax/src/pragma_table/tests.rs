@@ -99,7 +99,10 @@ fn describe(class: PragmaClass) -> (String, &'static str) {
             "No effect, and returns `0, 0, 0`. Nodes run checkpoints automatically",
             "Fails",
         ),
-        PragmaClass::Optimize => ("No effect. Run `ANALYZE` instead", "No effect in a write"),
+        PragmaClass::Optimize => (
+            "Updates stale planner statistics in the background",
+            "The same, in a write",
+        ),
         PragmaClass::NoOp => ("No effect", same),
         PragmaClass::ResultFormat(false) => ("Cannot be turned on", "Lasts until the end of a query request"),
         PragmaClass::ResultFormat(true) => ("Cannot be turned off", "Lasts until the end of a query request"),

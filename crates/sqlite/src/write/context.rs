@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, AtomicU64};
 
 use parking_lot::Mutex;
 use protocol::request::SessionContext;
@@ -189,6 +189,8 @@ pub(crate) struct WriterContext {
     pub(crate) interrupt: Interrupt,
     pub(crate) callbacks: Arc<CallbackState>,
     pub(crate) recorder: Mutex<StatementRecorder>,
+    /// See [`DatabaseOptions::optimize_requests`].
+    pub(super) optimize_requests: Arc<AtomicU64>,
     /// Limits the temporary files of read-only statements. Set only in a fork.
     pub(crate) read_disk_budget: Option<Arc<dyn ReadDiskBudget>>,
 }
@@ -325,8 +327,13 @@ impl WriterContext {
             interrupt: Interrupt::default(),
             callbacks: Arc::new(CallbackState::new()),
             read_disk_budget: None,
+            optimize_requests: Arc::clone(&options.optimize_requests),
             recorder: Mutex::new(StatementRecorder::new(options.statistics.clone())),
         }
+    }
+
+    pub(super) fn count_optimize_request(&self) {
+        self.optimize_requests.fetch_add(1, Relaxed);
     }
 
     pub(crate) fn mode(&self) -> WriterMode {

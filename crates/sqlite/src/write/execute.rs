@@ -376,7 +376,7 @@ impl<'a> EntryExecutor<'a> {
 
     /// Executes the entry, skipping any units whose results are already in `retry_state`.
     pub(crate) fn run(mut self, retry_state: RetryState) -> Result<AttemptOutcome, Error> {
-        self.is_measured = self.engine.is_tentative();
+        self.is_measured = self.engine.is_tentative() && !self.is_automatic_analysis();
         let recorder = &self.engine.context.recorder;
         let outcome = self.run_units(retry_state)?;
         match &outcome {
@@ -493,6 +493,11 @@ impl<'a> EntryExecutor<'a> {
     fn is_queued_batch(&self) -> bool {
         let first = self.request.statements.first();
         first.is_some_and(|text| text.begins_queued_request)
+    }
+
+    /// Returns whether the leader has proposed the entry to update the planner statistics.
+    pub(super) fn is_automatic_analysis(&self) -> bool {
+        self.request.analysis_limit > 0
     }
 
     /// Returns whether the statements so far have created a TEMP table and not dropped it.

@@ -201,7 +201,11 @@ impl<'a> EntryExecutor<'a> {
         if let Err(error) = self.clear_history(info) {
             return Ok(Err(error.into()));
         }
-        let schema_change = engine.begin_schema_change(info, sql)?;
+        let schema_change = if self.is_automatic_analysis() {
+            None
+        } else {
+            engine.begin_schema_change(info, sql)?
+        };
         // A schema change may have to rewrite rows that exceed the normal length limit.
         let length_guard = flags
             .has(StatementFlags::MAY_REWRITE_ROWS)

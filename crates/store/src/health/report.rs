@@ -74,6 +74,9 @@ pub(crate) struct HealthReport {
     /// See [`crate::running_upload::RunningUpload::attempt`].
     #[prost(uint64, optional, tag = "51")]
     pub upload_attempt: Option<u64>,
+    /// How often the node's process has received `PRAGMA optimize`.
+    #[prost(uint64, tag = "52")]
+    pub optimize_requests: u64,
     /// True if the node requests that the cluster enable change capture.
     #[prost(bool, tag = "12")]
     pub wants_changes: bool,

@@ -12,8 +12,9 @@
 //!                       └─► write_limits      the voters' memory limits, and requests that crashed a leader
 //! ```
 //!
-//! `maintenance` observes this node several times per second, and `scheduled_statements` runs VACUUM and ANALYZE.
-//! `evidence` stores the voters' floors and the leaders' histories. `cluster_version` finishes a rolling upgrade.
+//! `maintenance` observes this node several times per second, and `scheduled_vacuum` runs VACUUM.
+//! `planner_statistics` analyzes indexes. `evidence` stores the voters' floors and the leaders' histories.
+//! `cluster_version` finishes a rolling upgrade.
 
 use std::sync::Arc;
 
@@ -32,8 +33,9 @@ use crate::node::tasks::divergence::DivergenceMonitor;
 use crate::node::tasks::evidence::EvidenceWriter;
 use crate::node::tasks::extensions::ExtensionMonitor;
 use crate::node::tasks::maintenance::Maintenance;
+use crate::node::tasks::planner_statistics::PlannerStatistics;
 use crate::node::tasks::reports::ReportCollector;
-use crate::node::tasks::scheduled_statements::ScheduledStatements;
+use crate::node::tasks::scheduled_vacuum::ScheduledVacuum;
 use crate::node::tasks::spawner::Spawner;
 use crate::node::tasks::sqlite_versions::VersionMonitor;
 use crate::node::tasks::write_limits::WriteLimits;
@@ -52,12 +54,13 @@ mod leader_monitor;
 mod leadership;
 mod maintenance;
 mod observer;
+mod planner_statistics;
 mod problem_checks;
 mod progress;
 mod reports;
 mod retention;
 pub(crate) mod schedule;
-mod scheduled_statements;
+mod scheduled_vacuum;
 mod spawner;
 mod sqlite_versions;
 mod write_limits;
@@ -92,10 +95,10 @@ pub(super) async fn start(components: &Components, handles: TaskHandles) {
     );
     spawner.spawn("maintenance", maintenance);
     spawner.spawn("evidence", EvidenceWriter::new(components));
-    spawner.spawn(
-        "scheduled-statements",
-        ScheduledStatements::new(components, writer.clone()),
-    );
+    if !components.config.vacuum_interval.is_zero() {
+        spawner.spawn("scheduled-vacuum", ScheduledVacuum::new(components, writer.clone()));
+    }
+    spawner.spawn("planner-statistics", PlannerStatistics::new(components, writer.clone()));
 
     let collector = ReportCollector::new(components);
     let mut extensions = ExtensionMonitor::new(components, writer.clone(), handles.pending_extensions);

@@ -1,0 +1,79 @@
+//! Runs VACUUM on a schedule (`-auto-vacuum-int`).
+//!
+//! The leader proposes it like a client's write. Every node records in its data directory when it last applied a VACUUM,
+//! regardless of who requested it. The schedule therefore survives leader changes and restarts.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use apply::ApplyStatus;
+use protocol::request::{OutcomeKind, RequestKind, Statement};
+use tokio::time::Instant;
+use tracing::{info, warn};
+
+use crate::environment::Clock;
+use crate::member::Leadership;
+use crate::node::components::Components;
+use crate::node::tasks::schedule::PersistentSchedule;
+use crate::node::tasks::spawner::Task;
+use crate::node::writer::Writer;
+use crate::raft::RaftNode;
+
+/// How often to check whether a scheduled VACUUM is due.
+const SCHEDULE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long a scheduled statement may wait for other writes and for a quorum.
+const SCHEDULED_STATEMENT_TIMEOUT: Duration = Duration::from_secs(3600);
+
+pub(super) struct ScheduledVacuum {
+    raft_node: Arc<RaftNode>,
+    clock: Arc<dyn Clock>,
+    writer: Writer,
+    applier: Arc<ApplyStatus>,
+    schedule: PersistentSchedule,
+}
+
+impl Task for ScheduledVacuum {
+    async fn run(&mut self) {
+        loop {
+            tokio::time::sleep(SCHEDULE_CHECK_INTERVAL).await;
+            self.schedule
+                .record_run(self.applier.last_vacuum(), self.clock.now_us());
+            if !self.raft_node.is_leader(Leadership::Current) || !self.schedule.is_due(Instant::now()) {
+                continue;
+            }
+            info!("running scheduled VACUUM");
+            if let Err(error) = execute(&self.writer, "VACUUM").await {
+                warn!(error, "scheduled VACUUM failed; retrying at the next interval");
+                self.schedule.record_run(Some(Instant::now()), self.clock.now_us());
+            }
+        }
+    }
+}
+
+impl ScheduledVacuum {
+    pub(super) fn new(components: &Components, writer: Writer) -> Self {
+        let now_us = components.environment.clock.now_us();
+        let config = &components.config;
+        Self {
+            raft_node: components.consensus.node.clone(),
+            clock: components.environment.clock.clone(),
+            writer,
+            applier: components.state.applier.clone(),
+            schedule: PersistentSchedule::open(&config.dir, "vacuumed", config.vacuum_interval, Instant::now(), now_us),
+        }
+    }
+}
+
+/// Proposes `statement` as a write, and returns the error message if it fails.
+async fn execute(writer: &Writer, statement: &str) -> Result<(), String> {
+    let write = writer.stamp(vec![Statement::new(statement)], RequestKind::Execute, true);
+    let reply = writer.write(write, SCHEDULED_STATEMENT_TIMEOUT).await;
+    let reply = reply.map_err(|error| error.to_string())?;
+    let outcome = reply.outcomes.into_iter().next().and_then(|outcome| outcome.kind);
+    match (reply.error, outcome) {
+        (Some(failure), _) => Err(failure.message),
+        (None, Some(OutcomeKind::Error(error))) => Err(error.message),
+        (None, _) => Ok(()),
+    }
+}
