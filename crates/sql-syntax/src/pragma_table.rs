@@ -48,7 +48,8 @@ pub enum PragmaClass {
     Managed,
     /// `wal_checkpoint`. Only a session or a dump may contain it, and it is ignored.
     Checkpoint,
-    /// `optimize`, which is ignored, because it depends on the queries that a connection has run.
+    /// `optimize`, which SQLite never runs, because its effect differs between nodes. The leader checks the statistics
+    /// instead.
     Optimize,
     /// Does nothing and returns nothing.
     NoOp,

@@ -15,6 +15,7 @@ mod docker_entrypoint;
 mod extensions;
 mod frozen_formats;
 mod large_results;
+mod maintenance;
 mod monitoring;
 mod node;
 mod outside_readers;

@@ -43,6 +43,13 @@ impl JsonLineStream {
         }
     }
 
+    /// Waits until the server ends the stream, and returns what has not been read yet.
+    pub async fn read_to_end(mut self) -> String {
+        let collected = tokio::time::timeout(TEST_TIMEOUT, self.body.collect()).await.unwrap();
+        self.rest.extend_from_slice(&collected.unwrap().to_bytes());
+        String::from_utf8(self.rest).unwrap()
+    }
+
     /// Returns the next message. Skips all heartbeats except a change feed's first, because they depend on timing.
     pub async fn next(&mut self) -> Value {
         let deadline = tokio::time::Instant::now() + 4 * TEST_TIMEOUT;

@@ -27,6 +27,7 @@ mod old_copies;
 mod partitions;
 mod pipeline;
 mod plain_sqlite;
+mod planner_statistics;
 mod problems;
 mod proposal_queue;
 mod read_replicas;

@@ -352,3 +352,42 @@ fn write_first_sent_before_the_oldest_key_is_rejected() {
         assert_eq!(error_code(&reply), expected, "{since_index}");
     }
 }
+
+#[test]
+fn lowered_limits_evict_replies_before_keys_and_keep_the_newest_key() {
+    let mut fixture = fixture_with_table();
+    let write = |number: u64, bytes_max, since_index| {
+        let key = ClientKey {
+            bytes_max,
+            since_index,
+            ..client_key(&number.to_string())
+        };
+        let insert = make_execute_request(&["INSERT INTO t VALUES(zeroblob(5000)) RETURNING a"]);
+        with_key(insert, KeyOrigin::Client(key))
+    };
+    for number in 0..40 {
+        fixture.apply_write(write(number, 0, 0));
+    }
+    let file_bytes = fixture.applier().database.writer.file_bytes().unwrap();
+    let known = fixture.applier().database.known_keys();
+    let mut bytes_max = 0;
+    for (number, count, code) in [
+        (40, 41, "reply_not_kept"),
+        (41, 20, "key_expired"),
+        (42, 1, "key_expired"),
+    ] {
+        bytes_max = known.find_lower_limit(bytes_max).unwrap();
+        assert_eq!(error_code(&fixture.apply_write(write(number, bytes_max, 0))), "");
+        // The statement has reused the pages of the replies.
+        assert_eq!(fixture.applier().database.writer.file_bytes().unwrap(), file_bytes);
+        fixture.reopen();
+        assert_eq!(fixture.applier().database.known_keys().count, count);
+        assert_eq!(error_code(&fixture.apply_write(write(0, bytes_max, 1))), code);
+        assert_eq!(
+            error_code(&fixture.apply_write(write(number, bytes_max, 1))),
+            "reply_not_kept"
+        );
+    }
+    assert_eq!(known.find_lower_limit(bytes_max), None);
+    assert_eq!(fixture.query_value("SELECT count(*) FROM t"), "Integer(43)");
+}
