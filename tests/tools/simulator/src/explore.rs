@@ -38,6 +38,8 @@ const EXPECTED_EVENTS: &[&str] = &[
     "edge case requests",
     "isolation",
     "idempotency keys replayed",
+    "evicted keys retried",
+    "indexes analyzed",
     "kill",
     "linearizable reads",
     "linearizable reads on learners",

@@ -11,6 +11,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use cluster::SecretFile;
@@ -716,6 +717,9 @@ impl Machine {
         // The final checks have a deadline, so they verify the database in one range.
         if world.fault_phase_elapsed() < world.plan.fault_phase {
             config.verify_range_bytes = world.plan.verify_range_bytes;
+        }
+        if world.evicts_keys.load(Ordering::Relaxed) {
+            config.key_bytes_max = 1;
         }
         config.transactions.uses_write_lock = world.plan.uses_write_lock;
         config.log.segment_bytes = world.plan.segment_bytes;

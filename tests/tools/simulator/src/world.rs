@@ -50,6 +50,7 @@ use crate::{archive, checker, clones, sql};
 
 mod availability;
 mod inspect;
+mod key_eviction;
 mod old_copies;
 mod pauses;
 mod time;
@@ -101,6 +102,8 @@ pub struct World {
     /// The limit on total bytes written.
     pub write_budget: Arc<DiskWriteBudget>,
     is_fault_phase: AtomicBool,
+    /// Whether a node that starts now keeps only the newest idempotency key.
+    pub evicts_keys: AtomicBool,
     /// The start of the fault phase, in virtual microseconds since the start of the run.
     fault_phase_start_us: AtomicU64,
     schema_index: AtomicU64,
@@ -160,6 +163,7 @@ impl World {
             poison: Arc::default(),
             write_budget: Arc::default(),
             is_fault_phase: AtomicBool::new(false),
+            evicts_keys: AtomicBool::new(false),
             fault_phase_start_us: AtomicU64::new(0),
             schema_index: AtomicU64::new(0),
             last_corruption_us: AtomicU64::new(0),
@@ -432,6 +436,8 @@ impl World {
         self.network
             .update_all_routes(|route| route.bytes_per_second = LAN_BYTES_PER_SECOND);
         self.poison.disarm();
+        let evicts_keys = self.plan.has_all_safeguards && self.plan.workload == SimWorkload::Mixed;
+        self.evicts_keys.store(evicts_keys, Ordering::Relaxed);
         self.restart_all().await;
         for machine in &self.machines {
             machine.stop_diverging();
@@ -448,6 +454,9 @@ impl World {
             self.write_until_success(vec![make_filler_write()]).await
         });
         let progress = progress.await;
+        if evicts_keys && progress.is_ok() && timeout(RECOVERY_TIMEOUT, self.check_key_eviction()).await.is_err() {
+            self.fail("the cluster accepts no writes with idempotency keys".to_owned());
+        }
         let converged = match &progress {
             Ok(index) if !self.plan.has_all_safeguards => Some(*index),
             Ok(_) => timeout(RECOVERY_TIMEOUT, self.wait_for_convergence()).await.ok(),
