@@ -6,8 +6,8 @@ backups and archives its log, and the test repeats a cycle: verify the replicas,
 with SIGTERM or SIGKILL. The first node is never restarted, because a restart would hide a leak.
 
 Fails if an acknowledged write is lost or applied twice, a node exits or is quarantined, or the log archive does not
-restore the final state. Prints each node's memory, file descriptors and disk usage for each quarter of the run, and the
-warnings and errors in the logs. These are for a person to judge, and have no limits.
+restore the final state. Also fails if the first node's memory, file descriptors or disk usage grow beyond `GROWTH_MAX`
+between the second and the last quarter of the run. The first quarter is the warmup, in which the caches fill.
 """
 
 import collections
@@ -18,6 +18,7 @@ import os
 import random
 import re
 import sqlite3
+import statistics
 import threading
 import time
 
@@ -43,6 +44,12 @@ READ_PARAMETER_BYTES_MAX = 30_000
 SAMPLE_INTERVAL_S = 2.0
 # Each client pauses between operations, so that the test can run in the background.
 PAUSE_S = 0.05
+# These limits make the page caches and the idempotency keys reach their full size during the warmup.
+FLAGS = ["-memory-limit=128MB", "-idempotency-bytes-max=262144"]
+# How much the median of each resource may grow.
+GROWTH_MAX = {"memory MB": 10, "descriptors": 12, "other files MB": 5}
+# The retained log takes hours to reach its full size, and the WAL grows during each backup, so both have fixed limits.
+PEAK_MAX = {"log MB": 400, "WAL MB": 200}
 SCHEMA = [
     "CREATE TABLE account(id INTEGER PRIMARY KEY, balance INTEGER NOT NULL, details BLOB NOT NULL)",
     "CREATE INDEX account_balance ON account(balance)",
@@ -160,10 +167,10 @@ def check_backup(cluster, writers):
             assert value >= acknowledged[name], f"the backup is missing writes of {name}"
 
 
-def disk_usage(directory):
-    """Returns the bytes that the files in `directory` occupy."""
+def disk_usage(paths):
+    """Returns the bytes that the files at `paths` occupy."""
     total = 0
-    for path in directory.rglob("*"):
+    for path in paths:
         with contextlib.suppress(FileNotFoundError):
             total += path.lstat().st_blocks * 512
     return total
@@ -181,7 +188,11 @@ class Quarter:
         samples["memory MB"].append(node.resident_kib() * 1024 // 10**6)
         samples["descriptors"].append(len(os.listdir(f"/proc/{node.process.pid}/fd")))
         with contextlib.suppress(FileNotFoundError):
-            samples["disk MB"].append(disk_usage(node.data) // 10**6)
+            log = set(node.data.glob("log/*"))
+            wal = set(node.data.glob("db/*/db.sqlite-wal"))
+            others = set(node.data.rglob("*")) - log - wal
+            for what, paths in {"log MB": log, "WAL MB": wal, "other files MB": others}.items():
+                samples[what].append(disk_usage(paths) // 10**6)
 
     def print(self):
         for name, samples in self.samples.items():
@@ -189,6 +200,21 @@ class Quarter:
                 f"{what} {sorted(values)[len(values) // 2]} (peak {max(values)})" for what, values in samples.items()
             ]
             print(f"  {name}: median {', '.join(cells)}")
+
+
+def check_resources(node, quarters):
+    """Fails if a resource of `node` has grown after the warmup, or has exceeded its fixed limit."""
+    samples = [quarter.samples[node.name] for quarter in quarters]
+    excesses = []
+    for what, limit in GROWTH_MAX.items():
+        growth = statistics.median(samples[-1][what]) - statistics.median(samples[1][what])
+        if growth > limit:
+            excesses.append(f"{what} grew by {growth}, but the limit is {limit}")
+    for what, limit in PEAK_MAX.items():
+        peak = max(value for quarter in samples for value in quarter[what])
+        if peak > limit:
+            excesses.append(f"{what} reached {peak}, but the limit is {limit}")
+    assert not excesses, f"{node.name}: {'; '.join(excesses)}"
 
 
 def restart(cluster, cycle):
@@ -237,7 +263,7 @@ def check_restore(cluster, config, writers):
 def test_soak(make_cluster, quorlited, scale, request):
     duration_s = scale(30 * 60, short=10)
     cycles_per_quarter = scale(6, short=1)
-    cluster = make_cluster()
+    cluster = make_cluster(flags=FLAGS)
     key = cluster.directory / "backup.key"
     storage = cluster.directory / "storage"
     output(quorlited, "backup", "key", key)
@@ -258,8 +284,8 @@ def test_soak(make_cluster, quorlited, scale, request):
 
     began = time.monotonic()
     cycles = itertools.count(1)
-    for number in range(1, 5):
-        quarter = Quarter()
+    quarters = [Quarter() for _ in range(4)]
+    for number, quarter in enumerate(quarters, 1):
         for cycle in itertools.islice(cycles, cycles_per_quarter):
             verify(cluster)
             check_backup(cluster, writers)
@@ -274,7 +300,7 @@ def test_soak(make_cluster, quorlited, scale, request):
                 time.sleep(SAMPLE_INTERVAL_S)
         print(
             f"quarter {number}: {sum(writer.completed for writer in writers)} writes so far, "
-            f"backup storage {disk_usage(storage) // 10**6} MB"
+            f"backup storage {disk_usage(storage.rglob('*')) // 10**6} MB"
         )
         quarter.print()
 
@@ -291,3 +317,4 @@ def test_soak(make_cluster, quorlited, scale, request):
         check_counters(node, writers)
         check_not_quarantined(node)
     check_restore(cluster, config, writers)
+    check_resources(cluster.nodes[0], quarters)
