@@ -1,5 +1,7 @@
 //! Tests nodes with a full disk or read-only temporary directories. A node must report the problem and recover.
 
+use std::io::Read;
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use fake_bucket::{Object, TestBucket};
@@ -179,18 +181,28 @@ async fn try_write(server: &TestServer, sql: &str) -> Result<(), String> {
 
 #[tokio::test]
 async fn pinned_wal_leaves_room_for_its_checkpoint() {
-    let (temp_dir, server) = start_on_small_volume(&["-db-read-age-max", "10m"]).await;
+    let (temp_dir, server) = start_on_small_volume(&[]).await;
     try_write(&server, "CREATE TABLE t AS SELECT randomblob(1000000) AS v")
         .await
         .unwrap();
-    // The query keeps its snapshot until its connection is closed.
-    let endless = json!(["WITH c(x) AS (SELECT count(*) FROM t UNION ALL SELECT x FROM c) SELECT count(*) FROM c"]);
-    let reader = http_wire::Request::post("/db/query", endless.to_string())
-        .start(&server.http)
+    // The node cannot cancel a reader in another process. It keeps its snapshot until its input is closed.
+    let script = "import sqlite3, sys; db = sqlite3.connect(sys.argv[1]); db.executescript('BEGIN; SELECT 1 FROM t'); \
+                  print(flush=True); sys.stdin.read()";
+    let mut reader = Command::new("nsenter")
+        .args([
+            "--user",
+            "--mount",
+            "--preserve-credentials",
+            "--target",
+            &server.process_id().to_string(),
+        ])
+        .args(["python3", "-c", script])
+        .arg(temp_dir.path().join("data/db.sqlite"))
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
         .unwrap();
-    server
-        .wait_for("/quorlite/queries", |response| response.body.contains("UNION ALL"))
-        .await;
+    reader.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
 
     let insert = "INSERT INTO t VALUES(zeroblob(1000000))";
     let update = "UPDATE t SET v = printf('%.*c', 1000000, char(97 + (unicode(v) IS 97))) WHERE rowid = 1";
@@ -206,12 +218,39 @@ async fn pinned_wal_leaves_room_for_its_checkpoint() {
     let free_mib = (disk.f_bavail * disk.f_frsize) >> 20;
     assert!(free_mib > 80, "{free_mib} MiB are left for the checkpoint and the log");
 
-    drop(reader);
+    assert!(reader.wait().unwrap().success());
     let deadline = Instant::now() + TEST_TIMEOUT;
     while let Err(response) = try_write(&server, insert).await {
         assert!(Instant::now() < deadline, "{response}\n{}", server.log());
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn query_gives_up_the_wal_before_a_write_is_rejected() {
+    let (_temp_dir, server) = start_on_small_volume(&["-db-read-age-max", "10m"]).await;
+    try_write(&server, "CREATE TABLE t AS SELECT randomblob(8000000) AS v")
+        .await
+        .unwrap();
+    // The query keeps its snapshot until its connection is closed.
+    let endless = json!(["WITH c(x) AS (SELECT count(*) FROM t UNION ALL SELECT x FROM c) SELECT count(*) FROM c"]);
+    let _reader = http_wire::Request::post("/db/query", endless.to_string())
+        .start(&server.http)
+        .unwrap();
+    server
+        .wait_for("/quorlite/queries", |response| response.body.contains("UNION ALL"))
+        .await;
+    // Each write grows the database, and together they exceed the volume.
+    let write = "UPDATE t SET v = zeroblob(length(v) + 5000)";
+    for _ in 0..30 {
+        try_write(&server, write).await.unwrap();
+    }
+    assert!(
+        server.log().contains("the WAL has reached its size limit"),
+        "{}",
+        server.log()
+    );
     server.stop().await;
 }
 
