@@ -6,8 +6,8 @@
 //! This module also contains the threads for low-priority work, and clock skew detection.
 
 pub mod crash_guard;
-mod threads;
 mod suspend;
+mod threads;
 
 use std::collections::BTreeMap;
 use std::fs::DirBuilder;
