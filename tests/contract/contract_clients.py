@@ -21,6 +21,7 @@ CREDENTIALS = "ada:secret"
 
 OUTCOMES_BY_STATUS = {422: "unknown", 502: "unknown", 503: "unavailable", 504: "unknown"}
 OUTCOMES_BY_CODE = {
+    "TRANSACTION_LOST": "retry",
     "TRANSACTION_TIMEOUT": "retry",
     "TRANSACTION_UNKNOWN": "unknown",
     "RESPONSE_TOO_LARGE": "result_lost",
@@ -45,9 +46,11 @@ class Driver:
             self.process.kill()
 
     @contextlib.contextmanager
-    def connect(self, ports, retry_timeout_s, should_replay):
+    def connect(self, ports, retry_timeout_s, should_replay, consistency=None):
         hosts = ",".join(f"127.0.0.1:{port}" for port in ports)
         url = f"http://{CREDENTIALS}@{hosts}?retry_timeout={retry_timeout_s}&replay={json.dumps(should_replay)}"
+        if consistency:
+            url += f"&consistency={consistency}"
         reply = self.send(connect=url)
         check(reply.outcome == "ok", f"could not connect: {reply.message}")
         try:
@@ -81,7 +84,8 @@ class LibsqlThroughProxy:
                 return describe_status(response)
             baton, (result,) = response.json()["baton"], response.json()["results"]
             if error := result.get("error"):
-                return Reply(OUTCOMES_BY_CODE.get(error["code"], "error"), message=error["message"])
+                code = error.get("reason_code", error["code"])
+                return Reply(OUTCOMES_BY_CODE.get(code, "error"), message=error["message"])
             return Reply("ok", [[int(value["value"]) for value in row] for row in result["response"]["result"]["rows"]])
 
         with start_proxy(self.shell, ports, retry_timeout_s) as post:

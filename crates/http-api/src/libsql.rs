@@ -19,6 +19,7 @@ pub mod socket;
 mod statement;
 mod stored_sql;
 mod stream;
+mod surrogates;
 mod transport;
 
 use futures_util::stream::{iter, unfold};

@@ -301,7 +301,7 @@ const CORS_REQUEST_HEADERS: &str = "Content-Type, Authorization, Idempotency-Key
 
 /// The response headers that scripts from an allowed origin may read.
 const CORS_RESPONSE_HEADERS: &str = "X-Quorlite-Cluster-Id, X-Quorlite-Durable, X-Quorlite-Index, X-Quorlite-Key-Since, X-Quorlite-Leader, \
-     X-Quorlite-Next, X-Quorlite-Session, X-Quorlite-Transaction, X-RQLITE-VERSION";
+     X-Quorlite-Next, X-Quorlite-Replica, X-Quorlite-Session, X-Quorlite-Transaction, X-RQLITE-VERSION";
 
 /// Handles one request. The future is boxed because the compiler cannot otherwise prove that it is `Send`.
 fn handle_request(

@@ -193,13 +193,19 @@ impl<'r> Session<'r> {
         match (only, self.state.transaction) {
             (StatementKind::Control(Control::Begin(mode)), None) => self.begin(mode).await,
             (StatementKind::Control(Control::Savepoint(name)), None) => self.begin_savepoint(name, sql).await,
-            (StatementKind::Control(control), None) => self.end_without_transaction(control, failed_commit).await,
+            (StatementKind::Control(control), None) => {
+                let ended = self.end_without_transaction(control, failed_commit).await;
+                ended.map_err(report_loss_as_abort)
+            }
             (StatementKind::Control(Control::Begin(_)), Some(_)) => {
                 Ok(error_response("cannot start a transaction within a transaction"))
             }
             (StatementKind::Control(Control::Commit), Some(token)) => self.commit(token).await,
             (StatementKind::Control(Control::Release(name)), Some(token)) if self.state.is_ended_by_release(&name) => {
                 self.commit(token).await
+            }
+            (StatementKind::Control(Control::Rollback), Some(token)) if self.state.is_aborted => {
+                self.rollback(token).await.map_err(report_loss_as_abort)
             }
             (StatementKind::Control(Control::Rollback), Some(token)) => self.rollback(token).await,
             (StatementKind::Set(setting, is_on), None) => {
@@ -278,7 +284,12 @@ impl<'r> Session<'r> {
     ///
     /// Returns [`FailureKind::Rejected`] with SQLite's error if the statement cannot be prepared.
     pub async fn describe(&mut self, text: &str) -> Result<StatementDescription, Error> {
-        let described = self.describe_first_statement(text).await;
+        let mut described = self.describe_first_statement(text).await;
+        if self.state.is_aborted {
+            described = described.map_err(report_loss_as_abort);
+        } else if let Err(error) = &described {
+            self.state.is_aborted = error.kind() == FailureKind::TransactionLost;
+        }
         if let (Some(keyed), Err(error)) = (&mut self.keyed, &described) {
             keyed.record_error(error);
         }
@@ -653,6 +664,15 @@ impl<'r> Session<'r> {
             }
             _ => Ok(error_response("cannot rollback - no transaction is active")),
         }
+    }
+}
+
+/// Converts an error that is not the first of its transaction. libSQL clients receive a loss as `SQLITE_BUSY`, so a loop
+/// that repeats only the failed statement would never end if each repetition reported the loss again.
+fn report_loss_as_abort(error: Error) -> Error {
+    match error.kind() {
+        FailureKind::TransactionLost => Error::new(FailureKind::TransactionAborted, error.message),
+        _ => error,
     }
 }
 

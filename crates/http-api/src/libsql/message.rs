@@ -17,6 +17,8 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use service::read::run_cpu_bound;
 
+use crate::libsql::surrogates::replace_unpaired_surrogates;
+
 /// The Base64 codec for BLOBs. It accepts input with or without padding, but never writes padding, because
 /// `libsql-client-go` decodes a padded value as an empty BLOB.
 pub const BASE64: GeneralPurpose = GeneralPurpose::new(
@@ -309,7 +311,8 @@ impl CursorBody<'_> {
 impl SocketMessage {
     /// Parses and validates a message.
     pub fn parse(text: &str) -> Result<Self, HranaProtocolError> {
-        let message: SocketMessageJson<'_> = parse_message(text.as_bytes())?;
+        let json = replace_unpaired_surrogates(text.as_bytes());
+        let message: SocketMessageJson<'_> = parse_message(&json)?;
         match (message.kind.as_str(), message.request_id, message.request) {
             ("hello", _, _) => Ok(Self::Hello(message.jwt)),
             ("request", Some(id), Some(request)) => Ok(Self::Request(id, request.parse_for_socket()?)),

@@ -72,8 +72,8 @@ const TRUNCATED_ERROR_CHARS_MAX: usize = 100;
 /// transaction must start over on a newer snapshot.
 const RESTART_TRANSACTION_CODE: &str = "SQLITE_BUSY_SNAPSHOT";
 
-/// The reason code of a transaction that a driver can replay. `code` is `TRANSACTION_TIMEOUT` for every aborted
-/// transaction, because the retry loops of applications with other libSQL clients look for that code.
+/// The reason code of a transaction that a driver can replay. Its `code` is `SQLITE_BUSY`, which the retry loops of
+/// applications that were written for SQLite look for.
 const TRANSACTION_LOST_CODE: &str = "TRANSACTION_LOST";
 
 /// The reason code of a forwarded read whose leader was lost after the first rows. A driver can send the query again.
@@ -254,8 +254,8 @@ impl From<Error> for HranaError {
             FailureKind::TooLarge => "SQLITE_TOOBIG",
             FailureKind::Unauthorized => "SQLITE_AUTH",
             // The transaction definitely had no effect and can be retried.
-            FailureKind::TransactionConflict => "SQLITE_BUSY",
-            FailureKind::TransactionAborted | FailureKind::TransactionLost => "TRANSACTION_TIMEOUT",
+            FailureKind::TransactionConflict | FailureKind::TransactionLost => "SQLITE_BUSY",
+            FailureKind::TransactionAborted => "TRANSACTION_TIMEOUT",
             FailureKind::Unknown | FailureKind::Conflict => "TRANSACTION_UNKNOWN",
             _ => "SQLITE_UNKNOWN",
         };

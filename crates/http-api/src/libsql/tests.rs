@@ -477,6 +477,45 @@ async fn websocket_multiplexes_streams() {
 }
 
 #[tokio::test]
+async fn unpaired_surrogates_are_replaced_as_in_the_http_api() {
+    let server = TestServer::start_leader().await;
+    let text = r"\ud83e\ud83e\udd80\uDD80\\ud83e\ud83e\u0041\ud83e";
+    let expected = "\u{fffd}🦀\u{fffd}\\\\ud83e\u{fffd}A\u{fffd}".repeat(2);
+    let encode = |message: Value| message.to_string().replace("TEXT", text);
+    let sql = "SELECT 'TEXT' || ? AS v";
+    let statement = json!({ "sql": sql, "args": [{ "type": "text", "value": "TEXT" }] });
+    let execute = json!({ "type": "execute", "stream_id": 1, "stmt": statement });
+    let batch = json!({ "batch": { "steps": [{ "stmt": statement }] } });
+    for (path, body) in [
+        ("/db/query", json!([[sql, "TEXT"]])),
+        ("/", json!({ "statements": [{ "q": sql, "params": ["TEXT"] }] })),
+        ("/v1/execute", json!({ "stmt": statement })),
+        ("/v1/batch", batch.clone()),
+        ("/v2/pipeline", json!({ "requests": [execute] })),
+        ("/v3/cursor", batch),
+    ] {
+        let response = server.post(path, &encode(body)).await;
+        assert!(response.body.contains(&expected), "{path}: {}", response.body);
+    }
+    for truncated in [r#"{"baton":"\"#, r#"{"baton":"\ud83e\ud"#] {
+        assert_eq!(server.post("/v2/pipeline", truncated).await.status, 400);
+    }
+
+    let protocol = [("sec-websocket-protocol", "hrana2")];
+    let (mut socket, _) = connect_websocket(&server, "/", &protocol).await.unwrap();
+    let mut response = String::new();
+    for message in [
+        json!({ "type": "hello" }),
+        json!({ "type": "request", "request_id": 1, "request": { "type": "open_stream", "stream_id": 1 } }),
+        json!({ "type": "request", "request_id": 2, "request": execute }),
+    ] {
+        socket.send(Message::text(encode(message))).await.unwrap();
+        response = socket.next().await.unwrap().unwrap().to_string();
+    }
+    assert!(response.contains(&expected), "{response}");
+}
+
+#[tokio::test]
 async fn cross_origin_websocket_is_rejected() {
     let server = TestServer::start_leader().await;
     for headers in [
@@ -940,7 +979,12 @@ async fn cors_preflight_allows_idempotency_transaction_and_session_headers() {
         assert!(allowed.contains(name), "{allowed}");
     }
     let exposed = response.header("access-control-expose-headers").unwrap();
-    for name in ["X-Quorlite-Leader", "X-Quorlite-Next", "X-Quorlite-Session"] {
+    for name in [
+        "X-Quorlite-Leader",
+        "X-Quorlite-Next",
+        "X-Quorlite-Replica",
+        "X-Quorlite-Session",
+    ] {
         assert!(exposed.contains(name), "{exposed}");
     }
 }

@@ -1,5 +1,7 @@
 //! Reads the HTTP requests and builds the HTTP responses that all versions of the libSQL protocol share.
 
+use std::borrow::Cow;
+
 use hyper::StatusCode;
 use net::BoxFuture;
 use service::Service;
@@ -9,6 +11,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::endpoint::HandlerResult;
 use crate::libsql::message::HranaProtocolError;
 use crate::libsql::results::HranaError;
+use crate::libsql::surrogates::replace_unpaired_surrogates;
 use crate::next_step::NextStep;
 use crate::request::{ApiRequest, parse_idempotency_key, start_keyed_request};
 use crate::response::{ApiResponse, Payload};
@@ -25,7 +28,10 @@ pub(super) type BodyHandler =
 
 /// Reads the body of a request, and passes it to `handler`.
 pub(super) async fn serve_request(request: &mut ApiRequest, service: &Service, handler: BodyHandler) -> HandlerResult {
-    let body = request.read_body().await?;
+    let mut body = request.read_body().await?;
+    if let Cow::Owned(replaced) = replace_unpaired_surrogates(&body) {
+        body = replaced.into();
+    }
     let key = parse_idempotency_key(&request.headers, request.caller.identity.name(), || xxh3_64(&body))?;
     let keyed = start_keyed_request(request, service.node(), key)?;
     let handled = match (handler(request, service, &body, keyed.clone()).await, keyed) {

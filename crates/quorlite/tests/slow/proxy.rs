@@ -268,16 +268,20 @@ fn a_leader_change_aborts_a_write_transaction_that_wrote_nothing() {
     let mut baton = Value::Null;
     let mut execute = |sql: &str| execute_on_connection(&proxy.address, &mut baton, sql);
     assert_eq!(execute("CREATE TABLE t (n)"), None);
+    let assert_ended = |error: &Value| match error["reason_code"].as_str() {
+        Some("TRANSACTION_LOST") => assert_eq!(error["code"], "SQLITE_BUSY", "{error}"),
+        _ => assert_eq!(error["code"], "TRANSACTION_TIMEOUT", "{error}"),
+    };
     // On a busy machine, the transfer can time out, the transaction can expire, or its read can be confirmed by a
     // quorum in advance. Repeat the scenario until the leader change is what aborts the transaction.
     let was_aborted_by_leader_change = (0..20).any(|_| {
         assert_eq!(execute("BEGIN IMMEDIATE"), None);
         if let Some(error) = execute("SELECT count(*) FROM t") {
-            assert_eq!(error["code"], "TRANSACTION_TIMEOUT", "{error}");
+            assert_ended(&error);
         }
         send_request(&proxy.address, "POST /leader?wait", "");
         let Some(error) = execute("COMMIT") else { return false };
-        assert_eq!(error["code"], "TRANSACTION_TIMEOUT", "{error}");
+        assert_ended(&error);
         assert_eq!(execute("ROLLBACK"), None);
         error["message"].as_str().unwrap().contains("no longer the leader")
             && error["reason_code"] == "TRANSACTION_LOST"

@@ -192,7 +192,7 @@ async fn libsql_error_shows_that_the_transaction_was_lost_with_its_node() {
     for sql in ["SELECT 1", "COMMIT"] {
         let response = send(&cluster.nodes[0], &open["baton"], sql).await;
         let error = &response["results"][0]["error"];
-        assert_eq!(error["code"], "TRANSACTION_TIMEOUT", "{response}");
+        assert_eq!(error["code"], "SQLITE_BUSY", "{response}");
         assert_eq!(error["reason_code"], "TRANSACTION_LOST", "{response}");
     }
 }

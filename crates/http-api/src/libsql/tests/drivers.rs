@@ -173,6 +173,10 @@ async fn extended_code_shows_whether_to_run_the_transaction_again() {
             FailureKind::TransactionAborted,
             ("TRANSACTION_TIMEOUT", Some("SQLITE_BUSY_SNAPSHOT")),
         ),
+        (
+            FailureKind::TransactionLost,
+            ("SQLITE_BUSY", Some("SQLITE_BUSY_SNAPSHOT")),
+        ),
         (FailureKind::Busy, ("SQLITE_BUSY", None)),
         (FailureKind::NoLeader, ("SQLITE_BUSY", None)),
         (FailureKind::Unknown, ("TRANSACTION_UNKNOWN", None)),

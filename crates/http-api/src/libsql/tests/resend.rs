@@ -355,10 +355,17 @@ async fn resent_statement_aborts_an_open_transaction() {
         ["ok"]
     );
     let (_, response) = send_pipeline(&server, "a", "resend", &body).await;
-    assert_eq!(response["results"][0]["error"]["code"], "TRANSACTION_TIMEOUT");
+    assert_eq!(response["results"][0]["error"]["code"], "SQLITE_BUSY");
     assert_eq!(response["results"][0]["error"]["reason_code"], "TRANSACTION_LOST");
-    let committed = post_pipeline(&server, &response["baton"], json!([execute("COMMIT")])).await;
-    assert_eq!(committed["results"][0]["error"]["code"], "TRANSACTION_TIMEOUT");
+    // A loop that repeats a statement after SQLITE_BUSY must end.
+    let describe = json!({ "type": "describe", "sql": "SELECT 1" });
+    let requests = json!([execute("SELECT 1"), describe, execute("COMMIT"), execute("COMMIT")]);
+    let later = post_pipeline(&server, &response["baton"], requests).await;
+    assert_eq!(result_codes(&later), ["TRANSACTION_TIMEOUT"; 4]);
+    for request in [execute("COMMIT"), describe] {
+        let repeated = post_pipeline(&server, &baton, json!([request, request])).await;
+        assert_eq!(result_codes(&repeated), ["SQLITE_BUSY", "TRANSACTION_TIMEOUT"]);
+    }
     assert_eq!(read_values(&server).await, "");
 }
 
