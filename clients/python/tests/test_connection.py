@@ -1,5 +1,6 @@
 """The behavior of a connection that `sqlite3` has no equivalent for."""
 
+import asyncio
 import contextlib
 import errno
 import gc
@@ -271,3 +272,15 @@ def test_forked_process_uses_its_own_socket(connect):
     if child == 0:
         os._exit(0 if is_correct else 1)
     assert (is_correct, os.waitpid(child, 0)[1]) == (True, 0)
+
+
+@pytest.mark.parametrize("keyword", ["database", "url"])
+def test_url_can_be_a_keyword_argument(quorlite_url, keyword):
+    async def query_async():
+        async with quorlite.aio.connect(**{keyword: quorlite_url}) as db:
+            return await (await db.execute("SELECT 1")).fetchall()
+
+    with contextlib.closing(quorlite.connect(**{keyword: quorlite_url})) as db:
+        assert db.execute("SELECT 1").fetchall() == asyncio.run(query_async()) == [(1,)]
+    with pytest.raises(quorlite.ProgrammingError, match="only once"):
+        quorlite.connect(quorlite_url, url=quorlite_url)

@@ -13,7 +13,7 @@ from quorlite._base import BaseConnection, BaseCursor
 from quorlite._effects import Operation
 from quorlite._retry import ATTEMPTS_DEFAULT, retry
 from quorlite._session import Session
-from quorlite._settings import Options, parse_settings
+from quorlite._settings import Options, choose_url, parse_settings
 from quorlite._values import Parameters
 
 if TYPE_CHECKING:
@@ -23,13 +23,15 @@ T = TypeVar("T")
 CursorT = TypeVar("CursorT", bound="Cursor")
 
 
-def connect(url: str, **options: Unpack[Options]) -> Connection:
+def connect(database: str | None = None, *, url: str | None = None, **options: Unpack[Options]) -> Connection:
     """Connects to a cluster, e.g. `connect("http://db1:4001,db2:4001", token=token)`.
+
+    `database` is the cluster's URL. The parameter has the same name as in `sqlite3`, and `url` is an alias.
 
     Raises `ProgrammingError` for an invalid URL or option, `UnavailableError` if no node can be reached, and
     `OperationalError` if the credentials are rejected.
     """
-    session = Session(parse_settings(url, options))
+    session = Session(parse_settings(choose_url(database, url), options))
     _blocking.run(session.open())
     return Connection(session)
 

@@ -143,6 +143,13 @@ class Settings:
         return self.consistency in ("none", "auto")
 
 
+def choose_url(database: str | None, url: str | None) -> str:
+    """Returns the URL that `connect()` has received under either name, or "". Raises `ProgrammingError` for both."""
+    if database is not None and url is not None:
+        raise sqlite3.ProgrammingError("both database and url were given; pass the URL only once")
+    return database or url or ""
+
+
 def parse_settings(url: str, keywords: Mapping[str, Any]) -> Settings:
     """Combines `url` with the keyword arguments, which take precedence. Raises `ProgrammingError` for invalid input."""
     match = _URL.fullmatch(url.strip()) if isinstance(url, str) else None

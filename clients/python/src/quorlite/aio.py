@@ -41,7 +41,7 @@ from quorlite._result import Result
 from quorlite._retry import ATTEMPTS_DEFAULT, retry_async
 from quorlite._row import Row
 from quorlite._session import Session
-from quorlite._settings import Options, parse_settings
+from quorlite._settings import Options, choose_url, parse_settings
 from quorlite._values import Column, Parameters
 from quorlite._version import paramstyle, sqlite_version, sqlite_version_info
 
@@ -116,13 +116,15 @@ class _AwaitsToSelf:
 
 
 @_closing
-async def connect(url: str, *, iter_chunk_size: int = 0, **options: Unpack[Options]) -> Connection:
+async def connect(
+    database: str | None = None, *, url: str | None = None, iter_chunk_size: int = 0, **options: Unpack[Options]
+) -> Connection:
     """Connects to a cluster. The arguments and errors are those of `quorlite.connect()`.
 
     `async with connect(url) as db:` closes the connection at the end of the block, and does not commit. aiosqlite's
     `iter_chunk_size` is ignored, because rows are received as they arrive.
     """
-    session = Session(parse_settings(url, options))
+    session = Session(parse_settings(choose_url(database, url), options))
     await _asyncio.run(session.open())
     return Connection(session)
 
