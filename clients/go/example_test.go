@@ -8,6 +8,7 @@ import (
 	"log"
 	"math/rand/v2"
 	"os"
+	"time"
 
 	"quorlite"
 )
@@ -36,16 +37,28 @@ func Example() {
 	}
 }
 
-func openAccount(ctx context.Context, db *sql.DB) error {
-	tx, err := db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelSnapshot})
-	if err != nil {
-		return err
+func retry(transaction func() error) error {
+	for attempt := 1; ; attempt++ {
+		err := transaction()
+		if attempt == 10 || !errors.Is(err, quorlite.ErrRetryTransaction) {
+			return err
+		}
+		time.Sleep(rand.N(5 * time.Millisecond << attempt))
 	}
-	defer tx.Rollback()
-	if _, err := tx.Exec("INSERT INTO account (id, balance) VALUES (?, 0)", rand.Int64()); err != nil {
-		return err
-	}
-	return tx.Commit()
+}
+
+func runConcurrent(ctx context.Context, db *sql.DB, work func(*sql.Tx) error) error {
+	return retry(func() error {
+		tx, err := db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelSnapshot})
+		if err != nil {
+			return err
+		}
+		defer tx.Rollback()
+		if err := work(tx); err != nil {
+			return err
+		}
+		return tx.Commit()
+	})
 }
 
 func Example_concurrentTransaction() {
@@ -55,8 +68,12 @@ func Example_concurrentTransaction() {
 	}
 	defer db.Close()
 
-	if err := openAccount(context.Background(), db); errors.Is(err, quorlite.ErrRetryTransaction) {
-		log.Print("the transaction has conflicted, and can run again")
+	err = runConcurrent(context.Background(), db, func(tx *sql.Tx) error {
+		_, err := tx.Exec("INSERT INTO account (id, balance) VALUES (?, 0)", rand.Int64())
+		return err
+	})
+	if err != nil {
+		log.Fatal(err)
 	}
 }
 

@@ -294,3 +294,19 @@ func TestLargeTransactionIsNotReplayed(t *testing.T) {
 	wantError(t, err, quorlite.ErrRetryTransaction)
 	wantError(t, tx.Commit(), quorlite.ErrRetryTransaction)
 }
+
+func TestDocumentedConcurrentTransactionIsRepeatedAfterAConflict(t *testing.T) {
+	node, db := start(t)
+	// This connection would fail if the transaction held the write lock.
+	other := open(t, node.URL+"?timeout=1")
+	runs := 0
+	check(t, runConcurrent(t.Context(), db, func(tx *sql.Tx) error {
+		runs++
+		_, err := tx.Exec("INSERT INTO t VALUES (?)", runs)
+		if runs == 1 {
+			exec(t, other, "INSERT INTO t VALUES (0)")
+		}
+		return err
+	}))
+	wantTable(t, db, 0, 2)
+}

@@ -23,7 +23,8 @@ class DocumentationTest {
 
     @Test
     void showsOnlyCodeFromTheExample() throws IOException {
-        var sources = new StringBuilder();
+        String retryLoop = "clients/java/src/test/java/quorlite/tests/ConcurrentExampleTest.java";
+        var sources = new StringBuilder(Files.readString(Programs.REPOSITORY.resolve(retryLoop)));
         try (Stream<Path> files = Files.walk(Programs.REPOSITORY.resolve("examples/java"))) {
             for (Path file : files.filter(each -> each.toString().matches(".*\\.(java|xml|properties|sql)"))
                     .toList()) {
