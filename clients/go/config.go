@@ -133,6 +133,7 @@ func (c *config) parseQuery(query string) error {
 			return fmt.Errorf("invalid %s; %w", name, err)
 		}
 	}
+	c.cluster.ReadsLocally = c.readsLocally()
 	if c.freshness != nil && !c.readsLocally() {
 		return errors.New("freshness requires consistency=none or consistency=auto")
 	}

@@ -37,6 +37,8 @@ type Config struct {
 	LoadTLSConfig func() (*tls.Config, error)
 	// Discover enables following the leader, and failover to nodes that are not listed.
 	Discover bool
+	// ReadsLocally is true at the consistency levels none and auto. See "Local reads" in docs/internals/retries.md.
+	ReadsLocally bool
 }
 
 func (c *Config) scheme() string {
@@ -76,7 +78,7 @@ type Client struct {
 func NewClient(config Config) *Client {
 	c := &Client{
 		config:          config,
-		nodes:           newNodeSet(config.Addresses),
+		nodes:           newNodeSet(config),
 		transport:       newTransport(config.LoadTLSConfig),
 		healthTransport: newTransport(config.LoadTLSConfig),
 		recentIndex:     1,

@@ -70,15 +70,18 @@ func (x *exchange) monitorHealth() (stop func()) {
 // because each of its requests would be canceled before the failure is detected.
 func (c *Client) failOverIfUnhealthy(target healthTarget) {
 	c.startTask(func() {
-		if c.checkHealth(c.lifetime, target) != healthy {
+		switch c.checkHealth(c.lifetime, target) {
+		case notReady:
+			c.nodes.failOverExceptLocalReads(target.node)
+		case down:
 			c.nodes.failOverFrom(target.node)
 		}
 	})
 }
 
 // failBackIfHealthy returns to a listed node after it has recovered. It checks the node in the background.
-func (c *Client) failBackIfHealthy(route Route) {
-	for _, n := range c.nodes.claimFailback(route) {
+func (c *Client) failBackIfHealthy() {
+	for _, n := range c.nodes.claimFailback() {
 		c.startTask(func() {
 			// Only a node's response counts. Another server at that address would reject all requests.
 			head, err := c.probe(healthTarget{node: n, timeout: nodeTimeoutFirst}, message{path: "/readyz"})

@@ -199,7 +199,7 @@ func TestRequestsReturnToARecoveredListedNode(t *testing.T) {
 		{[]int{readReplica, voterA}, true},
 	} {
 		f := startFakeCluster(t, voterC)
-		client := f.connect(t, Config{Discover: true}, test.listed...)
+		client := f.connect(t, Config{Discover: true, ReadsLocally: test.isLocalRead}, test.listed...)
 		isOnReplica := func() bool { return send(t, client, &Route{IsLocalRead: test.isLocalRead}) == readReplica }
 		f.isReplicaCutOff.Store(true)
 		for range 2 {
@@ -215,7 +215,7 @@ func TestRequestsReturnToARecoveredListedNode(t *testing.T) {
 func TestRequestsDoNotReturnToAnotherServer(t *testing.T) {
 	other := httptest.NewServer(http.NotFoundHandler())
 	defer other.Close()
-	config := Config{Addresses: []string{other.Listener.Addr().String()}}
+	config := Config{Addresses: []string{other.Listener.Addr().String()}, ReadsLocally: true}
 	client := startFakeCluster(t, voterC).connect(t, config, voterA)
 	for range 2 {
 		wantServer(t, client, Route{IsLocalRead: true}, voterA)
@@ -223,7 +223,7 @@ func TestRequestsDoNotReturnToAnotherServer(t *testing.T) {
 }
 
 func TestLeaderSearchBacksOff(t *testing.T) {
-	nodes := newNodeSet([]string{"a:1", "b:1"})
+	nodes := newNodeSet(Config{Addresses: []string{"a:1", "b:1"}})
 	// measureInterval advances the time by moving the last search into the past.
 	measureInterval := func() (seconds float64) {
 		for ; nodes.claimLeaderSearch() == nil; seconds += 0.5 {

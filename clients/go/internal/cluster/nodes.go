@@ -50,6 +50,9 @@ type node struct {
 	respondedAt  time.Time
 	failedAt     time.Time
 	skippedUntil time.Time
+
+	isKnownVoter   bool // the node has responded as a voter since its last failure
+	awaitsRecovery bool // the node has not passed a readiness check since its last failure
 }
 
 // A voter is a member of the cluster. Its address is empty if the member is unreachable.
@@ -59,10 +62,12 @@ type voter struct {
 
 // A nodeSet contains the listed nodes and the discovered voters, and selects the node for each request.
 type nodeSet struct {
-	listed []*node
+	listed       []*node
+	readsLocally bool
 
 	mu             sync.Mutex
 	selected       *node            // the first listed node, until failover selects another node
+	local          *node            // the first listed node that serves local reads
 	voters         map[string]*node // by node ID
 	clusterID      string           // what a listed node has reported
 	nextFailbackAt time.Time
@@ -73,16 +78,16 @@ type nodeSet struct {
 	searchInterval time.Duration
 }
 
-func newNodeSet(addresses []string) *nodeSet {
-	s := &nodeSet{}
-	for _, address := range addresses {
+func newNodeSet(config Config) *nodeSet {
+	s := &nodeSet{readsLocally: config.ReadsLocally}
+	for _, address := range config.Addresses {
 		s.listed = append(s.listed, &node{address: address, isListed: true})
 	}
-	s.selected = s.listed[0]
+	s.selected, s.local = s.listed[0], s.listed[0]
 	return s
 }
 
-// A Route restricts where a request is sent. The zero value prefers the leader.
+// A Route restricts where a request is sent. The zero value prefers the leader, or the local read replica.
 type Route struct {
 	// IsLocalRead keeps the request on the listed node, which can serve it from its own copy of the database.
 	IsLocalRead bool
@@ -98,7 +103,9 @@ func (s *nodeSet) choose(route *Route) *node {
 	defer s.mu.Unlock()
 	switch {
 	case route.node != nil && route.node.failedAt.Before(route.chosenAt):
-	case s.leader != nil && !route.IsLocalRead:
+	case route.IsLocalRead || s.hasLocalReplicaLocked():
+		route.node = s.local
+	case s.leader != nil:
 		route.node = s.leader
 	default:
 		route.node = s.selected
@@ -107,54 +114,82 @@ func (s *nodeSet) choose(route *Route) *node {
 	return route.node
 }
 
+// hasLocalReplicaLocked reports whether the local node may be a read replica that can forward writes. A replica responds
+// to a write after it has applied the write, so the next local read sees it.
+func (s *nodeSet) hasLocalReplicaLocked() bool {
+	return s.readsLocally && s.local.isListed && !s.local.isKnownVoter && !s.local.awaitsRecovery
+}
+
 // failOverFrom records a failure, and selects another node unless a concurrent request has already done so.
 func (s *nodeSet) failOverFrom(failed *node) {
+	s.failOverExceptLocalReads(failed)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	failed.failedAt, failed.clusterID = time.Now(), ""
-	s.stopFollowingLocked(failed)
-	if s.selected == failed {
-		s.selectNextLocked()
+	if s.local == failed {
+		s.local = s.findReplacementLocked()
 	}
 }
 
-// selectNextLocked selects the node whose last failure is the oldest. Listed nodes win a tie.
-func (s *nodeSet) selectNextLocked() {
+// failOverExceptLocalReads is like failOverFrom, for a node that is running but may have no leader.
+func (s *nodeSet) failOverExceptLocalReads(failed *node) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	failed.failedAt, failed.clusterID = time.Now(), ""
+	failed.isKnownVoter, failed.awaitsRecovery = false, true
+	s.stopFollowingLocked(failed)
+	if s.selected == failed {
+		s.selected = s.findReplacementLocked()
+	}
+}
+
+// findReplacementLocked returns the node whose last failure is the oldest. Listed nodes win a tie.
+func (s *nodeSet) findReplacementLocked() *node {
 	now := time.Now()
 	candidates := slices.DeleteFunc(s.allLocked(), func(n *node) bool { return n.skippedUntil.After(now) })
-	s.selected = slices.MinFunc(candidates, func(a, b *node) int { return a.failedAt.Compare(b.failedAt) })
+	return slices.MinFunc(candidates, func(a, b *node) int { return a.failedAt.Compare(b.failedAt) })
 }
 
 // claimFailback returns the listed nodes whose health the caller should check now, if any.
 //
 // The user has chosen the listed addresses on purpose, so failover to a discovered node is temporary. The order of the
 // list matters only for local reads, e.g. if it starts with a nearby read replica.
-func (s *nodeSet) claimFailback(route Route) []*node {
+func (s *nodeSet) claimFailback() []*node {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	if s.selected.isListed && !route.IsLocalRead || now.Before(s.nextFailbackAt) {
+	if s.selected.isListed && !s.readsLocally || now.Before(s.nextFailbackAt) {
 		return nil
 	}
 	s.nextFailbackAt = now.Add(failbackInterval)
-	return s.preferredLocked()
+	if !s.selected.isListed {
+		return s.listed
+	}
+	return s.betterLocalNodesLocked()
 }
 
 // failBackTo selects a listed node that has passed a health check, unless a better node has been selected meanwhile.
 func (s *nodeSet) failBackTo(n *node) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if slices.Contains(s.preferredLocked(), n) {
+	n.awaitsRecovery = false
+	if !s.selected.isListed {
 		s.selected = n
+	}
+	if slices.Contains(s.betterLocalNodesLocked(), n) {
+		s.local = n
 	}
 }
 
-// preferredLocked returns the listed nodes that precede the selected node.
-func (s *nodeSet) preferredLocked() []*node {
-	if i := slices.Index(s.listed, s.selected); i >= 0 {
+// betterLocalNodesLocked returns the listed nodes that precede the local node, and that node if it awaits recovery.
+func (s *nodeSet) betterLocalNodesLocked() []*node {
+	switch i := slices.Index(s.listed, s.local); {
+	case i < 0:
+		return s.listed
+	case s.local.awaitsRecovery:
+		return s.listed[:i+1]
+	default:
 		return s.listed[:i]
 	}
-	return s.listed
 }
 
 func (s *nodeSet) allLocked() []*node {
@@ -190,10 +225,11 @@ func (s *nodeSet) revokeIfIdle(n *node) {
 	}
 }
 
-func (s *nodeSet) recordResponse(n *node) {
+func (s *nodeSet) recordResponse(n *node, resp *response) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n.respondedAt = time.Now()
+	n.isKnownVoter = resp.header.Get("X-Quorlite-Replica") == ""
 }
 
 // recordClusterID records what n has reported, which is "" if it is starting. Only a listed node defines the cluster.
@@ -228,6 +264,9 @@ func (s *nodeSet) setVoters(voters []voter) {
 		s.stopFollowingLocked(s.leader)
 	}
 	if !slices.Contains(s.allLocked(), s.selected) {
-		s.selectNextLocked()
+		s.selected = s.findReplacementLocked()
+	}
+	if !slices.Contains(s.allLocked(), s.local) {
+		s.local = s.findReplacementLocked()
 	}
 }

@@ -79,9 +79,10 @@ func (r *response) describe() string {
 // An attemptError is the failure of one attempt on one node.
 type attemptError struct {
 	step
-	node      *node
-	reason    string
-	isTimeout bool // connecting or a health check has timed out
+	node       *node
+	reason     string
+	isTimeout  bool // connecting or a health check has timed out
+	isFromNode bool // the node itself has reported the failure, so it is running
 }
 
 func (n *node) errorf(next step, format string, args ...any) *attemptError {

@@ -25,7 +25,7 @@ func (c *Client) Send(ctx context.Context, req *Request, retryTimeout time.Durat
 		c.startTask(func() { c.discover(c.lifetime) })
 	}
 	c.searchForLeader()
-	c.failBackIfHealthy(req.Route)
+	c.failBackIfHealthy()
 	retry := newRetrier(retryTimeout)
 	for {
 		n := c.nodes.choose(&req.Route)
@@ -37,7 +37,10 @@ func (c *Client) Send(ctx context.Context, req *Request, retryTimeout time.Durat
 			return nil, ctx.Err()
 		case failure.isFinal:
 			return nil, failure
-		case !failure.staysOnNode:
+		case failure.staysOnNode:
+		case failure.isFromNode && !req.Route.IsLocalRead:
+			c.nodes.failOverExceptLocalReads(n)
+		default:
 			c.nodes.failOverFrom(n)
 		}
 		retry.recordFailure(failure)
@@ -80,11 +83,13 @@ func (c *Client) sendOnce(ctx context.Context, req *Request, n *node, timeout ti
 		return nil, failure
 	}
 	c.recordIndex(resp)
-	c.nodes.recordResponse(n)
+	c.nodes.recordResponse(n, resp)
 	c.recordRole(n, resp)
 	req.recordResponse(resp)
 	if !resp.hasResults() {
-		return nil, n.errorf(resp.step(), "%s", resp.describe())
+		failure = n.errorf(resp.step(), "%s", resp.describe())
+		failure.isFromNode = resp.isFromNode()
+		return nil, failure
 	}
 	return resp.received, nil
 }

@@ -168,10 +168,12 @@ class _LeaderFailedError(_NodeStatusError):
 class FailoverClient:
     """Sends requests to whichever node of a cluster is available. Not thread-safe."""
 
-    def __init__(self, pool: NodePool, node_count: int = 1) -> None:
-        """`node_count` is the number of nodes between which the caller alternates."""
+    def __init__(self, pool: NodePool, *, reads_locally: bool = False) -> None:
+        """`reads_locally` is whether the caller's consistency level is `none` or `auto`."""
         self.pool = pool
-        self._http = HttpClient(pool, node_count)
+        self._reads_locally = reads_locally
+        # With local reads, the caller can alternate between the local node and the leader.
+        self._http = HttpClient(pool, node_count=2 if reads_locally else 1)
 
     def close(self) -> None:
         """Closes all network connections."""
@@ -247,11 +249,11 @@ class FailoverClient:
             # The checks run concurrently, so that a frozen node does not delay the others.
             for candidate in pool.claim_leader_search():
                 yield Spawn(_check_leadership_in_background(pool, candidate))
-        for listed in pool.claim_recovery_check():
+        for listed in pool.claim_recovery_check(reads_locally=self._reads_locally):
             yield Spawn(_check_recovery_in_background(pool, listed))
         retry = _Retry(timeout_s)
         while True:
-            node = node or (pool.local if request.is_local else pool.choose_node())
+            node = node or self._choose_node(request)
             node_failures = request.node_failures
             try:
                 return (yield from self._attempt(request, node, retry.node_timeout_s(node)))
@@ -267,6 +269,13 @@ class FailoverClient:
             if not (yield from retry.wait(_NODE_FAILURE_BACKOFF_S if has_node_failed else 0)):
                 reason = f"no node was available for {timeout_s:g} s ({retry.describe_failures()})"
                 raise request.make_error(reason, UnavailableError)
+
+    def _choose_node(self, request: Request) -> Node:
+        if request.is_local:
+            return self.pool.local
+        # A read replica responds to a write after it has applied the write, so the next local read sees it.
+        replica = self.pool.find_local_replica() if self._reads_locally else None
+        return replica or self.pool.choose_node()
 
     def _attempt(self, request: Request, node: Node, timeout_s: float) -> Operation[Response]:
         """Returns a response with results. Raises `AttemptError` if there should be another attempt."""
@@ -324,6 +333,7 @@ class FailoverClient:
         node.responded_at = time.monotonic()
         self._record_index(response)
         self.pool.record_role(node, is_leader=response.is_from_leader)
+        node.is_known_voter = not response.is_from_replica
         return response
 
     def _record_index(self, response: Response) -> None:

@@ -6,8 +6,11 @@ Every update is a single assignment, and the worst result of a race is a redunda
 
 A follower forwards writes to the leader, which costs a round trip per statement. New work therefore goes to the leader,
 once a response has proved that the leader is reachable at its advertised address. Until then, requests go to the
-current node, and reads of a node's local copy always go to the local node. Both are the first listed node until that
-node fails, and both return from a discovered node to a listed node that has recovered.
+current node, which is the first listed node until that node fails. It returns from a discovered node to a listed node
+that has recovered.
+
+Reads of a node's local copy go to the local node, which is the first listed node that serves them. If that is a read
+replica, the same connections also write through it. See "Local reads" in docs/internals/retries.md.
 """
 
 import functools
@@ -28,7 +31,7 @@ _SKIP_S = 10.0
 
 # The time between two searches for the leader. It doubles with each search, up to the discovery interval.
 _LEADER_SEARCH_INTERVAL_MIN_S = 0.5
-# How often the listed nodes are checked while a discovered node replaces them.
+# How often the listed nodes are checked while other nodes replace them.
 _RECOVERY_CHECK_INTERVAL_S = 2.0
 
 
@@ -54,6 +57,10 @@ class Node:
     failed_at: float = -math.inf
     skipped_until: float = -math.inf
     health_check: HealthCheck | None = None
+    # Whether the node has responded as a voter since its last failure.
+    is_known_voter: bool = False
+    # Whether the node has failed, and has not passed a readiness check since. It may still serve local reads.
+    awaits_recovery: bool = False
 
     def bind(self) -> "NodeBinding":
         return NodeBinding(self, self.failed_at)
@@ -110,6 +117,11 @@ class NodePool:
         """Returns the node for new work."""
         return self.leader or self.current
 
+    def find_local_replica(self) -> Node | None:
+        """Returns the local node, if it may be a read replica that can forward writes."""
+        node = self.local
+        return node if node.is_listed and not node.is_known_voter and not node.awaits_recovery else None
+
     def is_admitted(self, node: Node) -> bool:
         """Returns whether `node` may receive SQL and credentials."""
         return node.is_listed or (self.cluster_id is not None and node.cluster_id == self.cluster_id)
@@ -135,26 +147,40 @@ class NodePool:
         # The current node reports its role with each response.
         return [node for node in self._followed if node is not self.current and node.skipped_until <= now]
 
-    def claim_recovery_check(self) -> Sequence[Node]:
+    def claim_recovery_check(self, *, reads_locally: bool) -> Sequence[Node]:
         """Returns the listed nodes that the caller should check for readiness now."""
-        if self.current.is_listed and self.local.is_listed:
+        if not self.current.is_listed:
+            candidates = self.listed
+        elif reads_locally:
+            candidates = self._list_better_local_nodes()
+        else:
             return ()
-        if (now := time.monotonic()) < self._recovery_checked_at + _RECOVERY_CHECK_INTERVAL_S:
+        if not candidates or (now := time.monotonic()) < self._recovery_checked_at + _RECOVERY_CHECK_INTERVAL_S:
             return ()
         self._recovery_checked_at = now
-        return self.listed
+        return candidates
 
     def return_to(self, listed: Node) -> None:
-        """Moves requests from a discovered node back to a listed node that is ready."""
+        """Moves requests back to a listed node that is ready, unless they already use a better node."""
+        listed.awaits_recovery = False
         if not self.current.is_listed:
             self.current = listed
-        if not self.local.is_listed:
+        if listed in self._list_better_local_nodes():
             self.local = listed
+
+    def _list_better_local_nodes(self) -> tuple[Node, ...]:
+        """Returns the listed nodes that precede the local node, and that node itself if it awaits recovery."""
+        local = self.local
+        if not local.is_listed:
+            return self.listed
+        preceding = self.listed[: self.listed.index(local)]
+        return (*preceding, local) if local.awaits_recovery else preceding
 
     def fail_over_from(self, failed: Node, *, keeps_local_reads: bool = False) -> None:
         """Selects the node whose last failure is the oldest, unless another node has been selected already."""
         now = failed.failed_at = time.monotonic()
         failed.cluster_id = None
+        failed.is_known_voter, failed.awaits_recovery = False, True
         if self.leader is failed:
             self.leader = None
         nodes = (node for node in (*self.listed, *self._voters.values()) if node.skipped_until <= now)

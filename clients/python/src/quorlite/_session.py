@@ -101,7 +101,7 @@ class Session:
         self.changed_rows = 0
         self.is_closed = False
         self._reads_locally = settings.reads_locally
-        self._client = FailoverClient(find_pool(settings.cluster), node_count=2 if self._reads_locally else 1)
+        self._client = FailoverClient(find_pool(settings.cluster), reads_locally=self._reads_locally)
         self.registry = Registry(self._client, settings)
         self._cursor_path = _hrana.add_consistency(_hrana.CURSOR_PATH, settings.consistency, settings.freshness)
         self._pipeline_path = _hrana.add_consistency(_hrana.PIPELINE_PATH, settings.consistency, settings.freshness)
@@ -110,6 +110,8 @@ class Session:
         self._deferred_begin: bytes | None = None
         # The node that sent the last response, on which an open transaction continues.
         self._last_node: NodeBinding | None = None
+        # Whether a local read began the open transaction, which then needs no leader.
+        self._is_transaction_local = False
         self._baton: str | None = None
         # The last baton without a transaction, from which the session continues if it cannot send ROLLBACK.
         self._idle_baton: str | None = None
@@ -640,6 +642,10 @@ class Session:
     def _send(self, request: Request, batch: Batch, node: Node | None = None) -> Operation[Response]:
         """Sends `request`. Without a response, aborts the transaction, because its baton is then out of date."""
         request.node_failures = batch.node_failures
+        if self.in_transaction:
+            request.is_local = self._is_transaction_local
+        else:
+            self._is_transaction_local = request.is_local
         self._unanswered_request = request
         pool, page = self._client.pool, None if request.is_local else self.find_page()
         node = node or self._find_transaction_node()

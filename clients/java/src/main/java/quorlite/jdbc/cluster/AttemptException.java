@@ -57,6 +57,12 @@ final class AttemptException extends Exception {
         return new AttemptException(node, response.step(), response.describe(), Timeout.NONE, response.status());
     }
 
+    /** Returns whether the node itself has requested another attempt, which shows that it is running. */
+    boolean isFromNode() {
+        // The response of a gateway is either final, or counts as a lost connection.
+        return status != 0 && !step.isFinal() && step != Step.CONNECTION_LOST;
+    }
+
     boolean isTimeout() {
         return timeout != Timeout.NONE;
     }

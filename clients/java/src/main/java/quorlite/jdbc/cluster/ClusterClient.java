@@ -12,7 +12,7 @@ public final class ClusterClient {
 
     /** Creates a client that has not connected yet. Call {@link #initialize} before the first request. */
     public ClusterClient(ClusterSettings settings) {
-        nodes = new NodeSet(settings.addresses());
+        nodes = new NodeSet(settings);
         transport = new Transport(settings.http(), nodes);
         discovery = new Discovery(settings, nodes, transport);
     }
@@ -58,7 +58,7 @@ public final class ClusterClient {
      */
     public byte[] send(Request request, Duration retryTimeout, Cancellation cancellation) throws RequestException {
         checkNotCanceled(cancellation);
-        discovery.refreshInBackground(request.route);
+        discovery.refreshInBackground();
         var retrier = new Retrier(retryTimeout);
         while (true) {
             request.route = nodes.choose(request.route);
@@ -73,7 +73,7 @@ public final class ClusterClient {
                     throw new RequestException(kind, failure.getMessage());
                 }
                 if (!failure.step.staysOnNode()) {
-                    nodes.failOverFrom(node);
+                    failOver(request.route, failure);
                 }
                 retrier.recordFailure(failure);
                 if (!retrier.backOff(failure.step, cancellation)) {
@@ -89,6 +89,14 @@ public final class ClusterClient {
     /** Closes the idle connections. Requests in the background can still finish. */
     public void close() {
         transport.close();
+    }
+
+    private void failOver(Route route, AttemptException failure) {
+        if (failure.isFromNode() && !route.isLocalRead) {
+            nodes.failOverExceptLocalReads(route.node);
+        } else {
+            nodes.failOverFrom(route.node);
+        }
     }
 
     /** Sends a request to one node, after the checks that must precede it. */
@@ -134,6 +142,7 @@ public final class ClusterClient {
         }
         index.record(response);
         discovery.recordRole(target.node(), response);
+        target.node().isKnownVoter = response.header("x-quorlite-replica").isEmpty();
         request.recordResponse(response);
         return response;
     }

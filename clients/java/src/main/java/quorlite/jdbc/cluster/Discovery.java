@@ -38,9 +38,9 @@ final class Discovery {
         }
     }
 
-    /** Starts the checks that are due before a request on {@code route}. No request waits for them. */
-    void refreshInBackground(Route route) {
-        nodes.claimFailback(route).forEach(node -> Background.run(() -> failBackIfHealthy(node)));
+    /** Starts the checks that are due before a request. No request waits for them. */
+    void refreshInBackground() {
+        nodes.claimFailback().forEach(node -> Background.run(() -> failBackIfHealthy(node)));
         if (claimRefresh()) {
             Background.run(() -> refreshVoters(Cancellation.never()));
         }

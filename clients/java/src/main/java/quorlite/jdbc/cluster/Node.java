@@ -14,6 +14,10 @@ final class Node {
 
     /** Whether the node has proved, since its last failure, that it belongs to the cluster. */
     volatile boolean isVerified;
+    /** Whether the node has responded as a voter since its last failure. */
+    volatile boolean isKnownVoter;
+    /** Whether the node has not passed a readiness check since its last failure. It may still serve local reads. */
+    volatile boolean awaitsRecovery;
     /** The position of the node's last failure among the failures of all nodes, or 0. */
     volatile long lastFailure;
     /** The node is excluded from failover until this time. */

@@ -27,12 +27,15 @@ final class NodeSet {
     private static final long SEARCH_INTERVAL_MAX_NS = TimeUnit.SECONDS.toNanos(10);
 
     private final List<Node> listed;
+    private final boolean readsLocally;
     private Map<String, Node> votersById = Map.of();
     private String clusterId;
     private long failures;
 
     /** The first listed node, until failover selects another node. */
     private Node selected;
+    /** The first listed node that serves local reads. */
+    private Node local;
     /** Null unless new work follows the leader. */
     private Node leader;
 
@@ -40,9 +43,11 @@ final class NodeSet {
     private long searchIntervalNs;
     private long nextFailbackAtNs = System.nanoTime();
 
-    NodeSet(List<Address> addresses) {
-        listed = addresses.stream().map(Node::listed).toList();
+    NodeSet(ClusterSettings settings) {
+        listed = settings.addresses().stream().map(Node::listed).toList();
+        readsLocally = settings.readsLocally();
         selected = listed.get(0);
+        local = selected;
     }
 
     int listedCount() {
@@ -54,16 +59,29 @@ final class NodeSet {
         if (route.hasUsableNode()) {
             return route;
         }
-        return new Route(route.isLocalRead, leader == null || route.isLocalRead ? selected : leader);
+        if (route.isLocalRead || hasLocalReplica()) {
+            return new Route(route.isLocalRead, local);
+        }
+        return new Route(route.isLocalRead, leader == null ? selected : leader);
     }
 
     /** Records a failure, and selects another node unless a concurrent request has already done so. */
     synchronized void failOverFrom(Node failed) {
+        failOverExceptLocalReads(failed);
+        if (local == failed) {
+            local = findReplacement();
+        }
+    }
+
+    /** Like {@link #failOverFrom}, for a node that is running but may have no leader. */
+    synchronized void failOverExceptLocalReads(Node failed) {
         failed.lastFailure = ++failures;
+        failed.isKnownVoter = false;
+        failed.awaitsRecovery = true;
         failed.isVerified = false;
         stopFollowing(failed);
         if (selected == failed) {
-            selectNext();
+            selected = findReplacement();
         }
     }
 
@@ -73,18 +91,22 @@ final class NodeSet {
      * <p>The user has chosen the listed addresses on purpose, so failover to a discovered node is temporary. The order
      * of the list matters only for local reads, e.g. if it starts with a nearby read replica.
      */
-    synchronized List<Node> claimFailback(Route route) {
-        if (selected.isListed && !route.isLocalRead || System.nanoTime() - nextFailbackAtNs < 0) {
+    synchronized List<Node> claimFailback() {
+        if (selected.isListed && !readsLocally || System.nanoTime() - nextFailbackAtNs < 0) {
             return List.of();
         }
         nextFailbackAtNs = System.nanoTime() + FAILBACK_INTERVAL_NS;
-        return listedBeforeSelected();
+        return selected.isListed ? listBetterLocalNodes() : listed;
     }
 
     /** Selects a listed node that has passed a health check, unless a better node has been selected since. */
     synchronized void failBackTo(Node node) {
-        if (listedBeforeSelected().contains(node)) {
+        node.awaitsRecovery = false;
+        if (!selected.isListed) {
             selected = node;
+        }
+        if (listBetterLocalNodes().contains(node)) {
+            local = node;
         }
     }
 
@@ -127,7 +149,10 @@ final class NodeSet {
             stopFollowing(leader);
         }
         if (all().noneMatch(selected::equals)) {
-            selectNext();
+            selected = findReplacement();
+        }
+        if (all().noneMatch(local::equals)) {
+            local = findReplacement();
         }
     }
 
@@ -167,15 +192,28 @@ final class NodeSet {
                         && votersById.values().stream().anyMatch(voter -> voter.isListed);
     }
 
-    /** Selects the node whose last failure is the oldest. Listed nodes win a tie. */
-    private void selectNext() {
-        selected = all().filter(node -> !node.isSkipped())
+    /**
+     * Returns whether the local node may be a read replica that can forward writes. A replica responds to a write after
+     * it has applied the write, so the next local read sees it.
+     */
+    private boolean hasLocalReplica() {
+        return readsLocally && local.isListed && !local.isKnownVoter && !local.awaitsRecovery;
+    }
+
+    /** Returns the node whose last failure is the oldest. Listed nodes win a tie. */
+    private Node findReplacement() {
+        return all().filter(node -> !node.isSkipped())
                 .reduce((first, second) -> second.lastFailure < first.lastFailure ? second : first)
                 .orElse(listed.get(0));
     }
 
-    private List<Node> listedBeforeSelected() {
-        return selected.isListed ? listed.subList(0, listed.indexOf(selected)) : listed;
+    /** Returns the listed nodes that precede the local node, and that node itself if it awaits recovery. */
+    private List<Node> listBetterLocalNodes() {
+        if (!local.isListed) {
+            return listed;
+        }
+        int position = listed.indexOf(local);
+        return listed.subList(0, local.awaitsRecovery ? position + 1 : position);
     }
 
     private Node findOrCreate(Address address) {

@@ -2,7 +2,7 @@ package quorlite.jdbc.cluster;
 
 /** Restricts where a request is sent. It is immutable. */
 public final class Route {
-    /** Prefers the leader. */
+    /** Prefers the leader, or the read replica that serves the local reads. */
     public static final Route LEADER = new Route(false, null);
 
     /** Stays on the listed node, which can serve a query from its own copy of the database. */

@@ -61,7 +61,9 @@ final class Transport {
             // Without this check, an application whose timeouts are shorter than a health check would never leave a
             // frozen node, because each of its requests would be canceled before the failure is detected.
             exchange.checkHealth().thenAccept(health -> {
-                if (health != HealthChecks.Health.HEALTHY) {
+                if (health == HealthChecks.Health.NOT_READY) {
+                    nodes.failOverExceptLocalReads(target.node());
+                } else if (health == HealthChecks.Health.DOWN) {
                     nodes.failOverFrom(target.node());
                 }
             });

@@ -52,11 +52,14 @@ public record Settings(
         var values = new ParameterValues(url.query(), properties);
         Credentials credentials = Credentials.fromProperties(properties, url.credentials());
         var http = new HttpSettings(parseTls(values), url.pathPrefix(), credentials.toAuthorization());
+        String consistency = values.getChoice(Parameter.CONSISTENCY);
+        boolean readsLocally = consistency.equals("none") || consistency.equals("auto");
         var settings = new Settings(
                 url.withoutCredentials(),
                 credentials.user(),
-                new ClusterSettings(url.parseAddresses(http.scheme()), http, values.getBoolean(Parameter.DISCOVER)),
-                values.getChoice(Parameter.CONSISTENCY),
+                new ClusterSettings(
+                        url.parseAddresses(http.scheme()), http, values.getBoolean(Parameter.DISCOVER), readsLocally),
+                consistency,
                 values.getSeconds(Parameter.FRESHNESS),
                 values.getSeconds(Parameter.RETRY_TIMEOUT),
                 values.getSeconds(Parameter.TIMEOUT),
@@ -75,7 +78,7 @@ public record Settings(
 
     /** Returns whether a node other than the leader may serve queries from its own copy of the database. */
     public boolean readsLocally() {
-        return consistency.equals("none") || consistency.equals("auto");
+        return cluster.readsLocally();
     }
 
     private static TlsFiles parseTls(ParameterValues values) throws SQLException {
