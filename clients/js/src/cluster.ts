@@ -1,8 +1,26 @@
+import { LocalReads } from './local.js'
 import { type Fetch, NodeSet } from './nodes.js'
-import { RetriedRequest } from './request.js'
+import { Pipeline } from './pipeline.js'
+import { RetriedRequest, generateKey } from './request.js'
+
+const CONSISTENCY_LEVELS = ['linearizable', 'strong', 'weak', 'none', 'auto'] as const
+const TRANSACTION_MODES = ['write', 'concurrent'] as const
+
+/** This name never resolves (RFC 6761), so a library that drops our `fetch` fails instead of losing failover. */
+const PLACEHOLDER_URL = 'https://pass-the-fetch-of-cluster.invalid/'
 
 /** The options of {@link cluster}. */
 export interface ClusterOptions {
+  /**
+   * The level of reads outside a transaction and in `read` transactions. With `none` or `auto`, they use the first
+   * listed node that serves them. The default is `linearizable`, unless the node has a `-default-read-level`.
+   */
+  consistency?: typeof CONSISTENCY_LEVELS[number]
+  /**
+   * How interactive `write` transactions begin. With `concurrent`, they conflict instead of waiting for the write lock,
+   * so run them in `transaction()`. The default is `write`.
+   */
+  transactionMode?: typeof TRANSACTION_MODES[number]
   /** How long to resend a request after its first failure, in milliseconds. The default is 30,000. */
   retryTimeoutMs?: number
   /** Sends each HTTP request, e.g. with a client certificate. It must not retry. The default is the global `fetch`. */
@@ -11,7 +29,7 @@ export interface ClusterOptions {
 
 /** The part of the configuration of `@libsql/client` that connects it to a cluster. */
 export interface ClusterConfig {
-  /** The first listed URL. */
+  /** A placeholder, which works only together with `fetch`. */
   url: string
   /** Sends a request for a path below `url` to an available node. */
   fetch: (input: Request | URL | string, init?: RequestInit) => Promise<Response>
@@ -21,30 +39,62 @@ export interface ClusterConfig {
  * Returns settings with which `@libsql/client` follows the leader, fails over between the nodes at `urls`, and applies
  * each write once. No other address is contacted, and nothing is sent before the first statement.
  *
+ * `urls` is an array, or a comma-separated list such as `QUORLITE_URL`. Invalid settings throw a `TypeError`.
+ *
  * @example
  * createClient({ ...cluster(['http://db1:4001', 'http://db2:4001', 'http://db3:4001']), authToken })
  */
-export function cluster (urls: readonly string[], options: ClusterOptions = {}): ClusterConfig {
-  const { retryTimeoutMs = 30_000, fetch: send = (url, init) => fetch(url, init), ...unknown } = options
-  const [unknownName] = Object.keys(unknown)
-  if (unknownName) throw new TypeError(`unknown option "${unknownName}"; cluster() accepts retryTimeoutMs and fetch`)
-  if (typeof retryTimeoutMs !== 'number' || !(retryTimeoutMs >= 0)) {
-    throw new TypeError('retryTimeoutMs must be a number of milliseconds that is not negative')
-  }
-  const nodes = new NodeSet(Array.isArray(urls) ? urls.map(parseNodeUrl) : [], send)
-  const [url] = nodes.urls
-  if (!url) throw new TypeError("cluster() needs an array of at least one URL, such as ['http://db1:4001']")
+export function cluster (urls: string | readonly string[], options: ClusterOptions = {}): ClusterConfig {
+  checkOptions(options)
+  const { consistency, retryTimeoutMs = 30_000, fetch: send = (url, init) => fetch(url, init) } = options
+  const isConcurrent = options.transactionMode === 'concurrent'
+  const nodes = new NodeSet(parseNodeUrls(urls), send)
+  const readsLocally = consistency === 'none' || consistency === 'auto'
+  const localReads = readsLocally && nodes.urls.length > 1 ? new LocalReads(nodes) : undefined
 
   return {
-    url,
+    url: PLACEHOLDER_URL,
     async fetch (input, init) {
       // Some versions of `@libsql/client` use a polyfill, whose requests the global constructor rejects.
       const request = typeof input === 'string' || input instanceof URL || init ? new Request(input, init) : input
-      if (!request.url.startsWith(url)) throw new TypeError('use the fetch of cluster() only together with its url')
-      const body = request.body && await request.arrayBuffer()
-      return new RetriedRequest(nodes, request, request.url.slice(url.length), body, retryTimeoutMs).send()
+      if (!request.url.startsWith(PLACEHOLDER_URL)) {
+        throw new TypeError('use the fetch of cluster() only together with its url')
+      }
+      let path = request.url.slice(PLACEHOLDER_URL.length)
+      if (consistency) path += `${path.includes('?') ? '&' : '?'}level=${consistency}`
+      let body = request.body && await request.arrayBuffer()
+      const pipeline = body && (isConcurrent || localReads) ? Pipeline.parse(body) : undefined
+      if (isConcurrent) body = pipeline?.encodeAsConcurrent() ?? body
+
+      const key = await generateKey()
+      const route = pipeline && await localReads?.startRoute(pipeline, request.headers)
+      return new RetriedRequest(nodes, request, { path, body, key }, retryTimeoutMs, route).send()
     },
   }
+}
+
+function checkOptions (options: ClusterOptions): void {
+  const { consistency, transactionMode, retryTimeoutMs = 0, fetch: _, ...unknown } = options
+  const [unknownName] = Object.keys(unknown)
+  if (unknownName) {
+    const names = 'consistency, transactionMode, retryTimeoutMs and fetch'
+    throw new TypeError(`unknown option "${unknownName}"; cluster() accepts ${names}`)
+  }
+  if (consistency !== undefined && !CONSISTENCY_LEVELS.includes(consistency)) {
+    throw new TypeError(`consistency must be one of ${CONSISTENCY_LEVELS.join(', ')}`)
+  }
+  if (transactionMode !== undefined && !TRANSACTION_MODES.includes(transactionMode)) {
+    throw new TypeError(`transactionMode must be one of ${TRANSACTION_MODES.join(', ')}`)
+  }
+  if (typeof retryTimeoutMs !== 'number' || !(retryTimeoutMs >= 0)) {
+    throw new TypeError('retryTimeoutMs must be a number of milliseconds that is not negative')
+  }
+}
+
+function parseNodeUrls (urls: string | readonly string[]): string[] {
+  const list = [urls].flat().join(',')
+  if (!list) throw new TypeError("cluster() needs at least one URL, such as 'http://db1:4001'")
+  return [...new Set(list.split(',').map(parseNodeUrl))]
 }
 
 /** Returns the URL with a final slash. Errors do not quote the URL, because it may contain a secret. */

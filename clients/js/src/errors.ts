@@ -20,6 +20,7 @@ interface ErrorFields {
   code?: unknown
   message?: unknown
   syscall?: unknown
+  digest?: unknown
   cause?: unknown
   meta?: { driverAdapterError?: unknown }
   originalMessage?: unknown
@@ -40,6 +41,33 @@ export function listCauses (error: unknown): ErrorFields[] {
 export function describeError (error: unknown): string {
   const cause = listCauses(error).at(-1)
   return String(cause?.message || cause?.code || error)
+}
+
+/** The codes with which Node.js rejects a server's certificate. That happens before it sends the request. */
+const CERTIFICATE_CODES: readonly unknown[] = [
+  'CERT_HAS_EXPIRED',
+  'CERT_NOT_YET_VALID',
+  'CERT_SIGNATURE_FAILURE',
+  'CERT_UNTRUSTED',
+  'DEPTH_ZERO_SELF_SIGNED_CERT',
+  'ERR_TLS_CERT_ALTNAME_INVALID',
+  'SELF_SIGNED_CERT_IN_CHAIN',
+  'UNABLE_TO_GET_ISSUER_CERT',
+  'UNABLE_TO_GET_ISSUER_CERT_LOCALLY',
+  'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
+]
+
+export function isCertificateError (error: unknown): boolean {
+  return CERTIFICATE_CODES.includes(listCauses(error).at(-1)?.code)
+}
+
+/**
+ * Recognizes the errors that the `fetch` of Next.js throws instead of sending a request, e.g. to stop prerendering a
+ * page that needs current data. Next.js must receive the same error back.
+ */
+export function isControlFlowError (error: unknown): boolean {
+  const [outermost] = listCauses(error)
+  return typeof outermost?.digest === 'string' || outermost?.code === 'NEXT_STATIC_GEN_BAILOUT'
 }
 
 /**

@@ -15,6 +15,7 @@ export interface Reply {
   /** A recent log index. A node that is starting has none. */
   index: string | null
   isLeader: boolean
+  isReplica: boolean
 }
 
 /** How long a node and its log index are used without a new search. It is far below any retention of keys. */
@@ -24,6 +25,8 @@ export class NodeSet {
   /** The value for `X-Quorlite-Key-Since`. */
   index = '1'
   private selection?: { url: string, expiresAt: number }
+  /** The latest response of each node since its last failure. */
+  private readonly contactsByUrl = new Map<string, { isVoter: boolean, expiresAt: number }>()
 
   constructor (readonly urls: readonly string[], private readonly fetch: Fetch) {}
 
@@ -39,14 +42,27 @@ export class NodeSet {
     this.selection = { url, expiresAt: performance.now() + SELECTION_AGE_MAX_MS }
   }
 
-  /** Records the response to an attempt. A follower's selection is not renewed, so a later request finds the leader. */
+  /** Returns whether a request can use the node and the log index without a probe. */
+  hasRecentContact (url: string): boolean {
+    return performance.now() < (this.contactsByUrl.get(url)?.expiresAt ?? 0)
+  }
+
+  isKnownVoter (url: string): boolean {
+    return this.contactsByUrl.get(url)?.isVoter ?? false
+  }
+
+  /** Records a node's response. A follower's selection is not renewed, so a later request finds the leader. */
   recordReply (reply: Reply): void {
-    this.index = reply.index ?? this.index
+    if (reply.index === null) return
+    this.index = reply.index
+    const expiresAt = performance.now() + SELECTION_AGE_MAX_MS
+    this.contactsByUrl.set(reply.url, { isVoter: !reply.isReplica, expiresAt })
     if (reply.next === 'done' && (reply.isLeader || this.urls.length === 1)) this.select(reply)
   }
 
   /** Makes new requests search for a node, unless another node has been selected already. */
   recordFailure (url: string): void {
+    this.contactsByUrl.delete(url)
     if (this.selection?.url === url) this.selection = undefined
   }
 
@@ -56,14 +72,19 @@ export class NodeSet {
     const { fetch } = this
     const response = await fetch(url + path, { ...init, redirect: 'manual' })
     const { status, headers } = response
+    // The request has been sent, so this error must not count as a control-flow error.
+    const body = await response.text().catch((cause) => {
+      throw new Error('incomplete response', { cause })
+    })
     return {
       url,
       status,
       headers,
-      body: await response.text(),
+      body,
       next: headers.get('X-Quorlite-Next'),
       index: headers.get('X-Quorlite-Key-Since'),
       isLeader: headers.has('X-Quorlite-Leader'),
+      isReplica: headers.has('X-Quorlite-Replica'),
     }
   }
 }

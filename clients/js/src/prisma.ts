@@ -7,6 +7,8 @@ type Config = ConstructorParameters<typeof PrismaLibSql>[0]
 type AdapterOptions = NonNullable<ConstructorParameters<typeof PrismaLibSql>[1]>
 type Client = ReturnType<PrismaLibSql['createClient']>
 type Transaction = Awaited<ReturnType<Client['transaction']>>
+type Executor = Pick<Transaction, 'execute'>
+type Row = Awaited<ReturnType<Executor['execute']>>['rows'][number]
 
 /** The options of Prisma's libSQL adapter, and the transaction mode. */
 export interface PrismaQuorliteOptions extends AdapterOptions {
@@ -14,7 +16,7 @@ export interface PrismaQuorliteOptions extends AdapterOptions {
   transactionMode?: 'write' | 'deferred' | 'read'
 }
 
-/** Prisma's libSQL adapter, with write transactions and with Prisma's usual codes for constraint violations. */
+/** Prisma's libSQL adapter, with write transactions, 64-bit integers and Prisma's usual codes for constraint violations. */
 export class PrismaQuorlite extends PrismaLibSql {
   private readonly transactionMode
 
@@ -24,11 +26,41 @@ export class PrismaQuorlite extends PrismaLibSql {
   }
 
   override createClient (config: Config): Client {
-    const client = super.createClient(config)
+    const client = super.createClient({ ...config, intMode: config.intMode ?? 'bigint' })
+    const adapt = <T extends Executor>(target: T) => {
+      return restoreConstraintCodes(config.intMode ? target : narrowIntegers(target))
+    }
     const begin = client.transaction.bind(client) as (mode: string) => Promise<Transaction>
-    client.transaction = async () => restoreConstraintCodes(await begin(this.transactionMode))
-    return restoreConstraintCodes(client)
+    client.transaction = async () => adapt(await begin(this.transactionMode))
+    return adapt(client)
   }
+}
+
+/**
+ * Converts the integers in the results of `target` to numbers, except in a column where that would lose digits. Prisma
+ * would otherwise return other types than with its own adapter, e.g. a `bigint` for the `count(*)` of a raw query.
+ */
+function narrowIntegers<T extends Executor> (target: T): T {
+  const execute = target.execute.bind(target)
+  const isWide = (value: unknown) => typeof value === 'bigint' && !Number.isSafeInteger(Number(value))
+  target.execute = async (...args) => {
+    const result = await execute(...args)
+    const rows = result.rows.map((row) => Array.from(row))
+    for (const [column, type] of result.columnTypes.entries()) {
+      if (rows.some((row) => isWide(row[column]))) {
+        // A raw query would round the values of an INTEGER column.
+        if (/INT/i.test(type)) result.columnTypes[column] = 'BIGINT'
+        continue
+      }
+      for (const row of rows) {
+        if (typeof row[column] === 'bigint') row[column] = Number(row[column])
+      }
+    }
+    // Prisma's adapter accesses values only by position.
+    result.rows = rows as unknown as Row[]
+    return result
+  }
+  return target
 }
 
 /** SQLite's extended result codes; see https://sqlite.org/rescode.html. */
@@ -41,7 +73,7 @@ const CONSTRAINT_MESSAGE = /^(?:SQLITE_CONSTRAINT: )+SQLite error: ([A-Z ]+) con
  * Adds `rawCode` to the errors of `target`, from which Prisma derives `P2002` and `P2003`. Over HTTP, `@libsql/client`
  * discards the server's extended code, so only the message still names the kind of constraint.
  */
-function restoreConstraintCodes<T extends Pick<Transaction, 'execute'>> (target: T): T {
+function restoreConstraintCodes<T extends Executor> (target: T): T {
   const execute = target.execute.bind(target)
   target.execute = async (...args) => {
     try {

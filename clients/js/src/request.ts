@@ -1,6 +1,7 @@
 // The driver loop of docs/internals/retries.md: send the same bytes with the same key until the outcome is known.
 
-import { QuorliteError, UNAVAILABLE, UNKNOWN, describeError } from './errors.js'
+import { QuorliteError, UNAVAILABLE, UNKNOWN, describeError, isControlFlowError } from './errors.js'
+import type { LocalRoute } from './local.js'
 import type { NodeSet, Reply } from './nodes.js'
 import { NodeSearch } from './search.js'
 import { type Mark, type Step, classifyError, classifyReply, describeReply } from './steps.js'
@@ -17,11 +18,17 @@ const NODE_FAILURES_MAX = 2
 
 const HEALTH_CHECK_INTERVAL_MS = 1000
 
-type AttemptResult = { step: 'done', reply: Reply } | { step: Exclude<Step, 'done'>, reason: string }
+type AttemptResult = { step: 'done', reply: Reply } | { step: Exclude<Step, 'done'>, reason: string, reply?: Reply }
+
+/** What every attempt of a request sends. */
+interface Message {
+  path: string
+  body: ArrayBuffer | null
+  key: string
+}
 
 /** One request of the libSQL client, and the history of its attempts. */
 export class RetriedRequest {
-  private readonly key = generateKey()
   private readonly search: NodeSearch
   private mark: Mark = 'first'
   private keySince = ''
@@ -32,9 +39,9 @@ export class RetriedRequest {
   constructor (
     private readonly nodes: NodeSet,
     private readonly request: Request,
-    private readonly path: string,
-    private readonly body: ArrayBuffer | null,
+    private readonly message: Message,
     private readonly retryTimeoutMs: number,
+    private readonly route?: LocalRoute,
   ) {
     this.search = new NodeSearch(nodes, request.headers)
   }
@@ -42,11 +49,12 @@ export class RetriedRequest {
   /** Returns the response that is the outcome of all attempts, or throws a {@link QuorliteError}. */
   async send (): Promise<Response> {
     this.checkCanceled()
-    let url = this.nodes.getSelectedUrl() ?? await this.waitForNode(this.nodes.urls)
+    let url = await this.findRoutedNode() ?? this.nodes.getSelectedUrl() ?? await this.waitForNode(this.nodes.urls)
     for (;;) {
       let result = await this.attempt(url)
       if (result.step === 'refresh') result = await this.attempt(url)
       if (result.step === 'done') {
+        this.route?.recordOutcome(result.reply)
         const { body, status, headers } = result.reply
         return new Response(body, { status, headers })
       }
@@ -59,15 +67,34 @@ export class RetriedRequest {
         this.mark = this.nodeFailures < NODE_FAILURES_MAX ? 'resend' : 'resolve'
       }
       if (step === 'unknown') throw this.makeError('could not determine the outcome')
+      if (step !== 'resend-here') this.route?.recordFailure(url, result.reply)
       await this.backOff(isNodeFailure ? NODE_FAILURE_BACKOFF_MS : 0)
-      url = await this.waitForNode(step === 'resend-here' ? [url] : this.nodes.urls)
+      if (step === 'resend-here') url = await this.waitForNode([url])
+      else url = await this.findRoutedNode() ?? await this.waitForNode(this.nodes.urls)
     }
+  }
+
+  /** Returns the node that the rule for local reads selects, or nothing if the request should follow the leader. */
+  private async findRoutedNode (): Promise<string | undefined> {
+    for (let probes = 0; probes <= this.nodes.urls.length; probes++) {
+      const url = this.route?.chooseUrl()
+      if (!url) break
+      // After a failure, use only a node that has just responded.
+      if (this.attempts === 0 && this.nodes.hasRecentContact(url)) return url
+      const reply = await this.probe([url])
+      if (reply?.index) this.nodes.recordReply(reply)
+      else this.route?.recordFailure(url)
+      this.checkCanceled()
+      // The response may show that the node is a voter, which receives no writes.
+      if (this.route?.chooseUrl() === url) return url
+    }
+    return undefined
   }
 
   /** Returns the URL for the next attempt, which is one of `preferredUrls` if any of them responds. */
   private async waitForNode (preferredUrls: readonly string[]): Promise<string> {
     for (let urls = preferredUrls; ; urls = this.nodes.urls) {
-      const reply = await this.search.find(urls, this.request.signal)
+      const reply = await this.probe(urls)
       this.checkCanceled()
       // If a gateway rejects the probe, e.g. for a wrong token, the caller should receive that error at once.
       if (reply && (reply.next !== null || classifyReply(reply, this.mark) === 'done')) {
@@ -78,11 +105,22 @@ export class RetriedRequest {
     }
   }
 
+  /** Searches `urls` once. Throws if nothing has run yet, and another search would fail in the same way. */
+  private async probe (urls: readonly string[]): Promise<Reply | undefined> {
+    const reply = await this.search.find(urls, this.request.signal)
+    if (this.mark !== 'first') return reply
+    if (this.search.controlFlowError) throw this.search.controlFlowError
+    if (this.search.isEveryNodeUntrusted()) {
+      throw this.makeError('no node has a trusted certificate; for a private CA, set NODE_EXTRA_CA_CERTS to its file')
+    }
+    return reply
+  }
+
   private attempt (url: string): Promise<AttemptResult> {
     if (this.mark === 'first') this.keySince = this.nodes.index
     const headers = new Headers(this.request.headers)
     // Unlike with Idempotency-Key, the server cancels the write of a client that has disconnected.
-    headers.set('X-Quorlite-Proxy-Key', this.key)
+    headers.set('X-Quorlite-Proxy-Key', this.message.key)
     headers.set('X-Quorlite-Key-Since', this.keySince)
     headers.set('X-Quorlite-Attempt', this.mark)
     headers.set('X-Quorlite-Attempt-Number', String(this.attempts++))
@@ -90,12 +128,13 @@ export class RetriedRequest {
     return runInScope(this.request.signal, async (scope) => {
       void this.cancelIfUnresponsive(url, scope)
       try {
-        const init = { method: this.request.method, headers, body: this.body, signal: scope.signal }
-        const reply = await this.nodes.exchange(url, this.path, init)
+        const init = { method: this.request.method, headers, body: this.message.body, signal: scope.signal }
+        const reply = await this.nodes.exchange(url, this.message.path, init)
         this.nodes.recordReply(reply)
         const step = classifyReply(reply, this.mark)
-        return step === 'done' ? { step, reply } : { step, reason: describeReply(reply) }
+        return step === 'done' ? { step, reply } : { step, reason: describeReply(reply), reply }
       } catch (error) {
+        if (this.mark === 'first' && isControlFlowError(error)) throw error
         return { step: scope.signal.aborted ? 'resend' : classifyError(error), reason: describeError(error) }
       }
     })
@@ -111,9 +150,9 @@ export class RetriedRequest {
     for (;;) {
       await sleep(HEALTH_CHECK_INTERVAL_MS, signal)
       if (signal.aborted) return
-      const isResponsive = await this.search.isResponsive(url, signal)
+      const reply = await this.search.checkHealth(url, signal)
       if (signal.aborted) return
-      if (isResponsive) {
+      if (reply) {
         this.search.deadline = originalDeadline
         continue
       }
@@ -156,7 +195,14 @@ export class RetriedRequest {
   }
 }
 
-/** Returns 128 random bits. Browsers provide `crypto.randomUUID()` only to pages that use HTTPS. */
-function generateKey (): string {
-  return crypto.getRandomValues(new Uint32Array(4)).join('-')
+/**
+ * Returns 128 new random bits. A stored prefix or counter would repeat in instances that start from one memory snapshot.
+ *
+ * Next.js rejects `getRandomValues()` while it prerenders a page, but accepts `generateKey()`. Browsers provide
+ * `crypto.subtle` only to pages that use HTTPS.
+ */
+export async function generateKey (): Promise<string> {
+  if (!crypto.subtle?.generateKey) return crypto.getRandomValues(new Uint32Array(4)).join('-')
+  const key = await crypto.subtle.generateKey({ name: 'AES-GCM', length: 128 }, true, ['encrypt'])
+  return new Uint32Array(await crypto.subtle.exportKey('raw', key)).join('-')
 }

@@ -5,7 +5,7 @@
 // has just responded, so a node that is down does not use up the two executions of a request, even in a runtime that
 // cannot distinguish a refused connection from a lost one.
 
-import { describeError } from './errors.js'
+import { describeError, isCertificateError, isControlFlowError } from './errors.js'
 import type { NodeSet, Reply } from './nodes.js'
 import { describeReply } from './steps.js'
 import { runInScope } from './time.js'
@@ -22,6 +22,9 @@ const LEADER_WAIT_MS = 250
 export class NodeSearch {
   /** The time at which the request's retry timeout expires, on the clock of `performance.now()`. */
   deadline = Infinity
+  /** The control-flow error that `fetch` has thrown for a probe, if any. */
+  controlFlowError: unknown
+  private readonly untrustedUrls = new Set<string>()
   private timeoutMs = TIMEOUT_FIRST_MS
   /** The node of each failed attempt, oldest first. */
   private readonly failedUrls: string[] = []
@@ -38,12 +41,15 @@ export class NodeSearch {
     await runInScope(signal, (scope) => {
       scope.cancelAfter(this.getTimeoutMs(), timeout)
       return Promise.all(urls.map(async (url) => {
+        this.untrustedUrls.delete(url)
         try {
           const reply = await this.probe(url, 'version', scope.signal)
           replies.push(reply)
           if (reply.next === null) this.reasonsByUrl.set(url, describeReply(reply))
           if (reply.index !== null) scope.cancelAfter(this.isUsableLeader(reply) ? 0 : LEADER_WAIT_MS)
         } catch (error) {
+          if (isControlFlowError(error)) this.controlFlowError = error
+          if (isCertificateError(error)) this.untrustedUrls.add(url)
           const isTimeout = scope.signal.reason === timeout
           if (isTimeout) timeouts++
           if (isTimeout || !scope.signal.aborted) this.reasonsByUrl.set(url, describeError(error))
@@ -55,10 +61,10 @@ export class NodeSearch {
   }
 
   /** Checks a node on another connection. Any response shows that the node is running, even status 401. */
-  isResponsive (url: string, signal: AbortSignal): Promise<boolean> {
+  checkHealth (url: string, signal?: AbortSignal): Promise<Reply | undefined> {
     return runInScope(signal, (scope) => {
       scope.cancelAfter(this.getTimeoutMs())
-      return this.probe(url, 'readyz', scope.signal).then(() => true, () => false)
+      return this.probe(url, 'readyz', scope.signal).catch(() => undefined)
     })
   }
 
@@ -67,6 +73,11 @@ export class NodeSearch {
     this.failedUrls.push(url)
     this.reasonsByUrl.set(url, reason)
     this.nodes.recordFailure(url)
+  }
+
+  /** Returns whether the latest probe of every listed node has failed because of the node's certificate. */
+  isEveryNodeUntrusted (): boolean {
+    return this.untrustedUrls.size === this.nodes.urls.length
   }
 
   doubleTimeout (): void {

@@ -1,6 +1,6 @@
 // Determines the next step after an attempt. These are the tables under "Responses" in docs/internals/retries.md.
 
-import { listCauses } from './errors.js'
+import { isCertificateError, listCauses } from './errors.js'
 import type { Reply } from './nodes.js'
 
 const NODE_STEPS = ['done', 'unknown', 'retry', 'refresh', 'resend', 'resend-here'] as const
@@ -32,6 +32,7 @@ function isTruncated ({ status, headers, body }: Reply): boolean {
  * error counts as a lost response, except for the errors with which Node.js fails to connect.
  */
 export function classifyError (error: unknown): 'retry' | 'lost' {
+  if (isCertificateError(error)) return 'retry'
   const { code, syscall } = listCauses(error).at(-1) ?? {}
   if (syscall !== undefined) return syscall === 'connect' || syscall === 'getaddrinfo' ? 'retry' : 'lost'
   return code === 'ECONNREFUSED' || code === 'UND_ERR_CONNECT_TIMEOUT' ? 'retry' : 'lost'
@@ -44,7 +45,7 @@ export function describeReply ({ status, next, body }: Reply): string {
   return `${parseJson(body)?.error ?? body.trim()} (status ${status})`
 }
 
-function parseJson (text: string): { error?: string } | undefined {
+export function parseJson (text: string): { error?: string, baton?: string | null } | undefined {
   try {
     return JSON.parse(text)
   } catch {

@@ -13,6 +13,7 @@ const fail = () => Promise.reject(new Error('Network connection lost.'))
 const respond = (headers, body = {}) =>
   Response.json(body, { headers: { 'X-Quorlite-Next': 'done', 'X-Quorlite-Key-Since': '7', ...headers } })
 const follower = () => respond()
+const replica = () => respond({ 'X-Quorlite-Replica': 'true' })
 const leader = () => respond({ 'X-Quorlite-Leader': 'http://unlisted' })
 
 /** Returns a node that passes probes like `node`, and handles statements with `handle`. */
@@ -23,6 +24,8 @@ function testInVirtualTime (name, body) {
   test(name, async (t) => {
     t.mock.timers.enable({ apis: ['setTimeout', 'Date'] })
     t.mock.method(performance, 'now', () => Date.now())
+    // This API uses a thread, during whose work the clock would advance.
+    t.mock.getter(crypto, 'subtle', () => undefined)
     let isRunning = true
     const advance = async () => {
       while (isRunning) {
@@ -36,10 +39,11 @@ function testInVirtualTime (name, body) {
 }
 
 /** Connects to `nodes`, which maps host names to handlers. `send` returns the host and mark of each attempt. */
-function simulate (nodes) {
+function simulate (nodes, options) {
   const probes = []
   const attempts = []
   const config = cluster(Object.keys(nodes).map((host) => `http://${host}/prefix`), {
+    ...options,
     fetch: (url, init) => new Promise((resolve, reject) => {
       const { host } = new URL(url)
       if (init.body) attempts.push(`${host} ${init.headers.get('X-Quorlite-Attempt')}`)
@@ -48,11 +52,12 @@ function simulate (nodes) {
       Promise.resolve(nodes[host](init)).then(resolve, reject)
     }),
   })
-  async function send (signal) {
-    await config.fetch(new URL('v2/pipeline', config.url), { method: 'POST', body: '{}', signal })
+  async function send (signal, body = '{}') {
+    await config.fetch(new URL('v2/pipeline', config.url), { method: 'POST', body, signal })
     return attempts.splice(0)
   }
-  return { send, probes }
+  const execute = (sql) => send(undefined, JSON.stringify({ requests: [{ type: 'execute', stmt: { sql } }] }))
+  return { send, execute, probes }
 }
 
 testInVirtualTime('all nodes are probed at first use, after idle time and after a failure', async () => {
@@ -144,6 +149,95 @@ testInVirtualTime('a canceled request reports whether it may have run, and affec
   }
 })
 
+testInVirtualTime('local reads are recognized despite comments, strings and common table expressions', async () => {
+  const { execute } = simulate({ a: follower, b: leader }, { consistency: 'none' })
+  for (const [sql, node] of [
+    ['/* SELECT */ INSERT INTO t SELECT 1', 'b'],
+    ["-- it's a read\n select '; DELETE'", 'a'],
+    ['WITH c AS (SELECT "update", replace(a, b, c) FROM t) SELECT * FROM c;', 'a'],
+    ['WITH c AS (SELECT 1) REPLACE INTO t SELECT * FROM c', 'b'],
+    ['PRAGMA table_info(t)', 'a'],
+    ['PRAGMA user_version = 1', 'b'],
+    ['BEGIN TRANSACTION READONLY', 'a'],
+    ['BEGIN DEFERRED', 'b'],
+    ['BEGIN DEFERRED; SELECT 1; COMMIT', 'a'],
+  ]) {
+    assert.deepEqual(await execute(sql), [`${node} first`], sql)
+  }
+})
+
+testInVirtualTime('a frozen replica delays only the first read, and is used again when it is ready', async () => {
+  const nodes = { a: hang, b: replica, c: leader }
+  const { execute } = simulate(nodes, { consistency: 'auto' })
+  await execute('SELECT 1')
+  for (const sql of ['SELECT 1', 'DELETE FROM t']) {
+    const startedAt = await sleep(6000).then(Date.now)
+    assert.deepEqual(await execute(sql), ['b first'])
+    assert.ok(Date.now() - startedAt < 250)
+  }
+  nodes.a = replica
+  await sleep(2000)
+  assert.deepEqual(await execute('DELETE FROM t'), ['a first'])
+})
+
+testInVirtualTime('a control-flow error of Next.js is rethrown only before anything was sent', async () => {
+  const error = Object.assign(new Error('Dynamic server usage'), { digest: 'DYNAMIC_SERVER_USAGE' })
+  const interrupt = () => Promise.reject(error)
+  for (const consistency of [undefined, 'none']) {
+    for (const node of [interrupt, onStatement(leader, interrupt)]) {
+      const nodes = { a: node, b: interrupt }
+      const { execute } = simulate(nodes, { consistency })
+      await assert.rejects(execute('SELECT 1'), (thrown) => thrown === error)
+    }
+  }
+  for (const lose of [fail, () => new Response(new ReadableStream({ pull: interrupt }))]) {
+    const nodes = { a: onStatement(leader, () => { nodes.a = interrupt; return lose() }) }
+    await assert.rejects(simulate(nodes, { retryTimeoutMs: 1000 }).send(), { code: 'TRANSACTION_UNKNOWN' })
+  }
+})
+
+testInVirtualTime('untrusted certificates fail at once only on all nodes, and before anything was sent', async () => {
+  const cause = { code: 'UNABLE_TO_VERIFY_LEAF_SIGNATURE' }
+  const untrusted = () => Promise.reject(new TypeError('fetch failed', { cause }))
+  for (const consistency of [undefined, 'none']) {
+    const { execute } = simulate({ a: untrusted, b: untrusted }, { consistency })
+    await assert.rejects(execute('SELECT 1'), { code: 'CLUSTER_UNAVAILABLE', message: /NODE_EXTRA_CA_CERTS/ })
+  }
+  assert.ok(Date.now() < 100)
+
+  const nodes = { a: untrusted, b: fail }
+  const { send } = simulate(nodes)
+  const loseResponse = onStatement(leader, () => { nodes.b = untrusted; return fail() })
+  for (const [node, attempts] of [[fail, ['b first']], [loseResponse, ['b first', 'b resend']]]) {
+    nodes.b = node
+    setTimeout(() => { nodes.b = leader }, 2000)
+    assert.deepEqual(await send(), attempts)
+  }
+})
+
+test('each key is drawn afresh, without the call that Next.js rejects', async (t) => {
+  const generateKey = t.mock.method(crypto.subtle, 'generateKey')
+  t.mock.method(crypto, 'getRandomValues', assert.fail)
+  const keys = new Set()
+  const { send } = simulate({
+    a: onStatement(leader, ({ headers }) => keys.add(headers.get('X-Quorlite-Proxy-Key')) && leader()),
+  })
+  await Promise.all([send(), send()])
+  assert.deepEqual([keys.size, generateKey.mock.callCount()], [2, 2])
+})
+
+test('QUORLITE_URL lists the nodes, and the returned url leads to none of them', async (t) => {
+  const send = t.mock.fn(async (url) => url.includes('db2') ? leader() : follower())
+  const { url, fetch } = cluster('https://db1:4001,https://db2:4001', { consistency: 'weak', fetch: send })
+  assert.equal(url, 'https://pass-the-fetch-of-cluster.invalid/')
+  await fetch(`${url}v2/pipeline`, { method: 'POST', body: '{}' })
+  assert.deepEqual(send.mock.calls.slice(0, 3).map((call) => call.arguments[0]), [
+    'https://db1:4001/version',
+    'https://db2:4001/version',
+    'https://db2:4001/v2/pipeline?level=weak',
+  ])
+})
+
 testInVirtualTime('transaction() decides by error codes, and stops after ten runs', async (t) => {
   const cyclic = new Error('cyclic')
   cyclic.cause = cyclic
@@ -165,7 +259,10 @@ testInVirtualTime('transaction() decides by error codes, and stops after ten run
 test('invalid settings are rejected without revealing a secret', async () => {
   for (const [urls, options] of [
     [[]],
-    ['http://a'],
+    [undefined],
+    ['http://a,'],
+    ['http://a', { consistency: 'secret' }],
+    ['http://a', { transactionMode: 'deferred' }],
     [['a:4001']],
     [['ws://a']],
     [['http://ada:secret@a']],

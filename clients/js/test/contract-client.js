@@ -7,6 +7,7 @@ import { cluster, errorCode } from 'quorlite'
 const OUTCOMES_BY_CODE = {
   CLUSTER_UNAVAILABLE: 'unavailable',
   RESPONSE_TOO_LARGE: 'result_lost',
+  SQLITE_BUSY: 'retry',
   TRANSACTION_TIMEOUT: 'retry',
   TRANSACTION_UNKNOWN: 'unknown',
 }
@@ -14,8 +15,10 @@ const OUTCOMES_BY_CODE = {
 /** Returns a function that sends one request on a new stream, and returns its rows. */
 function openStream (driverUrl) {
   const [, credentials, hosts, query] = /^http:\/\/(?:(.*)@)?([^?]*)\?(.*)$/.exec(driverUrl)
-  const retryTimeoutMs = 1000 * new URLSearchParams(query).get('retry_timeout')
-  const { url, fetch } = cluster(hosts.split(',').map((host) => `http://${host}`), { retryTimeoutMs })
+  const parameters = new URLSearchParams(query)
+  const retryTimeoutMs = 1000 * parameters.get('retry_timeout')
+  const consistency = parameters.get('consistency') ?? undefined
+  const { url, fetch } = cluster(hosts.split(',').map((host) => `http://${host}`), { retryTimeoutMs, consistency })
   const headers = credentials ? { Authorization: `Basic ${btoa(credentials)}` } : {}
   let baton = null
   return async (request) => {

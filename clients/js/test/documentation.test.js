@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { authToken, startNode } from './support.js'
@@ -38,14 +37,29 @@ test('the examples pass tsc --strict, and run while the first node is down', asy
   const log = t.mock.method(console, 'log', () => {})
   process.env.DATABASE_TOKEN = authToken
   for (const name of names) await import(join(directory, name.replace(/ts$/, 'js')))
-  assert.deepEqual(log.mock.calls.map((call) => call.arguments[0]), [100, 120])
+  assert.deepEqual(log.mock.calls.map((call) => call.arguments[0]), [100, 130])
 })
 
-test('the package has the version of the server and no dependencies, and loads in CommonJS', () => {
+test('the package has the version of the server and no dependencies', () => {
   const { version, dependencies } = JSON.parse(readFile('clients/js/package.json'))
   assert.ok(readFile('Cargo.toml').includes(`\nversion = "${version}"\n`))
   assert.equal(dependencies, undefined)
-  assert.deepEqual(Object.keys(createRequire(import.meta.url)('quorlite')), ['cluster', 'errorCode', 'transaction'])
+})
+
+// Like Jest, Node.js cannot require an ES module with this flag.
+test('the package loads in CommonJS', () => {
+  const program = "Object.keys({ ...require('quorlite'), ...require('quorlite/prisma') }).sort().join()"
+  const options = { cwd: import.meta.dirname, encoding: 'utf8' }
+  const names = execFileSync(process.execPath, ['--no-experimental-require-module', '--print', program], options)
+  assert.equal(names, 'PrismaQuorlite,cluster,errorCode,transaction\n')
+})
+
+test('the package passes publint and attw', () => {
+  const { version } = JSON.parse(readFile('clients/js/package.json'))
+  const archive = join(import.meta.dirname, `node_modules/quorlite/quorlite-${version}.tgz`)
+  const stdio = ['ignore', process.stderr, process.stderr]
+  execFileSync('publint', ['run', '--strict', archive], { stdio })
+  execFileSync('attw', ['--no-definitely-typed', archive], { stdio })
 })
 
 // The package has copies, because npm does not pack symbolic links.

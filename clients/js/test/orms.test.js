@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { createClient } from '@libsql/client'
 import { errorCode, transaction } from 'quorlite'
 import { orms } from './orms.js'
 import { startDatabase } from './support.js'
@@ -57,6 +58,24 @@ for (const [name, connect] of Object.entries(orms)) {
     assert.deepEqual(await database.read(), { balance: 1, entries: 1 })
   })
 
+  test(`${name} takes no lock in the concurrent mode, and is repeated after a conflict`, async (t) => {
+    const database = await startDatabase(t)
+    const bodies = []
+    const orm = connect(database.configure({
+      transactionMode: 'concurrent',
+      async fetch (url, init) {
+        bodies.push(String(Buffer.from(init.body ?? '')))
+        const isFirstCommit = bodies.at(-1).includes('COMMIT') && work.mock.callCount() === 1
+        if (isFirstCommit) await connect(database.configure()).deposit('other')
+        return fetch(url, init)
+      },
+    }))
+    const work = t.mock.fn(() => orm.deposit('a'))
+    await transaction(work)
+    assert.deepEqual(bodies.join().match(/BEGIN \w+/g), ['BEGIN CONCURRENT', 'BEGIN CONCURRENT'])
+    assert.deepEqual(await database.read(), { balance: 2, entries: 2 })
+  })
+
   test(`${name} fails at once with a wrong token`, async (t) => {
     const database = await startDatabase(t)
     const send = t.mock.fn(fetch)
@@ -66,6 +85,30 @@ for (const [name, connect] of Object.entries(orms)) {
     assert.equal(attempts.length, 1)
   })
 }
+
+test('the concurrent mode changes neither batches, other modes nor values', async (t) => {
+  const send = t.mock.fn(fetch)
+  const db = createClient((await startDatabase(t)).configure({ transactionMode: 'concurrent', fetch: send }))
+  const statement = { sql: "SELECT ? || 'BEGIN IMMEDIATE'", args: ['BEGIN IMMEDIATE 🦀'.slice(0, -1)] }
+  await db.batch([statement], 'write')
+  for (const mode of ['deferred', 'write']) {
+    const tx = await db.transaction(mode)
+    assert.equal((await tx.execute(statement)).rows[0][0], 'BEGIN IMMEDIATE \ufffdBEGIN IMMEDIATE')
+    await tx.commit()
+  }
+  const bodies = send.mock.calls.map((call) => Buffer.from(call.arguments[1].body ?? '')).join()
+  assert.deepEqual(bodies.match(/(?<="sql":"BEGIN )\w+/g), ['IMMEDIATE', 'DEFERRED', 'CONCURRENT'])
+})
+
+test('Prisma reads 64-bit integers, and keeps the types of other values', async (t) => {
+  const { db } = orms.prisma((await startDatabase(t)).configure())
+  await db.$executeRaw`CREATE TABLE item (id INTEGER PRIMARY KEY, isSold BOOLEAN)`
+  const items = [{ id: 1n, isSold: false }, { id: 2n ** 60n + 1n, isSold: true }]
+  for (const data of items) assert.deepEqual(await db.item.create({ data }), data)
+  assert.deepEqual(await db.$transaction((tx) => tx.item.findMany()), items)
+  assert.deepEqual(await db.$queryRaw`SELECT * FROM item`, items)
+  assert.deepEqual(await db.$queryRaw`SELECT count(*) AS count, max(id) AS id FROM item`, [{ count: 2, id: items[1].id }])
+})
 
 test('four Prisma clients increment one row without retries', async (t) => {
   const database = await startDatabase(t)
