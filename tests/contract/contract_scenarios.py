@@ -7,11 +7,12 @@ import pytest
 import tomllib
 from contract_clients import TIMEOUT_S
 from contract_faults import FaultInjector, restart
+from contract_local_reads import run_local_reads_scenario
 
 from harness.cluster import Failed, check
 
 # What a scenario can require of a client.
-FEATURES = ("sessions", "replay", "no replay", "discovery", "sockets")
+FEATURES = ("sessions", "replay", "no replay", "discovery", "sockets", "local reads")
 RETRY_TIMEOUT_S = 15
 STEP_FIELDS = {
     "sql",
@@ -92,6 +93,9 @@ def run_scenario(scenario, client, node):
     # This write also fails if the previous scenario has leaked the write lock.
     node.execute("DROP TABLE IF EXISTS t", "CREATE TABLE t (n)", query="?timeout=10s")
     retry_timeout_s = scenario.get("retry_timeout_s", RETRY_TIMEOUT_S)
+    if scenario.get("requires") == "local reads":
+        run_local_reads_scenario(scenario, client, node, retry_timeout_s)
+        return
     should_replay = scenario.get("requires") != "no replay"
     disk = fill_disk(node) if scenario.get("is_disk_full") else contextlib.nullcontext()
     relay = FaultInjector(node, scenario.get("discovered"))

@@ -15,6 +15,6 @@ def driver():
         yield driver
 
 
-@for_each_scenario(features=("sessions", "no replay"))
+@for_each_scenario(features=("sessions", "no replay", "local reads"))
 def test_scenario(scenario, driver, node):
     run_scenario(scenario, driver, node)
