@@ -143,6 +143,13 @@ impl AccessControl {
         file.with_loaded(|loaded| loaded.error.clone())
     }
 
+    /// Returns a digest of the loaded users, or 0 if access control is disabled. It is equal on all nodes that have the
+    /// same users and the same `key`. May block to reload the users file.
+    pub fn digest_users(&self, key: &[u8]) -> u64 {
+        let Some(file) = &self.file else { return 0 };
+        file.current_users().compute_digest(&Key::new(HMAC_SHA256, key))
+    }
+
     /// Returns this node's own identity. It has all permissions locally, and presents the `-join-as` credentials to
     /// other nodes.
     pub fn node_identity(&self) -> CallerIdentity {

@@ -102,6 +102,11 @@ impl Permissions {
         PERMISSION_NAMES.iter().map(|(name, _)| *name)
     }
 
+    /// Returns the set as a number. Nodes compare these numbers, so a permission must keep its bit.
+    pub(crate) const fn bits(self) -> u16 {
+        self.0
+    }
+
     /// Returns the union of both sets.
     #[must_use]
     pub const fn union(self, other: Self) -> Self {

@@ -38,6 +38,7 @@ use ring::hmac::{self, Key, Tag};
 use ring::rand::{SecureRandom, SystemRandom};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde_json::json;
 use tokio::time::Instant;
 
 use crate::credentials::Credentials;
@@ -210,6 +211,27 @@ impl Users {
     /// Returns the permissions that all callers have, including anonymous ones.
     pub fn public_permissions(&self) -> Permissions {
         self.public_permissions
+    }
+
+    /// Returns a digest of the entries that are in effect, which does not depend on their order or formatting. Without
+    /// `key`, the digest cannot be used to guess a password. Nodes of adjacent releases must compute the same value.
+    pub(crate) fn compute_digest(&self, key: &Key) -> u64 {
+        let describe = |grant: &Grant| {
+            let tables = grant.tables.as_deref().map(BTreeSet::from_iter);
+            json!([grant.name.as_deref(), grant.permissions.bits(), tables])
+        };
+        let mut entries = BTreeSet::from([json!(["public", self.public_permissions.bits()]).to_string()]);
+        for user in self.users.values() {
+            entries.insert(json!(["password", user.secret_hash, describe(&user.grant)]).to_string());
+        }
+        for (hash, token) in &self.tokens {
+            let last_day = token.last_day.map(|day| day.to_string());
+            entries.insert(json!(["token", hash, last_day, describe(&token.grant)]).to_string());
+        }
+        let tag = hmac::sign(key, String::from_iter(entries).as_bytes());
+        let mut prefix = [0; 8];
+        prefix.copy_from_slice(&tag.as_ref()[..8]);
+        u64::from_be_bytes(prefix)
     }
 
     /// Returns whether a user with this name exists. Token entries and the `"*"` entry do not count.

@@ -78,7 +78,11 @@ impl ForwardContext<'_> {
             .access()
             .authorize(self.credentials, policy.permission, None);
         let Ok(identity) = authorized.await else {
-            let text = format!("remote {} not authorized", policy.name);
+            // The forwarding node has already accepted these credentials.
+            let text = format!(
+                "remote {} not authorized; the nodes' users files may differ",
+                policy.name
+            );
             return Err(Error::new(FailureKind::Unauthorized, text).into());
         };
         let caller = Caller {

@@ -121,6 +121,8 @@ pub(crate) struct ReplicaHealth {
     sqlite_version: String,
     cluster_version_max: ClusterVersion,
     origin: Mutex<Option<DatabaseOrigin>>,
+    /// See [`HealthReport::users_digest`].
+    pub users_digest: Mutex<Option<u64>>,
     /// The fitness that this node reports to its peers.
     pub fitness: Mutex<Fitness>,
     pub backup_report: Mutex<BackupReport>,
@@ -205,6 +207,7 @@ impl ReplicaHealth {
         let origin = self.origin.lock().clone();
         HealthReport {
             fitness,
+            users_digest: *self.users_digest.lock(),
             state_hashes: self.state_hashes.all().into_iter().map(Into::into).collect(),
             quarantine: self.quarantine.reason(),
             is_suspect: self.verifier.is_pass_requested(),

@@ -196,3 +196,38 @@ fn debug_output_omits_secrets() {
     ];
     assert!(texts.iter().all(|text| !text.contains("s3cret")), "{texts:?}");
 }
+
+#[test]
+fn digest_depends_only_on_the_key_and_the_effective_entries() {
+    let digest = |text: &str, key: &[u8]| parse_users(text).unwrap().compute_digest(&Key::new(HMAC_SHA256, key));
+    let token = format!(
+        r#"{{"username":"app","token_hash":"{}","expires":"2030-01-01"}}"#,
+        "0".repeat(64)
+    );
+    let original = format!(
+        r#"[{{"username":"ada","password":"one","perms":["query","ui"],"tables":["t1","t2"]}},
+            {{"username":"*","perms":["ready"]}},{token}]"#
+    );
+    let reordered = format!(
+        r#"[{token}, {{"perms": ["ready"], "username": "*"}}, {{"username": "ada", "password": "replaced"}},
+            {{"tables": ["t2", "t1"], "perms": ["ui", "query"], "password": "one", "username": "ada"}}]"#
+    );
+    let expected = digest(&original, b"key");
+    assert_eq!(
+        expected, 0x1b90_9730_991e_1674,
+        "nodes of adjacent releases compare this value"
+    );
+    assert_eq!(digest(&reordered, b"key"), expected);
+    assert_ne!(digest(&original, b"other key"), expected);
+    for (old, new) in [
+        ("ada", "bob"),
+        ("one", "two"),
+        ("ui", "load"),
+        ("t2", "t3"),
+        ("ready", "all"),
+        ("0000", "1111"),
+        ("2030", "2031"),
+    ] {
+        assert_ne!(digest(&original.replace(old, new), b"key"), expected, "{old}");
+    }
+}

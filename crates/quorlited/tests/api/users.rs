@@ -205,34 +205,35 @@ async fn leader_authorizes_forwarded_requests() {
             Method::POST,
             "/db/execute",
             CREATE_TABLE,
-            "remote Execute not authorized\n",
+            "remote Execute not authorized",
         ),
         (
             Method::POST,
             "/db/request",
             CREATE_TABLE,
-            "remote Request not authorized\n",
+            "remote Request not authorized",
         ),
         (
             Method::POST,
             "/db/load",
             "CREATE TABLE u (a);",
-            "remote load not authorized\n",
+            "remote load not authorized",
         ),
         (
             Method::DELETE,
             "/remove",
             r#"{"id":"n2"}"#,
-            "remote remove node not authorized\n",
+            "remote remove node not authorized",
         ),
-        (Method::POST, "/leader", "", "remote stepdown not authorized\n"),
-        (Method::POST, "/quorlite/verify", "", "remote verify not authorized\n"),
+        (Method::POST, "/leader", "", "remote stepdown not authorized"),
+        (Method::POST, "/quorlite/verify", "", "remote verify not authorized"),
     ] {
         let authorization = format!("Basic {}", STANDARD.encode("reader:r"));
         let rejected = follower
             .send(method, target, &[("authorization", &authorization)], body)
             .await;
-        assert_eq!((rejected.status, rejected.body.as_str()), (401, text), "{target}");
+        let expected = format!("{text}; the nodes' users files may differ\n");
+        assert_eq!((rejected.status, rejected.body), (401, expected), "{target}");
     }
     let read = post_as_user(&follower, "reader:r", "/db/query", r#"["SELECT count(*) FROM t"]"#).await;
     assert!(read.body.ends_with("[[0]]}]}"), "{}", read.body);

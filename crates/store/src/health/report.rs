@@ -77,6 +77,9 @@ pub(crate) struct HealthReport {
     /// How often the node's process has received `PRAGMA optimize`.
     #[prost(uint64, tag = "52")]
     pub optimize_requests: u64,
+    /// A keyed digest of the users that the node has loaded. Clients must never see it.
+    #[prost(fixed64, optional, tag = "45")]
+    pub users_digest: Option<u64>,
     /// True if the node requests that the cluster enable change capture.
     #[prost(bool, tag = "12")]
     pub wants_changes: bool,

@@ -233,6 +233,11 @@ impl Monitor {
         &self.problems
     }
 
+    /// Sets the digest of this node's users, which the voters compare. `None` excludes this node from the comparison.
+    pub fn publish_users_digest(&self, digest: Option<u64>) {
+        *self.health.users_digest.lock() = digest;
+    }
+
     /// Returns the problems to display. Never waits for the writer or the disk.
     ///
     /// A missing leader is included without the delay that keeps ordinary elections out of the log, because a node

@@ -9,6 +9,7 @@
 //!  peers ──► reports ───┼─► extensions        enables the set that all members have
 //!                       ├─► change_capture    enables capture on request, and shares the delivery index
 //!                       ├─► sqlite_versions   verifies the replicas after a rolling upgrade
+//!                       ├─► users             reports nodes with different users
 //!                       └─► write_limits      the voters' memory limits, and requests that crashed a leader
 //! ```
 //!
@@ -38,6 +39,7 @@ use crate::node::tasks::reports::ReportCollector;
 use crate::node::tasks::scheduled_vacuum::ScheduledVacuum;
 use crate::node::tasks::spawner::Spawner;
 use crate::node::tasks::sqlite_versions::VersionMonitor;
+use crate::node::tasks::users::UsersMonitor;
 use crate::node::tasks::write_limits::WriteLimits;
 use crate::node::writer::Writer;
 use crate::raft::{Consensus, RaftNode};
@@ -63,6 +65,7 @@ pub(crate) mod schedule;
 mod scheduled_vacuum;
 mod spawner;
 mod sqlite_versions;
+mod users;
 mod write_limits;
 
 /// What the tasks share with the node's handles.
@@ -108,6 +111,7 @@ pub(super) async fn start(components: &Components, handles: TaskHandles) {
         collector.subscribe(DivergenceMonitor::new(components, writer)),
     );
     spawner.spawn("clocks", collector.subscribe(SkewMonitor::new(components)));
+    spawner.spawn("users", collector.subscribe(UsersMonitor::new(components)));
     spawner.spawn("change-capture", collector.subscribe(capture));
     spawner.spawn("sqlite-versions", collector.subscribe(VersionMonitor::new(components)));
     spawner.spawn("write-limits", collector.subscribe(WriteLimits::new(components)));

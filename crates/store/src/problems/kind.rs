@@ -296,6 +296,10 @@ problem_kinds! {
         "users file is invalid",
         "correct the file; `quorlite status -H HOST http.auth_error` shows the error",
     }
+    UsersDiffer("users_differ", Warning, 20) {
+        "nodes have different users",
+        "copy the one correct users file to every node, e.g. with `quorlite deploy DIR`; no restart is needed",
+    }
     CertificateExpiring("certificate_expiring", Warning, 0) {
         "TLS certificate is expiring",
         "replace the certificate and key files; no restart is needed",

@@ -58,6 +58,7 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
     (ProblemKind::VerificationOverdue, |it| skip_verifications(it).boxed_local()),
     (ProblemKind::StatisticsOutdated, |it| create_huge_index(it).boxed_local()),
     (ProblemKind::CdcBacklog, |it| withhold_changes(it).boxed_local()),
+    (ProblemKind::UsersDiffer, |it| change_users_of_one_node(it).boxed_local()),
     (ProblemKind::ClockSkew, |it| skew_clock(it).boxed_local()),
     (ProblemKind::VersionMismatch, |it| upgrade_one_node(it).boxed_local()),
 ];
@@ -487,6 +488,27 @@ async fn skew_clock(expected: Expected) {
     expected.assert_appears(&cluster.nodes[0], "off by +").await;
     set_clock_offset(&cluster, "c", Duration::ZERO);
     expected.assert_disappears(&cluster.nodes[0]).await;
+}
+
+async fn change_users_of_one_node(expected: Expected) {
+    let cluster = form_three_voters().await;
+    let publish = |digests: [Option<u64>; 3]| {
+        for (node, digest) in cluster.nodes.iter().zip(digests) {
+            node.monitor().publish_users_digest(digest);
+        }
+    };
+    let node = &cluster.nodes[0];
+    // An older node reports no digest, and a copy takes some time to reach all nodes.
+    for (digest, duration) in [(None, 30 * SECOND), (Some(2), 19 * SECOND)] {
+        publish([Some(1), Some(1), digest]);
+        sleep(duration).await;
+        assert_eq!(node.monitor().list_problems(), []);
+    }
+    expected
+        .assert_appears(node, "on c differ from the users on a, b")
+        .await;
+    publish([Some(2); 3]);
+    expected.assert_disappears(node).await;
 }
 
 async fn withhold_changes(expected: Expected) {
