@@ -7,6 +7,7 @@ pub mod config_file;
 pub mod duration;
 pub mod pg_dump;
 pub mod restore_point;
+pub mod setup_directory;
 pub mod sqlite_header;
 pub mod state_file;
 pub mod terminal;

@@ -89,6 +89,8 @@ pub struct ApiOptions {
     pub log_level: String,
     /// Whether the process runs in a Kubernetes pod.
     pub is_in_kubernetes: bool,
+    /// The name that clients display (`-cluster-name`).
+    pub cluster_name: Option<String>,
     /// The process's command-line arguments, with secrets removed.
     pub command_line: Vec<String>,
 }

@@ -1574,6 +1574,7 @@ paths:
           description: The server name and version.
           headers:
             X-Quorlite-Cluster-Id: { description: "The cluster ID, unless the node is starting or has not joined a cluster.", schema: { type: string } }
+            X-Quorlite-Cluster-Name: { description: "The value of -cluster-name, if it is set.", schema: { type: string } }
           content:
             text/plain: { schema: { type: string } }
         "405": { $ref: "#/components/responses/NotAllowed" }

@@ -49,6 +49,7 @@ pub fn test_api_options() -> ApiOptions {
         connect_timeout: TEST_TIMEOUT,
         log_level: "WARN".to_owned(),
         is_in_kubernetes: false,
+        cluster_name: None,
         command_line: Vec::new(),
     }
 }

@@ -228,6 +228,7 @@ fn api_options(dir: &std::path::Path) -> ApiOptions {
         connect_timeout: Duration::from_secs(30),
         log_level: "WARN".to_owned(),
         is_in_kubernetes: false,
+        cluster_name: None,
         command_line: Vec::new(),
     }
 }

@@ -50,7 +50,7 @@ pub enum Command {
     /// Add, list or remove users, or rotate their passwords and tokens.
     #[command(
         subcommand,
-        after_help = "A generated secret is printed once, on standard output. Copy the updated files to every node; no restart is needed."
+        after_help = "A generated secret is printed once, on standard output. Copy the updated files to every node, e.g. with\n`quorlite deploy`; no restart is needed."
     )]
     User(user::UserCommand),
 }

@@ -53,6 +53,8 @@ pub struct Config {
     pub is_ephemeral: bool,
     /// Whether the process runs in a Kubernetes pod.
     pub is_in_kubernetes: bool,
+    /// The name that clients display (`-cluster-name`).
+    pub cluster_name: Option<String>,
     /// Warnings to log at startup, one for each flag that is set but has no effect.
     pub warnings: Vec<String>,
 }
@@ -217,6 +219,7 @@ impl Config {
             },
             log_level: parsed.text("raft-log-level").to_ascii_uppercase(),
             is_ephemeral: parsed.bool("ephemeral"),
+            cluster_name: parse_cluster_name(parsed)?,
             is_in_kubernetes: std::env::var_os("KUBERNETES_SERVICE_HOST").is_some(),
             warnings: ignored_flag_warnings(parsed),
         })
@@ -284,6 +287,15 @@ fn parse_default_read_level(parsed: &ParsedArgs) -> Result<Option<ReadLevel>, Co
         format!("-default-read-level must be none, weak, linearizable, strong or auto, not {name:?}"),
     )?;
     Ok(level)
+}
+
+fn parse_cluster_name(parsed: &ParsedArgs) -> Result<Option<String>, ConfigError> {
+    let name = parsed.text("cluster-name");
+    if name.is_empty() {
+        return Ok(None);
+    }
+    common::setup_directory::validate_cluster_name(&name).map_err(ConfigError::Invalid)?;
+    Ok(Some(name))
 }
 
 fn build_service_options(parsed: &ParsedArgs, identity: &NodeIdentity) -> service::ServiceOptions {

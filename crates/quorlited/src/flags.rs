@@ -414,6 +414,7 @@ pub const ALL_FLAGS: &[Flag] = &[
     supported_flag("ephemeral", Bool, "false", "run a throwaway node for tests: use a temporary data directory and free ports, print the URL when the node is \
          ready, and delete all data on SIGTERM or SIGINT (see docs/guides/testing.md)"),
     supported_flag("node-id", Text, "", "unique, permanent ID of this node; defaults to the advertised Raft address"),
+    supported_flag("cluster-name", Text, "", "name of the cluster, which the console and the shell display; visible without authentication"),
     supported_flag("http-addr", Text, "localhost:4001", "HTTP API bind address"),
     supported_flag("http-adv-addr", Text, "", "HTTP API address that this node advertises to clients and other nodes; defaults to -http-addr"),
     supported_flag("http-allow-origin", Text, "", "comma-separated origins allowed to use the API from a browser (CORS), e.g. https://app.example, or * for \

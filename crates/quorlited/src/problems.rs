@@ -7,7 +7,7 @@ use auth::AccessControl;
 use backup::status::BackupStatus;
 use common::certificate_time::format_unix_time;
 use common::duration::format_duration;
-use net::{TcpTransport, tls};
+use net::{NodeSecrets, TcpTransport, tls};
 use store::Node;
 use store::problems::{Finding, ProblemKind};
 use store::supervisor::{panic_counts, restart_on_panic};
@@ -24,6 +24,7 @@ const BACKUP_OVERDUE_AGE_MIN: Duration = Duration::from_secs(20);
 pub struct ProcessChecks {
     pub node: Node,
     pub access: Arc<AccessControl>,
+    pub secrets: NodeSecrets,
     pub backup_status: BackupStatus,
     pub transport: TcpTransport,
     /// The acceptors of the ports that use TLS, by port name.
@@ -54,9 +55,20 @@ impl ProcessChecks {
                 let checked = tokio::task::spawn_blocking(move || checks.check_files()).await;
                 findings.extend(checked.unwrap_or_default());
             }
+            self.publish_users_digest();
             reporter.report(findings);
             tokio::time::sleep(CHECK_INTERVAL).await;
         }
+    }
+
+    /// Lets the voters compare this node's users. A node has no key for the digest until it has joined a cluster.
+    fn publish_users_digest(&self) {
+        let key = self
+            .secrets
+            .generated()
+            .map(|secret| secret.derive_key("compare users"));
+        let digest = key.map(|key| self.access.digest_users(&key));
+        self.node.monitor().publish_users_digest(digest);
     }
 
     fn check_host_names(&self) -> Vec<Finding> {

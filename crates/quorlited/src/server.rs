@@ -87,6 +87,9 @@ const EPHEMERAL_CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 /// How often an `-ephemeral` node checks whether it is ready, so that it can print its URL.
 const READY_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
+/// How long a read replica that has data tries to reach its cluster before it reports to systemd that it has started.
+const OFFLINE_START_DELAY: Duration = Duration::from_secs(3);
+
 /// The number of HTTP connections is limited to the memory limit divided by this value, e.g. 1,024 connections for 128
 /// MiB. The limit is needed because the memory budget does not track connection buffers or small requests.
 const MEMORY_BYTES_PER_CONNECTION: usize = 128 * 1024;
@@ -152,10 +155,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     let http = spawn_listener("HTTP listener", listeners.http.serve(Arc::clone(&api), stop));
 
     let random = Arc::new(SecureRandom::from_system().map_err(could_not("read a random seed"))?);
-    let transport = TcpTransport::new(config.cluster.connect_timeout, environment::transfer_runtime, secrets)
-        .with_progress_timeout(config.progress_timeout())
-        .with_cluster(cluster_id)
-        .with_tls(listeners.connector);
+    let transport = build_transport(&config, secrets.clone(), cluster_id).with_tls(listeners.connector);
     let environment = build_environment(&config, transport.clone(), &random, &crash_guard, metrics)?;
     let node = open_store(&config, &backup_configs, environment, &mut signals).await?;
     let client = PeerClient::with_access(transport.clone(), node.metrics(), Arc::clone(&access));
@@ -165,6 +165,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     let checks = ProcessChecks {
         node: node.clone(),
         access,
+        secrets,
         backup_status: backend.backups.status().clone(),
         transport,
         tls_ports: listeners.tls_ports,
@@ -353,13 +354,17 @@ impl RunningServer {
             formation: formation.clone(),
             plan: join.plan.clone(),
         };
+        // A replica learns the cluster ID together with the database.
+        let can_serve_offline = !formation.is_voter && self.node.membership().cluster_id() != 0;
         tokio::select! {
+            never = report_offline_start(), if can_serve_offline => match never {},
             joined = join.run(formation) => if let Err(error) = joined {
                 return StopReason::Failed(error_with_causes(error));
             },
             // A node that already knows a leader is a cluster member, so it shuts down gracefully instead of failing.
             name = signals.next() => return match self.node.leader() {
                 Some(_) => StopReason::Signal(name),
+                None if can_serve_offline => StopReason::Signal(name),
                 None => StopReason::Failed(interrupted_error(name)),
             },
             reason = self.node.wait_stopped() => return reason.into(),
@@ -500,6 +505,15 @@ impl RunningServer {
         }
         transactions.drain(deadline).await
     }
+}
+
+/// Completes the startup of a read replica that is still searching for its cluster, so that systemd can start the units
+/// that read from it.
+async fn report_offline_start() -> Infallible {
+    tokio::time::sleep(OFFLINE_START_DELAY).await;
+    info!("this read replica has not reached its cluster yet; serving reads at level none");
+    process::notify_systemd(ServiceState::Ready);
+    std::future::pending().await
 }
 
 /// Divides `-drain-timeout` among the steps of a shutdown. A step that ends early leaves its time to the later steps.
@@ -685,6 +699,12 @@ fn serve_inter_node(
     )
 }
 
+fn build_transport(config: &Config, secrets: NodeSecrets, cluster_id: ClusterId) -> TcpTransport {
+    TcpTransport::new(config.cluster.connect_timeout, environment::transfer_runtime, secrets)
+        .with_progress_timeout(config.progress_timeout())
+        .with_cluster(cluster_id)
+}
+
 /// Builds the production environment: TCP connections, the real disk and clock, and background threads.
 fn build_environment(
     config: &Config,
@@ -741,6 +761,7 @@ fn build_api_state(config: &Config, listeners: &Listeners, ingress: Ingress) -> 
         store: config.store.clone(),
         connect_timeout: config.cluster.connect_timeout,
         log_level: config.log_level.clone(),
+        cluster_name: config.cluster_name.clone(),
         is_in_kubernetes: config.is_in_kubernetes,
         command_line: process::redacted_command_line(),
     };

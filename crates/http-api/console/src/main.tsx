@@ -6,6 +6,7 @@ import { type ComponentChildren, render } from "preact";
 import { apiUrl } from "./api/request";
 import { EventsPage } from "./activity/events";
 import { StatementsPage } from "./activity/statements";
+import { ClusterName, loadClusterName } from "./cluster/name";
 import { BackupPage, isBackupProblem } from "./backup/page";
 import { ClusterPage, OtherConsoles, currentHealth } from "./cluster/page";
 import { consoleUrl } from "./cluster/nodes";
@@ -64,13 +65,13 @@ function UserBadge() {
 function TopBar({ name }: { name: PageName }) {
   return (
     <header class="top">
-      <a class="brand" href="#cluster" aria-label="Quorlite home">
+      <a class="brand" href="#cluster">
         <svg viewBox="0 0 18 18" aria-hidden="true">
           <path class="lead" d="M3 4.5h11" />
           <path d="M6 9h8M1 13.5h13" />
           <path d="M15.5 1v16" />
         </svg>
-        <span>Quorlite</span>
+        <ClusterName />
       </a>
       <nav class="pages" aria-label="Pages">
         {Object.keys(PAGES).map((page) => (
@@ -136,6 +137,7 @@ effect(() => {
   document.title = title ? `${title} · Quorlite` : "Quorlite";
 });
 installShortcuts();
+void loadClusterName();
 void startPolling();
 const app = document.createElement("div");
 app.id = "app";

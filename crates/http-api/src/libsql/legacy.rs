@@ -48,7 +48,8 @@ enum PlainStatement {
 /// Returns the server's name and version, which DBeaver displays.
 ///
 /// A header contains the cluster ID, once the node has one. It needs no authentication, because a client checks it
-/// before it sends credentials to a discovered address.
+/// before it sends credentials to a discovered address. Another header contains the cluster's name, which every user
+/// must be able to see.
 pub fn version_response(request: &ApiRequest) -> ApiResponse {
     let backend = request.state.startup.backend();
     let cluster_id = backend.map_or(0, |backend| backend.service.node().membership().cluster_id());
@@ -57,6 +58,11 @@ pub fn version_response(request: &ApiRequest) -> ApiResponse {
         && let Ok(value) = HeaderValue::try_from(format!("{cluster_id:016x}"))
     {
         headers.insert("x-quorlite-cluster-id", value);
+    }
+    if let Some(name) = &request.state.options.cluster_name
+        && let Ok(value) = HeaderValue::try_from(name)
+    {
+        headers.insert("x-quorlite-cluster-name", value);
     }
     ApiResponse::text(StatusCode::OK, format!("Quorlite {VERSION}")).with_headers(headers)
 }

@@ -7,15 +7,13 @@ use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsE
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, ensure};
+use common::setup_directory::DEFINITION_FILE;
 
 use crate::process::file_error;
 
 pub(super) const PUBLIC_MODE: u32 = 0o644;
 pub(super) const SECRET_MODE: u32 = 0o600;
 const PRIVATE_DIRECTORY_MODE: u32 = 0o700;
-
-/// The list of hosts, which marks a directory from `quorlited setup`.
-pub(super) const DEFINITION_FILE: &str = "cluster.json";
 
 pub(super) fn is_setup_directory(dir: &Path) -> bool {
     dir.join(DEFINITION_FILE).exists()

@@ -5,11 +5,11 @@
 //!
 //! ```text
 //!  sources                                     outputs
-//!  cluster.json           hosts, roles, port   hosts/HOST/cluster.conf        flags for the systemd unit
+//!  cluster.json           name, hosts, port    hosts/HOST/cluster.conf        flags for the systemd unit
 //!  ca.pem, ca.key         the CA               hosts/HOST/node.pem, ca.pem    certificates
 //!  hosts/HOST/node.key    private key          hosts/HOST/users.json, …       copies of shared/
 //!  shared/users.json, …   files for all hosts  clients/USER.env               settings for the shell
-//!  clients/USER.token, …  credentials
+//!  clients/USER.token, …  credentials          hosts/HOST/revision            changes with any host's files
 //! ```
 //!
 //! A host that is added later therefore gets the same users and backup settings as the other hosts. A read replica gets
@@ -21,7 +21,7 @@
 //! Invariants:
 //! * No source is replaced, except that hosts are recorded in `cluster.json`, and `quorlited user` changes the users.
 //! * An output that the operator has edited is not replaced either, because it may contain the only copy of a secret.
-//!   Only `node.pem` is exempt, because a certificate is public.
+//!   Only `node.pem` and `revision` are exempt, because they are public.
 //! * A host's directory contains only outputs. Any other file is reported instead of deleted, for the same reason.
 //! * All outputs are prepared and checked before the first is written, so invalid input changes nothing.
 //! * Each file and each new host's directory appears atomically. Repeating an interrupted command completes it.
@@ -39,21 +39,25 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, anyhow, ensure};
+use common::setup_directory::{
+    CHECKSUMS_FILE, DEFINITION_FILE, FLAGS_FILE, REPLICA_FLAGS_FILE, REVISION_FILE, SERVICE_SETTINGS_FILE,
+    SOURCES_FILE, digest_sources, validate_cluster_name,
+};
 
 use self::backup_key::check_backup_keys;
 pub(super) use self::credentials::USERS_FILE;
 use self::credentials::{ClusterCredentials, create_users};
-use self::output::{CHECKSUMS_FILE, OutputDirectory, OutputFile, compute_checksum, read_checksums};
+use self::output::{OutputDirectory, OutputFile, add_revision, compute_checksum, read_checksums, write_checksums};
 use self::renewal::{find_renewal_reason, format_certificate_header, read_authority};
-use self::replica::{FLAGS_FILE, ReplicaSettings};
+use self::replica::{GENERATED_HEADER, ReplicaSettings};
 pub(super) use self::settings::NODE_USER;
 use self::settings::{ClusterDefinition, Role};
 use self::summary::Summary;
 use super::cert::authority::{CertificateAuthority, generate_key, load_key};
 use super::cert::host::{Host, parse_hosts};
 use super::files::{
-    DEFINITION_FILE, SECRET_MODE, create_private_directory, list_directory, lock_directory, read_if_exists,
-    staging_path, write_atomically,
+    SECRET_MODE, create_private_directory, is_setup_directory, list_directory, lock_directory, read_if_exists,
+    read_text, staging_path, write_atomically,
 };
 use super::users_file::UserChange;
 use crate::process::file_error;
@@ -61,14 +65,18 @@ use crate::process::file_error;
 #[cfg(test)]
 mod tests;
 
-/// The generated environment file for the systemd unit.
-pub(super) const SERVICE_SETTINGS_FILE: &str = "cluster.conf";
-
-/// The files that differ between hosts.
-const HOST_FILES: [&str; 3] = [SERVICE_SETTINGS_FILE, "node.key", "node.pem"];
+/// The files that every host has, and that are not copies.
+const HOST_FILES: [&str; 4] = [SERVICE_SETTINGS_FILE, REVISION_FILE, "node.key", "node.pem"];
 
 /// Names that a file in `shared` must not have, because it would replace a host's own file or publish the CA's key.
-const RESERVED_NAMES: [&str; 5] = ["ca.key", "ca.pem", SERVICE_SETTINGS_FILE, "node.key", "node.pem"];
+const RESERVED_NAMES: [&str; 6] = [
+    "ca.key",
+    "ca.pem",
+    REVISION_FILE,
+    SERVICE_SETTINGS_FILE,
+    "node.key",
+    "node.pem",
+];
 
 /// The arguments of `quorlited setup`.
 #[derive(Debug, clap::Args)]
@@ -76,9 +84,10 @@ const RESERVED_NAMES: [&str; 5] = ["ca.key", "ca.pem", SERVICE_SETTINGS_FILE, "n
     after_help = "Run the command again to add hosts or to apply edits. Every run replaces missing host keys, and renews certificates that
 are invalid or expire within 90 days. It never replaces the CA, the backup key or a user's secret. See
 docs/operations/production.md. The directory contains:
-  hosts/HOST/     the files for /etc/quorlite on that host; do not edit them
+  hosts/HOST/     the files that `quorlite deploy` installs on that host; do not edit them
   shared/         users.json, your flags in quorlited.conf, and any other files for the hosts; a read replica receives
-                  only the users, the flags except for backups and CDC, and the files that those flags name
+                  only the users, the flags except for backups and CDC, the flags in replica.conf, and the files
+                  that those flags name
   clients/        the credentials of the users admin, app and monitor, and settings for the shell
   cluster.json    the voters (\"hosts\") and the read replicas (\"replicas\"), which you can edit
   ca.pem, ca.key  the CA; its key is needed only to issue certificates"
@@ -88,6 +97,10 @@ pub struct SetupArguments {
     /// option for each replica, after the voters.
     #[arg(long = "replica", value_name = "HOST")]
     replicas: Vec<String>,
+    /// Name of a new cluster, which selects its systemd unit and its directories on the hosts (default: the
+    /// directory's name).
+    #[arg(long)]
+    name: Option<String>,
     /// HTTP port of a new cluster (default: 4001); Raft uses the next port.
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..65535))]
     port: Option<u16>,
@@ -112,16 +125,16 @@ pub(super) fn check_argument_order(matches: &clap::ArgMatches) -> Result<(), cla
 
 /// Creates or updates the setup directory, and returns a summary.
 pub(super) fn run(arguments: &SetupArguments) -> Result<String> {
-    let (dir, port) = (arguments.directory.as_path(), arguments.port);
+    let dir = arguments.directory.as_path();
     let named_hosts = parse_hosts(&arguments.hosts)?;
     let named_replicas = parse_hosts(&arguments.replicas)?;
     if !dir.exists() {
         // Do not leave an empty directory behind if the hosts are invalid.
-        ClusterDefinition::new(port).add_hosts(&named_hosts, &named_replicas)?;
+        define_new_cluster(arguments)?.add_hosts(&named_hosts, &named_replicas)?;
         create_private_directory(dir)?;
     }
     let _lock = lock_directory(dir)?;
-    let mut definition = read_definition(dir, port)?;
+    let mut definition = read_or_define_cluster(arguments)?;
     let mut added_hosts = definition.add_hosts(&named_hosts, &named_replicas)?;
     // Once a host may have received the CA and the users, missing files must not be replaced with new ones.
     let is_new = !["hosts", CHECKSUMS_FILE, USERS_FILE]
@@ -167,15 +180,35 @@ pub(super) fn run(arguments: &SetupArguments) -> Result<String> {
     Ok(summary.format(headline))
 }
 
-/// Stores `users_file`, which is the result of `change` to user `name`, and updates all outputs. The caller must have
-/// locked `dir` before it read the users.
+/// Stores `users_file`, which is the result of `change` to user `name`, and updates its copies and that user's files in
+/// `clients`. No other file is needed, so a missing key or an unfinished edit cannot delay a revocation. The caller must
+/// have locked `dir` before it read the users.
 pub(super) fn apply_user_change(dir: &Path, users_file: String, name: &str, change: &UserChange) -> Result<Summary> {
-    let definition = read_definition(dir, None)?;
-    definition.validate()?;
+    let definition = read_definition(dir)?;
     let mut summary = Summary::default();
     let mut credentials = ClusterCredentials::read(dir)?;
+    let mut checksums = read_checksums(dir)?;
+    checksums.insert(compute_checksum(credentials.users_file.as_bytes()));
     credentials.apply_change(users_file, name, change, &mut summary)?;
-    update_files(dir, &definition, &credentials, &[], &mut summary)?;
+    credentials.check(&mut summary)?;
+
+    let mut outputs = Vec::new();
+    for host in definition.hosts().filter(|host| host_path(dir, host).exists()) {
+        let mut output = make_host_output(dir, &definition, host);
+        output.add_file("users.json", credentials.users_file.clone());
+        outputs.push(output);
+    }
+    add_revision(dir, &mut outputs)?;
+    let mut clients = prepare_clients(dir, &definition, &credentials, &mut checksums)?;
+    clients.files.retain(|file| file.name == *format!("{name}.env"));
+    outputs.push(clients);
+    for output in &outputs {
+        output.check_and_describe(dir, &definition.layout().settings_dir, &mut checksums, &mut summary)?;
+    }
+
+    write_checksums(dir, checksums)?;
+    credentials.write(dir)?;
+    outputs.iter().try_for_each(OutputDirectory::write)?;
     Ok(summary)
 }
 
@@ -194,24 +227,25 @@ fn update_files(
     credentials.check(summary)?;
     // A copy of the current users file has not been edited, even if the checksums have been lost.
     checksums.insert(compute_checksum(&OutputFile::read(&dir.join(USERS_FILE))?.content));
-    check_backup_keys(&dir.join("shared"), &host_dirs)?;
-    let shared_files = read_shared_files(dir, &credentials.users_file)?;
+    let settings_dir = definition.layout().settings_dir;
+    check_backup_keys(&dir.join("shared"), &host_dirs, &settings_dir)?;
+    let replica_additions = read_replica_additions(dir)?;
+    let shared_files = read_shared_files(dir)?;
     reject_leftover_files(dir, &host_dirs, &shared_files)?;
 
     let mut outputs = Vec::new();
     for host in definition.hosts() {
         let name = host.name();
-        let mut output = OutputDirectory {
-            path: host_path(dir, host),
-            purpose: format!("copy to /etc/quorlite on {name}"),
-            files: shared_files.clone(),
-            withheld_names: Vec::new(),
-        };
-        let role = definition.role_of(host);
-        if role == Role::Replica {
-            restrict_to_replica(&mut output, dir)?;
+        let mut output = make_host_output(dir, definition, host);
+        output.files.clone_from(&shared_files);
+        if definition.role_of(host) == Role::Replica {
+            restrict_to_replica(&mut output, dir, &replica_additions)?;
         }
-        report_role_change(&output, name, role, summary)?;
+        if !output.files.iter().any(|file| file.name == FLAGS_FILE) {
+            output.withheld_names.push(FLAGS_FILE.into());
+        }
+        compare_old_settings(&output, definition, host, &checksums, summary)?;
+        record_key_pair(&output.path, &mut checksums)?;
         output.add_file(SERVICE_SETTINGS_FILE, definition.format_service_settings(host));
         if let Some(reason) = find_renewal_reason(&output.path, host, &trusted)? {
             let added = add_certificate(&mut output, dir, host);
@@ -224,31 +258,75 @@ fn update_files(
         }
         outputs.push(output);
     }
+    add_revision(dir, &mut outputs)?;
     outputs.push(prepare_clients(dir, definition, credentials, &mut checksums)?);
     for output in &outputs {
-        output.check_and_describe(dir, &mut checksums, summary)?;
+        output.check_and_describe(dir, &settings_dir, &mut checksums, summary)?;
     }
+    write_checksums(dir, checksums)?;
+    write_outputs(dir, definition, &outputs, summary)
+}
 
-    // The checksums come first, so that the next run may replace whatever an interrupted run has written.
-    let text: String = checksums.into_iter().map(|checksum| checksum + "\n").collect();
-    write_atomically(&dir.join(CHECKSUMS_FILE), text.as_bytes(), SECRET_MODE)?;
+/// Writes the outputs in such a way that `quorlite deploy` rejects the result of an interrupted run.
+fn write_outputs(
+    dir: &Path,
+    definition: &ClusterDefinition,
+    outputs: &[OutputDirectory],
+    summary: &Summary,
+) -> Result<()> {
+    let sources_path = dir.join(SOURCES_FILE);
+    if summary.has_changes() {
+        write_atomically(&sources_path, b"incomplete\n", SECRET_MODE)?;
+    }
     write_definition(dir, definition)?;
-    credentials.write(dir)?;
     create_private_directory(&dir.join("hosts"))?;
-    outputs.iter().try_for_each(OutputDirectory::write)
+    outputs.iter().try_for_each(OutputDirectory::write)?;
+    let digest = digest_sources(dir).map_err(file_error("read", dir))?;
+    write_atomically(&sources_path, digest.as_bytes(), SECRET_MODE)
+}
+
+fn make_host_output(dir: &Path, definition: &ClusterDefinition, host: &Host) -> OutputDirectory {
+    OutputDirectory {
+        path: host_path(dir, host),
+        purpose: format!(
+            "deploy or copy to {} on {}",
+            definition.layout().settings_dir,
+            host.name()
+        ),
+        files: Vec::new(),
+        withheld_names: Vec::new(),
+    }
+}
+
+/// Adds a key or certificate that the operator has supplied to `checksums`, so that it can be deployed and replaced.
+fn record_key_pair(host_dir: &Path, checksums: &mut BTreeSet<String>) -> Result<()> {
+    for name in ["node.key", "node.pem"] {
+        checksums.extend(read_if_exists(&host_dir.join(name))?.as_deref().map(compute_checksum));
+    }
+    Ok(())
 }
 
 fn host_path(dir: &Path, host: &Host) -> PathBuf {
     dir.join("hosts").join(host.name())
 }
 
+fn read_replica_additions(dir: &Path) -> Result<ReplicaSettings> {
+    let path = dir.join("shared").join(REPLICA_FLAGS_FILE);
+    let content = read_if_exists(&path)?.unwrap_or_default();
+    ReplicaSettings::parse_additions(&String::from_utf8_lossy(&content)).map_err(file_error("parse", &path))
+}
+
 /// Reduces the shared files in `output` to the files that a read replica needs.
-fn restrict_to_replica(output: &mut OutputDirectory, dir: &Path) -> Result<()> {
+fn restrict_to_replica(output: &mut OutputDirectory, dir: &Path, additions: &ReplicaSettings) -> Result<()> {
     let source = output.files.iter().find(|file| file.name == FLAGS_FILE);
     let text = source
         .map(|file| String::from_utf8_lossy(&file.content))
         .unwrap_or_default();
-    let settings = ReplicaSettings::parse(&text).map_err(file_error("parse", &dir.join("shared").join(FLAGS_FILE)))?;
+    let settings = ReplicaSettings::parse_shared(&text, additions)
+        .map_err(file_error("parse", &dir.join("shared").join(FLAGS_FILE)))?;
+    if source.is_none() && !additions.is_empty() {
+        output.add_file(FLAGS_FILE, String::new());
+    }
     for file in std::mem::take(&mut output.files) {
         if file.name == FLAGS_FILE {
             output.add_file(FLAGS_FILE, settings.format());
@@ -261,32 +339,71 @@ fn restrict_to_replica(output: &mut OutputDirectory, dir: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Adds a note if the host's directory was written for the other role, because flags do not change a member's role.
-fn report_role_change(output: &OutputDirectory, name: &str, role: Role, summary: &mut Summary) -> Result<()> {
+/// Fails if the cluster has been renamed. Adds a note if the host's directory was written for the other role, because
+/// flags do not change a member's role.
+fn compare_old_settings(
+    output: &OutputDirectory,
+    definition: &ClusterDefinition,
+    host: &Host,
+    checksums: &BTreeSet<String>,
+    summary: &mut Summary,
+) -> Result<()> {
     let old_settings = read_if_exists(&output.path.join(SERVICE_SETTINGS_FILE))?;
-    if old_settings.is_some_and(|text| Role::from_service_settings(&String::from_utf8_lossy(&text)) != role) {
+    // An edited file is reported later.
+    let Some(old_settings) = old_settings.filter(|content| checksums.contains(&compute_checksum(content))) else {
+        return Ok(());
+    };
+    let old_settings = String::from_utf8_lossy(&old_settings);
+    definition.check_name_is_unchanged(&old_settings)?;
+    if Role::from_service_settings(&old_settings) != definition.role_of(host) {
+        let name = host.name();
         summary.add_note(format!(
-            "the role of {name} has changed; if `quorlite status` shows the old role, copy the files, run \
-             `quorlite node remove {name}`, and restart that node"
+            "the role of {name} has changed; if `quorlite status` shows the old role, run \
+             `quorlite node remove {name}`, deploy the files, and restart that node"
         ));
     }
     Ok(())
 }
 
-/// Reads `cluster.json`. Returns a cluster without hosts if `dir` is empty.
-fn read_definition(dir: &Path, port: Option<u16>) -> Result<ClusterDefinition> {
+fn define_new_cluster(arguments: &SetupArguments) -> Result<ClusterDefinition> {
+    let dir = &arguments.directory;
+    let name = match (&arguments.name, dir.file_name()) {
+        (Some(name), _) => name.clone(),
+        (None, Some(name)) => name.to_string_lossy().into_owned(),
+        (None, None) => {
+            let resolved = fs::canonicalize(dir).map_err(file_error("resolve", dir))?;
+            resolved.file_name().unwrap_or_default().to_string_lossy().into_owned()
+        }
+    };
+    validate_cluster_name(&name).map_err(|error| anyhow!("{error}; choose a name with --name"))?;
+    Ok(ClusterDefinition::new(name, arguments.port))
+}
+
+fn read_definition(dir: &Path) -> Result<ClusterDefinition> {
     let path = dir.join(DEFINITION_FILE);
-    let Some(text) = read_if_exists(&path)? else {
+    ClusterDefinition::from_json(read_text(&path)?.as_bytes()).map_err(file_error("parse", &path))
+}
+
+/// Reads `cluster.json`. Returns a cluster without hosts if the directory is empty.
+fn read_or_define_cluster(arguments: &SetupArguments) -> Result<ClusterDefinition> {
+    let dir = &arguments.directory;
+    if !is_setup_directory(dir) {
+        let path = dir.join(DEFINITION_FILE);
         ensure!(
             list_directory(dir)?.iter().all(|entry| *entry == staging_path(&path)),
             "{} is not empty and contains no {DEFINITION_FILE}; restore that file, or choose a new directory",
             dir.display()
         );
-        return Ok(ClusterDefinition::new(port));
-    };
-    let definition = ClusterDefinition::from_json(&text).map_err(file_error("parse", &path))?;
+        return define_new_cluster(arguments);
+    }
+    let definition = read_definition(dir)?;
     ensure!(
-        port.is_none_or(|port| port == definition.port),
+        arguments.name.is_none() || arguments.name == definition.name,
+        "the cluster in {} cannot be renamed; omit --name, or choose a new directory for another cluster",
+        dir.display()
+    );
+    ensure!(
+        arguments.port.is_none_or(|port| port == definition.port),
         "the cluster in {} uses port {}; omit --port, or choose a new directory for another cluster",
         dir.display(),
         definition.port
@@ -307,8 +424,7 @@ fn create_sources(dir: &Path, definition: &ClusterDefinition) -> Result<()> {
 }
 
 /// Returns the files that are the same on every host: the CA's certificate, and the visible files in `shared`.
-/// `users_file` is the new content of the users file.
-fn read_shared_files(dir: &Path, users_file: &str) -> Result<Vec<OutputFile>> {
+fn read_shared_files(dir: &Path) -> Result<Vec<OutputFile>> {
     let mut files = vec![OutputFile::read(&dir.join("ca.pem"))?];
     for path in list_directory(&dir.join("shared"))? {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
@@ -317,12 +433,8 @@ fn read_shared_files(dir: &Path, users_file: &str) -> Result<Vec<OutputFile>> {
             "could not copy {} to the hosts, because the name is reserved; rename or remove the file",
             path.display()
         );
-        if !name.starts_with('.') {
-            let mut file = OutputFile::read(&path)?;
-            if path == dir.join(USERS_FILE) {
-                file.content = users_file.into();
-            }
-            files.push(file);
+        if !name.starts_with('.') && name != REPLICA_FLAGS_FILE {
+            files.push(OutputFile::read(&path)?);
         }
     }
     Ok(files)
@@ -336,7 +448,11 @@ fn reject_leftover_files(dir: &Path, host_dirs: &[PathBuf], shared_files: &[Outp
         for path in list_directory(host_dir)? {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
             let is_output = HOST_FILES.contains(&&*name) || shared_files.iter().any(|file| file.name == *name);
-            if !is_output && !name.starts_with('.') {
+            let has_replica_flags = name == FLAGS_FILE
+                && OutputFile::read(&path)?
+                    .content
+                    .starts_with(GENERATED_HEADER.as_bytes());
+            if !is_output && !has_replica_flags && !name.starts_with('.') {
                 leftovers.insert(path.display().to_string());
             }
         }
@@ -344,7 +460,7 @@ fn reject_leftover_files(dir: &Path, host_dirs: &[PathBuf], shared_files: &[Outp
     ensure!(
         leftovers.is_empty(),
         "found files that are not in {}: {}; either put each file in that directory, or delete it from the listed \
-         paths and from /etc/quorlite on the hosts; then run the command again",
+         paths and from the hosts; then run the command again",
         dir.join("shared").display(),
         Vec::from_iter(leftovers).join(", ")
     );

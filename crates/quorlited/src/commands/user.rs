@@ -12,14 +12,14 @@ use auth::Permissions;
 use auth::users::WILDCARD_USER;
 use chrono::{NaiveDate, Utc};
 use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser};
+use common::setup_directory::{DEFINITION_FILE, SERVICE_SETTINGS_FILE};
 use common::terminal::{format_columns, read_password};
 use serde_json::{Value, json};
 
 use super::files::{
-    DEFINITION_FILE, is_setup_directory, lock_directory, parent_directory, read_text, resolve_links,
-    write_keeping_access,
+    is_setup_directory, lock_directory, parent_directory, read_text, resolve_links, write_keeping_access,
 };
-use super::setup::{self, NODE_USER, SERVICE_SETTINGS_FILE, USERS_FILE};
+use super::setup::{self, NODE_USER, USERS_FILE};
 use super::users_file::{Secret, SecretKind, UserChange, UserEntry, UsersFile, validate_users};
 use crate::process::file_error;
 

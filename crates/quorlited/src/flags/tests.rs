@@ -251,7 +251,7 @@ fn every_rqlite_flag_is_defined() {
 /// See "Flag names" in `CONTRIBUTING.md`.
 #[test]
 fn own_flags_put_the_subject_first_and_the_kind_last() {
-    let kinds = split_args("max timeout interval delay threshold limit budget watermark priority level file log");
+    let kinds = split_args("max timeout interval delay threshold limit budget watermark priority level file log name");
     let is_kind = |word: &str| kinds.iter().any(|kind| kind == word);
     for flag in ALL_FLAGS
         .iter()

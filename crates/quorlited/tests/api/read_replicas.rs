@@ -1,7 +1,7 @@
 //! Tests the consistency levels of a read replica whose leader is gone.
 
 use hyper::Method;
-use launcher::TestServer;
+use launcher::{TEST_TIMEOUT, TestServer};
 use serde_json::json;
 use tempfile::TempDir;
 
@@ -111,4 +111,27 @@ fn unknown_default_level_is_rejected() {
     let (code, _, stderr) = run_quorlited(&["-default-read-level", "local", dir.to_str().unwrap()]);
     assert_eq!(code, Some(1));
     assert!(stderr.contains("-default-read-level must be none, weak"), "{stderr}");
+}
+
+#[tokio::test]
+async fn offline_replica_finishes_starting_and_stops_cleanly() {
+    let (temp_dir, replica) = start_offline_replica(&[]).await;
+    let raft_address = replica.raft.clone();
+    replica.stop().await;
+    let socket = temp_dir.path().join("notify");
+    let systemd = tokio::net::UnixDatagram::bind(&socket).unwrap();
+    let setup = format!("export NOTIFY_SOCKET='{}'", socket.display());
+    let unreachable = format!("127.0.0.1:{}", launcher::free_port());
+    let flags = ["-raft-non-voter", "-raft-addr", &raft_address, "-join", &unreachable];
+    let mut replica = TestServer::spawn_in_shell(&setup, &[], &temp_dir.path().join("replica"), &flags);
+    let mut text = [0; 64];
+    let length = tokio::time::timeout(TEST_TIMEOUT, systemd.recv(&mut text))
+        .await
+        .unwrap()
+        .unwrap();
+    assert_eq!(&text[..length], b"READY=1");
+    let response = replica.get("/db/query?level=none&q=SELECT+v+FROM+t").await;
+    assert!(has_succeeded(&response.body), "{}", response.body);
+    replica.send_signal("TERM");
+    assert_eq!(replica.wait_for_exit().await.code(), Some(0));
 }

@@ -284,6 +284,23 @@ fn setup_undoes_no_addition_or_removal() {
 }
 
 #[test]
+fn removal_needs_and_changes_no_other_source() {
+    let workstation = Workstation::with_cluster();
+    let certificate = workstation.read("cluster/hosts/db1/node.pem");
+    let revision = workstation.read("cluster/hosts/db1/revision");
+    for name in ["ca.key", "ca.pem", "hosts/db1/node.key"] {
+        fs::remove_file(workstation.path("cluster").join(name)).unwrap();
+    }
+    workstation.write("cluster/shared/backup.json", r#"{"key_file": "missing.key"}"#);
+    workstation.write("cluster/clients/admin.env", "edited");
+    workstation.run("user remove cluster monitor");
+    assert!(!workstation.read(HOST_USERS).contains("monitor"));
+    assert_eq!(workstation.read("cluster/hosts/db1/node.pem"), certificate);
+    assert_ne!(workstation.read("cluster/hosts/db1/revision"), revision);
+    assert!(!workstation.path("cluster/hosts/db1/backup.json").exists());
+}
+
+#[test]
 fn edit_that_would_break_a_setup_directory_is_rejected() {
     let workstation = Workstation::with_cluster();
     let source = "cluster/shared/users.json";

@@ -159,6 +159,7 @@ fn api_options(config: &Config) -> ApiOptions {
         connect_timeout: Duration::from_secs(30),
         log_level: "WARN".to_owned(),
         is_in_kubernetes: false,
+        cluster_name: None,
         command_line: Vec::new(),
     }
 }

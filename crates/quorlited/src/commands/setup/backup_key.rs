@@ -14,15 +14,13 @@ use crate::commands::files::{list_directory, read_if_exists};
 /// The beginning of a secret key in the format of `age`.
 const SECRET_KEY_PREFIX: &str = "AGE-SECRET-KEY-";
 
-/// Where the hosts keep the files of `shared`.
-const INSTALL_DIRECTORY: &str = "/etc/quorlite/";
-
 /// Fails if a key is missing from `shared_dir` although a backup configuration names it, or a host has a copy of it.
-pub(super) fn check_backup_keys(shared_dir: &Path, host_dirs: &[PathBuf]) -> Result<()> {
+/// `settings_dir` is where the hosts keep the files of `shared_dir`.
+pub(super) fn check_backup_keys(shared_dir: &Path, host_dirs: &[PathBuf], settings_dir: &str) -> Result<()> {
     let mut shared_keys = BTreeSet::new();
     for (path, text) in read_files(shared_dir)? {
         shared_keys.extend(find_secret_keys(&text));
-        if let Some(key_path) = find_key_file(&text).map(|name| shared_dir.join(name)) {
+        if let Some(key_path) = find_key_file(&text, settings_dir).map(|name| shared_dir.join(name)) {
             ensure!(
                 read_if_exists(&key_path)?.is_some_and(|key| !key.trim_ascii().is_empty()),
                 "the backup key {}, which {} needs, is missing; restore it from one of the hosts or from your own \
@@ -71,11 +69,11 @@ fn find_secret_keys(text: &str) -> BTreeSet<String> {
 
 /// Returns the `key_file` of a backup configuration. Returns `None` for any other file, and for a key that the hosts get
 /// from elsewhere, e.g. `/run/secrets/backup.key` or `$KEY_FILE`.
-fn find_key_file(text: &str) -> Option<String> {
+fn find_key_file(text: &str, settings_dir: &str) -> Option<String> {
     let config: Value = serde_json::from_str(text).ok()?;
     let path = config["key_file"].as_str()?;
     let name = path
-        .strip_prefix(INSTALL_DIRECTORY)
+        .strip_prefix(&format!("{settings_dir}/"))
         .or(path.strip_prefix("./"))
         .unwrap_or(path);
     (!name.is_empty() && !name.contains(['/', '$'])).then(|| name.to_owned())

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
+use common::setup_directory::{HostLayout, validate_cluster_name};
 use serde_json::{Value, json};
 
 use crate::commands::cert::host::{Host, parse_hosts};
@@ -44,8 +45,10 @@ pub(super) static CLIENT_USERS: [ClientUser; 3] = [
     },
 ];
 
-/// The hosts and ports of a cluster, as stored in `cluster.json`.
+/// The name, hosts and ports of a cluster, as stored in `cluster.json`.
 pub(super) struct ClusterDefinition {
+    /// `None` for a cluster that 0.1.0 has created, which keeps that release's unit, paths and flags.
+    pub name: Option<String>,
     /// The HTTP port. Raft uses the next port.
     pub port: u16,
     pub voters: Vec<Host>,
@@ -70,8 +73,9 @@ impl Role {
 }
 
 impl ClusterDefinition {
-    pub(super) fn new(port: Option<u16>) -> Self {
+    pub(super) fn new(name: String, port: Option<u16>) -> Self {
         Self {
+            name: Some(name),
             port: port.unwrap_or(PORT_DEFAULT),
             voters: Vec::new(),
             replicas: Vec::new(),
@@ -91,13 +95,41 @@ impl ClusterDefinition {
         let mut voters = parse_hosts(&[hosts, replicas.unwrap_or_default()].concat())?;
         let replicas = voters.split_off(voter_count);
         let port = port.context("\"port\" must be a number from 1 to 65534")?;
-        Ok(Self { port, voters, replicas })
+        let name: Option<String> = serde_json::from_value(json["name"].clone()).context("\"name\" must be a string")?;
+        if let Some(name) = &name {
+            validate_cluster_name(name).map_err(anyhow::Error::msg)?;
+        }
+        Ok(Self {
+            name,
+            port,
+            voters,
+            replicas,
+        })
     }
 
     pub(super) fn to_json(&self) -> String {
         let list = |hosts: &[Host]| Vec::from_iter(hosts.iter().map(|host| host.names().join(",")));
-        let json = json!({"port": self.port, "hosts": list(&self.voters), "replicas": list(&self.replicas)});
+        let mut json = json!({"port": self.port, "hosts": list(&self.voters), "replicas": list(&self.replicas)});
+        if let Some(name) = &self.name {
+            json["name"] = json!(name);
+        }
         format!("{json:#}\n")
+    }
+
+    pub(super) fn layout(&self) -> HostLayout {
+        HostLayout::new(self.name.as_deref())
+    }
+
+    /// Fails if `service_settings`, which an earlier run has generated, have another name. The new name would select an
+    /// empty data directory, but keep the cluster's keys and backup location.
+    pub(super) fn check_name_is_unchanged(&self, service_settings: &str) -> Result<()> {
+        let mut words = service_settings.split_whitespace();
+        let remedy = match words.find_map(|word| word.strip_prefix("-cluster-name=")) {
+            old if old == self.name.as_deref() => return Ok(()),
+            Some(old) => format!("set \"name\" in cluster.json to \"{old}\""),
+            None => "remove \"name\" from cluster.json".to_owned(),
+        };
+        bail!("a cluster cannot be renamed, because its name selects its data directory; {remedy}")
     }
 
     /// Returns the voters, followed by the read replicas.
@@ -149,7 +181,7 @@ impl ClusterDefinition {
     }
 
     /// Fails unless all nodes can start.
-    pub(super) fn validate(&self) -> Result<()> {
+    fn validate(&self) -> Result<()> {
         ensure!(
             !self.voters.is_empty(),
             "the cluster has no hosts that vote; list them after the directory, e.g. db1.lan db2.lan db3.lan"
@@ -184,8 +216,12 @@ impl ClusterDefinition {
             Role::Voter => format!("-bootstrap-expect={}", self.voters.len()),
             Role::Replica => REPLICA_FLAGS.to_owned(),
         };
+        let new_cluster_flags = match &self.name {
+            Some(name) => format!(" -cluster-name={name} -fk"),
+            None => String::new(),
+        };
         format!(
-            "-node-id={name}
+            "-node-id={name}{new_cluster_flags}
   -http-addr=0.0.0.0:{http_port} -http-adv-addr={http_address}
   -raft-addr=0.0.0.0:{raft_port} -raft-adv-addr={raft_address}
   {role_flags} -join={join}

@@ -30,7 +30,7 @@ struct Fixture {
 impl Fixture {
     fn new() -> Self {
         let parent = tempfile::tempdir().unwrap();
-        let dir = parent.path().join("ada's cluster");
+        let dir = parent.path().join("ada's clusters/shop");
         Self { _parent: parent, dir }
     }
 
@@ -94,7 +94,10 @@ impl Fixture {
             "{summary}"
         );
         assert_eq!(self.read_all(), after);
-        after.retain(|name, content| name != ".checksums" && before.get(name) != Some(content));
+        after.retain(|name, content| !name.starts_with('.') && before.get(name) != Some(content));
+        let has_host_change = after.keys().any(|name| name.starts_with("hosts/"));
+        assert_eq!(after.contains_key("hosts/db1/revision"), has_host_change);
+        after.retain(|name, _| !name.ends_with("/revision"));
         Vec::from_iter(after.into_keys()).join(" ")
     }
 
@@ -122,7 +125,7 @@ impl Fixture {
         let names = Vec::from_iter(files.keys().filter_map(|name| name.strip_prefix(&dir)));
         assert_eq!(
             names.join(" "),
-            "ca.pem cluster.conf join.txt node.key node.pem quorlited.conf users.json"
+            "ca.pem cluster.conf join.txt node.key node.pem quorlited.conf revision users.json"
         );
         for name in names {
             assert!(!files[&format!("{dir}{name}")].contains("SECRET"), "{name}");
@@ -177,7 +180,7 @@ fn list_recursively(path: &Path) -> Vec<PathBuf> {
 #[test]
 fn secrets_are_private_and_stay_off_the_hosts() {
     let fixture = Fixture::new();
-    fs::create_dir(&fixture.dir).unwrap();
+    fs::create_dir_all(&fixture.dir).unwrap();
     let summary = fixture.run("db1 db2 db3").unwrap();
     for path in list_recursively(&fixture.dir) {
         let expected = match &path {
@@ -190,7 +193,17 @@ fn secrets_are_private_and_stay_off_the_hosts() {
     }
     let files = fixture.read_all();
     let names = Vec::from_iter(files.keys().filter_map(|name| name.strip_prefix("hosts/db2/")));
-    assert_eq!(names, ["ca.pem", "cluster.conf", "node.key", "node.pem", "users.json"]);
+    assert_eq!(
+        names,
+        [
+            "ca.pem",
+            "cluster.conf",
+            "node.key",
+            "node.pem",
+            "revision",
+            "users.json"
+        ]
+    );
     assert_ne!(files["hosts/db1/node.key"], files["hosts/db2/node.key"]);
     for secret in [
         "ca.key",
@@ -272,7 +285,8 @@ fn adding_hosts_updates_all_flags_and_keeps_all_secrets() {
     let changed = Vec::from_iter(before.keys().filter(|name| before[*name] != after[*name]).cloned());
     assert_eq!(
         changed.join(" "),
-        ".checksums clients/admin.env clients/app.env clients/monitor.env cluster.json hosts/db1/cluster.conf"
+        ".checksums .sources clients/admin.env clients/app.env clients/monitor.env cluster.json \
+         hosts/db1/cluster.conf hosts/db1/revision"
     );
     for host in ["db1", "db2", "fd00::3"] {
         let flags = fixture.expand(&[&format!("hosts/{host}/cluster.conf")], "$QUORLITED_CLUSTER_FLAGS");
@@ -472,7 +486,7 @@ fn changing_the_role_removes_or_adds_the_backup_secrets() {
     fixture.write("hosts/db9/.backup.key.new", "SECRET");
     let summary = fixture.run("--replica db9").unwrap();
     assert!(
-        summary.contains("also delete /etc/quorlite/backup.key on db9"),
+        summary.contains("also delete /etc/quorlite-clusters/shop/backup.key on db9"),
         "{summary}"
     );
     fixture.assert_replica("db9");
@@ -484,7 +498,7 @@ fn changing_the_role_removes_or_adds_the_backup_secrets() {
     fixture.assert_rejected("", "listed twice");
     fixture.write(
         "cluster.json",
-        r#"{"port": 4001, "hosts": ["db1", "db9"], "replicas": []}"#,
+        r#"{"name": "shop", "port": 4001, "hosts": ["db1", "db9"], "replicas": []}"#,
     );
     fixture.assert_repaired("the role of db9 has changed");
     assert_eq!(fixture.read("hosts/db9/backup.key"), fixture.read("shared/backup.key"));
@@ -499,7 +513,9 @@ fn directory_of_a_release_candidate_keeps_its_secrets() {
     fixture.write("cluster.json", r#"{"hosts": ["db1"], "port": 4001}"#);
     let mut checksums = String::new();
     for (name, content) in fixture.read_all() {
-        let content = content.replace("quorlited setup", "quorlited cert --cluster");
+        let content = content
+            .replace("quorlited setup", "quorlited cert --cluster")
+            .replace(" -cluster-name=shop -fk", "");
         fixture.write(&name, &content);
         checksums += &(super::compute_checksum(content.as_bytes()) + "\n");
     }
@@ -508,6 +524,9 @@ fn directory_of_a_release_candidate_keeps_its_secrets() {
         fixture.assert_repaired("(updated cluster.conf)"),
         "clients/admin.env clients/app.env clients/monitor.env cluster.json hosts/db1/cluster.conf"
     );
+    assert!(fixture.read("hosts/db1/cluster.conf").contains("-node-id=db1\n"));
+    assert!(fixture.run("db2").unwrap().contains("copy to /etc/quorlite on db2"));
+    fixture.assert_rejected("--name shop", "cannot be renamed");
 }
 
 #[test]
@@ -702,4 +721,65 @@ fn repeating_an_interrupted_run_completes_it() {
         let token_hash = auth::users::hash_token(files["clients/app.token"].trim());
         assert!(files["hosts/db2/users.json"].contains(&token_hash), "{count}");
     }
+}
+
+#[test]
+fn new_cluster_has_a_permanent_name_and_enforces_foreign_keys() {
+    for (args, name) in [("db1", "shop"), ("--name wiki db1", "wiki")] {
+        let fixture = Fixture::new();
+        fixture.assert_rejected("--name ../etc db1", "invalid cluster name");
+        let summary = fixture.run(args).unwrap();
+        assert!(
+            summary.contains(&format!("/etc/quorlite-clusters/{name} on db1")),
+            "{summary}"
+        );
+        assert!(
+            fixture
+                .read("hosts/db1/cluster.conf")
+                .contains(&format!("-cluster-name={name} -fk\n"))
+        );
+        fixture.write("cluster.json", &fixture.read("cluster.json").replace(name, "staging"));
+        fixture.assert_rejected("", "cannot be renamed");
+    }
+}
+
+#[test]
+fn replica_flags_reach_only_replicas() {
+    let fixture = Fixture::with_hosts("db1 --replica db9");
+    let flags = "QUORLITED_FLAGS=-default-read-level=none";
+    fixture.write("shared/replica.conf", flags);
+    assert_eq!(fixture.assert_repaired("quorlited.conf"), "hosts/db9/quorlited.conf");
+    fixture.remove("shared/replica.conf");
+    fixture.assert_repaired("deleted");
+    assert!(!fixture.dir.join("hosts/db9/quorlited.conf").exists());
+
+    fixture.write("shared/replica.conf", flags);
+    fixture.write("shared/quorlited.conf", "QUORLITED_FLAGS=-default-read-level=weak");
+    fixture.run("").unwrap();
+    assert_eq!(
+        fixture.expand(&["hosts/db9/quorlited.conf"], "$QUORLITED_FLAGS"),
+        "\n  -default-read-level=weak\n  -default-read-level=none\n"
+    );
+    for (text, message) in [
+        ("-default-read-level=none", "must set only QUORLITED_FLAGS"),
+        (
+            "QUORLITED_FLAGS=-auto-backup=backup.json",
+            "cannot be set for read replicas",
+        ),
+    ] {
+        fixture.write("shared/replica.conf", text);
+        fixture.assert_rejected("", message);
+    }
+}
+
+#[test]
+fn removing_a_replica_or_a_file_changes_the_revision() {
+    let fixture = Fixture::with_hosts("db1 --replica db9");
+    fixture.write("shared/notes.txt", "obsolete");
+    fixture.run("").unwrap();
+    fixture.write("cluster.json", &fixture.read("cluster.json").replace("\"db9\"", ""));
+    fixture.assert_repaired("(updated revision)");
+    fixture.remove("shared/notes.txt");
+    fixture.remove("hosts/db1/notes.txt");
+    fixture.assert_repaired("(updated revision)");
 }
