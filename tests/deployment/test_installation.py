@@ -94,7 +94,7 @@ class Machine:
 
     def install(self, package):
         shutil.copy(package, self.root / "opt" / package.name)
-        self.run(f"apt-get install --yes /opt/{package.name}")
+        return self.run(f"apt-get install --yes /opt/{package.name}")
 
     def check_row(self):
         """Fails unless the service still has the test row."""
@@ -146,7 +146,7 @@ def test_service(packages, tmp_path):
         machine.install(package)
         machine.run(f"systemctl enable --now quorlited; {FIRST_ROW}")
         print(f"{package.name}: {time.monotonic() - began:.1f} s from the file to the first row")
-        machine.run("systemd-analyze verify quorlited.service")
+        machine.run("systemd-analyze verify quorlited.service quorlited@shop.service")
         machine.run(
             "cd /usr/share/man/man1; gzip --test quorlite.1.gz quorlite-restore-file.1.gz quorlited.1.gz quorlited-backup-key.1.gz"
         )
@@ -168,11 +168,10 @@ def test_service(packages, tmp_path):
 
         proxy_pid = start_proxy(machine)
         before = machine.run("systemctl show --property MainPID quorlited")
-        machine.install(next_version(package, tmp_path))
+        assert "quorlited.service was not restarted" in machine.install(next_version(package, tmp_path))
+        assert machine.run("systemctl show --property MainPID quorlited") == before, "the upgrade restarted the node"
+        machine.run("systemctl restart quorlited")
         machine.check_row()
-        assert machine.run("systemctl show --property MainPID quorlited") != before, (
-            "the upgrade did not restart the service"
-        )
         assert "-node-id=one -fk" in machine.run(show_cmdline), "the upgrade lost the flags"
         assert machine.wait_for_proxy() != proxy_pid, "the upgrade did not restart the proxy"
 
