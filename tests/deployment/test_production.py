@@ -2,9 +2,9 @@
 
 Each machine is an empty Debian system with systemd, sshd and sudo, which systemd-nspawn boots in its own network
 namespace. The guide installs the .deb that is built from the programs under test. Its commands run
-in one shell on a "workstation", and a real Prometheus uses its scrape configuration. Only Amazon S3 is emulated.
+on a "workstation", and a real Prometheus uses its scrape configuration. Only Amazon S3 is emulated.
+Two clusters share the machines, and their applications must see no error during any change, up to a package upgrade.
 The test then causes each failure of the runbook, up to the loss of all machines, and repairs it with the runbook's commands.
-Finally, it upgrades the cluster to a package with a higher version.
 
 Requires root. Installs mmdebstrap, systemd-container and openssh-client if they are missing. Everything runs in private
 namespaces, and in a cgroup that is removed afterward.
@@ -28,6 +28,7 @@ import urllib.request
 
 import pytest
 
+import quorlite
 from harness import tools
 from harness.cluster import ROOT, die_with_parent, output, wait_for
 from harness.pages import find_section_blocks, matches
@@ -38,6 +39,7 @@ pytestmark = pytest.mark.deployment
 GUIDE = ROOT / "docs/operations/production.md"
 RUNBOOK = ROOT / "docs/operations/disaster-recovery.md"
 REPLICAS = ROOT / "docs/operations/read-replicas.md"
+TLS = ROOT / "docs/operations/tls.md"
 UPGRADES = ROOT / "docs/operations/upgrades.md"
 # The runbook's placeholder for the log index that `quorlite backup search` has printed.
 EXAMPLE_INDEX = "48213"
@@ -45,12 +47,14 @@ EXAMPLE_INDEX = "48213"
 EXAMPLE_HISTORY = "5d1c0a7e93b2f648"
 TOKEN_ROTATION = "Rotate a token without downtime"
 ADMIN = "cluster/clients/admin.env"
-DATA = "/var/lib/quorlite/data"
+DATA = "/var/lib/quorlite-clusters/shop/data"
+SETTINGS = "/etc/quorlite-clusters/shop"
 TOOLS = {"mmdebstrap": "mmdebstrap", "systemd-nspawn": "systemd-container", "ssh": "openssh-client"}
 SYSTEM = ROOT / "target" / "debian-server.tar"
 WORKSTATION_ADDRESS = "10.90.0.254"
 # The guide starts with three machines, and adds the fourth.
 ADDRESSES = {f"db{number}.lan": f"10.90.0.{number}" for number in range(1, 5)}
+FIRST_HOSTS = list(ADDRESSES)[:3]
 APPLICATION_HOST = "app1.lan"
 REPLICA = "db9.lan"
 NODES = [*ADDRESSES, REPLICA]
@@ -66,23 +70,8 @@ HOSTS_FILE = "".join(
 )
 START_TIMEOUT_S = 120
 GUIDE_TIMEOUT_S = 900
-# Runs a second cluster on the voters' machines, with a copy of the systemd unit.
-SECOND_CLUSTER = f"""
-hosts="{" ".join(ADDRESSES)}"
-quorlited setup --port 4011 shop $hosts
-echo 'QUORLITED_FLAGS="-memory-limit=1000000000 -disk-budget=5000000000"' >shop/shared/quorlited.conf
-quorlited setup shop
-for host in $hosts; do
-  tar -C shop/hosts/$host --owner=quorlite --group=quorlite -cf - . |
-    ssh $host 'sudo mkdir -p /etc/quorlite-shop && sudo tar -C /etc/quorlite-shop -xf -'
-  ssh $host "sed 's|/etc/quorlite|&-shop|; s|quorlite/data|&-shop|' /usr/lib/systemd/system/quorlited.service |
-    sudo tee /etc/systemd/system/quorlited-shop.service >/dev/null"
-  ssh -n $host sudo systemctl enable --now quorlited-shop &
-done
-wait
-. shop/clients/admin.env
-quorlite doctor
-"""
+# The sections that create the clusters. The applications run during all other sections.
+FIRST_SECTIONS = ["Generate and deploy", "Connect your application", "Run the failover proxy", "Host several clusters"]
 
 
 def spawn(args, log):
@@ -230,23 +219,34 @@ def wait_for_ssh(names):
         wait_for(lambda: succeeds("ssh", name, "true"), f"SSH on {name}", START_TIMEOUT_S, poll_s=0.5)
 
 
-def follow_guide(directory):
-    """Runs the guide's commands except for the token rotation, and adds a read replica. Returns their output.
-
-    Saves the shell's state in `guide.sh`, for `check_token_rotation`.
-    """
-    page = GUIDE.read_text()
-    blocks = []
-    for heading in re.findall(r"(?m)^## (.*)", page):
-        if heading != TOKEN_ROTATION:
-            blocks += find_section_blocks(page, heading)
-    count = len(blocks) + len(find_section_blocks(page, TOKEN_ROTATION))
-    assert count == page.count("```sh"), "could not extract all commands from the guide"
-    add_replica = find_section_blocks(REPLICAS.read_text(), "Add a read replica")[0]
-    blocks.insert(blocks.index(find_section_blocks(page, "Add a user")[0]), add_replica)
-    transcript = run_blocks([*blocks, ("{ declare -p hosts; declare -f; } >guide.sh\n", "")], directory)
-    print(f"{GUIDE.name}: {len(blocks)} blocks")
+def follow_section(page, heading, directory):
+    """Runs a section's commands in a new shell, and returns their output."""
+    login = [(f". {ADMIN}\n", "")] if os.path.exists(ADMIN) else []
+    transcript = run_blocks([*login, *find_section_blocks(page.read_text(), heading)], directory)
+    print(f"{page.name}: {heading}")
     return transcript
+
+
+def follow_rest_of_guide(directory):
+    """Runs the remaining sections except for the token rotation, and adds a read replica. Returns their output."""
+    page = GUIDE.read_text()
+    headings = re.findall(r"(?m)^## (.*)", page)
+    count = sum(len(find_section_blocks(page, heading)) for heading in headings)
+    assert count == page.count("```sh"), "could not extract all commands from the guide"
+    transcript = ""
+    for heading in headings:
+        if heading == "Add a user":
+            transcript += follow_section(REPLICAS, "Add a read replica", directory)
+        if heading not in (*FIRST_SECTIONS, TOKEN_ROTATION):
+            transcript += follow_section(GUIDE, heading, directory)
+    return transcript
+
+
+def deploy(*args, status=0):
+    """Runs `quorlite deploy`, checks its exit status, and returns its messages."""
+    done = subprocess.run(["quorlite", "deploy", *args], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    assert done.returncode == status, f"deploy {' '.join(args)} exited with {done.returncode}:\n{done.stdout}"
+    return done.stdout
 
 
 def run_blocks(blocks, parent):
@@ -298,21 +298,14 @@ def fetch_status(url, token=None):
 
 def replace_disk(host):
     """Starts a node with an empty data directory. It must join the cluster again with its generated settings."""
-    ssh(
-        host,
-        "sudo systemctl stop quorlited && sudo rm -r /var/lib/quorlite/data && sudo timeout 120 systemctl start quorlited",
-    )
-    wait_for(
-        lambda: fetch_status(f"https://{host}:4001/readyz") == "200",
-        f"{host} to become a voter",
-        START_TIMEOUT_S,
-        poll_s=0.5,
-    )
+    ssh(host, f"sudo systemctl stop quorlited@shop && sudo rm -r {DATA}")
+    assert f"{host}: the node has no data" in deploy("cluster", status=1)
+    deploy("cluster", host)
 
 
 def check_clusters():
-    """Checks that both clusters have all machines as voters and separate data, and that every node accepts writes."""
-    for cluster, port in (("cluster", 4001), ("shop", 4011)):
+    """Checks that both clusters have their voters and separate data, and that every node accepts writes."""
+    for cluster, port, hosts in (("cluster", 4001, list(ADDRESSES)), ("wiki", 4011, FIRST_HOSTS)):
         nodes = json.loads(
             output(
                 "sh",
@@ -325,12 +318,12 @@ def check_clusters():
             )
         )["nodes"]
         voters = sorted(node["id"] for node in nodes if node["voter"] and node["reachable"])
-        assert voters == list(ADDRESSES), f"{cluster} has the voters {voters}"
+        assert voters == hosts, f"{cluster} has the voters {voters}"
     for host in ADDRESSES:
         run_shell("cluster/clients/app.env", "-H", host, "-e", "INSERT INTO pet VALUES(1)")
     count = run_shell("cluster/clients/app.env", "--csv", "-e", "SELECT count(*) FROM pet").split()[-1]
     assert count == str(1 + len(ADDRESSES)), f"the table has {count} rows"
-    assert "pet" not in run_shell("shop/clients/app.env", "-e", ".tables"), "the clusters share their data"
+    assert "pet" not in run_shell("wiki/clients/app.env", "-e", ".tables"), "the clusters share their data"
 
 
 def check_security(transcript):
@@ -357,10 +350,9 @@ def check_security(transcript):
     reports = pathlib.Path("reports.password").read_text().strip()
     secrets = [app, monitor, read_secret("admin.password"), reports, ca_key]
     for host in NODES:
-        shop = "/etc/quorlite-shop" if host in ADDRESSES else ""
-        exposed = ssh(host, f"sudo find /etc/quorlite {shop} -perm /077 -o ! -user quorlite")
+        exposed = ssh(host, "sudo find /etc/quorlite-clusters/* -perm /077 -o ! -user quorlite")
         assert not exposed, f"other users on {host} can read {exposed}"
-        text = transcript + ssh(host, "sudo sh -c 'cat /etc/quorlite/*; journalctl --unit quorlited'")
+        text = transcript + ssh(host, f"sudo sh -c 'cat {SETTINGS}/*; journalctl'")
         assert not any(secret in text for secret in secrets), (
             f"a secret is in the guide's output, or in a file or log on {host}"
         )
@@ -381,7 +373,7 @@ def check_replica(host):
     replicas = [node["id"] for node in status["nodes"] if node["role"] not in ("leader", "follower")]
     assert replicas == [host], f"{host} is not the only read replica: {status}"
     key = re.search(r"AGE-SECRET-KEY-\S+", pathlib.Path("cluster/shared/backup.key").read_text())[0]
-    on_voter, on_replica = (ssh(name, "sudo sh -c 'cat /etc/quorlite/*'") for name in ("db1.lan", host))
+    on_voter, on_replica = (ssh(name, f"sudo sh -c 'cat {SETTINGS}/*'") for name in ("db1.lan", host))
     for secret in (key, *S3_CREDENTIALS.values()):
         assert secret in on_voter, "a voter is missing a backup secret"
         assert secret not in on_replica, "the read replica has a backup secret"
@@ -418,10 +410,48 @@ class Application:
             self.write_count += 1
 
 
-def check_token_rotation(directory):
+class FailoverApplication:
+    """Writes and reads through the Python driver in the background, and fails at the first error."""
+
+    def __init__(self, cluster, port):
+        self.cluster = cluster
+        self.url = "https://" + ",".join(f"{host}:{port}" for host in FIRST_HOSTS)
+        self.token = pathlib.Path(cluster, "clients/app.token").read_text().strip()
+        self.write_count = 0
+        self.stopping = threading.Event()
+        self.executor = concurrent.futures.ThreadPoolExecutor()
+
+    def __enter__(self):
+        run_shell(f"{self.cluster}/clients/app.env", "-e", "CREATE TABLE request(n)")
+        self.load = self.executor.submit(self.run)
+        return self
+
+    def __exit__(self, *_):
+        self.stopping.set()
+        self.executor.shutdown()
+        self.load.result()
+        print(f"{self.cluster}: {self.write_count} writes without an error")
+
+    def run(self):
+        while not self.stopping.wait(0.2):
+            # Each connection reads the current CA bundle.
+            connection = quorlite.connect(self.url, token=self.token, ca_cert=f"{self.cluster}/ca.pem")
+            with contextlib.closing(connection):
+                connection.execute("INSERT INTO request VALUES(1)")
+                connection.commit()
+                (count,) = connection.execute("SELECT count(*) FROM request").fetchone()
+            self.write_count += 1
+            assert count == self.write_count, f"{self.cluster} has {count} of {self.write_count} writes"
+
+    def wait_for_write(self):
+        """Waits for a write that began after this call."""
+        count = self.write_count + 2
+        wait_for(lambda: self.load.done() or self.write_count >= count, "the application's writes", START_TIMEOUT_S)
+
+
+def check_token_rotation(shop, directory):
     """Rotates the application's token under load. No request may fail, and the old token must stop working."""
     add_token, drop_token = find_section_blocks(GUIDE.read_text(), TOKEN_ROTATION)
-    load_state = (". ./guide.sh\n", "")
     old_token = read_secret("app.token")
     application = Application(old_token)
     run_shell(ADMIN, "-e", "CREATE TABLE visit(n)")
@@ -437,14 +467,15 @@ def check_token_rotation(directory):
         load = executor.submit(application.run)
         try:
             wait_for_nodes(old_token, "200")
-            run_blocks([load_state, add_token], directory)
+            run_blocks([add_token], directory)
             new_token = read_secret("app.token")
             wait_for_nodes(new_token, "200")
-            application.token = new_token
+            application.token = shop.token = new_token
+            shop.wait_for_write()
             ssh(APPLICATION_HOST, f"sudo sed -i 's|{old_token}|{new_token}|' /etc/quorlite-proxy/proxy.conf")
             ssh(APPLICATION_HOST, "sudo systemctl restart quorlite-proxy")
             wait_for_nodes(old_token, "200")
-            run_blocks([load_state, drop_token], directory)
+            run_blocks([drop_token], directory)
             wait_for_nodes(old_token, "401")
         finally:
             application.stopping.set()
@@ -452,6 +483,96 @@ def check_token_rotation(directory):
     stored = run_shell(ADMIN, "--csv", "-e", "SELECT count(*) FROM visit").split()[-1]
     assert stored == str(application.write_count), f"{stored} of {application.write_count} writes are stored"
     print(f"{GUIDE.name}: rotated the token during {stored} writes")
+
+
+def check_ca_rotation(shop, directory):
+    old_ca = pathlib.Path("cluster/ca.pem").read_text()
+    for step in find_section_blocks(TLS.read_text(), "Certificate rotation"):
+        run_blocks([step], directory)
+        shop.wait_for_write()
+    for host in NODES:
+        assert old_ca.strip() not in ssh(host, f"sudo cat {SETTINGS}/ca.pem"), f"{host} still trusts the old CA"
+    check_rotation()
+    print(f"{TLS.name}: CA rotation")
+
+
+def check_staging():
+    """Checks that the staging cluster has the data and its own name, and then stops it."""
+    assert run_shell("staging/clients/app.env", "--csv", "-e", "SELECT age FROM pet").split() == ["age", "7"]
+    assert json.loads(run_shell("staging/clients/monitor.env", "status", "--json"))["cluster_name"] == "staging"
+    for host in FIRST_HOSTS:
+        ssh(host, "sudo systemctl disable --now quorlited@staging")
+
+
+def snapshot_hosts(hosts):
+    """Returns a value that changes if a node restarts, or its program or settings are written."""
+    script = "sudo find /etc/quorlite* /usr/bin/quorlited -printf '%p %C@\\n'; pidof quorlited"
+    return [ssh(host, script) for host in hosts]
+
+
+def check_user_removal():
+    """Removes a user while a host is down. Afterward, neither a second run nor another directory may change a host."""
+    shutil.copytree("cluster", "stale")
+    output("quorlited", "user", "remove", "cluster", "reports", cwd=".")
+    output("ip", "link", "set", "db3", "down")
+    assert "not current: db3.lan\n" in deploy("cluster", status=1)
+    output("ip", "link", "set", "db3", "up")
+    doctor = f". {ADMIN}; quorlite doctor | grep 'db3.lan.*users_differ'"
+    wait_for(lambda: succeeds("sh", "-ec", doctor), "doctor to report db3.lan", START_TIMEOUT_S, poll_s=1.0)
+    login = "quorlite -H https://db3.lan:4001 -c cluster/ca.pem -u reports --password-file reports.password".split()
+    query = [*login, "-e", ".consistency none", "-e", "SELECT 1"]
+    assert succeeds(*query), "the removal has reached a host that was down"
+    deploy("cluster")
+    assert not succeeds(*query), "the removed user still has access"
+    wait_for(lambda: not succeeds("sh", "-ec", doctor), "the warning to end", START_TIMEOUT_S, poll_s=1.0)
+
+    before = snapshot_hosts([*FIRST_HOSTS, REPLICA])
+    deploy("cluster", "--package", "quorlite.deb")
+    assert "db1.lan: revision" in deploy("stale", status=1)
+    for path, message in (("other/shop", "another cluster"), ("other/blog", "quorlited@shop uses port 4001")):
+        output("quorlited", "setup", path, *FIRST_HOSTS, cwd=".")
+        assert message in deploy(path, status=1)
+    assert snapshot_hosts([*FIRST_HOSTS, REPLICA]) == before, "a host has changed"
+    print("removed a user while a host was down")
+
+
+def check_invalid_flag():
+    """Checks that an invalid flag reaches one node, even in two runs, and that the printed command repairs the node."""
+    path = pathlib.Path("wiki/shared/quorlited.conf")
+    valid = path.read_text()
+    path.write_text("QUORLITED_FLAGS=-no-such-flag\n")
+    output("quorlited", "setup", "wiki", cwd=".")
+    for _ in range(2):
+        deploy("wiki", status=1)
+    search = "sudo grep no-such-flag /etc/quorlite-clusters/wiki/quorlited.conf"
+    reached = [host for host in FIRST_HOSTS if succeeds("ssh", host, search)]
+    assert len(reached) == 1, f"the invalid flag has reached {reached}"
+    path.write_text(valid)
+    output("quorlited", "setup", "wiki", cwd=".")
+    output(*re.search(r"to start it, run `(.*)`", deploy("wiki", status=1))[1].split())
+    assert "restarting" not in deploy("wiki")
+    print("an invalid flag reached one node")
+
+
+def check_unnamed_cluster():
+    """Installs a cluster by hand, with the files of 0.1.0. `deploy` must adopt it, and keep its unit and data."""
+    os.mkdir("old")
+    pathlib.Path("old/cluster.json").write_text(json.dumps({"port": 4031, "hosts": ["db1.lan"]}))
+    output("quorlited", "setup", "old", cwd=".")
+    for path in ("old/.sources", "old/hosts/db1.lan/revision"):
+        os.remove(path)
+    pack = "tar -C old/hosts/db1.lan --owner=quorlite --group=quorlite -cf - ."
+    output("sh", "-ec", f"{pack} | ssh db1.lan sudo tar -C /etc/quorlite -xf -", cwd=".")
+    ssh("db1.lan", "sudo systemctl start quorlited.service")
+    run_shell("old/clients/app.env", "-e", "CREATE TABLE kept(n)")
+    assert "restarting" not in deploy("old")
+    # This file replaces the package's default.
+    pathlib.Path("old/shared/quorlited.conf").write_text("QUORLITED_FLAGS=-slow-query-threshold=1s\n")
+    output("quorlited", "setup", "old", cwd=".")
+    assert "db1.lan: restarted" in deploy("old")
+    assert "kept" in run_shell("old/clients/app.env", "-e", ".tables"), "the cluster has lost its data"
+    ssh("db1.lan", "sudo systemctl stop quorlited.service && sudo test -e /var/lib/quorlite/data/identity")
+    print("deployed a directory of 0.1.0")
 
 
 def check_backups():
@@ -505,21 +626,22 @@ def check_proxy():
     """Checks that the proxy requires the application's own token, and that it outlives the first node of its list."""
     shell = f"QUORLITE_TOKEN={read_secret('app.token')} quorlite --port 4000"
     assert not succeeds("ssh", APPLICATION_HOST, "quorlite --port 4000 -e 'SELECT 1'"), "the proxy needs no credentials"
-    ssh("db1.lan", "sudo systemctl stop quorlited")
+    ssh("db1.lan", "sudo systemctl stop quorlited@shop")
     ssh(APPLICATION_HOST, f"{shell} -e 'INSERT INTO pet VALUES(42)'")
-    ssh("db1.lan", "sudo timeout 120 systemctl start quorlited")
+    ssh("db1.lan", "sudo timeout 120 systemctl start quorlited@shop")
     count = run_shell("cluster/clients/app.env", "--csv", "-e", "SELECT count(*) FROM pet WHERE age = 42").split()[-1]
     assert count == "1", f"the write through the proxy was applied {count} times"
     assert not succeeds("ssh", APPLICATION_HOST, "cat /etc/quorlite-proxy/proxy.conf"), "every user can read the token"
 
 
 def check_purge():
-    """Checks that removing the package keeps the keys, and the user that owns them, even on a host without data."""
-    ssh(
-        "db4.lan",
-        "sudo systemctl stop quorlited && sudo rm -r /var/lib/quorlite/data && sudo apt-get purge --yes quorlite",
-    )
-    owner = ssh("db4.lan", "sudo stat --format %U /etc/quorlite/backup.key")
+    """Checks that removing the package stops a named cluster's node, and keeps its data, its keys and their owner."""
+    printed = ssh("db4.lan", "sudo apt-get purge --yes quorlite 2>&1")
+    assert "/var/lib/quorlite-clusters" in printed, f"the purge does not mention the data: {printed}"
+    left = ssh("db4.lan", "pidof quorlited; find /etc/systemd -name 'quorlited*'")
+    assert not left, f"the node is still running or enabled: {left}"
+    ssh("db4.lan", f"sudo test -e {DATA}/identity")
+    owner = ssh("db4.lan", f"sudo stat --format %U {SETTINGS}/backup.key")
     assert owner == "quorlite", f"after a purge, the backup key belongs to {owner}"
 
 
@@ -532,6 +654,7 @@ def retire_added_host():
     path.write_text(json.dumps(definition))
     shutil.rmtree("cluster/hosts/db4.lan")
     output("quorlited", "setup", "cluster", cwd=".")
+    deploy("cluster")
 
 
 class Runbook:
@@ -560,6 +683,8 @@ class Runbook:
                 commands = f"{commands.strip()} | tee found\n"
             if "needs a decision" in expected:
                 commands = f"{commands.strip()} | tee found || [ $? = 3 ]\n"
+            if "peers.json" in commands:
+                commands = f"{commands.strip()} || [ $? = 1 ]\n"
             if "quorlited recover" in commands:
                 commands = f"echo yes | {commands}"
             blocks.append((commands, expected))
@@ -646,7 +771,7 @@ class Runbook:
 
     def recover_from_replica(self):
         """Loses the quorum while the read replica has a write that the surviving voter has missed."""
-        ssh("db1.lan", "sudo systemctl stop quorlited")
+        ssh("db1.lan", "sudo systemctl stop quorlited@shop")
         data = self.write_and_archive("only_on_replica")
         self.wait_for_nodes(REPLICA)
         self.lose_machines("db2.lan", "db3.lan")
@@ -666,24 +791,27 @@ class Runbook:
         others = ["db2.lan", "db3.lan"]
         if json.loads(run_shell(ADMIN, "status", "--json"))["leader"] != "db1.lan":
             run_shell(ADMIN, "node", "transfer-leadership", "db1.lan")
-        ssh(REPLICA, "sudo systemctl stop quorlited")
+        ssh(REPLICA, "sudo systemctl stop quorlited@shop")
         self.wait_for_nodes(*others)
         # Pausing the process makes the copy atomic, like a volume snapshot.
-        signal = "systemctl kill quorlited --signal"
+        signal = "systemctl kill quorlited@shop --signal"
         for host in others:
             ssh(host, f"sudo sh -ec '{signal} STOP; cp -a {DATA} {DATA}.snapshot; {signal} CONT'")
         data = self.write_and_archive("last_copy")
         # The leader stops last, so that it cannot start a new term by transferring its leadership.
         for host in [*others, "db1.lan"]:
-            ssh(host, "sudo systemctl stop quorlited")
+            ssh(host, "sudo systemctl stop quorlited@shop")
         for host in others:
-            ssh(host, f"sudo sh -ec 'rm -r {DATA}; mv {DATA}.snapshot {DATA}; systemctl start --no-block quorlited'")
+            ssh(
+                host,
+                f"sudo sh -ec 'rm -r {DATA}; mv {DATA}.snapshot {DATA}; systemctl start --no-block quorlited@shop'",
+            )
         self.wait_for_nodes(*others)
         self.write_and_archive("other_history")
         for host in (REPLICA, "db1.lan"):
-            ssh(host, "sudo systemctl start --no-block quorlited")
+            ssh(host, "sudo systemctl start --no-block quorlited@shop")
         wait_for(
-            lambda: ssh("db1.lan", "systemctl show --property ExecMainStatus --value quorlited") == "3",
+            lambda: ssh("db1.lan", "systemctl show --property ExecMainStatus --value quorlited@shop") == "3",
             "db1.lan to exit with status 3",
             START_TIMEOUT_S,
             poll_s=0.5,
@@ -726,35 +854,69 @@ class Runbook:
 
 
 def build_next_package(directory):
-    """Builds the upgrade page's package from the guide's, with a different server and a different default flags file.
+    """Replaces the guide's package with a higher version that has a different server and default flags file.
     Returns the server's checksum.
     """
     root = directory / "next-package"
-    (current,) = pathlib.Path().glob("quorlite_*.deb")
-    output("dpkg-deb", "--raw-extract", current.resolve(), root)
-    name, version = re.search(r"package=(quorlite_(.+)_amd64\.deb)", UPGRADES.read_text()).groups()
+    package = pathlib.Path("quorlite.deb").resolve()
+    output("dpkg-deb", "--raw-extract", package, root)
     control = root / "DEBIAN/control"
-    control.write_text(re.sub(r"(?m)^Version: .*", f"Version: {version}", control.read_text()))
+    control.write_text(re.sub(r"(?m)^Version: .*", "Version: 1000.0", control.read_text()))
     for path in ("usr/bin/quorlited", "etc/quorlite/quorlited.conf"):
         with open(root / path, "ab") as file:
             file.write(b"# The next release\n")
-    output("dpkg-deb", "--build", "--root-owner-group", "-Znone", root, pathlib.Path(name).resolve())
+    output("dpkg-deb", "--build", "--root-owner-group", "-Znone", root, package)
     return output("sha256sum", root / "usr/bin/quorlited").split()[0]
 
 
-def check_upgrade(runbook, directory):
+def check_upgrade(directory):
     """Follows the upgrade page, and checks that every service runs the new server with its previous flags."""
     checksum = build_next_package(directory)
-    data = runbook.read_data()
-    blocks = find_section_blocks(UPGRADES.read_text(), "Rolling upgrade")
-    run_blocks([(". cluster/clients/admin.env\n", ""), *blocks], directory)
-    for host in os.listdir("cluster/hosts"):
-        process = "/proc/" + ssh(host, "systemctl show --property MainPID --value quorlited")
+    show_wiki = "systemctl show --property MainPID quorlited@wiki"
+    before = ssh("db1.lan", show_wiki)
+    printed = follow_section(UPGRADES, "Rolling upgrade", directory)
+    assert re.search("db1.lan: warning: .*quorlited@wiki", printed), f"the other cluster was not named: {printed}"
+    assert ssh("db1.lan", show_wiki) == before, "the package has restarted a node"
+    deploy("wiki")
+    services = [(REPLICA, "shop", "-raft-non-voter")]
+    for host in FIRST_HOSTS:
+        services += [(host, "shop", "-auto-backup"), (host, "wiki", "-memory-limit")]
+    for host, name, flag in services:
+        process = "/proc/" + ssh(host, f"systemctl show --property MainPID --value quorlited@{name}")
         assert ssh(host, f"sudo sha256sum {process}/exe").startswith(checksum), f"{host} still runs the old server"
-        flag = "-raft-non-voter" if host == runbook.replica else "-auto-backup"
         assert flag in ssh(host, f"sudo cat {process}/cmdline"), f"{host} has lost its flags"
-    runbook.check_repaired(data)
-    print(f"{UPGRADES.name}: Rolling upgrade")
+
+
+def operate_clusters(runbook, directory):
+    """Creates the clusters, and makes every routine change while their applications run."""
+    transcript = "".join(follow_section(GUIDE, heading, directory) for heading in FIRST_SECTIONS)
+    check_staging()
+    check_unnamed_cluster()
+    with FailoverApplication("cluster", 4001) as shop, FailoverApplication("wiki", 4011) as wiki:
+        transcript += follow_rest_of_guide(directory)
+        replace_disk("db1.lan")
+        check_clusters()
+        check_replica(REPLICA)
+        check_added_user()
+        check_security(transcript)
+        check_rotation()
+        check_backups()
+        check_monitoring(directory)
+        check_token_rotation(shop, directory)
+        check_proxy()
+        check_ca_rotation(shop, directory)
+        check_purge()
+        retire_added_host()
+        check_user_removal()
+        check_invalid_flag()
+        runbook.lose_machines("db2.lan")
+        runbook.follow("Replace a node")
+        deploy("wiki", "db2.lan")
+        check_upgrade(directory)
+        shop.wait_for_write()
+        wiki.wait_for_write()
+    for host in FIRST_HOSTS:
+        ssh(host, "sudo systemctl disable --now quorlited@wiki")
 
 
 def run_in_namespaces(directory, cgroup, moto):
@@ -776,25 +938,9 @@ def run_in_namespaces(directory, cgroup, moto):
     wait_for_ssh(MACHINES)
     os.chdir(directory / "home")
     try:
-        transcript = follow_guide(directory)
-        transcript += run_blocks([(SECOND_CLUSTER, "")], directory)
-        replace_disk("db1.lan")
-        check_clusters()
-        for host in ADDRESSES:
-            ssh(host, "sudo systemctl disable --now quorlited-shop")
-        check_replica(REPLICA)
-        check_added_user()
-        check_security(transcript)
-        check_rotation()
-        check_backups()
-        check_monitoring(directory)
-        check_token_rotation(directory)
-        check_proxy()
-        check_purge()
-        retire_added_host()
         runbook = Runbook(system, cgroup, directory)
+        operate_clusters(runbook, directory)
         runbook.rehearse()
-        check_upgrade(runbook, directory)
     except AssertionError:
         for name in MACHINES:
             subprocess.run(["ssh", "-n", name, "sudo journalctl --unit 'quorlite*' --lines 15"])
@@ -852,6 +998,8 @@ def test_guide_runbook_and_upgrade(quorlited, cgroup, tmp_path, monkeypatch):
     download_tools()
     moto = tools.install_python_group("moto") / "moto_server"
     output(ROOT / "scripts/package", "--deb-only", "--bin-dir", quorlited.parent, "--out", tmp_path / "home")
+    (package,) = tmp_path.glob("home/*.deb")
+    package.rename(package.with_name("quorlite.deb"))
     monkeypatch.setenv("PATH", str(quorlited.parent), prepend=os.pathsep)
     unshare = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
     command = [*unshare, sys.executable, "-u", __file__, tmp_path, cgroup, moto]

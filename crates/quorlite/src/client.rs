@@ -114,6 +114,12 @@ impl ApiClient {
         Ok(members)
     }
 
+    /// Fetches the cluster's name, which requires no permission. Returns `None` if the cluster has no name.
+    pub fn fetch_cluster_name(&self) -> Result<Option<String>, ClientError> {
+        let response = self.send(&OutgoingRequest::get("version"))?;
+        Ok(response.header("x-quorlite-cluster-name").map(str::to_owned))
+    }
+
     /// Discovers the cluster's other nodes for failover, at most once per [`DISCOVERY_INTERVAL`].
     pub fn discover_nodes(&self) {
         if self

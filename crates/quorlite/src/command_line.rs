@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser, Subcommand};
 
-use crate::admin::{node, restart, settings, status, verify};
+use crate::admin::{deploy, node, restart, settings, status, verify};
 use crate::arguments::{UsageError, env_var, is_url, leaks_environment_credentials};
 use crate::shell::{self, ShellArguments};
 use crate::{bench, doctor, migrate, proxy, recovery};
@@ -36,6 +36,7 @@ pub struct CommandLine {
 pub enum Command {
     Backup(recovery::BackupArguments),
     Bench(bench::BenchArguments),
+    Deploy(deploy::DeployArguments),
     Doctor(doctor::DoctorArguments),
     Generate(common::cli_docs::GenerateArguments),
     Migrate(migrate::MigrateArguments),
@@ -52,7 +53,7 @@ pub enum Command {
 /// The headings of `--help`, each with its subcommands.
 const COMMAND_GROUPS: [(&str, &[&str]); 5] = [
     ("Check the cluster", &["status", "doctor", "verify"]),
-    ("Manage the cluster", &["node", "rolling-restart", "settings"]),
+    ("Manage the cluster", &["deploy", "node", "rolling-restart", "settings"]),
     ("Back up and restore", &["backup", "restore", "undo"]),
     ("Run applications", &["migrate", "proxy", "bench"]),
     ("Install this tool", &["generate"]),
@@ -95,6 +96,7 @@ pub fn run_subcommand(args: &[String], url: Option<&str>) -> anyhow::Result<Exit
     match command_line.command {
         Some(Command::Backup(arguments)) => recovery::run_backup_command(&arguments),
         Some(Command::Bench(arguments)) => bench::main(&arguments),
+        Some(Command::Deploy(arguments)) => deploy::run_deploy_command(&arguments),
         Some(Command::Doctor(arguments)) => Ok(doctor::main(&arguments)),
         Some(Command::Generate(arguments)) => {
             let command = CommandLine::command().long_about(PURPOSE);

@@ -195,6 +195,7 @@ fn run_session(
     session.is_single_command = options.statements.len() == 1;
     session.is_script_on_stdin = !has_statements && source != InputSource::Terminal;
     if source == InputSource::Terminal {
+        session.cluster_name = session.client.fetch_cluster_name()?;
         session.client.discover_nodes();
         if has_unenforced_foreign_keys(&session.client) {
             session.print(UNENFORCED_FOREIGN_KEYS_WARNING)?;

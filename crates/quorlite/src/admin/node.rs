@@ -187,7 +187,8 @@ fn wait_until_quarantine_ends(client: &ApiClient, member: &Member) -> anyhow::Re
     }
 }
 
-fn wait_until_ready(client: &ApiClient, id: Option<&str>, timeout: Duration) -> anyhow::Result<Report> {
+/// Waits until the member `id`, or else the connected node, is ready and has caught up.
+pub(super) fn wait_until_ready(client: &ApiClient, id: Option<&str>, timeout: Duration) -> anyhow::Result<Report> {
     let name = id.map_or_else(|| client.host(), str::to_owned);
     let started = Instant::now();
     let mut last_problem = String::new();

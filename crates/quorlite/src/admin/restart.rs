@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
 
-use crate::admin::members::{POLL_INTERVAL, fetch_readiness_problem};
+use crate::admin::members::{POLL_INTERVAL, fetch_readiness_problem, find_reachable_member};
 use crate::arguments::{ConnectionArguments, parse_duration};
 use crate::client::{ApiClient, ClientError, Member, OutgoingRequest};
 
@@ -16,7 +16,9 @@ mod tests;
 
 /// Restart all nodes, one at a time, without downtime.
 #[derive(clap::Args)]
-#[command(after_help = "Example: quorlite rolling-restart --command 'ssh $NODE_HOST sudo systemctl restart quorlited'")]
+#[command(
+    after_help = "Example: quorlite rolling-restart --command 'ssh $NODE_HOST sudo systemctl restart quorlited@shop'"
+)]
 pub struct RestartArguments {
     /// Shell command that restarts one node; it receives the environment variables NODE_ID, NODE_HOST, NODE_URL and
     /// NODE_ADDRESS (inter-node address).
@@ -43,37 +45,61 @@ pub struct RestartArguments {
 /// timeout. The remaining nodes are then not restarted.
 pub fn run_rolling_restart_command(arguments: &RestartArguments) -> anyhow::Result<ExitCode> {
     let cluster = RollingRestart {
-        client: ApiClient::new(arguments.connection.resolve()?)?,
+        client: &ApiClient::new(arguments.connection.resolve()?)?,
         timeout: arguments.timeout,
     };
     cluster.restart_all_nodes(&arguments.command)?;
     Ok(ExitCode::SUCCESS)
 }
 
-struct RollingRestart {
-    client: ApiClient,
-    timeout: Duration,
+/// Runs the user's restart command for one node.
+fn run_restart_command(member: &Member, command: &str) -> anyhow::Result<()> {
+    let id = &member.id;
+    let status = Command::new("sh")
+        .args(["-c", command])
+        .env("NODE_ID", id)
+        .env("NODE_HOST", url_host(&member.api_addr))
+        .env("NODE_URL", &member.api_addr)
+        .env("NODE_ADDRESS", &member.addr)
+        .status()
+        .context("could not start sh to run the restart command")?;
+    if !status.success() {
+        bail!("{id}: the command failed ({status}); the remaining nodes were not restarted");
+    }
+    Ok(())
 }
 
-impl RollingRestart {
+/// Restarts nodes one at a time. `quorlite deploy` uses it too.
+pub(super) struct RollingRestart<'c> {
+    pub client: &'c ApiClient,
+    /// How long to wait for all nodes to be ready before and after each restart.
+    pub timeout: Duration,
+}
+
+impl RollingRestart<'_> {
+    /// Restarts the node `id` with `restart`, and returns the members once the cluster is healthy again. `members` must
+    /// be the result of the previous call, or of [`Self::wait_until_healthy`].
+    pub(super) fn restart_member(
+        &self,
+        members: &[Member],
+        id: &str,
+        restart: impl FnOnce(&Member) -> anyhow::Result<()>,
+    ) -> anyhow::Result<Vec<Member>> {
+        let member = find_reachable_member(members, id)?;
+        if member.leader && members.iter().any(|other| other.voter && other.id != id) {
+            self.transfer_leadership(member)?;
+        }
+        self.restart_node(member, restart)?;
+        self.wait_until_healthy(Some(id))
+    }
+
     fn restart_all_nodes(&self, command: &str) -> anyhow::Result<()> {
         let mut members = self.wait_until_healthy(None)?;
-        let voters = members.iter().filter(|member| member.voter).count();
-        if voters < 3 {
-            print_line(&format!(
-                "warning: with only {voters} voter(s), the cluster loses quorum and cannot accept writes while a \
-                 voter restarts"
-            ))?;
-        }
+        warn_about_downtime(&members)?;
         let mut remaining: BTreeSet<String> = members.iter().map(|member| member.id.clone()).collect();
         while let Some(member) = next_to_restart(&members, &remaining) {
-            let member = member.clone();
-            if member.leader && voters > 1 {
-                self.transfer_leadership(&member)?;
-            }
-            self.restart_node(&member, command)?;
-            members = self.wait_until_healthy(Some(&member.id))?;
             remaining.remove(&member.id);
+            members = self.restart_member(&members, &member.id, |member| run_restart_command(member, command))?;
         }
         let online = members.iter().filter(|member| member.reachable);
         let versions: BTreeSet<&str> = online.map(|member| member.version.as_str()).collect();
@@ -104,25 +130,15 @@ impl RollingRestart {
         ))
     }
 
-    /// Runs the restart command, and waits until the node reports a new process start time.
-    fn restart_node(&self, member: &Member, command: &str) -> anyhow::Result<()> {
+    /// Calls `restart`, and waits until the node reports a new process start time.
+    fn restart_node(&self, member: &Member, restart: impl FnOnce(&Member) -> anyhow::Result<()>) -> anyhow::Result<()> {
         let id = &member.id;
         let old_start_time = self
             .fetch_start_time(member)
             .with_context(|| format!("{id}: could not fetch the node's start time"))?;
         print_line(&format!("{id}: restarting"))?;
         let started = Instant::now();
-        let status = Command::new("sh")
-            .args(["-c", command])
-            .env("NODE_ID", id)
-            .env("NODE_HOST", url_host(&member.api_addr))
-            .env("NODE_URL", &member.api_addr)
-            .env("NODE_ADDRESS", &member.addr)
-            .status()
-            .context("could not start sh to run the restart command")?;
-        if !status.success() {
-            bail!("{id}: the command failed ({status}); the remaining nodes were not restarted");
-        }
+        restart(member)?;
         loop {
             match self.fetch_start_time(member) {
                 Ok(now) if now != old_start_time => break,
@@ -152,7 +168,7 @@ impl RollingRestart {
 
     /// Waits until the cluster is healthy enough for one node to be restarted, and returns the cluster's members.
     /// Prints the reason for waiting whenever that reason changes. `restarted` is the node that has just been restarted.
-    fn wait_until_healthy(&self, restarted: Option<&str>) -> anyhow::Result<Vec<Member>> {
+    pub(super) fn wait_until_healthy(&self, restarted: Option<&str>) -> anyhow::Result<Vec<Member>> {
         let deadline = Instant::now() + self.timeout;
         let mut last_problem = String::new();
         loop {
@@ -185,13 +201,25 @@ impl RollingRestart {
             return Some("there is no leader".to_owned());
         }
         members.iter().filter(is_required).find_map(|member| {
-            match fetch_readiness_problem(&self.client, &member.api_addr) {
+            match fetch_readiness_problem(self.client, &member.api_addr) {
                 Ok(problem) => problem.map(|problem| format!("{} is not ready: {problem}", member.id)),
                 Err(error @ ClientError::Unauthorized(_)) => Some(format!("could not check {}: {error}", member.id)),
                 Err(error) => Some(format!("{} is unreachable at {}: {error}", member.id, member.api_addr)),
             }
         })
     }
+}
+
+/// Prints a warning if the cluster is too small to stay available during a restart.
+pub(super) fn warn_about_downtime(members: &[Member]) -> anyhow::Result<()> {
+    let voters = members.iter().filter(|member| member.voter).count();
+    if voters < 3 {
+        print_line(&format!(
+            "warning: with only {voters} voter(s), the cluster loses quorum and cannot accept writes while a voter \
+             restarts"
+        ))?;
+    }
+    Ok(())
 }
 
 /// Returns the problem that `/nodes` reports for `member`, if that problem makes it unsafe to restart any other node.
@@ -215,7 +243,7 @@ fn is_offline_replica(member: &Member) -> bool {
 }
 
 /// Picks the next node to restart: read replicas first, then followers, and the leader last.
-fn next_to_restart<'m>(members: &'m [Member], remaining: &BTreeSet<String>) -> Option<&'m Member> {
+pub(super) fn next_to_restart<'m>(members: &'m [Member], remaining: &BTreeSet<String>) -> Option<&'m Member> {
     let candidates = members
         .iter()
         .filter(|member| remaining.contains(&member.id) && !is_offline_replica(member));

@@ -91,6 +91,10 @@ fn summarize_cluster(client: &ApiClient, own_status: &Value) -> anyhow::Result<R
     let header = ["NODE", "ROLE", "STATE", "LAG", "VERSION", "ADDRESS"];
     let mut lines = format_columns(header, nodes.iter().map(NodeSummary::to_cells));
     lines.push(String::new());
+    let cluster_name = client.fetch_cluster_name()?;
+    if let Some(name) = &cluster_name {
+        lines.push(format!("Cluster:     {name}"));
+    }
     if leader.is_none() {
         lines.push("Leader:      none, so writes are unavailable".to_owned());
     }
@@ -102,6 +106,7 @@ fn summarize_cluster(client: &ApiClient, own_status: &Value) -> anyhow::Result<R
     lines.push(format!("Last backup: {}", last_backup.describe()));
     lines.push(format!("Problems:    {problem_count}{hint}"));
     let json = json!({
+        "cluster_name": cluster_name,
         "leader": leader.map(|leader| &leader.id),
         "nodes": nodes,
         "upgrade": upgrade,

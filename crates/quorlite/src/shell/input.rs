@@ -360,10 +360,15 @@ fn format_history(entries: &[String], entries_max: usize) -> String {
 const INCOMPLETE_STATEMENT_MESSAGE: &str =
     "The previous statement is incomplete: end it with ; or cancel it with Ctrl-C.";
 
-/// Returns the prompt text: the current host, followed by `*` in an open transaction or `!` in a failed one.
+/// Returns the prompt text: the cluster's name and the current host, followed by `*` in an open transaction or `!` in a
+/// failed one.
 fn prompt_label(session: &Session) -> String {
     let mark = session.transaction.prompt_marker();
-    format!("{}{mark}", session.client.host())
+    let host = session.client.host();
+    match &session.cluster_name {
+        Some(name) => format!("[{name}] {host}{mark}"),
+        None => format!("{host}{mark}"),
+    }
 }
 
 /// Collects the lines of a statement until its semicolon.

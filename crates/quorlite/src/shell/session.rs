@@ -94,6 +94,8 @@ pub enum InputSource {
 pub struct Session {
     /// Client for the cluster.
     pub client: Rc<ApiClient>,
+    /// The cluster's name, for the prompt.
+    pub cluster_name: Option<String>,
     /// The name that the program was invoked as.
     pub name: ProgramName,
     /// Settings that dot commands change.
@@ -160,6 +162,7 @@ impl Session {
         Session {
             schema: Rc::new(SchemaCache::new(Rc::clone(&client))),
             client,
+            cluster_name: None,
             name,
             settings: ShellSettings {
                 is_mode_selected: mode.is_some(),

@@ -33,7 +33,12 @@ fn is_accepted(command: &str) -> bool {
         client.arg("--timeout=1ms");
     }
     let output = client.env_clear().env("QUORLITE_URL", &address).output().unwrap();
-    String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).contains("refused")
+    let expected = if words[1] == "deploy" {
+        "could not open DIR"
+    } else {
+        "refused"
+    };
+    String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).contains(expected)
 }
 
 #[test]

@@ -12,6 +12,7 @@
 //!
 //! A page whose commands are for the cluster of the production guide starts that cluster with `pages/production.sh`.
 
+mod deploy;
 mod source;
 
 use std::fs;

@@ -1,43 +1,65 @@
 # Starts the cluster of docs/operations/production.md, with TLS and authentication, and loads the administrator's
-# settings. A page sources this file in a hidden block. Each machine is a directory, on which stand-ins for ssh, sudo and
-# systemctl operate. tests/deployment/test_production.py uses real machines instead.
+# settings. A page sources this file in a hidden block. Each machine is a directory, on which stand-ins for ssh, sudo,
+# apt-get and systemctl operate. tests/deployment/test_production.py uses real machines instead.
 
+# A machine is unreachable while it contains the file `down`.
 cat >"$PAGE/bin/ssh" <<'END'
-#!/bin/sh
+#!/bin/bash
+while [[ $1 = -* ]]; do shift; done
 export HOST=$1 MACHINE=$PAGE/machines/$1
 shift
-mkdir -p "$MACHINE/etc/quorlite" "$MACHINE/var/lib/quorlite"
-exec sh -ec "$(echo "$*" | sed -E "s# (/etc|/var)/# $MACHINE\1/#g")"
+if [ -e "$MACHINE/down" ]; then echo "ssh: no route to $HOST" >&2 && exit 255; fi
+mkdir -p "$MACHINE"/{usr/bin,var/cache}
+relocate="s#([ '=])(/etc/|/var/|/usr/bin/)#\1$MACHINE\2#g; s/-o quorlite -g quorlite//; s/quorlite:quorlite/0:0/"
+case $* in
+  *'sh -s') sed -E "$relocate" | $* ;;
+  *) exec sh -ec "$(echo "$*" | sed -E "$relocate")" ;;
+esac
 END
 
 cat >"$PAGE/bin/sudo" <<'END'
 #!/bin/sh
-if [ "$1" = -u ]; then shift 2; fi
+case $1 in -u) shift 2 ;; -n) shift ;; esac
 export IS_PRIVILEGED=1
 exec "$@"
 END
+
+echo '!<arch>' >quorlite.deb
+printf '#!/bin/sh\necho quorlite\n' >"$PAGE/bin/dpkg-deb"
+printf '#!/bin/sh\ntouch "$MACHINE/usr/bin/quorlited"\n' >"$PAGE/bin/apt-get"
 
 # Runs the command of the packaged unit. Like systemd, it returns when the node is ready.
 cat >"$PAGE/bin/systemctl" <<'END'
 #!/bin/bash
 set -eu
 : "${IS_PRIVILEGED:?systemctl needs sudo}"
-case $* in
-  'stop quorlited' | 'disable --now quorlited' | 'restart quorlited')
-    kill "$(cat "$MACHINE/pid")"
-    tail --pid="$(cat "$MACHINE/pid")" --sleep-interval=0.05 --follow /dev/null
-    if [ "$1" != restart ]; then exit; fi
+pid=$(cat "$MACHINE/pid" 2>/dev/null || echo 0)
+if [ "$pid" = 0 ]; then state=dead; elif [ -e "/proc/$pid" ]; then state=running; else state=failed; fi
+words=$*
+words=${words/--quiet /}
+case ${words% quorlited@shop} in
+  'is-active quorlited') exit 3 ;;
+  'show --property LoadState --value') echo loaded && exit ;;
+  'show --property MainPID --value') echo "$pid" && exit ;;
+  'show --property SubState --value') echo "$state" && exit ;;
+  enable) exit ;;
+  stop | 'disable --now' | restart | try-restart)
+    if [ $state = running ]; then
+      kill "$pid"
+      tail --pid="$pid" --sleep-interval=0.05 --follow /dev/null
+    fi
+    rm -f "$MACHINE/pid"
+    if [[ $words != *restart* ]]; then exit; fi
     ;;
-  'start quorlited' | 'enable --now quorlited') ;;
+  start | 'enable --now') ;;
   *) echo "production.sh does not support: systemctl $*" >&2 && exit 1 ;;
 esac
-shopt -s nullglob
-cd "$MACHINE/etc/quorlite"
+cd "$MACHINE/etc/quorlite-clusters/shop"
 for file in *.conf; do . "./$file"; done
 # All machines share one network stack, so each listens only on its own address.
 QUORLITED_CLUSTER_FLAGS="${QUORLITED_CLUSTER_FLAGS//0.0.0.0/$HOST} -join-interval=100ms -stop-delay=0s"
 : "${QUORLITED_FLAGS=}"
-line=$(sed -n "s# /var/# $MACHINE/var/#; s#^ExecStart=/usr/bin/##p" "$ROOT/deploy/systemd/quorlited.service")
+line=$(sed -n "s/%i/shop/; s# /var/# $MACHINE/var/#; s#^ExecStart=/usr/bin/##p" "$ROOT/deploy/systemd/quorlited@.service")
 eval "exec $line" </dev/null >>"$MACHINE/log" 2>&1 &
 echo $! >"$MACHINE/pid"
 until curl --fail --cacert ca.pem "https://$HOST:4001/readyz" >/dev/null 2>&1; do
@@ -45,23 +67,8 @@ until curl --fail --cacert ca.pem "https://$HOST:4001/readyz" >/dev/null 2>&1; d
   sleep 0.1
 done
 END
-chmod +x "$PAGE"/bin/{ssh,sudo,systemctl}
+chmod +x "$PAGE"/bin/{ssh,sudo,systemctl,dpkg-deb,apt-get}
 
-# The guide's functions.
-install_package() { :; }
-copy_settings() {
-  for host in $hosts; do
-    tar -C "cluster/hosts/$host" -cf - . | ssh "$host" sudo tar -C /etc/quorlite -xf -
-  done
-}
-
-hosts="db1.lan db2.lan db3.lan"
-quorlited setup cluster $hosts
-copy_settings
-starts=
-for host in $hosts; do
-  ssh "$host" sudo systemctl start quorlited &
-  starts="$starts $!"
-done
-for start in $starts; do wait "$start"; done
+quorlited setup cluster --name shop db1.lan db2.lan db3.lan
+quorlite deploy cluster --package quorlite.deb
 . cluster/clients/admin.env

@@ -1,0 +1,493 @@
+//! `quorlite deploy`, which makes the hosts match a directory from `quorlited setup`.
+//!
+//! ```text
+//!  inspect all hosts ─► copy users and certificates ─► start empty nodes ─► update and restart the members
+//!                       (in parallel, SSH only)        (in parallel)        (one at a time, only while healthy)
+//! ```
+//!
+//! The command stores no progress. It derives the remaining work from each host's checksums, and from whether the
+//! node's process is older than its files, so an interrupted run can be repeated.
+//!
+//! Invariants:
+//! * Nothing changes if any reachable host, selected or not, shows that the directory is stale.
+//! * Data directories are never written, and a stopped node that has data is never started. An operator may have stopped
+//!   it for a recovery.
+//! * A member receives new settings only while the cluster is healthy, so an invalid flag stops at most one member.
+
+mod directory;
+mod remote;
+mod target;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use common::setup_directory::REVISION_FILE;
+
+use crate::admin::deploy::directory::{LocalFile, SetupDirectory};
+use crate::admin::deploy::remote::{NodeState, RemoteHost};
+use crate::admin::deploy::target::Target;
+use crate::admin::node::wait_until_ready;
+use crate::admin::restart::{RollingRestart, next_to_restart, warn_about_downtime};
+use crate::arguments::{UsageError, parse_duration};
+use crate::client::{ApiClient, Member, OutgoingRequest};
+use crate::doctor::HealthReport;
+use crate::report::print_lines;
+
+/// A node rereads its users file if a request arrives at least this long after the last read.
+const USERS_RELOAD_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long a running node may keep rejecting the directory's credentials.
+const CREDENTIALS_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Maximum number of concurrent SSH connections, each of which may hold a copy of the package in memory.
+const CONNECTIONS_MAX: usize = 16;
+
+/// Make the hosts match a directory from `quorlited setup`.
+#[derive(clap::Args)]
+#[command(
+    after_help = "Copies users and certificates, starts empty nodes, and then updates and restarts the other nodes one at a time.
+It needs SSH and passwordless sudo on Debian or Ubuntu hosts, never touches a data directory, and is safe to repeat.
+
+Example: quorlite deploy shop --package quorlite.deb
+Exit status: 0 if every selected host is current and running, 1 otherwise, 2 for invalid arguments."
+)]
+pub struct DeployArguments {
+    /// A directory from `quorlited setup`.
+    #[arg(value_name = "DIR")]
+    directory: PathBuf,
+    /// Change only these hosts (default: all); an empty node of an existing cluster starts only if you name it.
+    #[arg(value_name = "HOST")]
+    hosts: Vec<String>,
+    /// Debian package to install.
+    #[arg(long, value_name = "FILE")]
+    package: Option<PathBuf>,
+    /// Only show what would change; exits with 0 if the selected hosts pass all checks.
+    #[arg(long)]
+    dry_run: bool,
+    /// Also replace files that the directory has not generated, and keep them in "replaced" on the host.
+    #[arg(long)]
+    overwrite: bool,
+    /// How long to wait for a node to start, and for all nodes to be ready before and after each restart.
+    #[arg(short, long, value_name = "DURATION", default_value = "5m", value_parser = parse_duration)]
+    timeout: Duration,
+}
+
+impl DeployArguments {
+    fn selects(&self, host: &str) -> bool {
+        self.hosts.is_empty() || self.hosts.iter().any(|named| named.eq_ignore_ascii_case(host))
+    }
+}
+
+/// Runs `quorlite deploy`.
+///
+/// # Errors
+///
+/// Fails unless every selected host is current afterward.
+pub fn run_deploy_command(arguments: &DeployArguments) -> Result<ExitCode> {
+    let directory = SetupDirectory::read(&arguments.directory)?;
+    let names = Vec::from_iter(directory.hosts.iter().map(|host| host.name.as_str()));
+    for named in &arguments.hosts {
+        if !names.iter().any(|name| name.eq_ignore_ascii_case(named)) {
+            bail!(UsageError(format!(
+                "{named} is not one of the hosts {}; add it with `quorlited setup`",
+                names.join(", ")
+            )));
+        }
+    }
+    let package = arguments.package.as_deref().map(read_package).transpose()?;
+    // Two runs could restart two voters at the same time.
+    let lock = File::open(directory.path.join("hosts"))?;
+    if !arguments.dry_run {
+        lock.try_lock()
+            .context("another deployment of this directory is running")?;
+    }
+
+    let mut deployment = Deployment::inspect(arguments, &directory, package.as_ref())?;
+    if arguments.dry_run {
+        deployment.print_plan();
+        return deployment.conclude(|target| target.failure.as_ref().map(|error| format!("{error:#}")));
+    }
+    let result = deployment.apply();
+    deployment.print_problems();
+    if let Err(error) = &result {
+        print_lines(io::stderr(), [format!("Error: {error:#}")])?;
+    }
+    let exit_code = deployment.conclude(Target::find_deficiency)?;
+    Ok(if result.is_ok() { exit_code } else { ExitCode::FAILURE })
+}
+
+fn read_package(path: &Path) -> Result<LocalFile> {
+    let package = LocalFile::read(path)?;
+    ensure!(
+        package.content.starts_with(b"!<arch>\n"),
+        "{} is not a Debian package",
+        path.display()
+    );
+    Ok(package)
+}
+
+struct Deployment<'d> {
+    directory: &'d SetupDirectory,
+    timeout: Duration,
+    /// The selected hosts that are reachable.
+    targets: Vec<Target<'d>>,
+    /// The other reachable hosts, which are not changed.
+    unselected: Vec<Target<'d>>,
+    /// The error of each selected host that could not be inspected.
+    unreachable: BTreeMap<&'d str, String>,
+    /// False if an empty node may have lost its data, e.g. to a missing volume, and the operator has not named it.
+    starts_empty_nodes: bool,
+}
+
+impl<'d> Deployment<'d> {
+    /// Inspects all hosts, and changes nothing. Fails if the directory is stale.
+    fn inspect(
+        arguments: &DeployArguments,
+        directory: &'d SetupDirectory,
+        package: Option<&'d LocalFile>,
+    ) -> Result<Self> {
+        let layout = &directory.layout;
+        print_lines(io::stdout(), [format!("checking the hosts of {}", layout.unit)])?;
+        let remotes = Vec::from_iter(directory.hosts.iter().map(|host| RemoteHost {
+            name: &host.name,
+            layout,
+        }));
+        let results = run_in_parallel(remotes.clone(), RemoteHost::inspect);
+        let is_new_cluster = results
+            .iter()
+            .all(|result| matches!(result, Ok(facts) if facts.state == NodeState::Empty));
+        let mut reachable = Vec::new();
+        let mut unreachable = BTreeMap::new();
+        for ((host, remote), result) in directory.hosts.iter().zip(remotes).zip(results) {
+            match result {
+                Ok(facts) => reachable.push(Target {
+                    directory,
+                    host,
+                    package,
+                    remote,
+                    facts,
+                    failure: None,
+                }),
+                Err(error) => {
+                    print_lines(io::stdout(), [format!("{}: unreachable", host.name)])?;
+                    unreachable.insert(remote.name, format!("{error:#}"));
+                }
+            }
+        }
+        if arguments.overwrite {
+            // Without a revision of its own, the directory would leave the hosts' unknown revision in place.
+            ensure!(
+                directory
+                    .hosts
+                    .iter()
+                    .all(|host| host.files.contains_key(REVISION_FILE)),
+                "run `quorlited setup {}` before you use --overwrite",
+                directory.path.display()
+            );
+        } else {
+            reject_unknown_files(directory, &reachable)?;
+        }
+        unreachable.retain(|name, _| arguments.selects(name));
+        let (mut targets, unselected): (Vec<_>, Vec<_>) = reachable
+            .into_iter()
+            .partition(|target| arguments.selects(&target.host.name));
+        for target in &mut targets {
+            target.failure = target.check_requirements().err();
+            target.report_warnings();
+        }
+        Ok(Self {
+            directory,
+            timeout: arguments.timeout,
+            targets,
+            unselected,
+            unreachable,
+            starts_empty_nodes: is_new_cluster || !arguments.hosts.is_empty(),
+        })
+    }
+
+    fn print_plan(&self) {
+        for target in self.targets.iter().filter(|target| target.failure.is_none()) {
+            let mut work = target.list_pending_work();
+            match target.facts.state {
+                NodeState::Empty if self.starts_empty_nodes => work.push("start the node".to_owned()),
+                NodeState::Empty => work = vec!["not start this empty node unless you name it".to_owned()],
+                NodeState::Stopped | NodeState::Failed => work.push("leave the node stopped".to_owned()),
+                NodeState::Starting | NodeState::Running => {}
+            }
+            if work.is_empty() {
+                target.report("current");
+            } else {
+                target.report(&format!("would {}", work.join(", ")));
+            }
+        }
+    }
+
+    fn apply(&mut self) -> Result<()> {
+        self.run_step(|_| true, Target::copy_credentials);
+        self.run_step(
+            |state| state == NodeState::Running,
+            |target| wait_for_credentials(target),
+        );
+        self.start_nodes()?;
+        let outdated = self.find_members_to_restart();
+        if let Ok(outdated) = &outdated {
+            self.restart_members(outdated.clone())?;
+        }
+        // Stopped nodes come last, so that they do not receive settings that have just stopped a member. They are
+        // updated even if no member can restart, because the new settings may be the repair.
+        for target in &mut self.targets {
+            if target.failure.is_none() && matches!(target.facts.state, NodeState::Stopped | NodeState::Failed) {
+                target.failure = target.install().err();
+            }
+        }
+        outdated.map(drop)
+    }
+
+    /// Runs `step` in parallel on the hosts whose state `is_included`, unless an earlier step has failed there.
+    fn run_step(
+        &mut self,
+        is_included: impl Fn(NodeState) -> bool,
+        step: impl Fn(&mut Target<'d>) -> Result<()> + Sync,
+    ) {
+        let mut targets = Vec::from_iter(&mut self.targets);
+        targets.retain(|target| target.failure.is_none() && is_included(target.facts.state));
+        run_in_parallel(targets, |target| target.failure = step(target).err());
+    }
+
+    /// Sets up and starts the empty nodes. Also waits for the nodes that an interrupted run has left starting.
+    fn start_nodes(&mut self) -> Result<()> {
+        let timeout = self.timeout;
+        if self.starts_empty_nodes {
+            self.run_step(|state| state == NodeState::Empty, Target::install);
+            // A new cluster forms only with all of its voters.
+            let mut failed = self.targets.iter().filter(|target| target.failure.is_some());
+            if let Some(target) = failed.find(|target| target.facts.state == NodeState::Empty) {
+                bail!("no node was started, because {} could not be set up", target.host.name);
+            }
+            self.run_step(
+                |state| state == NodeState::Empty,
+                |target| start_empty_node(target, timeout),
+            );
+        }
+        self.run_step(
+            |state| state == NodeState::Starting,
+            |target| {
+                target.report("waiting for the node to start");
+                target.update_facts(target.remote.wait_for_node(timeout)?)
+            },
+        );
+        Ok(())
+    }
+
+    /// Returns the running members that are outdated. Fails if it is already clear that restarting them is unsafe.
+    fn find_members_to_restart(&mut self) -> Result<BTreeSet<String>> {
+        let is_running = |target: &Target<'_>| target.failure.is_none() && target.facts.state == NodeState::Running;
+        let mut outdated = BTreeSet::new();
+        if !self.targets.iter().any(is_running) {
+            return Ok(outdated);
+        }
+        let members = self.connect()?.fetch_members()?;
+        let mut blockers = Vec::new();
+        for target in &mut self.targets {
+            let host = target.host;
+            let member = members.iter().find(|member| member.id == host.name);
+            // A read replica does not count toward the quorum, but the new settings may be why it is down.
+            let is_down = member.is_some_and(|member| {
+                !member.reachable && (member.voter || (is_running(target) && !target.needs_restart()))
+            });
+            if is_down || target.failure.is_some() || target.facts.state == NodeState::Failed {
+                blockers.push(host.name.as_str());
+            }
+            if is_running(target) && member.is_none() {
+                target.failure = update_removed_node(target).err();
+            } else if is_running(target) && target.needs_restart() {
+                outdated.insert(host.name.clone());
+            }
+        }
+        let lost_voters = members.iter().filter(|member| member.voter && !member.reachable);
+        blockers.extend(
+            lost_voters
+                .map(|member| member.id.as_str())
+                .filter(|id| self.unreachable.contains_key(id)),
+        );
+        ensure!(
+            outdated.is_empty() || blockers.is_empty(),
+            "no member was restarted; first repair or start {}, and then deploy again",
+            blockers.join(", ")
+        );
+        Ok(outdated)
+    }
+
+    /// Updates and restarts the members in `remaining`, and stops at the first that does not return.
+    fn restart_members(&mut self, mut remaining: BTreeSet<String>) -> Result<()> {
+        if remaining.is_empty() {
+            return Ok(());
+        }
+        let cluster = RollingRestart {
+            client: &self.connect()?,
+            timeout: self.timeout,
+        };
+        let mut members = cluster.wait_until_healthy(None)?;
+        warn_about_downtime(&members)?;
+        while let Some(id) = next_to_restart(&members, &remaining).map(|member| member.id.clone())
+            && let Some(target) = self.targets.iter_mut().find(|target| target.host.name == id)
+        {
+            remaining.remove(&id);
+            match update_member(target, &cluster) {
+                Ok(current) => members = current,
+                Err(error) => {
+                    target.failure = Some(error);
+                    bail!("stopped at {id}; correct the cause, and deploy again");
+                }
+            }
+        }
+        for target in self
+            .targets
+            .iter()
+            .filter(|target| remaining.contains(&target.host.name))
+        {
+            target.report("skipped because this read replica is offline");
+        }
+        Ok(())
+    }
+
+    /// Connects to a running node. Prefers a member that has a leader, because a removed node's view is outdated.
+    fn connect(&self) -> Result<ApiClient> {
+        let mut fallback = Err(anyhow!("no node is running"));
+        for target in self.targets.iter().chain(&self.unselected) {
+            if !matches!(target.facts.state, NodeState::Running | NodeState::Starting) {
+                continue;
+            }
+            let client = self.directory.connect(&target.host.name)?;
+            let is_self = |member: &Member| member.id == target.host.name;
+            match client.fetch_members() {
+                Ok(members) if members.iter().any(is_self) && members.iter().any(|member| member.leader) => {
+                    return Ok(client);
+                }
+                Ok(_) => fallback = Ok(client),
+                Err(error) => fallback = fallback.or(Err(error.into())),
+            }
+        }
+        fallback
+    }
+
+    fn print_problems(&self) {
+        for target in self.targets.iter().filter(|target| target.find_deficiency().is_none()) {
+            target.report("current");
+        }
+        let text = match self.connect().and_then(|client| Ok(HealthReport::fetch(&client)?)) {
+            Ok(report) => report.format(),
+            Err(error) => format!("could not fetch the cluster's problems: {error}"),
+        };
+        let _ = print_lines(io::stdout(), text.lines());
+    }
+
+    /// Fails with the names of the hosts that are unreachable, or for which `find_deficiency` returns a reason.
+    fn conclude(self, find_deficiency: impl Fn(&Target<'d>) -> Option<String>) -> Result<ExitCode> {
+        let mut reasons = self.unreachable;
+        for target in &self.targets {
+            reasons.extend(find_deficiency(target).map(|reason| (target.remote.name, reason)));
+        }
+        print_lines(
+            io::stderr(),
+            reasons.iter().map(|(name, reason)| format!("{name}: {reason}")),
+        )?;
+        ensure!(
+            reasons.is_empty(),
+            "these hosts are not current: {}",
+            Vec::from_iter(reasons.into_keys()).join(", ")
+        );
+        Ok(ExitCode::SUCCESS)
+    }
+}
+
+fn reject_unknown_files(directory: &SetupDirectory, hosts: &[Target<'_>]) -> Result<()> {
+    let mut findings = Vec::new();
+    for target in hosts {
+        let names = target.list_unknown_files();
+        if !names.is_empty() {
+            findings.push(format!("  {}: {}", target.host.name, names.join(", ")));
+        }
+    }
+    ensure!(
+        findings.is_empty(),
+        "nothing was changed, because {} has not generated these files in {}:\n{}\nThe directory is stale or belongs to \
+         another cluster, or the files were edited on the hosts. Use the cluster's latest directory. --overwrite \
+         replaces the files, which can restore a removed user or replace the backup key.",
+        directory.path.display(),
+        directory.layout.settings_dir,
+        findings.join("\n")
+    );
+    Ok(())
+}
+
+/// Waits until the node has loaded its users file, and accepts the directory's CA and administrator.
+fn wait_for_credentials(target: &Target<'_>) -> Result<()> {
+    let client = target.directory.connect(&target.host.name)?;
+    let deadline = Instant::now() + CREDENTIALS_TIMEOUT;
+    let mut has_reported = false;
+    loop {
+        // The delay precedes the first request, because the old users may accept the administrator too.
+        client.sleep(USERS_RELOAD_INTERVAL)?;
+        let Err(error) = client.fetch(&OutgoingRequest::get("status?key=node.start_time")) else {
+            return Ok(());
+        };
+        ensure!(
+            Instant::now() < deadline,
+            "could not log in with clients/admin.password and ca.pem: {error}"
+        );
+        if !std::mem::replace(&mut has_reported, true) {
+            target.report("waiting for the node to accept the directory's credentials");
+        }
+    }
+}
+
+fn start_empty_node(target: &mut Target<'_>, timeout: Duration) -> Result<()> {
+    target.report("starting");
+    target.update_facts(target.remote.start_empty_node(timeout)?)?;
+    let name = &target.host.name;
+    wait_until_ready(&target.directory.connect(name)?, Some(name), timeout)?;
+    target.report("started");
+    Ok(())
+}
+
+/// Installs and restarts one member, and returns the members once the cluster is healthy again.
+fn update_member(target: &mut Target<'_>, cluster: &RollingRestart<'_>) -> Result<Vec<Member>> {
+    target.install()?;
+    // Another node may have failed during the installation.
+    let members = cluster.wait_until_healthy(None)?;
+    let remote = target.remote;
+    cluster.restart_member(&members, remote.name, |_| {
+        target.update_facts(remote.restart_node(cluster.timeout)?)
+    })
+}
+
+/// Installs the files of a running node that is not a member. Always fails, because only the operator may decide on the
+/// restart, which adds the node to the cluster again.
+fn update_removed_node(target: &mut Target<'_>) -> Result<()> {
+    target.install()?;
+    bail!(
+        "the node is not a member; retire the host, or add it again with `ssh {} sudo systemctl restart {}`",
+        target.host.name,
+        target.directory.layout.unit
+    )
+}
+
+/// Calls `work` for each item, in groups of [`CONNECTIONS_MAX`], and returns the results in the same order.
+fn run_in_parallel<T: Send, R: Send>(mut items: Vec<T>, work: impl Fn(T) -> R + Sync) -> Vec<R> {
+    let mut results = Vec::new();
+    while !items.is_empty() {
+        let group = items.drain(..items.len().min(CONNECTIONS_MAX));
+        std::thread::scope(|scope| {
+            for thread in Vec::from_iter(group.map(|item| scope.spawn(|| work(item)))) {
+                results.push(thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
+            }
+        });
+    }
+    results
+}

@@ -1,0 +1,163 @@
+# The functions that `quorlite deploy` calls on a host, as root. The caller sets $unit, $settings and $data.
+# No function may write to $data, or print the content of a file.
+set -eu
+export LC_ALL=C
+
+program=/usr/bin/quorlited
+package_record=/var/cache/quorlite-package
+
+fail() {
+  echo "$*" >&2
+  exit 1
+}
+
+show_property() { systemctl show --property "$1" --value "$unit"; }
+
+checksum() { sha256sum <"$1" | cut -d ' ' -f 1; }
+
+# Unlike the modification time, the change time is not preserved by dpkg or tar.
+changed_at_ms() { stat --dereference --format %.3Z "$1" | tr -d .; }
+
+# Prints when the node's process started, rounded up, or nothing if there is no process.
+started_at_ms() {
+  ticks=$(cut -d ' ' -f 22 "/proc/$(show_property MainPID)/stat" 2>/dev/null) || return 0
+  uptime_cs=$(sed 's/ .*//; s/\.//; s/^0*//' /proc/uptime)
+  boot_ms=$(($(date +%s%3N) - uptime_cs * 10))
+  # A container may report its own uptime. The kernel's boot time is reliable, but has only whole seconds.
+  boot_ms_max=$(($(sed -n 's/^btime //p' /proc/stat) * 1000 + 1000))
+  echo $(((boot_ms < boot_ms_max ? boot_ms : boot_ms_max) + (ticks + 1) * 1000 / $(getconf CLK_TCK)))
+}
+
+print_node_state() {
+  state=$(show_property SubState)
+  if [ "$state" = running ]; then
+    echo running
+  elif [ ! -L "$data" ] && [ ! -e "$data" ]; then
+    echo empty
+  elif entries=$(ls -A --ignore=lost+found "$data/") && [ -z "$entries" ]; then
+    echo empty
+  else
+    case $state in
+      dead) echo stopped ;;
+      failed | auto-restart*) echo failed ;;
+      # A node stores the cluster secret before it becomes a member.
+      start) if [ -e "$data/secret" ]; then echo starting; else echo empty; fi ;;
+      *) echo starting ;;
+    esac
+  fi
+}
+
+is_package_default() {
+  [ "$1" = /etc/quorlite/quorlited.conf ] &&
+    dpkg-query --show --showformat '${Conffiles}\n' quorlite | grep -qF " $1 $(md5sum <"$1" | cut -d ' ' -f 1)"
+}
+
+# Prints the lines that `HostFacts::parse` reads.
+inspect() {
+  load_state=$(show_property LoadState)
+  node_state=$(print_node_state)
+  echo "fact state $node_state"
+  started=$(started_at_ms)
+  if [ -n "$started" ]; then echo "fact started $started"; fi
+  if [ "$load_state" != not-found ] && [ -e $program ]; then
+    echo "fact program $(changed_at_ms $program)"
+    if [ -s $package_record ] && [ "$(changed_at_ms $package_record)" -ge "$(changed_at_ms $program)" ]; then
+      echo "fact package $(cat $package_record)"
+    fi
+  fi
+  for file in "$settings"/*; do
+    if [ -f "$file" ] && ! is_package_default "$file"; then
+      echo "fact file $(checksum "$file") $(changed_at_ms "$file") ${file##*/}"
+    fi
+  done
+  for other in /etc/quorlite /etc/quorlite-clusters/*; do
+    if [ "$other" = "$settings" ]; then continue; fi
+    if [ "$other" = /etc/quorlite ]; then other_unit=quorlited; else other_unit=quorlited@${other##*/}; fi
+    if [ -f "$other/cluster.conf" ]; then
+      echo "fact neighbor $other_unit $(sed -n 's/.*-http-addr=[^ ]*:\([0-9]*\).*/\1/p' "$other/cluster.conf")"
+    elif [ "$other_unit" = quorlited ] && systemctl is-active --quiet quorlited; then
+      echo "fact neighbor quorlited"
+    fi
+  done
+}
+
+# install_package CHECKSUM: installs the package that is on standard input, in Base64.
+install_package() {
+  scratch=$(mktemp -d)
+  trap 'rm -rf "$scratch"' EXIT
+  base64 -d >"$scratch/quorlite.deb"
+  chmod -R a+rX "$scratch"
+  [ "$(dpkg-deb --field "$scratch/quorlite.deb" Package)" = quorlite ] || fail "the file is not Quorlite's package"
+  # The output goes to a file, so that a lost connection cannot interrupt dpkg. needrestart would restart the nodes.
+  DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 apt-get install --yes --reinstall --no-remove \
+    -o DPkg::Lock::Timeout=300 -o Dpkg::Options::=--force-confold "$scratch/quorlite.deb" \
+    </dev/null >"$scratch/log" 2>&1 || fail "$(tail -n 5 "$scratch/log")"
+  echo "$1" >$package_record
+}
+
+# begin_files CHECKSUM: locks the settings, and fails unless their revision still has this checksum.
+begin_files() {
+  install -d -o quorlite -g quorlite -m 700 "$settings"
+  umask 077
+  cd "$settings"
+  exec 9<.
+  flock 9
+  [ ! -e revision ] || [ "$(checksum revision)" = "$1" ] || fail "another deployment has changed this host"
+  rm -rf .staged
+  mkdir .staged
+}
+
+# stage_file NAME: stores the content that is on standard input, in Base64.
+stage_file() {
+  base64 -d >".staged/$1"
+  chown quorlite:quorlite ".staged/$1"
+  sync ".staged/$1"
+}
+
+keep_file() {
+  mkdir -p replaced
+  cp --preserve --backup=numbered "./$1" replaced/
+  sync "replaced/$1" replaced .
+}
+
+remove_file() {
+  # A removed file leaves no change time, from which the next run could see that a restart is due.
+  touch -c cluster.conf
+  rm -f "./$1"
+}
+
+commit_files() {
+  # The revision comes first, so that a stale directory cannot revert even a part of this change.
+  if [ -e .staged/revision ]; then
+    mv .staged/revision .
+    sync .
+  fi
+  find .staged -type f -exec mv -t . {} +
+  rmdir .staged
+  sync .
+}
+
+# control_node SECONDS VERB
+control_node() {
+  timeout "$1" systemctl --quiet "$2" "$unit" 2>/dev/null || case $? in
+    124) fail "it is still starting after $1 s; see \`journalctl -u $unit\`" ;;
+    *) fail "it has exited; see \`journalctl -u $unit\`" ;;
+  esac
+}
+
+start_empty_node() {
+  systemctl enable --quiet "$unit"
+  # The node may be waiting for its cluster with outdated files.
+  if [ "$(print_node_state)" = empty ]; then control_node "$1" restart; else wait_for_node "$1"; fi
+}
+
+restart_node() { control_node "$1" try-restart; }
+
+wait_for_node() {
+  deadline=$(($(date +%s) + $1))
+  while [ "$(print_node_state)" = starting ]; do
+    [ "$(date +%s)" -lt $deadline ] ||
+      fail "it is still starting after $1 s; see \`journalctl -u $unit\`, and stop it if it needs other settings"
+    sleep 1
+  done
+}
