@@ -7,7 +7,7 @@
 use common::undo::{UndoDetail, UndoReport, describe_unchecked};
 use protocol::entry::{LoadFormat, UndoRecord};
 use protocol::request::ReadLevel;
-use service::transfer::reserve_backup_memory;
+use service::transfer::reserve_backup_resources;
 use service::{Caller, Error, FailureKind, Permission, audit, authorize};
 use sqlite::transfer::undo::UndoOptions;
 use sqlite::{Interrupt, TemporaryFile};
@@ -196,7 +196,7 @@ impl Backups {
             plan
         };
         let (guard, dir, restored) = self.rebuild(&reader, &plan, progress).await?;
-        let _memory = reserve_backup_memory()?;
+        let _resources = reserve_backup_resources()?;
         let mut replay = restored.database.resume_replay().await?;
         if replay.index() != plan.last.index {
             return Err(reject("no backup before it can be replayed"));
