@@ -51,17 +51,6 @@ const VIRTUAL_TABLE_PRAGMAS: &[&str] = &["data_version", "page_size"];
 
 /// Pragmas whose results depend on the build of SQLite.
 const BUILD_PRAGMAS: &[&str] = &["collation_list", "function_list", "pragma_list"];
-/// SQLite's core functions that the writer replaces because their results differ between nodes.
-const REPLACED_FUNCTIONS: &[&str] = &[
-    "changes",
-    "random",
-    "randomblob",
-    "sqlite_compileoption_get",
-    "sqlite_compileoption_used",
-    "sqlite_source_id",
-    "sqlite_version",
-    "total_changes",
-];
 
 /// The authorizer callback. Allows, ignores or denies one action. If a denial has a specific error message, stores that
 /// message in `context`.
@@ -388,9 +377,6 @@ fn authorize_read(context: &WriterContext, table: &str, column: &str) -> Result<
 fn authorize_function(context: &WriterContext, name: &str) -> Authorization {
     if !is_allowed_here(context, allowlist::function_allowed_on(name)) {
         return Authorization::Deny;
-    }
-    if context.has_flags(StatementFlags::ALTER_TABLE) && sql_syntax::is_one_of(name, REPLACED_FUNCTIONS) {
-        context.add_flags(StatementFlags::CALLS_BUILT_IN_FUNCTION);
     }
     if name.eq_ignore_ascii_case("bm25") {
         context.add_flags(StatementFlags::FTS_RANK);

@@ -262,9 +262,6 @@ impl StatementFlags {
     pub(crate) const SETS_QUERY_ONLY: Self = Self(1 << 27);
     /// The statement runs `integrity_check` or `quick_check` in a read-only transaction.
     pub(crate) const CHECKS_INTEGRITY: Self = Self(1 << 28);
-    /// The statement is ALTER TABLE, and evaluates a function that is safe only in the writer's own version. The nested
-    /// query that validates a new constraint always calls SQLite's version.
-    pub(crate) const CALLS_BUILT_IN_FUNCTION: Self = Self(1 << 29);
     /// The statement can fire a trigger, or uses a view.
     pub(crate) const TRIGGER_OR_VIEW: Self = Self(1 << 31);
 

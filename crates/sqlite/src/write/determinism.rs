@@ -23,13 +23,25 @@ use crate::write::execute::{EntryExecutor, StatementProperties};
 const UNREPEATABLE_CHECK_MESSAGE: &str = "ALTER TABLE cannot add a CHECK constraint that calls random(), changes(), sqlite_version() or a similar \
      function, because its result can differ between nodes";
 
+/// SQLite's core functions that the writer replaces because their results differ between nodes.
+const REPLACED_FUNCTIONS: &[&str] = &[
+    "changes",
+    "random",
+    "randomblob",
+    "sqlite_compileoption_get",
+    "sqlite_compileoption_used",
+    "sqlite_source_id",
+    "sqlite_version",
+    "total_changes",
+];
+
 impl<'a> EntryExecutor<'a> {
-    /// Returns the flags of the first statement in `sql`, for which the authorizer has collected `flags`.
+    /// Returns the flags of the statement `sql`, for which the authorizer has collected `flags`.
     pub(super) fn correct_flags(&self, flags: StatementFlags, sql: &str) -> Result<StatementFlags, SqlError> {
         if self.uses_legacy_rules() {
             return Ok(flags);
         }
-        if flags.has(StatementFlags::CALLS_BUILT_IN_FUNCTION) {
+        if flags.has(StatementFlags::ALTER_TABLE) && has_unrepeatable_check(sql) {
             return Err(SqlError::new(UNREPEATABLE_CHECK_MESSAGE));
         }
         // SQLite reports ANALYZE once per ordinary table, and so possibly never. Only the text identifies it then.
@@ -99,4 +111,24 @@ impl<'a> EntryExecutor<'a> {
         self.engine.reload_schema(StatementFlags::SCHEMA)?;
         Ok(flushed)
     }
+}
+
+/// Returns whether a CHECK constraint in `sql` calls one of the [`REPLACED_FUNCTIONS`]. The nested query with which ALTER
+/// TABLE validates a constraint would call SQLite's own version. The authorizer cannot distinguish such a call from the
+/// default value of a column that the query reads.
+fn has_unrepeatable_check(sql: &str) -> bool {
+    let mut check_depth = 0_usize;
+    let mut previous = "";
+    for token in sql_syntax::tokenize(sql) {
+        match token {
+            "(" if check_depth > 0 && sql_syntax::is_one_of(sql_syntax::unquoted(previous), REPLACED_FUNCTIONS) => {
+                return true;
+            }
+            "(" if check_depth > 0 || previous.eq_ignore_ascii_case("CHECK") => check_depth += 1,
+            ")" => check_depth = check_depth.saturating_sub(1),
+            _ => {}
+        }
+        previous = token;
+    }
+    false
 }

@@ -169,7 +169,7 @@ impl<'a> EntryExecutor<'a> {
             return Ok((Program::AlterColumn(change), AlterColumn::FLAGS, tail));
         }
         let (statement, flags, tail) = self.engine.prepare(sql)?;
-        let flags = self.correct_flags(flags, sql)?;
+        let flags = self.correct_flags(flags, &sql[..sql.len() - tail.len()])?;
         Ok((statement.map_or(Program::Empty, Program::Sqlite), flags, tail))
     }
 

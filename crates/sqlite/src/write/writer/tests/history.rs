@@ -93,11 +93,12 @@ fn fts5_option_ends_with_its_rollback() {
 #[test]
 fn fts4_option_ends_with_its_rollback() {
     let insert = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 300) \
-                  INSERT INTO f SELECT hex(randomblob(500)) FROM n";
+                  INSERT INTO f SELECT (SELECT count(*) FROM f) || hex(randomblob(500)) FROM n";
     assert_independent_of_restarts(&[
-        "CREATE VIRTUAL TABLE f USING fts4(a); INSERT INTO f VALUES('one')",
-        "INSERT INTO f VALUES('two')",
-        "INSERT INTO f(f) VALUES('merge=100,2')",
+        "CREATE VIRTUAL TABLE f USING fts4(a)",
+        insert,
+        insert,
+        "INSERT INTO f(f) VALUES('merge=1000,2')",
         "BEGIN; INSERT INTO f(f) VALUES('automerge=2'); ROLLBACK",
         insert,
         insert,
@@ -131,7 +132,7 @@ fn write_cannot_reach_a_value_that_depends_on_the_build() {
     let mut db = create_database(ClusterVersion::V3);
     for sql in writes {
         let result = db.request(sql);
-        assert!(result.contains("cannot be used in a write"), "{sql}: {result}");
+        assert!(result.contains("between nodes"), "{sql}: {result}");
         assert_eq!(db.request("SELECT a FROM t"), "[a: 1;2;3]");
         let result = create_database(ClusterVersion::V2).request(sql);
         assert!(!result.starts_with('!'), "{sql}: {result}");
