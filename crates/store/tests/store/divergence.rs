@@ -124,7 +124,8 @@ async fn diverged_leader_steps_down_before_resync() {
 async fn diverge_and_repair(cluster: &Cluster, leader: &Node) -> (u64, String) {
     let node_c = node_named(cluster, "c");
     let file = format!("corrupt-{}/db.sqlite", node_c.status().health.resyncs + 1);
-    let reply = execute(leader, &["INSERT INTO t VALUES('acknowledged')", DIVERGING_INSERT]).await;
+    execute_ok(leader, &["INSERT INTO t VALUES('acknowledged')"]).await;
+    let reply = execute(leader, &[DIVERGING_INSERT]).await;
     let index = reply.unwrap_or_else(|error| panic!("{error}")).index;
     for _ in 0..4 {
         // A diverged leader rejects these writes once it is outvoted.

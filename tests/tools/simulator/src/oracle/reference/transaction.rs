@@ -59,7 +59,11 @@ impl ReferenceDatabase {
                 self.execute_ignoring_errors("ROLLBACK TO step");
             }
         }
-        self.execute_ignoring_errors("RELEASE step");
+        // Quorlite makes virtual tables write their changes after each statement, and hides that FTS3 then resets the
+        // last rowid.
+        let rowid = self.connection.last_insert_rowid();
+        self.execute_ignoring_errors("SAVEPOINT flush; RELEASE step");
+        self.set_last_insert_rowid(rowid)?;
         outcome
     }
 }
