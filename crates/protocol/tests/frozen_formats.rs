@@ -7,12 +7,21 @@ use protocol::entry::Command;
 use protocol::error::SqlError;
 use protocol::request::WriteReply;
 use protocol::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowEncoder, RowSink};
+use protocol::version::ClusterVersion;
 
 #[test]
 fn frozen_format_of_commands() {
     fixtures::check_message::<Command>("command");
-    let empty = Command::new(None).to_bytes().to_vec();
-    fixtures::check_encodings("command-version", [("a command without an action", empty)]);
+    let encode_empty = |version| {
+        let mut command = Command::new(None);
+        command.stamp_version(version);
+        command.to_bytes().to_vec()
+    };
+    let encodings = [
+        ("a command without an action", encode_empty(ClusterVersion::V2)),
+        ("the same command of version 3", encode_empty(ClusterVersion::V3)),
+    ];
+    fixtures::check_encodings("command-version", encodings);
 }
 
 #[test]

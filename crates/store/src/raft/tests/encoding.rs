@@ -9,6 +9,7 @@ use openraft::raft::{AppendEntriesRequest, AppendError, ConflictHint, VoteReques
 use protocol::Position;
 use protocol::entry::{Command, CommandAction, SettingsChange, TransactionCommit};
 use protocol::request::WriteRequest;
+use protocol::version::ClusterVersion;
 use sql_syntax::Setting;
 
 use crate::raft::entry_body::encode_command;
@@ -41,11 +42,14 @@ fn make_joint_membership() -> Membership {
 fn make_sample_entries() -> Vec<RaftEntry> {
     let mut command = Command::new(Some(CommandAction::Write(WriteRequest::default())));
     command.executed_at = Some(at(4, 3));
+    command.stamp_version(ClusterVersion::V2);
+    let mut empty = Command::new(None);
+    empty.stamp_version(ClusterVersion::V2);
     [
         EntryPayload::Blank,
         EntryPayload::Membership(make_joint_membership()),
         EntryPayload::Normal(make_proposal(command)),
-        EntryPayload::Normal(make_proposal(Command::new(None))),
+        EntryPayload::Normal(make_proposal(empty)),
     ]
     .into_iter()
     .enumerate()
