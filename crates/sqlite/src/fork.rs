@@ -389,6 +389,7 @@ impl ForkConnection {
         fork_vfs::attach_snapshot(connection, Some(Arc::clone(snapshot)));
         let engine = self.engine();
         engine.apply_settings(EnabledSettings::default().with(Setting::ForeignKeys, options.foreign_keys))?;
+        engine.install_functions_for(snapshot.version)?;
         engine.run_internal("BEGIN")?;
         if self.schema_version != Some(schema_version) {
             engine.reload_schema(StatementFlags::SCHEMA)?;

@@ -14,10 +14,15 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 
+use protocol::version::ClusterVersion;
+
 use crate::callback_state::{CallbackState, WriteGuard};
+use crate::disk;
 use crate::error::Error;
+use crate::ffi::functions;
 use crate::ffi::statement::SqlError;
 use crate::write::context::{StatementFlags, WriterMode};
+use crate::write::engine::Engine;
 use crate::write::execute::{EntryExecutor, StatementProperties};
 
 const UNREPEATABLE_CHECK_MESSAGE: &str = "ALTER TABLE cannot add a CHECK constraint that calls random(), changes(), sqlite_version() or a similar \
@@ -34,6 +39,20 @@ const REPLACED_FUNCTIONS: &[&str] = &[
     "sqlite_version",
     "total_changes",
 ];
+
+impl Engine<'_> {
+    /// Replaces the functions that describe the build, if `version` requires it. The legacy rules must not see the
+    /// replacements, which `PRAGMA function_list` reveals. No transaction may be open.
+    pub(crate) fn install_functions_for(&self, version: ClusterVersion) -> Result<(), Error> {
+        if version.uses_legacy_rules() || self.context.has_build_functions.load(Relaxed) {
+            return Ok(());
+        }
+        self.without_authorizer(|_| functions::install_build_functions(self.connection(), &self.context.callbacks))
+            .map_err(|error| disk::take_exhaustion_error_or("register the SQL functions", error))?;
+        self.context.has_build_functions.store(true, Relaxed);
+        Ok(())
+    }
+}
 
 impl<'a> EntryExecutor<'a> {
     /// Returns the flags of the statement `sql`, for which the authorizer has collected `flags`.

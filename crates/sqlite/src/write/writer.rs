@@ -327,6 +327,7 @@ impl DatabaseWriter {
         connection::reset_spill_count(self.cached_connection.connection());
         let engine = self.engine();
         engine.close_temp_database()?;
+        engine.install_functions_for(self.state.version)?;
         if !self.state.version.uses_legacy_rules() && self.context.has_rolled_back_fts3.load(Relaxed) {
             engine.reload_schema(StatementFlags::SCHEMA)?;
             self.context.has_rolled_back_fts3.store(false, Relaxed);
@@ -725,9 +726,10 @@ impl DatabaseWriter {
     /// Returns whether the caller must commit before applying the next entry. If the schema has FTS3 or FTS4 tables or
     /// enforced deferred foreign keys, an entry's effects could otherwise depend on how this replica batches entries,
     /// which would violate determinism (invariant D3). The same is true after an entry has used TEMP tables or
-    /// `case_sensitive_like`, whose effects can be discarded only between transactions.
+    /// `case_sensitive_like`, whose effects can be discarded only between transactions, or has raised the version.
     pub fn needs_own_transaction(&self) -> bool {
         self.context.needs_own_transaction()
+            || self.state.version != self.committed.version
             || self.engine().has_temp_database()
             || self.context.has_replaced_like.load(Relaxed)
     }
@@ -1044,7 +1046,7 @@ pub(crate) fn install_callbacks(
     hooks::install_collation_hook(connection, &context.callbacks);
     options.extensions.install_for_writes(connection, &random)?;
     functions::install_functions(connection, &context.callbacks)?;
-    functions::install_build_functions(connection, &context.callbacks)?;
+    context.has_build_functions.store(false, Relaxed);
     hooks::install_update_hook(connection, &context.callbacks);
     savepoints::install(connection, &context.callbacks)?;
     allowlist::remove_forbidden_modules(connection, context.mode().role());

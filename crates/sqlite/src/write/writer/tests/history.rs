@@ -141,3 +141,9 @@ fn write_cannot_reach_a_value_that_depends_on_the_build() {
                  sqlite_compileoption_get(9999) AS g FROM pragma_function_list LIMIT 1";
     assert_eq!(db.request(query), format!("[v,u,g: {},1,NULL]", crate::version()));
 }
+
+#[test]
+fn legacy_rules_do_not_see_the_replaced_functions() {
+    let query = "SELECT builtin FROM pragma_function_list WHERE name = 'sqlite_version'";
+    assert_eq!(create_database(ClusterVersion::V2).request(query), "[builtin: 1]");
+}
