@@ -179,7 +179,7 @@ pub(crate) struct WriterContext {
     /// Why the authorizer denied the statement. Replaces SQLite's generic `not authorized` message.
     denial_reason: Mutex<Option<&'static str>>,
     pub(super) schema: Mutex<SchemaSummary>,
-    #[cfg(test)]
+    /// How often the schema has been reloaded. The count wraps around.
     pub(super) reload_count: AtomicU32,
     /// Whether foreign key enforcement was switched on at any point during the writer's current transaction, e.g. by a
     /// PRAGMA.
@@ -319,7 +319,6 @@ impl WriterContext {
             flags: AtomicU32::new(0),
             denial_reason: Mutex::new(None),
             schema: Mutex::default(),
-            #[cfg(test)]
             reload_count: AtomicU32::new(0),
             has_enforced_foreign_keys: AtomicBool::new(false),
             virtual_tables: Mutex::default(),

@@ -335,7 +335,6 @@ impl<'a> Engine<'a> {
         if flags.has_any(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS)) {
             self.context.schema_changed.store(true, Relaxed);
             self.cached_connection.clear_cache();
-            #[cfg(test)]
             self.context.reload_count.fetch_add(1, Relaxed);
             self.run_internal("PRAGMA writable_schema=RESET")?;
             self.scan_schema()?;

@@ -17,6 +17,7 @@
 //!   unchanged database.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
 use prost::Message;
@@ -140,6 +141,8 @@ struct ExecutionSummary {
     requires_unchanged: bool,
     /// SQLite's `total_changes()` before the running statement.
     total_changes_before: i64,
+    /// The number of schema reloads before the running statement.
+    reloads_before: u32,
     /// See [`TimedStatement::statements_max`].
     statements_max: Option<u64>,
     /// The number of statements that have begun.
@@ -234,9 +237,11 @@ impl TransactionRun {
         let mut result =
             StatementResult::new(outcome.map_or_else(StatementFailure::into_outcome, |output| output.outcome));
         let is_prepare_error = result.error().is_some_and(|error| error.is_prepare_error);
-        // `PRAGMA defer_foreign_keys=ON x` takes effect before its syntax error. A replica prepares one statement more
-        // than it executes, so the effect must include every statement before the PRAGMA.
-        if is_prepare_error && engine.context.has_flags(StatementFlags::DEFERS_FOREIGN_KEYS) {
+        // `PRAGMA defer_foreign_keys=ON x` takes effect before its syntax error, and an unknown collation causes a reload
+        // of the schema. A replica prepares one statement more than it executes, so it must execute all earlier ones.
+        let has_prepare_effect = engine.context.has_flags(StatementFlags::DEFERS_FOREIGN_KEYS)
+            || engine.context.callbacks.has_missed_collation.load(Relaxed);
+        if is_prepare_error && has_prepare_effect {
             summary.extend_effect(self.state.last_rowid);
         }
         let digest = result_digest(&result, &self.state, is_node_local);
@@ -311,6 +316,7 @@ impl StatementScope for ExecutionSummary {
         if !info.is_read {
             executor.engine.run_internal(UNIT_SAVEPOINT.open)?;
         }
+        self.reloads_before = executor.engine.context.reload_count.load(Relaxed);
         self.total_changes_before = executor.engine.total_changes();
         Ok(None)
     }
@@ -340,8 +346,9 @@ impl StatementScope for ExecutionSummary {
             let is_kept = end_write_savepoint(executor, info, &mut outcome)?;
             // SQLite does not count the rows that a trigger has written before `OR FAIL` or `RAISE(FAIL)`.
             let may_have_written = has_changed || info.flags.has(StatementFlags::TRIGGER_OR_VIEW);
-            outcome.is_ok() || is_kept && may_have_written || can_failure_leave_traces(executor, info)
+            outcome.is_ok() || is_kept && may_have_written
         };
+        let has_effect = has_effect || self.may_have_left_traces(executor, info);
         // A replica does not decide again whether the leader's last statement had an effect.
         if has_effect || self.statements_max == Some(self.statement_count) {
             self.record_effect(executor.counters(), info, &outcome);
@@ -365,15 +372,6 @@ fn end_write_savepoint(
     }
     executor.rollback_savepoint(&UNIT_SAVEPOINT, executor.flags)?;
     Ok(false)
-}
-
-/// Returns whether a failed write can affect later statements even if it has changed no row. For example, FTS4 counts
-/// the pages that it has written, also those that were rolled back, in order to decide when to merge its segments. A
-/// reload of the schema resets that count.
-fn can_failure_leave_traces(executor: &EntryExecutor<'_>, info: StatementProperties) -> bool {
-    let reloads_schema = StatementFlags::SCHEMA.union(StatementFlags::STATISTICS);
-    info.flags.has_any(reloads_schema.union(StatementFlags::VIRTUAL))
-        || executor.flags.has_any(reloads_schema) && executor.flags.has(StatementFlags::VIRTUAL)
 }
 
 /// Returns an error if the statement cannot be executed inside an interactive transaction. This applies to BEGIN,
@@ -415,6 +413,19 @@ impl ExecutionSummary {
         self.requests_lock |= info.flags.has(StatementFlags::WRITE_LOCK) && !info.is_explain;
         self.is_node_local = info.is_node_local();
         self.requires_unchanged |= self.is_node_local;
+    }
+
+    /// Returns whether the statement that has just ended can affect later statements even if it has changed no row. For
+    /// example, FTS4 counts the pages that it has written, also those that were rolled back, in order to decide when to
+    /// merge its segments. A reload of the schema resets that count.
+    fn may_have_left_traces(&self, executor: &EntryExecutor<'_>, info: StatementProperties) -> bool {
+        let context = executor.engine.context;
+        !info.is_read && info.flags.has(StatementFlags::VIRTUAL)
+            || info
+                .flags
+                .has_any(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS))
+            || context.reload_count.load(Relaxed) != self.reloads_before
+            || context.callbacks.has_missed_collation.load(Relaxed)
     }
 
     /// Makes replicas execute all statements so far.

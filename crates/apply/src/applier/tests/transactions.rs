@@ -294,6 +294,33 @@ fn rolled_back_full_text_writes_leave_no_trace_on_the_leader() {
 }
 
 #[test]
+fn follower_repeats_statements_that_reload_the_schema() {
+    let insert = |words| {
+        format!(
+            "INSERT INTO search WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT {words}) \
+             SELECT group_concat(hex(randomblob(20)), ' ') FROM n"
+        )
+    };
+    for reload in [
+        "SELECT 'a' < 'b' COLLATE absent",
+        "EXPLAIN DROP TABLE account",
+        "INSERT INTO account VALUES(3, json('x'))",
+    ] {
+        let mut replicas = Replicas::new(ClusterVersion::V3);
+        replicas.execute("CREATE VIRTUAL TABLE search USING fts4(a); CREATE VIRTUAL TABLE other USING fts5(a)");
+        for _ in 0..18 {
+            replicas.execute(&insert(600));
+        }
+        replicas.execute("INSERT INTO search(search) VALUES('automerge=2')");
+        let mut client = replicas.begin("a", &["INSERT INTO other(other, rank) VALUES('automerge', 4)"]);
+        for _ in 0..6 {
+            client = client.run(&format!("{}; {reload}", insert(1000)));
+        }
+        assert_eq!(error_codes(&replicas.replicate([client.commit()])), [""], "{reload}");
+    }
+}
+
+#[test]
 fn follower_that_cannot_reproduce_a_commit_rolls_all_of_it_back() {
     for write in [
         "UPDATE account SET balance = 0 WHERE id = 3; UPDATE account SET balance = 0 WHERE id = 2",
