@@ -25,6 +25,7 @@
 
 use std::time::Duration;
 
+use protocol::request::KeyOrigin;
 use store::Node;
 use store::error::WriteOutcome;
 use store::member::{Leadership, NodeId, Peer};
@@ -144,7 +145,11 @@ impl Service {
     ) -> Result<Served<O::Response>, Error> {
         let mut retry = RetryState::new(self, caller);
         retry.record_leader_hint(&route_error);
+        let applied_at_start = self.node().applied();
         let result = loop {
+            if retry.earlier.lost().is_some() {
+                date_client_key(operation, applied_at_start);
+            }
             let leader = match retry.wait_for_leader().await {
                 Ok(leader) => leader,
                 Err(error) => break Err(error),
@@ -212,6 +217,17 @@ impl Service {
             },
             Ok(_) | Err(_) => FailureKind::NoRedirect.into(),
         }
+    }
+}
+
+/// Makes a resend fail instead of running again if its client key may have been evicted after `index`, which can happen
+/// at once on a full disk. Does nothing if the client has supplied such an index itself.
+fn date_client_key(operation: &mut impl Operation, index: u64) {
+    if let Some(Some(key)) = operation.key_mut()
+        && let Some(KeyOrigin::Client(key)) = &mut key.origin
+        && key.since_index == 0
+    {
+        key.since_index = index;
     }
 }
 
