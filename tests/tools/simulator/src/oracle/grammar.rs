@@ -234,7 +234,7 @@ impl Grammar {
         }
     }
 
-    fn next_object_request(&mut self) -> (Grouping, Vec<Statement>) {
+    pub(super) fn next_object_request(&mut self) -> (Grouping, Vec<Statement>) {
         let request = self.object_requests.pop_front().unwrap_or_else(|| self.begin_object());
         self.record_kind(if request.0 == Grouping::Interactive {
             "interactive transaction"
