@@ -1,6 +1,6 @@
 //! Tests `.queries`, `.cancel`, `.statements`, query plans and `.events` against real nodes.
 
-use std::process::{Child, Stdio};
+use std::process::{Child, Command, Stdio};
 
 use launcher::Node;
 
@@ -57,11 +57,9 @@ fn plan_includes_the_scans_of_enforced_foreign_keys() {
     };
     assert!(scans_child("PRAGMA foreign_keys=ON;"));
     assert!(!scans_child(""));
-    let output = node
-        .shell_command(&["settings", "set", "foreign_keys=on"])
-        .output()
-        .unwrap();
-    assert!(output.status.success(), "{output:?}");
+    let set = ["settings", "-p", &node.port.to_string(), "set", "foreign_keys=on"];
+    let status = Command::new(env!("CARGO_BIN_EXE_quorlite")).args(set).status();
+    assert!(status.unwrap().success());
     assert!(scans_child(""));
     assert!(!scans_child("PRAGMA foreign_keys=OFF;"));
 }
