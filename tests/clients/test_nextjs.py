@@ -10,7 +10,7 @@ import subprocess
 
 import pytest
 
-from harness.cluster import ROOT, free_ports, wait_for
+from harness.cluster import ROOT, free_ports, output, wait_for
 from harness.javascript import prepare_javascript_tests
 from harness.relay import Relay
 from harness.tools import install_debian_packages
@@ -39,7 +39,6 @@ def is_listening(port):
 @pytest.fixture
 def example(tmp_path):
     """A copy of the example, with the packed package where its README expects it."""
-    install_debian_packages({"chromium": "chromium"})
     (archive,) = prepare_javascript_tests().glob("node_modules/quorlite/*.tgz")
     (tmp_path / "clients/js").mkdir(parents=True)
     shutil.copy(archive, tmp_path / "clients/js")
@@ -47,7 +46,16 @@ def example(tmp_path):
     return shutil.copytree(ROOT / "examples/nextjs", tmp_path / "examples/nextjs", ignore=ignore)
 
 
-def test_form_survives_a_leader_kill(example, cluster, shell):
+@pytest.fixture
+def visitor(tmp_path_factory):
+    """The program that submits the form in a browser."""
+    install_debian_packages({"chromium": "chromium", "npm": "npm"})
+    directory = tmp_path_factory.mktemp("visitor")
+    output("npm", "install", "--prefix", directory, "--ignore-scripts", "--no-audit", "playwright-core@1.66.1")
+    return shutil.copy(ROOT / "tests/clients/guestbook.mjs", directory)
+
+
+def test_form_survives_a_leader_kill(example, visitor, cluster, shell):
     *setup, start = re.search(r"```sh,ignore\n(.*?)```", (example / "README.md").read_text(), re.DOTALL)[1].splitlines()
     (port,) = free_ports(1)
     with contextlib.ExitStack() as stack:
@@ -65,8 +73,7 @@ def test_form_survives_a_leader_kill(example, cluster, shell):
         # The leader dies after it has committed this submission, and before the application has the response.
         for relay in relays:
             relay.inject("withhold", "during-the-crash")
-        program = prepare_javascript_tests() / "guestbook.js"
-        browser = stack.enter_context(run_in_background("node", program, f"http://127.0.0.1:{port}", *MESSAGES))
+        browser = stack.enter_context(run_in_background("node", visitor, f"http://127.0.0.1:{port}", *MESSAGES))
         wait_for(lambda: any(relay.has_withheld.is_set() for relay in relays), "the submission", START_TIMEOUT_S)
         for relay in relays:
             relay.inject(None, "")

@@ -1,5 +1,5 @@
-// Signs the guestbook of examples/nextjs in Chromium, for the repository's tests/clients/test_nextjs.py.
-// Usage: node guestbook.js URL MESSAGE...
+// Signs the guestbook of examples/nextjs in Chromium, for test_nextjs.py.
+// Usage: node guestbook.mjs URL MESSAGE...
 
 import { chromium } from 'playwright-core'
 
