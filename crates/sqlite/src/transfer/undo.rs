@@ -21,7 +21,7 @@ mod script;
 mod staging;
 mod triggers;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use common::undo::{ConflictGroup, ConflictKind, ConflictRow, UndoDetail, UndoReport};
 
@@ -54,6 +54,8 @@ pub struct Undo {
     /// The last entry that was added.
     last_index: u64,
     phase: Phase,
+    /// The warnings as of the undo's own entry.
+    late_warnings: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,6 +100,7 @@ impl Undo {
             history,
             last_index: index,
             phase: Phase::Collecting,
+            late_warnings: Vec::new(),
         })
     }
 
@@ -131,11 +134,21 @@ impl Undo {
             entry: self.history.index,
             tables: rehearsal.run(writer, &script)?,
             conflicts: self.group_conflicts(|_| Ok(()))?,
+            warnings: rehearsal.warn_of_stale_counters(&script)?,
             ..UndoReport::default()
         };
         self.add_advice(&script, &mut report);
         if report.required_flag.is_some() {
             return Ok((report, None));
+        }
+        // An empty undo would prevent another attempt with other flags.
+        if report
+            .tables
+            .iter()
+            .all(|table| table.rows_inserted + table.rows_updated + table.rows_deleted == 0)
+        {
+            let conflicts = Vec::from_iter(report.conflicts.iter().map(ToString::to_string));
+            return refuse(format!("every row would be skipped: {}", conflicts.join("; ")));
         }
         Ok((
             report,
@@ -165,13 +178,20 @@ impl Undo {
         };
         let schema = read_schema(writer)?;
         let script = rehearsal.build_script(writer, &schema)?;
-        rehearsal.run(writer, &script).map(drop)
+        rehearsal.run(writer, &script)?;
+        self.late_warnings = rehearsal.warn_of_stale_counters(&script)?;
+        Ok(())
     }
 
     /// Completes `report` after the undo's own entry, and passes the new IDs and the raced rows to `sink`.
     pub fn finish(&self, report: &mut UndoReport, sink: DetailSink<'_>) -> Result<(), Error> {
         if self.phase != Phase::Applied {
             return refuse("the undo had no effect on the private copy");
+        }
+        for warning in &self.late_warnings {
+            if !report.warnings.contains(warning) {
+                report.warnings.push(warning.clone());
+            }
         }
         let mut counts = BTreeMap::<String, u64>::new();
         self.history.journal.for_each_new_id(|new_id| {
@@ -255,6 +275,11 @@ impl Undo {
                 ));
             }
         }
+        for name in BTreeSet::from_iter(script.targets.iter().flat_map(|target| &target.virtual_tables)) {
+            report.notes.push(format!(
+                "triggers update the virtual table {name}; values that they do not write are not restored"
+            ));
+        }
         for name in self.options.excepted.iter().filter(|name| schema.is_virtual(name)) {
             report.notes.push(format!(
                 "the virtual table {name} is left alone; if it is an index, rebuild it"
@@ -279,7 +304,14 @@ impl Undo {
         }
         let needs_new_ids = |group: &ConflictGroup| {
             let table = schema.find_table(&group.table);
-            group.kind == ConflictKind::ReusedId && table.is_some_and(|table| table.key_kind == KeyKind::RowidAlias)
+            // New IDs do not help if the entry has replaced a parent, whose children prevent the removal.
+            let has_children = report
+                .conflicts
+                .iter()
+                .any(|other| other.table == group.table && other.kind == ConflictKind::NewChildren);
+            group.kind == ConflictKind::ReusedId
+                && !has_children
+                && table.is_some_and(|table| table.key_kind == KeyKind::RowidAlias)
         };
         let flag = if !self.options.assigns_new_ids && report.conflicts.iter().any(needs_new_ids) {
             "--new-ids"

@@ -64,6 +64,8 @@ impl Rehearsal<'_> {
             rowid_max: 0,
             renumbered_column: None,
             suspended_triggers: Vec::new(),
+            suspends_update_trigger: false,
+            virtual_tables: BTreeSet::new(),
             conflict_clause: "OR IGNORE",
         };
         let journal = &self.history.journal;
@@ -137,6 +139,30 @@ impl Rehearsal<'_> {
             }
         }
         refuse("too many of its conflicts depend on each other")
+    }
+
+    /// Returns a warning for each table whose triggers have seen a reverted cell in a later update. For example, moving a
+    /// ticket that was closed by accident to another project has not moved it between the counters of open tickets.
+    pub fn warn_of_stale_counters(&self, script: &Script<'_>) -> Result<Vec<String>, Error> {
+        let journal = &self.history.journal;
+        let mut warnings = Vec::new();
+        for target in script.targets.iter().filter(|target| target.suspends_update_trigger) {
+            let mut is_affected = false;
+            journal.for_each_later_change(target.table, 0, |later| {
+                if !is_affected && let Some(row) = journal.find_by_key(target.table, &later.before)? {
+                    is_affected = row.conflict.is_none() && !later.changed_columns().is_empty();
+                }
+                Ok(())
+            })?;
+            if is_affected {
+                warnings.push(format!(
+                    "later writes changed other cells of the reverted rows in {}, so counters that its triggers maintain \
+                     can be stale",
+                    target.table.name
+                ));
+            }
+        }
+        Ok(warnings)
     }
 
     fn compare_later_changes(&self, table: &Table) -> Result<(), Error> {

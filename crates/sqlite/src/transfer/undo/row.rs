@@ -191,13 +191,8 @@ impl UndoRow {
             let columns = table.columns.iter().zip(cells);
             BTreeMap::from_iter(columns.map(|(column, cell)| (column.name.clone(), format_literal(cell, encoding))))
         };
-        let key_columns = if table.primary_key.is_empty() {
-            &table.key_positions()
-        } else {
-            &table.primary_key
-        };
         let mut key = Vec::new();
-        for column in key_columns {
+        for column in &table.visible_key() {
             let value = format_literal(&self.change.latest()[*column], encoding);
             key.push(format!("{}={value}", name(column)));
         }

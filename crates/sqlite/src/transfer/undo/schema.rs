@@ -301,6 +301,15 @@ impl Table {
         self.key.iter().map(|column| column.position).collect()
     }
 
+    /// Returns the columns by which a user identifies a row: the primary key, or else the rowid.
+    pub fn visible_key(&self) -> Vec<usize> {
+        if self.primary_key.is_empty() {
+            self.key_positions()
+        } else {
+            self.primary_key.clone()
+        }
+    }
+
     /// Returns the position of the rowid or its alias.
     pub fn rowid_position(&self) -> Option<usize> {
         (self.key_kind != KeyKind::WithoutRowid).then(|| self.key[0].position)

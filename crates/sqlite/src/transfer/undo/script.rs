@@ -42,6 +42,10 @@ pub(super) struct Target<'a> {
     /// The position of the rowid, if rows whose rowid is in use get a new one.
     pub renumbered_column: Option<usize>,
     pub suspended_triggers: Vec<String>,
+    /// Whether a suspended UPDATE trigger maintains a table that is not excepted.
+    pub suspends_update_trigger: bool,
+    /// The virtual tables that the running triggers write.
+    pub virtual_tables: BTreeSet<String>,
     /// `OR IGNORE` overrides `ON CONFLICT REPLACE`, and lets the script find every row that violates a constraint.
     pub conflict_clause: &'static str,
 }
@@ -243,6 +247,9 @@ impl<'a> Script<'a> {
             }
         }
         sql.extend(self.skip_descendants());
+        for target in self.list_targets(Operation::Delete) {
+            sql.extend(keep_replacements(target.table));
+        }
         sql
     }
 
@@ -576,6 +583,29 @@ impl<'a> Script<'a> {
     pub fn parent(&self, key: &ForeignKey) -> &'a Table {
         &self.schema.tables[key.parent]
     }
+}
+
+/// Keeps a row that has replaced another, e.g. through REPLACE, if the other cannot be put back. Otherwise both would be gone.
+fn keep_replacements(table: &Table) -> [String; 2] {
+    let stage = name_stage(table);
+    let key = table.visible_key();
+    let collate = |column: &usize| {
+        format!(
+            "before{column} COLLATE {}",
+            quote_identifier(&table.columns[*column].collation)
+        )
+    };
+    let same_key = join(&key, " AND ", |column| format!("r.{}=s.after{column}", collate(column)));
+    [
+        format!(
+            "CREATE INDEX temp.{stage}_skipped ON {stage}({}) WHERE op={INSERT}",
+            join(&key, ", ", collate)
+        ),
+        format!(
+            "UPDATE {stage} AS s SET conflict=(SELECT max(r.conflict) FROM {stage} r WHERE r.op={INSERT} AND {same_key}) \
+             WHERE s.op={DELETE} AND s.conflict IS NULL"
+        ),
+    ]
 }
 
 fn delete_rows(table: &Table) -> [String; 2] {

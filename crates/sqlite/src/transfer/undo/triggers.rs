@@ -58,15 +58,26 @@ impl TriggerRules<'_> {
                 let virtual_tables = self.list_virtual_tables(trigger, &writes)?;
                 if virtual_tables.is_empty() {
                     target.suspended_triggers.push(trigger.name.clone());
+                    let is_excepted = list_tables(trigger, &writes)
+                        .iter()
+                        .all(|table| contains_name(self.excepted, table));
+                    target.suspends_update_trigger |= operation == Operation::Update && !is_excepted;
                 } else if has_words(&trigger.sql, ["REPLACE", "INTO"]) || has_words(&trigger.sql, ["OR", "REPLACE"]) {
                     self.keep_conflict_clauses(target)?;
                 }
                 written_by_undo.extend(virtual_tables);
             }
-            // An UPDATE is reverted by the same triggers, unless it assigned their columns without changing them.
-            if operation != Operation::Update
-                && let Some(table) = written_by_entry.symmetric_difference(&written_by_undo).next()
-            {
+            target
+                .virtual_tables
+                .extend(written_by_undo.iter().copied().map(str::to_owned));
+            let unrestored = if operation == Operation::Update {
+                written_by_undo
+                    .iter()
+                    .find(|table| is_one_way(&triggers, &writes, table))
+            } else {
+                written_by_entry.symmetric_difference(&written_by_undo).next()
+            };
+            if let Some(table) = unrestored {
                 let problem = format!("the triggers of {} would not restore", target.table.name);
                 return refuse_virtual(&problem, table);
             }
@@ -112,6 +123,34 @@ fn list_tables<'w>(trigger: &SchemaObject, writes: &'w BTreeSet<TableWrite>) -> 
         .iter()
         .filter(|write| write.trigger.as_ref() == Some(&trigger.name));
     own_writes.map(|write| write.table.as_str()).collect()
+}
+
+/// Returns whether the UPDATE triggers only remove rows from the virtual `table`, e.g. for a soft delete, or only add rows.
+/// The authorizer cannot report this, because both REPLACE and FTS5's `'delete'` command are an INSERT.
+fn is_one_way(triggers: &[&SchemaObject], writes: &BTreeSet<TableWrite>, table: &str) -> bool {
+    let mut inserts = 0;
+    let mut removes_rows = false;
+    for trigger in triggers {
+        if find_event(trigger) != Some(Operation::Update) || !list_tables(trigger, writes).contains(&table) {
+            continue;
+        }
+        if has_words(&trigger.sql, ["REPLACE", "INTO"]) {
+            return false;
+        }
+        for token in sql_syntax::tokenize(&trigger.sql) {
+            match token.to_ascii_uppercase().as_str() {
+                "SET" => return false,
+                "INSERT" => inserts += 1,
+                "DELETE" => removes_rows = true,
+                "'DELETE'" => {
+                    inserts -= 1;
+                    removes_rows = true;
+                }
+                _ => {}
+            }
+        }
+    }
+    inserts <= 0 || !removes_rows
 }
 
 /// Returns a statement that has the same triggers as the script's statement for `operation`.

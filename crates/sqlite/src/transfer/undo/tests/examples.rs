@@ -178,7 +178,7 @@ fn descendants_of_a_skipped_row_are_skipped_at_any_depth() {
         WITH RECURSIVE r(i) AS (SELECT 1 UNION SELECT i+1 FROM r LIMIT 200) INSERT INTO n SELECT i, nullif(i-1, 0), 0 FROM r";
     let mut database = start(
         setup,
-        &["DELETE FROM n", "INSERT INTO n(v) VALUES(1)"],
+        &["DELETE FROM n; DELETE FROM c", "INSERT INTO n(v) VALUES(1)"],
         "--skip-conflicts",
     );
     assert_eq!(database.plan().unwrap().skipped.len(), 200);
@@ -250,4 +250,60 @@ fn values_keep_their_types_and_bytes() {
             assert_undone(database, query, &Vec::from_iter(expected.iter().map(String::as_str)));
         }
     }
+}
+
+#[test]
+fn later_update_of_another_cell_warns_about_counters() {
+    let setup = "CREATE TABLE sums(high, total); INSERT INTO sums VALUES(9, 15), (10, 0);
+        CREATE TRIGGER g AFTER UPDATE ON t BEGIN
+            UPDATE sums SET total=total-old.low WHERE high=old.high; UPDATE sums SET total=total+new.low WHERE high=new.high;
+        END";
+    let entries = ["UPDATE t SET low=0", "UPDATE t SET high=10"];
+    assert!(start(setup, &entries, "").plan().unwrap().report.warnings[0].contains("stale"));
+    let mut database = start(setup, &entries[..1], "");
+    let mut plan = database.plan().unwrap();
+    assert!(plan.report.warnings.is_empty());
+    database.execute(entries[1]).unwrap();
+    database.commit(&mut plan).unwrap();
+    assert!(plan.report.warnings[0].contains("stale"));
+}
+
+#[test]
+fn update_triggers_must_both_remove_and_add_rows_of_a_virtual_table() {
+    let start_with = |body: &str| {
+        start(
+            &format!("CREATE TRIGGER g AFTER UPDATE ON t BEGIN {body} END"),
+            &["UPDATE t SET low=0"],
+            "",
+        )
+    };
+    let remove = "DELETE FROM f WHERE rowid=old.id;";
+    let add = "INSERT INTO f(rowid, name) VALUES(new.id, new.low);";
+    assert_refused(start_with(remove), "add --except f");
+    assert_refused(start_with(add), "add --except f");
+    let report = start_with(&format!("{remove}{add}")).plan().unwrap().report;
+    assert!(report.notes[0].contains("virtual table f"), "{report:?}");
+}
+
+#[test]
+fn replacement_remains_if_the_replaced_row_is_skipped() {
+    let entries = [
+        "REPLACE INTO t(id, name) VALUES(1, 'x'); DELETE FROM c",
+        "UPDATE t SET name='a' WHERE id=2",
+    ];
+    assert_undone(
+        start("", &entries, "--skip-conflicts"),
+        "SELECT name FROM t ORDER BY id",
+        &["x", "a", "c"],
+    );
+    let entries = ["PRAGMA foreign_keys=OFF; REPLACE INTO t(id, name) VALUES(2, 'x')"];
+    assert_refused(start("", &entries, ""), "add --skip-conflicts");
+}
+
+#[test]
+fn undo_that_skips_every_row_is_refused() {
+    assert_refused(
+        start("", &[DELETE, INSERT], "--skip-conflicts"),
+        "every row would be skipped",
+    );
 }

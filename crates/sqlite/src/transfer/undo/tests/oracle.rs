@@ -389,7 +389,12 @@ impl Case {
             Ok(plan) => self.commit(plan, omission)?,
             Err(reason) if reason.contains("because of conflicts") => Outcome::RefusedForConflicts,
             Err(reason) => {
-                let expected = ["changed no rows", "VACUUM", "referenced key"];
+                let expected = [
+                    "changed no rows",
+                    "VACUUM",
+                    "referenced key",
+                    "every row would be skipped",
+                ];
                 ensure(expected.iter().any(|text| reason.contains(text)), reason)?;
                 Outcome::RefusedOutright
             }
