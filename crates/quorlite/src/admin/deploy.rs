@@ -292,7 +292,12 @@ impl<'d> Deployment<'d> {
             return Ok(outdated);
         }
         let members = self.connect()?.fetch_members()?;
-        let mut blockers = Vec::new();
+        // The new settings may have stopped a host in an earlier run, even if this run does not select it.
+        let failed = self
+            .unselected
+            .iter()
+            .filter(|target| target.facts.state == NodeState::Failed);
+        let mut blockers = Vec::from_iter(failed.map(|target| target.host.name.as_str()));
         for target in &mut self.targets {
             let host = target.host;
             let member = members.iter().find(|member| member.id == host.name);
@@ -439,7 +444,8 @@ fn wait_for_credentials(target: &Target<'_>) -> Result<()> {
         };
         ensure!(
             Instant::now() < deadline,
-            "could not log in with clients/admin.password and ca.pem: {error}"
+            "could not log in with clients/admin.password and ca.pem: {error}; if the node's flags are the cause, \
+             correct them, stop the node, and deploy again"
         );
         if !std::mem::replace(&mut has_reported, true) {
             target.report("waiting for the node to accept the directory's credentials");
