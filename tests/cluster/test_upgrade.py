@@ -231,13 +231,12 @@ def wait_for_log(node, text):
     wait_for(lambda: text in node.log.read_text(), f"{node.name} to log {text!r}", TIMEOUT_S, poll_s=0.2)
 
 
-def check_outdated_replica(cluster, replica, current):
+def check_outdated_replica(cluster, replica, current, new_index):
     """Starts `replica` with the earlier build after the cluster version has been raised, and then upgrades it."""
-    new_index = cluster.leader().applied()
     replica.start()
     wait_for_log(replica, "upgrade it to Quorlite")
-    wait_for_log(replica, f"unsupported command version {NEW_CLUSTER_VERSION}")
-    assert not replica.is_running() or replica.applied() < new_index
+    wait_for_log(replica, "makes no progress")
+    assert replica.applied() < new_index
 
     kill_and_compact(cluster, cluster.nodes[0], replica)
     replica.start()
@@ -312,9 +311,10 @@ def test_rolling_upgrade(make_cluster, baseline, quorlited, shell, request):
     with Workload(cluster) as workload:
         upgrade_two_nodes(cluster, baseline, quorlited, workload)
         finish_upgrade(cluster, replica, quorlited, shell)
+        new_index = cluster.leader().applied()
         workload.wait_for_progress("raised the cluster version")
         verify(cluster)
-        check_outdated_replica(cluster, replica, quorlited)
+        check_outdated_replica(cluster, replica, quorlited, new_index)
         workload.wait_for_progress(f"upgraded {replica.name}")
     cluster.nodes.append(replica)
     writes, transactions = workload.finish()
