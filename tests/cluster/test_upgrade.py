@@ -164,9 +164,14 @@ def restart(node, binary):
 
 
 def transfer_database(cluster, sender, receiver):
-    """Makes `sender` send a snapshot to `receiver`."""
+    """Kills `receiver` and compacts the log of `sender`, so that only a snapshot can bring `receiver` up to date."""
+    (third,) = [node for node in cluster.nodes if node not in (sender, receiver)]
+    # The sender compacts its log as a follower, because a leader retains the entries that it is trying to replicate.
+    make_leader(cluster, third)
     check_not_quarantined(receiver)
-    kill_and_compact(cluster, sender, receiver)
+    receiver.kill()
+    compact_log(sender, third.status("store.raft.last_log_index"))
+    make_leader(cluster, sender)
     term = sender.status("store.raft.term")
     receiver.start().wait_ready(TIMEOUT_S)
     wait_for(lambda: has_installed_snapshot(receiver), f"{receiver.name} to install a snapshot", TIMEOUT_S, poll_s=0.1)
@@ -175,20 +180,14 @@ def transfer_database(cluster, sender, receiver):
     )
 
 
-def kill_and_compact(cluster, sender, receiver):
-    """Kills `receiver` and compacts the log of `sender`, which then leads. Only a snapshot can update `receiver`."""
-    third = next(node for node in cluster.nodes if node not in (sender, receiver))
-    # The sender compacts its log as a follower, because a leader retains the entries that it is trying to replicate.
-    make_leader(cluster, third)
-    receiver.kill()
-    last_index = third.status("store.raft.last_log_index")
+def compact_log(node, index):
+    """Makes `node` purge its log beyond `index`."""
 
     def is_compacted():
-        sender.request("POST", "/snapshot?trailing_logs=1", timeout_s=TIMEOUT_S)
-        return sender.status("store.raft.purged_index") > last_index
+        node.request("POST", "/snapshot?trailing_logs=1", timeout_s=TIMEOUT_S)
+        return node.status("store.raft.purged_index") > index
 
-    wait_for(is_compacted, f"{sender.name} to compact its log", TIMEOUT_S, poll_s=0.5)
-    make_leader(cluster, sender)
+    wait_for(is_compacted, f"{node.name} to compact its log", TIMEOUT_S, poll_s=0.5)
 
 
 def has_installed_snapshot(node):
@@ -238,7 +237,9 @@ def check_outdated_replica(cluster, replica, current, new_index):
     wait_for_log(replica, "makes no progress")
     assert replica.applied() < new_index
 
-    kill_and_compact(cluster, cluster.nodes[0], replica)
+    # Only this leader would send a snapshot. The replica rejects another leader's entries without reporting its index.
+    replica.kill()
+    compact_log(cluster.leader(), new_index)
     replica.start()
     wait_for_log(replica, "which was written by a newer release")
     assert replica.process.wait(TIMEOUT_S) != 0
