@@ -296,8 +296,11 @@ async fn wait_until_archive_lag_covers_now(leader: &TestServer) -> Instant {
 fn count_encrypted_files(dir: &Path) -> usize {
     let entries = std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
     let count = |path: PathBuf| {
-        // These objects contain nothing but a version.
-        if path.ends_with("timelines") || path.ends_with("repository.json") {
+        // These objects contain nothing but a version, or the random number that shows whether a directory is shared.
+        let is_probe = path
+            .file_name()
+            .is_some_and(|name| name.to_string_lossy().contains(".probe"));
+        if path.ends_with("timelines") || path.ends_with("repository.json") || is_probe {
             0
         } else if path.is_dir() {
             count_encrypted_files(&path)
