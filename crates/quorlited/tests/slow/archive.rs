@@ -296,16 +296,17 @@ async fn wait_until_archive_lag_covers_now(leader: &TestServer) -> Instant {
 fn count_encrypted_files(dir: &Path) -> usize {
     let entries = std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
     let count = |path: PathBuf| {
-        // These objects contain nothing but a version, or the random number that shows whether a directory is shared.
-        let is_probe = path
-            .file_name()
-            .is_some_and(|name| name.to_string_lossy().contains(".probe"));
-        if path.ends_with("timelines") || path.ends_with("repository.json") || is_probe {
+        // These objects contain nothing but a version.
+        if path.ends_with("timelines") || path.ends_with("repository.json") {
             0
         } else if path.is_dir() {
             count_encrypted_files(&path)
         } else {
             let bytes = std::fs::read(&path).unwrap();
+            // The probe for a shared directory is a random number. Its temporary file has no recognizable name.
+            if String::from_utf8_lossy(&bytes).parse::<u64>().is_ok() {
+                return 0;
+            }
             let mut head = &b"age-encryption.org/v1\n"[..];
             // The node may have been killed before it wrote the complete encryption header.
             if path.extension().is_some_and(|extension| extension == "unfinished") {
