@@ -10,7 +10,12 @@ permissions:
   contents: read
 
 jobs:
+  # Every stage of .ci/run. Short stages share a job, because each job builds the server.
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        stages: [readme, style clippy, system simulator chaos, slow, pytest, javascript python go java]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container:
@@ -20,7 +25,23 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: ./.github/actions/setup
-      - run: .ci/run
+      # The README's command must work without a cache.
+      - uses: Swatinem/rust-cache@v2
+        if: matrix.stages != 'readme'
+        with:
+          key: ${{ matrix.stages }}
+      - uses: actions/cache@v4
+        if: matrix.stages != 'readme'
+        with:
+          path: |
+            ~/.cache/uv
+            ~/.m2/repository
+            ~/.npm
+            ~/go/pkg/mod
+            target/go-cache
+          key: packages-${{ matrix.stages }}-${{ hashFiles('tests/uv.lock', 'clients/js/package-lock.json', 'clients/go/**/go.sum', 'clients/java/pom.xml') }}
+          restore-keys: packages-${{ matrix.stages }}-
+      - run: .ci/run ${{ matrix.stages }}
 
   # Tier 1 on real ARM64 hardware, whose memory ordering qemu does not reproduce.
   arm64:

@@ -18,8 +18,9 @@ jobs:
         # - large_data: needs 10 GB of disk space in addition to the build, and an idle disk.
         # - performance: compares the throughput of two runs, and instruction counts that depend on the CPU model.
         group:
-          [api, applications, backup, chaos, clients, containers, deployment, docs, durability, fuzz, java, mutations,
-           overload, platforms, python, robustness, sanitizers, selftest, simulator, simulator_debug, soak, upgrade]
+          [api, applications, backup, chaos, clients, containers, deployment, discovery, docs, durability, fuzz, java,
+           mutations, overload, platforms, python, replicas, robustness, sanitizers, selftest, simulator, simulator_debug,
+           soak, upgrade]
     runs-on: ubuntu-24.04
     # The `platforms` group builds the server for four targets.
     timeout-minutes: ${{ matrix.group == 'platforms' && 120 || 75 }}

@@ -20,7 +20,7 @@ import pytest
 from harness.cluster import Cluster, check_one_cluster, die_with_parent, free_ports
 from harness.tools import TOOLS, install_debian_packages
 
-pytestmark = pytest.mark.cluster
+pytestmark = pytest.mark.discovery
 
 
 NODES = 5

@@ -8,7 +8,7 @@ import pytest
 
 from harness.cluster import output, wait_for
 
-pytestmark = pytest.mark.cluster
+pytestmark = pytest.mark.replicas
 
 REAP_TIMEOUT_S = 3
 
