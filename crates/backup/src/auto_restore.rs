@@ -25,6 +25,7 @@ use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
+use common::responses::task::Stage;
 use common::{Backoff, duration};
 use futures_util::TryStreamExt;
 use metrics::{Counter, Registry};
@@ -59,7 +60,7 @@ use crate::log::{Log, find_last_write_us};
 use crate::names::{Backup, BackupKind, Location, Record, parse_stamped_name};
 use crate::operations::Backups;
 use crate::planner::{Goal, Plan};
-use crate::reports::{Progress, RestoreRequest, Stage};
+use crate::reports::{Progress, RestoreRequest};
 use crate::repository::{CHANGES_UNKNOWN_WARNING, Settings};
 use crate::target::{Selector, Target};
 use crate::timestamp::now_us;

@@ -7,6 +7,8 @@
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
+use common::responses::recovery::{Listing, RestorePoint};
+use common::responses::task::Stage;
 use futures_util::stream::BoxStream;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use protocol::history::Timeline;
@@ -29,7 +31,7 @@ use crate::listing;
 use crate::log::Access;
 use crate::names::{Backup, BackupKind, Segment};
 use crate::planner::{self, Plan, Planner};
-use crate::reports::{Detail, Listing, Progress, RestorePoint, RestoreRequest, Stage};
+use crate::reports::{Detail, Progress, RestoreRequest};
 use crate::repository::{MISSING_REASON, Repository, Settings, expect_object};
 use crate::storage::encryption::EncryptionKey;
 use crate::target::{Selector, Target, format_qualified_index};

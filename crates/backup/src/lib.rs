@@ -63,7 +63,6 @@ mod timestamp;
 #[cfg(test)]
 mod tests;
 
-pub use sqlite::transfer::table_restore::TableChange;
 pub use sqlite::transfer::undo::UndoOptions;
 
 pub use crate::auto_restore::Restore;
@@ -72,7 +71,7 @@ pub use crate::config::{AutoBackup, AutoRestore};
 pub use crate::error::{Error, Rejection};
 pub use crate::offline::{ArchiveEnd, Offline, OfflineRestore, fetch_archive_end};
 pub use crate::operations::undo::UndoRequest;
-pub use crate::operations::{Backups, TableRestoreReport, TableRestoreRequest};
+pub use crate::operations::{Backups, TableRestoreRequest};
 pub use crate::repository::Settings;
 pub use crate::scheduler::Scheduler;
 pub use crate::storage::encryption::create_key_file;

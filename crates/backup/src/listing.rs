@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 
 use bytesize::ByteSize;
+use common::responses::recovery::{ListedBackup, ListedGap, ListedHistory, ListedRange, Listing, PlanSummary};
 
 use crate::catalog::Catalog;
 use crate::heads;
 use crate::log::{Access, Range, find_last_write_us, sum_stored_bytes};
 use crate::names::{Backup, BackupKind, Trust};
 use crate::planner::{self, Plan, Planner};
-use crate::reports::{Detail, ListedBackup, ListedGap, ListedHistory, ListedRange, Listing, PlanSummary};
+use crate::reports::Detail;
 use crate::target::{Selector, Target};
 use crate::timestamp::{format_distinct, format_rfc3339};
 
@@ -64,7 +65,7 @@ impl ListingBuilder<'_> {
         let history = planner.history;
         let mut listed = ListedHistory {
             id: history.id.to_string(),
-            state: if history.is_head() { "head" } else { "retired" },
+            state: if history.is_head() { "head" } else { "retired" }.to_owned(),
             is_own: history.is_own,
             is_foreign: self.catalog.is_foreign(history.end.timeline),
             cluster_id: self
@@ -149,7 +150,7 @@ impl ListingBuilder<'_> {
                 _ => backup.point.index,
             },
             bytes: backup.bytes,
-            kind: backup.kind.name(),
+            kind: backup.kind.name().to_owned(),
             is_suspect: self.catalog.trust_of(backup) == Trust::Suspect,
             is_missing: self.catalog.lost.contains(backup),
         };

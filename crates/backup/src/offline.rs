@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use common::responses::recovery::{Listing, RestorePoint, SearchReport};
 use protocol::Position;
 use protocol::entry::SettingsChange;
 use store::history::{ClusterId, Point, RestoreRecord, TimelinePath};
@@ -15,7 +16,7 @@ use crate::executor::Reader;
 use crate::heads;
 use crate::log::Access;
 use crate::planner::Planner;
-use crate::reports::{Detail, Listing, Progress, RestorePoint, RestoreRequest, SearchReport, SearchRequest};
+use crate::reports::{Detail, Progress, RestoreRequest, SearchRequest};
 use crate::repository::{CHANGES_UNKNOWN_WARNING, Repository, Settings};
 use crate::search::search;
 use crate::target::{Selector, Target};

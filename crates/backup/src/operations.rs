@@ -14,6 +14,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use chrono::{DateTime, Utc};
+use common::responses::recovery::{
+    DrillReport, Listing, PlanSummary, RestorePoint, RestoreReport, SearchReport, TableRestoreReport,
+};
+use common::responses::task::Stage;
 use futures_util::TryStreamExt;
 use protocol::entry::{LoadFormat, SettingsChange};
 use protocol::request::{ReadLevel, ReplyOutcome, WriteReply};
@@ -25,7 +29,6 @@ use service::{
     authorize,
 };
 use sqlite::QueryCancelToken;
-use sqlite::transfer::table_restore::TableRestorePlan;
 use store::events::{Event, EventKind};
 use store::history::RestoreRecord;
 use store::node::ReadRequest;
@@ -47,10 +50,7 @@ use crate::local_database::{create_scratch_dir, database_bytes, is_unused};
 use crate::log::Access;
 use crate::names::{Backup, BackupKind, Record};
 use crate::planner::{self, Plan, Planner};
-use crate::reports::{
-    Detail, DrillReport, Listing, PlanSummary, Progress, RestorePoint, RestoreReport, RestoreRequest, SearchReport,
-    SearchRequest, Stage,
-};
+use crate::reports::{Detail, Progress, RestoreRequest, SearchRequest};
 use crate::repository::{CHANGES_UNKNOWN_WARNING, Settings};
 use crate::search::search;
 use crate::status::{BackupStatus, CompletedBackup};
@@ -93,17 +93,6 @@ pub struct TableRestoreRequest {
     pub state: RestoreRequest,
     /// Whether to only report what would change.
     pub is_preview: bool,
-}
-
-/// The result of a table restore or its preview.
-#[derive(Clone, Debug)]
-pub struct TableRestoreReport {
-    /// The past state.
-    pub point: RestorePoint,
-    /// What the restore changes.
-    pub plan: TableRestorePlan,
-    /// The log index of the restore, or `None` for a preview.
-    pub index: Option<u64>,
 }
 
 /// The backup repository of a running node. Cheap to clone.
@@ -673,7 +662,11 @@ impl Backups {
             let load = self.send_file(caller, file, None, target, progress).await?;
             index = Some(finish_load(load, LoadFormat::Tables, progress).await?);
         }
-        Ok(TableRestoreReport { point, plan, index })
+        Ok(TableRestoreReport {
+            restore_point: point,
+            plan,
+            index,
+        })
     }
 
     /// Sends `file` to all nodes. `record` is installed with it, and `target` describes it for the event.

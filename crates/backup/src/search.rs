@@ -8,6 +8,8 @@
 //!  before the archive            missing                         not archived yet
 //! ```
 
+use common::responses::recovery::{FoundEntry, SearchGap, SearchGapKind, SearchReport};
+use common::responses::task::Stage;
 use futures_util::TryStreamExt;
 use store::node::archive::ArchiveSegment;
 
@@ -15,7 +17,7 @@ use crate::catalog::Run;
 use crate::error::{Error, RejectionReason};
 use crate::executor::Reader;
 use crate::planner::{self, Planner};
-use crate::reports::{FoundEntry, Progress, SearchGap, SearchGapKind, SearchReport, SearchRequest, Stage};
+use crate::reports::{Progress, SearchRequest};
 use crate::target::Target;
 use crate::text_filter::TextFilter;
 use crate::timestamp::{format_rfc3339, format_utc, parse_time};

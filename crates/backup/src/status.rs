@@ -63,7 +63,7 @@ impl BackupStatus {
     }
 }
 
-/// The current state of automatic backups. Followers copy it from the leader.
+/// The current state of automatic backups. Followers copy it from the leader as JSON, so it is a frozen format.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AutoBackupState {
     /// The destination of the backups, as a path or a URL.

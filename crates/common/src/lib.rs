@@ -6,12 +6,12 @@ pub mod cli_docs;
 pub mod config_file;
 pub mod duration;
 pub mod pg_dump;
+pub mod responses;
 pub mod restore_point;
 pub mod setup_directory;
 pub mod sqlite_header;
 pub mod state_file;
 pub mod terminal;
-pub mod undo;
 
 use std::error::Error;
 use std::net::{IpAddr, Ipv6Addr};

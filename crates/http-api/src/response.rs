@@ -15,6 +15,8 @@ use hyper::body::{Body, Frame, SizeHint};
 use hyper::header::{HeaderMap, HeaderValue};
 use memory::{Exhausted, OutputBuffer, Share};
 use protocol::request::RequestFailure;
+use serde::Serialize;
+use serde_json::ser::{PrettyFormatter, Serializer};
 use service::TruncatedBody;
 
 use crate::json::results::{ElementShape, ResponseStyle, ResponseTail, ResultsWriter};
@@ -95,6 +97,21 @@ impl ApiResponse {
         let mut json = JsonWriter::new(Pretty::from(pretty));
         json.tree(value);
         Self::json(json.out)
+    }
+
+    /// Creates a JSON response whose fields are in the order of their declaration.
+    pub fn serialize(value: &impl Serialize, pretty: bool) -> Self {
+        let mut body = Vec::new();
+        let written = if pretty {
+            let formatter = PrettyFormatter::with_indent(b"    ");
+            value.serialize(&mut Serializer::with_formatter(&mut body, formatter))
+        } else {
+            value.serialize(&mut Serializer::new(&mut body))
+        };
+        match written {
+            Ok(()) => Self::json(body),
+            Err(error) => Self::failure(StatusCode::INTERNAL_SERVER_ERROR, error),
+        }
     }
 
     /// Creates a plain text response.

@@ -30,6 +30,7 @@ use client::{
     add_connection_hint, is_from_node, is_gateway_error, is_tls_error, parse_members,
 };
 use reqwest::header::{CONTENT_TYPE, LOCATION};
+use serde::de::DeserializeOwned;
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
@@ -522,8 +523,13 @@ impl<'c> StreamedResponse<'c> {
         Ok(String::from_utf8_lossy(&body).into_owned())
     }
 
-    /// Reads the whole body as JSON.
+    /// Reads the whole body as untyped JSON, for the responses that rqlite defines.
     pub fn json(self) -> Result<serde_json::Value, ClientError> {
+        self.parse()
+    }
+
+    /// Reads the whole body as JSON. Fails if a field of `T` is missing.
+    pub fn parse<T: DeserializeOwned>(self) -> Result<T, ClientError> {
         serde_json::from_str(&self.text()?).map_err(ClientError::Json)
     }
 }

@@ -8,7 +8,7 @@ use std::io::{self, Write as _};
 use std::process::ExitCode;
 
 use client::{is_expired_certificate_error, is_tls_error};
-use serde::{Deserialize, Serialize};
+use common::responses::activity::{Health, HealthReport, Problem};
 
 use crate::arguments::ConnectionArguments;
 use crate::client::{ApiClient, ClientError, Member, OutgoingRequest, StatusCode};
@@ -32,36 +32,6 @@ pub struct DoctorArguments {
     connection: ConnectionArguments,
 }
 
-/// The severity of a problem, or of the most urgent problem in a report. The discriminant is the exit code.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Health {
-    #[default]
-    Healthy = 0,
-    Warning = 1,
-    Critical = 2,
-}
-
-/// A response of `/quorlite/problems`.
-#[derive(Debug, Deserialize, Serialize)]
-pub struct HealthReport {
-    pub status: Health,
-    problems: Vec<Problem>,
-}
-
-#[derive(Debug, Default, Deserialize, Serialize)]
-struct Problem {
-    name: String,
-    severity: Health,
-    node: String,
-    /// An RFC 3339 time, or `None` for a problem that the client has found.
-    since: Option<String>,
-    summary: String,
-    description: String,
-    remedy: String,
-    reported_by: Vec<String>,
-}
-
 /// Runs `quorlite doctor`.
 pub fn main(arguments: &DoctorArguments) -> ExitCode {
     match fetch_and_print_report(arguments) {
@@ -75,10 +45,10 @@ pub fn main(arguments: &DoctorArguments) -> ExitCode {
 
 fn fetch_and_print_report(arguments: &DoctorArguments) -> anyhow::Result<Health> {
     let client = ApiClient::new(arguments.connection.resolve()?)?;
-    let report = match HealthReport::fetch(&client) {
+    let report = match fetch_health_report(&client) {
         // The node cannot report this problem itself, because no connection to it succeeds.
         Err(ClientError::Connect(reason)) if is_expired_certificate_error(&reason) => {
-            HealthReport::from_problems(vec![Problem::expired_certificate(client.host(), reason)])
+            HealthReport::from_problems(vec![describe_expired_certificate(client.host(), reason)])
         }
         Err(ClientError::Connect(reason) | ClientError::ConnectionLost(reason)) if is_tls_error(&reason) => {
             anyhow::bail!("TLS handshake failed: {reason}")
@@ -90,117 +60,99 @@ fn fetch_and_print_report(arguments: &DoctorArguments) -> anyhow::Result<Health>
             | ClientError::Timeout(_)),
         ) => HealthReport::from_problems(vec![Problem {
             severity: Health::Critical,
-            ..Problem::unreachable(client.host(), error.to_string())
+            ..describe_unreachable_node(client.host(), error.to_string())
         }]),
         fetched => fetched?,
     };
     let text = if arguments.json {
         serde_json::to_string_pretty(&report)?
     } else {
-        report.format()
+        format_health_report(&report)
     };
     writeln!(io::stdout(), "{text}")?;
     Ok(report.status)
 }
 
-impl HealthReport {
-    /// Fetches the problems of all members through the connected node.
-    pub fn fetch(client: &ApiClient) -> Result<Self, ClientError> {
-        let response = client.send(&OutgoingRequest::get("quorlite/problems"))?;
-        if response.status() == StatusCode::NOT_FOUND {
-            drop(response);
-            return Ok(Self::from_members(&client.fetch_members()?));
-        }
-        serde_json::from_str(&response.error_for_status()?.text()?).map_err(ClientError::Json)
+/// Fetches the problems of all members through the connected node.
+pub fn fetch_health_report(client: &ApiClient) -> Result<HealthReport, ClientError> {
+    let response = client.send(&OutgoingRequest::get("quorlite/problems"))?;
+    if response.status() == StatusCode::NOT_FOUND {
+        drop(response);
+        return Ok(diagnose_members(&client.fetch_members()?));
     }
+    response.error_for_status()?.parse()
+}
 
-    /// Builds the report for an rqlite cluster, which has no list of problems.
-    fn from_members(members: &[Member]) -> Self {
-        let mut problems = Vec::new();
-        if !members.iter().any(|member| member.leader) {
-            problems.push(Problem {
-                name: "no_leader".to_owned(),
-                severity: Health::Critical,
-                node: "all nodes".to_owned(),
-                summary: "no leader, so writes are unavailable".to_owned(),
-                description: "no member is the leader".to_owned(),
-                remedy: "start the unreachable voters or repair the network".to_owned(),
-                ..Problem::default()
-            });
-        }
-        for member in members.iter().filter(|member| !member.reachable) {
-            let description = format!("could not reach {}: {}", member.addr, member.error);
-            problems.push(Problem::unreachable(member.id.clone(), description));
-        }
-        Self::from_problems(problems)
+/// Builds the report for an rqlite cluster, which has no list of problems.
+fn diagnose_members(members: &[Member]) -> HealthReport {
+    let mut problems = Vec::new();
+    if !members.iter().any(|member| member.leader) {
+        problems.push(Problem {
+            name: "no_leader".to_owned(),
+            severity: Health::Critical,
+            node: "all nodes".to_owned(),
+            summary: "no leader, so writes are unavailable".to_owned(),
+            description: "no member is the leader".to_owned(),
+            remedy: "start the unreachable voters or repair the network".to_owned(),
+            ..Problem::default()
+        });
     }
-
-    fn from_problems(problems: Vec<Problem>) -> Self {
-        let status = problems
-            .iter()
-            .map(|problem| problem.severity)
-            .max()
-            .unwrap_or_default();
-        Self { status, problems }
+    for member in members.iter().filter(|member| !member.reachable) {
+        let description = format!("could not reach {}: {}", member.addr, member.error);
+        problems.push(describe_unreachable_node(member.id.clone(), description));
     }
+    HealthReport::from_problems(problems)
+}
 
-    /// Returns the number of problems.
-    pub fn problem_count(&self) -> usize {
-        self.problems.len()
+/// Formats the report for a person, with one paragraph per problem.
+pub fn format_health_report(report: &HealthReport) -> String {
+    if report.problems.is_empty() {
+        return "No problems found.".to_owned();
     }
+    Vec::from_iter(report.problems.iter().map(format_problem)).join("\n\n")
+}
 
-    /// Formats the report for a person, with one paragraph per problem.
-    pub fn format(&self) -> String {
-        if self.problems.is_empty() {
-            return "No problems found.".to_owned();
-        }
-        Vec::from_iter(self.problems.iter().map(Problem::format)).join("\n\n")
+fn describe_expired_certificate(node: String, description: String) -> Problem {
+    Problem {
+        name: "certificate_expired".to_owned(),
+        severity: Health::Critical,
+        node,
+        summary: "TLS certificate has expired".to_owned(),
+        description,
+        remedy: "replace the certificate, e.g. with `quorlited setup DIR` or `quorlited cert DIR HOST`; no \
+                 restart is needed"
+            .to_owned(),
+        ..Problem::default()
     }
 }
 
-impl Problem {
-    fn expired_certificate(node: String, description: String) -> Self {
-        Self {
-            name: "certificate_expired".to_owned(),
-            severity: Health::Critical,
-            node,
-            summary: "TLS certificate has expired".to_owned(),
-            description,
-            remedy: "replace the certificate, e.g. with `quorlited setup DIR` or `quorlited cert DIR HOST`; no \
-                     restart is needed"
-                .to_owned(),
-            ..Self::default()
-        }
+fn describe_unreachable_node(node: String, description: String) -> Problem {
+    Problem {
+        name: "node_unreachable".to_owned(),
+        severity: Health::Warning,
+        node,
+        summary: "node is unreachable".to_owned(),
+        description,
+        remedy: "start the node or repair the network".to_owned(),
+        ..Problem::default()
     }
+}
 
-    fn unreachable(node: String, description: String) -> Self {
-        Self {
-            name: "node_unreachable".to_owned(),
-            severity: Health::Warning,
-            node,
-            summary: "node is unreachable".to_owned(),
-            description,
-            remedy: "start the node or repair the network".to_owned(),
-            ..Self::default()
-        }
+fn format_problem(problem: &Problem) -> String {
+    let severity = if problem.severity == Health::Critical {
+        "CRITICAL"
+    } else {
+        "WARNING"
+    };
+    let mut lines = vec![
+        format!("{severity} {}: {} ({})", problem.node, problem.summary, problem.name),
+        format!("  Detail: {}", problem.description),
+    ];
+    if let Some(since) = &problem.since {
+        let whole_seconds = since.split(['.', 'Z']).next().unwrap_or(since).replace('T', " ");
+        let reporters = problem.reported_by.join(", ");
+        lines.push(format!("  Since:  {whole_seconds} UTC, reported by {reporters}"));
     }
-
-    fn format(&self) -> String {
-        let severity = if self.severity == Health::Critical {
-            "CRITICAL"
-        } else {
-            "WARNING"
-        };
-        let mut lines = vec![
-            format!("{severity} {}: {} ({})", self.node, self.summary, self.name),
-            format!("  Detail: {}", self.description),
-        ];
-        if let Some(since) = &self.since {
-            let whole_seconds = since.split(['.', 'Z']).next().unwrap_or(since).replace('T', " ");
-            let reporters = self.reported_by.join(", ");
-            lines.push(format!("  Since:  {whole_seconds} UTC, reported by {reporters}"));
-        }
-        lines.push(format!("  Remedy: {}", self.remedy));
-        Vec::from_iter(lines.iter().map(|line| replace_control_chars(line))).join("\n")
-    }
+    lines.push(format!("  Remedy: {}", problem.remedy));
+    Vec::from_iter(lines.iter().map(|line| replace_control_chars(line))).join("\n")
 }

@@ -154,18 +154,7 @@ impl Drop for StatusLine {
 }
 
 /// Shortens an RFC 3339 time in UTC to whole seconds, e.g. `2026-12-01T10:15:00Z`.
-pub fn format_time(time: &Value) -> String {
-    let text = as_text(time);
-    text.split_once('.')
-        .map_or(text.to_owned(), |(seconds, _)| format!("{seconds}Z"))
-}
-
-/// Returns a JSON string, or an empty string for any other value.
-pub fn as_text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
-/// Returns the elements of a JSON array, or no elements for any other value.
-pub fn as_list(value: &Value) -> &[Value] {
-    value.as_array().map_or(&[], Vec::as_slice)
+pub fn format_time(time: &str) -> String {
+    time.split_once('.')
+        .map_or(time.to_owned(), |(seconds, _)| format!("{seconds}Z"))
 }

@@ -4,7 +4,8 @@
 //!  backup ──► log archive ──► Raft log ──► plan ──► load the script ──► Raft log ──► check
 //! ```
 
-use common::undo::{UndoDetail, UndoReport, describe_unchecked};
+use common::responses::task::Stage;
+use common::responses::undo::{UndoDetail, UndoReport, describe_unchecked};
 use protocol::entry::{LoadFormat, UndoRecord};
 use protocol::request::ReadLevel;
 use service::transfer::reserve_backup_resources;
@@ -21,7 +22,7 @@ use crate::catalog::Run;
 use crate::executor::Reader;
 use crate::operations::{ARCHIVING_OFF_MESSAGE, Backups, fail, finish_load, reject, to_read_error};
 use crate::planner::Planner;
-use crate::reports::{Progress, RestoreRequest, Stage};
+use crate::reports::{Progress, RestoreRequest};
 use crate::target::{Selector, Target};
 
 /// Number of bytes that are read from the Raft log at a time.

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
+use common::responses::recovery::{Listing, RestoreReport, SearchReport};
 use fake_bucket::{Fault, Object, StoppableTask, TestBucket};
 use protocol::entry::SettingsChange;
 use protocol::request::{ReadLevel, RequestKind, Statement};
@@ -10,7 +11,7 @@ use service::{Caller, ServiceOptions};
 use store::node::ReadRequest;
 use tempfile::NamedTempFile;
 
-use crate::reports::{Detail, Listing, Progress, RestoreReport, RestoreRequest, SearchReport, SearchRequest};
+use crate::reports::{Detail, Progress, RestoreRequest, SearchRequest};
 use crate::scheduler::Scheduler;
 use crate::scheduler::counters::SchedulerMetrics;
 use crate::status::AutoBackupState;

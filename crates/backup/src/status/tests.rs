@@ -6,6 +6,11 @@ use tokio::time::Instant;
 use crate::status::{AutoBackupState, LogArchiveStatus};
 
 #[test]
+fn frozen_format_of_the_status_between_nodes() {
+    fixtures::check_json::<AutoBackupState>("backup-status");
+}
+
+#[test]
 fn follower_reports_an_error_while_the_leader_takes_no_backups() {
     let healthy = AutoBackupState {
         destination: "s3://nightly/db".to_owned(),

@@ -132,7 +132,10 @@ fn empty_database_is_listed_first_even_if_it_was_stored_last() {
     empty.taken_us = world.now_us + SECOND_US;
     catalog.add_backup(empty);
     let backups = listing::list(&catalog, &Access::default(), Detail::Verbose).backups;
-    assert_eq!(Vec::from_iter(backups.iter().map(|it| it.kind)), ["extra", "requested"]);
+    assert_eq!(
+        Vec::from_iter(backups.iter().map(|it| it.kind.as_str())),
+        ["extra", "requested"]
+    );
 }
 
 #[test]

@@ -5,7 +5,12 @@ use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::time::{Duration, UNIX_EPOCH};
 
+use common::responses::activity::{
+    Collected, Event, EventList, Health, HealthReport, LocalQueryList, NodeQuery, Problem, QueriedNode, Query,
+    QueryList, StatementList, StatementStatistics,
+};
 use hyper::{Method, StatusCode};
+use serde::Serialize;
 use service::activity::{
     ActivityRequest, ClusterActivity, QueryKind, QuerySummary, ReportedEvent, StatementCounters, StatementSummary,
 };
@@ -15,7 +20,7 @@ use service::{FailureKind, Permission};
 use crate::endpoint::PathMatch::Exactly;
 use crate::endpoint::RouteHandler::Always;
 use crate::endpoint::{ApiRoute, GET, HandlerResult, json_route};
-use crate::json::writer::{self, JsonWriter, Pretty};
+use crate::json::writer;
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
 
@@ -57,32 +62,27 @@ async fn handle_queries(request: &mut ApiRequest) -> HandlerResult {
         return cancel_query(request).await;
     }
     if !request.params.has_flag("cluster") && !request.params.has_flag("node") {
-        let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
-        json.begin_object();
-        json.key("queries").begin_array();
-        let queries = request
-            .state
-            .startup
-            .backend()
-            .map(|backend| backend.service.activity().list_queries());
-        for query in queries.unwrap_or_default() {
-            write_query(&mut json, None, &query);
-        }
-        json.end_array();
-        json.end_object();
-        return Ok(ApiResponse::json(json.out));
+        let backend = request.state.startup.backend();
+        let running = backend.map_or_else(Vec::new, |backend| backend.service.activity().list_queries());
+        let list = LocalQueryList {
+            queries: running.into_iter().map(describe_query).collect(),
+        };
+        return Ok(ApiResponse::serialize(&list, request.params.has_flag("pretty")));
     }
     let selection = ActivityRequest {
         wants_queries: true,
         ..ActivityRequest::default()
     };
-    respond(request, selection, |json, activity, limit| {
-        json.key("queries").begin_array();
-        for (node, query) in activity.queries.iter().take(limit) {
-            write_query(json, Some(node), query);
+    respond(request, selection, |activity, limit| {
+        let listed = activity.queries.into_iter().take(limit);
+        let queries = listed.map(|(node, query)| NodeQuery {
+            node,
+            query: describe_query(query),
+        });
+        QueryList {
+            queries: queries.collect(),
+            count: activity.query_count,
         }
-        json.end_array();
-        json.key("count").integer(activity.query_count);
     })
     .await
 }
@@ -136,20 +136,17 @@ async fn handle_statements(request: &mut ApiRequest) -> HandlerResult {
         resets_statistics,
         ..ActivityRequest::default()
     };
-    respond(request, selection, |json, activity, limit| {
-        if resets_statistics {
-            return;
-        }
-        let statements = &mut activity.statistics.statements;
+    if resets_statistics {
+        return respond(request, selection, |_, _| ()).await;
+    }
+    respond(request, selection, |activity, limit| {
+        let mut statements = activity.statistics.statements;
         statements.sort_by_key(|statement| Reverse((sort_key(&statement.counters), statement.counters.total_ns)));
-        json.key("statements").begin_array();
-        statements
-            .iter()
-            .take(limit)
-            .for_each(|statement| write_statement(json, statement));
-        json.end_array();
-        json.key("count").integer(statements.len());
-        json.key("evictions").integer(activity.statistics.evictions);
+        StatementList {
+            count: statements.len() as u64,
+            statements: statements.into_iter().take(limit).map(describe_statement).collect(),
+            evictions: activity.statistics.evictions,
+        }
     })
     .await
 }
@@ -159,15 +156,11 @@ async fn handle_events(request: &mut ApiRequest) -> HandlerResult {
         wants_events: true,
         ..ActivityRequest::default()
     };
-    respond(request, selection, |json, activity, limit| {
-        json.key("events").begin_array();
-        activity
-            .events
-            .iter()
-            .rev()
-            .take(limit)
-            .for_each(|event| write_event(json, event));
-        json.end_array();
+    respond(request, selection, |activity, limit| {
+        let latest = activity.events.into_iter().rev().take(limit);
+        EventList {
+            events: latest.map(describe_event).collect(),
+        }
     })
     .await
 }
@@ -180,26 +173,18 @@ async fn handle_problems(request: &mut ApiRequest) -> HandlerResult {
         wants_problems: true,
         ..ActivityRequest::default()
     };
-    respond(request, selection, |json, activity, _| {
-        let most_urgent = activity.problems.first();
-        json.key("status")
-            .string(most_urgent.map_or("healthy", |it| &it.problem.severity));
-        json.key("problems").begin_array();
-        activity
-            .problems
-            .iter()
-            .for_each(|problem| write_problem(json, problem));
-        json.end_array();
+    respond(request, selection, |activity, _| {
+        HealthReport::from_problems(activity.problems.into_iter().map(describe_problem).collect())
     })
     .await
 }
 
-/// Collects `selection` from the members, and responds with the fields that `write_fields` adds and the list of members.
-/// The last argument of `write_fields` is the `limit` parameter.
-async fn respond(
+/// Collects `selection` from the members, and responds with the data that `select_data` returns and the list of members.
+/// The last argument of `select_data` is the `limit` parameter.
+async fn respond<T: Serialize>(
     request: &mut ApiRequest,
     selection: ActivityRequest,
-    write_fields: impl FnOnce(&mut JsonWriter, &mut ClusterActivity, usize),
+    select_data: impl FnOnce(ClusterActivity, usize) -> T,
 ) -> HandlerResult {
     let Ok(limit) = request
         .params
@@ -208,22 +193,16 @@ async fn respond(
     else {
         return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, "limit is not a valid integer").into());
     };
-    let mut activity = collect_activity(request, selection).await?;
-    let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
-    json.begin_object();
-    write_fields(&mut json, &mut activity, limit);
-    json.key("nodes").begin_array();
-    for member in &activity.members {
-        json.begin_object();
-        json.key("id").string(&member.name);
-        if let Some(error) = &member.error {
-            json.key("error").string(error);
-        }
-        json.end_object();
-    }
-    json.end_array();
-    json.end_object();
-    Ok(ApiResponse::json(json.out))
+    let activity = collect_activity(request, selection).await?;
+    let nodes = activity.members.iter().map(|member| QueriedNode {
+        id: member.name.clone(),
+        error: member.error.clone(),
+    });
+    let collected = Collected {
+        nodes: nodes.collect(),
+        data: select_data(activity, limit),
+    };
+    Ok(ApiResponse::serialize(&collected, request.params.has_flag("pretty")))
 }
 
 /// Carries out `selection` on the member that the `node` parameter names, or on all members.
@@ -250,70 +229,69 @@ async fn collect_activity(
     })
 }
 
-fn write_query(json: &mut JsonWriter, node: Option<&str>, query: &QuerySummary) {
-    json.begin_object();
-    if let Some(node) = node {
-        json.key("node").string(node);
-    }
-    json.key("id").integer(query.id);
-    json.key("kind").string(match query.kind() {
+fn describe_query(query: QuerySummary) -> Query {
+    let kind = match query.kind() {
         QueryKind::Read => "read",
         QueryKind::Write => "write",
         QueryKind::WaitingWrite => "waiting_write",
-    });
-    json.key("sql").string(&query.sql);
-    json.key("age").seconds(Duration::from_nanos(query.age_ns));
-    json.key("client");
-    match &query.client {
-        Some(client) => json.string(client),
-        None => json.null(),
+    };
+    Query {
+        id: query.id,
+        kind: kind.to_owned(),
+        sql: query.sql,
+        age: to_seconds(query.age_ns),
+        client: query.client,
     }
-    json.end_object();
 }
 
-fn write_statement(json: &mut JsonWriter, StatementSummary { id, sql, counters }: &StatementSummary) {
-    json.begin_object();
-    json.key("id").string(format!("{id:016x}"));
-    json.key("sql").string(sql);
-    json.key("calls").integer(counters.calls);
-    json.key("total_time").seconds(Duration::from_nanos(counters.total_ns));
-    json.key("mean_time").seconds(Duration::from_nanos(mean_ns(counters)));
-    json.key("max_time").seconds(Duration::from_nanos(counters.max_ns));
-    json.key("rows").integer(counters.rows);
-    json.key("errors").integer(counters.errors);
-    json.key("full_scans").integer(counters.full_scans);
-    let has_plan = sql_syntax::begins_with(sql, &PLANNED_VERBS) && !sql.ends_with(sql_syntax::TRUNCATION_MARK);
-    json.key("has_plan").boolean(has_plan);
-    json.end_object();
+fn describe_statement(StatementSummary { id, sql, counters }: StatementSummary) -> StatementStatistics {
+    let has_plan = sql_syntax::begins_with(&sql, &PLANNED_VERBS) && !sql.ends_with(sql_syntax::TRUNCATION_MARK);
+    StatementStatistics {
+        id: format!("{id:016x}"),
+        sql,
+        calls: counters.calls,
+        total_time: to_seconds(counters.total_ns),
+        mean_time: to_seconds(mean_ns(&counters)),
+        max_time: to_seconds(counters.max_ns),
+        rows: counters.rows,
+        errors: counters.errors,
+        full_scans: counters.full_scans,
+        has_plan,
+    }
 }
 
-fn write_event(json: &mut JsonWriter, ReportedEvent { event, nodes }: &ReportedEvent) {
-    json.begin_object();
-    json.key("time").string(format_time_us(event.time_us));
-    json.key("kind").string(&event.kind);
-    json.key("level")
-        .string(if event.is_warning { "warning" } else { "info" });
-    json.key("summary").string(&event.summary);
-    json.key("detail").string(&event.detail);
-    json.key("reported_by").begin_array();
-    nodes.iter().for_each(|node| json.string(node));
-    json.end_array();
-    json.end_object();
+fn describe_event(ReportedEvent { event, nodes }: ReportedEvent) -> Event {
+    let level = if event.is_warning { "warning" } else { "info" };
+    Event {
+        time: format_time_us(event.time_us),
+        kind: event.kind,
+        level: level.to_owned(),
+        summary: event.summary,
+        detail: event.detail,
+        reported_by: nodes,
+    }
 }
 
-fn write_problem(json: &mut JsonWriter, ReportedProblem { problem, nodes }: &ReportedProblem) {
-    json.begin_object();
-    json.key("name").string(&problem.name);
-    json.key("severity").string(&problem.severity);
-    json.key("node").string(&problem.node);
-    json.key("since").string(format_time_us(problem.since_us));
-    json.key("summary").string(&problem.summary);
-    json.key("description").string(&problem.description);
-    json.key("remedy").string(&problem.remedy);
-    json.key("reported_by").begin_array();
-    nodes.iter().for_each(|node| json.string(node));
-    json.end_array();
-    json.end_object();
+fn describe_problem(ReportedProblem { problem, nodes }: ReportedProblem) -> Problem {
+    let severity = if problem.is_critical() {
+        Health::Critical
+    } else {
+        Health::Warning
+    };
+    Problem {
+        name: problem.name,
+        severity,
+        node: problem.node,
+        since: Some(format_time_us(problem.since_us)),
+        summary: problem.summary,
+        description: problem.description,
+        remedy: problem.remedy,
+        reported_by: nodes,
+    }
+}
+
+fn to_seconds(duration_ns: u64) -> f64 {
+    Duration::from_nanos(duration_ns).as_secs_f64()
 }
 
 fn format_time_us(time_us: i64) -> String {

@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use common::duration;
+use common::responses::cluster::{CurrentSettings, StartedVerification};
 use futures_util::future::join_all;
 use hyper::header::CONTENT_TYPE;
 use hyper::{Method, StatusCode};
@@ -495,11 +496,10 @@ async fn handle_hash(request: &mut ApiRequest, service: &Service) -> HandlerResu
 /// Makes all nodes hash and check their databases range by range, and compare the results.
 async fn handle_verify(request: &mut ApiRequest, service: &Service) -> HandlerResult {
     let served = service.verify(&request.caller).await;
-    respond_from_leader(
-        request,
-        served,
-        |index| json!({ "index": index, "message": VERIFY_NOTICE }),
-    )
+    respond_from_leader(request, served, |index| {
+        let message = VERIFY_NOTICE.to_owned();
+        json!(StartedVerification { index, message })
+    })
 }
 
 /// Responds with the JSON that `render` builds from the leader's response.
@@ -552,10 +552,10 @@ async fn handle_settings(request: &mut ApiRequest, service: &Service) -> Handler
     let stored = stored.map_err(|error| failure::operation_error(request, "", &error.into()))?;
     // Until the cluster has stored its settings, report the settings from this node's flags.
     let settings = stored.as_ref().unwrap_or_else(|| node.writer().initial_settings());
-    Ok(json_response(&json!({
-        "foreign_keys": settings.foreign_keys,
-        "auto_backups": !settings.auto_backups_off,
-        "changes": settings.captures_changes,
+    Ok(json_response(&json!(CurrentSettings {
+        foreign_keys: settings.foreign_keys,
+        auto_backups: !settings.auto_backups_off,
+        changes: settings.captures_changes,
     })))
 }
 

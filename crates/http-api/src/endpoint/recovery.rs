@@ -17,9 +17,11 @@
 use std::time::Duration;
 
 use backup::reports::{Detail, Progress, SearchRequest};
-use backup::{Backups, TableChange, TableRestoreReport, TableRestoreRequest, UndoOptions, UndoRequest};
+use backup::{Backups, TableRestoreRequest, UndoOptions, UndoRequest};
 use bytes::Bytes;
-use common::undo::UndoDetail;
+use common::responses::recovery::{RetiredHistory, TakenBackup};
+use common::responses::task::TaskLine;
+use common::responses::undo::UndoDetail;
 use futures_util::stream;
 use hyper::StatusCode;
 use serde_json::{Value, json};
@@ -95,7 +97,8 @@ async fn take_backup(request: &mut ApiRequest, backups: &Backups) -> HandlerResu
     let backups = backups.clone();
     let caller = request.caller.clone();
     Ok(stream_task(move |progress| async move {
-        Ok(json!({"index": backups.take_backup(&caller, &progress).await?}))
+        let index = backups.take_backup(&caller, &progress).await?;
+        Ok(json!(TakenBackup { index }))
     }))
 }
 
@@ -113,7 +116,7 @@ async fn retire_history(request: &mut ApiRequest, backups: &Backups) -> HandlerR
     let history = read_text(request, "history");
     let retired = backups.retire(&request.caller, &history).await;
     retired.map_err(reject(request))?;
-    Ok(respond(request, &json!({"history": history})))
+    Ok(respond(request, &json!(RetiredHistory { history })))
 }
 
 async fn search_archive(request: &mut ApiRequest, backups: &Backups) -> HandlerResult {
@@ -173,9 +176,7 @@ async fn restore_tables(request: &mut ApiRequest, backups: &Backups) -> HandlerR
     let backups = backups.clone();
     let caller = request.caller.clone();
     Ok(stream_task(move |progress| async move {
-        Ok(format_report(
-            &backups.restore_tables(&caller, &restore, &progress).await?,
-        ))
+        Ok(json!(backups.restore_tables(&caller, &restore, &progress).await?))
     }))
 }
 
@@ -224,7 +225,7 @@ where
     let task = Box::pin(start(progress.clone(), sender));
     let lines = stream::unfold(Some((task, progress, details)), |state| async move {
         let (mut task, progress, mut details) = state?;
-        let format_detail = |detail: UndoDetail| format!("{}\n", json!({"detail": detail}));
+        let format_detail = |detail: UndoDetail| format_line(&TaskLine::Detail { detail: json!(detail) });
         let outcome = tokio::select! {
             biased;
             Some(detail) = details.recv() => {
@@ -240,14 +241,20 @@ where
             last_details += &format_detail(detail);
         }
         let (line, state) = match outcome {
-            Err(_) => (json!({"progress": progress.stage()}), Some((task, progress, details))),
-            Ok(Ok(result)) => (json!({"result": result}), None),
-            Ok(Err(error)) if error.kind() == FailureKind::Unknown => {
-                (json!({"error": error.to_string(), "code": OUTCOME_UNKNOWN}), None)
+            Err(_) => {
+                let line = TaskLine::Progress {
+                    progress: progress.stage(),
+                };
+                (line, Some((task, progress, details)))
             }
-            Ok(Err(error)) => (json!({"error": error.to_string()}), None),
+            Ok(Ok(result)) => (TaskLine::Result { result }, None),
+            Ok(Err(error)) => {
+                let code = (error.kind() == FailureKind::Unknown).then(|| OUTCOME_UNKNOWN.to_owned());
+                let error = error.to_string();
+                (TaskLine::Error { error, code }, None)
+            }
         };
-        Some((Ok(Bytes::from(format!("{last_details}{line}\n"))), state))
+        Some((Ok(Bytes::from(last_details + &format_line(&line))), state))
     });
     ApiResponse {
         content_type: JSON_LINES_CONTENT_TYPE,
@@ -256,26 +263,6 @@ where
     }
 }
 
-fn format_report(report: &TableRestoreReport) -> Value {
-    let format_change = |change: &TableChange| {
-        json!({
-            "name": change.name,
-            "rows_inserted": change.rows_inserted,
-            "rows_updated": change.rows_updated,
-            "rows_deleted": change.rows_deleted,
-            "schema_changes": change.schema_changes,
-        })
-    };
-    let plan = &report.plan;
-    let violations = plan.violations.iter();
-    let violations = violations.map(|it| json!({"table": it.table, "parent": it.parent, "rows": it.rows}));
-    json!({
-        "restore_point": report.point,
-        "tables": Value::from_iter(plan.tables.iter().map(format_change)),
-        "foreign_key_violations": Value::from_iter(violations),
-        "child_tables": Value::from_iter(plan.child_tables.iter().map(format_change)),
-        "warnings": plan.warnings,
-        "notes": plan.notes,
-        "index": report.index,
-    })
+fn format_line(line: &TaskLine) -> String {
+    format!("{}\n", json!(line))
 }

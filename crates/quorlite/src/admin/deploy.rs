@@ -35,7 +35,7 @@ use crate::admin::node::wait_until_ready;
 use crate::admin::restart::{RollingRestart, next_to_restart, warn_about_downtime};
 use crate::arguments::{UsageError, parse_duration};
 use crate::client::{ApiClient, Member, OutgoingRequest};
-use crate::doctor::HealthReport;
+use crate::doctor::{fetch_health_report, format_health_report};
 use crate::report::print_lines;
 
 /// A node rereads its users file if a request arrives at least this long after the last read.
@@ -385,8 +385,8 @@ impl<'d> Deployment<'d> {
         for target in self.targets.iter().filter(|target| target.find_deficiency().is_none()) {
             target.report("current");
         }
-        let text = match self.connect().and_then(|client| Ok(HealthReport::fetch(&client)?)) {
-            Ok(report) => report.format(),
+        let text = match self.connect().and_then(|client| Ok(fetch_health_report(&client)?)) {
+            Ok(report) => format_health_report(&report),
             Err(error) => format!("could not fetch the cluster's problems: {error}"),
         };
         let _ = print_lines(io::stdout(), text.lines());

@@ -15,7 +15,7 @@ use crate::admin::members::{
 };
 use crate::arguments::parse_duration;
 use crate::client::{ApiClient, ClientError, Member, Method, OutgoingRequest, Upload};
-use crate::report::{CommonArguments, Report, StatusLine, as_list, print_lines};
+use crate::report::{CommonArguments, Report, StatusLine, print_lines};
 
 /// `resync` stops waiting for a node that has been unreachable or idle for this long.
 const RESYNC_STALL_TIMEOUT: Duration = Duration::from_secs(300);
@@ -175,7 +175,7 @@ fn wait_until_quarantine_ends(client: &ApiClient, member: &Member) -> anyhow::Re
         if status["store"]["divergence"]["quarantined"] == false {
             return Ok(());
         }
-        if !as_list(&status["store"]["jobs"]).is_empty() {
+        if status["store"]["jobs"].as_array().is_some_and(|jobs| !jobs.is_empty()) {
             active_at = Instant::now();
         }
         ensure!(

@@ -3,11 +3,13 @@
 use std::process::ExitCode;
 
 use anyhow::{anyhow, bail};
-use serde_json::{Value, json};
+use common::responses::cluster::CurrentSettings;
+use serde::Deserialize as _;
+use serde_json::json;
 
 use crate::client::{ApiClient, OutgoingRequest, Upload};
 use crate::output::text::format_on_off;
-use crate::report::{CommonArguments, Report, as_list, as_text};
+use crate::report::{CommonArguments, Report};
 
 /// Show or change the cluster settings.
 #[derive(clap::Args)]
@@ -27,7 +29,7 @@ pub struct SettingsArguments {
     common: CommonArguments,
 }
 
-/// Names of the cluster settings that `quorlite settings` can show and change.
+/// Names of the cluster settings that `quorlite settings` can change.
 const SETTING_NAMES: [&str; 3] = ["foreign_keys", "auto_backups", "changes"];
 
 /// The JSON request body for a query that counts the foreign key violations in each table.
@@ -42,9 +44,13 @@ pub fn run_settings_command(arguments: &SettingsArguments) -> anyhow::Result<Exi
 }
 
 fn show_settings(client: &ApiClient) -> anyhow::Result<Report> {
-    let current = client.fetch(&OutgoingRequest::get("quorlite/settings"))?.json()?;
-    let lines = SETTING_NAMES.map(|name| format!("{name}={}", format_on_off(current[name] == true)));
-    Ok(Report::from_lines(current, lines.into()))
+    let current: CurrentSettings = client.fetch(&OutgoingRequest::get("quorlite/settings"))?.parse()?;
+    let lines = vec![
+        format!("foreign_keys={}", format_on_off(current.foreign_keys)),
+        format!("auto_backups={}", format_on_off(current.auto_backups)),
+        format!("changes={}", format_on_off(current.changes)),
+    ];
+    Ok(Report::from_lines(json!(current), lines))
 }
 
 fn change_setting(client: &ApiClient, (name, on): (&str, bool)) -> anyhow::Result<Report> {
@@ -85,11 +91,15 @@ fn report_foreign_key_violations(client: &ApiClient, report: &mut Report) -> any
             Upload::json(FOREIGN_KEY_CHECK_QUERY),
         ))?
         .json()?;
+    let result = &response["results"][0];
+    if let Some(error) = response["error"].as_str().or(result["error"].as_str()) {
+        bail!("{error}");
+    }
+    // A result without rows omits the values.
+    let counts = Option::<Vec<(String, u64)>>::deserialize(&result["values"])?;
     let mut violations = Vec::new();
-    for row in as_list(&response["results"][0]["values"]) {
-        let table = as_text(&row[0]);
-        let count = &row[1];
-        let (noun, verb) = if *count == 1 {
+    for (table, count) in counts.unwrap_or_default() {
+        let (noun, verb) = if count == 1 {
             ("row", "violates")
         } else {
             ("rows", "violate")
@@ -100,8 +110,5 @@ fn report_foreign_key_violations(client: &ApiClient, report: &mut Report) -> any
         violations.push(json!({"table": table, "rows": count}));
     }
     report.json["foreign_key_violations"] = violations.into();
-    match &response["results"][0]["error"] {
-        Value::String(error) => bail!("{error}"),
-        _ => Ok(()),
-    }
+    Ok(())
 }

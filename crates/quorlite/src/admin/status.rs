@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::admin::members::fetch_member_status;
 use crate::client::{ApiClient, ClientError, Member, OutgoingRequest};
-use crate::doctor::HealthReport;
+use crate::doctor::fetch_health_report;
 use crate::output::tree::format_key_value_lines;
 use crate::report::{CommonArguments, Report, format_time};
 
@@ -64,7 +64,7 @@ fn summarize_cluster(client: &ApiClient, own_status: &Value) -> anyhow::Result<R
     } else {
         client.fetch_members()?
     };
-    let problem_count = HealthReport::fetch(client)?.problem_count();
+    let problem_count = fetch_health_report(client)?.problems.len();
     let leader = members.iter().find(|member| member.leader);
     // A read replica may have no backup configuration, and then knows nothing about the backups.
     let leader_status = match leader {
@@ -176,19 +176,20 @@ enum LastBackup {
 
 impl LastBackup {
     fn from_status(status: &Value) -> Self {
-        match format_time(&status["auto_backups"]["last_upload_time"]) {
-            time if time.is_empty() => Self::NotConfigured,
-            time if time.starts_with(ZERO_DATE) => match &status["auto_backups"]["archive"]["recoverable_until"] {
+        let backups = &status["auto_backups"];
+        match backups["last_upload_time"].as_str().map(format_time) {
+            None => Self::NotConfigured,
+            Some(time) if time.starts_with(ZERO_DATE) => match backups["archive"]["recoverable_until"].as_str() {
                 // Backups may exist anyway. The status omits extra and suspect backups, and is empty until a new leader
                 // has listed the storage.
-                Value::Null => Self::Unknown {
+                None => Self::Unknown {
                     reason: "there may be none; run `quorlite backup list`".to_owned(),
                 },
-                time => Self::Archived {
+                Some(time) => Self::Archived {
                     time: format_time(time),
                 },
             },
-            time => Self::Stored { time },
+            Some(time) => Self::Stored { time },
         }
     }
 

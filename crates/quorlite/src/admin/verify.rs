@@ -7,7 +7,7 @@
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use anyhow::Context as _;
+use common::responses::cluster::StartedVerification;
 use common::terminal::format_columns;
 use serde::Deserialize;
 use serde_json::json;
@@ -86,11 +86,8 @@ pub fn run_verify_command(arguments: &VerifyArguments) -> anyhow::Result<ExitCod
         let before = StatusLine::show_during("waiting for the nodes", || {
             Vec::from_iter(members.iter().map(|member| wait_for_earlier_pass(client, member)))
         });
-        let started = client.fetch(&OutgoingRequest::post("quorlite/verify", None))?.json()?;
-        let index = started["index"]
-            .as_u64()
-            .context("the server's response contains no log index")?;
-        let outcomes = wait_for_outcomes(client, &members, &before, index)?;
+        let started: StartedVerification = client.fetch(&OutgoingRequest::post("quorlite/verify", None))?.parse()?;
+        let outcomes = wait_for_outcomes(client, &members, &before, started.index)?;
         Ok(build_report(&members, &outcomes))
     })
 }
@@ -191,6 +188,7 @@ fn is_agreed_hash(hash: &str, members: &[Member], outcomes: &[NodeOutcome]) -> b
 fn build_report(members: &[Member], outcomes: &[NodeOutcome]) -> Report {
     let mut nodes = Vec::new();
     let mut rows = Vec::new();
+    let mut is_verified = true;
     for (member, outcome) in members.iter().zip(outcomes) {
         let (result, hash, reason) = match outcome {
             NodeOutcome::Hashed(hash) if is_agreed_hash(hash, members, outcomes) => ("ok", Some(hash), None),
@@ -200,11 +198,11 @@ fn build_report(members: &[Member], outcomes: &[NodeOutcome]) -> Report {
             NodeOutcome::Waiting(reason) | NodeOutcome::NotChecked(reason) => ("not checked", None, Some(reason)),
             NodeOutcome::Running { .. } => ("not checked", None, None),
         };
+        is_verified &= result == "ok";
         nodes.push(json!({"id": member.id, "hash": hash, "result": result, "reason": reason}));
         let text = reason.map_or(result.to_owned(), |reason| format!("{result}: {reason}"));
         rows.push([member.id.clone(), hash.cloned().unwrap_or_default(), text]);
     }
-    let is_verified = nodes.iter().all(|node| node["result"] == "ok");
     let summary = if is_verified {
         "All nodes have identical data."
     } else {

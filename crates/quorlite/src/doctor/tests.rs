@@ -1,8 +1,9 @@
 //! Tests the format of a health report, and the report for an rqlite cluster.
 
+use common::responses::activity::Health;
 use serde_json::json;
 
-use super::{Health, HealthReport};
+use super::{diagnose_members, format_health_report};
 use crate::client::Member;
 
 #[test]
@@ -16,10 +17,7 @@ fn problem_is_printed_with_its_remedy() {
   Detail: the clock is off by +30s
   Since:  2026-03-01 12:00:05 UTC, reported by n1, n2
   Remedy: run NTP";
-    assert_eq!(
-        serde_json::from_value::<HealthReport>(report).unwrap().format(),
-        expected
-    );
+    assert_eq!(format_health_report(&serde_json::from_value(report).unwrap()), expected);
 }
 
 #[test]
@@ -37,6 +35,6 @@ fn health_of_an_rqlite_cluster_is_derived_from_its_members() {
         ([leader, Member::default()], Health::Warning),
         ([follower, Member::default()], Health::Critical),
     ] {
-        assert_eq!(HealthReport::from_members(&members).status, expected);
+        assert_eq!(diagnose_members(&members).status, expected);
     }
 }

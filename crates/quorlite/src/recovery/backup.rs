@@ -3,15 +3,18 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use anyhow::bail;
 use bytesize::ByteSize;
+use common::responses::recovery::{DrillReport, Listing, RestorePoint, RetiredHistory, TakenBackup};
 use common::restore_point::PointArguments;
-use serde_json::{Value, json};
+use serde::de::DeserializeOwned;
+use serde_json::json;
 
 use crate::client::files::download_to_file;
 use crate::client::{ApiClient, Method, OutgoingRequest, RequestTimeout};
 use crate::recovery::search::{SearchArguments, run_search_command};
 use crate::recovery::task::{ConfirmationArguments, TaskKind, build_path, run_task};
-use crate::report::{CommonArguments, Report, StatusLine, as_list, as_text, format_time};
+use crate::report::{CommonArguments, Report, StatusLine, format_time};
 
 /// Download a backup, or take, list, search, verify or retire automatic backups.
 #[derive(clap::Args)]
@@ -137,34 +140,31 @@ fn download_backup(client: &ApiClient, arguments: &DownloadArguments) -> anyhow:
 }
 
 fn take_backup(client: &ApiClient) -> anyhow::Result<Report> {
-    let result = run_task(client, TaskKind::Maintenance, "quorlite/backups")?;
-    let line = match result["index"].as_u64() {
+    let taken: TakenBackup = run_task(client, TaskKind::Maintenance, "quorlite/backups")?;
+    let line = match taken.index {
         Some(index) => format!("stored a backup of the database at entry {index}"),
         None => "nothing to back up, because the database has never been written to".to_owned(),
     };
-    Ok(Report::new(result, line))
+    Ok(Report::new(json!(taken), line))
 }
 
 /// Sends a request for which the node reads the catalog, which may include downloading a file to identify it.
-pub fn fetch_from_catalog(client: &ApiClient, method: Method, path: &str) -> anyhow::Result<Value> {
+pub fn fetch_from_catalog<T: DeserializeOwned>(client: &ApiClient, method: Method, path: &str) -> anyhow::Result<T> {
     let request = OutgoingRequest {
         method,
         ..OutgoingRequest::get(path).with_timeout(RequestTimeout::None)
     };
     Ok(StatusLine::show_during("reading the list of backups", || {
-        client.fetch(&request)?.json()
+        client.fetch(&request)?.parse()
     })?)
 }
 
 fn list_backups(client: &ApiClient, path: &str) -> anyhow::Result<Report> {
-    let json = fetch_from_catalog(client, Method::GET, path)?;
+    let listing: Listing = fetch_from_catalog(client, Method::GET, path)?;
     Ok(Report {
-        lines: as_list(&json["summary"])
-            .iter()
-            .map(|line| as_text(line).to_owned())
-            .collect(),
-        needs_attention: json["default"].is_null(),
-        json,
+        json: json!(listing),
+        needs_attention: listing.default.is_none(),
+        lines: listing.summary,
     })
 }
 
@@ -173,43 +173,45 @@ fn retire_history(client: &ApiClient, id: &str, confirmation: &ConfirmationArgum
         "Retire history {id}? Its backups may be deleted after a week."
     ))?;
     let path = build_path("quorlite/backups/retire", &[("history", Some(id))]);
-    let json = fetch_from_catalog(client, Method::POST, &path)?;
+    let retired: RetiredHistory = fetch_from_catalog(client, Method::POST, &path)?;
     let line = format!("retired history {id}; for at least a week, you can still restore it with --history {id}");
-    Ok(Report::new(json, line))
+    Ok(Report::new(json!(retired), line))
 }
 
 fn verify_backup(client: &ApiClient, name: Option<&str>, history: Option<&str>) -> anyhow::Result<Report> {
     let path = build_path("quorlite/backups/verify", &[("name", name), ("history", history)]);
-    let json = run_task(client, TaskKind::Maintenance, &path)?;
-    let outcome = match json["problem"].as_str() {
-        Some(problem) => format!("the restore drill failed: {problem}"),
-        None => format!(
-            "ok: {} can be restored from backup {}; recorded hashes matched: {}",
-            describe_restore_point(&json),
-            as_text(&json["backup"]),
-            json["matched_hashes"]
+    let drill: DrillReport = run_task(client, TaskKind::Maintenance, &path)?;
+    let outcome = match &drill {
+        DrillReport {
+            problem: Some(problem), ..
+        } => format!("the restore drill failed: {problem}"),
+        DrillReport {
+            restore_point: Some(point),
+            history: Some(history),
+            backup: Some(backup),
+            matched_hashes,
+            ..
+        } => format!(
+            "ok: {} can be restored from backup {backup}; recorded hashes matched: {matched_hashes}",
+            describe_restore_point(point, history)
         ),
+        _ => bail!("invalid response from the server: the drill reports neither a problem nor a restored state"),
     };
     Ok(Report {
-        lines: vec![
-            outcome,
-            format!("took {:.1} s", json["seconds"].as_f64().unwrap_or(0.0)),
-        ],
-        needs_attention: json["is_valid"] != true,
-        json,
+        lines: vec![outcome, format!("took {:.1} s", drill.seconds)],
+        needs_attention: !drill.is_valid,
+        json: json!(drill),
     })
 }
 
 /// Describes the state in the result of a restore or a drill.
-pub fn describe_restore_point(result: &Value) -> String {
-    let point = &result["restore_point"];
-    let history = as_text(&result["history"]);
-    if as_text(&point["at"]).starts_with("0000000000000000:") {
+pub fn describe_restore_point(point: &RestorePoint, history: &str) -> String {
+    if point.at.starts_with("0000000000000000:") {
         return format!("a file without a manifest of history {history}");
     }
     format!(
         "entry {} ({}) of history {history}",
-        point["index"],
-        format_time(&point["time"])
+        point.index,
+        format_time(&point.time)
     )
 }

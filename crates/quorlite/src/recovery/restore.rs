@@ -5,15 +5,16 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::bail;
+use common::responses::recovery::{PlanSummary, RestoreReport, TableRestoreReport};
 use common::restore_point::PointArguments;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::client::{ApiClient, Method, SessionHeaders};
 use crate::output::text::format_row_count;
 use crate::recovery::backup::{describe_restore_point, fetch_from_catalog};
 use crate::recovery::file::RestoreFile;
 use crate::recovery::task::{ConfirmationArguments, TaskKind, build_path, run_task};
-use crate::report::{CommonArguments, Report, as_list, as_text, format_time, print_lines};
+use crate::report::{CommonArguments, Report, format_time, print_lines};
 
 /// Restore a file, an automatic backup, or tables to a point in time.
 #[derive(clap::Args)]
@@ -150,33 +151,30 @@ fn restore_backup(client: &ApiClient, arguments: &BackupArguments) -> anyhow::Re
     let mut path = build_request(at.as_deref(), None);
     let confirmation = &arguments.options.confirmation;
     if arguments.dry_run || confirmation.is_needed() {
-        let plan = fetch_from_catalog(client, Method::GET, &path)?;
-        let description = as_text(&plan["description"]).to_owned();
+        let plan: PlanSummary = fetch_from_catalog(client, Method::GET, &path)?;
+        let description = &plan.description;
         if arguments.dry_run {
-            return Ok(Report::new(plan, format!("would restore {description}")));
+            return Ok(Report::new(json!(plan), format!("would restore {description}")));
         }
         confirmation.confirm(&format!(
             "Replace the entire database at {} with {description}?",
             client.url()
         ))?;
         // Neither a relative time nor a backup that is taken during the prompt may change what was confirmed.
-        let confirmed = plan["at"].as_str();
+        let confirmed = Some(plan.at.as_str());
         path = build_request(confirmed.filter(|_| at.is_some()), confirmed);
     }
     client.catch_interrupts();
-    let json = run_task(client, TaskKind::Restore, &path)?;
-    let warnings = as_list(&json["warnings"]).iter();
-    let mut lines: Vec<String> = warnings
-        .map(|warning| format!("warning: {}", as_text(warning)))
-        .collect();
-    lines.push(format!("restored {}", describe_restore_point(&json)));
-    let undo = json["undo_backup"].as_str();
-    lines.extend(undo.map(|name| format!("to undo this restore within a week, run: quorlite restore backup {name}")));
-    Ok(Report {
-        json,
-        lines,
-        needs_attention: false,
-    })
+    let restored: RestoreReport = run_task(client, TaskKind::Restore, &path)?;
+    let mut lines = Vec::from_iter(restored.warnings.iter().map(|warning| format!("warning: {warning}")));
+    let state = describe_restore_point(&restored.restore_point, &restored.history);
+    lines.push(format!("restored {state}"));
+    if let Some(name) = &restored.undo_backup {
+        lines.push(format!(
+            "to undo this restore within a week, run: quorlite restore backup {name}"
+        ));
+    }
+    Ok(Report::from_lines(json!(restored), lines))
 }
 
 fn restore_tables(client: &ApiClient, arguments: &TablesArguments) -> anyhow::Result<Report> {
@@ -194,9 +192,9 @@ fn restore_tables(client: &ApiClient, arguments: &TablesArguments) -> anyhow::Re
     let mut path = build_request(arguments.point.to_parameter().as_deref());
     let mut confirmed = Vec::new();
     if !arguments.dry_run && arguments.confirmation.is_needed() {
-        let preview = run_task(client, TaskKind::Preview, &path)?;
+        let preview: TableRestoreReport = run_task(client, TaskKind::Preview, &path)?;
         // A relative time would move on during the prompt.
-        path = build_request(preview["restore_point"]["at"].as_str());
+        path = build_request(Some(&preview.restore_point.at));
         confirmed = format_plan(&preview);
         print_lines(io::stderr(), &confirmed)?;
         let url = client.url();
@@ -211,13 +209,13 @@ fn restore_tables(client: &ApiClient, arguments: &TablesArguments) -> anyhow::Re
     } else {
         TaskKind::Restore
     };
-    let json = run_task(client, kind, &path)?;
-    let mut lines = format_plan(&json);
+    let report: TableRestoreReport = run_task(client, kind, &path)?;
+    let mut lines = format_plan(&report);
     // Repeat the plan only if writes have changed it since the prompt.
     if lines == confirmed {
         lines.clear();
     }
-    lines.push(match json["index"].as_u64() {
+    lines.push(match report.index {
         Some(_) if arguments.suffix.is_some() => {
             "created the copies; drop them when you no longer need them".to_owned()
         }
@@ -225,49 +223,46 @@ fn restore_tables(client: &ApiClient, arguments: &TablesArguments) -> anyhow::Re
         None => "dry run: nothing was changed".to_owned(),
     });
     Ok(Report {
-        needs_attention: !as_list(&json["foreign_key_violations"]).is_empty() || !as_list(&json["warnings"]).is_empty(),
-        json,
+        needs_attention: !report.plan.foreign_key_violations.is_empty() || !report.plan.warnings.is_empty(),
+        json: json!(report),
         lines,
     })
 }
 
-fn format_plan(plan: &Value) -> Vec<String> {
-    let point = &plan["restore_point"];
+fn format_plan(report: &TableRestoreReport) -> Vec<String> {
+    let point = &report.restore_point;
+    let plan = &report.plan;
     let mut lines = vec![format!(
         "restore point: entry {}, {}",
-        point["index"],
-        format_time(&point["time"])
+        point.index,
+        format_time(&point.time)
     )];
-    let rows = |count: &Value| format_row_count(count.as_u64().unwrap_or(0));
-    for table in as_list(&plan["tables"]) {
-        let name = as_text(&table["name"]);
-        let inserted = rows(&table["rows_inserted"]);
-        let updated = &table["rows_updated"];
-        let deleted = &table["rows_deleted"];
-        lines.push(format!("{name}: insert {inserted}, update {updated}, delete {deleted}"));
-        let changes = as_list(&table["schema_changes"]).iter();
-        lines.extend(changes.map(|change| format!("{name}: {}", as_text(change))));
+    for table in &plan.tables {
+        let name = &table.name;
+        lines.push(format!(
+            "{name}: insert {}, update {}, delete {}",
+            format_row_count(table.rows_inserted),
+            table.rows_updated,
+            table.rows_deleted
+        ));
+        lines.extend(table.schema_changes.iter().map(|change| format!("{name}: {change}")));
     }
-    for violation in as_list(&plan["foreign_key_violations"]) {
+    for violation in &plan.foreign_key_violations {
         lines.push(format!(
             "warning: the restore leaves {} in {} without a parent row in {}",
-            rows(&violation["rows"]),
-            as_text(&violation["table"]),
-            as_text(&violation["parent"])
+            format_row_count(violation.rows),
+            violation.table,
+            violation.parent
         ));
     }
-    for warning in as_list(&plan["warnings"]) {
-        lines.push(format!("warning: {}", as_text(warning)));
-    }
-    for note in as_list(&plan["notes"]) {
-        lines.push(format!("note: {}", as_text(note)));
-    }
-    for child in as_list(&plan["child_tables"]) {
+    lines.extend(plan.warnings.iter().map(|warning| format!("warning: {warning}")));
+    lines.extend(plan.notes.iter().map(|note| format!("note: {note}")));
+    for child in &plan.child_tables {
         lines.push(format!(
             "child table {} may need a restore too: {} missing, {} changed",
-            as_text(&child["name"]),
-            rows(&child["rows_inserted"]),
-            child["rows_updated"]
+            child.name,
+            format_row_count(child.rows_inserted),
+            child.rows_updated
         ));
     }
     lines

@@ -3,12 +3,13 @@
 use std::io;
 use std::process::ExitCode;
 
+use common::responses::recovery::{FoundEntry, SearchGap, SearchGapKind, SearchReport};
 use common::restore_point::parse_previous_index;
-use serde_json::Value;
+use serde_json::json;
 
 use crate::client::ApiClient;
 use crate::recovery::task::{TaskKind, build_path, run_task};
-use crate::report::{CommonArguments, Report, as_list, as_text, format_time, print_lines};
+use crate::report::{CommonArguments, Report, format_time, print_lines};
 
 /// Search the archived writes, e.g. for an accidental DELETE.
 #[derive(clap::Args)]
@@ -49,41 +50,33 @@ fn search_archive(client: &ApiClient, arguments: &SearchArguments) -> anyhow::Re
         ("progress", Some("")),
     ];
     let path = build_path("quorlite/archive", &parameters);
-    let json = run_task(client, TaskKind::Preview, &path)?;
-    let entries = as_list(&json["entries"]);
+    let found: SearchReport = run_task(client, TaskKind::Preview, &path)?;
+    let entries = &found.entries;
     let note = match entries.first() {
         None if arguments.since.is_some() => Some("no write matches".to_owned()),
         None => Some("no write matches in the last hour of writes; search further back with --since".to_owned()),
-        Some(first) if json["has_more"] == true => Some(format!(
+        Some(first) if found.has_more => Some(format!(
             "only the last {} matches are listed; list earlier matches with --until {}",
             entries.len(),
-            parse_previous_index(as_text(&first["position"])).unwrap_or_default()
+            parse_previous_index(&first.position).unwrap_or_default()
         )),
         Some(_) => None,
     };
     print_lines(io::stderr(), note)?;
-    let gaps = as_list(&json["gaps"]);
-    let warnings = gaps.iter().map(|gap| format!("warning: {}", as_text(&gap["message"])));
+    let gaps = &found.gaps;
+    let warnings = gaps.iter().map(|gap| format!("warning: {}", gap.message));
     print_lines(io::stderr(), warnings)?;
-    // The other kinds also occur in a healthy archive.
-    let is_incomplete = |gap: &Value| matches!(as_text(&gap["kind"]), "missing" | "not_archived_yet");
+    // These kinds also occur in a healthy archive.
+    let is_incomplete = |gap: &SearchGap| !matches!(gap.kind, SearchGapKind::BeforeArchive | SearchGapKind::SqlDump);
     Ok(Report {
         lines: entries.iter().map(format_entry).collect(),
         needs_attention: entries.is_empty() || gaps.iter().any(is_incomplete),
-        json,
+        json: json!(found),
     })
 }
 
-fn format_entry(entry: &Value) -> String {
-    let mark = if entry["has_error"] == true {
-        "(returned an error) "
-    } else {
-        ""
-    };
-    let text = as_text(&entry["text"]).replace(['\n', '\r'], " ");
-    format!(
-        "{}  {}  {mark}{text}",
-        as_text(&entry["position"]),
-        format_time(&entry["time"])
-    )
+fn format_entry(entry: &FoundEntry) -> String {
+    let mark = if entry.has_error { "(returned an error) " } else { "" };
+    let text = entry.text.replace(['\n', '\r'], " ");
+    format!("{}  {}  {mark}{text}", entry.position, format_time(&entry.time))
 }

@@ -4,10 +4,12 @@ use std::io::{self, BufRead as _, BufReader, IsTerminal as _, Write as _};
 
 use anyhow::bail;
 use bytesize::ByteSize;
-use serde_json::Value;
+use common::responses::task::{Stage, TaskLine};
+use common::responses::undo::UndoDetail;
+use serde::de::DeserializeOwned;
 
 use crate::client::{ApiClient, ClientError, Method, OutgoingRequest, StatusCode};
-use crate::report::{OutcomeUnknown, StatusLine, as_text};
+use crate::report::{OutcomeUnknown, StatusLine};
 
 /// The option that confirms a command in advance.
 #[derive(clap::Args)]
@@ -73,17 +75,17 @@ impl TaskKind {
 }
 
 /// Runs a task whose response is a stream of JSON lines. Shows its progress on stderr, and returns its result.
-pub fn run_task(client: &ApiClient, kind: TaskKind, path: &str) -> anyhow::Result<Value> {
+pub fn run_task<T: DeserializeOwned>(client: &ApiClient, kind: TaskKind, path: &str) -> anyhow::Result<T> {
     run_task_with_details(client, kind, path, |_| Ok(()))
 }
 
 /// Like [`run_task`], and passes each detail that precedes the result to `on_detail`.
-pub fn run_task_with_details(
+pub fn run_task_with_details<T: DeserializeOwned>(
     client: &ApiClient,
     kind: TaskKind,
     path: &str,
-    mut on_detail: impl FnMut(Value) -> anyhow::Result<()>,
-) -> anyhow::Result<Value> {
+    mut on_detail: impl FnMut(UndoDetail) -> anyhow::Result<()>,
+) -> anyhow::Result<T> {
     let request = OutgoingRequest {
         method: if kind == TaskKind::Preview {
             Method::GET
@@ -94,17 +96,19 @@ pub fn run_task_with_details(
     };
     let response = client.fetch(&request).map_err(|error| kind.convert_error(error))?;
     let mut status = StatusLine::new();
+    let invalid = |error| kind.convert_error(ClientError::Json(error));
     for line in BufReader::new(response).lines() {
-        let line = line.map_err(ClientError::from);
-        let message = line.and_then(|line| serde_json::from_str::<Value>(&line).map_err(ClientError::Json));
-        let mut message = message.map_err(|error| kind.convert_error(error))?;
-        match message["error"].as_str() {
-            Some(error) if kind != TaskKind::Restore => bail!("{error}"),
-            Some(error) if message["code"] == "outcome_unknown" => bail!(OutcomeUnknown(error.to_owned())),
-            Some(error) => bail!("{error}; nothing was changed"),
-            None if message["result"].is_object() => return Ok(message["result"].take()),
-            None if message["detail"].is_object() => on_detail(message["detail"].take())?,
-            None => status.show(&format_progress(&message["progress"])),
+        let line = line.map_err(|error| kind.convert_error(error.into()))?;
+        match serde_json::from_str(&line).map_err(invalid)? {
+            TaskLine::Error { error, .. } if kind != TaskKind::Restore => bail!("{error}"),
+            TaskLine::Error { error, code } if code.as_deref() == Some("outcome_unknown") => {
+                bail!(OutcomeUnknown(error))
+            }
+            TaskLine::Error { error, .. } => bail!("{error}; nothing was changed"),
+            TaskLine::Result { result } => return serde_json::from_value(result).map_err(invalid),
+            TaskLine::Detail { detail } => on_detail(serde_json::from_value(detail).map_err(invalid)?)?,
+            TaskLine::Progress { progress } => status.show(&format_progress(progress)),
+            TaskLine::Unknown {} => status.show("running"),
         }
     }
     Err(kind.convert_error(ClientError::ConnectionLost(
@@ -113,20 +117,19 @@ pub fn run_task_with_details(
 }
 
 /// Formats a progress report, e.g. `downloading: 1.5 MB of 20.0 MB`.
-fn format_progress(progress: &Value) -> String {
-    let stage = match as_text(&progress["stage"]) {
-        "archiving" => "restored; waiting for the first backup",
-        stage => stage,
-    };
-    let number = |name: &str| progress[name].as_u64();
-    match (number("bytes"), number("total_bytes"), number("index")) {
-        (Some(bytes), Some(total), _) => format!(
-            "{stage}: {} of {}",
-            ByteSize(bytes).display().si(),
-            ByteSize(total).display().si()
-        ),
-        (Some(bytes), None, _) => format!("{stage}: {}", ByteSize(bytes).display().si()),
-        (None, _, Some(index)) => format!("{stage}: entry {index}"),
-        (None, _, None) => stage.to_owned(),
+fn format_progress(stage: Stage) -> String {
+    let size = |bytes| ByteSize(bytes).display().si();
+    match stage {
+        Stage::Waiting => "waiting".to_owned(),
+        Stage::Uploading { bytes: None } => "uploading".to_owned(),
+        Stage::Uploading { bytes: Some(bytes) } => format!("uploading: {}", size(bytes)),
+        Stage::Downloading { bytes, total_bytes } => format!("downloading: {} of {}", size(bytes), size(total_bytes)),
+        Stage::Searching { bytes, total_bytes } => format!("searching: {} of {}", size(bytes), size(total_bytes)),
+        Stage::Checking => "checking".to_owned(),
+        Stage::Replaying { index } => format!("replaying: entry {index}"),
+        Stage::Comparing => "comparing".to_owned(),
+        Stage::Replicating { bytes, total_bytes } => format!("replicating: {} of {}", size(bytes), size(total_bytes)),
+        Stage::Applying => "applying".to_owned(),
+        Stage::Archiving => "restored; waiting for the first backup".to_owned(),
     }
 }

@@ -7,10 +7,9 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::{anyhow, bail};
+use common::responses::undo::{ConflictRow, NewId, UndoDetail, UndoReport, describe_unchecked};
 use common::restore_point::parse_previous_index;
-use common::undo::{ConflictRow, NewId, UndoDetail, UndoReport, describe_unchecked};
 use serde::Serialize;
-use serde_json::Value;
 
 use crate::client::ApiClient;
 use crate::output::text::format_row_count;
@@ -77,7 +76,7 @@ fn undo_entry(client: &ApiClient, arguments: &UndoArguments) -> anyhow::Result<R
     let path = build_path("quorlite/undo", &parameters);
     let mut confirmed = Vec::new();
     if arguments.dry_run || arguments.confirmation.is_needed() {
-        let preview: UndoReport = serde_json::from_value(run_task(client, TaskKind::Preview, &path)?)?;
+        let preview: UndoReport = run_task(client, TaskKind::Preview, &path)?;
         confirmed = format_plan(&preview);
         if let Some(refusal) = preview.describe_refusal() {
             print_lines(io::stderr(), &confirmed)?;
@@ -132,8 +131,8 @@ fn undo_entry(client: &ApiClient, arguments: &UndoArguments) -> anyhow::Result<R
 fn commit_undo(client: &ApiClient, path: &str, skipped_path: Option<&Path>) -> anyhow::Result<UndoOutput> {
     let mut skipped_file = skipped_path.map(create_skipped_file).transpose()?;
     let mut output = UndoOutput::default();
-    let mut add_detail = |detail: Value| -> io::Result<()> {
-        match serde_json::from_value(detail)? {
+    let mut add_detail = |detail: UndoDetail| -> io::Result<()> {
+        match detail {
             UndoDetail::Skipped(row) => {
                 if let Some(file) = &mut skipped_file {
                     file.write_all((serde_json::to_string(&row)? + "\n").as_bytes())?;
@@ -151,7 +150,7 @@ fn commit_undo(client: &ApiClient, path: &str, skipped_path: Option<&Path>) -> a
     let result = run_task_with_details(client, TaskKind::Restore, path, |detail| {
         add_detail(detail).map_err(|error| OutcomeUnknown(format!("could not save the reported rows: {error}")).into())
     });
-    match result.and_then(|report| Ok(serde_json::from_value(report)?)) {
+    match result {
         Ok(report) => output.report = report,
         Err(error) if output.report.index.is_some() => {
             let cause = error

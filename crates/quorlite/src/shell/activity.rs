@@ -3,7 +3,10 @@
 
 use std::io::Write as _;
 
-use serde::Deserialize;
+use common::responses::activity::{
+    Collected, EventList, NodeQuery, QueriedNode, QueryList, StatementList, StatementStatistics,
+};
+use serde::de::DeserializeOwned;
 
 use crate::client::{ClientError, Method, OutgoingRequest, StatusCode};
 use crate::output::OutputMode;
@@ -35,64 +38,18 @@ const SORT_ORDERS: [(&str, &str); 7] = [
     ("scans", "full_scans"),
 ];
 
-/// A response of `/quorlite/queries`, `/quorlite/statements` or `/quorlite/events`.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Activity {
-    queries: Vec<Query>,
-    statements: Vec<Statement>,
-    events: Vec<Event>,
-    /// The number of queries or statements, including those that are not listed.
-    count: usize,
-    nodes: Vec<MemberResponse>,
-}
-
-#[derive(Deserialize)]
-struct Query {
-    node: String,
-    id: u64,
-    kind: String,
-    sql: String,
-    age: f64,
-    client: Option<String>,
-}
-
-#[derive(Deserialize)]
-struct Statement {
-    id: String,
-    sql: String,
-    calls: u64,
-    total_time: f64,
-    max_time: f64,
-    rows: u64,
-    errors: u64,
-    full_scans: u64,
-    has_plan: bool,
-}
-
-#[derive(Deserialize)]
-struct Event {
-    time: String,
-    kind: String,
-    summary: String,
-    detail: String,
-}
-
-#[derive(Deserialize)]
-struct MemberResponse {
-    id: String,
-    error: Option<String>,
-}
-
 /// Shows the statements that are in progress on any member. Running writes come first, because they block other writes.
 pub fn show_queries(session: &mut Session, _argument: &str) -> Result<(), ClientError> {
-    let activity = fetch_activity(session, Method::GET, "queries?cluster&")?;
-    let queries = &activity.queries;
-    let ages: Vec<String> = queries.iter().map(|query| format!("{:.1}", query.age)).collect();
-    let rows = queries.iter().zip(&ages).map(|(query, age)| {
+    let activity: Collected<QueryList> = fetch_activity(session, Method::GET, "queries?cluster&")?;
+    let queries = &activity.data.queries;
+    let ages: Vec<String> = queries
+        .iter()
+        .map(|listed| format!("{:.1}", listed.query.age))
+        .collect();
+    let rows = queries.iter().zip(&ages).map(|(NodeQuery { node, query }, age)| {
         vec![
             // Each node numbers its own queries.
-            CellValue::Text(format!("{}/{}", query.node, query.id).into()),
+            CellValue::Text(format!("{node}/{}", query.id).into()),
             CellValue::Text(query.kind.as_str().into()),
             CellValue::Number(age),
             CellValue::Text(query.client.as_deref().unwrap_or("another node").into()),
@@ -105,14 +62,18 @@ pub fn show_queries(session: &mut Session, _argument: &str) -> Result<(), Client
     } else {
         session.print_cells(&["id", "kind", "seconds", "client", "sql"], rows)?;
     }
-    if activity.count > queries.len() {
-        let notice = format!("Only {} of {} statements are listed.", queries.len(), activity.count);
+    if activity.data.count > queries.len() as u64 {
+        let notice = format!(
+            "Only {} of {} statements are listed.",
+            queries.len(),
+            activity.data.count
+        );
         session.print_error(&notice)?;
     }
     if is_terminal && !queries.is_empty() {
         session.print("Enter .cancel ID to cancel a statement.")?;
     }
-    report_missing_members(session, &activity)
+    report_missing_members(session, &activity.nodes)
 }
 
 /// Cancels the statement whose ID in the output of `.queries` is `argument`.
@@ -142,7 +103,7 @@ pub fn cancel_query(session: &mut Session, argument: &str) -> Result<(), ClientE
 /// Shows the top statements in the order that `argument` names, or resets the statistics.
 pub fn show_statements(session: &mut Session, argument: &str) -> Result<(), ClientError> {
     if argument == "reset" {
-        let activity = fetch_activity(session, Method::DELETE, "statements?")?;
+        let activity: Collected<()> = fetch_activity(session, Method::DELETE, "statements?")?;
         return match activity
             .nodes
             .iter()
@@ -164,24 +125,29 @@ pub fn show_statements(session: &mut Session, argument: &str) -> Result<(), Clie
         )));
     };
     let target = format!("statements?sort={sort}&limit={STATEMENT_COUNT}&");
-    let activity = fetch_activity(session, Method::GET, &target)?;
-    let numbers: Vec<[String; 6]> = activity.statements.iter().map(format_counters).collect();
-    let rows = activity.statements.iter().zip(&numbers).map(|(statement, numbers)| {
-        let id = statement.id.get(..SHORT_ID_LENGTH).unwrap_or(&statement.id);
-        let mut cells = vec![CellValue::Text(id.into())];
-        cells.extend(numbers.iter().map(|number| CellValue::Number(number)));
-        cells.push(CellValue::Text(statement.sql.as_str().into()));
-        cells
-    });
+    let activity: Collected<StatementList> = fetch_activity(session, Method::GET, &target)?;
+    let numbers: Vec<[String; 6]> = activity.data.statements.iter().map(format_counters).collect();
+    let rows = activity
+        .data
+        .statements
+        .iter()
+        .zip(&numbers)
+        .map(|(statement, numbers)| {
+            let id = statement.id.get(..SHORT_ID_LENGTH).unwrap_or(&statement.id);
+            let mut cells = vec![CellValue::Text(id.into())];
+            cells.extend(numbers.iter().map(|number| CellValue::Number(number)));
+            cells.push(CellValue::Text(statement.sql.as_str().into()));
+            cells
+        });
     let columns = ["id", "calls", "total_ms", "max_ms", "rows", "errors", "scans", "sql"];
     session.print_cells(&columns, rows)?;
-    if session.terminal_size().is_some() && !activity.statements.is_empty() {
+    if session.terminal_size().is_some() && !activity.data.statements.is_empty() {
         session.print("Enter .plan ID to see a statement in full, with its query plan.")?;
     }
-    report_missing_members(session, &activity)
+    report_missing_members(session, &activity.nodes)
 }
 
-fn format_counters(statement: &Statement) -> [String; 6] {
+fn format_counters(statement: &StatementStatistics) -> [String; 6] {
     [
         statement.calls.to_string(),
         format!("{:.2}", statement.total_time * 1e3),
@@ -198,8 +164,10 @@ pub fn find_statement(session: &Session, argument: &str) -> Result<Option<String
     if argument.len() < SHORT_ID_LENGTH || !argument.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return Ok(None);
     }
-    let activity = fetch_activity(session, Method::GET, &format!("statements?limit={}&", u32::MAX))?;
+    let activity: Collected<StatementList> =
+        fetch_activity(session, Method::GET, &format!("statements?limit={}&", u32::MAX))?;
     match activity
+        .data
         .statements
         .into_iter()
         .find(|statement| statement.id.starts_with(argument))
@@ -222,8 +190,8 @@ pub fn show_events(session: &mut Session, argument: &str) -> Result<(), ClientEr
         "" => EVENT_COUNT_DEFAULT,
         count => count.parse().map_err(invalid)?,
     };
-    let activity = fetch_activity(session, Method::GET, &format!("events?limit={count}&"))?;
-    let rows = activity.events.iter().rev().map(|event| {
+    let activity: Collected<EventList> = fetch_activity(session, Method::GET, &format!("events?limit={count}&"))?;
+    let rows = activity.data.events.iter().rev().map(|event| {
         // Fractions of a second would only make the table wider.
         let seconds = event.time.split(['.', 'Z']).next().unwrap_or_default();
         [&format!("{seconds}Z"), &event.kind, &event.summary, &event.detail].map(String::clone)
@@ -245,21 +213,25 @@ pub fn show_events(session: &mut Session, argument: &str) -> Result<(), ClientEr
         let rows: Vec<Vec<String>> = rows.into_iter().map(Vec::from).collect();
         session.print_table(&["time", "kind", "summary", "detail"], &rows)?;
     }
-    report_missing_members(session, &activity)
+    report_missing_members(session, &activity.nodes)
 }
 
 /// Sends a request for `target`, a path below `/quorlite` whose query string is ready for another parameter.
-fn fetch_activity(session: &Session, method: Method, target: &str) -> Result<Activity, ClientError> {
+fn fetch_activity<T: DeserializeOwned>(
+    session: &Session,
+    method: Method,
+    target: &str,
+) -> Result<Collected<T>, ClientError> {
     let path = format!("quorlite/{target}timeout={MEMBER_TIMEOUT}");
     let request = OutgoingRequest {
         method,
         ..OutgoingRequest::get(&path)
     };
-    serde_json::from_str(&session.client.fetch(&request)?.text()?).map_err(ClientError::Json)
+    session.client.fetch(&request)?.parse()
 }
 
-fn report_missing_members(session: &Session, activity: &Activity) -> Result<(), ClientError> {
-    for MemberResponse { id, error } in &activity.nodes {
+fn report_missing_members(session: &Session, nodes: &[QueriedNode]) -> Result<(), ClientError> {
+    for QueriedNode { id, error } in nodes {
         if let Some(error) = error {
             session.print_error(&format!("Node {id} is not included: {error}"))?;
         }

@@ -4,16 +4,17 @@
 use std::time::Duration;
 
 use common::duration::format_duration;
+use common::responses::activity::Health;
 
 use crate::admin::status::summarize_nodes;
 use crate::client::{ApiClient, ClientError, Member, OutgoingRequest, RequestTimeout};
-use crate::doctor::{Health, HealthReport};
+use crate::doctor::{fetch_health_report, format_health_report};
 use crate::shell::import;
 use crate::shell::session::Session;
 
 /// Prints the nodes and their problems. Counts as a failed command if there is a problem.
 pub fn check_cluster_health(session: &mut Session, _argument: &str) -> Result<(), ClientError> {
-    let report = HealthReport::fetch(&session.client)?;
+    let report = fetch_health_report(&session.client)?;
     // The rest is supplementary, and is unavailable on a node that is still starting.
     match session.client.fetch_members() {
         Err(ClientError::Interrupted) => return Err(ClientError::Interrupted),
@@ -29,7 +30,7 @@ pub fn check_cluster_health(session: &mut Session, _argument: &str) -> Result<()
     if report.status != Health::Healthy {
         session.record_error();
     }
-    session.print(&report.format())
+    session.print(&format_health_report(&report))
 }
 
 /// Prints the role and the state of each of `members` as a table.

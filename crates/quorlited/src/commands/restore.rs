@@ -19,9 +19,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
-use backup::reports::{Detail, Progress, RestoreRequest, SearchRequest, Stage};
+use backup::reports::{Detail, Progress, RestoreRequest, SearchRequest};
 use backup::{Offline, check_target, parse_time};
 use clap::builder::NonEmptyStringValueParser;
+use common::responses::task::Stage;
 use common::restore_point::PointArguments;
 use metrics::Registry;
 use net::{NodeSecrets, TcpTransport};

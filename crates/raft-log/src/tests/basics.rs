@@ -14,7 +14,7 @@ fn empty_log_has_no_state() {
         (state.purged, state.last, state.committed, state.vote),
         (None, None, None, None)
     );
-    assert_eq!(rig.read_indexes(), []);
+    assert_eq!(rig.read_indexes(), [0_u64; 0]);
     assert_eq!(rig.log.position_at(0), None);
 }
 
@@ -30,7 +30,7 @@ fn records_are_readable_immediately_and_durable_on_completion() {
         .expect("appended");
     assert_eq!(rig.read_indexes(), [0, 1]);
     assert_eq!(rig.log.status().flushed, None);
-    assert_eq!(completions.succeeded(), []);
+    assert_eq!(completions.succeeded(), [0_u64; 0]);
     assert_eq!(rig.flusher.step(), FlushStep::Progress);
     assert_eq!(completions.succeeded(), [1]);
     assert_eq!(rig.log.status().flushed, Some(at(1, 1)));
@@ -175,8 +175,8 @@ fn read_respects_size_limit_but_returns_at_least_one_record() {
     assert_eq!(read(8..13, 399), [8, 9, 10]);
     assert_eq!(read(8..13, 0), [8]);
     assert_eq!(read(12..13, 0), [12]);
-    assert_eq!(read(20..30, 100), []);
-    assert_eq!(read(5..5, 100), []);
+    assert_eq!(read(20..30, 100), [0_u64; 0]);
+    assert_eq!(read(5..5, 100), [0_u64; 0]);
 }
 
 #[test]
@@ -282,7 +282,7 @@ fn purge_past_the_last_record_empties_the_log() {
         .append(vec![make_record(1, 5, 10)], ignore_result())
         .expect("appended");
     rig.log.purge(at(4, 100), expect_ok());
-    assert_eq!(rig.read_indexes(), []);
+    assert_eq!(rig.read_indexes(), [0_u64; 0]);
     assert_eq!(rig.log.status().last, Some(at(4, 100)));
     assert!(
         rig.log.append(vec![make_record(4, 6, 1)], ignore_result()).is_err(),
@@ -302,11 +302,11 @@ fn purge_with_a_different_term_drops_the_conflicting_records() {
     let mut rig = TestLog::new();
     rig.append_and_flush(0, 10, 10);
     rig.log.purge(at(2, 5), expect_ok());
-    assert_eq!(rig.read_indexes(), []);
+    assert_eq!(rig.read_indexes(), [0_u64; 0]);
     rig.flush_all();
     let rig = rig.restart().expect("opens");
     assert_eq!(rig.log.status().last, Some(at(2, 5)));
-    assert_eq!(rig.read_indexes(), []);
+    assert_eq!(rig.read_indexes(), [0_u64; 0]);
 }
 
 #[test]
@@ -425,14 +425,14 @@ fn failed_write_or_fsync_stops_the_log_permanently() {
             completions.all().iter().map(|(id, _)| *id).collect::<Vec<u64>>(),
             [1, 2]
         );
-        assert_eq!(completions.succeeded(), []);
+        assert_eq!(completions.succeeded(), [0_u64; 0]);
         assert!(matches!(
             rig.log.append(vec![make_record(1, 5, 1)], ignore_result()),
             Err(Error::Failed { .. })
         ));
         rig.log.truncate_after(Some(at(1, 1)), completions.callback(3));
         assert_eq!(rig.flusher.step(), FlushStep::Closed);
-        assert_eq!(completions.succeeded(), []);
+        assert_eq!(completions.succeeded(), [0_u64; 0]);
         assert!(rig.disk.sync_count() <= syncs + 1, "a failed fsync must not be retried");
         assert!(rig.log.status().failure.is_some());
     }

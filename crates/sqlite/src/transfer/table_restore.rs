@@ -25,6 +25,7 @@ mod schema_check;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
+use common::responses::recovery::{ForeignKeyViolations, TableChange, TableRestorePlan};
 use protocol::rows::CellRef;
 use rusqlite::Connection;
 use rusqlite::limits::Limit;
@@ -73,50 +74,6 @@ const SELECT_UNIQUE_INDEXES: &str =
 const SELECT_INDEX_COLUMNS: &str = "SELECT name, coll FROM pragma_index_xinfo(?1, ?2) WHERE \"key\"";
 const SELECT_INTERNAL_TABLE: &str = "SELECT name FROM main.sqlite_schema WHERE name=?1";
 const SELECT_STATISTICS: &str = "SELECT tbl FROM main.sqlite_stat1 WHERE tbl=?1 COLLATE NOCASE";
-
-/// What a table restore changes.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct TableRestorePlan {
-    /// The tables that are restored.
-    pub tables: Vec<TableChange>,
-    /// The foreign keys from or to a restored table that are violated after the restore.
-    pub violations: Vec<ForeignKeyViolations>,
-    /// The tables that are not restored, although they directly or indirectly reference a restored table, and have rows
-    /// that were deleted or updated. A foreign key action may have done that.
-    pub child_tables: Vec<TableChange>,
-    /// Other problems that remain after the restore: foreign keys without a parent key, statements that no longer
-    /// compile, and stale tables that triggers maintain. Each message includes a remedy.
-    pub warnings: Vec<String>,
-    /// A message for each table that a restored table's triggers maintain, and that has at most gained rows since the
-    /// past state, like an audit log. Each message includes a remedy.
-    pub notes: Vec<String>,
-}
-
-/// What restoring one table changes.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct TableChange {
-    /// The table's name.
-    pub name: String,
-    /// Number of rows that exist only in the past state. Rows are matched by primary key, or by rowid.
-    pub rows_inserted: u64,
-    /// Number of rows whose values differ.
-    pub rows_updated: u64,
-    /// Number of rows that exist only in the current state.
-    pub rows_deleted: u64,
-    /// The changes to the table's definition, indexes and triggers, e.g. `drop column email`.
-    pub schema_changes: Vec<String>,
-}
-
-/// The rows that violate one foreign key.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ForeignKeyViolations {
-    /// The table that contains the rows.
-    pub table: String,
-    /// The table in which their parent rows are missing.
-    pub parent: String,
-    /// Number of rows.
-    pub rows: u64,
-}
 
 /// The comparison of the current database with a past state, for the tables that a user wants to restore.
 pub struct TableRestore {
@@ -554,7 +511,8 @@ impl<'c> Comparison<'c> {
                 if rows > 0 {
                     let table = table.name.clone();
                     let parent = key.parent;
-                    plan.violations.push(ForeignKeyViolations { table, parent, rows });
+                    plan.foreign_key_violations
+                        .push(ForeignKeyViolations { table, parent, rows });
                 }
             }
         }

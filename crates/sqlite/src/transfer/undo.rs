@@ -23,7 +23,7 @@ mod triggers;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use common::undo::{ConflictGroup, ConflictKind, ConflictRow, UndoDetail, UndoReport};
+use common::responses::undo::{ConflictGroup, ConflictKind, ConflictRow, UndoDetail, UndoReport};
 
 use crate::disk::TemporaryFile;
 use crate::error::Error;

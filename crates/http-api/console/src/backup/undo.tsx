@@ -6,7 +6,7 @@ import { formatCount, pluralize } from "../format";
 import { confirmation } from "../ui/dialog";
 import { runTask, TaskError } from "./task";
 
-/** The result of `/quorlite/undo`; see `common::undo::UndoReport`. */
+/** The result of `/quorlite/undo`; see `common::responses::undo::UndoReport`. */
 interface UndoReport {
   sql: string;
   tables: { name: string; rows_inserted: number; rows_updated: number; rows_deleted: number }[];

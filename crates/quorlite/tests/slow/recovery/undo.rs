@@ -3,7 +3,7 @@
 use std::process::Stdio;
 use std::thread;
 
-use common::undo::{ConflictKind, ConflictRow, NewId};
+use common::responses::undo::{ConflictKind, ConflictRow, NewId};
 use http_wire::Request;
 use serde_json::{Value, json};
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use common::responses::recovery::{TableChange, TableRestorePlan};
 use rusqlite::Connection;
 use rusqlite::config::DbConfig::SQLITE_DBCONFIG_DEFENSIVE;
 
@@ -12,7 +13,7 @@ use crate::open::DatabaseOptions;
 use crate::read::monitor::QueryCancelToken;
 use crate::read::snapshot::SnapshotLimits;
 use crate::system_tables::{self, ReplicaState};
-use crate::transfer::table_restore::{TableChange, TableRestore, TableRestorePlan};
+use crate::transfer::table_restore::TableRestore;
 use crate::write::script::ScriptOutcome;
 use crate::write::writer::DatabaseWriter;
 
@@ -155,7 +156,7 @@ fn summarize(changes: &[TableChange]) -> Vec<String> {
 }
 
 fn summarize_violations(plan: &TableRestorePlan) -> Vec<(&str, &str, u64)> {
-    let violations = plan.violations.iter();
+    let violations = plan.foreign_key_violations.iter();
     violations
         .map(|it| (it.table.as_str(), it.parent.as_str(), it.rows))
         .collect()
@@ -203,7 +204,7 @@ fn restoring_a_child_without_its_parent_reports_the_orphans() {
     );
 
     let plan = fixture.restore(&["customers", "orders", "notes"]).unwrap();
-    assert_eq!((plan.violations, plan.child_tables), (vec![], vec![]));
+    assert_eq!((plan.foreign_key_violations, plan.child_tables), (vec![], vec![]));
     assert_eq!(
         fixture.current.query("SELECT count(*) FROM pragma_foreign_key_check"),
         "0"

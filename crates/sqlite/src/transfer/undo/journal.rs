@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use common::undo::NewId;
+use common::responses::undo::NewId;
 use prost::Message as _;
 use protocol::changes::Change;
 use protocol::request::Cell;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use common::undo::UndoneTable;
+use common::responses::undo::UndoneTable;
 use protocol::request::StatementResult;
 use rusqlite::Connection;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use common::undo::{ConflictKind, ConflictRow};
+use common::responses::undo::{ConflictKind, ConflictRow};
 use protocol::changes::Change;
 use protocol::request::{Cell, Value};
 use protocol::rows::{CellRef, encode_row};

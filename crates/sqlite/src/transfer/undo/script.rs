@@ -17,7 +17,7 @@
 
 use std::collections::BTreeSet;
 
-use common::undo::ConflictKind;
+use common::responses::undo::ConflictKind;
 
 use crate::identifier::quote_identifier;
 use crate::transfer::table_restore::schema::quote_string;

@@ -5,7 +5,7 @@ mod oracle;
 
 use std::io::Read as _;
 
-use common::undo::{ConflictRow, UndoDetail, UndoReport};
+use common::responses::undo::{ConflictRow, UndoDetail, UndoReport};
 use protocol::request::{Statement, WriteRequest};
 use tempfile::TempDir;
 

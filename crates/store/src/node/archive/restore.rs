@@ -3,7 +3,8 @@
 use std::io::{BufWriter, Seek as _, Write as _};
 use std::time::Duration;
 
-use sqlite::transfer::table_restore::{TableRestore, TableRestorePlan};
+use common::responses::recovery::TableRestorePlan;
+use sqlite::transfer::table_restore::TableRestore;
 use sqlite::{QueryCancelToken, SnapshotLimits, TemporaryFile};
 
 use crate::error::Error;

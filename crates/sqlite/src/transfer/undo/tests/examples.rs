@@ -1,6 +1,6 @@
 //! Tests each conflict and refusal, and the traps that the oracle does not generate.
 
-use common::undo::{ConflictKind, UndoDetail};
+use common::responses::undo::{ConflictKind, UndoDetail};
 
 use crate::transfer::undo::UndoOptions;
 use crate::transfer::undo::tests::Database;

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use common::undo::{ConflictRow, UndoDetail};
+use common::responses::undo::{ConflictRow, UndoDetail};
 use protocol::rows::CellRef;
 use xxhash_rust::xxh3::xxh3_64;
 

@@ -1,4 +1,4 @@
-//! The responses of `/quorlite/undo`, which the server and the shell share.
+//! The responses of `/quorlite/undo`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -17,12 +17,14 @@ pub struct UndoReport {
     /// The conflicts that were found before the commit.
     pub conflicts: Vec<ConflictGroup>,
     /// The flag that helps, if the conflicts prevent the undo. Only a preview can have one.
+    #[serde(deserialize_with = "Option::deserialize")]
     pub required_flag: Option<String>,
     /// Problems that need attention after the undo.
     pub warnings: Vec<String>,
     /// Consequences that are usually intended.
     pub notes: Vec<String>,
     /// The log index of the undo, or `None` for a preview.
+    #[serde(deserialize_with = "Option::deserialize")]
     pub index: Option<u64>,
 }
 

@@ -1,0 +1,23 @@
+//! The responses of `/quorlite/settings` and `/quorlite/verify`.
+
+use serde::{Deserialize, Serialize};
+
+/// The cluster settings that a user can change.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct CurrentSettings {
+    /// Whether foreign keys are enforced.
+    pub foreign_keys: bool,
+    /// Whether the leader takes automatic backups.
+    pub auto_backups: bool,
+    /// Whether row changes are captured.
+    pub changes: bool,
+}
+
+/// A verification pass that has been started.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct StartedVerification {
+    /// The log index at which the pass starts.
+    pub index: u64,
+    /// Where to find the results.
+    pub message: String,
+}
