@@ -191,6 +191,8 @@ OVERSIZED_STATEMENTS = [
             "'[1, 2]' ->> 4294967297",
             "datetime(4294967297, 'unixepoch', 'localtime')",
             "'a' REGEXP 'a{100000}'",
+            r"'a' REGEXP '\w{20}'",
+            r"'a' REGEXP '\w{21}'",
             "vec_int8('[4294967297]')",
             "vec_slice('[1, 2, 3]', 0, 4294967298)",
             "rowid FROM embedding WHERE l2 MATCH zeroblob(96) AND k = 4294967297",

@@ -124,32 +124,6 @@ def test_upload_length_has_64_bits(send):
     assert send(upload).recv(12) == b"HTTP/1.1 507"
 
 
-def test_regexp_near_the_size_limit_is_discarded(arm, node):
-    write = [r"INSERT INTO item SELECT 'a' REGEXP '\w{30}'"]
-    node.execute("CREATE TABLE item(value)")
-    assert "exceeds size limit" in node.request("POST", "/db/execute", write).error
-    response = arm.request("POST", "/db/execute", ["INSERT INTO item VALUES(1)", *write], timeout_s=TIMEOUT_S)
-    assert "too large for a 32-bit node" in response.error
-    assert arm.query("SELECT * FROM item") == []
-
-
-def test_regexp_near_the_size_limit_does_not_make_a_follower_diverge(make_cluster, emulate):
-    cluster = make_cluster(2)
-    leader, arm = cluster.nodes
-    leader.flags, arm.flags = [], ["-join", leader.raft_addr, "-raft-non-voter"]
-    emulate(arm, ARMV7)
-    cluster.start(TIMEOUT_S)
-    leader.execute("CREATE TABLE item(value)")
-    cluster.wait_converged(TIMEOUT_S)
-    # The leader accepts only the first pattern.
-    writes = [rf"INSERT INTO item SELECT 'a' REGEXP '\w{{{count}}}'" for count in (20, 30)]
-    assert "exceeds size limit" in leader.request("POST", "/db/execute?atomic=false", writes).error
-    cluster.wait_converged(TIMEOUT_S)
-    arm.wait_ready(TIMEOUT_S)
-    assert arm.query("SELECT * FROM item") == [[0]]
-    cluster.check_equal()
-
-
 def test_database_larger_than_4_gib(make_cluster, emulate):
     node = make_cluster(1).start().leader()
     node.execute("CREATE TABLE ballast(value)")

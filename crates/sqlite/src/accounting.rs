@@ -308,23 +308,15 @@ pub(crate) fn record_result_denial(denial: Exhausted) {
         ACCOUNT.with(|account| account.denial.set(Some(denial)));
         return;
     }
-    deny_write(&format!(
-        "the rows that the write returns need more memory than this node has left for results ({} MB in total)",
-        Share::Results.limit() >> 20
-    ));
-}
-
-/// Records that this node cannot execute the current write, for the reason in `message`. The write then fails in the same
-/// way as if SQLite had been denied memory. Does nothing during a read.
-pub(crate) fn deny_write(message: &str) {
-    if ACCOUNT.with(|account| account.write_bytes_max.get().is_some()) {
-        disk::record_failure(LocalFailure {
-            operation: disk::MEMORY_LIMIT_OPERATION,
-            path: None,
-            message: message.to_owned(),
-            cause: FailureCause::ResourceExhausted,
-        });
-    }
+    disk::record_failure(LocalFailure {
+        operation: disk::MEMORY_LIMIT_OPERATION,
+        path: None,
+        message: format!(
+            "the rows that the write returns need more memory than this node has left for results ({} MB in total)",
+            Share::Results.limit() >> 20
+        ),
+        cause: FailureCause::ResourceExhausted,
+    });
 }
 
 /// Returns whether the memory monitor has canceled the read on this thread because the process is near its memory

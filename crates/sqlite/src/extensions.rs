@@ -9,7 +9,6 @@
 //!  flags ──► available ──leader compares all nodes──► log entry ──► settings ──► enabled ──► connections
 //! ```
 
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::env::consts;
 use std::fs::{self, File};
@@ -21,17 +20,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::{Mutex, RwLock};
 use protocol::entry;
 use protocol::rows::CellRef;
-use regex::{Regex, RegexBuilder};
 use rusqlite::Connection;
 use rusqlite::functions::{Context, FunctionFlags};
-use rusqlite::types::Value;
 use tracing::{info, warn};
 use xxhash_rust::xxh3::xxh3_128;
 
+use crate::clock;
 use crate::error::Error;
 use crate::ffi::connection;
-use crate::ffi::scalar::{self, Call, ScalarFunction};
-use crate::{accounting, clock};
+use crate::ffi::scalar::{self, ScalarFunction};
+use crate::regexp::install_regexp;
 
 #[cfg(test)]
 mod tests;
@@ -472,66 +470,6 @@ fn list_nondeterministic_functions(connection: &Connection) -> Result<BTreeSet<(
         rows.collect::<rusqlite::Result<_>>()
     };
     list().map_err(Error::sqlite("list extension functions"))
-}
-
-/// Maximum size of a compiled `REGEXP` pattern. For example, `\w{1000}` exceeds it.
-const REGEXP_COMPILED_BYTES_MAX: usize = 1 << 20;
-
-/// Maximum length of a `REGEXP` pattern. The parser runs before the compiled size is known, and it needs about 4 KB for
-/// each byte of a Unicode class such as `\w`.
-const REGEXP_PATTERN_BYTES_MAX: usize = 2048;
-
-/// Registers `regexp(pattern, text)`, which implements `text REGEXP pattern`, and the case-insensitive `regexpi`. Both
-/// run in time linear in the length of the text.
-fn install_regexp(connection: &Connection) -> Result<(), Error> {
-    static REGEXP: ScalarFunction = |call| regexp_matches(call, false);
-    static REGEXPI: ScalarFunction = |call| regexp_matches(call, true);
-    scalar::register(connection, c"regexp", 2, &REGEXP)
-        .and_then(|()| scalar::register(connection, c"regexpi", 2, &REGEXPI))
-        .map_err(Error::sqlite("register regexp()"))
-}
-
-fn regexp_matches(call: &Call<'_>, ignores_case: bool) -> Result<Value, String> {
-    if call.arguments.iter().any(|argument| matches!(argument, CellRef::Null)) {
-        return Ok(Value::Null);
-    }
-    let pattern = call.cached(|| compile_regexp(&value_to_text(call.arguments[0]), ignores_case))?;
-    Ok(pattern.is_match(&value_to_text(call.arguments[1])).into())
-}
-
-fn compile_regexp(pattern: &str, ignores_case: bool) -> Result<Regex, String> {
-    if pattern.len() > REGEXP_PATTERN_BYTES_MAX {
-        return Err(format!(
-            "REGEXP pattern is longer than {REGEXP_PATTERN_BYTES_MAX} bytes; split it into several patterns"
-        ));
-    }
-    let mut builder = RegexBuilder::new(pattern);
-    builder.case_insensitive(ignores_case);
-    let mut compile = |bytes_max| {
-        let compiled = builder.size_limit(bytes_max).build();
-        compiled.map_err(|error| format!("invalid REGEXP pattern: {error}"))
-    };
-    if cfg!(target_pointer_width = "64") {
-        return compile(REGEXP_COMPILED_BYTES_MAX);
-    }
-    // A compiled pattern is up to twice as large on 64 bits. Between half of the limit and the limit, this node cannot
-    // determine the result of a 64-bit node, so its own result must not become the result of a write (invariant D3).
-    compile(REGEXP_COMPILED_BYTES_MAX / 2).or_else(|_| {
-        compile(REGEXP_COMPILED_BYTES_MAX)?;
-        let message = "REGEXP pattern is too large for a 32-bit node; use ASCII classes such as [a-z] instead of \\w";
-        accounting::deny_write(message);
-        Err(message.to_owned())
-    })
-}
-
-/// Converts a value to text. Floating-point numbers with an exponent are formatted differently than in SQLite.
-fn value_to_text(value: CellRef<'_>) -> Cow<'_, str> {
-    match value {
-        CellRef::Null => "".into(),
-        CellRef::Integer(number) => number.to_string().into(),
-        CellRef::Real(number) => format!("{number:?}").into(),
-        CellRef::Text(bytes) | CellRef::Blob(bytes) => String::from_utf8_lossy(bytes),
-    }
 }
 
 /// Registers `uuid()`, which generates a version 4 UUID from `random`, and the conversions `uuid_str(x)` and

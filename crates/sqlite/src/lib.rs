@@ -54,6 +54,7 @@ mod patches;
 pub mod planner_statistics;
 pub mod read;
 mod read_ahead;
+mod regexp;
 mod row_changes;
 pub mod statistics;
 pub mod system_tables;
