@@ -71,8 +71,7 @@ impl SingleNode {
         let clock = Arc::<WallClock>::default();
         let node = open_node_with_clock(
             &dir,
-            "here",
-            "here:4002",
+            Config::new(dir.path().to_owned(), "here".to_owned(), "here:4002".to_owned()),
             NoPeers,
             clock.clone(),
             ingress.metrics.clone(),
@@ -106,15 +105,16 @@ pub fn start_service(node: Node, peers: Arc<dyn Peers>, boot_id: u64) -> Service
     service
 }
 
-/// Opens a node that is not yet in a cluster.
+/// Opens a node that is not yet in a cluster. It keeps few idempotency keys, so that a test can evict them.
 pub async fn open_node(dir: &TempDir, name: &str, address: &str, transport: impl Dial) -> Node {
-    open_node_with_clock(dir, name, address, transport, Arc::default(), Registry::default()).await
+    let mut config = Config::new(dir.path().to_owned(), name.to_owned(), address.to_owned());
+    config.key_bytes_max = 16 << 10;
+    open_node_with_clock(dir, config, transport, Arc::default(), Registry::default()).await
 }
 
 async fn open_node_with_clock(
     dir: &TempDir,
-    name: &str,
-    address: &str,
+    config: Config,
     transport: impl Dial,
     clock: Arc<WallClock>,
     metrics: Registry,
@@ -129,7 +129,6 @@ async fn open_node_with_clock(
         crash_guard: Arc::default(),
         metrics,
     };
-    let config = Config::new(dir.path().to_owned(), name.to_owned(), address.to_owned());
     Node::open(config, environment).await.expect("could not open the node")
 }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use net::{BoxFuture, Channel, Dial, NodeSecrets, TcpTransport};
+use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin};
 use service::RouteError;
 use service::activity::{ActivityRequest, NodeActivity};
 use service::message::{ForwardedRequest, OperationMessage, StepDownRequest};
@@ -17,6 +18,7 @@ use service::testing::start_service;
 use service::{Caller, CallerIdentity, Error, FailureKind, OUTCOME_UNKNOWN, ResponseBody, Service, TruncatedBody};
 use store::member::Peer;
 use tokio::runtime::Handle;
+use tokio::sync::Barrier;
 use tokio::time::Instant;
 
 use super::{TestNode, make_sql_request, start_cluster, wait_until, with_timeout};
@@ -73,27 +75,36 @@ async fn write_with_lost_response_is_applied_once() {
     assert_eq!(metrics.value("quorlite_peer_reconnects_total", &[]), Some(1));
 }
 
-/// Drops the response to the first request and rejects all later requests.
-struct RejectingPeers {
-    client: PeerClient,
-    had_request: AtomicBool,
-    /// Whether the first request is lost too, and abort entries get through.
-    forwards_aborts_only: bool,
+/// What happens around the first request, whose response is always lost.
+enum Fault {
+    /// All later requests are rejected.
+    RejectRetries,
+    /// The first request is lost too, and only abort entries get through.
+    ForwardOnlyAborts,
+    /// The loss is reported after the test has passed the barrier twice. Later requests get through.
+    PauseBeforeRetry(Arc<Barrier>),
 }
 
-impl RejectingPeers {
-    /// Opens a second service on `node` that forwards its requests through a new `RejectingPeers`.
-    fn open_service(node: &TestNode) -> Service {
+/// Drops the response to the first request.
+struct LossyPeers {
+    client: PeerClient,
+    had_request: AtomicBool,
+    fault: Fault,
+}
+
+impl LossyPeers {
+    /// Opens a second service on `node` that forwards its requests through a new `LossyPeers`.
+    fn open_service(node: &TestNode, fault: Fault) -> Service {
         let peers = Self {
             client: node.client.clone(),
             had_request: AtomicBool::new(false),
-            forwards_aborts_only: false,
+            fault,
         };
         start_service(node.node.clone(), Arc::new(peers), 77)
     }
 }
 
-impl Peers for RejectingPeers {
+impl Peers for LossyPeers {
     fn forward<'a>(
         &'a self,
         leader: &'a Peer,
@@ -102,14 +113,21 @@ impl Peers for RejectingPeers {
         deadline: Instant,
     ) -> BoxFuture<'a, Result<Result<Payload, RouteError>, PeerError>> {
         Box::pin(async move {
-            if self.forwards_aborts_only && matches!(forwarded.operation, Some(OperationMessage::Resolve(_))) {
-                return Peers::forward(&self.client, leader, forwarded, retries, deadline).await;
-            }
+            let is_abort = matches!(forwarded.operation, Some(OperationMessage::Resolve(_)));
+            let send = Peers::forward(&self.client, leader, forwarded, retries, deadline);
             if self.had_request.swap(true, Ordering::Relaxed) {
-                return Ok(Err(Error::new(FailureKind::Rejected, "not any more").into()));
+                return match self.fault {
+                    Fault::ForwardOnlyAborts if is_abort => send.await,
+                    Fault::PauseBeforeRetry(_) => send.await,
+                    _ => Ok(Err(Error::new(FailureKind::Rejected, "not any more").into())),
+                };
             }
-            if !self.forwards_aborts_only {
-                drop(Peers::forward(&self.client, leader, forwarded, retries, deadline).await?);
+            if !matches!(self.fault, Fault::ForwardOnlyAborts) {
+                drop(send.await?);
+            }
+            if let Fault::PauseBeforeRetry(barrier) = &self.fault {
+                barrier.wait().await;
+                barrier.wait().await;
             }
             Err(PeerError::NoResponse {
                 address: leader.address.clone(),
@@ -144,14 +162,14 @@ impl Peers for RejectingPeers {
 async fn outcome_stays_unknown_when_retry_is_rejected() {
     let (leader, followers) = start_cluster(1).await;
     leader.execute(CREATE_TABLE).await.unwrap();
-    let service = RejectingPeers::open_service(&followers[0]);
+    let service = LossyPeers::open_service(&followers[0], Fault::RejectRetries);
     let written = with_timeout(service.execute(&Caller::internal(TEST_TIMEOUT), make_sql_request(INSERT_ROW))).await;
     assert!(
         matches!(&written, Err(error) if error.kind() == FailureKind::Unknown),
         "{written:?}"
     );
 
-    let service = RejectingPeers::open_service(&followers[0]);
+    let service = LossyPeers::open_service(&followers[0], Fault::RejectRetries);
     let reservation = memory::Share::QueuedWrites.reserve(100).unwrap();
     let insert = make_sql_request(INSERT_ROW).statements;
     let queued = with_timeout(service.queue().push(CallerIdentity::TRUSTED, insert, reservation))
@@ -167,15 +185,43 @@ async fn outcome_stays_unknown_when_retry_is_rejected() {
 async fn write_that_had_no_effect_reports_why_its_retry_was_rejected() {
     let (leader, followers) = start_cluster(1).await;
     leader.execute(CREATE_TABLE).await.unwrap();
-    let peers = RejectingPeers {
-        client: followers[0].client.clone(),
-        had_request: AtomicBool::new(false),
-        forwards_aborts_only: true,
-    };
-    let service = start_service(followers[0].node.clone(), Arc::new(peers), 77);
+    let service = LossyPeers::open_service(&followers[0], Fault::ForwardOnlyAborts);
     let written = with_timeout(service.execute(&Caller::internal(TEST_TIMEOUT), make_sql_request(INSERT_ROW))).await;
     assert_eq!(written.unwrap_err(), Error::new(FailureKind::Rejected, "not any more"));
     assert_eq!(followers[0].query_integer(COUNT_ROWS).await, 0);
+}
+
+#[tokio::test]
+async fn write_is_not_repeated_if_its_key_is_evicted_before_the_retry() {
+    let with_key = |sql: &str, key: String| {
+        let key = ClientKey {
+            key,
+            ..ClientKey::default()
+        };
+        let mut request = make_sql_request(sql);
+        request.key = Some(IdempotencyKey {
+            origin: Some(KeyOrigin::Client(key)),
+        });
+        request
+    };
+    let (leader, followers) = start_cluster(1).await;
+    leader.execute(CREATE_TABLE).await.unwrap();
+    let barrier = Arc::new(Barrier::new(2));
+    let service = LossyPeers::open_service(&followers[0], Fault::PauseBeforeRetry(barrier.clone()));
+    let caller = Caller::internal(TEST_TIMEOUT);
+    let writing = service.execute(&caller, with_key(INSERT_ROW, "insert".to_owned()));
+    let evicting = async {
+        barrier.wait().await;
+        let inserted_index = leader.node.applied();
+        while leader.node.known_keys().since_index <= inserted_index {
+            let filler = with_key("UPDATE t SET a = a", leader.node.applied().to_string());
+            leader.service.execute(&caller, filler).await.unwrap();
+        }
+        barrier.wait().await;
+    };
+    let (written, ()) = with_timeout(async { tokio::join!(writing, evicting) }).await;
+    assert_eq!(followers[0].query_integer(COUNT_ROWS).await, 1);
+    assert_eq!(written.unwrap().response.error.unwrap().code, "key_expired");
 }
 
 #[tokio::test]
