@@ -214,6 +214,15 @@ def check_commands(shell, cluster):
 
     assert [node["state"] for node in run("status")["nodes"]] == ["up"] * len(cluster.nodes)
     assert run("verify")["is_verified"]
+    assert run("settings")["auto_backups"]
+    index = str(run("backup", "now")["index"])
+    assert run("backup", "list")["backups"]
+    assert run("backup", "verify")["is_valid"]
+    assert run("backup", "search", "counter", "--until", index)["entries"]
+    assert run("restore", "backup", "--at", index, "--dry-run")["is_own"]
+    assert run("restore", "tables", "counter", "--at", index, "--dry-run")["index"] is None
+    for command in (".queries", ".statements", ".events"):
+        output(shell, "--port", follower.http_port, "-e", command)
     run("node", "wait", follower.name)
     run("node", "transfer-leadership", follower.name)
     assert cluster.leader() is follower
@@ -258,6 +267,8 @@ def finish_upgrade(cluster, replica, current, shell):
 
     assert cluster.leader().status("store.cluster_version") == OLD_CLUSTER_VERSION
     assert f"unfinished; waiting for {last.name}, {replica.name}\n" in show_status()
+    undo = cluster.leader().request("POST", f"/quorlite/undo?entry={cluster.leader().applied()}")
+    assert b"finish upgrading all nodes" in undo.body, undo.body
     replica.kill()
     restart(last, current)
     for node in cluster.nodes:

@@ -427,24 +427,39 @@ fn table_names_that_would_select_other_tables_are_rejected() {
     }
 }
 
-#[test]
-fn lost_response_to_a_restore_is_an_unknown_outcome() {
+/// Runs a command against a server that responds with one JSON `line`. Returns the exit code and the JSON output.
+fn run_with_response(arguments: &[&str], line: &Value) -> (Option<i32>, Value) {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port().to_string();
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
-    command.args(["restore", "tables", "t", "--before", "7", "--json", "-p", &port]);
+    command.args(arguments).args(["--json", "-p", &port]);
+    // Without a declared length, the response appears complete even if it has no result.
+    let response = format!("HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n{line}\n");
     let server = std::thread::spawn(move || {
         let (mut stream, _) = listener.accept().unwrap();
         Request::read(&mut stream).unwrap();
-        // Without a declared length, the response appears complete although it has no result.
-        let response = "HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n{\"progress\":{\"stage\":\"applying\"}}\n";
         stream.write_all(response.as_bytes()).unwrap();
     });
     let output = command.output().unwrap();
     server.join().unwrap();
-    let report: Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert_eq!(
-        (output.status.code(), &report["is_outcome_unknown"]),
-        (Some(4), &json!(true))
-    );
+    (output.status.code(), serde_json::from_slice(&output.stdout).unwrap())
+}
+
+#[test]
+fn lost_or_incomplete_result_of_a_restore_is_an_unknown_outcome() {
+    for line in [
+        json!({"progress": {"stage": "applying"}}),
+        json!({"result": {"tables": []}}),
+    ] {
+        let (code, report) = run_with_response(&["restore", "tables", "t", "--before", "7"], &line);
+        assert_eq!((code, &report["is_outcome_unknown"]), (Some(4), &json!(true)), "{line}");
+    }
+}
+
+#[test]
+fn restore_plan_without_its_target_is_rejected() {
+    let plan = json!({"history": "1", "is_own": true, "backup": "b", "replays_log": true, "description": "d"});
+    let (code, report) = run_with_response(&["restore", "backup", "--dry-run"], &plan);
+    assert_eq!(code, Some(1));
+    assert!(report.to_string().contains("missing field `at`"), "{report}");
 }

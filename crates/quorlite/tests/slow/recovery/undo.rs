@@ -3,11 +3,11 @@
 use std::process::Stdio;
 use std::thread;
 
-use common::responses::undo::{ConflictKind, ConflictRow, NewId};
+use common::responses::undo::{ConflictKind, ConflictRow, NewId, UndoDetail, UndoReport};
 use http_wire::Request;
 use serde_json::{Value, json};
 
-use super::{Fixture, SHOP, list_files};
+use super::{Fixture, SHOP, list_files, run_with_response};
 
 const TICKETS: &str = "CREATE TABLE tickets(id INTEGER PRIMARY KEY, title TEXT UNIQUE, comments DEFAULT 0);
     CREATE TABLE comments(id INTEGER PRIMARY KEY, ticket INT REFERENCES tickets ON DELETE CASCADE, title);
@@ -197,4 +197,15 @@ fn queued_batches_restores_and_gaps_are_refused() {
     }
     fixture.assert_fails(&format!("undo {index}"), "gap");
     assert_eq!(fixture.count_rows(), "0 0");
+}
+
+#[test]
+fn connection_that_is_lost_after_the_commit_reports_an_unchecked_undo() {
+    let applied = UndoDetail::Applied(UndoReport {
+        index: Some(9),
+        ..UndoReport::default()
+    });
+    let (code, report) = run_with_response(&["undo", "7"], &json!({"detail": applied}));
+    assert_eq!((code, &report["index"]), (Some(3), &json!(9)));
+    assert!(report.to_string().contains("applied but not checked"), "{report}");
 }
