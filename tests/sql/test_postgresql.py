@@ -1,4 +1,4 @@
-"""Runs the commands of docs/guides/postgresql.md exactly as printed, and checks every copied value.
+"""Runs the commands of docs/guides/postgresql.md exactly as printed, and checks the schema and every copied value.
 
 The source is a private PostgreSQL server with unusual default settings, and the target is a node with TLS and
 authentication. Requires Debian's PostgreSQL.
@@ -7,6 +7,7 @@ authentication. Requires Debian's PostgreSQL.
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import tempfile
 
@@ -21,6 +22,7 @@ pytestmark = pytest.mark.api
 
 
 PAGE = ROOT / "docs/guides/postgresql.md"
+SCHEMAS = ROOT / "tests/sql/postgresql"
 AWKWARD_TEXT = 'it\'s "é😀" \\N \\ 100%s\t\r\n.quit\n\nCOMMIT;\r-- /* '
 # Each case has a PostgreSQL type, a Quorlite type, and pairs of PostgreSQL's input and the expected copy.
 CASES = [
@@ -93,14 +95,19 @@ def execute_in_postgres(sql):
     assert done.returncode == 0, f"psql failed: {done.stderr.decode()}"
 
 
-def create_tables(node):
-    execute_in_postgres(SOURCE)
-    node.execute(*TARGET)
-    for number, (source_type, target_type, pairs) in enumerate(CASES):
+def create_source_values():
+    for number, (source_type, _, pairs) in enumerate(CASES):
         rows = "".join(f", ({row}, $text${text}$text$)" for row, (text, _) in enumerate(pairs))
         execute_in_postgres(
             f"CREATE TABLE t{number}(id int, v {source_type}); INSERT INTO t{number} VALUES(-1, NULL){rows};"
         )
+
+
+def create_tables(node):
+    execute_in_postgres(SOURCE)
+    create_source_values()
+    node.execute(*TARGET)
+    for number, (_, target_type, _) in enumerate(CASES):
         options = "" if target_type in ("NUMERIC", "TIMESTAMP") else "STRICT"
         node.execute(f"CREATE TABLE t{number}(id INTEGER, v {target_type}) {options}")
 
@@ -115,6 +122,14 @@ def run_commands(commands, directory, **env):
         text=True,
         timeout=120,
     )
+
+
+def run_blocks(blocks, directory, **env):
+    for commands, expected in blocks:
+        done = run_commands(commands, directory, **env)
+        assert done.returncode == 0 and (not expected or matches(expected, done.stdout)), (
+            f"{commands}exited with {done.returncode}:\n{done.stdout}{done.stderr}"
+        )
 
 
 def check_query(node, sql, expected):
@@ -138,7 +153,7 @@ def check_failed_copies(node, commands, directory):
     execute_in_postgres("DROP TABLE weight;")
 
 
-def check_copy(node):
+def check_values(node):
     for number, (_, _, pairs) in enumerate(CASES):
         values = [None, *(value for _, value in pairs)]
         check_query(
@@ -146,6 +161,10 @@ def check_copy(node):
             f"SELECT iif(typeof(v) = 'blob', hex(v), v) FROM t{number} ORDER BY id",
             [[value.hex().upper() if isinstance(value, bytes) else value] for value in values],
         )
+
+
+def check_copy(node):
+    check_values(node)
     check_query(node, "SELECT count(*), count(DISTINCT n) FROM event", [[2500, 2500]])
     node.execute('INSERT INTO "Order" DEFAULT VALUES', "INSERT INTO item DEFAULT VALUES")
     check_query(node, 'SELECT * FROM "Order"', [[1, 2, 1], [2, 4, None], [4, 8, None]])
@@ -190,6 +209,27 @@ def check_conversions(node):
             check_query(node, f"SELECT {expressions[orm]} FROM (SELECT '{copied}' AS c)", [[expected]])
 
 
+def check_generated_tables(node):
+    """Checks that the defaults and keys of source.sql work in Quorlite."""
+    check_query(node, 'SELECT * FROM "it\'s ""é"" 100%s"', [[1, "one", "two"]])
+    check_query(node, "SELECT * FROM event", [[1, 2]])
+    node.execute("INSERT INTO customer(email) VALUES('grace')")
+    check_query(
+        node,
+        "SELECT id, is_active, credit, ratio, note, abs(unixepoch() - unixepoch(joined)) < 1800 FROM customer ORDER BY id",
+        [[key, 1, -1, 0.5, "it's a\\b::text", 1] for key in (1, 3)],
+    )
+    for sql, constraint in [
+        ("INSERT INTO customer(email) VALUES('ada')", "UNIQUE"),
+        ("INSERT INTO customer DEFAULT VALUES", "NOT NULL"),
+        ('UPDATE "Group" SET x = 2', "FOREIGN KEY"),
+    ]:
+        assert f"{constraint} constraint failed" in node.request("POST", "/db/execute", [sql]).error
+    check_query(node, 'SELECT * FROM "Group"', [[1, "ada", 1, "one"]])
+    node.execute("DELETE FROM customer")
+    check_query(node, 'SELECT * FROM "Group"', [])
+
+
 @pytest.fixture
 def postgres(monkeypatch):
     """Runs a private PostgreSQL server, and makes it the default of `psql`."""
@@ -209,8 +249,9 @@ def postgres(monkeypatch):
         installation.run("pg_ctl", "stop", "-D", data, "-m", "immediate")
 
 
-@pytest.mark.usefixtures("postgres")
-def test_migration_guide(make_cluster, shell, monkeypatch):
+@pytest.fixture
+def node(postgres, make_cluster, shell, monkeypatch):
+    """Runs the target node, and makes it the default of `quorlite`."""
     # The copy must also work if the cluster already enforces foreign keys.
     cluster = make_cluster(1, flags=["-fk"])
     cluster.use_tls_and_users()
@@ -219,16 +260,54 @@ def test_migration_guide(make_cluster, shell, monkeypatch):
     monkeypatch.setenv("QUORLITE_URL", f"https://localhost:{node.http_port}")
     monkeypatch.setenv("QUORLITE_CA_CERT", str(node.ca))
     monkeypatch.setenv("QUORLITE_TOKEN", TOKEN)
+    return node
+
+
+@pytest.fixture
+def blocks(tmp_path):
+    """The commands of the page and their output. They run in `tmp_path`."""
+    shutil.copy(ROOT / "examples/postgresql/generate_schema.sql", tmp_path)
     blocks = BLOCK.findall(PAGE.read_text())
     assert len(blocks) == PAGE.read_text().count("```sh"), "could not extract all commands from the page"
+    return blocks
+
+
+def test_generated_schema(node, blocks, tmp_path):
+    generate, *remaining = blocks
+    schema = tmp_path / "schema.sql"
+    execute_in_postgres((SCHEMAS / "source.sql").read_text())
+    execute_in_postgres("CREATE USER guest; ALTER USER guest SET default_transaction_read_only = on;")
+    run_blocks([generate], tmp_path, PGUSER="guest")
+    assert schema.read_text() == (SCHEMAS / "expected.sql").read_text()
+
+    create_source_values()
+    run_blocks([generate], tmp_path, PGTZ="UTC")
+    assert '"added" TIMESTAMP DEFAULT CURRENT_TIMESTAMP' in schema.read_text()
+    # The page requires this edit for a decimal with more than 15 digits.
+    wide = [case[:2] for case in CASES].index(("numeric", "TEXT"))
+    schema.write_text(re.sub(rf'(CREATE TABLE "t{wide}"[^;]*)NUMERIC', r"\1TEXT", schema.read_text()))
+    run_blocks(remaining, tmp_path)
+    for number, (_, target_type, _) in enumerate(CASES):
+        check_query(node, f"SELECT type FROM pragma_table_info('t{number}') WHERE name = 'v'", [[target_type]])
+    check_values(node)
+    check_generated_tables(node)
+
+
+def test_names_that_differ_only_in_case(node, blocks, tmp_path):
+    (generate, _), _, (load, _), *_ = blocks
+    execute_in_postgres('CREATE TABLE pet(id int); CREATE TABLE "Pet"(id int);')
+    done = run_commands(generate + load, tmp_path)
+    assert done.returncode != 0 and "already exists" in done.stderr, done.stderr
+    check_query(node, "SELECT name FROM sqlite_schema WHERE name LIKE 'pet'", [])
+
+
+def test_existing_schema(node, blocks, tmp_path):
+    """Copies the data to tables that were not generated, as with an ORM's migrations."""
+    _, decimals, _, copy, *remaining = blocks
     create_tables(node)
-    check_decimal_query(blocks[0][0], cluster.directory)
-    check_failed_copies(node, blocks[1][0], cluster.directory)
-    for commands, expected in blocks:
-        done = run_commands(commands, cluster.directory)
-        assert done.returncode == 0 and (not expected or matches(expected, done.stdout)), (
-            f"{commands}exited with {done.returncode}:\n{done.stdout}{done.stderr}"
-        )
+    check_decimal_query(decimals[0], tmp_path)
+    check_failed_copies(node, copy[0], tmp_path)
+    run_blocks([decimals, copy, *remaining], tmp_path)
     check_copy(node)
     check_payments(node)
     check_conversions(node)
