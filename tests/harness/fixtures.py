@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from harness.cluster import LIBC, Cluster, output
+from harness.cluster import LIBC, Cluster, Node, output
 from harness.emulators import BUCKET, Server
 from harness.tools import install_python_group
 
@@ -131,3 +131,30 @@ def private_network(namespaces):
     with enter_namespace("net", CLONE_NEWNET):
         output("ip", "link", "set", "lo", "up")
         yield
+
+
+@pytest.fixture
+def start_production_node(request, namespaces, quorlited, shell, tmp_path, monkeypatch):
+    """Runs `quorlited setup cluster db1.lan` in `tmp_path`, and returns a function that starts the node.
+
+    The function enters private namespaces, where the addresses in the documentation work. Install tools before.
+    """
+    for program in (quorlited, shell):
+        monkeypatch.setenv("PATH", str(program.parent), prepend=os.pathsep)
+    output(quorlited, "setup", "cluster", "--name", "shop", "db1.lan", cwd=tmp_path)
+    node = Node("db1.lan", tmp_path / "db1.lan", quorlited, (4001, 4002))
+    node.host = "db1.lan"
+    node.ca = tmp_path / "cluster/ca.pem"
+    node.user = ("admin", (tmp_path / "cluster/clients/admin.password").read_text().strip())
+
+    def start():
+        request.getfixturevalue("private_mounts")
+        request.getfixturevalue("private_network")
+        (tmp_path / "hosts").write_text("127.0.0.1 localhost db1.lan\n")
+        output("mount", "--bind", tmp_path / "hosts", "/etc/hosts")
+        service = 'cd "$1" && . ./cluster.conf && exec "$0" $QUORLITED_CLUSTER_FLAGS "$2"'
+        node.launch(["sh", "-c", service, quorlited, tmp_path / "cluster/hosts/db1.lan", node.data]).wait_ready()
+        return node
+
+    yield start
+    node.kill()
