@@ -10,12 +10,16 @@ import contextlib
 import filecmp
 import json
 import os
+import re
 import signal
 import subprocess
+import urllib.error
+import urllib.request
 
 import pytest
 
 from harness.cluster import ROOT, die_with_parent, free_ports
+from harness.pages import find_section_blocks, run_server_block
 from harness.tools import install_debian_packages
 
 CONSOLE = ROOT / "crates/http-api/console"
@@ -149,3 +153,30 @@ def test_in_browser(make_cluster):
     proxied.use_users()
     with run_proxy(proxied.start()) as proxy_url:
         run_browser_tests(cluster.start(), secured.start(), proxied, proxy_url)
+
+
+@pytest.mark.api
+@pytest.mark.usefixtures("chromium")
+def test_secured_cluster_as_documented(start_production_node, tmp_path, monkeypatch):
+    install_debian_packages({"certutil": "libnss3-tools"})
+    page = (ROOT / "docs/guides/console.md").read_text()
+    ((commands, _),) = find_section_blocks(page, "Log in to a secured cluster")
+    _, proxy_url, node_url = re.findall(r"https?://[\w.:]+/console/", page)
+    node = start_production_node()
+    node.execute("CREATE TABLE visit(url)")
+    monkeypatch.setenv("HOME", str(tmp_path))
+
+    def log_in(url):
+        run_tool("node", "tests/login.js", url, *node.user, f"INSERT INTO visit VALUES('{url}')")
+
+    with run_server_block(commands, tmp_path, 4000):
+        with pytest.raises(urllib.error.HTTPError, match="401"):
+            urllib.request.urlopen(proxy_url)
+        log_in(proxy_url)
+    with pytest.raises(AssertionError, match="ERR_CERT_AUTHORITY_INVALID"):
+        log_in(node_url)
+    trust_store = tmp_path / ".pki/nssdb"
+    trust_store.mkdir(parents=True, exist_ok=True)
+    run_tool("certutil", "-d", f"sql:{trust_store}", "-A", "-t", "C,,", "-n", "shop", "-i", str(node.ca))
+    log_in(node_url)
+    assert node.query("SELECT url FROM visit") == [[proxy_url], [node_url]]
