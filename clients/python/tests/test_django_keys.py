@@ -93,6 +93,16 @@ def test_manual_transaction_after_a_concurrent_one_reserves_nothing(db, observer
     assert (ITEMS.create().id, read_counter(observer)) == (3, 2)
 
 
+def test_transaction_does_not_repeat_a_key_after_a_migration(db, add_database, quorlite_url):
+    with transaction.atomic("db"):
+        ITEMS.create(name="before")
+        # Django rebuilds the table, which resets its counter to the largest committed key.
+        with add_database("migrator", quorlite_url).schema_editor() as editor:
+            editor._remake_table(Item)
+        ITEMS.bulk_create([Item(name="after")], ignore_conflicts=True)
+    assert dict(ITEMS.values_list("id", "name")) == {1: "first", 2: "before", 3: "after"}
+
+
 def test_reservation_starts_above_an_updated_key(db):
     ITEMS.update(id=50)
     assert run_transaction(ITEMS.create, using="db").id == 51

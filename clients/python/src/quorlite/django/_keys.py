@@ -10,6 +10,8 @@ Invariants:
 * Only a concurrent transaction reserves keys. In any other mode, the second connection could wait for the first
   connection's write lock.
 * Keys are reserved for one statement. A cached key could be in use after a restore, or after the counter was reset.
+* A transaction's keys increase, even if a restore or a migration resets the counter between two of its statements.
+  Otherwise, it would receive a key twice, and `INSERT OR IGNORE` would drop the second row.
 * The second connection cannot see the transaction's changes. SQLite generates the keys if those changes may include the
   schema, or a row of the same table whose key was not reserved.
 """
@@ -26,7 +28,7 @@ from quorlite._sql import Kind, scan_statement
 # The largest key exceeds the counter after an UPDATE of a key. A trigger that inserts into the table may already have
 # used the next keys in this transaction.
 _RESERVE = (
-    "UPDATE sqlite_sequence SET seq = max(seq, (SELECT coalesce(max(rowid), 0) FROM {table})) + ?"
+    "UPDATE sqlite_sequence SET seq = max(seq, (SELECT coalesce(max(rowid), 0) FROM {table}), ?) + ?"
     " WHERE name = ? COLLATE NOCASE"
     " AND NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE type = 'trigger' AND regexpi(?, sql))"
     " RETURNING seq"
@@ -42,10 +44,12 @@ class KeyReservations:
         self._is_enabled = False
         # The tables in which the transaction may have keys that were not reserved, in upper case.
         self._excluded_tables: set[str] = set()
+        self._last_keys_by_table: dict[str, int] = {}
 
     def begin_transaction(self, mode: str) -> None:
         self._is_enabled = mode == "CONCURRENT"
         self._excluded_tables.clear()
+        self._last_keys_by_table.clear()
 
     def disable(self) -> None:
         """Lets SQLite generate all keys until the next transaction begins."""
@@ -76,6 +80,7 @@ class KeyReservations:
         if last_key is None:
             yield None
             return
+        self._last_keys_by_table[table.upper()] = last_key
         try:
             yield range(last_key - count + 1, last_key + 1)
         finally:
@@ -93,8 +98,9 @@ class KeyReservations:
         if self._connection is None:
             self._connection = self._connect()
         insert_pattern = rf"\bINTO\W+{re.sub('[^0-9A-Za-z_]', '.', table)}\W"
+        parameters = (self._last_keys_by_table.get(table.upper(), 0), count, table, insert_pattern)
         try:
-            cursor = self._connection.execute(_RESERVE.format(table=f'"{table}"'), (count, table, insert_pattern))
+            cursor = self._connection.execute(_RESERVE.format(table=f'"{table}"'), parameters)
         except (quorlite.OutcomeUnknownError, quorlite.ResultLostError) as error:
             # At worst, the keys have a gap. These errors would tell the application not to repeat its transaction.
             raise make_retry_error(f"could not reserve keys for {table}; run the transaction again") from error
