@@ -23,6 +23,22 @@ class Item(models.Model):
         db_table = "item"
 
 
+class ShiftedAutoField(models.BigAutoField):
+    def from_db_value(self, value, *_):
+        return value + 1
+
+    def get_prep_value(self, value):
+        return value - 1
+
+
+class ShiftedItem(models.Model):
+    id = ShiftedAutoField(primary_key=True)
+
+    class Meta:
+        app_label = "keys"
+        db_table = "item"
+
+
 ITEMS = Item.objects.db_manager("db")
 INSERT = "INSERT INTO item DEFAULT VALUES"
 
@@ -159,6 +175,11 @@ def test_object_receives_only_the_key_of_its_stored_row(db, observer):
         observer.execute(INSERT)
     assert [item.id for item in (updated, added, ignored, failed, last)] == [1, 3, None, None, 6]
     assert dict(ITEMS.values_list("id", "stock")) == {1: 5, 3: None, 6: None, 7: None}
+
+
+def test_custom_field_does_not_convert_a_reserved_key(db):
+    assert run_transaction(ShiftedItem.objects.using("db").create, using="db").id == 3
+    assert sorted(ITEMS.values_list("id", flat=True)) == [1, 2]
 
 
 def test_lock_timeout_of_a_reservation_is_retryable(add_database, quorlite_url, observer):

@@ -10,7 +10,7 @@ from typing import Any
 
 import django
 from django.core.exceptions import FieldError, FullResultSet
-from django.db.models import Aggregate, AutoField, Func
+from django.db.models import Aggregate, AutoField, Func, Value
 from django.db.models.expressions import Combinable, CombinedExpression, DurationExpression
 from django.db.models.functions import Random
 from django.db.models.sql import compiler
@@ -166,7 +166,8 @@ class SQLInsertCompiler(compiler.SQLInsertCompiler, SQLCompiler):
 
     def pre_save_val(self, field: Any, obj: Any) -> Any:
         if self._reserved_keys is not None and field.primary_key:
-            return next(self._reserved_keys)
+            # The key is already a database value, so a custom field's `get_prep_value` must not convert it.
+            return Value(next(self._reserved_keys))
         return super().pre_save_val(field, obj)
 
 
