@@ -143,13 +143,14 @@ def test_sqlite_generates_the_key_after_an_uncommitted_change(db, observer, chan
         assert ITEMS.create().id == read_counter(observer) == next_key + 1
 
 
-def test_sqlite_generates_the_key_if_a_trigger_inserts_into_the_table(db, observer):
+@pytest.mark.parametrize("target", ['"item"', "/* a\ncopy */ item", "-- a copy\nitem"])
+def test_sqlite_generates_the_key_if_a_trigger_inserts_into_the_table(db, observer, target):
     observer.execute("CREATE TABLE item_log (item)")
     observer.execute("CREATE TRIGGER log AFTER INSERT ON item BEGIN INSERT INTO item_log VALUES (new.id); END")
     with transaction.atomic("db"):
         run(db, "INSERT INTO t SELECT id FROM item")
         assert ITEMS.create().id == read_counter(observer) == 2
-    observer.execute('CREATE TRIGGER copy AFTER INSERT ON t BEGIN insert into "item" (stock) VALUES (1); END')
+    observer.execute(f"CREATE TRIGGER copy AFTER INSERT ON t BEGIN insert into {target} (stock) VALUES (1); END")
     with transaction.atomic("db"):
         run(db, "INSERT INTO t VALUES (2)")
         assert ITEMS.create().id == 4

@@ -97,7 +97,7 @@ class KeyReservations:
         """Returns the new value of the table's counter, or `None` if it has no usable counter."""
         if self._connection is None:
             self._connection = self._connect()
-        insert_pattern = rf"\bINTO\W+{re.sub('[^0-9A-Za-z_]', '.', table)}\W"
+        insert_pattern = rf"\bINTO(\W|--.*\n|/\*(.|\n)*\*/)+{re.sub('[^0-9A-Za-z_]', '.', table)}\W"
         parameters = (self._last_keys_by_table.get(table.upper(), 0), count, table, insert_pattern)
         try:
             cursor = self._connection.execute(_RESERVE.format(table=f'"{table}"'), parameters)
