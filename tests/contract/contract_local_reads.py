@@ -13,7 +13,7 @@ from harness.cluster import Failed, check, wait_for
 from harness.relay import Relay, format_response, read_request
 
 STEP_FIELDS = {"sql", "states", "node", "eventually", "after_readiness_check", "outcome"}
-STATES = ("ready", "no leader", "starting", "down")
+STATES = ("ready", "no leader", "starting", "rate limited", "down")
 
 
 class ListedNode(Relay):
@@ -41,6 +41,8 @@ class ListedNode(Relay):
                 self.readiness_checks += request.path == "/readyz"
 
     def _respond(self, request):
+        if self.state == "rate limited":
+            return format_response(429, {}, b"a gateway has rejected the request")
         is_local_read = "level=none" in request.path or "level=auto" in request.path
         needs_leader = request.path == "/readyz" or b"INSERT" in request.body or (request.body and not is_local_read)
         if self.state == "starting" or (self.state == "no leader" and needs_leader):

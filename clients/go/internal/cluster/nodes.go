@@ -229,7 +229,10 @@ func (s *nodeSet) recordResponse(n *node, resp *response) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n.respondedAt = time.Now()
-	n.isKnownVoter = resp.header.Get("X-Quorlite-Replica") == ""
+	// A rejection, e.g. by a gateway, may have no role header.
+	if resp.hasResults() {
+		n.isKnownVoter = resp.header.Get("X-Quorlite-Replica") == ""
+	}
 }
 
 // recordClusterID records what n has reported, which is "" if it is starting. Only a listed node defines the cluster.

@@ -333,7 +333,9 @@ class FailoverClient:
         node.responded_at = time.monotonic()
         self._record_index(response)
         self.pool.record_role(node, is_leader=response.is_from_leader)
-        node.is_known_voter = not response.is_from_replica
+        # A rejection, e.g. by a gateway, may have no role header.
+        if response.status == 200:
+            node.is_known_voter = not response.is_from_replica
         return response
 
     def _record_index(self, response: Response) -> None:

@@ -142,7 +142,10 @@ public final class ClusterClient {
         }
         index.record(response);
         discovery.recordRole(target.node(), response);
-        target.node().isKnownVoter = response.header("x-quorlite-replica").isEmpty();
+        // A rejection, e.g. by a gateway, may have no role header.
+        if (response.hasResults()) {
+            target.node().isKnownVoter = response.header("x-quorlite-replica").isEmpty();
+        }
         request.recordResponse(response);
         return response;
     }
