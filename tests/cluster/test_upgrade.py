@@ -266,7 +266,9 @@ def finish_upgrade(cluster, replica, current, shell):
         return output(shell, "status", "--port", str(cluster.leader().http_port))
 
     assert cluster.leader().status("store.cluster_version") == OLD_CLUSTER_VERSION
-    assert f"unfinished; waiting for {last.name}, {replica.name}\n" in show_status()
+    # The status comes from periodic reports, so it can still list a node that was upgraded a moment ago.
+    expected = f"unfinished; waiting for {last.name}, {replica.name}\n"
+    wait_for(lambda: expected in show_status(), "the status to list the outdated members", TIMEOUT_S, poll_s=0.2)
     undo = cluster.leader().request("POST", f"/quorlite/undo?entry={cluster.leader().applied()}")
     assert b"finish upgrading all nodes" in undo.body, undo.body
     replica.kill()
