@@ -315,24 +315,10 @@ def format_rate_and_tail(runs, name):
     return f"{format_plain_rate(runs, name)} ({format_ms(median(runs[name], 'p99_ms'))})"
 
 
-def is_run_of_first_release(results):
-    """Returns whether `results` are those of 0.1.0, whose benchmark had neither automatic keys nor pgbench."""
-    return "pgbench" not in results["sections"]
-
-
-def describe_django_keys(results):
-    if is_run_of_first_release(results):
-        return "The Django transactions chose random keys, which is faster than reserving automatic keys."
-    return "The Django transactions use automatic keys."
-
-
 def format_pgbench(results):
-    keys = describe_django_keys(results)
-    if is_run_of_first_release(results):
-        return keys
     caption = (
-        f"{keys} The next table shows pgbench's transaction, which inserts one row with raw SQL. PostgreSQL's default "
-        "isolation level is `READ COMMITTED`, and Quorlite is always serializable."
+        "The Django transactions use automatic keys. The next table shows pgbench's transaction, which inserts one row "
+        "with raw SQL. PostgreSQL's default isolation level is `READ COMMITTED`, and Quorlite is always serializable."
     )
     table = format_by_system(select_page_cases(results, PGBENCH_WORKLOADS), format_plain_rate, "Round trip")
     return f"{textwrap.fill(caption, 120)}\n\n{table}"
@@ -349,7 +335,7 @@ def format_summary(results):
     caption = (
         f"Operations per second, with three nodes and the clients sharing {results['environment']['CPU cores']} CPU "
         "cores. PostgreSQL runs as a primary with one synchronous standby. Compare numbers only within a row. "
-        f"{describe_django_keys(results)}"
+        "The Django transactions use automatic keys."
     )
     ratios = RQLITE_RATIOS["Durable writes"].values()
     rqlite = (
