@@ -91,6 +91,7 @@ fn fits_on_64_bits(pattern: &str, ignores_case: bool, bytes_max: usize) -> bool 
 
 /// Returns the size of the transitions that `compiler` has built last. Only its `Debug` output exposes that number, so a
 /// test pins the exact sizes against updates of the crate.
+#[expect(clippy::expect_used, reason = "the field does not depend on the pattern")]
 fn read_transition_bytes(compiler: &Compiler) -> usize {
     let text = format!("{compiler:?}");
     let field = text
