@@ -197,8 +197,11 @@ async fn lose_two_volumes(expected: Expected) {
         let args = ["-node-id", name, "-join", &survivor.raft, "-join-attempts", "1000"];
         empty_nodes.push((TestServer::spawn(&dir, addresses, &args), temp_dir));
     }
-    let problem = expected.assert_appears(&survivor, &addresses[1].raft).await;
-    assert!(problem.to_string().contains("2 of 3 voters"), "{problem}");
+    // The problem is logged only when it starts, which can be before the second empty node has been found.
+    expected.assert_appears(&survivor, "this cluster's data").await;
+    let counts_both = |found: &[Value]| json!(found).to_string().contains("2 of 3 voters");
+    let problem = expected.wait_until(&survivor, counts_both).await.remove(0);
+    assert!(problem.to_string().contains(&addresses[1].raft), "{problem}");
     assert!(problem["remedy"].as_str().unwrap().contains("quorlited recover"));
     let all = survivor.get("/quorlite/problems").await;
     assert_eq!(all.json()["status"], "critical");
