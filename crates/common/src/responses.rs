@@ -1,7 +1,7 @@
 //! The responses of the `/quorlite` endpoints, which the server writes and the shell reads.
 //!
 //! Sharing the types turns a missing field into an error. For example, if the shell looked up `at` in an untyped restore
-//! plan, renaming that field would silently restore another state than the one that the user has confirmed. An `Option`
+//! plan, renaming that field would silently restore a state that the user has not confirmed. An `Option`
 //! whose `null` decides what the shell reports must also be present, which `deserialize_with` enforces.
 //!
 //! A shell also works with the previous and the next release. It therefore ignores unknown fields, and a new field needs

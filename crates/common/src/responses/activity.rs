@@ -28,7 +28,7 @@ pub struct QueriedNode {
 pub struct QueryList {
     /// The statements, with running writes first.
     pub queries: Vec<NodeQuery>,
-    /// The number of statements, including those that are not listed.
+    /// The number of statements, including unlisted statements.
     pub count: u64,
 }
 
@@ -69,7 +69,7 @@ pub struct Query {
 pub struct StatementList {
     /// The top statements, in the requested order.
     pub statements: Vec<StatementStatistics>,
-    /// The number of statements, including those that are not listed.
+    /// The number of statements, including unlisted statements.
     pub count: u64,
     /// How many statements were dropped from the statistics to limit their size.
     pub evictions: u64,
