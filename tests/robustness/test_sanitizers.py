@@ -87,6 +87,9 @@ SANITIZERS = {
         skipped_tests=(
             # These tests fail each allocation in turn on a single thread, and would take ten minutes.
             "accounting::tests::",
+            # These tests look for memory errors in SQL functions and vector searches, on a single thread.
+            "extensions::tests::arguments::",
+            "extensions::tests::vector_",
             # The runtime of ThreadSanitizer crashes on the thousands of nested calls in this test.
             "complexity::tests::deepest_statements_fit_in_half_the_stack",
         ),

@@ -16,9 +16,15 @@ const REQUIRED_PATCHES: &[&str] = &[
     "sqlite/list-patches",
     "sqlite/preupdate-allocation",
     "sqlite/random-rowid",
+    "sqlite/vtab-constraints",
     "sqlite/word-size",
     "sqlite-vec/canonical-nan",
     "sqlite-vec/failed-allocations",
+    "sqlite-vec/invalid-input",
+    "sqlite-vec/search-filters",
+    "sqlite-vec/search-order",
+    "sqlite-vec/typed-columns",
+    "sqlite-vec/updates",
     "sqlite-vec/word-size",
 ];
 

@@ -291,6 +291,18 @@ fn vector_functions_survive_allocation_failures() {
 }
 
 #[test]
+fn vector_key_filters_survive_allocation_failures() {
+    check_statements(
+        "CREATE VIRTUAL TABLE v USING vec0(id text primary key, shard text partition key, at float[1], chunk_size=8); \
+         INSERT INTO v VALUES('1', '2', '[1]')",
+        &[
+            "SELECT id FROM v WHERE at MATCH '[1]' AND k = 1 AND id IN (1, 'unknown') AND id > 0 AND shard IN (2, 3)",
+            "SELECT id FROM v WHERE id = 1",
+        ],
+    );
+}
+
+#[test]
 fn vector_tables_survive_allocation_failures() {
     check_statements(
         "CREATE VIRTUAL TABLE v USING vec0(at float[2], tag text, +note text, chunk_size=8); \

@@ -6,6 +6,10 @@ use rusqlite::types::Value;
 
 use super::*;
 
+mod arguments;
+mod vector_search;
+mod vector_tables;
+
 fn all_built_in_extensions() -> Extensions {
     Extensions::new(BuiltIn::ALL.iter().copied().map(LocalExtension::BuiltIn).collect())
 }
