@@ -5,9 +5,9 @@ target/upgrade-baseline, unless --upgrade-from=PATH names a server that is alrea
 
 Writes and interactive transactions run on every node throughout. While the builds differ, each build leads once, sends
 its database to a node of the other build, and takes part in a verification. No acknowledged write may be lost, and no
-node may be quarantined. One node is downgraded again before the cluster version is raised. A read replica is offline
-when that happens, and returns with the earlier build. Finally, the current build restores points before and after the
-upgrade from the encrypted log archive.
+node may be quarantined. One node is downgraded again before the last voter is upgraded. A read replica is offline when
+that happens, and returns with the earlier build, which is rejected if the cluster version has been raised. Finally, the
+current build restores points before and after the upgrade from the encrypted log archive.
 """
 
 import collections
@@ -39,8 +39,9 @@ pytestmark = pytest.mark.upgrade
 
 
 BASELINE_FILE = pathlib.Path(__file__).resolve().with_name("upgrade-baseline")
-OLD_CLUSTER_VERSION = 2
-NEW_CLUSTER_VERSION = 3
+OLD_CLUSTER_VERSION = 4
+NEW_CLUSTER_VERSION = 4
+RAISES_VERSION = NEW_CLUSTER_VERSION > OLD_CLUSTER_VERSION
 WRITERS = 6
 # Every writer must complete this many writes or transactions after each step.
 WRITES_PER_STEP = 10
@@ -239,10 +240,10 @@ def wait_for_log(node, text):
     wait_for(lambda: text in node.log.read_text(), f"{node.name} to log {text!r}", TIMEOUT_S, poll_s=0.2)
 
 
-def check_outdated_replica(cluster, replica, current, new_index):
-    """Starts `replica` with the earlier build after the cluster version has been raised, and then upgrades it."""
+def check_replica_is_rejected(cluster, replica, new_index):
+    """Starts `replica` with the earlier build after the cluster version has been raised."""
     replica.start()
-    wait_for_log(replica, "upgrade it to Quorlite")
+    wait_for_log(replica, "does not support cluster version")
     wait_for_log(replica, "makes no progress")
     assert replica.applied() < new_index
 
@@ -251,8 +252,18 @@ def check_outdated_replica(cluster, replica, current, new_index):
     compact_log(cluster.leader(), new_index)
     replica.start()
     wait_for_log(replica, "which was written by a newer release")
-    assert replica.process.wait(TIMEOUT_S) != 0
+    assert replica.applied() < new_index
 
+
+def check_outdated_replica(cluster, replica, current, new_index):
+    """Starts `replica` with the earlier build after all voters have been upgraded, and then upgrades it."""
+    if RAISES_VERSION:
+        check_replica_is_rejected(cluster, replica, new_index)
+    else:
+        replica.start().wait_ready(TIMEOUT_S)
+        wait_for(lambda: replica.applied() >= new_index, f"{replica.name} to catch up", TIMEOUT_S)
+        check_not_quarantined(replica)
+    replica.kill()
     replica.binary = str(current)
     replica.start().wait_ready(TIMEOUT_S)
     assert replica.status("store.cluster_version") == NEW_CLUSTER_VERSION
@@ -266,11 +277,10 @@ def finish_upgrade(cluster, replica, current, shell):
         return output(shell, "status", "--port", str(cluster.leader().http_port))
 
     assert cluster.leader().status("store.cluster_version") == OLD_CLUSTER_VERSION
-    # The status comes from periodic reports, so it can still list a node that was upgraded a moment ago.
-    expected = f"unfinished; waiting for {last.name}, {replica.name}\n"
-    wait_for(lambda: expected in show_status(), "the status to list the outdated members", TIMEOUT_S, poll_s=0.2)
-    undo = cluster.leader().request("POST", f"/quorlite/undo?entry={cluster.leader().applied()}")
-    assert b"finish upgrading all nodes" in undo.body, undo.body
+    if RAISES_VERSION:
+        # The status comes from periodic reports, so it can still list a node that was upgraded a moment ago.
+        expected = f"unfinished; waiting for {last.name}, {replica.name}\n"
+        wait_for(lambda: expected in show_status(), "the status to list the outdated members", TIMEOUT_S, poll_s=0.2)
     replica.kill()
     restart(last, current)
     for node in cluster.nodes:
@@ -326,7 +336,7 @@ def test_rolling_upgrade(make_cluster, baseline, quorlited, shell, request):
         upgrade_two_nodes(cluster, baseline, quorlited, workload)
         finish_upgrade(cluster, replica, quorlited, shell)
         new_index = cluster.leader().applied()
-        workload.wait_for_progress("raised the cluster version")
+        workload.wait_for_progress("upgraded all voters")
         verify(cluster)
         check_outdated_replica(cluster, replica, quorlited, new_index)
         workload.wait_for_progress(f"upgraded {replica.name}")

@@ -202,7 +202,6 @@ impl IdempotencyKeys {
     pub(crate) fn make_room(&self, writer: &DatabaseWriter, key: Option<&IdempotencyKey>) -> Result<(), Error> {
         if let Some(KeyOrigin::Client(key)) = key_origin(key)
             && (1..DEFAULT_KEYS_BYTES_MAX).contains(&key.bytes_max)
-            && !writer.state().version.uses_legacy_rules()
             && let Some(newest) = writer.last_key()?
         {
             let limits = KeyLimits::of(key);
@@ -494,15 +493,12 @@ fn store_client_key(
         attempt_id: key.attempt_id,
         ..without_timings(reply)
     };
-    let full_reply_bytes_max = if writer.state().version.uses_legacy_rules() {
-        STORED_REPLY_BYTES_MAX
-    } else {
-        let bytes_max = usize::try_from(limits.reply_bytes_max).unwrap_or(usize::MAX);
-        bytes_max.clamp(SMALL_REPLY_BYTES_MAX, STORED_REPLY_BYTES_MAX)
-    };
+    let full_reply_bytes_max = usize::try_from(limits.reply_bytes_max)
+        .unwrap_or(usize::MAX)
+        .clamp(SMALL_REPLY_BYTES_MAX, STORED_REPLY_BYTES_MAX);
     let encoded = encode_for_retry(&reply, full_reply_bytes_max);
     let cumulative_bytes = read_cumulative_reply_bytes(writer)? + encoded.len() as u64 + REPLY_OVERHEAD_BYTES;
-    // The order affects only the page layout, and not the rows, so it is the same in every cluster version.
+    // Evict first, so that the new rows can reuse the freed pages.
     evict_replies(writer, cumulative_bytes, &limits)?;
     let first = evict_keys(writer, &stored, &limits)?;
     writer.store_key(&key.key, &stored)?;

@@ -185,15 +185,13 @@ impl ReplicaDatabase {
     /// Records that the load `entry` has succeeded, which makes all planned undos stale.
     pub(crate) fn record_load(&mut self, entry: &Entry) {
         let state = self.writer.state_mut();
-        if !state.version.uses_legacy_rules()
-            && let Some(mut settings) = ClusterSettings::decode_stored(&state.settings)
-        {
+        if let Some(mut settings) = ClusterSettings::decode_stored(&state.settings) {
             settings.last_load_index = entry.position.index;
             state.settings = encode_settings(&settings, &state.settings);
         }
     }
 
-    /// Returns whether a load has succeeded after the entry `index`. Always false under the legacy rules.
+    /// Returns whether a load has succeeded after the entry `index`.
     pub(crate) fn has_loaded_after(&self, index: u64) -> bool {
         let settings = ClusterSettings::decode_stored(&self.writer.state().settings);
         settings.is_some_and(|settings| settings.last_load_index > index)

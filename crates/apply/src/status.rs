@@ -15,7 +15,7 @@ use crate::replica::ReplicaDatabase;
 /// What the applier is doing, and the state of its database as of the last published commit.
 #[derive(Default)]
 pub struct ApplyStatus {
-    cluster_version: Mutex<ClusterVersion>,
+    cluster_version: Mutex<Option<ClusterVersion>>,
     unreproduced_index: Mutex<Option<u64>>,
     known_keys: Mutex<KnownKeys>,
     enforces_foreign_keys: AtomicBool,
@@ -34,9 +34,9 @@ pub struct ApplyStatus {
 }
 
 impl ApplyStatus {
-    /// Returns the version whose rules apply to the next entry.
+    /// Returns the version whose rules apply to the next entry, or the oldest version until a database is open.
     pub fn cluster_version(&self) -> ClusterVersion {
-        *self.cluster_version.lock()
+        self.cluster_version.lock().unwrap_or(ClusterVersion::OLDEST)
     }
 
     /// Returns the index of the first transaction since the last call that this node could not apply as the leader had.
@@ -139,7 +139,7 @@ impl ApplyStatus {
     /// Reports that `database` has been opened.
     pub(crate) fn report_opened(&self, database: &ReplicaDatabase) {
         self.report_applied(database);
-        *self.cluster_version.lock() = database.writer.committed().version;
+        *self.cluster_version.lock() = Some(database.writer.committed().version);
         *self.interrupt.lock() = database.writer.interrupt_handle();
         *self.checkpoint_gauge.lock() = database.writer.checkpoint_gauge();
         let index = database.writer.committed().applied.map_or(0, |at| at.index);
@@ -168,7 +168,7 @@ impl ApplyStatus {
 
     /// Reports that `commit` has been published.
     pub(crate) fn report_published(&self, commit: &PendingCommit, known_keys: KnownKeys) {
-        *self.cluster_version.lock() = commit.state().version;
+        *self.cluster_version.lock() = Some(commit.state().version);
         *self.known_keys.lock() = known_keys;
         let enforces = commit.enforces_foreign_keys();
         self.enforces_foreign_keys.store(enforces, Ordering::Relaxed);

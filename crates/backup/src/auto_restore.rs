@@ -525,7 +525,7 @@ async fn check_has_no_log(config: &AutoRestore, path: &Path, listing_error: &Err
     });
     match status.await.map_err(Error::file("read the downloaded backup"))? {
         SystemTableStatus::Empty | SystemTableStatus::Foreign => Ok(()),
-        SystemTableStatus::Present(_) | SystemTableStatus::Newer(_) => Err(Error::Invalid(format!(
+        SystemTableStatus::Present(_) | SystemTableStatus::Unsupported(_) => Err(Error::Invalid(format!(
             "{name} was stored with `continuous`, so its log may contain newer writes, but the log cannot be read \
              ({listing_error}); allow the credentials to list the location and to read {name}.archive/, or load the \
              file without its log with `quorlite restore file`",

@@ -558,8 +558,7 @@ impl Backups {
         })
     }
 
-    /// Restores the `changes` setting, or returns a warning. The entry that installs the data cannot carry this setting,
-    /// because the previous release would ignore it.
+    /// Restores the `changes` setting, or returns a warning. The entry that installs the data does not carry it.
     async fn restore_change_capture(&self, caller: &Caller, settings: &Settings) -> Result<(), String> {
         let node = self.service.node();
         let is_on = settings.changes.ok_or(CHANGES_UNKNOWN_WARNING)?;

@@ -153,7 +153,7 @@ impl From<common::state_file::Error> for Error {
     fn from(error: common::state_file::Error) -> Self {
         match error {
             common::state_file::Error::Corrupt { path, what }
-            | common::state_file::Error::NewerVersion { path, what } => Self::Corrupt { path, what },
+            | common::state_file::Error::UnsupportedVersion { path, what } => Self::Corrupt { path, what },
             common::state_file::Error::Io { what, source } => Self::Io {
                 what: format!("could not {what}"),
                 source,

@@ -403,11 +403,10 @@ pub async fn validate_join(node: &Node, client: &PeerClient, join: &JoinRequest)
         return Err(JoinOutcome::OutdatedLeader);
     }
     let version = node.cluster_version();
-    if ClusterVersion::from_number(join.cluster_version_max) < version {
+    if join.cluster_version_max < version.number() {
         warn!(node = %peer, %version, "join rejected because the node does not support the cluster version");
         return Err(JoinOutcome::Rejected(format!(
-            "the joining node does not support cluster version {version}; upgrade it to Quorlite {} or later",
-            version.first_release()
+            "the joining node does not support cluster version {version}; upgrade it to the release of the other nodes"
         )));
     }
     // A member may be restarted with different flags, which is how the cluster's extensions are changed.

@@ -112,10 +112,10 @@ pub struct JoinRequest {
     /// because the directory was moved to another host.
     #[prost(message, optional, tag = "4")]
     pub former: Option<PeerRecord>,
-    /// The node's last committed entry. Missing if the node is new, or runs an earlier release.
+    /// The node's last committed entry. Missing if the node is new.
     #[prost(message, optional, tag = "5")]
     pub committed: Option<CommittedPosition>,
-    /// The number of the newest [cluster version](protocol::version) that the node supports, or 0 if it runs 0.1.0.
+    /// The number of the newest [cluster version](protocol::version) that the node supports.
     #[prost(uint32, tag = "6")]
     pub cluster_version_max: u32,
 }

@@ -22,6 +22,10 @@ use crate::certificate_time::replace_unix_times;
 #[cfg(test)]
 mod tests;
 
+/// The remedy for a data directory, a peer or a log archive of a release that is no longer supported.
+pub const OLDER_RELEASE_HINT: &str =
+    "download a backup with the old binary, and load it into a new cluster with a new backup location";
+
 /// Exponential backoff: a sequence of retry delays that doubles until it reaches a maximum, e.g. 1 s, 2 s, 4 s, 5 s.
 #[derive(Clone, Copy, Debug)]
 pub struct Backoff {

@@ -9,7 +9,7 @@
 //! * A record is written to a temporary file, which is fsynced and renamed over the old file. The directory is then
 //!   fsynced. A crash therefore leaves either the old record or the new one. [`StateFileFormat::write_unsynced`] skips
 //!   the fsyncs for records that may be lost.
-//! * A corrupt file and a file from a newer release produce different errors, so that the caller can decide how to
+//! * A corrupt file and a file from another release produce different errors, so that the caller can decide how to
 //!   handle corruption.
 
 use std::fs::{self, File, OpenOptions};
@@ -19,6 +19,8 @@ use std::path::{Path, PathBuf};
 
 use prost::Message;
 use xxhash_rust::xxh3::xxh3_64;
+
+use crate::OLDER_RELEASE_HINT;
 
 /// Identifies a type of state file by the magic number and version in its header.
 #[derive(Clone, Copy, Debug)]
@@ -41,9 +43,9 @@ pub enum Error {
         /// followed by this text.
         what: String,
     },
-    /// The file has an unsupported format version, which is assumed to mean that a newer release wrote it.
+    /// The file is intact, but an older or a newer release wrote it in another format version.
     #[error("{} {what}", path.display())]
-    NewerVersion {
+    UnsupportedVersion {
         /// The path of the file.
         path: PathBuf,
         /// The file's version and a hint for the operator. The error message consists of the path followed by this
@@ -102,7 +104,7 @@ impl StateFileFormat {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::Corrupt`] if the file is invalid, and [`Error::NewerVersion`] if its version is unsupported.
+    /// Returns [`Error::Corrupt`] if the file is invalid, and [`Error::UnsupportedVersion`] if its version is unsupported.
     pub fn read<M: Message + Default>(self, path: &Path) -> Result<Option<M>, Error> {
         let bytes = match fs::read(path) {
             Ok(bytes) => bytes,
@@ -126,10 +128,15 @@ impl StateFileFormat {
             .ok_or_else(|| corrupt("is corrupt: the header is truncated"))?;
         let version = u64::from_le_bytes(*version);
         if version != self.version {
-            return Err(Error::NewerVersion {
+            let hint = if version < self.version {
+                OLDER_RELEASE_HINT
+            } else {
+                "upgrade this node"
+            };
+            return Err(Error::UnsupportedVersion {
                 path: path.to_owned(),
                 what: format!(
-                    "has version {version}, but this release supports only version {}; upgrade this node",
+                    "has version {version}, but this release supports only version {}; {hint}",
                     self.version
                 ),
             });

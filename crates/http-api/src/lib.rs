@@ -18,7 +18,6 @@
 //! * A SQL request receives status 503 only if it definitely was not appended to the Raft log (invariant D9); see
 //!   `failure::sql_error`.
 
-mod advice;
 pub mod cdc_status;
 pub mod endpoint;
 mod failure;

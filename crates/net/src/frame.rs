@@ -31,11 +31,11 @@ pub const HELLO_BYTES: usize = 20;
 pub const HEADER_BYTES: usize = 8;
 
 /// The newest protocol version that this release supports. To allow rolling upgrades, the preceding version is also
-/// supported, unless no release ever used it (invariant D11).
-pub const VERSION_NEWEST: u8 = 2;
+/// supported, unless it predates 0.3.0 (invariant D11).
+pub const VERSION_NEWEST: u8 = 3;
 
-/// The oldest protocol version that any release has used.
-const VERSION_FIRST: u8 = 2;
+/// The protocol version of 0.3.0, with which compatibility starts.
+const VERSION_FIRST: u8 = 3;
 
 /// Maximum frame size on the control channel. Votes and heartbeats take a few hundred bytes, and a list of members
 /// takes a few thousand.
@@ -66,9 +66,10 @@ pub enum ConnectionError {
     /// The nodes have no protocol version in common.
     #[error(
         "incompatible release: peer supports protocol versions {oldest} to {newest}, but this node supports {} to \
-         {}; upgrade one release at a time",
+         {}; {}",
         supported_versions().0,
-        supported_versions().1
+        supported_versions().1,
+        choose_upgrade_hint(*newest)
     )]
     VersionMismatch {
         /// The oldest version that the peer supports.
@@ -172,6 +173,15 @@ fn supported_versions() -> (u8, u8) {
     #[cfg(debug_assertions)]
     let newest = newest + crate::channel::simulated_release_offset();
     ((newest - 1).max(VERSION_FIRST), newest)
+}
+
+/// Returns the remedy for an incompatible peer whose newest protocol version is `peer_newest`.
+fn choose_upgrade_hint(peer_newest: u8) -> &'static str {
+    if peer_newest < VERSION_FIRST {
+        common::OLDER_RELEASE_HINT
+    } else {
+        "upgrade one release at a time"
+    }
 }
 
 /// The first message that each side sends on a connection.

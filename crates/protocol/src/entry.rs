@@ -10,7 +10,7 @@ use prost::Message;
 use crate::Position;
 use crate::history::{Lineage, RestoreRecord, TimelineStart};
 use crate::request::{IdempotencyKey, RequestKind, SessionCounters, Statement, WriteRequest};
-use crate::version::ClusterVersion;
+use crate::version::{ClusterVersion, UnsupportedVersion};
 
 /// A replicated command: the content of a log entry.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -31,8 +31,8 @@ pub struct Command {
     /// log archive read this field. It has no effect on how the command is applied.
     #[prost(bool, tag = "12")]
     pub has_error: bool,
-    /// What the leader decided about a [`TransactionCommit`]. `None` under the legacy rules, and if an earlier entry with
-    /// the same idempotency key has determined the outcome.
+    /// What the leader decided about a [`TransactionCommit`]. `None` if an earlier entry with the same idempotency key
+    /// has determined the outcome.
     #[prost(message, optional, boxed, tag = "14")]
     pub verdict: Option<Box<TransactionVerdict>>,
 }
@@ -49,8 +49,8 @@ impl Command {
         }
     }
 
-    /// Returns the version whose rules apply to this command.
-    pub fn cluster_version(&self) -> ClusterVersion {
+    /// Returns the version whose rules apply to this command. [`Self::from_bytes`] has rejected an unsupported version.
+    pub fn cluster_version(&self) -> Result<ClusterVersion, UnsupportedVersion> {
         ClusterVersion::from_number(self.version)
     }
 
@@ -142,9 +142,7 @@ impl Command {
     /// Decodes the output of [`Self::to_bytes`] without copying BLOBs.
     pub fn from_bytes(bytes: Bytes) -> Result<Self, Error> {
         let command = Self::decode(bytes)?;
-        if command.version > ClusterVersion::NEWEST.number() {
-            return Err(Error::Version { found: command.version });
-        }
+        command.cluster_version().map_err(Error::Version)?;
         Ok(command)
     }
 }
@@ -155,15 +153,9 @@ pub enum Error {
     /// The bytes are not a valid protobuf encoding of a command.
     #[error("could not decode command: {0}")]
     Malformed(#[from] prost::DecodeError),
-    /// The command was written by a newer release.
-    #[error(
-        "unsupported command version {found}: this release supports up to version {}; upgrade this node",
-        ClusterVersion::NEWEST
-    )]
-    Version {
-        /// The command's version.
-        found: u32,
-    },
+    /// The command was written by an incompatible release.
+    #[error("the command has {0}")]
+    Version(UnsupportedVersion),
 }
 
 /// An operation on the database.
@@ -509,7 +501,7 @@ pub struct ClusterSettings {
     /// What the database descends from, or `None` until the cluster first stores a backup.
     #[prost(message, optional, tag = "7")]
     pub lineage: Option<Lineage>,
-    /// The index of the last load or undo that succeeded under cluster version 3 or later, or 0.
+    /// The index of the last load or undo that succeeded, or 0.
     #[prost(uint64, tag = "12")]
     pub last_load_index: u64,
 }

@@ -64,7 +64,7 @@ pub struct WriteRequest {
     #[prost(message, repeated, tag = "13")]
     pub recorded_failures: Vec<RecordedFailure>,
     /// If not 0, the leader has proposed this request to update the planner statistics. Its statements run with this
-    /// `PRAGMA analysis_limit`, and produce no change event. Requires cluster version 3.
+    /// `PRAGMA analysis_limit`, and produce no change event.
     #[prost(uint32, tag = "20")]
     pub analysis_limit: u32,
 }

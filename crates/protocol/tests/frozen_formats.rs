@@ -12,15 +12,9 @@ use protocol::version::ClusterVersion;
 #[test]
 fn frozen_format_of_commands() {
     fixtures::check_message::<Command>("command");
-    let encode_empty = |version| {
-        let mut command = Command::new(None);
-        command.stamp_version(version);
-        command.to_bytes().to_vec()
-    };
-    let encodings = [
-        ("a command without an action", encode_empty(ClusterVersion::V2)),
-        ("the same command of version 3", encode_empty(ClusterVersion::V3)),
-    ];
+    let mut command = Command::new(None);
+    command.stamp_version(ClusterVersion::V4);
+    let encodings = [("a command of version 4 without an action", command.to_bytes().to_vec())];
     fixtures::check_encodings("command-version", encodings);
 }
 

@@ -208,8 +208,8 @@ impl ApiClient {
             Ok(()) => return self.send_with_redirects(request, request.path.to_owned()),
             Err(error) => error,
         };
-        // rqlite, the previous release and a node that is starting report no cluster ID. The request contains no SQL, so
-        // they may receive it without the credentials.
+        // rqlite and a node that is starting report no cluster ID. The request contains no SQL, so they may
+        // receive it without the credentials.
         if matches!(error, AdmissionError::Unidentified) {
             let anonymous = self.nodes.anonymous_request(request.method.clone(), request.path);
             let timeout = self.timeout_for(request);

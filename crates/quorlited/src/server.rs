@@ -51,7 +51,7 @@ use store::environment::crash_guard::CrashGuard;
 use store::environment::{self, Environment, Random, Runner, open_log_disk};
 use store::error::error_chain;
 use store::member::Leadership;
-use store::node::{is_data_directory, reject_rqlite_dir};
+use store::node::{is_data_directory, reject_incompatible_dir};
 use store::supervisor::{restart_on_panic, stop_on_panic, wait_for_fatal_panic};
 use store::{Node, PageCacheBudget};
 use tokio::sync::watch;
@@ -131,7 +131,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     let crash_guard = Arc::<CrashGuard>::default();
     let mut signals =
         ShutdownSignals::install(Arc::clone(&crash_guard)).map_err(could_not("install signal handlers"))?;
-    reject_rqlite_dir(&config.store.dir).map_err(error_with_causes)?;
+    reject_incompatible_dir(&config.store.dir).map_err(error_with_causes)?;
     log_startup(&config);
     let fd_budget = apply_resource_limits(&mut config)?;
     let backup_configs = BackupConfigs::read(&config)?;

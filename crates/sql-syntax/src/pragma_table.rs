@@ -102,7 +102,7 @@ pub const PRAGMAS: &[(PragmaClass, &[&str])] = &[
     (PragmaClass::ResultFormat(true), &["short_column_names"]),
     (PragmaClass::AlwaysOff("deleted data remains in the Raft log and in backups"), &["secure_delete"]),
     (PragmaClass::AlwaysOff(
-        "an invalid schema would affect every node; to load a dump, use /db/load or the shell's .restore command",
+        "an invalid schema would affect every node; to load a dump, use /db/load or `quorlite restore file`",
     ), &["writable_schema"]),
     (PragmaClass::ReadOnly("the size of the database file differs between nodes"), &["max_page_count"]),
     (PragmaClass::ReadOnly("the nodes use the version to detect schema changes"), &["schema_version"]),

@@ -161,7 +161,7 @@ pub fn inspect_wal(database: &Path) -> Result<Option<WalReport>, Error> {
             trailing_frames: 0,
         }));
     };
-    let floor = wal::read_floor(&wal::find_floor(database))?;
+    let floor = wal::read_floor(&wal::floor_path(database))?;
     let floor = floor.filter(|floor| floor.salts == frames.salts());
     let count = frames.read_valid_frames(u32::MAX).map_err(read_error())?;
     Ok(Some(WalReport {

@@ -268,7 +268,9 @@ impl From<common::state_file::Error> for Error {
     fn from(error: common::state_file::Error) -> Self {
         match error {
             common::state_file::Error::Corrupt { path, what: reason }
-            | common::state_file::Error::NewerVersion { path, what: reason } => Self::UnrecognizedFile { path, reason },
+            | common::state_file::Error::UnsupportedVersion { path, what: reason } => {
+                Self::UnrecognizedFile { path, reason }
+            }
             common::state_file::Error::Io { what, source } => Self::Io { what, source },
         }
     }

@@ -38,7 +38,6 @@ use memory::Share;
 use parking_lot::Mutex;
 use protocol::request::{RequestKind, SessionCounters, Statement, StatementDescription};
 use protocol::rows::CellRef;
-use protocol::version::ClusterVersion;
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags, ffi};
 use sql_syntax::Setting;
@@ -389,7 +388,6 @@ impl ForkConnection {
         fork_vfs::attach_snapshot(connection, Some(Arc::clone(snapshot)));
         let engine = self.engine();
         engine.apply_settings(EnabledSettings::default().with(Setting::ForeignKeys, options.foreign_keys))?;
-        engine.install_functions_for(snapshot.version)?;
         engine.run_internal("BEGIN")?;
         if self.schema_version != Some(schema_version) {
             engine.reload_schema(StatementFlags::SCHEMA)?;
@@ -458,7 +456,7 @@ fn take_snapshot(
     let mut pending = pending.map_err(convert_error)?;
     let mut applied = 0;
     let mut content_id = 0;
-    let mut version = ClusterVersion::default();
+    let mut version = None;
     reader
         .for_each_row(SELECT_APPLIED_STATE, &[], |row| {
             if let [
@@ -468,7 +466,7 @@ fn take_snapshot(
                 CellRef::Integer(format),
             ] = row
             {
-                version = system_tables::to_version(*format);
+                version = system_tables::to_version(*format).ok();
                 // The index is NULL until the first entry is applied.
                 applied = if let CellRef::Integer(index) = index {
                     *index as u64
@@ -479,6 +477,9 @@ fn take_snapshot(
             }
         })
         .map_err(convert_error)?;
+    // The version was valid when the writer opened the database.
+    let invalid_state = || SqlError::with_code(ffi::SQLITE_CORRUPT, "sqlite_quorlite is malformed");
+    let version = version.ok_or_else(invalid_state).map_err(convert_error)?;
     let mut page_bytes = 0;
     let mut declared_bytes = None;
     let mut schema_version = [0; 4];

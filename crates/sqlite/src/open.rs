@@ -21,6 +21,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
+use protocol::version::ClusterVersion;
 use rusqlite::config::DbConfig;
 use rusqlite::limits::Limit;
 use rusqlite::{Connection, OpenFlags};
@@ -61,6 +62,8 @@ pub struct DatabaseOptions {
     pub read_disk_budget: Option<Arc<dyn ReadDiskBudget>>,
     /// Counts `PRAGMA optimize`, which only requests that the leader check the planner statistics.
     pub optimize_requests: Arc<AtomicU64>,
+    /// The cluster version of a new database, or `None` for the newest version.
+    pub initial_version: Option<ClusterVersion>,
 }
 
 /// Opens a read-only connection to the database at `path`.

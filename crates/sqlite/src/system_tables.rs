@@ -22,7 +22,7 @@ use bytes::Bytes;
 use protocol::Position;
 use protocol::request::SessionCounters;
 use protocol::rows::CellRef;
-use protocol::version::ClusterVersion;
+use protocol::version::{ClusterVersion, UnsupportedVersion};
 use rusqlite::config::DbConfig;
 use rusqlite::hooks::AuthAction;
 use rusqlite::types::Value;
@@ -74,7 +74,7 @@ const REPLACE_STATE: &str = "REPLACE INTO sqlite_quorlite(id, format, term, idx,
 
 /// The single row of `sqlite_quorlite`: the replica's log position, along with the counters, membership and settings
 /// that are replicated with the user's data.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicaState {
     /// The newest version of any applied command. It is stored in the `format` column, so that a release that does not
     /// support this version refuses to open the database.
@@ -98,6 +98,24 @@ pub struct ReplicaState {
     pub membership: Bytes,
     /// The encoded cluster settings. Empty until they are first set.
     pub settings: Bytes,
+}
+
+/// The state before the first entry, under the newest rules.
+impl Default for ReplicaState {
+    fn default() -> Self {
+        Self {
+            version: ClusterVersion::NEWEST,
+            applied: None,
+            effect: 0,
+            clock_us: 0,
+            last_rowid: 0,
+            changes: 0,
+            total_changes: 0,
+            membership_at: None,
+            membership: Bytes::new(),
+            settings: Bytes::new(),
+        }
+    }
 }
 
 impl ReplicaState {
@@ -132,18 +150,19 @@ pub(crate) fn content_id(effect: u64, clock_us: i64) -> u64 {
 
 /// Returns the value of the `format` column that represents `version`.
 fn to_format(version: ClusterVersion) -> i64 {
-    match version {
-        ClusterVersion::V2 => 1,
-        ClusterVersion::V3 => 2,
-    }
+    i64::from(version.number()) - 1
 }
 
-/// Returns the supported version that is closest to a value of the `format` column. [`read_status`] rejects the values
-/// that are not supported.
-pub(crate) fn to_version(format: i64) -> ClusterVersion {
-    match format {
-        ..=1 => ClusterVersion::V2,
-        2.. => ClusterVersion::V3,
+/// Returns the version that a value of the `format` column represents.
+pub(crate) fn to_version(format: i64) -> Result<ClusterVersion, UnsupportedVersion> {
+    ClusterVersion::from_number(u32::try_from(format).unwrap_or(u32::MAX).saturating_add(1))
+}
+
+/// Returns the error for the database of `connection`, which has the unsupported `version`.
+pub(crate) fn unsupported_version_error(connection: &Connection, version: UnsupportedVersion) -> Error {
+    Error::UnrecognizedFile {
+        path: connection.path().unwrap_or_default().into(),
+        reason: format!("the database has {version}"),
     }
 }
 
@@ -180,8 +199,8 @@ pub enum SystemTableStatus {
     Foreign,
     /// The system tables exist and contain this state.
     Present(ReplicaState),
-    /// The system tables have a newer format than this release supports. The value is their format version.
-    Newer(i64),
+    /// The system tables have an older or a newer format than this release supports.
+    Unsupported(UnsupportedVersion),
 }
 
 /// Checks whether the database has system tables, and reads the replica state if it does.
@@ -207,10 +226,10 @@ pub fn read_status(connection: &Connection) -> Result<SystemTableStatus, Error> 
         })
         .optional()
         .map_err(Error::sqlite("read the format version from the sqlite_quorlite table"))?;
-    match format {
-        Some(newer) if newer > to_format(ClusterVersion::NEWEST) => Ok(SystemTableStatus::Newer(newer)),
-        Some(1..) => read_state(connection).map(SystemTableStatus::Present),
-        Some(_) | None => Ok(SystemTableStatus::Foreign),
+    match format.filter(|format| *format > 0).map(to_version) {
+        Some(Ok(_)) => read_state(connection).map(SystemTableStatus::Present),
+        Some(Err(version)) => Ok(SystemTableStatus::Unsupported(version)),
+        None => Ok(SystemTableStatus::Foreign),
     }
 }
 
@@ -258,7 +277,7 @@ fn with_writable_schema(
 ///
 /// # Errors
 ///
-/// [`Error::Sqlite`] if the row is missing or malformed.
+/// [`Error::Sqlite`] if the row is missing or malformed, and [`Error::UnrecognizedFile`] if its version is unsupported.
 pub fn read_state(connection: &Connection) -> Result<ReplicaState, Error> {
     connection
         .query_row(SELECT_STATE, [], |row| {
@@ -272,8 +291,12 @@ pub fn read_state(connection: &Connection) -> Result<ReplicaState, Error> {
                     (None, _) | (_, None) => None,
                 })
             };
-            Ok(ReplicaState {
-                version: to_version(row.get(0)?),
+            let version = match to_version(row.get(0)?) {
+                Ok(version) => version,
+                Err(version) => return Ok(Err(unsupported_version_error(connection, version))),
+            };
+            Ok(Ok(ReplicaState {
+                version,
                 applied: position(1)?,
                 effect: row.get::<_, i64>(3)? as u64,
                 clock_us: row.get(4)?,
@@ -283,9 +306,9 @@ pub fn read_state(connection: &Connection) -> Result<ReplicaState, Error> {
                 membership_at: position(8)?,
                 membership: row.get::<_, Vec<u8>>(10)?.into(),
                 settings: row.get::<_, Vec<u8>>(11)?.into(),
-            })
+            }))
         })
-        .map_err(Error::sqlite("read sqlite_quorlite"))
+        .map_err(Error::sqlite("read sqlite_quorlite"))?
 }
 
 /// Writes the replica state in the current transaction.

@@ -23,9 +23,6 @@ mod tests {
     mod wal_frames;
 }
 
-/// The suffix that 0.1.0 appends to a database's name for the file that stores the [`WalFloor`].
-const LEGACY_FLOOR_SUFFIX: &str = "-floor";
-
 const FLOOR_MAGIC: [u8; 8] = *b"QRLFLOOR";
 const FLOOR_VERSION: u64 = 1;
 const FLOOR_FILE_BYTES: usize = 48;
@@ -86,28 +83,8 @@ pub(crate) enum FileAccess {
 }
 
 /// Returns the path of the floor file. An operator who deletes the WAL with `rm db.sqlite-*` must not delete this file too.
-fn floor_path(database: &Path) -> PathBuf {
+pub(crate) fn floor_path(database: &Path) -> PathBuf {
     database.with_extension("floor")
-}
-
-/// Returns the path of the floor file that is in effect. If both names exist, 0.1.0 has run more recently, after a
-/// downgrade.
-pub(crate) fn find_floor(database: &Path) -> PathBuf {
-    let legacy = disk::sidecar_path(database, LEGACY_FLOOR_SUFFIX);
-    if legacy.exists() { legacy } else { floor_path(database) }
-}
-
-/// Durably gives a floor file of 0.1.0 its current name.
-pub(crate) fn rename_legacy_floor(database: &Path) -> Result<(), Error> {
-    let found = find_floor(database);
-    let path = floor_path(database);
-    if found == path {
-        return Ok(());
-    }
-    let injector = disk::injector_for(&path);
-    fs::rename(&found, &path)
-        .and_then(|()| disk::sync_parent_dir(&path, injector.as_deref()))
-        .map_err(Error::io(format!("rename {}", found.display())))
 }
 
 /// Durably records `floor` for `database`, but keeps a higher number of frames with the same salts. Blocks on disk I/O.
@@ -120,7 +97,7 @@ pub(crate) fn rename_legacy_floor(database: &Path) -> Result<(), Error> {
 /// if disk space or file descriptors run out. [`Error::CorruptFile`] or [`Error::UnrecognizedFile`] if the existing
 /// floor file is invalid.
 pub(crate) fn raise_floor(database: &Path, floor: WalFloor) -> Result<(), Error> {
-    let path = find_floor(database);
+    let path = floor_path(database);
     if disk::is_poisoned(&path) {
         return Err(Error::Poisoned { path });
     }
@@ -164,7 +141,7 @@ pub(crate) fn raise_floor_to_end(database: &Path, applied_index: u64) -> Result<
 /// Durably removes the floor file of a database whose WAL is gone and no longer needed. Otherwise the next startup
 /// would report a new, empty WAL as corrupt.
 pub(crate) fn remove_floor(database: &Path) -> Result<(), Error> {
-    let path = find_floor(database);
+    let path = floor_path(database);
     disk::remove_if_exists(&path)?;
     let injector = disk::injector_for(&path);
     disk::sync_parent_dir(&path, injector.as_deref()).map_err(Error::io(format!("remove {}", path.display())))

@@ -13,7 +13,7 @@ use crate::open;
 use crate::system_tables::{self, SystemTableStatus};
 use crate::wal::index::IndexHeader;
 use crate::wal::{
-    FileAccess, LastClosedBy, WalFrameReader, corrupt_file_error, find_floor, invalid_header_error, read_floor,
+    FileAccess, LastClosedBy, WalFrameReader, corrupt_file_error, floor_path, invalid_header_error, read_floor,
 };
 
 /// Verifies that all WAL frames up to the floor are intact, and returns which program last closed `database`. No
@@ -29,7 +29,7 @@ pub(crate) fn verify_floor(database: &Path, access: FileAccess) -> Result<LastCl
     // On a clean close, SQLite removes both the WAL and the WAL index (`-shm`). If only the WAL is missing, something
     // other than SQLite deleted it.
     let is_wal_removed = database.exists() && !wal.exists() && !disk::sidecar_path(database, "-shm").exists();
-    let floor = read_floor(&find_floor(database))?;
+    let floor = read_floor(&floor_path(database))?;
     let Some(floor) = floor else {
         if is_wal_removed {
             return Ok(LastClosedBy::OtherProgram);
@@ -93,7 +93,7 @@ fn is_file_behind(path: &Path, applied_index: u64) -> Result<bool, Error> {
         Ok(SystemTableStatus::Present(state)) => Ok(state.applied.is_none_or(|at| at.index < applied_index)),
         Ok(SystemTableStatus::Empty) => Ok(true),
         // Startup rejects these files, whereas it would replace a file that is reported as corrupt.
-        Ok(SystemTableStatus::Foreign | SystemTableStatus::Newer(_)) => Ok(false),
+        Ok(SystemTableStatus::Foreign | SystemTableStatus::Unsupported(_)) => Ok(false),
         // A partial checkpoint can leave the header and the schema inconsistent with the other pages.
         Err(error) if error.is_corruption() => Ok(true),
         Err(error) => Err(error),

@@ -117,7 +117,7 @@ pub struct Config {
     pub log: raft_log::LogOptions,
     /// The SQLite version that this node reports to its peers. Tests override it to simulate an upgrade.
     pub sqlite_version: String,
-    /// The newest cluster version that this node reports to support. Tests lower it to simulate the previous release.
+    /// The newest cluster version that this node reports to support. Tests raise it to simulate the next release.
     pub cluster_version_max: ClusterVersion,
 }
 

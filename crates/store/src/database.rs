@@ -16,6 +16,7 @@ use std::time::{Duration, Instant};
 use apply::GenerationSwitch;
 use apply::read_pause::ReadPause;
 use parking_lot::Mutex;
+use protocol::version::ClusterVersion;
 use sqlite::{
     DatabaseOptions, Extensions, FileRemover, ForkPool, Generation, GenerationStore, MonotonicClock, PendingGeneration,
     ReaderPool, ReaderPoolOptions,
@@ -74,6 +75,8 @@ impl Databases {
             extensions: Extensions::open(config.extensions.clone(), &config.dir.join(EXTENSIONS_DIR))?,
             limits: config.limits,
             read_disk_budget: Some(budget.clone()),
+            // Another member may run the previous release, so only a log entry may raise the version.
+            initial_version: Some(ClusterVersion::OLDEST),
             ..DatabaseOptions::default()
         };
         let readers_options = ReaderPoolOptions {

@@ -32,7 +32,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use apply::ApplyStatus;
 use apply::state_hash::{HashKind, StateHash, StateHashes};
 use parking_lot::Mutex;
-use protocol::version::ClusterVersion;
 use sqlite::Generation;
 use tokio::sync::watch;
 use tracing::warn;
@@ -77,7 +76,7 @@ pub struct DatabaseHealth {
     /// The content hash of the last verification pass that this process has completed. It covers all user data.
     pub content: Option<StateHash>,
     /// The hash of Quorlite's system tables from the latest verification. It covers the replica state (e.g. membership
-    /// and settings), idempotency keys with their replies, and unfinished `/db/load` imports.
+    /// and settings), idempotency keys, and unfinished `/db/load` imports.
     pub internal_state: Option<StateHash>,
     /// The result of SQLite's integrity check in the latest pass that has checked all tables or found corruption.
     pub integrity_check: Option<StateHash>,
@@ -119,7 +118,8 @@ pub(crate) struct ReplicaHealth {
     /// Number of databases from other nodes that this node has installed, as a snapshot or in a resync.
     pub installs: AtomicU64,
     sqlite_version: String,
-    cluster_version_max: ClusterVersion,
+    /// See [`HealthReport::cluster_version_max`].
+    cluster_version_max: u32,
     origin: Mutex<Option<DatabaseOrigin>>,
     /// See [`HealthReport::users_digest`].
     pub users_digest: Mutex<Option<u64>>,
@@ -149,7 +149,7 @@ impl ReplicaHealth {
             pending_feed_reset: PendingFeedReset::open(&config.dir)?,
             verifier: Arc::new(Verifier::open(&config.dir, current.number())),
             sqlite_version: config.sqlite_version.clone(),
-            cluster_version_max: config.cluster_version_max,
+            cluster_version_max: config.cluster_version_max.number(),
             origin: Mutex::new(origin),
             ..Self::default()
         })
@@ -215,7 +215,7 @@ impl ReplicaHealth {
             source: origin.as_ref().map(|origin| origin.source.0),
             root: origin.as_ref().map(|origin| origin.root.0),
             sqlite_version: self.sqlite_version.clone(),
-            cluster_version_max: self.cluster_version_max.number(),
+            cluster_version_max: self.cluster_version_max,
             release: RELEASE.to_owned(),
             backup: self.backup_report.lock().clone(),
             ..HealthReport::default()

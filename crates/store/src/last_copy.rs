@@ -34,8 +34,7 @@ pub(crate) struct LastCopyRecord {
     /// A description of the conflict between the two logs.
     #[prost(string, tag = "2")]
     conflict: String,
-    /// The node's name and address, or empty if an earlier release wrote the file. A node that was removed from the
-    /// cluster has no other record of its name.
+    /// The node's name and address. A node that was removed from the cluster has no other record of its name.
     #[prost(string, tag = "3")]
     name: String,
     #[prost(string, tag = "4")]
@@ -59,10 +58,9 @@ impl LastCopyFile {
         Ok(record.map(|record| record.cluster_id))
     }
 
-    /// Returns the node `id` with the name and the address at which it has stopped, if they are recorded.
+    /// Returns the node `id` with the name and the address at which it has stopped, if a stop is recorded.
     pub(crate) fn read_peer(&self, id: NodeId) -> Result<Option<Peer>, Error> {
         let record = LAST_COPY_FORMAT.read::<LastCopyRecord>(&self.path())?;
-        let record = record.filter(|record| !record.name.is_empty());
         Ok(record.map(|LastCopyRecord { name, address, .. }| Peer { id, name, address }))
     }
 

@@ -77,7 +77,7 @@ use crate::state::{NodeState, StopCause};
 use crate::supervisor::stop_on_panic;
 
 pub use crate::node::reader::{OutdatedStream, ReadConfirmation, ReadRequest, Reader};
-pub use crate::recovery::identity::{is_data_directory, reject_rqlite_dir};
+pub use crate::recovery::identity::{is_data_directory, reject_incompatible_dir};
 
 /// A running node. Cloning it is cheap.
 ///

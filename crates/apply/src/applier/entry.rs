@@ -69,7 +69,7 @@ impl Applier {
     ) -> Result<EntryOutcome, Error> {
         let is_leader = matches!(self.state, State::ExecutingAhead(_));
         fault!(IgnoreVerdict, let is_leader = true);
-        if is_leader || self.database.writer.state().version.uses_legacy_rules() {
+        if is_leader {
             self.database.validate_transaction(entry, transaction, retry_state)
         } else {
             self.database
@@ -127,7 +127,10 @@ impl Applier {
         }
         state.applied = Some(entry.position);
         if let EntryBody::Command(command) = &entry.body {
-            state.version = state.version.max(command.cluster_version());
+            let Ok(version) = command.cluster_version() else {
+                unreachable!("entry {index} was decoded although its version is unsupported")
+            };
+            state.version = state.version.max(version);
         }
     }
 }

@@ -237,9 +237,7 @@ impl Applier {
             attempt = match self.apply_entry(entry, attempt.0, attempt.1)? {
                 EntryOutcome::Applied(reply) => return Ok(Some(reply)),
                 EntryOutcome::Decided(reply, verdict) => {
-                    if let EntryBody::Command(command) = &mut entry.body
-                        && !command.cluster_version().uses_legacy_rules()
-                    {
+                    if let EntryBody::Command(command) = &mut entry.body {
                         Arc::make_mut(command).verdict = Some(Box::new(verdict));
                     }
                     return Ok(Some(reply));

@@ -174,11 +174,6 @@ impl Backups {
         if index > self.fetch_present_index(caller).await? && writer.is_none() {
             return Err(reject("the cluster's log has no such entry"));
         }
-        if self.service.node().cluster_version().uses_legacy_rules() {
-            return Err(reject(
-                "an undo needs the new cluster version, so finish upgrading all nodes first",
-            ));
-        }
         let mut reader = self.open(caller, &RestoreRequest::default(), Selector::Own).await?;
         // A vacuumed backup has other hidden rowids, and no log position.
         let unusable = reader.catalog.backups.iter().filter(|backup| !backup.is_replayable);

@@ -142,11 +142,14 @@ async fn previous_release_is_rejected_once_the_version_has_been_raised() {
     let leader = TestNode::start_leader("n1").await;
     let joiner = TestNode::start("n2").await;
     let request = JoinRequest {
-        cluster_version_max: 0,
+        cluster_version_max: ClusterVersion::NEWEST.number() - 1,
         ..make_voter_join_request(joiner.peer())
     };
     let error = send_join(&joiner, leader.address(), &request).await.unwrap_err();
-    assert!(error.to_string().contains("upgrade it to Quorlite 0.2.0"), "{error}");
+    assert!(
+        error.to_string().contains("does not support cluster version"),
+        "{error}"
+    );
     assert_eq!(member_names(&leader), ["n1"]);
 }
 

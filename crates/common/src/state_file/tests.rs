@@ -74,7 +74,7 @@ fn newer_format_version_is_rejected_and_named_in_the_error() {
     let next = StateFileFormat { version: 2, ..FORMAT };
     next.write(&path, &TestRecord { number: 7 }).unwrap();
     let error = FORMAT.read::<TestRecord>(&path).unwrap_err();
-    assert!(matches!(error, Error::NewerVersion { .. }));
+    assert!(matches!(error, Error::UnsupportedVersion { .. }));
     assert!(
         error
             .to_string()

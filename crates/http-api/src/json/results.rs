@@ -32,7 +32,6 @@ use protocol::rows::{CellRef, Columns, MalformedRows, ReadEnd, ResultEnd, RowSin
 use service::read::CHUNK_BYTES;
 use service::{EncodeError, ResultEncoder};
 
-use crate::advice::update_advice;
 use crate::json::large_row::{LargeRow, ValueFormat};
 use crate::json::writer::{self, JsonWriter, Mark, Pretty, push_string};
 
@@ -506,7 +505,7 @@ impl RowSink for ResultsWriter {
                     self.write_empty_rows();
                 }
                 if let ResultEnd::Failed(error) = end {
-                    self.json.key("error").string(&*update_advice(&error.message));
+                    self.json.key("error").string(&error.message);
                     self.write_sqlite_code(error.code);
                 }
                 self.json.end_object();

@@ -23,7 +23,6 @@ use service::{Error, FailureKind, ResponseBody, TruncatedBody, WriteOutcome};
 use sql_syntax::StatementKind;
 use tokio::sync::mpsc;
 
-use crate::advice::update_advice;
 use crate::json::writer::{push_base64, push_string};
 use crate::libsql::message::{BASE64, StepCondition};
 
@@ -169,7 +168,7 @@ impl HranaError {
         };
         Self {
             extended_code: Some(code_name(error.code)),
-            ..Self::new(code, format!("{prefix}: {}", update_advice(&error.message)))
+            ..Self::new(code, format!("{prefix}: {}", error.message))
         }
     }
 

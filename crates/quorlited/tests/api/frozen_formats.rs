@@ -3,7 +3,9 @@
 //!
 //! Each directory in `tests/fixtures/nodes` contains the files of one node that was killed, and in `expected.json` what
 //! that node reported just before. Its database is older than its log, as after a power loss.
+//! `tests/fixtures/unsupported-node` predates 0.3.0, so only its backups are usable.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
 use std::path::{Path, PathBuf};
 
@@ -20,7 +22,7 @@ use crate::support::streams::JsonLineStream;
 
 /// The directory for the formats that this release writes. After a format has changed, choose a new name here, and keep
 /// the old directory.
-const CURRENT_FIXTURE: &str = "v2";
+const CURRENT_FIXTURE: &str = "v3";
 
 /// A node's identity is bound to its advertised address, which a single node does not need to listen on. The retention
 /// period of a century makes the change feed independent of today's date.
@@ -104,6 +106,70 @@ async fn frozen_format_of_an_encrypted_log_archive() {
         let node = TestServer::start(&data, &[]).await;
         assert_eq!(describe_content(&node).await, read_expected(&fixture)["content"]);
     }
+}
+
+#[test]
+fn older_data_directory_is_refused_unchanged() {
+    let dir = unpack(&unsupported_fixture().join("data.tar.gz"));
+    let before = read_files(dir.path());
+    for command in [
+        &NODE_FLAGS[..],
+        &["check"],
+        &["check", "--reindex"],
+        &["recover", "--single-node", "--yes"],
+    ] {
+        let (code, output, error) = run_quorlited(&[command, &[dir.path().to_str().unwrap()]].concat());
+        let text = output + &error;
+        assert_ne!(code, Some(0), "{text}");
+        assert!(text.contains(common::OLDER_RELEASE_HINT), "{text}");
+        assert!(!text.contains("corrupt"), "{text}");
+        assert!(read_files(dir.path()) == before, "{command:?} has changed a file");
+    }
+}
+
+#[test]
+fn older_log_archive_is_refused_even_with_force() {
+    let dir = unpack(&unsupported_fixture().join("storage.tar.gz"));
+    let config = write_config(dir.path(), json!({"interval": "1h", "continuous": true}));
+    let before = read_files(dir.path());
+    let data = dir.path().join("data");
+    let restore = ["restore", "--from", &config, "--at", "15", data.to_str().unwrap()];
+    for options in [&[][..], &["--force"]] {
+        let (code, _, error) = run_quorlited(&[&restore, options].concat());
+        assert_ne!(code, Some(0), "{error}");
+        assert!(error.contains(common::OLDER_RELEASE_HINT), "{error}");
+        assert!(read_files(dir.path()) == before, "{options:?} has changed a file");
+    }
+}
+
+#[tokio::test]
+async fn older_backup_is_restored() {
+    let dir = unpack(&unsupported_fixture().join("storage.tar.gz"));
+    let config = write_config(dir.path(), json!({"interval": "1h"}));
+    let node = TestServer::start(&dir.path().join("data"), &["-auto-backup", &config]).await;
+    post(&node, "/quorlite/restore/backup", &[], "").await;
+    assert_eq!(
+        describe_content(&node).await["rows"],
+        read_expected(&unsupported_fixture())["rows"]
+    );
+}
+
+fn unsupported_fixture() -> PathBuf {
+    fixtures::directory().join("unsupported-node")
+}
+
+/// Returns the content of every file below `dir`.
+fn read_files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut files = BTreeMap::new();
+    for entry in fs::read_dir(dir).unwrap() {
+        let path = entry.unwrap().path();
+        if path.is_dir() {
+            files.extend(read_files(&path));
+        } else {
+            files.insert(path.clone(), fs::read(path).unwrap());
+        }
+    }
+    files
 }
 
 /// Returns the directories of all fixtures, after it has added [`CURRENT_FIXTURE`] if necessary.

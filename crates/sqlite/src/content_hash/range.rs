@@ -46,13 +46,10 @@ const SELECT_TABLES_FROM: &str = "SELECT s.name, s.rootpage>0, l.wr FROM sqlite_
 const SELECT_INTERNAL_TABLES: &str = "SELECT ?1 UNION ALL SELECT name FROM sqlite_schema \
                       WHERE type='table' AND name LIKE 'sqlite\\_quorlite%' ESCAPE '\\'";
 
-const SELECT_REPLIES: &str = "SELECT * FROM sqlite_quorlite_replies ORDER BY idx";
-
 /// Queries for the rows of the system tables, each in a deterministic order.
-const SYSTEM_TABLE_QUERIES: [&str; 5] = [
+const SYSTEM_TABLE_QUERIES: [&str; 4] = [
     "SELECT * FROM sqlite_quorlite ORDER BY id",
     "SELECT * FROM sqlite_quorlite_keys ORDER BY idx",
-    SELECT_REPLIES,
     "SELECT * FROM sqlite_quorlite_windows ORDER BY incarnation, boot",
     "SELECT * FROM sqlite_quorlite_loads ORDER BY id",
 ];
@@ -136,9 +133,6 @@ impl ContentSnapshot {
         self.run_hash_scan(progress, || {
             let mut row_hasher = RowHasher::default();
             for sql in SYSTEM_TABLE_QUERIES {
-                if sql == SELECT_REPLIES && !self.snapshot_guard.state().version.uses_legacy_rules() {
-                    continue;
-                }
                 row_hasher.add_number(HASH_FORMAT_VERSION);
                 self.for_each_row(sql, None, |cells| row_hasher.add_row(b'M', cells))?;
             }

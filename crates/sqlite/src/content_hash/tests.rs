@@ -308,20 +308,19 @@ fn verification_hashes_system_tables_separately() {
     let before = verify();
     assert_eq!(before.integrity, IntegrityStatus::Intact);
     assert_eq!(before.content_hash, fixture.hash());
-    fixture.execute_sql("INSERT INTO sqlite_quorlite_replies VALUES(5, 1, x'00ff')");
+    fixture.execute_sql("INSERT INTO sqlite_quorlite_keys VALUES(5, x'02', 3, 4, 5, 6)");
     let with_key = verify();
     assert_eq!(with_key.content_hash, before.content_hash);
     assert_ne!(with_key.system_tables_hash, before.system_tables_hash);
-    fixture.execute_sql("UPDATE sqlite_quorlite_replies SET reply=x'01ff'");
+    fixture.execute_sql("UPDATE sqlite_quorlite_keys SET hash=x'03'");
     assert_ne!(verify().system_tables_hash, with_key.system_tables_hash);
-    fixture.execute_sql("DELETE FROM sqlite_quorlite_replies");
+    fixture.execute_sql("DELETE FROM sqlite_quorlite_keys");
     assert_eq!(verify(), before);
 }
 
 #[test]
-fn verification_omits_replies_after_the_upgrade() {
+fn verification_omits_replies() {
     let fixture = Fixture::new(SCHEMA);
-    fixture.execute_sql("UPDATE sqlite_quorlite SET format=2");
     let before = fixture.verify();
     fixture.execute_sql("INSERT INTO sqlite_quorlite_replies VALUES(5, 1, x'00ff')");
     assert_eq!(fixture.verify(), before);

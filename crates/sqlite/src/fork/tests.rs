@@ -545,7 +545,7 @@ fn failed_alter_column_leaves_the_transaction_unchanged() {
     );
 }
 
-/// A release that computed other digests would reject a transaction that the previous release commits.
+/// If a release computed other digests, transactions would conflict during a rolling upgrade.
 #[test]
 fn frozen_format_of_result_digests() {
     let mut database = TestDatabase::new();

@@ -1,4 +1,4 @@
-//! Tests the system tables against `fixtures/v1.sqlite`.
+//! Tests the system tables against `fixtures/v3.sqlite`.
 
 use std::fs;
 use std::path::Path;
@@ -12,10 +12,10 @@ use crate::transfer::staging::StoredLoad;
 use crate::write::idempotency::{StoredKey, StoredReply, StoredWindow};
 use crate::write::writer::DatabaseWriter;
 
-/// Returns the state stored in the version 1 fixture.
+/// Returns the state stored in the fixture.
 fn fixture_state() -> ReplicaState {
     ReplicaState {
-        version: ClusterVersion::V2,
+        version: ClusterVersion::V4,
         applied: Some(Position { term: 3, index: 7 }),
         effect: 0xfedc_ba98_7654_3210,
         clock_us: 1_700_000_000_000_001,
@@ -61,7 +61,7 @@ fn fixture_key() -> StoredKey {
 
 #[test]
 fn frozen_format_of_system_tables() {
-    let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/v1.sqlite");
+    let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/v3.sqlite");
     if fixtures::should_write(&fixture) {
         write_fixture(&fixture);
     }
@@ -76,6 +76,25 @@ fn frozen_format_of_system_tables() {
     assert_eq!(writer.first_reply().unwrap(), Some(FIXTURE_REPLY));
     assert_eq!(writer.find_reply(5).unwrap(), Some(vec![1, 2, 3]));
     assert_eq!(writer.loads().unwrap(), [FIXTURE_LOAD]);
+}
+
+#[test]
+fn other_formats_are_refused_but_not_corrupt() {
+    let older = common::OLDER_RELEASE_HINT;
+    for (format, hint) in [(1, older), (2, older), (4, "upgrade this node")] {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("db.sqlite");
+        drop(DatabaseWriter::open(&path, &DatabaseOptions::default()).unwrap());
+        let connection = rusqlite::Connection::open(&path).unwrap();
+        connection
+            .execute("UPDATE sqlite_quorlite SET format=?1", [format])
+            .unwrap();
+        assert!(super::read_state(&connection).is_err());
+        drop(connection);
+        let error = DatabaseWriter::open(&path, &DatabaseOptions::default()).err().unwrap();
+        assert!(error.to_string().ends_with(hint), "{error}");
+        assert!(!error.is_unreadable(), "{error}");
+    }
 }
 
 fn write_fixture(fixture: &Path) {

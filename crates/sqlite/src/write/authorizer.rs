@@ -460,8 +460,8 @@ enum PragmaForm {
 }
 
 pub(super) const DISALLOWED_PRAGMA_MESSAGE: &str = "disallowed pragma";
-const TIMEOUT_PRAGMA_MESSAGE: &str =
-    "PRAGMA db_timeout takes a number of milliseconds, and must be sent on its own in a session or a libSQL stream";
+const TIMEOUT_PRAGMA_MESSAGE: &str = "PRAGMA db_timeout takes a number of milliseconds, and must be sent on its own through a driver or the shell; in \
+     the HTTP API, use the db_timeout parameter";
 const NODE_LOCAL_PRAGMA_MESSAGE: &str =
     "the result of this pragma differs between nodes, so it cannot be used in a write";
 const CHECK_PRAGMA_MESSAGE: &str = "the result of this pragma differs between nodes, so it cannot be used in a write; send PRAGMA integrity_check, \

@@ -12,9 +12,8 @@
 //!                                                                └─ otherwise ─────► roll back all, and report it
 //! ```
 //!
-//! A digest covers error messages and query results, which can differ between builds. If replicas compared digests, as
-//! they do under the [legacy rules](protocol::version::ClusterVersion::uses_legacy_rules), they could drop a transaction
-//! that the leader has acknowledged.
+//! A digest covers error messages and query results, which can differ between builds. If replicas compared digests,
+//! they could drop a transaction that the leader has acknowledged.
 //!
 //! Invariant: whatever only the leader executes leaves no trace in its database or its connection (invariant D3).
 
@@ -102,8 +101,7 @@ impl DatabaseWriter {
         }
         // A virtual table can keep state in memory that a rollback to a savepoint does not reset. For example, FTS4
         // would merge segments at the next commit because of rows that no other replica has ever inserted.
-        let may_leave_traces = flags.has_any(StatementFlags::VIRTUAL.union(StatementFlags::SCHEMA))
-            && !self.state().version.uses_legacy_rules();
+        let may_leave_traces = flags.has_any(StatementFlags::VIRTUAL.union(StatementFlags::SCHEMA));
         let executed = self.make_conflict_result();
         if self.engine().is_rolled_back() || may_leave_traces {
             return Ok(ValidationOutcome::RolledBack(self.make_retry_state(executed)));

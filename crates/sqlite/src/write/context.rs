@@ -172,8 +172,6 @@ pub(crate) struct WriterContext {
     /// Set once a write to an FTS3 or FTS4 table may have been rolled back to a savepoint. The table then keeps an
     /// `automerge` setting that the database does not have.
     pub(crate) has_rolled_back_fts3: AtomicBool,
-    /// Set once the connection has replaced the functions that describe the build.
-    pub(crate) has_build_functions: AtomicBool,
     /// Flags of the statement being prepared.
     flags: AtomicU32,
     /// Why the authorizer denied the statement. Replaces SQLite's generic `not authorized` message.
@@ -315,7 +313,6 @@ impl WriterContext {
             has_replaced_like: AtomicBool::new(false),
             has_deferring_statements: AtomicBool::new(false),
             has_rolled_back_fts3: AtomicBool::new(false),
-            has_build_functions: AtomicBool::new(false),
             flags: AtomicU32::new(0),
             denial_reason: Mutex::new(None),
             schema: Mutex::default(),

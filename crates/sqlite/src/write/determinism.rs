@@ -9,20 +9,13 @@
 //! | a write to a table with `CHECK(changes() < 5)` | no function | [`EntryExecutor::has_stale_change_count`] |
 //! | a write to a table with `CHECK(sqlite_version() > '3')` | no function | [`EntryExecutor::guard_write`] |
 //! | `INSERT INTO fts(fts) VALUES('automerge=2')`, which creates a table | only an INSERT | [`EntryExecutor::reload_after_hidden_change`] |
-//!
-//! None of this applies under the legacy rules.
 
 use std::sync::atomic::Ordering::Relaxed;
 
-use protocol::version::ClusterVersion;
-
 use crate::callback_state::{CallbackState, WriteGuard};
-use crate::disk;
 use crate::error::Error;
-use crate::ffi::functions;
 use crate::ffi::statement::SqlError;
 use crate::write::context::{StatementFlags, WriterMode};
-use crate::write::engine::Engine;
 use crate::write::execute::{EntryExecutor, StatementProperties};
 
 const UNREPEATABLE_CHECK_MESSAGE: &str = "ALTER TABLE cannot add a CHECK constraint that calls random(), changes(), sqlite_version() or a similar \
@@ -40,26 +33,9 @@ const REPLACED_FUNCTIONS: &[&str] = &[
     "total_changes",
 ];
 
-impl Engine<'_> {
-    /// Replaces the functions that describe the build, if `version` requires it. The legacy rules must not see the
-    /// replacements, which `PRAGMA function_list` reveals. No transaction may be open.
-    pub(crate) fn install_functions_for(&self, version: ClusterVersion) -> Result<(), Error> {
-        if version.uses_legacy_rules() || self.context.has_build_functions.load(Relaxed) {
-            return Ok(());
-        }
-        self.without_authorizer(|_| functions::install_build_functions(self.connection(), &self.context.callbacks))
-            .map_err(|error| disk::take_exhaustion_error_or("register the SQL functions", error))?;
-        self.context.has_build_functions.store(true, Relaxed);
-        Ok(())
-    }
-}
-
 impl<'a> EntryExecutor<'a> {
     /// Returns the flags of the statement `sql`, for which the authorizer has collected `flags`.
     pub(super) fn correct_flags(&self, flags: StatementFlags, sql: &str) -> Result<StatementFlags, SqlError> {
-        if self.uses_legacy_rules() {
-            return Ok(flags);
-        }
         if flags.has(StatementFlags::ALTER_TABLE) && has_unrepeatable_check(sql) {
             return Err(SqlError::new(UNREPEATABLE_CHECK_MESSAGE));
         }
@@ -84,9 +60,6 @@ impl<'a> EntryExecutor<'a> {
 
     /// Removes what earlier statements have left on the connection, before the statement with `info` runs.
     pub(super) fn clear_history(&self, info: StatementProperties) -> Result<(), SqlError> {
-        if self.uses_legacy_rules() {
-            return Ok(());
-        }
         self.engine.context.callbacks.changes.store(self.changes, Relaxed);
         // ALTER COLUMN is not prepared, which would have cleared the reason.
         self.engine.context.take_denial_reason();
@@ -99,7 +72,7 @@ impl<'a> EntryExecutor<'a> {
     /// Makes the functions and PRAGMAs that describe the build fail until the guard is dropped, unless `info` is a read.
     pub(super) fn guard_write(&self, info: StatementProperties) -> Option<WriteGuard<'a>> {
         let callbacks: &'a CallbackState = &self.engine.context.callbacks;
-        (!info.is_read && !self.uses_legacy_rules()).then(|| callbacks.begin_write())
+        (!info.is_read).then(|| callbacks.begin_write())
     }
 
     /// Reloads the schema if a virtual table has changed the schema or its own configuration while the statement with
@@ -107,7 +80,7 @@ impl<'a> EntryExecutor<'a> {
     /// until the next restart. The inner error is the statement's.
     pub(super) fn reload_after_hidden_change(&self, flags: StatementFlags) -> Result<Result<(), SqlError>, Error> {
         let is_hidden = !flags.has(StatementFlags::SCHEMA) && self.engine.context.has_flags(StatementFlags::SCHEMA);
-        if !is_hidden || self.uses_legacy_rules() {
+        if !is_hidden {
             return Ok(Ok(()));
         }
         self.flush_and_reload()
@@ -117,7 +90,7 @@ impl<'a> EntryExecutor<'a> {
     /// on its first use, because SQLite caches its columns in spite of the error.
     pub(super) fn reload_after_missing_collation(&self) -> Result<Result<(), SqlError>, Error> {
         let has_missed = &self.engine.context.callbacks.has_missed_collation;
-        if !has_missed.load(Relaxed) || self.uses_legacy_rules() {
+        if !has_missed.load(Relaxed) {
             return Ok(Ok(()));
         }
         let flushed = self.flush_and_reload()?;

@@ -62,9 +62,9 @@ const MAX_ROWID_MESSAGE: &str =
     "rowid 9223372036854775807 is not allowed, because SQLite would pick subsequent rowids at random";
 const FTS_RANK_IN_WRITE_MESSAGE: &str =
     "a write cannot use FTS5 ranks, because their floating-point values can differ between CPUs";
-/// This text is part of transaction digests, so it must not change. `http_api::advice` replaces its advice for clients.
-const DROP_WOULD_CASCADE_MESSAGE: &str = "DROP TABLE would delete or change rows in other tables through foreign keys; to keep those rows, send PRAGMA \
-     foreign_keys=OFF before DROP TABLE in the same request; otherwise delete this table's rows first";
+const DROP_WOULD_CASCADE_MESSAGE: &str = "DROP TABLE would delete or change rows in other tables through foreign keys; to keep those rows, run the \
+     migration on a separate connection with foreign_keys=false, or send PRAGMA foreign_keys=OFF before the \
+     transaction begins (in the same request, if you use the HTTP API)";
 const TEMP_TABLE_LEFT_MESSAGE: &str = "request rolled back because a TEMP table cannot outlast its transaction; run BEGIN before you create the table, \
      and drop the table before COMMIT";
 /// Error code for a request that was rolled back because a statement did not meet its condition on the number of
@@ -885,10 +885,6 @@ impl<'a> EntryExecutor<'a> {
         rows
     }
 
-    pub(super) fn uses_legacy_rules(&self) -> bool {
-        self.state.version.uses_legacy_rules()
-    }
-
     /// Returns whether the statements belong to an interactive transaction.
     fn is_interactive(&self) -> bool {
         self.engine.context.mode().is_interactive()
@@ -926,7 +922,7 @@ impl<'a> EntryExecutor<'a> {
             failure.error.message = reason.to_owned();
         }
         #[cfg(all(debug_assertions, feature = "mutations"))]
-        if !self.state.version.uses_legacy_rules() {
+        {
             let path = self.engine.connection().path().unwrap_or_default();
             mutation::reword_if_upgraded(path.as_ref(), &mut failure.error.message);
         }

@@ -367,15 +367,12 @@ impl<'a> ScriptRun<'a> {
             return Err(invalid_row());
         }
         let callbacks = &self.engine.context.callbacks;
-        let mut _write_guard = None;
-        if !self.state.version.uses_legacy_rules() {
-            if flags.has(StatementFlags::READS_CHANGE_COUNT) {
-                return Err(invalid_row());
-            }
-            callbacks.seed_random(self.seed);
-            connection::set_last_insert_rowid(self.engine.connection(), self.state.last_rowid);
-            _write_guard = Some(callbacks.begin_write());
+        if flags.has(StatementFlags::READS_CHANGE_COUNT) {
+            return Err(invalid_row());
         }
+        callbacks.seed_random(self.seed);
+        connection::set_last_insert_rowid(self.engine.connection(), self.state.last_rowid);
+        let _write_guard = callbacks.begin_write();
         let mut execution = statement.begin();
         self.engine.begin_statement();
         let status = execution.step();

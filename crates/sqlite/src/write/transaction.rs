@@ -264,8 +264,7 @@ impl TransactionRun {
 /// the session's `last_insert_rowid()` and `changes()`. If `is_node_local` is true, `result` can differ between nodes
 /// and is left out of the hash.
 ///
-/// Under the legacy rules, every node must compute the same value (invariant D11). Otherwise, a fork that computes
-/// another value than the leader only causes a conflict.
+/// A fork that computes another value than the leader only causes a conflict.
 fn result_digest(result: &StatementResult, state: &ReplicaState, is_node_local: bool) -> [u8; 16] {
     let mut hash = Xxh3::new();
     match &result.kind {

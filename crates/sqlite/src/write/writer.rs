@@ -31,6 +31,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use parking_lot::Mutex;
 use protocol::request::{OutcomeKind, StatementResult, WriteCounters, WriteReply, WriteRequest};
 use protocol::rows::CellRef;
+use protocol::version::ClusterVersion;
 use protocol::{Position, entry, fault};
 use rusqlite::Connection;
 use sql_syntax::Setting;
@@ -151,7 +152,7 @@ impl DatabaseWriter {
         disk::begin_transaction();
         let last_closed = validate_wal(path)?;
         let anchor = open::open_writer(path, options)?;
-        let state = read_or_create_system_tables(path, &anchor)?;
+        let state = read_or_create_system_tables(path, options, &anchor)?;
         if let Some(entry::ClusterSettings { extensions, .. }) = entry::ClusterSettings::decode_stored(&state.settings)
         {
             fault!(OwnExtensions, let extensions = options.extensions.available());
@@ -327,8 +328,7 @@ impl DatabaseWriter {
         connection::reset_spill_count(self.cached_connection.connection());
         let engine = self.engine();
         engine.close_temp_database()?;
-        engine.install_functions_for(self.state.version)?;
-        if !self.state.version.uses_legacy_rules() && self.context.has_rolled_back_fts3.load(Relaxed) {
+        if self.context.has_rolled_back_fts3.load(Relaxed) {
             engine.reload_schema(StatementFlags::SCHEMA)?;
             self.context.has_rolled_back_fts3.store(false, Relaxed);
         }
@@ -432,10 +432,6 @@ impl DatabaseWriter {
         if request.analysis_limit == 0 {
             return self.run_request(request, savepoint_policy, retry_state);
         }
-        debug_assert!(
-            !self.state.version.uses_legacy_rules(),
-            "0.1.0 would ignore the analysis limit (D3)"
-        );
         self.set_analysis_limit(request.analysis_limit)?;
         let outcome = self.run_request(request, savepoint_policy, retry_state);
         let reset = self.set_analysis_limit(0);
@@ -986,7 +982,6 @@ fn validate_wal(path: &Path) -> Result<LastClosedBy, Error> {
     let lock = path.exists().then(|| DatabaseLock::acquire(path)).transpose()?;
     let access = lock.as_ref().map_or(FileAccess::Exclusive, DatabaseLock::access);
     let last_closed = wal_validation::verify_floor(path, access)?;
-    wal::rename_legacy_floor(path)?;
     if last_closed == LastClosedBy::OtherProgram {
         wal::remove_floor(path)?;
     }
@@ -994,25 +989,28 @@ fn validate_wal(path: &Path) -> Result<LastClosedBy, Error> {
 }
 
 /// Reads the state from the system tables, or creates them if the database is new.
-fn read_or_create_system_tables(path: &Path, connection: &Connection) -> Result<ReplicaState, Error> {
-    let unrecognized_file = |reason: String| Error::UnrecognizedFile {
-        path: path.to_owned(),
-        reason,
-    };
+fn read_or_create_system_tables(
+    path: &Path,
+    options: &DatabaseOptions,
+    connection: &Connection,
+) -> Result<ReplicaState, Error> {
     match system_tables::read_status(connection)? {
         SystemTableStatus::Present(state) => Ok(state),
         SystemTableStatus::Empty => {
-            system_tables::create(connection, &ReplicaState::default())?;
-            Ok(ReplicaState::default())
+            let state = ReplicaState {
+                version: options.initial_version.unwrap_or(ClusterVersion::NEWEST),
+                ..ReplicaState::default()
+            };
+            system_tables::create(connection, &state)?;
+            Ok(state)
         }
-        SystemTableStatus::Foreign => Err(unrecognized_file(
-            "this database was not created by Quorlite; move it out of the data directory, keep the file, and \
+        SystemTableStatus::Foreign => Err(Error::UnrecognizedFile {
+            path: path.to_owned(),
+            reason: "this database was not created by Quorlite; move it out of the data directory, keep the file, and \
              import it with /db/load or /boot"
                 .to_owned(),
-        )),
-        SystemTableStatus::Newer(format) => Err(unrecognized_file(format!(
-            "table sqlite_quorlite has format {format}, which was written by a newer release; upgrade this node"
-        ))),
+        }),
+        SystemTableStatus::Unsupported(version) => Err(system_tables::unsupported_version_error(connection, version)),
     }
 }
 
@@ -1046,7 +1044,8 @@ pub(crate) fn install_callbacks(
     hooks::install_collation_hook(connection, &context.callbacks);
     options.extensions.install_for_writes(connection, &random)?;
     functions::install_functions(connection, &context.callbacks)?;
-    context.has_build_functions.store(false, Relaxed);
+    functions::install_build_functions(connection, &context.callbacks)
+        .map_err(|error| disk::take_exhaustion_error_or("register the SQL functions", error))?;
     hooks::install_update_hook(connection, &context.callbacks);
     savepoints::install(connection, &context.callbacks)?;
     allowlist::remove_forbidden_modules(connection, context.mode().role());

@@ -95,7 +95,7 @@ pub(crate) struct HealthReport {
     /// The version of Quorlite that the node runs.
     #[prost(string, tag = "30")]
     pub release: String,
-    /// The number of the newest [`ClusterVersion`] that the node supports, or 0 if it runs 0.1.0.
+    /// The number of the newest [`ClusterVersion`] that the node supports.
     #[prost(uint32, tag = "80")]
     pub cluster_version_max: u32,
     #[prost(message, required, tag = "25")]
@@ -312,8 +312,7 @@ impl PeerReports {
     /// Returns the names of the [required members](Self::required_members) that are unreachable or do not support
     /// `version`, other than `me`, which is this node.
     pub(crate) fn list_members_below(&self, version: ClusterVersion, me: NodeId) -> Vec<String> {
-        let supports_version =
-            |report: &HealthReport| ClusterVersion::from_number(report.cluster_version_max) >= version;
+        let supports_version = |report: &HealthReport| report.cluster_version_max >= version.number();
         self.required_members()
             .filter(|member| member.peer.id != me && !self.get(member.peer.id).is_some_and(supports_version))
             .map(|member| member.peer.name.clone())

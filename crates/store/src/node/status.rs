@@ -32,7 +32,7 @@ pub use crate::database::budget::DiskBudgetStatus;
 pub use crate::node::extensions::ExtensionStatus;
 
 /// A point-in-time view of a node's state.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct NodeStatus {
     /// This node.
     pub peer: Peer,

@@ -176,13 +176,13 @@ pub trait CheckListener: Send + Sync + 'static {
 /// # Errors
 ///
 /// Corruption is reported to `listener` rather than returned. Returns [`Error::DataDirLocked`] if a node is running,
-/// and [`Error::InvalidDataDir`] if the directory is empty, belongs to another system or was written by a newer
-/// version. Other errors mean that the disk could not be read.
+/// and [`Error::InvalidDataDir`] if the directory is empty, belongs to another system or was written by an incompatible
+/// release. Other errors mean that the disk could not be read.
 pub fn check(dir: &Path, listener: Arc<dyn CheckListener>) -> Result<(), Error> {
     if !dir.is_dir() {
         return Err(invalid_data_dir(dir, "does not exist or is not a directory"));
     }
-    identity::reject_rqlite_dir(dir)?;
+    identity::reject_incompatible_dir(dir)?;
     let lock = identity::lock_existing_data_dir(dir)?;
     let identity = match identity::read(dir) {
         Ok(None) => return Err(invalid_data_dir(dir, "does not contain any node data")),
@@ -220,7 +220,7 @@ pub fn check(dir: &Path, listener: Arc<dyn CheckListener>) -> Result<(), Error> 
 /// Returns [`Error::Sqlite`], without changing anything, if the database cannot be opened or has other corruption. See
 /// [`check()`] for the other errors.
 pub fn rebuild_indexes(dir: &Path) -> Result<(), Error> {
-    identity::reject_rqlite_dir(dir)?;
+    identity::reject_incompatible_dir(dir)?;
     let _lock = identity::lock_existing_data_dir(dir)?;
     let Some((_, path)) = check::inspect_dir(dir)?.current else {
         return Err(invalid_data_dir(dir, "does not contain a database"));
@@ -548,10 +548,7 @@ fn report_system_tables(
             ));
             Ok(Some(state))
         }
-        SystemTableStatus::Newer(version) => {
-            let what = format!("was written by a newer release (version {version}); use that release to check it");
-            Err(invalid_data_dir(path, what))
-        }
+        SystemTableStatus::Unsupported(version) => Err(invalid_data_dir(path, format!("has {version}"))),
         SystemTableStatus::Empty if is_intact => {
             listener.on_finding(note_finding(CheckedComponent::Database, "the database is empty").with_file(path));
             Ok(Some(ReplicaState::default()))

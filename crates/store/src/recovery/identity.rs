@@ -32,9 +32,11 @@ mod tests;
 
 const IDENTITY_FILE: &str = "identity";
 const LOCK_FILE: &str = "lock";
+/// This version also stands for the whole directory, because the file is written first, and can be read without a
+/// recovery of the log or the WAL. Version 1 predates 0.3.0.
 pub(crate) const IDENTITY_FORMAT: StateFileFormat = StateFileFormat {
     magic: *b"QUORLIDN",
-    version: 1,
+    version: 2,
 };
 
 /// The contents of the `identity` file.
@@ -189,9 +191,9 @@ pub(crate) fn lock_existing_data_dir(dir: &Path) -> Result<Option<DirectoryLock>
 ///
 /// # Errors
 ///
-/// Returns [`Error::InvalidDataDir`] if the directory belongs to rqlite, or has data but no readable identity.
+/// Returns [`Error::InvalidDataDir`] if the directory is incompatible, or has data but no readable identity.
 pub(crate) fn read(dir: &Path) -> Result<Option<NodeIdentity>, Error> {
-    reject_rqlite_dir(dir)?;
+    reject_incompatible_dir(dir)?;
     let path = dir.join(IDENTITY_FILE);
     match IDENTITY_FORMAT.read::<NodeIdentity>(&path) {
         Ok(None) if ["log", "db"].iter().any(|name| has_files(&dir.join(name))) => {
@@ -222,18 +224,25 @@ fn has_files(dir: &Path) -> bool {
     fs::read_dir(dir).is_ok_and(|mut entries| entries.next().is_some())
 }
 
-/// Checks that `dir` is not an rqlite data directory. Call this before creating anything in `dir`.
+/// Checks that `dir` belongs neither to rqlite nor to an incompatible release. Call this before changing any file.
 ///
 /// # Errors
 ///
-/// Returns [`Error::InvalidDataDir`] if `dir` contains rqlite's Raft log.
-pub fn reject_rqlite_dir(dir: &Path) -> Result<(), Error> {
+/// Returns [`Error::InvalidDataDir`] if `dir` contains rqlite's Raft log, or an identity of another version.
+pub fn reject_incompatible_dir(dir: &Path) -> Result<(), Error> {
     if dir.join("raft.db").exists() {
         let what = "is an rqlite data directory (raft.db): take a backup with rqlite (GET /db/backup), start quorlited \
              with an empty directory, and load the backup";
         return Err(invalid_data_dir(dir, what));
     }
-    Ok(())
+    match IDENTITY_FORMAT.read::<NodeIdentity>(&dir.join(IDENTITY_FILE)) {
+        Err(error @ state_file::Error::UnsupportedVersion { .. }) => Err(invalid_data_dir(
+            dir,
+            format!("was written by an incompatible release: {error}"),
+        )),
+        // `read` reports the other errors.
+        Ok(_) | Err(_) => Ok(()),
+    }
 }
 
 fn io_error(what: &str, path: &Path, source: io::Error) -> Error {

@@ -5,6 +5,7 @@ mod availability;
 mod changes;
 mod check;
 mod cluster;
+mod cluster_version;
 mod conditions;
 mod copied_directories;
 mod corrupt_database;

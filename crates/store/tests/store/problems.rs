@@ -498,7 +498,7 @@ async fn change_users_of_one_node(expected: Expected) {
         }
     };
     let node = &cluster.nodes[0];
-    // An older node reports no digest, and a copy takes some time to reach all nodes.
+    // A node may not have a digest yet, and a copy takes some time to reach all nodes.
     for (digest, duration) in [(None, 30 * SECOND), (Some(2), 19 * SECOND)] {
         publish([Some(1), Some(1), digest]);
         sleep(duration).await;

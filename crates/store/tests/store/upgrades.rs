@@ -1,14 +1,11 @@
-//! Tests a rolling upgrade between cluster versions, and between SQLite versions.
+//! Tests a rolling upgrade between SQLite versions.
 
-use std::time::Duration;
-
-use protocol::version::ClusterVersion;
 use store::Node;
 use store::config::Config;
 use store::environment::Runner;
 
 use crate::availability::{add_replica, partition};
-use crate::support::{Cluster, TIMEOUT, execute_ok, open, reopen_with_runner, wait_for};
+use crate::support::{Cluster, execute_ok, open, reopen_with_runner, wait_for};
 
 fn verified_index(node: &Node) -> Option<u64> {
     node.status().health.content.map(|hash| hash.index)
@@ -61,56 +58,4 @@ async fn offline_read_replica_does_not_postpone_the_verification() {
     .await;
     partition(&cluster, &[&replica]);
     wait_for("a verification", || verified_index(&leader)).await;
-}
-
-async fn form_legacy_cluster(names: &[&str]) -> Cluster {
-    Cluster::form_with_runner(Runner::Inline, names, |config| {
-        config.cluster_version_max = ClusterVersion::V2
-    })
-    .await
-}
-
-/// Restarts the first node with the current release, which makes it the last node.
-async fn upgrade_first_node(cluster: &mut Cluster) -> Node {
-    let config = cluster.stop(&cluster.nodes[0].clone()).await;
-    let node = reopen_with_runner(Runner::Inline, config, &cluster.network).await;
-    cluster.nodes.push(node.clone());
-    node
-}
-
-#[tokio::test(start_paused = true)]
-async fn single_node_raises_the_version_before_it_is_ready() {
-    let mut cluster = form_legacy_cluster(&["a"]).await;
-    assert_eq!(cluster.nodes[0].cluster_version(), ClusterVersion::V2);
-    let node = upgrade_first_node(&mut cluster).await;
-    node.wait_ready(TIMEOUT).await.unwrap();
-    assert_eq!(node.cluster_version(), ClusterVersion::V3);
-    assert!(node.backups().fetch_revision().await.unwrap().is_pristine);
-    assert_eq!(node.writer().cluster_settings().await.unwrap(), None);
-}
-
-#[tokio::test(start_paused = true)]
-async fn version_waits_for_every_voter_but_not_for_an_offline_replica() {
-    let mut cluster = form_legacy_cluster(&["a", "b", "c"]).await;
-    let (replica, _dir) = add_replica(&cluster, &cluster.leader().await).await;
-    upgrade_first_node(&mut cluster).await;
-    upgrade_first_node(&mut cluster).await;
-    let old = cluster.nodes[0].clone();
-    // The first partition also makes an upgraded node the leader.
-    for partitioned in [&[&replica, &old][..], &[&replica]] {
-        partition(&cluster, partitioned);
-        tokio::time::sleep(Duration::from_secs(90)).await;
-        let leader = cluster.leader().await;
-        execute_ok(&leader, &["CREATE TABLE IF NOT EXISTS t(x)"]).await;
-        assert_eq!(leader.cluster_version(), ClusterVersion::V2);
-        assert_eq!(leader.status().upgrade_waits_for.unwrap(), ["c"]);
-    }
-    upgrade_first_node(&mut cluster).await;
-    for node in &cluster.nodes {
-        wait_for("the new version", || {
-            (node.cluster_version() == ClusterVersion::V3).then_some(())
-        })
-        .await;
-        assert_eq!(node.status().upgrade_waits_for, None);
-    }
 }

@@ -248,13 +248,9 @@ pub async fn check_downgrade_rejected(
 
 /// Returns whether a startup error names the unsupported version and explains how to proceed.
 fn is_version_error(error: &str) -> bool {
-    let names_version = [
-        "has version 2",
-        "unsupported command version 2",
-        "has the unknown version 2",
-    ]
-    .iter()
-    .any(|pattern| error.contains(pattern));
+    let names_version = ["has version 2", "has the unknown version 2"]
+        .iter()
+        .any(|pattern| error.contains(pattern));
     names_version
         && (error.contains("upgrade this node") || error.contains("run the Quorlite release that wrote the file"))
 }

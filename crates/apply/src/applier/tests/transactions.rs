@@ -5,7 +5,6 @@ use std::time::Instant;
 
 use protocol::entry::{AbortTransaction, Command, CommandAction, TransactionCommit, TransactionStatement};
 use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, ReplyOutcome, RequestKind, Statement, WriteReply};
-use protocol::version::ClusterVersion;
 use sqlite::{Fork, ForkOptions, ForkPool, ReaderPool, ReaderPoolOptions};
 
 use super::{Entry, EntryBody, Fixture, command_entry, make_execute_request, publish_or_apply};
@@ -88,30 +87,21 @@ const BALANCES: &str = "SELECT group_concat(balance) FROM account";
 struct Replicas {
     leader: Fixture,
     follower: Fixture,
-    version: ClusterVersion,
 }
 
 impl Replicas {
-    fn new(version: ClusterVersion) -> Self {
+    fn new() -> Self {
         let mut replicas = Self {
             leader: Fixture::new(),
             follower: Fixture::new(),
-            version,
         };
         replicas.execute(ACCOUNTS);
         replicas
     }
 
-    fn for_each_version() -> [Self; 2] {
-        [ClusterVersion::V2, ClusterVersion::V3].map(Self::new)
-    }
-
     /// Executes and commits `action` on the leader. Returns the entry as the follower receives it, and the reply.
     fn propose(&mut self, action: CommandAction) -> (Entry, WriteReply) {
         let mut entry = command_entry(self.leader.next_index(), action);
-        if let EntryBody::Command(command) = &mut entry.body {
-            Arc::make_mut(command).stamp_version(self.version);
-        }
         let applier = self.leader.applier();
         applier.execute_ahead(entry.clone(), i64::MAX).unwrap();
         let command = applier.mark_last_entry_if_failed().unwrap();
@@ -168,59 +158,54 @@ fn error_codes(replies: &[WriteReply]) -> Vec<&str> {
 
 #[test]
 fn resent_transaction_commits_once() {
-    for mut replicas in Replicas::for_each_version() {
-        let client = replicas.begin_withdrawal("a");
-        let mut replies = replicas.replicate([client.commit(), client.commit()]);
-        replicas.execute("UPDATE account SET balance = 50 WHERE id = 1");
-        replicas.leader.reopen();
-        replies.extend(replicas.replicate([client.commit(), abort("a")]));
-        assert!(replies.iter().all(|reply| reply.error.is_none() && reply.index == 2));
-        assert_eq!(replicas.follower.query_value(BALANCES), "50,100");
-    }
+    let mut replicas = Replicas::new();
+    let client = replicas.begin_withdrawal("a");
+    let mut replies = replicas.replicate([client.commit(), client.commit()]);
+    replicas.execute("UPDATE account SET balance = 50 WHERE id = 1");
+    replicas.leader.reopen();
+    replies.extend(replicas.replicate([client.commit(), abort("a")]));
+    assert!(replies.iter().all(|reply| reply.error.is_none() && reply.index == 2));
+    assert_eq!(replicas.follower.query_value(BALANCES), "50,100");
 }
 
 #[test]
 fn transaction_conflicts_if_data_it_read_has_changed() {
-    for mut replicas in Replicas::for_each_version() {
-        let first = replicas.begin_withdrawal("a");
-        let second = replicas.begin_withdrawal("b");
-        let replies = replicas.replicate([first.commit(), second.commit(), abort("b")]);
-        assert_eq!(
-            error_codes(&replies),
-            ["", "transaction_conflict", "transaction_conflict"]
-        );
-    }
+    let mut replicas = Replicas::new();
+    let first = replicas.begin_withdrawal("a");
+    let second = replicas.begin_withdrawal("b");
+    let replies = replicas.replicate([first.commit(), second.commit(), abort("b")]);
+    assert_eq!(
+        error_codes(&replies),
+        ["", "transaction_conflict", "transaction_conflict"]
+    );
 }
 
 #[test]
 fn unrelated_change_does_not_conflict() {
-    for mut replicas in Replicas::for_each_version() {
-        let client = replicas.begin_withdrawal("a");
-        replicas.execute("UPDATE account SET balance = 1 WHERE id = 2");
-        assert_eq!(error_codes(&replicas.replicate([client.commit()])), [""]);
-        assert_eq!(replicas.follower.query_value(BALANCES), "90,1");
-    }
+    let mut replicas = Replicas::new();
+    let client = replicas.begin_withdrawal("a");
+    replicas.execute("UPDATE account SET balance = 1 WHERE id = 2");
+    assert_eq!(error_codes(&replicas.replicate([client.commit()])), [""]);
+    assert_eq!(replicas.follower.query_value(BALANCES), "90,1");
 }
 
 #[test]
 fn transaction_with_node_local_result_conflicts_after_any_write() {
-    for mut replicas in Replicas::for_each_version() {
-        let statements = ["EXPLAIN SELECT balance FROM account", "UPDATE account SET balance = 0"];
-        let first = replicas.begin("a", &statements);
-        let second = replicas.begin("b", &statements);
-        let replies = replicas.replicate([first.commit(), second.commit()]);
-        assert_eq!(error_codes(&replies), ["", "transaction_conflict"]);
-    }
+    let mut replicas = Replicas::new();
+    let statements = ["EXPLAIN SELECT balance FROM account", "UPDATE account SET balance = 0"];
+    let first = replicas.begin("a", &statements);
+    let second = replicas.begin("b", &statements);
+    let replies = replicas.replicate([first.commit(), second.commit()]);
+    assert_eq!(error_codes(&replies), ["", "transaction_conflict"]);
 }
 
 #[test]
 fn abort_before_commit_aborts_the_transaction() {
-    for mut replicas in Replicas::for_each_version() {
-        let client = replicas.begin_withdrawal("a");
-        let replies = replicas.replicate([abort("a"), client.commit()]);
-        assert_eq!(error_codes(&replies), ["transaction_aborted"; 2]);
-        assert_eq!(replicas.follower.query_value(BALANCES), "100,100");
-    }
+    let mut replicas = Replicas::new();
+    let client = replicas.begin_withdrawal("a");
+    let replies = replicas.replicate([abort("a"), client.commit()]);
+    assert_eq!(error_codes(&replies), ["transaction_aborted"; 2]);
+    assert_eq!(replicas.follower.query_value(BALANCES), "100,100");
 }
 
 #[test]
@@ -232,7 +217,7 @@ fn follower_skips_what_had_no_effect_on_the_leader() {
         "INSERT INTO account VALUES(7, 0), (1, 0)",
     ];
     for sql in without_effect {
-        let mut replicas = Replicas::new(ClusterVersion::V3);
+        let mut replicas = Replicas::new();
         let script = format!("UPDATE account SET balance = 5; {sql}");
         let store_counters = "INSERT INTO account(balance) VALUES(changes() || last_insert_rowid() || total_changes())";
         let client = replicas.begin("a", &[&script, store_counters, sql, store_counters]);
@@ -256,7 +241,7 @@ fn follower_skips_what_had_no_effect_on_the_leader() {
 
 #[test]
 fn follower_repeats_failed_statements_that_had_an_effect() {
-    let mut replicas = Replicas::new(ClusterVersion::V3);
+    let mut replicas = Replicas::new();
     replicas.execute(
         "CREATE VIEW opening AS SELECT 0 AS id;
          CREATE TRIGGER open INSTEAD OF INSERT ON opening BEGIN
@@ -279,7 +264,7 @@ fn follower_repeats_failed_statements_that_had_an_effect() {
 fn rolled_back_full_text_writes_leave_no_trace_on_the_leader() {
     let insert = "INSERT INTO search WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 20000) \
                   SELECT hex(randomblob(8)) FROM n";
-    let mut replicas = Replicas::new(ClusterVersion::V3);
+    let mut replicas = Replicas::new();
     replicas.execute("CREATE VIRTUAL TABLE search USING fts4(a)");
     for _ in 0..20 {
         replicas.execute("INSERT INTO search VALUES('one segment')");
@@ -306,7 +291,7 @@ fn follower_repeats_statements_that_reload_the_schema() {
         "EXPLAIN DROP TABLE account",
         "INSERT INTO account VALUES(3, json('x'))",
     ] {
-        let mut replicas = Replicas::new(ClusterVersion::V3);
+        let mut replicas = Replicas::new();
         replicas.execute("CREATE VIRTUAL TABLE search USING fts4(a); CREATE VIRTUAL TABLE other USING fts5(a)");
         for _ in 0..18 {
             replicas.execute(&insert(600));
@@ -328,7 +313,7 @@ fn follower_that_cannot_reproduce_a_commit_rolls_all_of_it_back() {
         "INSERT INTO account VALUES(9, 0)",
         "INSERT OR ROLLBACK INTO account VALUES(9, 0)",
     ] {
-        let mut replicas = Replicas::new(ClusterVersion::V3);
+        let mut replicas = Replicas::new();
         replicas
             .leader
             .execute("INSERT INTO account VALUES(3, 7); REPLACE INTO account VALUES(2, 100)");

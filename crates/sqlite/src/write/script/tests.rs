@@ -299,7 +299,7 @@ fn leader_rejects_a_virtual_table_without_its_shadow_tables() {
         db.writer.set_finality(Finality::Tentative);
         assert!(!db.load(dump).starts_with('!'), "{dump}");
     }
-    // A leader of the previous release may have logged such a dump.
+    // Only the leader checks a dump. A committed entry is final.
     assert!(!Fixture::new().load(&without("notes_")).starts_with('!'));
 }
 

@@ -143,7 +143,7 @@ impl PlannerStatistics {
 
     fn is_due(&self, term: u64) -> bool {
         let applier = &self.raft_node.state.applier;
-        if applier.cluster_version().uses_legacy_rules() || self.health.is_quarantined() {
+        if self.health.is_quarantined() {
             return false;
         }
         let is_outdated = |last: LastCheck| last.term != term || last.at.elapsed() >= self.config.analyze_interval;

@@ -14,7 +14,7 @@ use crate::node::components::Components;
 use crate::node::tasks::reports::Subscriber;
 use crate::problems::{Finding, ProblemKind, Reporter};
 
-/// Compares the digests in the health reports. It skips a node without a digest, such as a node of an older release.
+/// Compares the digests in the health reports. It skips a node without a digest.
 pub(super) struct UsersMonitor {
     id: NodeId,
     health: Arc<ReplicaHealth>,

@@ -14,9 +14,6 @@ impl SimClient {
             return;
         }
         let Some((_, leader)) = self.world.leader() else { return };
-        if leader.node.cluster_version().uses_legacy_rules() {
-            return;
-        }
         let write = WriteRequest {
             statements: vec![Statement::new("ANALYZE main.log_by_client")],
             analysis_limit: *self.analysis_rng.pick(&[3, 50]),

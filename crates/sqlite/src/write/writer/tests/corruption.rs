@@ -113,14 +113,14 @@ impl DatabaseFiles {
     fn open_and_verify(&self) -> Result<u64, Error> {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("db.sqlite");
-        let write_file = |suffix: &str, bytes: &Option<Vec<u8>>| {
+        let write_file = |name: &str, bytes: &Option<Vec<u8>>| {
             if let Some(bytes) = bytes {
-                std::fs::write(dir.path().join(format!("db.sqlite{suffix}")), bytes).unwrap();
+                std::fs::write(dir.path().join(name), bytes).unwrap();
             }
         };
         std::fs::write(&path, &self.database).unwrap();
-        write_file("-wal", &self.wal);
-        write_file("-floor", &self.floor);
+        write_file("db.sqlite-wal", &self.wal);
+        write_file("db.floor", &self.floor);
         let writer = DatabaseWriter::open(&path, &DatabaseOptions::default())?;
         let at = writer.committed().applied.map_or(0, |at| at.index);
         if at > 0 {
@@ -307,24 +307,6 @@ fn create_checkpointed_database() -> (tempfile::TempDir, PathBuf) {
     fixture.writer.checkpoint().unwrap();
     let path = fixture.path();
     (fixture.dir, path)
-}
-
-#[test]
-fn floor_of_the_previous_release_is_read_and_renamed() {
-    let (dir, path) = create_checkpointed_database();
-    let [floor, legacy, wal] = ["db.floor", "db.sqlite-floor", "db.sqlite-wal"].map(|name| dir.path().join(name));
-    let content = std::fs::read(&floor).unwrap();
-    std::fs::rename(&floor, &legacy).unwrap();
-    let frames = std::fs::read(&wal).unwrap();
-    std::fs::write(&wal, &frames[..100]).unwrap();
-    let opened = DatabaseWriter::open(&path, &DatabaseOptions::default());
-    assert!(matches!(opened, Err(Error::CorruptFile { .. })));
-
-    std::fs::write(&wal, frames).unwrap();
-    std::fs::write(&floor, "from before a downgrade").unwrap();
-    DatabaseWriter::open(&path, &DatabaseOptions::default()).unwrap();
-    assert_eq!(std::fs::read(&floor).unwrap(), content);
-    assert!(!legacy.exists());
 }
 
 #[test]

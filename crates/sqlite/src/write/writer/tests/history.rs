@@ -1,25 +1,22 @@
 //! Tests that no result depends on what the connection ran earlier, or on the build of SQLite.
 
-use protocol::version::ClusterVersion;
-
 use super::Fixture;
 use crate::extensions::{BuiltIn, Extensions, LocalExtension};
 use crate::open::DatabaseOptions;
 
-fn create_database(version: ClusterVersion) -> Fixture {
+fn create_database() -> Fixture {
     let mut db = Fixture::with_options(DatabaseOptions {
         extensions: Extensions::new(vec![LocalExtension::BuiltIn(BuiltIn::Vec)]),
         ..DatabaseOptions::default()
     });
-    db.writer.state_mut().version = version;
     db.execute("CREATE TABLE t(a); INSERT INTO t VALUES(1), (2), (3)");
     db
 }
 
 /// Returns the result of the last statement, without restarts and with a restart before each statement.
-fn run_with_and_without_restarts(version: ClusterVersion, statements: &[&str]) -> [String; 2] {
+fn run_with_and_without_restarts(statements: &[&str]) -> [String; 2] {
     [false, true].map(|restarts| {
-        let mut db = create_database(version);
+        let mut db = create_database();
         let mut result = String::new();
         for sql in statements {
             if restarts {
@@ -31,13 +28,10 @@ fn run_with_and_without_restarts(version: ClusterVersion, statements: &[&str]) -
     })
 }
 
-/// Also asserts that the legacy rules still have the bug, which shows that `statements` trigger it.
 #[track_caller]
 fn assert_independent_of_restarts(statements: &[&str]) {
-    let [running, restarted] = run_with_and_without_restarts(ClusterVersion::V3, statements);
+    let [running, restarted] = run_with_and_without_restarts(statements);
     assert_eq!(running, restarted, "{statements:?}");
-    let [running, restarted] = run_with_and_without_restarts(ClusterVersion::V2, statements);
-    assert_ne!(running, restarted, "{statements:?}");
 }
 
 #[test]
@@ -61,7 +55,7 @@ fn check_constraint_reads_the_replicated_change_count() {
 #[test]
 fn new_constraint_cannot_call_the_built_in_nondeterministic_functions() {
     assert_independent_of_restarts(&["ALTER TABLE t ADD CHECK(total_changes() > 2)"]);
-    let mut db = create_database(ClusterVersion::V3);
+    let mut db = create_database();
     for call in ["random()", "sqlite_version()"] {
         let result = db.execute(&format!("ALTER TABLE t ADD CHECK({call} > 0)"));
         assert!(result.contains("can differ between nodes"), "{result}");
@@ -129,21 +123,13 @@ fn write_cannot_reach_a_value_that_depends_on_the_build() {
         "INSERT INTO t SELECT count(*) FROM pragma_pragma_list",
         "INSERT INTO t SELECT name FROM (SELECT 'RTRIM' AS name) JOIN pragma_collation_list USING(name)",
     ];
-    let mut db = create_database(ClusterVersion::V3);
+    let mut db = create_database();
     for sql in writes {
         let result = db.request(sql);
         assert!(result.contains("between nodes"), "{sql}: {result}");
         assert_eq!(db.request("SELECT a FROM t"), "[a: 1;2;3]");
-        let result = create_database(ClusterVersion::V2).request(sql);
-        assert!(!result.starts_with('!'), "{sql}: {result}");
     }
     let query = "SELECT sqlite_version() AS v, sqlite_compileoption_used('ENABLE_FTS5') AS u, \
                  sqlite_compileoption_get(9999) AS g FROM pragma_function_list LIMIT 1";
     assert_eq!(db.request(query), format!("[v,u,g: {},1,NULL]", crate::version()));
-}
-
-#[test]
-fn legacy_rules_do_not_see_the_replaced_functions() {
-    let query = "SELECT builtin FROM pragma_function_list WHERE name = 'sqlite_version'";
-    assert_eq!(create_database(ClusterVersion::V2).request(query), "[builtin: 1]");
 }

@@ -169,7 +169,7 @@ fn drop_table_does_not_cascade_to_other_tables() {
     db.execute("INSERT INTO tree VALUES(1, NULL), (2, 1), (3, 2)");
     let error = db.execute("DROP TABLE parent");
     assert!(
-        error.contains("send PRAGMA foreign_keys=OFF before DROP TABLE in the same request"),
+        error.contains("send PRAGMA foreign_keys=OFF before the transaction begins"),
         "{error}"
     );
     assert_eq!(
