@@ -554,27 +554,6 @@ def check_invalid_flag():
     print("an invalid flag reached one node")
 
 
-def check_unnamed_cluster():
-    """Installs a cluster by hand, with the files of 0.1.0. `deploy` must adopt it, and keep its unit and data."""
-    os.mkdir("old")
-    pathlib.Path("old/cluster.json").write_text(json.dumps({"port": 4031, "hosts": ["db1.lan"]}))
-    output("quorlited", "setup", "old", cwd=".")
-    for path in ("old/.sources", "old/hosts/db1.lan/revision"):
-        os.remove(path)
-    pack = "tar -C old/hosts/db1.lan --owner=quorlite --group=quorlite -cf - ."
-    output("sh", "-ec", f"{pack} | ssh db1.lan sudo tar -C /etc/quorlite -xf -", cwd=".")
-    ssh("db1.lan", "sudo systemctl start quorlited.service")
-    run_shell("old/clients/app.env", "-e", "CREATE TABLE kept(n)")
-    assert "restarting" not in deploy("old")
-    # This file replaces the package's default.
-    pathlib.Path("old/shared/quorlited.conf").write_text("QUORLITED_FLAGS=-slow-query-threshold=1s\n")
-    output("quorlited", "setup", "old", cwd=".")
-    assert "db1.lan: restarted" in deploy("old")
-    assert "kept" in run_shell("old/clients/app.env", "-e", ".tables"), "the cluster has lost its data"
-    ssh("db1.lan", "sudo systemctl stop quorlited.service && sudo test -e /var/lib/quorlite/data/identity")
-    print("deployed a directory of 0.1.0")
-
-
 def check_backups():
     """Checks that the backup is encrypted, and that the restore drill has recovered the guide's row."""
     names = re.findall(r"<Key>([^<]*_db\.sqlite\.gz)</Key>", output(*s3_command("?list-type=2")))
@@ -891,7 +870,6 @@ def operate_clusters(runbook, directory):
     """Creates the clusters, and makes every routine change while their applications run."""
     transcript = "".join(follow_section(GUIDE, heading, directory) for heading in FIRST_SECTIONS)
     check_staging()
-    check_unnamed_cluster()
     with FailoverApplication("cluster", 4001) as shop, FailoverApplication("wiki", 4011) as wiki:
         transcript += follow_rest_of_guide(directory)
         replace_disk("db1.lan")

@@ -64,16 +64,12 @@ pub struct HostLayout {
 }
 
 impl HostLayout {
-    /// Returns the layout of the cluster `name`. A cluster that 0.1.0 has created has no name.
-    pub fn new(name: Option<&str>) -> Self {
-        let (unit, directory) = match name {
-            Some(name) => (format!("quorlited@{name}"), format!("quorlite-clusters/{name}")),
-            None => ("quorlited".to_owned(), "quorlite".to_owned()),
-        };
+    /// Returns the layout of the cluster `name`.
+    pub fn new(name: &str) -> Self {
         Self {
-            unit,
-            settings_dir: format!("/etc/{directory}"),
-            data_dir: format!("/var/lib/{directory}/data"),
+            unit: format!("quorlited@{name}"),
+            settings_dir: format!("/etc/quorlite-clusters/{name}"),
+            data_dir: format!("/var/lib/quorlite-clusters/{name}/data"),
         }
     }
 }

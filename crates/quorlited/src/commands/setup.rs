@@ -398,7 +398,7 @@ fn read_or_define_cluster(arguments: &SetupArguments) -> Result<ClusterDefinitio
     }
     let definition = read_definition(dir)?;
     ensure!(
-        arguments.name.is_none() || arguments.name == definition.name,
+        arguments.name.as_ref().is_none_or(|name| *name == definition.name),
         "the cluster in {} cannot be renamed; omit --name, or choose a new directory for another cluster",
         dir.display()
     );

@@ -28,7 +28,7 @@ const REQUIRED_FILES: [&str; 4] = [SERVICE_SETTINGS_FILE, "node.pem", "ca.pem", 
 /// The content of `cluster.json`. Each host is a comma-separated list of names.
 #[derive(Deserialize)]
 struct Definition {
-    name: Option<String>,
+    name: String,
     port: u16,
     hosts: Vec<String>,
     replicas: Option<Vec<String>>,
@@ -83,9 +83,7 @@ impl SetupDirectory {
         };
         let definition: Definition =
             serde_json::from_str(&definition).with_context(|| format!("could not parse {shown}/{DEFINITION_FILE}"))?;
-        if let Some(name) = &definition.name {
-            validate_cluster_name(name).map_err(anyhow::Error::msg)?;
-        }
+        validate_cluster_name(&definition.name).map_err(anyhow::Error::msg)?;
         let mut hosts = Vec::new();
         for names in definition.hosts.iter().chain(definition.replicas.iter().flatten()) {
             let name = names.split(',').next().unwrap_or(names);
@@ -101,7 +99,7 @@ impl SetupDirectory {
         let checksums = read_optional_text(&path.join(CHECKSUMS_FILE))?.unwrap_or_default();
         let directory = Self {
             path: path.to_owned(),
-            layout: HostLayout::new(definition.name.as_deref()),
+            layout: HostLayout::new(&definition.name),
             port: definition.port,
             hosts,
             shared,
@@ -110,7 +108,7 @@ impl SetupDirectory {
         };
         let hint = format!("run `quorlited setup {shown}` first");
         ensure!(
-            directory.are_sources_applied(&definition)?,
+            read_optional_text(&path.join(SOURCES_FILE))? == Some(digest_sources(path)?),
             "{shown} has been edited, or the last setup was interrupted; {hint}"
         );
         for host in &directory.hosts {
@@ -122,25 +120,6 @@ impl SetupDirectory {
             }
         }
         Ok(directory)
-    }
-
-    fn are_sources_applied(&self, definition: &Definition) -> Result<bool> {
-        if let Some(recorded) = read_optional_text(&self.path.join(SOURCES_FILE))? {
-            return Ok(recorded == digest_sources(&self.path)?);
-        }
-        // 0.1.0 recorded no digest, but every host's flags list the voters and their port.
-        let voters = self.hosts.iter().filter(|host| host.is_voter);
-        let addresses =
-            voters.flat_map(|host| Endpoints::new(Scheme::Https, &host.name, self.port.saturating_add(1)).hosts);
-        let join_flag = format!("-join={}\n", Vec::from_iter(addresses).join(","));
-        let mut settings = self
-            .hosts
-            .iter()
-            .filter_map(|host| host.files.get(SERVICE_SETTINGS_FILE));
-        Ok(definition.name.is_none()
-            && !definition.hosts.is_empty()
-            && !self.path.join("shared").join(REPLICA_FLAGS_FILE).exists()
-            && settings.all(|file| String::from_utf8_lossy(&file.content).contains(&join_flag)))
     }
 
     /// Returns the name of a file of `host` that `quorlited setup` would write or reject.

@@ -47,7 +47,7 @@ pub struct HostFacts {
     pub program_changed_at_ms: Option<u64>,
     /// The checksum of the installed package, if `deploy` has installed it.
     pub package: Option<String>,
-    /// The files in the settings directory by name, except for the package's default file.
+    /// The files in the settings directory by name.
     pub files: BTreeMap<String, RemoteFile>,
     pub neighbors: Vec<Neighbor>,
 }

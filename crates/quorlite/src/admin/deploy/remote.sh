@@ -47,11 +47,6 @@ print_node_state() {
   fi
 }
 
-is_package_default() {
-  [ "$1" = /etc/quorlite/quorlited.conf ] &&
-    dpkg-query --show --showformat '${Conffiles}\n' quorlite | grep -qF " $1 $(md5sum <"$1" | cut -d ' ' -f 1)"
-}
-
 # Prints the lines that `HostFacts::parse` reads.
 inspect() {
   load_state=$(show_property LoadState)
@@ -66,7 +61,7 @@ inspect() {
     fi
   fi
   for file in "$settings"/*; do
-    if [ -f "$file" ] && ! is_package_default "$file"; then
+    if [ -f "$file" ]; then
       echo "fact file $(checksum "$file") $(changed_at_ms "$file") ${file##*/}"
     fi
   done

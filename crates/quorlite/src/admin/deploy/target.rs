@@ -158,7 +158,7 @@ impl<'d> Target<'d> {
             self.update_facts(self.remote.install_package(package)?)?;
             ensure!(
                 self.facts.program_changed_at_ms.is_some(),
-                "the package is too old for a named cluster; pass a newer package"
+                "the package did not install quorlited and its systemd unit; pass Quorlite's current package"
             );
         }
         self.apply_changes(&self.list_changes())

@@ -47,8 +47,7 @@ pub(super) static CLIENT_USERS: [ClientUser; 3] = [
 
 /// The name, hosts and ports of a cluster, as stored in `cluster.json`.
 pub(super) struct ClusterDefinition {
-    /// `None` for a cluster that 0.1.0 has created, which keeps that release's unit, paths and flags.
-    pub name: Option<String>,
+    pub name: String,
     /// The HTTP port. Raft uses the next port.
     pub port: u16,
     pub voters: Vec<Host>,
@@ -75,7 +74,7 @@ impl Role {
 impl ClusterDefinition {
     pub(super) fn new(name: String, port: Option<u16>) -> Self {
         Self {
-            name: Some(name),
+            name,
             port: port.unwrap_or(PORT_DEFAULT),
             voters: Vec::new(),
             replicas: Vec::new(),
@@ -95,10 +94,9 @@ impl ClusterDefinition {
         let mut voters = parse_hosts(&[hosts, replicas.unwrap_or_default()].concat())?;
         let replicas = voters.split_off(voter_count);
         let port = port.context("\"port\" must be a number from 1 to 65534")?;
-        let name: Option<String> = serde_json::from_value(json["name"].clone()).context("\"name\" must be a string")?;
-        if let Some(name) = &name {
-            validate_cluster_name(name).map_err(anyhow::Error::msg)?;
-        }
+        let name: String = serde_json::from_value(json["name"].clone())
+            .context("\"name\" must be a string; if the cluster has no name, set up a new one and load a backup")?;
+        validate_cluster_name(&name).map_err(anyhow::Error::msg)?;
         Ok(Self {
             name,
             port,
@@ -109,15 +107,17 @@ impl ClusterDefinition {
 
     pub(super) fn to_json(&self) -> String {
         let list = |hosts: &[Host]| Vec::from_iter(hosts.iter().map(|host| host.names().join(",")));
-        let mut json = json!({"port": self.port, "hosts": list(&self.voters), "replicas": list(&self.replicas)});
-        if let Some(name) = &self.name {
-            json["name"] = json!(name);
-        }
+        let json = json!({
+            "port": self.port,
+            "hosts": list(&self.voters),
+            "replicas": list(&self.replicas),
+            "name": self.name,
+        });
         format!("{json:#}\n")
     }
 
     pub(super) fn layout(&self) -> HostLayout {
-        HostLayout::new(self.name.as_deref())
+        HostLayout::new(&self.name)
     }
 
     /// Fails if `service_settings`, which an earlier run has generated, have another name. The new name would select an
@@ -125,9 +125,9 @@ impl ClusterDefinition {
     pub(super) fn check_name_is_unchanged(&self, service_settings: &str) -> Result<()> {
         let mut words = service_settings.split_whitespace();
         let remedy = match words.find_map(|word| word.strip_prefix("-cluster-name=")) {
-            old if old == self.name.as_deref() => return Ok(()),
+            Some(old) if old == self.name => return Ok(()),
             Some(old) => format!("set \"name\" in cluster.json to \"{old}\""),
-            None => "remove \"name\" from cluster.json".to_owned(),
+            None => "choose a new directory".to_owned(),
         };
         bail!("a cluster cannot be renamed, because its name selects its data directory; {remedy}")
     }
@@ -216,17 +216,14 @@ impl ClusterDefinition {
             Role::Voter => format!("-bootstrap-expect={}", self.voters.len()),
             Role::Replica => REPLICA_FLAGS.to_owned(),
         };
-        let new_cluster_flags = match &self.name {
-            Some(name) => format!(" -cluster-name={name} -fk"),
-            None => String::new(),
-        };
         format!(
-            "-node-id={name}{new_cluster_flags}
+            "-node-id={name} -cluster-name={cluster_name} -fk
   -http-addr=0.0.0.0:{http_port} -http-adv-addr={http_address}
   -raft-addr=0.0.0.0:{raft_port} -raft-adv-addr={raft_address}
   {role_flags} -join={join}
   {SECURITY_FLAGS} -join-as={NODE_USER}",
             name = host.name(),
+            cluster_name = self.name,
             http_address = host.address(http_port),
             raft_address = host.address(raft_port),
         )

@@ -504,29 +504,12 @@ fn changing_the_role_removes_or_adds_the_backup_secrets() {
     assert_eq!(fixture.read("hosts/db9/backup.key"), fixture.read("shared/backup.key"));
 }
 
-/// The release candidates wrote no list of replicas, and another name for the command.
 #[test]
-fn directory_of_a_release_candidate_keeps_its_secrets() {
+fn cluster_without_a_name_is_rejected() {
     let fixture = Fixture::with_hosts("db1");
-    fixture.enable_backups();
-    fixture.run("").unwrap();
+    fixture.assert_rejected("--name wiki", "cannot be renamed");
     fixture.write("cluster.json", r#"{"hosts": ["db1"], "port": 4001}"#);
-    let mut checksums = String::new();
-    for (name, content) in fixture.read_all() {
-        let content = content
-            .replace("quorlited setup", "quorlited cert --cluster")
-            .replace(" -cluster-name=shop -fk", "");
-        fixture.write(&name, &content);
-        checksums += &(super::compute_checksum(content.as_bytes()) + "\n");
-    }
-    fixture.write(".checksums", &checksums);
-    assert_eq!(
-        fixture.assert_repaired("(updated cluster.conf)"),
-        "clients/admin.env clients/app.env clients/monitor.env cluster.json hosts/db1/cluster.conf"
-    );
-    assert!(fixture.read("hosts/db1/cluster.conf").contains("-node-id=db1\n"));
-    assert!(fixture.run("db2").unwrap().contains("copy to /etc/quorlite on db2"));
-    fixture.assert_rejected("--name shop", "cannot be renamed");
+    fixture.assert_rejected("", "set up a new one");
 }
 
 #[test]
