@@ -30,7 +30,7 @@ use crate::changes::ChangeWriter;
 use crate::changes::capture::ChangeCapture;
 use crate::checkpoint::{CheckpointOptions, Checkpoints, WalBudget};
 use crate::entry::as_load;
-use crate::hooks::{BatchGuard, ClockObserver};
+use crate::hooks::{BatchGuard, ClockObserver, UnreproducedCommitRecorder};
 use crate::publisher::{ExecutedEntries, Publication, Publisher};
 use crate::recovery_hints::RecoveryHints;
 use crate::replica::{LastApplied, ReplicaDatabase};
@@ -58,6 +58,7 @@ pub struct Applier {
     mispredicted_batches: Counter,
     recovery_hints: Option<RecoveryHints>,
     crash_guard: Option<Arc<dyn BatchGuard>>,
+    unreproduced_commits: Option<Arc<dyn UnreproducedCommitRecorder>>,
 }
 
 /// What connects an [`Applier`] to the rest of a node. The default is a standalone applier, which only changes its
@@ -80,6 +81,8 @@ pub struct ApplierParts {
     pub recovery_hints: Option<RecoveryHints>,
     /// Records which entries are being applied, and blocks entries that crash the process.
     pub crash_guard: Option<Arc<dyn BatchGuard>>,
+    /// Records dropped transactions. Without it, the caller must poll [`ApplyStatus::take_unreproduced_index`].
+    pub unreproduced_commits: Option<Arc<dyn UnreproducedCommitRecorder>>,
     /// Counts how often pending commits are discarded.
     pub mispredicted_batches: Counter,
 }
@@ -122,6 +125,7 @@ impl Applier {
             mispredicted_batches: parts.mispredicted_batches,
             recovery_hints: parts.recovery_hints,
             crash_guard: parts.crash_guard,
+            unreproduced_commits: parts.unreproduced_commits,
         };
         // A crash may have interrupted the installation of a snapshot.
         applier.changes.import_received(&applier.database.writer);

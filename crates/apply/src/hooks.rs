@@ -28,3 +28,14 @@ pub trait ClockObserver: Send + Sync {
     /// Reports that write timestamps went backward at `index`, from `before_us` to `now_us`.
     fn on_time_went_backward(&self, index: u64, before_us: i64, now_us: i64);
 }
+
+/// Records the committed transactions that this node drops, because it cannot apply them as the leader did.
+pub trait UnreproducedCommitRecorder: Send + Sync {
+    /// Durably records the entry at `index`. This precedes the entry's SQLite commit, because a restart would not apply
+    /// the entry again afterward.
+    ///
+    /// # Errors
+    ///
+    /// Any error is a node failure, and keeps the entry from being applied (invariant D4).
+    fn record_unreproduced(&self, index: u64) -> Result<(), Error>;
+}

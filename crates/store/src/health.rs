@@ -29,8 +29,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use apply::ApplyStatus;
 use apply::state_hash::{HashKind, StateHash, StateHashes};
+use apply::{ApplyStatus, UnreproducedCommitRecorder};
 use parking_lot::Mutex;
 use sqlite::Generation;
 use tokio::sync::watch;
@@ -45,6 +45,7 @@ use crate::health::former_database::FormerDatabase;
 use crate::health::origin::{DatabaseOrigin, OriginStatus};
 use crate::health::quarantine::Quarantine;
 use crate::health::report::{BackupReport, Fitness, HealthReport, PeerReports};
+use crate::health::unreproduced::UnreproducedCommit;
 use crate::health::verification::scan::{HashRequests, ScanResults};
 use crate::health::verification::{ProgressEstimate, VerificationStatus, Verifier};
 use crate::member::NodeId;
@@ -55,6 +56,7 @@ pub(crate) mod former_database;
 pub(crate) mod origin;
 pub(crate) mod quarantine;
 pub(crate) mod report;
+pub(crate) mod unreproduced;
 pub mod verification;
 
 /// The results of the consistency checks of a node's database so far.
@@ -94,6 +96,8 @@ pub(crate) const REQUESTED_RESYNC_REASON: &str = "an operator requested a resync
 /// The beginning of the reason for a quarantine that only skips a blocked entry.
 pub(crate) const BLOCKED_ENTRY_REASON: &str = "this node cannot apply entry";
 
+const UNREPRODUCED_REASON: &str = "a committed transaction could not be reproduced";
+
 /// The version of Quorlite that this node reports to its peers.
 pub(crate) const RELEASE: &str = env!("CARGO_PKG_VERSION");
 
@@ -110,6 +114,7 @@ pub(crate) struct ReplicaHealth {
     pub former_database: FormerDatabase,
     pub corruption: Arc<KnownCorruption>,
     pub pending_feed_reset: PendingFeedReset,
+    pub unreproduced_commit: UnreproducedCommit,
     pub state_hashes: Arc<StateHashes>,
     pub verifier: Arc<Verifier>,
     pub hash_requests: HashRequests,
@@ -143,11 +148,18 @@ impl ReplicaHealth {
                 None
             }
         };
+        let verifier = Arc::new(Verifier::open(&config.dir, current.number()));
+        let unreproduced_commit = UnreproducedCommit::open(&config.dir)?;
+        // The previous process may have stopped before a verification could determine which node has diverged.
+        if unreproduced_commit.description().is_some() {
+            verifier.request_pass(UNREPRODUCED_REASON);
+        }
         Ok(Self {
             quarantine,
             corruption: Arc::new(KnownCorruption::open(&config.dir)?),
             pending_feed_reset: PendingFeedReset::open(&config.dir)?,
-            verifier: Arc::new(Verifier::open(&config.dir, current.number())),
+            unreproduced_commit,
+            verifier,
             sqlite_version: config.sqlite_version.clone(),
             cluster_version_max: config.cluster_version_max.number(),
             origin: Mutex::new(origin),
@@ -299,6 +311,11 @@ impl ReplicaHealth {
         if self.quarantine.is_active() {
             self.corruption.clear();
         }
+        // A snapshot that only skips entries is not a repair, and may lack the dropped transaction too.
+        let is_repair = |reason: String| !reason.starts_with(BLOCKED_ENTRY_REASON);
+        if self.quarantine.reason().is_some_and(is_repair) {
+            self.unreproduced_commit.clear();
+        }
         if let Err(error) = self.quarantine.leave() {
             // The leftover quarantine file is harmless, because it refers to the previous generation.
             warn!(%error, "could not remove obsolete quarantine file");
@@ -330,6 +347,16 @@ impl ReplicaHealth {
         {
             origin.remove();
         }
+    }
+}
+
+impl UnreproducedCommitRecorder for ReplicaHealth {
+    /// Also requests a verification. The node does not enter quarantine, because the leader may be the node that has
+    /// diverged.
+    fn record_unreproduced(&self, index: u64) -> Result<(), sqlite::Error> {
+        self.unreproduced_commit.record(index)?;
+        self.verifier.request_pass(UNREPRODUCED_REASON);
+        Ok(())
     }
 }
 

@@ -7,6 +7,7 @@ use crate::health::corruption::{CORRUPTION_FORMAT, CorruptionRecord};
 use crate::health::feed_reset::FEED_RESET_FORMAT;
 use crate::health::origin::{ORIGIN_FORMAT, OriginRecord};
 use crate::health::quarantine::{QUARANTINE_FORMAT, QuarantineRecord};
+use crate::health::unreproduced::{UNREPRODUCED_FORMAT, UnreproducedRecord};
 use crate::health::verification::{VERIFICATION_FORMAT, VerificationRecord};
 use crate::last_copy::{LAST_COPY_FORMAT, LastCopyRecord};
 use crate::node::archive::ArchiveSegment;
@@ -24,6 +25,7 @@ fn frozen_format_of_state_files() {
     fixtures::check_message::<OriginRecord>("file-origin");
     fixtures::check_message::<QuarantineRecord>("file-quarantine");
     fixtures::check_message::<HintsRecord>("file-recall");
+    fixtures::check_message::<UnreproducedRecord>("file-unreproduced");
     fixtures::check_message::<VerificationRecord>("file-verification");
     fixtures::check_message::<LastRun>("file-verified");
 
@@ -38,6 +40,7 @@ fn frozen_format_of_state_files() {
         ("origin", ORIGIN_FORMAT),
         ("quarantine", QUARANTINE_FORMAT),
         ("recall", HINTS_FORMAT),
+        ("unreproduced", UNREPRODUCED_FORMAT),
         ("verification", VERIFICATION_FORMAT),
         ("verified", SCHEDULE_FORMAT),
     ];

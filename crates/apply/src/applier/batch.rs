@@ -270,6 +270,7 @@ impl Applier {
             // The leader proposes a verdict only if its own commit has succeeded.
             Some(CommandAction::Transaction(transaction)) if entry.verdict().is_some() => {
                 self.status.report_unreproduced(entry.position.index);
+                self.persist_unreproduced()?;
                 self.database.writer.state_mut().advance_clock(transaction.clock_us);
                 let executed = self.database.writer.make_unreproduced_result();
                 self.database.finish_transaction(entry, transaction, executed)?

@@ -70,11 +70,23 @@ impl Applier {
         let is_leader = matches!(self.state, State::ExecutingAhead(_));
         fault!(IgnoreVerdict, let is_leader = true);
         if is_leader {
-            self.database.validate_transaction(entry, transaction, retry_state)
-        } else {
-            self.database
-                .follow_verdict(entry, transaction, retry_state, &self.status)
+            return self.database.validate_transaction(entry, transaction, retry_state);
         }
+        let outcome = self
+            .database
+            .follow_verdict(entry, transaction, retry_state, &self.status);
+        self.persist_unreproduced()?;
+        outcome
+    }
+
+    /// Passes a transaction that has just been dropped to the node's recorder.
+    pub(super) fn persist_unreproduced(&self) -> Result<(), Error> {
+        if let Some(recorder) = &self.unreproduced_commits
+            && let Some(index) = self.status.take_unreproduced_index()
+        {
+            recorder.record_unreproduced(index)?;
+        }
+        Ok(())
     }
 
     fn apply_write(

@@ -100,6 +100,7 @@ pub(super) async fn open_node(mut config: Config, environment: Environment) -> R
         clock_observer: Some(state.clocks.clone()),
         recovery_hints: Some(recovery_hints),
         crash_guard: Some(environment.crash_guard.clone()),
+        unreproduced_commits: Some(health.clone()),
     };
     let executor = start_executor(Applier::new(database, parts), &config, &environment, &state)?;
     recovery::reconcile(&config.dir, identity.id(), &log, &executor, &applied).await?;

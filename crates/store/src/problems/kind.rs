@@ -119,6 +119,12 @@ problem_kinds! {
         "file system does not respond",
         "check the volume of the data directory and the kernel log",
     }
+    CommitNotReproduced("commit_not_reproduced", Critical, 0) {
+        "node could not reproduce a committed transaction",
+        "if this node has diverged, its automatic resync ends the problem; if the former leader was repaired instead, \
+         the transaction exists only in the copy that it kept in db/corrupt-N: move that copy to another disk, reapply \
+         the missing writes, and delete the file `unreproduced` in this node's data directory",
+    }
     ReplicaDiverged("replica_diverged", Critical, 0) {
         "replicas have diverged",
         "a node that differs from the majority resyncs automatically; without a majority, run `quorlite verify`, \
@@ -249,11 +255,6 @@ problem_kinds! {
         "node has replaced a corrupt or diverged database",
         "check the machine's disk and memory; if the former database was kept, move its directory to another disk, and \
          compare it with the cluster's data",
-    }
-    CommitNotReproduced("commit_not_reproduced", Warning, 0) {
-        "node could not reproduce a committed transaction",
-        "this node or the leader has diverged; a verification starts automatically, and the node that differs from the \
-         majority resyncs; run `quorlite doctor` again for the result",
     }
     VerificationOverdue("verification_overdue", Warning, 25) {
         "verification is overdue",

@@ -14,7 +14,7 @@ use store::Node;
 use store::config::Config;
 use store::environment::Runner;
 use store::member::Leadership;
-use store::node::transaction::TransactionMode;
+use store::node::transaction::{CommitOutcome, TransactionMode};
 use store::problems::ProblemKind;
 use tokio::time::{Instant, advance, sleep};
 
@@ -46,6 +46,7 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
     (ProblemKind::ReplicaDiverged, |it| diverge_without_majority(it).boxed_local()),
     (ProblemKind::ReplicaRepaired, |it| diverge_from_majority(it).boxed_local()),
     (ProblemKind::CommitNotReproduced, |it| commit_on_diverged_leader(it).boxed_local()),
+    (ProblemKind::CommitNotReproduced, |it| commit_with_diverged_follower(it).boxed_local()),
     (ProblemKind::Quarantined, |it| block_resync(it).boxed_local()),
     (ProblemKind::DatabaseCorrupt, |it| make_index_stale(it).boxed_local()),
     (ProblemKind::NotReady, |it| add_stuck_replica(it).boxed_local()),
@@ -279,31 +280,65 @@ async fn diverge_from_majority(expected: Expected) {
 /// Only the leader accepts the second statement of a transaction. The followers must keep their databases, and must not
 /// show the first statement.
 async fn commit_on_diverged_leader(expected: Expected) {
+    let (mut cluster, first_index) = drop_two_commits_on(&["b", "c"]).await;
+    let text = format!("entry {first_index} had another effect");
+    let leader = cluster.nodes[0].clone();
+    // The record must not depend on a periodic task, so restart at once.
+    let restarted = restart_last_node(&mut cluster, |_| {}).await;
+    expected.assert_appears(&restarted, &text).await;
+    drop(restarted);
+    wait_for("a resync", || (leader.status().health.resyncs == 1).then_some(())).await;
+    advance(HOUR).await;
+    sleep(REPORT_TIME_MAX).await;
+    for follower in &cluster.nodes[1..] {
+        assert_eq!(follower.status().health.quarantines, 0);
+        assert!(read_ids(follower).await.is_empty());
+        expected.assert_appears(follower, &text).await;
+    }
+
+    let file = cluster.dirs[2].path().join("unreproduced");
+    std::fs::write(&file, "corrupt").unwrap();
+    let restarted = restart_last_node(&mut cluster, |_| {}).await;
+    expected.assert_appears(&restarted, "entry is unknown").await;
+    std::fs::remove_file(file).unwrap();
+    expected.assert_disappears(&restarted).await;
+}
+
+async fn commit_with_diverged_follower(expected: Expected) {
+    let (cluster, _) = drop_two_commits_on(&["c"]).await;
+    let follower = &cluster.nodes[2];
+    expected.assert_appears(follower, "rolled it back").await;
+    expected.assert_disappears(follower).await;
+    assert!(!cluster.dirs[2].path().join("unreproduced").exists());
+    assert_eq!(read_ids(follower).await.len(), 4);
+}
+
+/// Commits two transactions that exceed a limit of the `followers`. Returns the cluster, and the index of the first.
+async fn drop_two_commits_on(followers: &[&str]) -> (Cluster, u64) {
     let cluster = form_cluster(&["a", "b", "c"], |config| {
-        if config.name != "a" {
+        if followers.contains(&config.name.as_str()) {
             config.limits.length_max = 100_000;
         }
     })
     .await;
-    let leader = &cluster.nodes[0];
-    let begun = leader
-        .transactions()
-        .begin(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
-    let mut transaction = begun.await.unwrap();
-    let statements = [INSERT, "INSERT INTO t(v) VALUES(length(hex(zeroblob(100000))))"].map(Statement::new);
-    transaction
-        .run(statements.into(), RequestKind::Execute, TIMEOUT)
-        .await
-        .unwrap();
-    transaction.commit(make_commit_key("a"), TIMEOUT).await.unwrap();
-    expected.assert_appears(&cluster.nodes[1], "rolled it back").await;
-    wait_for("a resync", || (leader.status().health.resyncs == 1).then_some(())).await;
-    for follower in &cluster.nodes[1..] {
-        assert_eq!(follower.status().health.quarantines, 0);
-        assert!(read_ids(follower).await.is_empty());
+    let mut indexes = Vec::new();
+    for key in ["first", "second"] {
+        let begun = cluster.nodes[0]
+            .transactions()
+            .begin(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
+        let mut transaction = begun.await.unwrap();
+        let statements = [INSERT, "INSERT INTO t(v) VALUES(length(hex(zeroblob(100000))))"].map(Statement::new);
+        transaction
+            .run(statements.into(), RequestKind::Execute, TIMEOUT)
+            .await
+            .unwrap();
+        match transaction.commit(make_commit_key(key), TIMEOUT).await.unwrap() {
+            CommitOutcome::Committed(index) => indexes.push(index),
+            outcome => panic!("the commit has failed: {outcome:?}"),
+        }
     }
-    advance(HOUR).await;
-    expected.assert_disappears(&cluster.nodes[1]).await;
+    cluster.nodes[2].wait_applied(indexes[1], TIMEOUT).await.unwrap();
+    (cluster, indexes[0])
 }
 
 async fn block_resync(expected: Expected) {

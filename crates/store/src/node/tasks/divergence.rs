@@ -34,7 +34,7 @@ use crate::node::tasks::divergence::repair::Repair;
 use crate::node::tasks::divergence::verification::VerificationScheduler;
 use crate::node::tasks::reports::Subscriber;
 use crate::node::writer::Writer;
-use crate::problems::{Finding, ProblemKind, ProblemList, Reporter};
+use crate::problems::{Finding, ProblemKind, Reporter};
 use crate::raft::evidence::Evidence;
 use crate::state::NodeState;
 
@@ -60,7 +60,6 @@ pub(super) struct DivergenceMonitor {
     health: Arc<ReplicaHealth>,
     databases: Arc<Databases>,
     evidence: Arc<Evidence>,
-    problems: ProblemList,
     reporter: Reporter,
     slow_apply_time_min: Duration,
     repair: Repair,
@@ -72,7 +71,7 @@ impl Subscriber for DivergenceMonitor {
     /// resync at once, and does not go on to choose the next range of a verification.
     async fn handle_reports(&mut self, round: &PeerReports) {
         self.verification.check_for_corruption();
-        self.report_unreproduced_commit();
+        self.health.unreproduced_commit.check_for_deletion();
         self.reporter.report(self.compare_reports(round));
         self.quarantine_if_too_slow(round);
         self.health.interrupt_if_quarantined(&self.state.applier);
@@ -90,28 +89,11 @@ impl DivergenceMonitor {
             health: components.health.clone(),
             databases: components.databases.clone(),
             evidence: components.consensus.node.evidence.clone(),
-            problems: components.problems.clone(),
             reporter: components.problems.add_reporter(),
             slow_apply_time_min: components.config.slow_apply_time_min,
             repair: Repair::new(components),
             verification: VerificationScheduler::new(components, writer),
         }
-    }
-
-    /// Requests a verification if this node could not apply a transaction as the leader had. The node does not enter
-    /// quarantine, because the leader may be the node that has diverged.
-    fn report_unreproduced_commit(&self) {
-        let Some(index) = self.state.applier.take_unreproduced_index() else {
-            return;
-        };
-        let description = format!(
-            "the transaction in entry {index} had another effect than on the leader, so this node rolled it back"
-        );
-        self.problems
-            .report_incident(Finding::new(ProblemKind::CommitNotReproduced, description));
-        self.health
-            .verifier
-            .request_pass("a committed transaction could not be reproduced");
     }
 
     /// Returns the reports of the peers that have the same entries as this node.

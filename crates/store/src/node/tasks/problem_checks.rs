@@ -127,6 +127,7 @@ impl ProblemChecks {
         findings.extend(self.blocking_writes.check());
         findings.extend(self.lock_saturation.check());
         findings.extend(self.check_database(&health));
+        findings.extend(self.check_unreproduced_commit());
         self.report_repair(&health);
         self.reporter.report(findings);
         self.problems.publish_changes();
@@ -215,6 +216,11 @@ impl ProblemChecks {
             let finding = Finding::new(ProblemKind::ReplicaRepaired, description);
             self.problems.report_incident(finding);
         }
+    }
+
+    fn check_unreproduced_commit(&self) -> Option<Finding> {
+        let description = self.health.unreproduced_commit.description()?;
+        Some(Finding::new(ProblemKind::CommitNotReproduced, description))
     }
 
     fn check_floor(&self) -> Option<Finding> {

@@ -207,7 +207,11 @@ impl World {
             if is_divergence(problem) {
                 observed.has_reported_tie = description.contains("there is no majority");
             }
+            // A dropped transaction is reported again after every restart. The divergence that it causes is not.
+            let is_remembered = problem.name == ProblemKind::CommitNotReproduced.name()
+                && self.last_corruption_us.load(Ordering::Relaxed) > 0;
             let is_explained = self.is_data_problem_expected()
+                || is_remembered
                 || self.is_stale_index(problem)
                 || self
                     .maintenance
