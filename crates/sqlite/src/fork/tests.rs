@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use protocol::Position;
-use protocol::entry::{TransactionCommit, TransactionStatement};
+use protocol::entry::{TransactionCommit, TransactionStatement, TransactionVerdict};
 use protocol::request::{OutcomeKind, RequestKind, SessionCounters, Statement, Value, WriteRequest};
 use rusqlite::Connection;
 
@@ -13,12 +13,13 @@ use crate::disk;
 use crate::generations::GenerationStore;
 use crate::open::DatabaseOptions;
 use crate::read::pool::{ReaderPool, ReaderPoolOptions};
-use crate::write::commit::ValidationOutcome;
+use crate::write::commit::{ReplayOutcome, ValidationOutcome};
 use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
 use crate::write::transaction::ForkStatementResult;
 use crate::write::writer::DatabaseWriter;
 
 mod differential;
+mod failed_writes;
 mod inline;
 
 const CLOCK_US: i64 = 1_700_000_000_123_000;
@@ -29,6 +30,8 @@ struct TestDatabase {
     pool: ForkPool,
     index: u64,
     generations: GenerationStore,
+    /// A second database that applies each write and each verdict, and must stay identical.
+    follower: Option<Box<TestDatabase>>,
     _dir: tempfile::TempDir,
 }
 
@@ -44,6 +47,13 @@ impl TestDatabase {
         Self::with_fork_limit(64)
     }
 
+    fn with_follower() -> Self {
+        Self {
+            follower: Some(Box::new(Self::new())),
+            ..Self::new()
+        }
+    }
+
     fn with_fork_limit(open_max: usize) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let generations = GenerationStore::open(dir.path()).unwrap();
@@ -57,6 +67,7 @@ impl TestDatabase {
             pool: ForkPool::new(Arc::new(readers), options, open_max, Arc::new(std::time::Instant::now)),
             index: 0,
             generations,
+            follower: None,
             _dir: dir,
         }
     }
@@ -105,6 +116,9 @@ impl TestDatabase {
             ran.reply
         );
         self.commit_next_index(ran.effect);
+        if let Some(follower) = &mut self.follower {
+            follower.apply_write(sql);
+        }
     }
 
     fn commit_next_index(&mut self, effect: u64) {
@@ -131,12 +145,26 @@ impl TestDatabase {
             {
                 ValidationOutcome::Decided(ran, verdict) => {
                     self.commit_next_index(ran.effect);
+                    self.replicate_verdict(entry, &verdict);
                     return verdict.is_committed;
                 }
                 ValidationOutcome::RolledBack(state) => retry_state = state,
             }
             self.writer.rollback().unwrap();
         }
+    }
+
+    fn replicate_verdict(&mut self, entry: &TransactionCommit, verdict: &TransactionVerdict) {
+        let Some(follower) = &mut self.follower else { return };
+        follower.writer.begin().unwrap();
+        let outcome = follower.writer.apply_verdict(entry, verdict, RetryState::default());
+        let ReplayOutcome::Reproduced(ran) = outcome.unwrap() else {
+            panic!("the follower did not reproduce {entry:?}");
+        };
+        follower.commit_next_index(ran.effect);
+        assert_eq!(follower.writer.state(), self.writer.state(), "{entry:?}");
+        let content = follower.dump_content();
+        assert_eq!(content, self.dump_content(), "{entry:?}");
     }
 
     /// Returns the schema and all rows.

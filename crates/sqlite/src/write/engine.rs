@@ -345,7 +345,7 @@ impl<'a> Engine<'a> {
     /// Reloads the schema, if necessary, after a rollback to a savepoint. SQLite discards its parsed schema on such a
     /// rollback if any statement in the transaction changed the schema, even a statement in an earlier log entry.
     pub(crate) fn reload_schema_after_rollback(&self, flags: StatementFlags) -> Result<(), Error> {
-        if flags.has(StatementFlags::VIRTUAL) && self.context.schema.lock().has_fts3_or_fts4_tables {
+        if self.may_have_used_fts3(flags) {
             self.context.has_rolled_back_fts3.store(true, Relaxed);
         }
         if self.context.schema_changed.load(Relaxed) {
@@ -353,6 +353,11 @@ impl<'a> Engine<'a> {
         } else {
             self.reload_schema(flags)
         }
+    }
+
+    /// Returns whether statements with `flags` may have used an FTS3 or FTS4 table.
+    pub(super) fn may_have_used_fts3(&self, flags: StatementFlags) -> bool {
+        flags.has(StatementFlags::VIRTUAL) && self.context.schema.lock().has_fts3_or_fts4_tables
     }
 
     /// Returns a statement error if the `wanted` settings enable `case_sensitive_like` while the schema uses LIKE.

@@ -752,17 +752,17 @@ impl<'a> EntryExecutor<'a> {
     /// Returns whether the changes that a statement with `flags` has left in the database should be kept after
     /// `outcome`. If not, the caller must roll them back.
     ///
-    /// After a constraint violation, SQLite has already rolled back whatever must not be kept. `OR FAIL` and
+    /// After most constraint violations, SQLite has already rolled back whatever must not be kept. `OR FAIL` and
     /// `RAISE(FAIL)` deliberately keep the rows written before the failing row.
     ///
     /// Any other error requires a rollback to a savepoint. Inside a transaction, SQLite can roll back a single
     /// statement only if it expected that the statement might fail. It does not expect an error from `json_each`, for
-    /// example, or a wrong type in a STRICT table.
+    /// example, a wrong type in a STRICT table, or a cascade that leaves a child behind.
     pub(super) fn should_keep_changes(&self, outcome: &StatementOutcome, flags: StatementFlags) -> bool {
         let may_keep_rows = |failure: &StatementFailure| {
             let error = &failure.error;
             error.primary_code() == SQLITE_CONSTRAINT
-                && error.code != SQLITE_CONSTRAINT_DATATYPE
+                && ![SQLITE_CONSTRAINT_DATATYPE, SQLITE_CONSTRAINT_FOREIGNKEY].contains(&error.code)
                 && !flags.has(StatementFlags::SCHEMA)
         };
         !self.reply_truncated && outcome.as_ref().err().is_none_or(may_keep_rows)

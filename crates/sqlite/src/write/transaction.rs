@@ -15,6 +15,7 @@
 //!   commit only if the database has not changed since the fork was created.
 //! * Everything that the client received is covered by a digest, or else the statement is marked as requiring an
 //!   unchanged database.
+//! * A write that has no effect has been rolled back to its savepoint, because replicas skip it.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -342,11 +343,17 @@ impl StatementScope for ExecutionSummary {
             // Even with EXPLAIN, a PRAGMA can take effect.
             has_changed || info.flags.has(StatementFlags::PRAGMA) || !is_query(info) && outcome.is_ok()
         } else {
-            let is_kept = end_write_savepoint(executor, info, &mut outcome)?;
             // SQLite does not count the rows that a trigger has written before `OR FAIL` or `RAISE(FAIL)`.
             let may_have_written = has_changed || info.flags.has(StatementFlags::TRIGGER_OR_VIEW);
-            outcome.is_ok() || is_kept && may_have_written
+            if outcome.is_ok() || may_have_written {
+                end_write_savepoint(executor, info, &mut outcome)?
+            } else {
+                // Replicas may skip this statement, so do not rely on SQLite to have undone it.
+                executor.rollback_savepoint(&UNIT_SAVEPOINT, executor.flags)?;
+                false
+            }
         };
+        // The rollback itself can leave traces, so this check must follow it.
         let has_effect = has_effect || self.may_have_left_traces(executor, info);
         // A replica does not decide again whether the leader's last statement had an effect.
         if has_effect || self.statements_max == Some(self.statement_count) {
@@ -419,7 +426,10 @@ impl ExecutionSummary {
     /// merge its segments. A reload of the schema resets that count.
     fn may_have_left_traces(&self, executor: &EntryExecutor<'_>, info: StatementProperties) -> bool {
         let context = executor.engine.context;
-        !info.is_read && info.flags.has(StatementFlags::VIRTUAL)
+        // Rolling back any write sets `has_rolled_back_fts3` if an earlier statement may have used such a table.
+        let affects_virtual_table =
+            info.flags.has(StatementFlags::VIRTUAL) || executor.engine.may_have_used_fts3(executor.flags);
+        !info.is_read && affects_virtual_table
             || info
                 .flags
                 .has_any(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS))

@@ -1,4 +1,5 @@
-//! Differential tests that compare the results and final content of random transactions with plain SQLite.
+//! Differential tests that compare the results and final content of random transactions with plain SQLite. A follower
+//! applies each verdict.
 
 use chacha20::ChaCha8Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
@@ -17,6 +18,10 @@ const SCHEMA: &[&str] = &[
     "CREATE TABLE child(id INTEGER PRIMARY KEY, parent INTEGER REFERENCES account(id) DEFERRABLE INITIALLY DEFERRED, \
      at TEXT DEFAULT CURRENT_TIMESTAMP)",
     "CREATE TABLE strict_child(id INTEGER PRIMARY KEY, parent INTEGER REFERENCES account(id) ON DELETE CASCADE)",
+    "CREATE TABLE cart(id INT PRIMARY KEY)",
+    "CREATE TABLE item(cart REFERENCES cart ON DELETE CASCADE)",
+    "INSERT INTO cart VALUES(1), (3), (5), (7), (9)",
+    "INSERT INTO item VALUES(3), ('5')",
     "CREATE TABLE journal(id INTEGER PRIMARY KEY AUTOINCREMENT, what TEXT, old, new)",
     "CREATE TRIGGER changed AFTER UPDATE ON account BEGIN \
      INSERT INTO journal(what, old, new) VALUES('update', old.balance, new.balance); END",
@@ -40,6 +45,8 @@ const STATEMENT_TEMPLATES: &[&str] = &[
     "INSERT INTO child(parent) VALUES(last_insert_rowid()) RETURNING parent, at",
     "DELETE FROM child WHERE parent>#",
     "INSERT INTO strict_child(parent) VALUES(#)",
+    "INSERT OR IGNORE INTO cart VALUES(#)",
+    "DELETE FROM cart WHERE id>=#",
     "PRAGMA defer_foreign_keys=ON",
     "SELECT * FROM account ORDER BY id",
     "SELECT count(*), sum(balance) FROM account",
@@ -119,7 +126,21 @@ fn run_on_plain_sqlite(plain: &CachedConnection, sql: &str) -> String {
             format!("{}/{}", connection.last_insert_rowid(), connection.changes())
         })
     };
-    run().unwrap_or_else(|error| format!("!{} {}", error.code, error.message))
+    // SQLite would keep the changes of a DELETE whose cascade has missed a child.
+    let has_savepoint = sql.starts_with("DELETE FROM cart");
+    if has_savepoint {
+        plain.connection().execute_batch("SAVEPOINT step").unwrap();
+    }
+    let result = run();
+    if has_savepoint {
+        let end = if result.is_ok() {
+            "RELEASE step"
+        } else {
+            "ROLLBACK TO step; RELEASE step"
+        };
+        plain.connection().execute_batch(end).unwrap();
+    }
+    result.unwrap_or_else(|error| format!("!{} {}", error.code, error.message))
 }
 
 /// Runs a statement on plain SQLite with the timestamp that the fork used.
@@ -190,7 +211,7 @@ fn create_schema_in_both(database: &mut TestDatabase, seed: u64) -> CachedConnec
 fn compare_serial_transactions(seed: u64) {
     let mut random = ChaCha8Rng::seed_from_u64(seed);
     let mut pick = |below: usize| random.next_u32() as usize % below;
-    let mut database = TestDatabase::new();
+    let mut database = TestDatabase::with_follower();
     let plain = create_schema_in_both(&mut database, seed);
     let counters = SessionCounters {
         last_insert_rowid: plain.connection().last_insert_rowid(),
@@ -277,7 +298,7 @@ impl ExecutedStatement {
 fn compare_concurrent_pairs(seed: u64) -> (usize, usize) {
     let mut random = ChaCha8Rng::seed_from_u64(seed);
     let mut pick = |below: usize| random.next_u32() as usize % below;
-    let mut database = TestDatabase::new();
+    let mut database = TestDatabase::with_follower();
     let plain = create_schema_in_both(&mut database, seed);
     for sql in [
         "CREATE VIRTUAL TABLE words USING fts5(word)",

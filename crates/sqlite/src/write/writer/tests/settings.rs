@@ -328,3 +328,20 @@ fn foreign_keys_enabled_by_a_request_do_not_apply_to_system_tables() {
     assert_eq!(db.execute("PRAGMA foreign_keys=ON; INSERT INTO t VALUES(1)"), "1/1");
     assert_eq!(db.request("SELECT count(*) AS n FROM child"), "[n: 1]");
 }
+
+#[test]
+fn foreign_key_error_leaves_no_changes() {
+    for child in [
+        "CREATE TABLE item(cart REFERENCES cart ON DELETE CASCADE)",
+        "CREATE TABLE item(cart INT REFERENCES cart ON DELETE CASCADE);
+         CREATE TRIGGER keep BEFORE DELETE ON item BEGIN SELECT RAISE(IGNORE); END",
+    ] {
+        let mut db = Fixture::new();
+        db.writer.set_foreign_key_enforcement(true).unwrap();
+        db.execute("CREATE TABLE cart(id INT PRIMARY KEY); INSERT INTO cart VALUES(1), (2), (3)");
+        db.execute(child);
+        db.execute("INSERT INTO item VALUES('2')");
+        assert_eq!(db.execute("DELETE FROM cart"), "!FOREIGN KEY constraint failed");
+        assert_eq!(db.request("SELECT id FROM cart"), "[id: 1;2;3]");
+    }
+}
