@@ -10,7 +10,10 @@
 //!            'S' type name table sql      each schema row, ordered by type and name
 //!            'T' name columns             each table that has its own pages, ordered by name
 //!            'R' rowid? cell…             the table's rows, in key order
+//!            hash of the FTS5 indexes     only if there are any; see `fts5`
 //! ```
+//!
+//! Of the [layout tables](crate::fts5_layout) of an FTS5 index, only row 1 of `_data` is hashed.
 //!
 //! Only one row is in memory at a time. Fields are length-prefixed, so different contents never encode to the same
 //! bytes.
@@ -27,7 +30,8 @@ use xxhash_rust::xxh3::Xxh3;
 use crate::accounting;
 use crate::clock::MonotonicClock;
 use crate::error::Error;
-use crate::ffi::statement::SqlError;
+use crate::ffi::statement::{SqlError, to_sql_error};
+use crate::fts5_layout::Fts5Tables;
 use crate::generations::Generation;
 use crate::identifier::quote_identifier;
 use crate::open::DatabaseOptions;
@@ -36,6 +40,7 @@ use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
 use crate::read_ahead::{ScanProgress, ScanScope};
 use crate::system_tables::INITIAL_SCHEMA_VERSION;
 
+mod fts5;
 pub(crate) mod range;
 #[cfg(test)]
 mod tests;
@@ -201,9 +206,17 @@ impl ContentSnapshot {
         let hash = self.run_hash_scan(progress, || {
             let mut row_hasher = RowHasher::default();
             self.add_schema_to_hasher(&mut row_hasher)?;
+            let fts5_tables = self.read_fts5_tables()?;
             for table in self.list_tables()? {
+                if let Some(kind) = fts5_tables.classify(&table.name) {
+                    self.hash_layout_table(&table, kind, &mut row_hasher)?;
+                    continue;
+                }
                 row_hasher.add_table(&table);
                 self.for_each_row(&table.select_sql(""), None, |cells| row_hasher.add_row(b'R', cells))?;
+            }
+            if let Some(hash) = self.hash_fts5_indexes(&fts5_tables.into_names())? {
+                row_hasher.add_number(hash);
             }
             Ok(row_hasher.hasher.digest())
         })?;
@@ -231,6 +244,10 @@ impl ContentSnapshot {
             self.for_each_row(pragma, None, |cells| row_hasher.add_row(b'P', cells))?;
         }
         self.for_each_row(SELECT_SCHEMA, None, |cells| row_hasher.add_row(b'S', cells))
+    }
+
+    fn read_fts5_tables(&self) -> Result<Fts5Tables, SqlError> {
+        Fts5Tables::read(self.snapshot_guard.connection()).map_err(to_sql_error)
     }
 
     fn list_tables(&self) -> Result<Vec<Table>, SqlError> {

@@ -74,7 +74,8 @@ pub(crate) struct IntegrityReport {
 /// * An index with an unknown collation cannot be searched, so SQLite reports its rows as missing. SQLite rejects all
 ///   writes to such an index.
 /// * Users can make a full-text index inconsistent by writing to it. Statements on it then fail identically on every
-///   replica, and `INSERT INTO t(t) VALUES('rebuild')` repairs it.
+///   replica, and `INSERT INTO t(t) VALUES('rebuild')` repairs it. Replicas vote on the condition of each FTS5 index
+///   separately; see `content_hash::fts5`.
 ///
 /// # Errors
 ///
@@ -256,6 +257,7 @@ impl<'c> IntegrityCheck<'c> {
 /// Source: the messages in SQLite's `fts3.c`, `fts5_main.c` and `rtree.c`.
 fn is_virtual_table_problem(problem: &str) -> bool {
     let prefixes = [
+        "fts5: checksum mismatch",
         "fts5: corrupt",
         "malformed inverted index for FTS",
         "unable to validate the inverted index for FTS",

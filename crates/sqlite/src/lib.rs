@@ -43,6 +43,7 @@ pub mod error;
 pub mod extensions;
 mod ffi;
 pub mod fork;
+mod fts5_layout;
 mod generations;
 mod identifier;
 mod integrity;

@@ -10,7 +10,9 @@ mod tests;
 
 const REQUIRED_PATCHES: &[&str] = &[
     "sqlite/column-suffix",
+    "sqlite/fts5-layout",
     "sqlite/fts5-locale",
+    "sqlite/fts5-pending-rows",
     "sqlite/geopoly-nan",
     "sqlite/hide-system-tables",
     "sqlite/list-patches",

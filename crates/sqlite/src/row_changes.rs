@@ -12,7 +12,8 @@
 //! ([`crate::ffi::savepoints`]). This module records the buffer length at each savepoint, and truncates the buffer to
 //! that length when SQLite rolls back to the savepoint.
 //!
-//! A virtual table appears as the shadow tables in which it stores its data. TEMP tables are not captured.
+//! A virtual table appears as the shadow tables in which it stores its data, except for the
+//! [layout tables](crate::fts5_layout) of FTS5. TEMP tables are not captured.
 //!
 //! For apply to be deterministic (invariant D3), capture must be enabled on all replicas or on none. With a preupdate
 //! hook installed, SQLite deletes rows one by one instead of truncating a table, which can leave a different page
@@ -33,6 +34,7 @@ use protocol::changes::{ChangeGroup, ChangeKind, ChangeRef, ChangedTable};
 use protocol::fault;
 
 use crate::disk::{self, TemporaryFile};
+use crate::fts5_layout::Fts5Tables;
 
 /// Target size of a part. A log entry's changes are split into parts, each of which becomes one [`ChangeGroup`]. A part
 /// ends once it reaches this many encoded bytes.
@@ -90,6 +92,8 @@ struct CapturedChanges {
     encoded_tables: HashMap<Vec<u8>, Vec<u8>>,
     /// The length of `spool` at the time each savepoint was opened, indexed by the savepoint's nesting depth.
     savepoints: Vec<u64>,
+    /// See [`RowChanges::add_pending_virtual_table`].
+    pending_fts5_tables: Fts5Tables,
     /// The error that caused changes to be lost, if any.
     failure: Option<io::Error>,
 }
@@ -168,8 +172,23 @@ impl RowChanges {
     /// Records a change to a table. [`is_captured_table`] must be true for `table`.
     pub(crate) fn add_row(&self, table: &[u8], change: ChangeRef<'_>) {
         let mut captured = self.captured.lock();
+        let pending = &captured.pending_fts5_tables;
+        if !pending.is_empty() && pending.is_layout_table(&String::from_utf8_lossy(table)) {
+            return;
+        }
         let table = captured.table_index(table);
         captured.append(&ChangeRef { table, ..change });
+    }
+
+    /// Omits the layout tables of a virtual table that a dump has declared. SQLite treats them as ordinary tables until
+    /// the `definition` is in the schema.
+    pub(crate) fn add_pending_virtual_table(&self, name: &str, definition: &str) {
+        self.captured.lock().pending_fts5_tables.add_if_fts5(name, definition);
+    }
+
+    /// Ends the effect of [`Self::add_pending_virtual_table`].
+    pub(crate) fn clear_pending_virtual_tables(&self) {
+        self.captured.lock().pending_fts5_tables = Fts5Tables::default();
     }
 
     /// Records the schema change made by `sql`.

@@ -63,6 +63,8 @@ pub struct HashedRange {
     pub next: Option<RangeStart>,
     /// The tables that end in this range, or `None` if the range is the whole database.
     finished_tables: Option<Vec<String>>,
+    /// The FTS5 tables whose names are in this range.
+    fts5_tables: Vec<String>,
 }
 
 /// The result of SQLite's integrity check.
@@ -100,8 +102,16 @@ impl ContentSnapshot {
             }
             let mut finished_tables = Vec::new();
             let mut next = None;
+            let all_fts5_tables = self.read_fts5_tables()?;
+            let mut fts5_tables = Vec::new();
             for (name, has_pages, has_rowid) in self.list_tables_from(start.map_or("", |start| &start.table))? {
-                if has_pages {
+                if all_fts5_tables.contains(&name) {
+                    fts5_tables.push(name.clone());
+                }
+                if has_pages && let Some(kind) = all_fts5_tables.classify(&name) {
+                    let table = self.describe_table(name.clone(), has_rowid)?;
+                    self.hash_layout_table(&table, kind, &mut row_hasher)?;
+                } else if has_pages {
                     let table = self.describe_table(name.clone(), has_rowid)?;
                     let after_key = start
                         .filter(|start| start.table == name)
@@ -117,9 +127,21 @@ impl ContentSnapshot {
             Ok(HashedRange {
                 hash: row_hasher.hasher.digest(),
                 finished_tables: (start.is_some() || next.is_some()).then_some(finished_tables),
+                fts5_tables,
                 next,
             })
         })
+    }
+
+    /// Checks and hashes the FTS5 indexes in `range`, or returns `None` if it has none. This reads every posting, so it is
+    /// not part of [`HashedRange::hash`], which a replay of the log archive computes too. Call it before
+    /// [`Self::check_range`], after which a corrupt database cannot be hashed anymore.
+    ///
+    /// # Errors
+    ///
+    /// The errors of [`Self::hash_range`]. A corrupt index is not an error, but has a fixed hash.
+    pub fn hash_postings(&self, range: &HashedRange, progress: &Arc<ScanProgress>) -> Result<Option<u64>, Error> {
+        self.run_hash_scan(progress, || self.hash_fts5_indexes(&range.fts5_tables))
     }
 
     /// Returns the XXH3-64 of the system tables, which contain the replica state, the idempotency keys and the loads in

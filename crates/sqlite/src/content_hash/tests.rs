@@ -19,6 +19,8 @@ use crate::read::snapshot::SnapshotLimits;
 use crate::read_ahead::ScanProgress;
 use crate::system_tables::{self, ReplicaState};
 
+mod fts5;
+
 pub(super) struct Fixture {
     _dir: tempfile::TempDir,
     generations: GenerationStore,
@@ -73,6 +75,7 @@ impl Fixture {
         let range = snapshot.hash_range(None, u64::MAX, &progress).unwrap();
         VerificationResult {
             content_hash: range.hash,
+            postings_hash: snapshot.hash_postings(&range, &progress).unwrap(),
             system_tables_hash: snapshot.hash_system_tables(&progress).unwrap(),
             integrity: snapshot.check_range(&range, &progress).unwrap(),
         }
@@ -82,6 +85,7 @@ impl Fixture {
 #[derive(Debug, PartialEq)]
 struct VerificationResult {
     content_hash: u64,
+    postings_hash: Option<u64>,
     system_tables_hash: u64,
     integrity: IntegrityStatus,
 }
@@ -307,7 +311,6 @@ fn verification_hashes_system_tables_separately() {
     let verify = || fixture.verify();
     let before = verify();
     assert_eq!(before.integrity, IntegrityStatus::Intact);
-    assert_eq!(before.content_hash, fixture.hash());
     fixture.execute_sql("INSERT INTO sqlite_quorlite_keys VALUES(5, x'02', 3, 4, 5, 6)");
     let with_key = verify();
     assert_eq!(with_key.content_hash, before.content_hash);
@@ -431,4 +434,10 @@ fn frozen_format_of_hashes_and_ranges() {
         start = Some(next);
     }
     fixtures::check_encodings("content-hashes", encodings);
+}
+
+#[test]
+fn single_range_has_the_hash_of_a_database_without_full_text_indexes() {
+    let fixture = Fixture::new(&format!("{SCHEMA}; DROP TABLE f"));
+    assert_eq!(fixture.verify().content_hash, fixture.hash());
 }

@@ -604,3 +604,23 @@ fn deferring_foreign_keys_does_not_affect_the_next_fork_on_the_connection() {
     let mut client = database.begin_transaction();
     assert!(client.try_run("DELETE FROM p").unwrap().result.error().is_some());
 }
+
+#[test]
+fn read_only_transaction_can_read_the_layout_of_a_full_text_index() {
+    let mut database = TestDatabase::new();
+    database.apply_write("CREATE VIRTUAL TABLE f USING fts5(a)");
+    let options = ForkOptions {
+        is_read_only: true,
+        ..ForkOptions::default()
+    };
+    let mut fork = database.pool.open(&options).unwrap();
+    let sql = "SELECT id FROM f_data";
+    let result = fork.run(&Statement::new(sql), RequestKind::Request, CLOCK_US, 1);
+    assert_eq!(format_result(&result.unwrap()), "[1;10]");
+    assert!(
+        database
+            .begin_transaction()
+            .run(sql)
+            .contains("layout of an FTS5 index")
+    );
+}

@@ -33,6 +33,7 @@ use crate::content_hash;
 use crate::disk::{self, IncrementalSync};
 use crate::error::{self, Error};
 use crate::ffi::connection;
+use crate::fts5_layout;
 use crate::generations::PendingGeneration;
 use crate::identifier::quote_identifier;
 use crate::integrity::{self, CheckDepth, STEPS_PER_PROGRESS_CALLBACK};
@@ -247,6 +248,9 @@ fn check_content(connection: &Connection) -> Result<(), Error> {
         return Err(Error::InvalidDatabase(format!(
             "a foreign key of table {table} refers to sqlite_quorlite"
         )));
+    }
+    if let Some(message) = fts5_layout::find_dependency(connection).map_err(classify_error)? {
+        return Err(Error::InvalidDatabase(message));
     }
     if let Some(view) = complexity::find_too_deep_view(connection).map_err(classify_error)? {
         return Err(Error::InvalidDatabase(format!(

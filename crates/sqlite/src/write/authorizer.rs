@@ -13,6 +13,7 @@ use rusqlite::hooks::{AuthAction, AuthContext, Authorization, TransactionOperati
 use sql_syntax::{PragmaClass, Setting};
 
 use crate::allowlist::{self, AllowedOn};
+use crate::fts5_layout;
 use crate::opened_tables::OpenedTables;
 use crate::system_tables;
 use crate::write::context::{StatementFlags, StatementPhase, WriterContext, WriterMode, is_reserved_name};
@@ -32,6 +33,10 @@ const RESERVED_SAVEPOINT_MESSAGE: &str = "savepoint names that begin with quorli
 const NODE_LOCAL_TABLE_MESSAGE: &str = "this table describes one node's physical storage and cannot be used in a write";
 const ROOT_PAGE_MESSAGE: &str = "sqlite_schema.rootpage differs between nodes, so it cannot be used in a write request or a transaction; select \
      only the other columns, or send the query on its own";
+const LAYOUT_READ_MESSAGE: &str = "the layout of an FTS5 index differs between nodes, so its _data and _idx tables and the rowid of fts5vocab cannot \
+     be used in a write; send the query on its own, or in a read-only transaction";
+const LAYOUT_INDEX_MESSAGE: &str =
+    "the layout of an FTS5 index differs between nodes, so its _data and _idx tables cannot be indexed";
 const UNSUPPORTED_MODULE_MESSAGE: &str = "this virtual table module cannot be used in a replicated schema";
 
 /// The names of SQLite's schema tables. An authorizer call for a write to such a table indicates a schema change.
@@ -120,6 +125,7 @@ fn is_allowed_here(context: &WriterContext, allowed_on: AllowedOn) -> bool {
 fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Result<Authorization, &'static str> {
     let is_vacuuming = context.mode() == WriterMode::Vacuum;
     check_system_tables(context, &request.action, request.database_name)?;
+    check_fts5_layout(context, &request.action)?;
     if let Some(flags) = authorize_schema_change(request)? {
         if !is_vacuuming && created_object_name(&request.action).is_some_and(is_reserved_name) {
             return Err(RESERVED_NAME_MESSAGE);
@@ -251,6 +257,23 @@ fn check_system_tables(
         _ => true,
     };
     if is_allowed { Ok(()) } else { Err(SYSTEM_TABLE_MESSAGE) }
+}
+
+/// Denies reading the layout of an FTS5 index in any statement that replicas may execute, except for VACUUM.
+fn check_fts5_layout(context: &WriterContext, action: &AuthAction<'_>) -> Result<(), &'static str> {
+    if fts5_layout::is_layout_read(action)
+        && !matches!(context.mode(), WriterMode::Vacuum | WriterMode::ReadOnlyTransaction)
+    {
+        return Err(LAYOUT_READ_MESSAGE);
+    }
+    // Checking the schema afterward would be too late, because the rows determine whether CREATE INDEX fails.
+    if let AuthAction::CreateIndex { table_name, .. } = action
+        && context.phase() == StatementPhase::Preparing
+        && context.is_layout_table(table_name)
+    {
+        return Err(LAYOUT_INDEX_MESSAGE);
+    }
+    Ok(())
 }
 
 fn authorize_write(context: &WriterContext, request: &AuthContext<'_>, table: &str) -> Result<(), &'static str> {

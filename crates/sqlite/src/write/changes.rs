@@ -5,6 +5,7 @@ use protocol::changes::{ChangeKind, ChangeRef};
 use protocol::rows::CellRef;
 
 use crate::error::Error;
+use crate::fts5_layout::Fts5Tables;
 use crate::row_changes::is_captured_table;
 use crate::write::context::StatementFlags;
 use crate::write::engine::{Engine, TableDefinitions};
@@ -107,8 +108,14 @@ impl Engine<'_> {
         if !change.is_captured {
             return Ok(());
         }
+        // The context does not know the new name of a renamed table yet.
+        let mut new_fts5_tables = Fts5Tables::default();
+        for (table, definition) in change.new_tables(tables) {
+            new_fts5_tables.add_if_fts5(table, definition);
+        }
         let mark = |table: &str, kind| {
-            if is_captured_table(table.as_bytes()) {
+            let is_layout = self.context.is_layout_table(table) || new_fts5_tables.is_layout_table(table);
+            if is_captured_table(table.as_bytes()) && !is_layout {
                 self.context.callbacks.row_changes.add_row(
                     table.as_bytes(),
                     ChangeRef {

@@ -14,6 +14,7 @@ use sql_syntax::Setting;
 use crate::allowlist::AllowedOn;
 use crate::callback_state::CallbackState;
 use crate::disk::ReadDiskBudget;
+use crate::fts5_layout::Fts5Tables;
 use crate::interrupt::Interrupt;
 use crate::open::DatabaseOptions;
 use crate::opened_tables::TableNames;
@@ -74,6 +75,7 @@ pub(super) struct VirtualTables {
     pub(super) shadow_candidates: BTreeSet<String>,
     /// Tables that SQLite confirms to be shadow tables.
     pub(super) shadow_tables: BTreeSet<String>,
+    pub(super) fts5_tables: Fts5Tables,
 }
 
 impl VirtualTables {
@@ -424,6 +426,11 @@ impl WriterContext {
     pub(crate) fn is_virtual_table(&self, table: &str) -> bool {
         let names = &self.virtual_tables.lock().definitions;
         !names.is_empty() && names.contains_key(&table.to_ascii_lowercase())
+    }
+
+    /// Returns whether `table` stores the layout of an FTS5 index.
+    pub(super) fn is_layout_table(&self, table: &str) -> bool {
+        self.virtual_tables.lock().fts5_tables.is_layout_table(table)
     }
 
     /// Returns whether `table` is a shadow table, in which a virtual table stores its data.

@@ -27,6 +27,7 @@ use crate::disk;
 use crate::error::{self, Error};
 use crate::ffi::connection;
 use crate::ffi::statement::{CachedConnection, CachedStatement, INTERNAL_STATEMENT_TAG, SqlError, to_sql_error};
+use crate::fts5_layout;
 use crate::limits::SQLITE_LENGTH_MAX;
 use crate::open::{LengthLimitGuard, LengthLimits};
 use crate::opened_tables::TableNames;
@@ -455,6 +456,7 @@ impl<'a> Engine<'a> {
             cached_connection.for_each_row(SELECT_VIRTUAL_TABLES, &[], |row| {
                 if let [CellRef::Text(name), CellRef::Text(sql)] = row {
                     let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
+                    found.fts5_tables.add_if_fts5(&text(name), &text(sql));
                     found.definitions.insert(text(name), text(sql));
                 }
             })
@@ -545,6 +547,22 @@ impl<'a> Engine<'a> {
             })
         })?;
         Ok(found)
+    }
+
+    /// Returns a statement error if statements with `flags` have made the schema depend on the layout of an FTS5 index.
+    pub(super) fn check_layout_dependencies(&self, flags: StatementFlags) -> Result<Option<SqlError>, Error> {
+        if !flags.has(StatementFlags::SCHEMA)
+            || !self.context.schema.lock().may_depend_on_layout
+            || self.context.virtual_tables.lock().fts5_tables.is_empty()
+        {
+            return Ok(None);
+        }
+        let message = self.run_internal_operation("check the schema", |_| {
+            fts5_layout::find_dependency(self.connection()).map_err(to_sql_error)
+        })?;
+        // Only another definition or a reload can add a dependency, so the query need not run until then.
+        self.context.schema.lock().may_depend_on_layout = message.is_some();
+        Ok(message.map(SqlError::new))
     }
 
     /// Checks the schema after statements with `flags` have run. Returns a statement error if the schema is now too

@@ -235,12 +235,10 @@ pub(super) trait StatementScope {
     /// Called after a statement has run. Returns the statement's final result.
     fn end_statement(
         &mut self,
-        _executor: &EntryExecutor<'_>,
-        _info: StatementProperties,
+        executor: &EntryExecutor<'_>,
+        info: StatementProperties,
         outcome: StatementOutcome,
-    ) -> Result<StatementOutcome, Error> {
-        Ok(outcome)
-    }
+    ) -> Result<StatementOutcome, Error>;
 }
 
 /// Tracks the savepoint around a unit (one SQL string of a request).
@@ -275,6 +273,22 @@ impl StatementScope for UnitSavepoint {
             self.is_open = true;
         }
         Ok(None)
+    }
+
+    fn end_statement(
+        &mut self,
+        executor: &EntryExecutor<'_>,
+        info: StatementProperties,
+        outcome: StatementOutcome,
+    ) -> Result<StatementOutcome, Error> {
+        // The unit is validated at its end, but its later statements could use a foreign key and then drop it.
+        if info.has_more
+            && outcome.is_ok()
+            && let Some(error) = executor.engine.check_layout_dependencies(info.flags)?
+        {
+            return Ok(Err(error.into()));
+        }
+        Ok(outcome)
     }
 }
 
@@ -955,6 +969,9 @@ impl<'a> EntryExecutor<'a> {
         }
         if flags.has(StatementFlags::ADDS_FOREIGN_KEY) && self.engine.references_system_table()? {
             return Ok(Some(SqlError::new(system_tables::FOREIGN_KEY_MESSAGE)));
+        }
+        if let Some(error) = self.engine.check_layout_dependencies(flags)? {
+            return Ok(Some(error));
         }
         if let Some(error) = self.engine.check_schema(flags)? {
             return Ok(Some(error));

@@ -9,7 +9,7 @@
 use std::collections::BTreeSet;
 
 use crate::complexity::SchemaCost;
-use crate::system_tables;
+use crate::{fts5_layout, system_tables};
 
 /// A summary of the definitions in the main schema.
 #[derive(Default)]
@@ -26,6 +26,8 @@ pub(super) struct SchemaSummary {
     pub(super) has_fts3_or_fts4_tables: bool,
     /// Whether a table may have a foreign key that references a system table.
     pub(super) may_reference_system_table: bool,
+    /// Whether an index, a trigger or a foreign key may depend on a layout table of FTS5.
+    pub(super) may_depend_on_layout: bool,
     /// Which of SQLite's statistics tables exist, in lowercase.
     pub(super) statistics_tables: BTreeSet<String>,
     /// Whether a virtual table could not be connected, e.g. because its content table does not exist yet.
@@ -53,10 +55,12 @@ impl SchemaSummary {
         self.cost.add_definition(kind, sql);
         self.uses_like |= uses_like(kind, sql);
         if kind != "table" {
+            self.may_depend_on_layout |= fts5_layout::may_be_named_in(definition.table);
             return;
         }
         if let Some((_, foreign_keys)) = sql.split_once("references") {
             self.may_reference_system_table |= system_tables::may_be_named_in(foreign_keys);
+            self.may_depend_on_layout |= fts5_layout::may_be_named_in(sql);
             let after_keyword = foreign_keys.split_once("initially");
             self.has_deferred_foreign_keys |= after_keyword.is_some_and(|(_, rest)| rest.contains("deferred"));
         }

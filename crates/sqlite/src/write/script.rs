@@ -144,7 +144,12 @@ impl<'a> ScriptRun<'a> {
         self.engine.run_internal(ENTRY_SAVEPOINT.open)?;
         let length_guard = self.engine.allow_long_values()?;
         let result = match format {
-            ScriptFormat::Sql => self.run_statements(script)?,
+            ScriptFormat::Sql => {
+                let result = self.run_statements(script);
+                // A failed dump must not affect the changes of later entries.
+                self.take_pending_virtual_tables();
+                result?
+            }
             ScriptFormat::TableRestore => match self.run_restore_statements(script) {
                 Ok(result) => result,
                 Err(RestoreScriptError::Malformed) => Err(SqlError::new(MALFORMED_RESTORE_SCRIPT_MESSAGE)),
@@ -249,7 +254,7 @@ impl<'a> ScriptRun<'a> {
     /// Executes one statement as an ordinary write.
     fn run_statement(&mut self, statement: Text) -> DumpStepResult {
         if sql_syntax::begins_with(&statement.sql, &["ROLLBACK"]) {
-            self.pending_virtual_tables.clear();
+            self.take_pending_virtual_tables();
         }
         let request = WriteRequest {
             statements: vec![statement],
@@ -349,8 +354,15 @@ impl<'a> ScriptRun<'a> {
             Ok(_) => return abort_dump(INVALID_SCHEMA_ROW_MESSAGE),
             Err(error) => return self.classify_failure(error),
         }
+        let row_changes = &self.engine.context.callbacks.row_changes;
+        row_changes.add_pending_virtual_table(&String::from_utf8_lossy(&row.0), &sql);
         self.pending_virtual_tables.push(row);
         Ok(Ok(()))
+    }
+
+    fn take_pending_virtual_tables(&mut self) -> Vec<(Vec<u8>, Vec<u8>)> {
+        self.engine.context.callbacks.row_changes.clear_pending_virtual_tables();
+        std::mem::take(&mut self.pending_virtual_tables)
     }
 
     /// Evaluates the `VALUES(…)` clause of an insert into `sqlite_schema`, and returns the table's name and definition.
@@ -400,7 +412,7 @@ impl<'a> ScriptRun<'a> {
         if self.pending_virtual_tables.is_empty() {
             return Ok(Ok(()));
         }
-        let tables = std::mem::take(&mut self.pending_virtual_tables);
+        let tables = self.take_pending_virtual_tables();
         self.engine.set_schema_writable(true)?;
         for (name, sql) in &tables {
             let before = self.engine.total_changes();
@@ -431,7 +443,7 @@ impl<'a> ScriptRun<'a> {
         }
         self.engine.reload_schema(StatementFlags::SCHEMA)?;
         self.flags = self.flags.union(StatementFlags::SCHEMA);
-        Ok(Ok(()))
+        Ok(self.engine.check_layout_dependencies(self.flags)?.map_or(Ok(()), Err))
     }
 
     /// Runs the end-of-write checks, e.g. for deferred foreign keys, after the dump's last statement. Releases the

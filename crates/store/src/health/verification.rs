@@ -243,6 +243,8 @@ struct RangeJob {
 #[derive(Debug)]
 struct RangeResult {
     hash: u64,
+    /// The hash of the FTS5 indexes in the range, if any. It enters only the chain, because `hash` is also archived.
+    postings_hash: Option<u64>,
     next: Option<RangeStart>,
     /// `None` if the node takes no part in the pass.
     integrity: Option<IntegrityStatus>,
@@ -397,9 +399,13 @@ impl Verifier {
             return None;
         }
         let previous = job.previous?;
+        let mut hash = xxh3_64_with_seed(&result.hash.to_le_bytes(), previous.hash);
+        if let Some(postings_hash) = result.postings_hash {
+            hash = xxh3_64_with_seed(&postings_hash.to_le_bytes(), hash);
+        }
         let link = ChainLink {
             index: job.index,
-            hash: xxh3_64_with_seed(&result.hash.to_le_bytes(), previous.hash),
+            hash,
             is_corrupt: previous.is_corrupt || matches!(result.integrity, Some(IntegrityStatus::Corrupt(_))),
             has_unchecked_table: previous.has_unchecked_table
                 || matches!(result.integrity, Some(IntegrityStatus::Unknown(_))),

@@ -169,6 +169,78 @@ async fn difference_or_corruption_in_any_range_is_repaired() {
     }
 }
 
+/// Forms a cluster with a contentless FTS5 table, and runs `sql` on the file of a follower, which it returns.
+async fn modify_full_text_index_of_a_follower(sql: &str) -> (Cluster, Node) {
+    let (mut cluster, leader) = form_cluster(&["a", "b", "c"]).await;
+    let statements = [
+        "CREATE VIRTUAL TABLE f USING fts5(a, content=''); INSERT INTO f(f, rank) VALUES('pgsz', 64)",
+        "INSERT INTO f(rowid, a) SELECT id, 'word' || id FROM t",
+        "INSERT INTO f(rowid, a) VALUES(200, 'zebra')",
+    ];
+    for statement in statements {
+        execute_ok(&leader, &[statement]).await;
+    }
+    cluster.assert_converged(leader.applied()).await;
+    let stopped = cluster.stop_a_follower(&leader).await;
+    modify_database(&stopped.dir, sql);
+    let follower = open_node(&mut cluster, stopped).await;
+    (cluster, follower)
+}
+
+#[tokio::test(start_paused = true)]
+async fn tampered_full_text_index_is_repaired() {
+    for sql in [
+        "UPDATE f_data SET block = unhex(replace(hex(block), hex('zebra'), hex('zebru')))",
+        "UPDATE f_idx SET pgno = pgno + 2 WHERE pgno = 6",
+    ] {
+        let (cluster, follower) = modify_full_text_index_of_a_follower(sql).await;
+        let leader = cluster.leader().await;
+        leader.integrity().verify(TIMEOUT).await.unwrap();
+        wait_for(sql, || (follower.status().health.resyncs == 1).then_some(())).await;
+        cluster.assert_converged(leader.applied()).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn other_layout_of_a_full_text_index_quarantines_nobody() {
+    let (cluster, follower) = modify_full_text_index_of_a_follower("INSERT INTO f(f) VALUES('optimize')").await;
+    // The follower requests this pass, because another program has closed its database.
+    wait_for("a pass", || follower.status().health.verification.last).await;
+    let leader = cluster.leader().await;
+    let statements =
+        ["INSERT INTO f(f) VALUES('optimize'); INSERT INTO t(v) VALUES(total_changes() || last_insert_rowid())"];
+    execute_ok(&leader, &statements).await;
+    let index = leader.integrity().verify(TIMEOUT).await.unwrap().index;
+    wait_for_pass(&cluster, index).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn full_text_index_that_is_corrupt_on_every_node_quarantines_nobody() {
+    let (mut cluster, leader) = form_cluster(&["a", "b", "c"]).await;
+    let created = execute_ok(
+        &leader,
+        &["CREATE VIRTUAL TABLE f USING fts5(a); INSERT INTO f VALUES('one')"],
+    )
+    .await;
+    cluster.assert_converged(created.index).await;
+    drop(leader);
+    let mut configs = Vec::new();
+    for node in cluster.nodes.clone() {
+        configs.push(cluster.stop(&node).await);
+    }
+    for (length, stopped) in configs.into_iter().enumerate() {
+        modify_database(
+            &stopped.dir,
+            &format!("UPDATE f_data SET block = zeroblob({length}) WHERE id > 10"),
+        );
+        open_node(&mut cluster, stopped).await;
+    }
+    let leader = cluster.leader().await;
+    wait_for("a pass", || leader.status().health.verification.last).await;
+    let index = leader.integrity().verify(TIMEOUT).await.unwrap().index;
+    wait_for_pass(&cluster, index).await;
+}
+
 #[tokio::test(start_paused = true)]
 async fn join_starts_no_verification() {
     for purges_log in [false, true] {

@@ -641,3 +641,25 @@ fn inconsistent_full_text_index_is_accepted() {
     let reader = open::open_reader(&path, &fixture.options).unwrap();
     assert_eq!(query_text(&reader, "SELECT count(*) || '' FROM f('words')"), "2");
 }
+
+#[test]
+fn file_cannot_depend_on_the_layout_of_a_full_text_index() {
+    for sql in [
+        "CREATE INDEX by_page ON f_idx(pgno)",
+        "CREATE TRIGGER on_page AFTER INSERT ON f_data BEGIN SELECT 1; END",
+        "CREATE TABLE page(id REFERENCES f_data)",
+    ] {
+        let mut fixture = Fixture::new();
+        let file = fixture.make_file_with_connection(|connection| {
+            connection
+                .set_db_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, false)
+                .unwrap();
+            connection.execute_batch(&format!("{SETUP_SQL}; {sql}")).unwrap();
+        });
+        let error = fixture.load_and_switch(&file).unwrap_err().to_string();
+        assert!(
+            error.contains("layout of an FTS5 index") || error.contains("triggers on shadow tables"),
+            "{error}"
+        );
+    }
+}

@@ -361,13 +361,13 @@ fn virtual_table_is_captured_as_its_shadow_tables() {
             assert!(!change.contains("()"), "{change}");
             let change: Vec<&str> = change.split(' ').collect();
             match change[0] {
-                "+ft_data" => assert!(rows.insert(change[1].parse::<i64>().unwrap()), "{sql}"),
-                "-ft_data" => assert!(rows.remove(&change[1].parse().unwrap()), "{sql}"),
+                "+ft_docsize" => assert!(rows.insert(change[1].parse::<i64>().unwrap()), "{sql}"),
+                "-ft_docsize" => assert!(rows.remove(&change[1].parse().unwrap()), "{sql}"),
                 _ => {}
             }
         }
         let stored = db.writer.without_authorizer(|connection| {
-            let mut statement = connection.prepare("SELECT id FROM ft_data").unwrap();
+            let mut statement = connection.prepare("SELECT id FROM ft_docsize").unwrap();
             statement
                 .query_map([], |row| row.get(0))
                 .unwrap()
@@ -376,4 +376,26 @@ fn virtual_table_is_captured_as_its_shadow_tables() {
         });
         assert_eq!(rows, stored, "{sql}");
     }
+}
+
+#[test]
+fn layout_of_a_full_text_index_is_not_captured() {
+    let mut db = Fixture::new();
+    let dump = "PRAGMA writable_schema=ON;
+        INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)
+        VALUES('table','d','d',0,'CREATE VIRTUAL TABLE d USING fts5(a)');
+        CREATE TABLE d_data(id INTEGER PRIMARY KEY, block BLOB); INSERT INTO d_data VALUES(1, x'');";
+    db.writer.begin().unwrap();
+    db.writer.run_script(&mut dump.as_bytes(), 1, 7).unwrap();
+    db.writer.commit().unwrap().unwrap();
+    let statements = [
+        "CREATE VIRTUAL TABLE f USING fts5(a, content='', columnsize=0); INSERT INTO f(rowid, a) VALUES(1, 'one')",
+        "ALTER TABLE f RENAME TO g; DROP TABLE g",
+        "CREATE TABLE f_data(a); INSERT INTO f_data VALUES(1)",
+    ];
+    let groups = db.capture_groups(false, &statements);
+    assert!(groups[0].changes[0].sql.starts_with("CREATE TABLE d_data"));
+    let mut tables: Vec<&str> = groups[0].tables.iter().map(|table| table.name.as_str()).collect();
+    tables.retain(|name| name.ends_with("_data") || name.ends_with("_idx"));
+    assert_eq!(tables, ["f_data"]);
 }

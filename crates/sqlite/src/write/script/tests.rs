@@ -524,3 +524,20 @@ fn values_over_the_length_limit_can_be_loaded_and_preserved() {
         .unwrap();
     assert_eq!(read, long);
 }
+
+#[test]
+fn dump_cannot_depend_on_the_layout_of_a_full_text_index() {
+    let add = |sql: &str| SQLITE_SHELL_DUMP.replace("ANALYZE", &format!("{sql}; ANALYZE"));
+    let mut db = Fixture::new();
+    for dump in [
+        add("CREATE INDEX i ON notes_idx(pgno)"),
+        add("CREATE TRIGGER r AFTER INSERT ON notes_data BEGIN DELETE FROM child; END"),
+        add("CREATE TABLE c(a REFERENCES notes_data)"),
+        SQLITE_SHELL_DUMP.replace("block BLOB", "block BLOB REFERENCES parent"),
+        SQLITE_SHELL_DUMP.replace("block BLOB", "block BLOB UNIQUE"),
+    ] {
+        let result = db.load(&dump);
+        assert!(result.contains("layout of an FTS5 index"), "{result}");
+        assert_eq!(db.table_names(), "");
+    }
+}

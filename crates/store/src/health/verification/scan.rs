@@ -111,7 +111,13 @@ impl RangeJob {
         let range = snapshot.hash_range(self.entry.start.as_ref(), self.entry.bytes_max, &self.progress)?;
         let is_in_pass = self.previous.is_some();
         let is_last = is_in_pass && range.next.is_none();
+        let postings_hash = if is_in_pass {
+            snapshot.hash_postings(&range, &self.progress)?
+        } else {
+            None
+        };
         Ok(RangeResult {
+            postings_hash,
             system_tables_hash: is_last
                 .then(|| snapshot.hash_system_tables(&self.progress))
                 .transpose()?,

@@ -1,5 +1,6 @@
 //! Reads a database's full content through SQL: its schema, its settings, the result of `integrity_check`, and the
-//! rows of every table, including the shadow tables in which virtual tables store their data.
+//! rows of every table, including the shadow tables in which virtual tables store their data. Of the layout of an
+//! FTS5 index, only the row with its totals is read.
 //!
 //! The same plain SELECTs run on the reference database and on a node, so the comparison does not depend on Quorlite's
 //! content hash being correct.
@@ -38,6 +39,9 @@ impl DatabaseContents {
                 // number of tables, and Quorlite's system tables change that number.
                 _ if name == "sqlite_stat1" => "SELECT * FROM sqlite_stat1 ORDER BY 1, 2, 3".to_owned(),
                 _ if name == "sqlite_stat4" => "SELECT * FROM sqlite_stat4 ORDER BY 1, 2, 3, 4, 5, 6".to_owned(),
+                // No other generated table has one of these suffixes.
+                _ if name.ends_with("_idx") => continue,
+                _ if name.ends_with("_data") => format!("SELECT * FROM \"{name}\" WHERE id = 1"),
                 "1" => format!(
                     "SELECT * FROM \"{name}\" ORDER BY {}",
                     primary_key_order(query, &table_name)?

@@ -80,7 +80,7 @@ fn fts5_option_ends_with_its_rollback() {
         "INSERT INTO f(f, rank) VALUES('automerge', 8)",
         "BEGIN; INSERT INTO f(f, rank) VALUES('secure-delete', 1); ROLLBACK",
         "DELETE FROM f WHERE rowid = 1",
-        "SELECT hex(block) FROM f_data",
+        "SELECT * FROM f_config",
     ]);
 }
 

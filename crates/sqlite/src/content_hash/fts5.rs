@@ -1,0 +1,91 @@
+//! Hashes the logical content of FTS5 indexes, in place of their [layout](crate::fts5_layout).
+//!
+//! The hash of an index covers its postings: the term, row, column and offset of each token. A scan of the postings does
+//! not use every part of the index, e.g. `_idx`, so the index must also pass SQLite's integrity check.
+//!
+//! SQL can corrupt an index on every replica, e.g. with a `'delete'` command for text that was never inserted. Where a
+//! scan then fails depends on the layout, so all corrupt indexes have the same hash.
+//!
+//! Source: <https://sqlite.org/fts5.html#the_fts5vocab_virtual_table_module>
+
+use protocol::rows::CellRef;
+
+use super::{ContentSnapshot, RowHasher, RowOrderKey, Table};
+use crate::error;
+use crate::ffi::statement::SqlError;
+use crate::fts5_layout::LayoutTable;
+use crate::identifier::quote_identifier;
+
+const CORRUPT_INDEX_HASH: u64 = 0;
+
+impl ContentSnapshot {
+    /// Hashes the part of a layout table that is the same on every replica.
+    pub(super) fn hash_layout_table(
+        &self,
+        table: &Table,
+        kind: LayoutTable,
+        row_hasher: &mut RowHasher,
+    ) -> Result<(), SqlError> {
+        let (LayoutTable::Data, RowOrderKey::Rowid(rowid)) = (kind, &table.key) else {
+            return Ok(());
+        };
+        row_hasher.add_table(table);
+        let sql = table.select_sql(&format!("WHERE {rowid}=1"));
+        self.for_each_row(&sql, None, |cells| row_hasher.add_row(b'R', cells))
+    }
+
+    /// Returns the combined hash of the indexes of the FTS5 `tables`, or `None` if there are no tables.
+    pub(super) fn hash_fts5_indexes(&self, tables: &[String]) -> Result<Option<u64>, SqlError> {
+        if tables.is_empty() {
+            return Ok(None);
+        }
+        // Create all TEMP tables first, because SQLite rejects writes once the transaction has found a corrupt page.
+        // The database itself remains read-only.
+        self.for_each_row("PRAGMA query_only=OFF", None, |_| {})?;
+        let created = tables.iter().try_for_each(|table| self.create_postings_table(table));
+        self.for_each_row("PRAGMA query_only=ON", None, |_| {}).and(created)?;
+        let mut row_hasher = RowHasher::default();
+        for table in tables {
+            let hash = match self.hash_fts5_index(table) {
+                Err(error) if error::is_corruption_code(error.code) || error::is_caused_by_sql(error.code) => {
+                    CORRUPT_INDEX_HASH
+                }
+                result => result?,
+            };
+            row_hasher.add_number(hash);
+        }
+        Ok(Some(row_hasher.hasher.digest()))
+    }
+
+    fn create_postings_table(&self, table: &str) -> Result<(), SqlError> {
+        let sql = format!(
+            "CREATE VIRTUAL TABLE IF NOT EXISTS {} USING fts5vocab(main, {}, instance)",
+            name_postings_table(table),
+            quote_identifier(table)
+        );
+        self.for_each_row(&sql, None, |_| {})
+    }
+
+    fn hash_fts5_index(&self, table: &str) -> Result<u64, SqlError> {
+        let mut is_corrupt = false;
+        let check = format!("PRAGMA main.integrity_check({})", quote_identifier(table));
+        match self.for_each_row(&check, None, |cells| is_corrupt |= cells != [CellRef::Text(b"ok")]) {
+            // The check needs the tokenizer, which may be missing. The postings can be compared without it.
+            Err(error) if error::is_caused_by_sql(error.code) => {}
+            result => result?,
+        }
+        if is_corrupt {
+            return Ok(CORRUPT_INDEX_HASH);
+        }
+        // The scan is in index order. ORDER BY would sort all postings again, in temporary files.
+        let sql = format!("SELECT term, doc, col, offset FROM {}", name_postings_table(table));
+        let mut row_hasher = RowHasher::default();
+        self.for_each_row(&sql, None, |cells| row_hasher.add_row(b'F', cells))?;
+        Ok(row_hasher.hasher.digest())
+    }
+}
+
+/// Returns the qualified name of the TEMP table that lists the postings of `table`.
+fn name_postings_table(table: &str) -> String {
+    format!("temp.{}", quote_identifier(&format!("quorlite postings ({table})")))
+}
