@@ -35,6 +35,7 @@ mod queries;
 mod record;
 mod reference;
 mod rng;
+mod scenarios;
 mod shrink;
 mod standalone;
 

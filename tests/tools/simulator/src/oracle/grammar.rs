@@ -6,6 +6,7 @@
 //!           ├─ DML: INSERT, UPDATE, DELETE, upsert, RETURNING, CTEs                 changes
 //!           ├─ queries: window functions, recursion, JSON, MATCH                    queries
 //!           ├─ any statement on any object, also in interactive transactions         objects
+//!           ├─ related statements on foreign keys and full-text indexes              scenarios
 //!           └─ atomic and non-atomic batches; statements that must fail             this module
 //! ```
 //!
@@ -17,6 +18,7 @@ use protocol::request::{Parameter, RequestKind, Statement, Value};
 
 use crate::oracle::model::{ColumnType, SchemaModel};
 use crate::oracle::objects::{self, OBJECTS, TEMPLATES, TargetObject};
+use crate::oracle::scenarios::SCENARIOS;
 use crate::rng::SeededRng;
 
 /// Statements that read the schema, in which the system tables must be hidden on every replica. The last one is also an
@@ -154,7 +156,7 @@ pub struct Grammar {
     /// Whether this seed uses [`objects`] and interactive transactions. If so, neither `changes()` nor `total_changes()`
     /// is generated, because some objects are virtual tables, and each transaction has its own counters.
     pub(super) has_object_requests: bool,
-    /// The remaining requests for the current [`TargetObject`].
+    /// The remaining requests for the current [`TargetObject`] or scenario.
     object_requests: VecDeque<(Grouping, Vec<Statement>)>,
     /// The statement kinds in the request that is being generated.
     pub(super) kinds: BTreeSet<&'static str>,
@@ -235,13 +237,34 @@ impl Grammar {
     }
 
     pub(super) fn next_object_request(&mut self) -> (Grouping, Vec<Statement>) {
-        let request = self.object_requests.pop_front().unwrap_or_else(|| self.begin_object());
+        let request = match self.object_requests.pop_front() {
+            Some(request) => request,
+            None if self.rng.one_in(2) => self.begin_scenario(),
+            None => self.begin_object(),
+        };
         self.record_kind(if request.0 == Grouping::Interactive {
             "interactive transaction"
         } else {
             "any object"
         });
         request
+    }
+
+    /// Returns a request that creates the tables of a random scenario, and queues the requests that use them.
+    fn begin_scenario(&mut self) -> (Grouping, Vec<Statement>) {
+        let scenario = self.rng.pick(SCENARIOS);
+        for _ in 0..self.rng.between(6, 12) {
+            let grouping = *self.rng.pick(&[Grouping::Independent, Grouping::Interactive]);
+            let mut statements = Vec::new();
+            for _ in 0..self.rng.between(1, 4) {
+                statements.push(scenario.generate_statement(&mut self.rng));
+            }
+            if grouping == Grouping::Interactive {
+                statements.push(Statement::new(LAST_TRANSACTION_SQL));
+            }
+            self.object_requests.push_back((grouping, statements));
+        }
+        (Grouping::Independent, scenario.generate_setup(&mut self.rng))
     }
 
     /// Returns a request that creates a random object, and queues the requests that use it and then drop it.

@@ -34,7 +34,7 @@ struct ApplyMode {
 /// The modes that must reach the same state as a replica that runs the operations one by one, without restarts.
 const COMPARED_MODES: [ApplyMode; 2] = [
     ApplyMode {
-        batch_size: 24,
+        batch_size: 1,
         restarts: true,
     },
     ApplyMode {
@@ -42,6 +42,10 @@ const COMPARED_MODES: [ApplyMode; 2] = [
         restarts: false,
     },
 ];
+
+/// The minimum number of entries between two comparisons of a follower with its leader. A comparison only at the end
+/// would miss the tables that have been dropped.
+const COMPARISON_INTERVAL: usize = 8;
 
 /// The query that reads the counters, the effect hash and the last timestamp from `sqlite_quorlite`. The effect hash
 /// summarizes the effects of all entries that have been applied so far.
@@ -153,30 +157,21 @@ fn read_contents(replica: &StandaloneReplica) -> anyhow::Result<DatabaseContents
     DatabaseContents::read(&mut |sql| crate::oracle::reference::query(&reader, sql)).map_err(anyhow::Error::msg)
 }
 
-/// Checks that the applier's internal state does not depend on batching or restarts. If the state differs, returns a
-/// report with a reduced list of entries that still shows the difference.
+/// Checks that the applier's state and content hash do not depend on batching or restarts. If they do, returns
+/// a report with a reduced list of entries that still shows the difference.
 pub fn check_batch_independence(writes: &[Operation], foreign_keys: bool) -> Option<String> {
     for mode in COMPARED_MODES {
-        let differs = |writes: &[Operation], mode| {
-            let description =
-                compare_with_follower(writes, foreign_keys, mode).unwrap_or_else(|error| Some(error.to_string()))?;
-            Some(Mismatch {
-                entries: writes.len(),
-                description,
+        let differs = |writes: &[Operation]| {
+            compare_with_follower(writes, foreign_keys, mode).unwrap_or_else(|error| {
+                Some(Mismatch {
+                    entries: writes.len(),
+                    description: error.to_string(),
+                })
             })
         };
-        let Some(mismatch) = differs(writes, mode) else {
+        let Some((left, mismatch)) = shrink_writes(writes, differs) else {
             continue;
         };
-        // Removing entries shifts the batch boundaries, and with them the points at which the applier restarts. If this
-        // mode has restarts, restart before every entry while shrinking, so that the relevant restart is not lost.
-        let shrink_mode = if mode.restarts {
-            ApplyMode { batch_size: 1, ..mode }
-        } else {
-            mode
-        };
-        let (left, mismatch) =
-            shrink_writes(writes, |writes| differs(writes, shrink_mode)).unwrap_or((writes.to_vec(), mismatch));
         return Some(format!(
             "standalone applier, in batches of {}{}: {}\n{}",
             mode.batch_size,
@@ -189,32 +184,49 @@ pub fn check_batch_independence(writes: &[Operation], foreign_keys: bool) -> Opt
 }
 
 /// Runs `writes` one by one, applies the resulting log to another replica in `mode`, and describes how the two differ.
-fn compare_with_follower(writes: &[Operation], foreign_keys: bool, mode: ApplyMode) -> anyhow::Result<Option<String>> {
+fn compare_with_follower(
+    writes: &[Operation],
+    foreign_keys: bool,
+    mode: ApplyMode,
+) -> anyhow::Result<Option<Mismatch>> {
     let mut leader = StandaloneReplica::create(foreign_keys)?;
-    for write in writes.chunks(1) {
-        // A stale index fails a write here if the cluster had other settings, and so did not record that failure.
-        match leader.run(write) {
-            Err(error) if error.downcast_ref().is_some_and(sqlite::Error::is_corruption) => return Ok(None),
-            result => result?,
-        };
-    }
     let mut follower = StandaloneReplica::create(foreign_keys)?;
-    for entries in leader.log.chunks(mode.batch_size) {
-        if mode.restarts {
-            follower = follower.restart()?;
+    let mut done = 0;
+    for writes in writes.chunks(mode.batch_size.max(COMPARISON_INTERVAL)) {
+        for write in writes.chunks(1) {
+            // A stale index fails a write here if the cluster had other settings, and so did not record that failure.
+            match leader.run(write) {
+                Err(error) if error.downcast_ref().is_some_and(sqlite::Error::is_corruption) => return Ok(None),
+                result => result?,
+            };
         }
-        follower.apply(entries)?;
+        for entries in leader.log[follower.log.len()..].chunks(mode.batch_size) {
+            if mode.restarts {
+                follower = follower.restart()?;
+            }
+            follower.apply(entries)?;
+        }
+        done += writes.len();
+        let expected = describe_state(&leader)?;
+        let actual = describe_state(&follower)?;
+        if expected != actual {
+            return Ok(Some(Mismatch {
+                entries: done,
+                description: format!("the follower has {actual}, but the leader has {expected}"),
+            }));
+        }
     }
-    let expected = read_apply_state(&leader)?;
-    let actual = read_apply_state(&follower)?;
-    Ok((expected != actual)
-        .then(|| format!("the applier's state is {actual}, but is {expected} when the entries are applied one by one")))
+    Ok(None)
 }
 
-/// Returns the result of [`APPLY_STATE_SQL`].
-fn read_apply_state(replica: &StandaloneReplica) -> anyhow::Result<String> {
+/// Returns the result of [`APPLY_STATE_SQL`] and the content hash.
+fn describe_state(replica: &StandaloneReplica) -> anyhow::Result<String> {
     let rows = crate::oracle::reference::query(&replica.open_reader()?, APPLY_STATE_SQL).map_err(anyhow::Error::msg)?;
-    Ok(rows.first().map(super::contents::format_row).unwrap_or_default())
+    let state = rows.first().map(super::contents::format_row).unwrap_or_default();
+    Ok(format!(
+        "the state {state} and the content hash {:016x}",
+        replica.hash_content()?
+    ))
 }
 
 /// Formats entries as a script for the SQLite shell. Timestamps, seeds and parameters appear as comments.

@@ -1,7 +1,7 @@
 //! Runs operations on production code without a cluster, and keeps the resulting log for other replicas.
 
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use apply::{Applier, ApplierParts, Entry, EntryBody, ReplicaDatabase};
@@ -9,7 +9,10 @@ use protocol::Position;
 use protocol::entry::{Command, CommandAction, TransactionCommit, TransactionStatement};
 use protocol::request::WriteReply;
 use rusqlite::Connection;
-use sqlite::{DatabaseOptions, ForkOptions, ForkPool, Generation, GenerationStore, ReaderPool, ReaderPoolOptions};
+use sqlite::{
+    ContentSnapshot, DatabaseOptions, ForkOptions, ForkPool, Generation, GenerationStore, QueryCancelToken, ReaderPool,
+    ReaderPoolOptions, SnapshotLimits,
+};
 
 use crate::oracle::operation::Operation;
 
@@ -62,6 +65,16 @@ impl StandaloneReplica {
     /// Opens a read connection.
     pub fn open_reader(&self) -> Result<Connection> {
         Ok(sqlite::open::open_reader(&self.generation.database(), &self.options)?)
+    }
+
+    /// Returns the hash of the whole database.
+    pub fn hash_content(&self) -> Result<u64> {
+        let limits = SnapshotLimits {
+            age_max: Duration::MAX,
+            cancel: QueryCancelToken::new(),
+        };
+        let snapshot = ContentSnapshot::pin(&self.generation, &self.options, Arc::new(Instant::now), limits)?;
+        Ok(snapshot.hash(&Arc::default())?.hash)
     }
 
     /// Applies `entries` in one batch, as a follower does.

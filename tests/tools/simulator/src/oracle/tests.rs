@@ -144,25 +144,30 @@ fn every_statement_on_every_object_matches_plain_sqlite_in_a_transaction() {
     check_every_combination(Grouping::Interactive);
 }
 
-/// Covers sequences of statements on one object, which are much cheaper here than in a simulated cluster. Set
-/// `ORACLE_SEED_COUNT` for a longer run.
+/// Covers sequences of statements on one object or scenario, which are much cheaper here than in a simulated cluster.
+/// Set `ORACLE_SEED_COUNT` for a longer run.
 #[test]
 fn random_statements_on_any_object_match_plain_sqlite() {
-    let seed_count = std::env::var("ORACLE_SEED_COUNT").map_or(4, |count| count.parse().unwrap());
+    let seed_count = std::env::var("ORACLE_SEED_COUNT").map_or(8, |count| count.parse().unwrap());
     let mut reports = Vec::new();
     for seed in 100..100 + seed_count {
-        let mut grammar = Grammar::new(SeededRng::new(seed, "grammar"), false);
+        let mut grammar = Grammar::new(SeededRng::new(seed, "grammar"), true);
         grammar.has_object_requests = true;
         grammar.uses_changes_function = false;
         let setup = (Grouping::Independent, Grammar::setup_statements());
         let requests = std::iter::once(setup).chain(std::iter::repeat_with(|| grammar.next_object_request()));
         let mut writes = Vec::new();
         for ((grouping, statements), number) in requests.zip(0..60) {
-            writes.push(make_operation(statements, grouping, RequestKind::Request, number));
+            let mut write = make_operation(statements, grouping, RequestKind::Request, number);
+            if let Operation::Transaction(transaction) = &mut write {
+                transaction.foreign_keys = true;
+            }
+            writes.push(write);
         }
-        if shrink::find_mismatch(&writes, false, 1).is_some() {
-            reports.push(shrink::shrink_and_format_report(&writes, false));
+        if shrink::find_mismatch(&writes, true, 1).is_some() {
+            reports.push(shrink::shrink_and_format_report(&writes, true));
         }
+        reports.extend(shrink::check_batch_independence(&writes, true));
     }
     assert!(reports.is_empty(), "{}", reports.join("\n"));
 }

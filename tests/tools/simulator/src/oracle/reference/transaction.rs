@@ -2,7 +2,7 @@
 
 use protocol::entry::TransactionCommit;
 use protocol::request::{OutcomeKind, RequestKind, Statement, WriteReply};
-use rusqlite::ffi::{SQLITE_CONSTRAINT, SQLITE_CONSTRAINT_DATATYPE};
+use rusqlite::ffi::{SQLITE_CONSTRAINT, SQLITE_CONSTRAINT_DATATYPE, SQLITE_CONSTRAINT_FOREIGNKEY};
 
 use super::{
     ReferenceDatabase, StatementError, error_message, error_outcome, make_reply, starts_with_keyword,
@@ -37,7 +37,7 @@ impl ReferenceDatabase {
     }
 
     /// Runs a write in a savepoint. SQLite alone would keep some rows of a statement that fails unexpectedly, e.g. in a
-    /// function. Only a constraint with `OR FAIL` may do that in Quorlite.
+    /// function or a cascade. Only a constraint with `OR FAIL` may do that in Quorlite.
     fn run_step(&self, text: &Statement, kind: RequestKind) -> Result<OutcomeKind, StatementError> {
         if starts_with_keyword(&text.sql, &["SAVEPOINT", "RELEASE", "ROLLBACK"]) {
             self.connection.execute_batch(&text.sql)?;
@@ -54,7 +54,8 @@ impl ReferenceDatabase {
         self.execute_ignoring_errors("SAVEPOINT step");
         let outcome = self.run_sql(text, kind);
         if let Err(StatementError { error, .. }) = &outcome {
-            let is_constraint = error.primary_code() == SQLITE_CONSTRAINT && error.code != SQLITE_CONSTRAINT_DATATYPE;
+            let is_constraint = error.primary_code() == SQLITE_CONSTRAINT
+                && ![SQLITE_CONSTRAINT_DATATYPE, SQLITE_CONSTRAINT_FOREIGNKEY].contains(&error.code);
             if !is_constraint || !updates_changes_counter(&text.sql) {
                 self.execute_ignoring_errors("ROLLBACK TO step");
             }
