@@ -742,7 +742,7 @@ impl<'a> EntryExecutor<'a> {
             // commit. The foreign key error then replaces any other error from the statement.
             let fails_at_commit = error.code == SQLITE_CONSTRAINT_FOREIGNKEY && !savepoint.is_multi_statement;
             if fails_at_commit {
-                self.revert_change_count();
+                self.revert_change_count(savepoint.flags);
             }
             if result.is_ok() || fails_at_commit {
                 result = Err(error.into());
@@ -945,13 +945,13 @@ impl<'a> EntryExecutor<'a> {
 
     /// Corrects the counters after a statement that violated a deferred foreign key. In autocommit mode, SQLite would
     /// fail the statement at commit and count only the rows changed by the statement's triggers.
-    fn revert_change_count(&mut self) {
+    fn revert_change_count(&mut self, flags: StatementFlags) {
         let offset = &self.engine.context.callbacks.total_changes_offset;
         offset.fetch_sub(self.engine.changes(), Relaxed);
         // When foreign keys are enforced, DROP TABLE first deletes the table's rows and adds them to `total_changes()`.
         // Its result still reports the previous statement's `changes()`, so `self.changes` must not be reset for a
         // schema change.
-        if !self.flags.has(StatementFlags::SCHEMA) {
+        if !flags.has(StatementFlags::SCHEMA) {
             self.changes = 0;
         }
     }

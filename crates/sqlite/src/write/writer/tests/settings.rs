@@ -345,3 +345,15 @@ fn foreign_key_error_leaves_no_changes() {
         assert_eq!(db.request("SELECT id FROM cart"), "[id: 1;2;3]");
     }
 }
+
+#[test]
+fn deferred_violation_resets_the_change_count_after_an_earlier_schema_change() {
+    let mut db = Fixture::new();
+    db.writer.set_foreign_key_enforcement(true).unwrap();
+    let statements = [
+        "CREATE TABLE t(id PRIMARY KEY, parent REFERENCES t DEFERRABLE INITIALLY DEFERRED)",
+        "INSERT INTO t VALUES(1, 2)",
+    ];
+    db.apply(&make_write_request(RequestKind::Execute, false, &statements));
+    assert_eq!(db.request("SELECT changes() AS n"), "[n: 0]");
+}
