@@ -10,11 +10,15 @@ use protocol::entry::{Command, CommandAction, TransactionCommit, TransactionStat
 use protocol::request::WriteReply;
 use rusqlite::Connection;
 use sqlite::{
-    ContentSnapshot, DatabaseOptions, ForkOptions, ForkPool, Generation, GenerationStore, QueryCancelToken, ReaderPool,
-    ReaderPoolOptions, SnapshotLimits,
+    Checkpointer, ContentSnapshot, DatabaseOptions, ForkOptions, ForkPool, Generation, GenerationStore,
+    QueryCancelToken, ReaderPool, ReaderPoolOptions, SnapshotLimits,
 };
 
 use crate::oracle::operation::Operation;
+
+/// A longer WAL is checkpointed before a restart. Each start reads the whole WAL, so frequent restarts would otherwise
+/// take quadratic time.
+const RESTART_WAL_BYTES_MAX: u64 = 64 * 1024;
 
 /// A database in a scratch directory.
 pub struct StandaloneReplica {
@@ -54,7 +58,12 @@ impl StandaloneReplica {
     }
 
     /// Replaces the applier and its connection.
-    pub fn restart(self) -> Result<Self> {
+    pub fn restart(mut self) -> Result<Self> {
+        let writer = self.applier.writer_mut();
+        if writer.wal_bytes() > RESTART_WAL_BYTES_MAX {
+            Checkpointer::open(writer.path(), &self.options)?.finish(writer.published_index())?;
+            writer.restart_wal()?;
+        }
         drop(self.applier);
         Ok(Self {
             applier: open_applier(&self.generation, &self.options)?,
