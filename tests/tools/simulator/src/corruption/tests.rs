@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
 use protocol::Position;
+use protocol::version::ClusterVersion;
 use store::health::DatabaseHealth;
 use store::health::verification::VerificationStatus;
 use store::node::status::NodeStatus;
@@ -28,7 +29,37 @@ fn make_status(generation: u64, hashes: Option<(u64, u64, u64)>) -> NodeStatus {
         applied: Position { term: 1, index: 100 },
         database: PathBuf::from(format!("/n1/2/db/{generation}/db.sqlite")),
         health,
-        ..NodeStatus::default()
+        cluster_version: ClusterVersion::NEWEST,
+        peer: Default::default(),
+        leader: None,
+        role: Default::default(),
+        voter: false,
+        ready: false,
+        term: 0,
+        last_log: Position::default(),
+        flushed: 0,
+        committed: 0,
+        snapshot: Position::default(),
+        purged: 0,
+        members: Vec::new(),
+        membership_index: 0,
+        is_changing_membership: false,
+        last_contact: None,
+        log_bytes: 0,
+        log_flushes: 0,
+        applying: None,
+        apply_wait_reason: None,
+        blocked_entry: None,
+        matched: Vec::new(),
+        cluster_id: 0,
+        upgrade_waits_for: None,
+        clock_skews_us: Vec::new(),
+        known_keys: Default::default(),
+        jobs: Vec::new(),
+        load_check: None,
+        extensions: Default::default(),
+        enforces_foreign_keys: false,
+        round_trips: Vec::new(),
     }
 }
 
