@@ -23,6 +23,7 @@ const REQUIRED_PATCHES: &[&str] = &[
     "sqlite-vec/canonical-nan",
     "sqlite-vec/failed-allocations",
     "sqlite-vec/invalid-input",
+    "sqlite-vec/rename",
     "sqlite-vec/search-filters",
     "sqlite-vec/search-order",
     "sqlite-vec/typed-columns",

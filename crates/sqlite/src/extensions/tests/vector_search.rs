@@ -264,6 +264,11 @@ impl Tables {
         );
         let connection = open_connection();
         connection.execute_batch(&schema).unwrap();
+        let operands = format!(
+            "CREATE TABLE numeric_affinity(value UUID); INSERT INTO numeric_affinity VALUES({})",
+            TEXTS.join("), (")
+        );
+        connection.execute_batch(&operands).unwrap();
         let description = format!("seed {seed}: {schema}");
         Self {
             connection,
@@ -353,12 +358,6 @@ impl Tables {
         let operator = self.random.pick(COMPARISONS);
         let collation = self.random.pick(&["NOCASE", "RTRIM"]);
         let text = self.random.pick(TEXTS);
-        // An operand with numeric affinity converts a text column, instead of being converted to text.
-        let numeric_stage = if column.sql_type == "text" {
-            Stage::After
-        } else {
-            Stage::Before
-        };
         let (sql, stage) = match self.random.below(45) {
             0 | 1 => (format!("{name} NOT IN ({})", self.generate_list(column)), Stage::After),
             2 => (
@@ -374,7 +373,8 @@ impl Tables {
                 Stage::After,
             ),
             8 if column.role != Role::Metadata => (format!("{name} LIKE '%4%'"), Stage::After),
-            9 => (format!("{name} {operator} CAST({text} AS NUMERIC)"), numeric_stage),
+            // An operand with numeric affinity converts a text column, instead of being converted to text.
+            9 => (format!("{name} {operator} CAST({text} AS NUMERIC)"), Stage::Before),
             10 => (
                 format!("{name} IN (SELECT column1 FROM (VALUES(4), ({text})))"),
                 Stage::Before,
@@ -391,6 +391,14 @@ impl Tables {
             14 => (
                 format!("({name}, stars) > ({}, 4)", self.generate_operand(column)),
                 Stage::After,
+            ),
+            15 => (
+                format!("{name} IN (SELECT value FROM numeric_affinity WHERE value >= {text})"),
+                Stage::Before,
+            ),
+            16 => (
+                format!("{name} {operator} (SELECT value FROM numeric_affinity WHERE value = {text})"),
+                Stage::Before,
             ),
             _ => (self.generate_comparison(column), Stage::Before),
         };

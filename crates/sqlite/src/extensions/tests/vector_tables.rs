@@ -61,6 +61,38 @@ fn nearest_rows_can_be_sorted_in_another_order() {
 }
 
 #[test]
+fn limit_applies_to_the_k_nearest_rows() {
+    let connection = open_with_tables();
+    let search = "SELECT tag FROM v WHERE e MATCH '[3]' AND k = 2";
+    for (sql, expected) in [
+        (format!("SELECT ({search})"), "c"),
+        (format!("{search} ORDER BY tag LIMIT 1"), "b"),
+        (format!("{search} ORDER BY distance LIMIT 1 OFFSET 1"), "b"),
+        (format!("SELECT count(*) FROM ({search} LIMIT 3)"), "2"),
+    ] {
+        assert_eq!(query_as_text(&connection, &sql), expected, "{sql}");
+    }
+}
+
+#[test]
+fn renamed_table_keeps_its_rows() {
+    let connection = open_with_tables();
+    connection.execute_batch("CREATE TABLE taken_auxiliary(a)").unwrap();
+    let error = query_as_text(&connection, "ALTER TABLE v RENAME TO taken");
+    assert!(error.contains("taken_auxiliary"), "{error}");
+    assert_eq!(list_rows(&connection), "1ax,2by,3cz");
+
+    let sql = "ALTER TABLE v RENAME TO w; INSERT INTO w(e, tag) VALUES('[4]', 'longer than a prefix')";
+    connection.execute_batch(sql).unwrap();
+    let search = "SELECT group_concat(concat(tag, note)) FROM w WHERE e MATCH '[4]' AND k = 2";
+    assert_eq!(query_as_text(&connection, search), "longer than a prefix,cz");
+
+    connection.execute_batch("DROP TABLE w").unwrap();
+    let tables = "SELECT count(*) FROM sqlite_schema WHERE name GLOB '[vw]*'";
+    assert_eq!(query_as_text(&connection, tables), "0");
+}
+
+#[test]
 fn writes_can_use_joins_and_searches() {
     let connection = open_with_tables();
     let sql = "UPDATE v SET tag = target FROM doc WHERE id = v.rowid;
@@ -87,7 +119,6 @@ fn unsupported_searches_fail() {
         ("AND k = 1 AND note = 'x'", "auxiliary column"),
         ("ORDER BY tag LIMIT 1", "ORDER BY distance"),
         ("ORDER BY distance DESC LIMIT 1", "ORDER BY distance"),
-        ("AND k = 1 LIMIT 1", "not both"),
         ("LIMIT 1 OFFSET 1", "'k = ?' constraint is required"),
         ("AND tag NOT IN ('a', 'b') LIMIT 1", "'k = ?' constraint is required"),
         (
