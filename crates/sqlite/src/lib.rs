@@ -61,6 +61,7 @@ pub mod statistics;
 pub mod system_tables;
 pub mod transfer;
 pub mod values;
+mod vector_chunks;
 mod wal;
 mod wal_validation;
 pub mod write;

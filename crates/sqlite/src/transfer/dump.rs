@@ -42,6 +42,7 @@ use crate::open::DatabaseOptions;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
 use crate::system_tables::ReplicaState;
 use crate::transfer::strip;
+use crate::vector_chunks;
 use crate::write::script::defines_virtual_table;
 
 #[cfg(test)]
@@ -312,10 +313,15 @@ impl Dump {
         })?;
         // NOT INDEXED makes SQLite scan the table in key order, rather than use a covering index.
         let not_indexed = if has_rowid { " NOT INDEXED" } else { "" };
-        let columns = columns.join(",");
+        let mut columns = columns.join(",");
         let name = quote_identifier(&table.name);
+        let insert = if has_rowid && vector_chunks::find_owner(&table.name, &lossy_string(&table.sql)).is_some() {
+            columns.push_str(",_rowid_");
+            format!("INSERT INTO {name}({columns}) VALUES(")
+        } else {
+            format!("INSERT INTO {name} VALUES(")
+        };
         let select = format!("SELECT {columns} FROM main.{name}{not_indexed}");
-        let insert = format!("INSERT INTO {name} VALUES(");
         let (Some(mut quote), _) = self.snapshot_guard.cached_connection().prepare(SELECT_QUOTED_VALUE)? else {
             return Ok(());
         };

@@ -29,9 +29,11 @@ use crate::accounting::MemoryCharge;
 use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::statement::{SqlError, StepStatus, to_sql_error};
+use crate::identifier::quote_identifier;
 use crate::limits::{SQLITE_LENGTH_MAX, SqlLimits};
 use crate::open::DatabaseOptions;
 use crate::system_tables::ReplicaState;
+use crate::vector_chunks;
 use crate::write::context::StatementFlags;
 use crate::write::dump_parser::{DumpDirective, DumpParser, DumpReadError, SEQUENCE_TABLE, SqliteTable};
 use crate::write::engine::Engine;
@@ -412,6 +414,9 @@ impl<'a> ScriptRun<'a> {
         if self.pending_virtual_tables.is_empty() {
             return Ok(Ok(()));
         }
+        if let Err(error) = self.restore_chunk_rowids()? {
+            return Ok(Err(error));
+        }
         let tables = self.take_pending_virtual_tables();
         self.engine.set_schema_writable(true)?;
         for (name, sql) in &tables {
@@ -444,6 +449,33 @@ impl<'a> ScriptRun<'a> {
         self.engine.reload_schema(StatementFlags::SCHEMA)?;
         self.flags = self.flags.union(StatementFlags::SCHEMA);
         Ok(self.engine.check_layout_dependencies(self.flags)?.map_or(Ok(()), Err))
+    }
+
+    /// Restores the rowids in the [chunk tables](vector_chunks) of the queued virtual tables, because a dump from SQLite's
+    /// shell or from an earlier build omits them.
+    fn restore_chunk_rowids(&mut self) -> DumpStepResult {
+        let last_result = self.last_result.take();
+        for (table, definition) in &self.engine.read_table_definitions(StatementFlags::default())? {
+            let is_queued = |owner: &str| {
+                self.pending_virtual_tables
+                    .iter()
+                    .any(|(name, _)| name == owner.as_bytes())
+            };
+            if !vector_chunks::find_owner(table, definition).is_some_and(is_queued) {
+                continue;
+            }
+            let table = quote_identifier(table);
+            // Move the rows to negative rowids first, because another row may still have the correct rowid.
+            for rowid in ["-rowid", "rowid"] {
+                self.seed = self.seed.wrapping_add(1);
+                let sql = format!("UPDATE main.{table} SET _rowid_={rowid} WHERE _rowid_<>rowid");
+                if let Err(error) = self.run_statement(Text::new(&sql))? {
+                    return Ok(Err(error));
+                }
+            }
+        }
+        self.last_result = last_result;
+        Ok(Ok(()))
     }
 
     /// Runs the end-of-write checks, e.g. for deferred foreign keys, after the dump's last statement. Releases the

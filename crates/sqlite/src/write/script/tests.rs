@@ -541,3 +541,28 @@ fn dump_cannot_depend_on_the_layout_of_a_full_text_index() {
         assert_eq!(db.table_names(), "");
     }
 }
+
+/// The first chunk of this table has been deleted, so its chunk IDs differ from the rowids that a load assigns.
+#[test]
+fn dump_without_rowids_restores_the_chunks_of_a_vector_table() {
+    let mut db = Fixture::new();
+    let dump = "PRAGMA writable_schema=ON;
+        INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)
+          VALUES('table','V','V',0,'CREATE VIRTUAL TABLE V USING vec0(e float[1], tag text)');
+        CREATE TABLE V_metadatachunks00(rowid PRIMARY KEY, data BLOB NOT NULL);
+        CREATE TABLE V_vector_chunks00(rowid PRIMARY KEY,vectors BLOB NOT NULL);
+        CREATE TABLE other_vector_chunks00(rowid PRIMARY KEY,vectors BLOB NOT NULL);
+        INSERT INTO V_metadatachunks00 VALUES(2,X'02'),(3,X'03');
+        INSERT INTO V_vector_chunks00 VALUES(2,X'02'),(3,X'03');
+        INSERT INTO other_vector_chunks00 VALUES(7,X'07');";
+    assert_eq!(db.load(dump), "1/1");
+    assert_eq!(
+        db.query("SELECT _rowid_ || ':' || hex(data) FROM V_metadatachunks00"),
+        "2:02 3:03"
+    );
+    assert_eq!(
+        db.query("SELECT _rowid_ || ':' || hex(vectors) FROM V_vector_chunks00"),
+        "2:02 3:03"
+    );
+    assert_eq!(db.query("SELECT _rowid_ FROM other_vector_chunks00"), "1");
+}
