@@ -15,12 +15,12 @@ export interface ClusterOptions {
    * The level of reads outside a transaction and in `read` transactions. With `none` or `auto`, they use the first
    * listed node that serves them. The default is `linearizable`, unless the node has a `-default-read-level`.
    */
-  consistency?: typeof CONSISTENCY_LEVELS[number]
+  consistency?: (typeof CONSISTENCY_LEVELS)[number]
   /**
    * How interactive `write` transactions begin. With `concurrent`, they conflict instead of waiting for the write lock,
    * so run them in `transaction()`. The default is `write`.
    */
-  transactionMode?: typeof TRANSACTION_MODES[number]
+  transactionMode?: (typeof TRANSACTION_MODES)[number]
   /** How long to resend a request after its first failure, in milliseconds. The default is 30,000. */
   retryTimeoutMs?: number
   /** Sends each HTTP request, e.g. with a client certificate. It must not retry. The default is the global `fetch`. */
@@ -44,7 +44,7 @@ export interface ClusterConfig {
  * @example
  * createClient({ ...cluster(['http://db1:4001', 'http://db2:4001', 'http://db3:4001']), authToken })
  */
-export function cluster (urls: string | readonly string[], options: ClusterOptions = {}): ClusterConfig {
+export function cluster(urls: string | readonly string[], options: ClusterOptions = {}): ClusterConfig {
   checkOptions(options)
   const { consistency, retryTimeoutMs = 30_000, fetch: send = (url, init) => fetch(url, init) } = options
   const isConcurrent = options.transactionMode === 'concurrent'
@@ -54,7 +54,7 @@ export function cluster (urls: string | readonly string[], options: ClusterOptio
 
   return {
     url: PLACEHOLDER_URL,
-    async fetch (input, init) {
+    async fetch(input, init) {
       // Some versions of `@libsql/client` use a polyfill, whose requests the global constructor rejects.
       const request = typeof input === 'string' || input instanceof URL || init ? new Request(input, init) : input
       if (!request.url.startsWith(PLACEHOLDER_URL)) {
@@ -62,18 +62,18 @@ export function cluster (urls: string | readonly string[], options: ClusterOptio
       }
       let path = request.url.slice(PLACEHOLDER_URL.length)
       if (consistency) path += `${path.includes('?') ? '&' : '?'}level=${consistency}`
-      let body = request.body && await request.arrayBuffer()
+      let body = request.body && (await request.arrayBuffer())
       const pipeline = body && (isConcurrent || localReads) ? Pipeline.parse(body) : undefined
       if (isConcurrent) body = pipeline?.encodeAsConcurrent() ?? body
 
       const key = await generateKey()
-      const route = pipeline && await localReads?.startRoute(pipeline, request.headers)
+      const route = pipeline && (await localReads?.startRoute(pipeline, request.headers))
       return new RetriedRequest(nodes, request, { path, body, key }, retryTimeoutMs, route).send()
     },
   }
 }
 
-function checkOptions (options: ClusterOptions): void {
+function checkOptions(options: ClusterOptions): void {
   const { consistency, transactionMode, retryTimeoutMs = 0, fetch: _, ...unknown } = options
   const [unknownName] = Object.keys(unknown)
   if (unknownName) {
@@ -91,20 +91,22 @@ function checkOptions (options: ClusterOptions): void {
   }
 }
 
-function parseNodeUrls (urls: string | readonly string[]): string[] {
+function parseNodeUrls(urls: string | readonly string[]): string[] {
   const list = [urls].flat().join(',')
   if (!list) throw new TypeError("cluster() needs at least one URL, such as 'http://db1:4001'")
   return [...new Set(list.split(',').map(parseNodeUrl))]
 }
 
 /** Returns the URL with a final slash. Errors do not quote the URL, because it may contain a secret. */
-function parseNodeUrl (text: string, index: number): string {
+function parseNodeUrl(text: string, index: number): string {
   const url = URL.canParse(text) ? new URL(text) : undefined
   if (!url || !['http:', 'https:'].includes(url.protocol)) {
     throw new TypeError(`URL ${index + 1} is invalid; it must have the form http://HOST:PORT or https://HOST:PORT`)
   }
   if (url.username || url.password || url.search || url.hash) {
-    throw new TypeError(`URL ${index + 1} must not have credentials or parameters; pass a token in the client's authToken`)
+    throw new TypeError(
+      `URL ${index + 1} must not have credentials or parameters; pass a token in the client's authToken`,
+    )
   }
   return url.origin + url.pathname.replace(/\/?$/, '/')
 }

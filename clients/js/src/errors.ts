@@ -10,7 +10,10 @@ export const UNKNOWN = 'TRANSACTION_UNKNOWN'
 export class QuorliteError extends Error {
   override readonly name = 'QuorliteError'
 
-  constructor (readonly code: typeof UNAVAILABLE | typeof UNKNOWN, message: string) {
+  constructor(
+    readonly code: typeof UNAVAILABLE | typeof UNKNOWN,
+    message: string,
+  ) {
     super(`${code}: ${message}`)
   }
 }
@@ -27,7 +30,7 @@ interface ErrorFields {
 }
 
 /** Returns `error` and the errors that it wraps, outermost first. */
-export function listCauses (error: unknown): ErrorFields[] {
+export function listCauses(error: unknown): ErrorFields[] {
   const causes: ErrorFields[] = []
   while (typeof error === 'object' && error !== null && !causes.includes(error)) {
     const fields: ErrorFields = error
@@ -38,7 +41,7 @@ export function listCauses (error: unknown): ErrorFields[] {
 }
 
 /** Describes the innermost cause of `error`, because the message of Node's own error is just "fetch failed". */
-export function describeError (error: unknown): string {
+export function describeError(error: unknown): string {
   const cause = listCauses(error).at(-1)
   return String(cause?.message || cause?.code || error)
 }
@@ -57,7 +60,7 @@ const CERTIFICATE_CODES: readonly unknown[] = [
   'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
 ]
 
-export function isCertificateError (error: unknown): boolean {
+export function isCertificateError(error: unknown): boolean {
   return CERTIFICATE_CODES.includes(listCauses(error).at(-1)?.code)
 }
 
@@ -65,7 +68,7 @@ export function isCertificateError (error: unknown): boolean {
  * Recognizes the errors that the `fetch` of Next.js throws instead of sending a request, e.g. to stop prerendering a
  * page that needs current data. Next.js must receive the same error back.
  */
-export function isControlFlowError (error: unknown): boolean {
+export function isControlFlowError(error: unknown): boolean {
   const [outermost] = listCauses(error)
   return typeof outermost?.digest === 'string' || outermost?.code === 'NEXT_STATIC_GEN_BAILOUT'
 }
@@ -74,12 +77,14 @@ export function isControlFlowError (error: unknown): boolean {
  * Returns the code of a database error, such as `SQLITE_BUSY`, even if Drizzle or Prisma has wrapped the error.
  * `CLUSTER_UNAVAILABLE` means that the request had no effect, and `TRANSACTION_UNKNOWN` that it may have taken effect.
  */
-export function errorCode (error: unknown): string | undefined {
-  const codes = listCauses(error).map(readOwnCode).filter((code) => code !== undefined)
+export function errorCode(error: unknown): string | undefined {
+  const codes = listCauses(error)
+    .map(readOwnCode)
+    .filter((code) => code !== undefined)
   return codes.includes(UNKNOWN) ? UNKNOWN : codes.at(-1)
 }
 
-function readOwnCode ({ code, originalMessage }: ErrorFields): string | undefined {
+function readOwnCode({ code, originalMessage }: ErrorFields): string | undefined {
   // Prisma discards the driver's error, and keeps the code only as the first word of this field. The driver writes
   // that word before the server's message, so it is never user data.
   if (typeof originalMessage === 'string') return /^([A-Z_]+): /.exec(originalMessage)?.[1]

@@ -31,27 +31,27 @@ export class LocalReads {
   private readonly transactionsByBaton = new Map<string, OpenTransaction>()
   private recoveryCheckAt = 0
 
-  constructor (readonly nodes: NodeSet) {}
+  constructor(readonly nodes: NodeSet) {}
 
-  async startRoute (pipeline: Pipeline, headers: Headers): Promise<LocalRoute> {
+  async startRoute(pipeline: Pipeline, headers: Headers): Promise<LocalRoute> {
     const transaction = this.transactionsByBaton.get(pipeline.baton)
     this.transactionsByBaton.delete(pipeline.baton)
     await this.checkRecovery(headers)
     return new LocalRoute(this, pipeline, transaction)
   }
 
-  findLocalUrl (): string | undefined {
+  findLocalUrl(): string | undefined {
     return this.nodes.urls.find((url) => this.outagesByUrl.get(url) !== 'everything')
   }
 
-  recordTransaction (baton: string, transaction: OpenTransaction): void {
+  recordTransaction(baton: string, transaction: OpenTransaction): void {
     this.transactionsByBaton.set(baton, transaction)
     const [oldest = baton] = this.transactionsByBaton.keys()
     if (this.transactionsByBaton.size > TRANSACTIONS_MAX) this.transactionsByBaton.delete(oldest)
   }
 
   /** Checks the readiness of the failed nodes up to the local node, if that is due. */
-  private async checkRecovery (headers: Headers): Promise<void> {
+  private async checkRecovery(headers: Headers): Promise<void> {
     if (this.outagesByUrl.size === 0 || performance.now() < this.recoveryCheckAt) return
     this.recoveryCheckAt = performance.now() + RECOVERY_CHECK_INTERVAL_MS
     const search = new NodeSearch(this.nodes, headers)
@@ -78,7 +78,11 @@ export class LocalRoute {
   private readonly leavesTransactionOpen: boolean
   private transactionUrl: string | undefined
 
-  constructor (private readonly shared: LocalReads, pipeline: Pipeline, transaction?: OpenTransaction) {
+  constructor(
+    private readonly shared: LocalReads,
+    pipeline: Pipeline,
+    transaction?: OpenTransaction,
+  ) {
     const change = pipeline.transactionChange
     this.isRead = transaction?.isRead ?? pipeline.isRead
     this.leavesTransactionOpen = transaction ? change !== 'end' : change === 'begin'
@@ -86,7 +90,7 @@ export class LocalRoute {
   }
 
   /** Returns the node for the next attempt, or nothing if the request should follow the leader. */
-  chooseUrl (): string | undefined {
+  chooseUrl(): string | undefined {
     if (this.transactionUrl) return this.transactionUrl
     const url = this.shared.findLocalUrl()
     if (!url || this.isRead) return url
@@ -94,7 +98,7 @@ export class LocalRoute {
   }
 
   /** Records a failed attempt or probe. `reply` is its response, if there was one. */
-  recordFailure (url: string, reply?: Reply): void {
+  recordFailure(url: string, reply?: Reply): void {
     const { outagesByUrl } = this.shared
     this.transactionUrl = undefined
     if (this.isRead || !reply?.next) outagesByUrl.set(url, 'everything')
@@ -102,7 +106,7 @@ export class LocalRoute {
   }
 
   /** Records the outcome of the request, so that its transaction continues on the same node. */
-  recordOutcome ({ url, body }: Reply): void {
+  recordOutcome({ url, body }: Reply): void {
     const { shared, isRead } = this
     // After all nodes have failed, none may become ready, e.g. because the cluster has no leader.
     if (isRead && !shared.findLocalUrl()) shared.outagesByUrl.set(url, 'writes')

@@ -24,35 +24,38 @@ const SELECTION_AGE_MAX_MS = 5000
 export class NodeSet {
   /** The value for `X-Quorlite-Key-Since`. */
   index = '1'
-  private selection?: { url: string, expiresAt: number }
+  private selection?: { url: string; expiresAt: number }
   /** The latest response of each node since its last failure. */
-  private readonly contactsByUrl = new Map<string, { isVoter: boolean, expiresAt: number }>()
+  private readonly contactsByUrl = new Map<string, { isVoter: boolean; expiresAt: number }>()
 
-  constructor (readonly urls: readonly string[], private readonly fetch: Fetch) {}
+  constructor(
+    readonly urls: readonly string[],
+    private readonly fetch: Fetch,
+  ) {}
 
   /** Returns the node for a new request, or nothing if the request must search for a node. */
-  getSelectedUrl (): string | undefined {
+  getSelectedUrl(): string | undefined {
     return this.selection && performance.now() < this.selection.expiresAt ? this.selection.url : undefined
   }
 
   /** Sends new requests to the node of `reply`. */
-  select ({ url, index }: Reply): void {
+  select({ url, index }: Reply): void {
     if (index === null) return
     this.index = index
     this.selection = { url, expiresAt: performance.now() + SELECTION_AGE_MAX_MS }
   }
 
   /** Returns whether a request can use the node and the log index without a probe. */
-  hasRecentContact (url: string): boolean {
+  hasRecentContact(url: string): boolean {
     return performance.now() < (this.contactsByUrl.get(url)?.expiresAt ?? 0)
   }
 
-  isKnownVoter (url: string): boolean {
+  isKnownVoter(url: string): boolean {
     return this.contactsByUrl.get(url)?.isVoter ?? false
   }
 
   /** Records a node's response. A follower's selection is not renewed, so a later request finds the leader. */
-  recordReply (reply: Reply): void {
+  recordReply(reply: Reply): void {
     if (reply.index === null) return
     this.index = reply.index
     const expiresAt = performance.now() + SELECTION_AGE_MAX_MS
@@ -61,13 +64,13 @@ export class NodeSet {
   }
 
   /** Makes new requests search for a node, unless another node has been selected already. */
-  recordFailure (url: string): void {
+  recordFailure(url: string): void {
     this.contactsByUrl.delete(url)
     if (this.selection?.url === url) this.selection = undefined
   }
 
   /** Sends one HTTP request, and reads the whole response. A redirect is not followed, because it can lead anywhere. */
-  async exchange (url: string, path: string, init: RequestInit): Promise<Reply> {
+  async exchange(url: string, path: string, init: RequestInit): Promise<Reply> {
     // Browsers and workerd reject a call of their `fetch` as a method of another object.
     const { fetch } = this
     const response = await fetch(url + path, { ...init, redirect: 'manual' })

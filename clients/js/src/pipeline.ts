@@ -29,7 +29,7 @@ export class Pipeline {
   /** The text of each statement, without comments, strings and quoted names. */
   private readonly texts: string[] = []
 
-  private constructor (private readonly json: PipelineJson) {
+  private constructor(private readonly json: PipelineJson) {
     const storedSql = new Map<number | undefined, string | undefined>()
     for (const request of json.requests) {
       if (request.type === 'store_sql') storedSql.set(request.sql_id, request.sql)
@@ -41,7 +41,7 @@ export class Pipeline {
   }
 
   /** Returns nothing unless `body` is a pipeline. The server reports what is wrong with an invalid body. */
-  static parse (body: ArrayBuffer): Pipeline | undefined {
+  static parse(body: ArrayBuffer): Pipeline | undefined {
     try {
       return new Pipeline(JSON.parse(new TextDecoder().decode(body)))
     } catch {
@@ -50,12 +50,12 @@ export class Pipeline {
   }
 
   /** The state of the stream that this request continues, or '' for a new stream. */
-  get baton (): string {
+  get baton(): string {
     return this.json.baton ?? ''
   }
 
   /** Whether the request has only queries and read-only transactions. */
-  get isRead (): boolean {
+  get isRead(): boolean {
     // A batch is deferred by default. Unlike an interactive transaction, it cannot write in a later request.
     const isComplete = this.transactionChange === 'end'
     return this.texts.every((text) => {
@@ -65,7 +65,7 @@ export class Pipeline {
   }
 
   /** The request's last change to the state of its stream's transaction, if any. */
-  get transactionChange (): 'begin' | 'end' | undefined {
+  get transactionChange(): 'begin' | 'end' | undefined {
     if (this.json.requests.some((request) => request.type === 'close')) return 'end'
     const last = this.texts.filter((text) => BEGIN.test(text) || END.test(text)).at(-1)
     if (last === undefined) return undefined
@@ -76,16 +76,19 @@ export class Pipeline {
    * Returns the body with `BEGIN CONCURRENT`, if the request begins an interactive `write` transaction. A batch keeps
    * its mode, because it holds the write lock for no round trip, and cannot conflict.
    */
-  encodeAsConcurrent (): ArrayBuffer | undefined {
+  encodeAsConcurrent(): ArrayBuffer | undefined {
     const [first] = this.statements
     if (first?.sql !== 'BEGIN IMMEDIATE' || this.transactionChange !== 'begin') return undefined
     first.sql = 'BEGIN CONCURRENT'
     return new TextEncoder().encode(JSON.stringify(this.json)).buffer
   }
 
-  private addStatement (statement: Part, sql: string): void {
+  private addStatement(statement: Part, sql: string): void {
     this.statements.push(statement)
-    const texts = sql.replace(COMMENT_OR_QUOTED, ' ').split(';').map((text) => text.trim())
+    const texts = sql
+      .replace(COMMENT_OR_QUOTED, ' ')
+      .split(';')
+      .map((text) => text.trim())
     const hasTrigger = texts.some((text) => /^CREATE\s+(?:\w+\s+)?TRIGGER\b/i.test(text))
     for (const text of texts) {
       const endsTrigger = hasTrigger && /^END$/i.test(text)

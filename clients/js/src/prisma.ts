@@ -16,16 +16,18 @@ export interface PrismaQuorliteOptions extends AdapterOptions {
   transactionMode?: 'write' | 'deferred' | 'read'
 }
 
-/** Prisma's libSQL adapter, with write transactions, 64-bit integers and Prisma's usual codes for constraint violations. */
+/**
+ * Prisma's libSQL adapter, with write transactions, 64-bit integers and Prisma's usual codes for constraint violations.
+ */
 export class PrismaQuorlite extends PrismaLibSql {
   private readonly transactionMode
 
-  constructor (config: Config, options: PrismaQuorliteOptions = {}) {
+  constructor(config: Config, options: PrismaQuorliteOptions = {}) {
     super(config, options)
     this.transactionMode = options.transactionMode ?? 'write'
   }
 
-  override createClient (config: Config): Client {
+  override createClient(config: Config): Client {
     const client = super.createClient({ ...config, intMode: config.intMode ?? 'bigint' })
     const adapt = <T extends Executor>(target: T) => {
       return restoreConstraintCodes(config.intMode ? target : narrowIntegers(target))
@@ -40,7 +42,7 @@ export class PrismaQuorlite extends PrismaLibSql {
  * Converts the integers in the results of `target` to numbers, except in a column where that would lose digits. Prisma
  * would otherwise return other types than with its own adapter, e.g. a `bigint` for the `count(*)` of a raw query.
  */
-function narrowIntegers<T extends Executor> (target: T): T {
+function narrowIntegers<T extends Executor>(target: T): T {
   const execute = target.execute.bind(target)
   const isWide = (value: unknown) => typeof value === 'bigint' && !Number.isSafeInteger(Number(value))
   target.execute = async (...args) => {
@@ -64,7 +66,11 @@ function narrowIntegers<T extends Executor> (target: T): T {
 }
 
 /** SQLite's extended result codes; see https://sqlite.org/rescode.html. */
-const CONSTRAINT_CODES = new Map([['UNIQUE', 2067], ['FOREIGN KEY', 787], ['NOT NULL', 1299]])
+const CONSTRAINT_CODES = new Map([
+  ['UNIQUE', 2067],
+  ['FOREIGN KEY', 787],
+  ['NOT NULL', 1299],
+])
 
 /** The start of a message, before any name or value. In a transaction, the client writes the code twice. */
 const CONSTRAINT_MESSAGE = /^(?:SQLITE_CONSTRAINT: )+SQLite error: ([A-Z ]+) constraint failed/
@@ -73,7 +79,7 @@ const CONSTRAINT_MESSAGE = /^(?:SQLITE_CONSTRAINT: )+SQLite error: ([A-Z ]+) con
  * Adds `rawCode` to the errors of `target`, from which Prisma derives `P2002` and `P2003`. Over HTTP, `@libsql/client`
  * discards the server's extended code, so only the message still names the kind of constraint.
  */
-function restoreConstraintCodes<T extends Executor> (target: T): T {
+function restoreConstraintCodes<T extends Executor>(target: T): T {
   const execute = target.execute.bind(target)
   target.execute = async (...args) => {
     try {

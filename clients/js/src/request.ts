@@ -18,7 +18,7 @@ const NODE_FAILURES_MAX = 2
 
 const HEALTH_CHECK_INTERVAL_MS = 1000
 
-type AttemptResult = { step: 'done', reply: Reply } | { step: Exclude<Step, 'done'>, reason: string, reply?: Reply }
+type AttemptResult = { step: 'done'; reply: Reply } | { step: Exclude<Step, 'done'>; reason: string; reply?: Reply }
 
 /** What every attempt of a request sends. */
 interface Message {
@@ -36,7 +36,7 @@ export class RetriedRequest {
   private nodeFailures = 0
   private backoffMs = BACKOFF_MIN_MS
 
-  constructor (
+  constructor(
     private readonly nodes: NodeSet,
     private readonly request: Request,
     private readonly message: Message,
@@ -47,9 +47,9 @@ export class RetriedRequest {
   }
 
   /** Returns the response that is the outcome of all attempts, or throws a {@link QuorliteError}. */
-  async send (): Promise<Response> {
+  async send(): Promise<Response> {
     this.checkCanceled()
-    let url = await this.findRoutedNode() ?? this.nodes.getSelectedUrl() ?? await this.waitForNode(this.nodes.urls)
+    let url = (await this.findRoutedNode()) ?? this.nodes.getSelectedUrl() ?? (await this.waitForNode(this.nodes.urls))
     for (;;) {
       let result = await this.attempt(url)
       if (result.step === 'refresh') result = await this.attempt(url)
@@ -70,12 +70,12 @@ export class RetriedRequest {
       if (step !== 'resend-here') this.route?.recordFailure(url, result.reply)
       await this.backOff(isNodeFailure ? NODE_FAILURE_BACKOFF_MS : 0)
       if (step === 'resend-here') url = await this.waitForNode([url])
-      else url = await this.findRoutedNode() ?? await this.waitForNode(this.nodes.urls)
+      else url = (await this.findRoutedNode()) ?? (await this.waitForNode(this.nodes.urls))
     }
   }
 
   /** Returns the node that the rule for local reads selects, or nothing if the request should follow the leader. */
-  private async findRoutedNode (): Promise<string | undefined> {
+  private async findRoutedNode(): Promise<string | undefined> {
     for (let probes = 0; probes <= this.nodes.urls.length; probes++) {
       const url = this.route?.chooseUrl()
       if (!url) break
@@ -92,7 +92,7 @@ export class RetriedRequest {
   }
 
   /** Returns the URL for the next attempt, which is one of `preferredUrls` if any of them responds. */
-  private async waitForNode (preferredUrls: readonly string[]): Promise<string> {
+  private async waitForNode(preferredUrls: readonly string[]): Promise<string> {
     for (let urls = preferredUrls; ; urls = this.nodes.urls) {
       const reply = await this.probe(urls)
       this.checkCanceled()
@@ -106,7 +106,7 @@ export class RetriedRequest {
   }
 
   /** Searches `urls` once. Throws if nothing has run yet, and another search would fail in the same way. */
-  private async probe (urls: readonly string[]): Promise<Reply | undefined> {
+  private async probe(urls: readonly string[]): Promise<Reply | undefined> {
     const reply = await this.search.find(urls, this.request.signal)
     if (this.mark !== 'first') return reply
     if (this.search.controlFlowError) throw this.search.controlFlowError
@@ -116,7 +116,7 @@ export class RetriedRequest {
     return reply
   }
 
-  private attempt (url: string): Promise<AttemptResult> {
+  private attempt(url: string): Promise<AttemptResult> {
     if (this.mark === 'first') this.keySince = this.nodes.index
     const headers = new Headers(this.request.headers)
     // Unlike with Idempotency-Key, the server cancels the write of a client that has disconnected.
@@ -144,7 +144,7 @@ export class RetriedRequest {
    * Monitors the node of an attempt. The attempt itself has no timeout, because it may be waiting for the write lock or
    * running a long statement. While no other node is available, it keeps waiting until the retry timeout.
    */
-  private async cancelIfUnresponsive (url: string, { signal, cancelAfter }: Scope): Promise<void> {
+  private async cancelIfUnresponsive(url: string, { signal, cancelAfter }: Scope): Promise<void> {
     const otherUrls = this.nodes.urls.filter((other) => other !== url)
     const originalDeadline = this.search.deadline
     for (;;) {
@@ -166,15 +166,15 @@ export class RetriedRequest {
   }
 
   /** Starts the retry timeout, unless an earlier failure has started it. Returns the remaining milliseconds. */
-  private startRetryTimeout (): number {
+  private startRetryTimeout(): number {
     const now = performance.now()
     this.search.deadline = Math.min(this.search.deadline, now + this.retryTimeoutMs)
     return this.search.deadline - now
   }
 
   /** Waits before the next search, or throws if the request must end. */
-  private async backOff (delayMinMs: number): Promise<void> {
-    const delayMs = Math.max(this.backoffMs * (1 + Math.random()) / 2, delayMinMs)
+  private async backOff(delayMinMs: number): Promise<void> {
+    const delayMs = Math.max((this.backoffMs * (1 + Math.random())) / 2, delayMinMs)
     this.backoffMs = Math.min(2 * this.backoffMs, BACKOFF_MAX_MS)
     if (delayMs >= this.startRetryTimeout()) {
       throw this.makeError(`no node was available within ${this.retryTimeoutMs} ms`)
@@ -183,11 +183,11 @@ export class RetriedRequest {
     this.checkCanceled()
   }
 
-  private checkCanceled (): void {
+  private checkCanceled(): void {
     if (this.request.signal?.aborted) throw this.makeError('canceled by the caller')
   }
 
-  private makeError (summary: string): QuorliteError {
+  private makeError(summary: string): QuorliteError {
     const failures = this.search.describeFailures()
     const cause = failures ? `${summary} (${failures})` : summary
     if (this.mark === 'first') return new QuorliteError(UNAVAILABLE, `${cause}; the request had no effect`)
@@ -196,12 +196,13 @@ export class RetriedRequest {
 }
 
 /**
- * Returns 128 new random bits. A stored prefix or counter would repeat in instances that start from one memory snapshot.
+ * Returns 128 new random bits. A stored prefix or counter would repeat in instances that start from one memory
+ * snapshot.
  *
  * Next.js rejects `getRandomValues()` while it prerenders a page, but accepts `generateKey()`. Browsers provide
  * `crypto.subtle` only to pages that use HTTPS.
  */
-export async function generateKey (): Promise<string> {
+export async function generateKey(): Promise<string> {
   if (!crypto.subtle?.generateKey) return crypto.getRandomValues(new Uint32Array(4)).join('-')
   const key = await crypto.subtle.generateKey({ name: 'AES-GCM', length: 128 }, true, ['encrypt'])
   return new Uint32Array(await crypto.subtle.exportKey('raw', key)).join('-')

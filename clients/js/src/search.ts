@@ -31,37 +31,42 @@ export class NodeSearch {
   private readonly reasonsByUrl = new Map<string, string>()
 
   /** Probes have the request's `headers`, because a gateway may require its credentials for every path. */
-  constructor (private readonly nodes: NodeSet, private readonly headers: Headers) {}
+  constructor(
+    private readonly nodes: NodeSet,
+    private readonly headers: Headers,
+  ) {}
 
   /** Returns the best response to a probe of `urls`. It is a gateway's response only if no node has responded. */
-  async find (urls: readonly string[], signal: AbortSignal): Promise<Reply | undefined> {
+  async find(urls: readonly string[], signal: AbortSignal): Promise<Reply | undefined> {
     const replies: Reply[] = []
     const timeout = new Error('timed out')
     let timeouts = 0
     await runInScope(signal, (scope) => {
       scope.cancelAfter(this.getTimeoutMs(), timeout)
-      return Promise.all(urls.map(async (url) => {
-        this.untrustedUrls.delete(url)
-        try {
-          const reply = await this.probe(url, 'version', scope.signal)
-          replies.push(reply)
-          if (reply.next === null) this.reasonsByUrl.set(url, describeReply(reply))
-          if (reply.index !== null) scope.cancelAfter(this.isUsableLeader(reply) ? 0 : LEADER_WAIT_MS)
-        } catch (error) {
-          if (isControlFlowError(error)) this.controlFlowError = error
-          if (isCertificateError(error)) this.untrustedUrls.add(url)
-          const isTimeout = scope.signal.reason === timeout
-          if (isTimeout) timeouts++
-          if (isTimeout || !scope.signal.aborted) this.reasonsByUrl.set(url, describeError(error))
-        }
-      }))
+      return Promise.all(
+        urls.map(async (url) => {
+          this.untrustedUrls.delete(url)
+          try {
+            const reply = await this.probe(url, 'version', scope.signal)
+            replies.push(reply)
+            if (reply.next === null) this.reasonsByUrl.set(url, describeReply(reply))
+            if (reply.index !== null) scope.cancelAfter(this.isUsableLeader(reply) ? 0 : LEADER_WAIT_MS)
+          } catch (error) {
+            if (isControlFlowError(error)) this.controlFlowError = error
+            if (isCertificateError(error)) this.untrustedUrls.add(url)
+            const isTimeout = scope.signal.reason === timeout
+            if (isTimeout) timeouts++
+            if (isTimeout || !scope.signal.aborted) this.reasonsByUrl.set(url, describeError(error))
+          }
+        }),
+      )
     })
     if (timeouts === urls.length) this.doubleTimeout()
     return replies.sort((left, right) => this.rank(left) - this.rank(right))[0]
   }
 
   /** Checks a node on another connection. Any response shows that the node is running, even status 401. */
-  checkHealth (url: string, signal?: AbortSignal): Promise<Reply | undefined> {
+  checkHealth(url: string, signal?: AbortSignal): Promise<Reply | undefined> {
     return runInScope(signal, (scope) => {
       scope.cancelAfter(this.getTimeoutMs())
       return this.probe(url, 'readyz', scope.signal).catch(() => undefined)
@@ -69,42 +74,42 @@ export class NodeSearch {
   }
 
   /** Records a failed attempt, so that the next search prefers other nodes. */
-  recordFailure (url: string, reason: string): void {
+  recordFailure(url: string, reason: string): void {
     this.failedUrls.push(url)
     this.reasonsByUrl.set(url, reason)
     this.nodes.recordFailure(url)
   }
 
   /** Returns whether the latest probe of every listed node has failed because of the node's certificate. */
-  isEveryNodeUntrusted (): boolean {
+  isEveryNodeUntrusted(): boolean {
     return this.untrustedUrls.size === this.nodes.urls.length
   }
 
-  doubleTimeout (): void {
+  doubleTimeout(): void {
     this.timeoutMs *= 2
   }
 
   /** Lists the latest failure of each node. */
-  describeFailures (): string {
+  describeFailures(): string {
     return Array.from(this.reasonsByUrl, ([url, reason]) => `${url}: ${reason}`).join('; ')
   }
 
-  private probe (url: string, path: string, signal: AbortSignal): Promise<Reply> {
+  private probe(url: string, path: string, signal: AbortSignal): Promise<Reply> {
     const headers = new Headers(this.headers)
     headers.set('X-Quorlite-Attempt', 'first')
     return this.nodes.exchange(url, path, { headers, signal })
   }
 
-  private getTimeoutMs (): number {
+  private getTimeoutMs(): number {
     return Math.min(this.timeoutMs, Math.max(this.deadline - performance.now(), TIMEOUT_MIN_MS))
   }
 
-  private isUsableLeader (reply: Reply): boolean {
+  private isUsableLeader(reply: Reply): boolean {
     return reply.isLeader && reply.url !== this.failedUrls.at(-1)
   }
 
   /** Orders responses: the leader, untried nodes, failed nodes by the time of failure, starting nodes, and gateways. */
-  private rank (reply: Reply): number {
+  private rank(reply: Reply): number {
     if (reply.next === null) return this.failedUrls.length + 2
     if (reply.index === null) return this.failedUrls.length + 1
     return this.isUsableLeader(reply) ? -1 : this.failedUrls.lastIndexOf(reply.url) + 1

@@ -6,13 +6,13 @@ import type { Reply } from './nodes.js'
 const NODE_STEPS = ['done', 'unknown', 'retry', 'refresh', 'resend', 'resend-here'] as const
 
 /** A value of `X-Quorlite-Next`, or `lost`, which is like `resend` but counts as a node failure. */
-export type Step = typeof NODE_STEPS[number] | 'lost'
+export type Step = (typeof NODE_STEPS)[number] | 'lost'
 
 /** A value of `X-Quorlite-Attempt`. */
 export type Mark = 'first' | 'resend' | 'resolve'
 
 /** Returns the step after a response to an attempt that had `mark`. */
-export function classifyReply (reply: Reply, mark: Mark): Step {
+export function classifyReply(reply: Reply, mark: Mark): Step {
   if (isTruncated(reply)) return 'lost'
   // The leader failed in the middle of a forwarded result. User data cannot match, because its quotes are escaped.
   if (reply.next === 'done' && reply.body.includes('"reason_code":"LEADER_LOST"')) return 'resend-here'
@@ -22,7 +22,7 @@ export function classifyReply (reply: Reply, mark: Mark): Step {
 }
 
 /** Detects results that `fetch` considers complete, e.g. because a gateway ends each body by closing the connection. */
-function isTruncated ({ status, headers, body }: Reply): boolean {
+function isTruncated({ status, headers, body }: Reply): boolean {
   if (status !== 200) return false
   return body === '' || (headers.get('Content-Type') === 'application/json' && parseJson(body) === undefined)
 }
@@ -31,7 +31,7 @@ function isTruncated ({ status, headers, body }: Reply): boolean {
  * Returns the step after `fetch` has failed. The Fetch standard does not reveal whether a request was sent, so every
  * error counts as a lost response, except for the errors with which Node.js fails to connect.
  */
-export function classifyError (error: unknown): 'retry' | 'lost' {
+export function classifyError(error: unknown): 'retry' | 'lost' {
   if (isCertificateError(error)) return 'retry'
   const { code, syscall } = listCauses(error).at(-1) ?? {}
   if (syscall !== undefined) return syscall === 'connect' || syscall === 'getaddrinfo' ? 'retry' : 'lost'
@@ -39,13 +39,13 @@ export function classifyError (error: unknown): 'retry' | 'lost' {
 }
 
 /** Describes a response that was not the outcome of its request. Results are omitted, because they are user data. */
-export function describeReply ({ status, next, body }: Reply): string {
+export function describeReply({ status, next, body }: Reply): string {
   if (next === null) return `status ${status} without X-Quorlite-Next, from a gateway or another server`
   if (status === 200) return 'incomplete response'
   return `${parseJson(body)?.error ?? body.trim()} (status ${status})`
 }
 
-export function parseJson (text: string): { error?: string, baton?: string | null } | undefined {
+export function parseJson(text: string): { error?: string; baton?: string | null } | undefined {
   try {
     return JSON.parse(text)
   } catch {

@@ -1,5 +1,5 @@
 /** Resolves after `delayMs`, or as soon as `signal` is aborted. */
-export function sleep (delayMs: number, signal?: AbortSignal): Promise<void> {
+export function sleep(delayMs: number, signal?: AbortSignal): Promise<void> {
   if (signal?.aborted) return Promise.resolve()
   return new Promise((resolve) => {
     const wake = () => {
@@ -20,7 +20,7 @@ export interface Scope {
 }
 
 /** Runs `work` in a scope that is canceled with `parent`, and when `work` ends, so that nothing outlives `work`. */
-export async function runInScope<T> (parent: AbortSignal | undefined, work: (scope: Scope) => Promise<T>): Promise<T> {
+export async function runInScope<T>(parent: AbortSignal | undefined, work: (scope: Scope) => Promise<T>): Promise<T> {
   const controller = new AbortController()
   const { signal } = controller
   const cancel = () => controller.abort(parent?.reason)

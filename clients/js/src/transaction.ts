@@ -15,7 +15,7 @@ const BACKOFF_MAX_MS = 1000
  * @example
  * await transaction(() => db.transaction(async (tx) => { … }))
  */
-export async function transaction<T> (work: () => PromiseLike<T>): Promise<T> {
+export async function transaction<T>(work: () => PromiseLike<T>): Promise<T> {
   for (let run = 1; ; run++) {
     try {
       return await work()

@@ -17,10 +17,10 @@ const replica = () => respond({ 'X-Quorlite-Replica': 'true' })
 const leader = () => respond({ 'X-Quorlite-Leader': 'http://unlisted' })
 
 /** Returns a node that passes probes like `node`, and handles statements with `handle`. */
-const onStatement = (node, handle) => (init) => init.body ? handle(init) : node()
+const onStatement = (node, handle) => (init) => (init.body ? handle(init) : node())
 
 /** Defines a test whose clock advances whenever nothing else can run. */
-function testInVirtualTime (name, body) {
+function testInVirtualTime(name, body) {
   test(name, async (t) => {
     t.mock.timers.enable({ apis: ['setTimeout', 'Date'] })
     t.mock.method(performance, 'now', () => Date.now())
@@ -34,25 +34,34 @@ function testInVirtualTime (name, body) {
         t.mock.timers.tick(TICK_MS)
       }
     }
-    await Promise.all([body(t).finally(() => { isRunning = false }), advance()])
+    await Promise.all([
+      body(t).finally(() => {
+        isRunning = false
+      }),
+      advance(),
+    ])
   })
 }
 
 /** Connects to `nodes`, which maps host names to handlers. `send` returns the host and mark of each attempt. */
-function simulate (nodes, options) {
+function simulate(nodes, options) {
   const probes = []
   const attempts = []
-  const config = cluster(Object.keys(nodes).map((host) => `http://${host}/prefix`), {
-    ...options,
-    fetch: (url, init) => new Promise((resolve, reject) => {
-      const { host } = new URL(url)
-      if (init.body) attempts.push(`${host} ${init.headers.get('X-Quorlite-Attempt')}`)
-      else probes.push(url)
-      init.signal.addEventListener('abort', () => reject(init.signal.reason))
-      Promise.resolve(nodes[host](init)).then(resolve, reject)
-    }),
-  })
-  async function send (signal, body = '{}') {
+  const config = cluster(
+    Object.keys(nodes).map((host) => `http://${host}/prefix`),
+    {
+      ...options,
+      fetch: (url, init) =>
+        new Promise((resolve, reject) => {
+          const { host } = new URL(url)
+          if (init.body) attempts.push(`${host} ${init.headers.get('X-Quorlite-Attempt')}`)
+          else probes.push(url)
+          init.signal.addEventListener('abort', () => reject(init.signal.reason))
+          Promise.resolve(nodes[host](init)).then(resolve, reject)
+        }),
+    },
+  )
+  async function send(signal, body = '{}') {
     await config.fetch(new URL('v2/pipeline', config.url), { method: 'POST', body, signal })
     return attempts.splice(0)
   }
@@ -98,7 +107,10 @@ testInVirtualTime('a long statement on a healthy node is not resent', async () =
 })
 
 testInVirtualTime('a frozen node is abandoned only if another node is available', async () => {
-  for (const [other, attempts] of [[follower, ['a first', 'b resend']], [fail, ['a first']]]) {
+  for (const [other, attempts] of [
+    [follower, ['a first', 'b resend']],
+    [fail, ['a first']],
+  ]) {
     const nodes = { a: leader, b: other }
     const { send } = simulate(nodes)
     await send()
@@ -114,14 +126,20 @@ testInVirtualTime('a slow network only delays a request', async () => {
 testInVirtualTime('a request ends 30 seconds after its first failure, with the reason for each node', async () => {
   const { send } = simulate({ a: hang, b: fail, c: () => new Response('', { status: 503 }) })
   const reasons = [/a\/prefix\/: timed out/, /b\/prefix\/: Network connection lost/, /c\/prefix\/: status 503/]
-  await assert.rejects(send(), ({ code, message }) =>
-    code === 'CLUSTER_UNAVAILABLE' && reasons.every((reason) => reason.test(message)))
+  await assert.rejects(
+    send(),
+    ({ code, message }) => code === 'CLUSTER_UNAVAILABLE' && reasons.every((reason) => reason.test(message)),
+  )
   // The first search fails after 3 seconds.
   assert.ok(Math.abs(Date.now() - 33_000) < 1500, `it took ${Date.now()} ms`)
 })
 
 testInVirtualTime('only a failure to connect keeps the mark', async () => {
-  for (const [syscall, mark] of [['connect', 'first'], ['read', 'resend'], [undefined, 'resend']]) {
+  for (const [syscall, mark] of [
+    ['connect', 'first'],
+    ['read', 'resend'],
+    [undefined, 'resend'],
+  ]) {
     const error = new TypeError('fetch failed', { cause: { code: 'ETIMEDOUT', syscall } })
     const { send } = simulate({ a: onStatement(leader, () => Promise.reject(error)), b: follower })
     assert.deepEqual(await send(), ['a first', `b ${mark}`])
@@ -137,7 +155,10 @@ testInVirtualTime('a query is resent if the leader fails in the middle of its re
 testInVirtualTime('a canceled request reports whether it may have run, and affects no other request', async () => {
   const nodes = { a: hang }
   const { send } = simulate(nodes)
-  for (const [node, code] of [[hang, 'CLUSTER_UNAVAILABLE'], [onStatement(leader, hang), 'TRANSACTION_UNKNOWN']]) {
+  for (const [node, code] of [
+    [hang, 'CLUSTER_UNAVAILABLE'],
+    [onStatement(leader, hang), 'TRANSACTION_UNKNOWN'],
+  ]) {
     nodes.a = node
     const controller = new AbortController()
     const canceled = send(controller.signal)
@@ -191,7 +212,12 @@ testInVirtualTime('a control-flow error of Next.js is rethrown only before anyth
     }
   }
   for (const lose of [fail, () => new Response(new ReadableStream({ pull: interrupt }))]) {
-    const nodes = { a: onStatement(leader, () => { nodes.a = interrupt; return lose() }) }
+    const nodes = {
+      a: onStatement(leader, () => {
+        nodes.a = interrupt
+        return lose()
+      }),
+    }
     await assert.rejects(simulate(nodes, { retryTimeoutMs: 1000 }).send(), { code: 'TRANSACTION_UNKNOWN' })
   }
 })
@@ -207,10 +233,18 @@ testInVirtualTime('untrusted certificates fail at once only on all nodes, and be
 
   const nodes = { a: untrusted, b: fail }
   const { send } = simulate(nodes)
-  const loseResponse = onStatement(leader, () => { nodes.b = untrusted; return fail() })
-  for (const [node, attempts] of [[fail, ['b first']], [loseResponse, ['b first', 'b resend']]]) {
+  const loseResponse = onStatement(leader, () => {
+    nodes.b = untrusted
+    return fail()
+  })
+  for (const [node, attempts] of [
+    [fail, ['b first']],
+    [loseResponse, ['b first', 'b resend']],
+  ]) {
     nodes.b = node
-    setTimeout(() => { nodes.b = leader }, 2000)
+    setTimeout(() => {
+      nodes.b = leader
+    }, 2000)
     assert.deepEqual(await send(), attempts)
   }
 })
@@ -227,15 +261,14 @@ test('each key is drawn afresh, without the call that Next.js rejects', async (t
 })
 
 test('QUORLITE_URL lists the nodes, and the returned url leads to none of them', async (t) => {
-  const send = t.mock.fn(async (url) => url.includes('db2') ? leader() : follower())
+  const send = t.mock.fn(async (url) => (url.includes('db2') ? leader() : follower()))
   const { url, fetch } = cluster('https://db1:4001,https://db2:4001', { consistency: 'weak', fetch: send })
   assert.equal(url, 'https://pass-the-fetch-of-cluster.invalid/')
   await fetch(`${url}v2/pipeline`, { method: 'POST', body: '{}' })
-  assert.deepEqual(send.mock.calls.slice(0, 3).map((call) => call.arguments[0]), [
-    'https://db1:4001/version',
-    'https://db2:4001/version',
-    'https://db2:4001/v2/pipeline?level=weak',
-  ])
+  assert.deepEqual(
+    send.mock.calls.slice(0, 3).map((call) => call.arguments[0]),
+    ['https://db1:4001/version', 'https://db2:4001/version', 'https://db2:4001/v2/pipeline?level=weak'],
+  )
 })
 
 testInVirtualTime('transaction() decides by error codes, and stops after ten runs', async (t) => {
@@ -270,7 +303,10 @@ test('invalid settings are rejected without revealing a secret', async () => {
     [['http://a'], { authToken: 'secret' }],
     [['http://a'], { retryTimeoutMs: NaN }],
   ]) {
-    assert.throws(() => cluster(urls, options), (error) => error instanceof TypeError && !/secret/.test(error))
+    assert.throws(
+      () => cluster(urls, options),
+      (error) => error instanceof TypeError && !/secret/.test(error),
+    )
   }
   await assert.rejects(cluster(['http://a']).fetch('http://ab/v2/pipeline'), /only together with its url/)
 })

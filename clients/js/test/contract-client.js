@@ -13,12 +13,15 @@ const OUTCOMES_BY_CODE = {
 }
 
 /** Returns a function that sends one request on a new stream, and returns its rows. */
-function openStream (driverUrl) {
+function openStream(driverUrl) {
   const [, credentials, hosts, query] = /^http:\/\/(?:(.*)@)?([^?]*)\?(.*)$/.exec(driverUrl)
   const parameters = new URLSearchParams(query)
   const retryTimeoutMs = 1000 * parameters.get('retry_timeout')
   const consistency = parameters.get('consistency') ?? undefined
-  const { url, fetch } = cluster(hosts.split(',').map((host) => `http://${host}`), { retryTimeoutMs, consistency })
+  const { url, fetch } = cluster(
+    hosts.split(',').map((host) => `http://${host}`),
+    { retryTimeoutMs, consistency },
+  )
   const headers = credentials ? { Authorization: `Basic ${btoa(credentials)}` } : {}
   let baton = null
   return async (request) => {

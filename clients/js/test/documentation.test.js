@@ -11,7 +11,7 @@ const directory = join(import.meta.dirname, 'generated/examples')
 const readFile = (path) => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8')
 
 /** Writes each example to the file that its first line names, or else to a numbered file. Returns the names. */
-function writeExamples () {
+function writeExamples() {
   rmSync(directory, { recursive: true, force: true })
   mkdirSync(directory)
   symlinkSync('../node', join(directory, 'generated'))
@@ -37,7 +37,10 @@ test('the examples pass tsc --strict, and run while the first node is down', asy
   const log = t.mock.method(console, 'log', () => {})
   process.env.DATABASE_TOKEN = authToken
   for (const name of names) await import(join(directory, name.replace(/ts$/, 'js')))
-  assert.deepEqual(log.mock.calls.map((call) => call.arguments[0]), [100, 130])
+  assert.deepEqual(
+    log.mock.calls.map((call) => call.arguments[0]),
+    [100, 130],
+  )
 })
 
 test('the package has the version of the server and no dependencies', () => {

@@ -14,31 +14,36 @@ const account = sqliteTable('account', { balance: integer() })
 const entry = sqliteTable('entry', { label: text() })
 
 export const orms = {
-  drizzle (config) {
+  drizzle(config) {
     const db = drizzle({ connection: config })
     return {
       insert: async (label) => db.insert(entry).values({ label }),
-      deposit: (label) => db.transaction(async (tx) => {
-        const [{ balance }] = await tx.select().from(account)
-        await tx.update(account).set({ balance: balance + 1 })
-        await tx.insert(entry).values({ label })
-      }),
+      deposit: (label) =>
+        db.transaction(async (tx) => {
+          const [{ balance }] = await tx.select().from(account)
+          await tx.update(account).set({ balance: balance + 1 })
+          await tx.insert(entry).values({ label })
+        }),
     }
   },
 
-  kysely (config) {
+  kysely(config) {
     const db = new Kysely({ dialect: new LibsqlDialect(config) })
     return {
       insert: (label) => db.insertInto('entry').values({ label }).execute(),
-      deposit: (label) => db.transaction().execute(async (tx) => {
-        const { balance } = await tx.selectFrom('account').selectAll().executeTakeFirstOrThrow()
-        await tx.updateTable('account').set({ balance: balance + 1 }).execute()
-        await tx.insertInto('entry').values({ label }).execute()
-      }),
+      deposit: (label) =>
+        db.transaction().execute(async (tx) => {
+          const { balance } = await tx.selectFrom('account').selectAll().executeTakeFirstOrThrow()
+          await tx
+            .updateTable('account')
+            .set({ balance: balance + 1 })
+            .execute()
+          await tx.insertInto('entry').values({ label }).execute()
+        }),
     }
   },
 
-  prisma (config, options) {
+  prisma(config, options) {
     const db = new PrismaClient({
       adapter: new PrismaQuorlite(config, options),
       transactionOptions: { maxWait: 60_000, timeout: 60_000 },
@@ -46,11 +51,12 @@ export const orms = {
     return {
       db,
       insert: async (label) => db.entry.create({ data: { label } }),
-      deposit: (label) => db.$transaction(async (tx) => {
-        const { balance } = await tx.account.findFirstOrThrow()
-        await tx.account.update({ where: { id: 1 }, data: { balance: balance + 1 } })
-        await tx.entry.create({ data: { label } })
-      }),
+      deposit: (label) =>
+        db.$transaction(async (tx) => {
+          const { balance } = await tx.account.findFirstOrThrow()
+          await tx.account.update({ where: { id: 1 }, data: { balance: balance + 1 } })
+          await tx.entry.create({ data: { label } })
+        }),
     }
   },
 }

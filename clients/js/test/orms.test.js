@@ -13,7 +13,7 @@ const fail = () => Promise.reject(new TypeError('fetch failed'))
 const hasCode = (code) => (error) => errorCode(error) === code
 
 /** Returns a `fetch` that loses the response to the first request that matches `pattern`, and then calls `later`. */
-function loseResponse (pattern, later = fetch) {
+function loseResponse(pattern, later = fetch) {
   let isLost = false
   return async (url, init) => {
     if (isLost) return later(url, init)
@@ -26,7 +26,11 @@ function loseResponse (pattern, later = fetch) {
 for (const [name, connect] of Object.entries(orms)) {
   test(`${name} repeats a transaction only if a lost response has rolled it back`, async (t) => {
     const database = await startDatabase(t)
-    for (const [pattern, runs] of [[/BEGIN/, 1], [/UPDATE/i, 2], [/COMMIT/, 1]]) {
+    for (const [pattern, runs] of [
+      [/BEGIN/, 1],
+      [/UPDATE/i, 2],
+      [/COMMIT/, 1],
+    ]) {
       const orm = connect(database.configure({ fetch: loseResponse(pattern) }))
       const work = t.mock.fn(() => orm.deposit(MISLEADING_LABEL))
       await transaction(work)
@@ -38,7 +42,10 @@ for (const [name, connect] of Object.entries(orms)) {
 
   test(`${name} reports an unknown outcome after a lost response and a lasting outage`, async (t) => {
     const database = await startDatabase(t)
-    for (const [operation, pattern] of [['deposit', /COMMIT/], ['insert', /INSERT/i]]) {
+    for (const [operation, pattern] of [
+      ['deposit', /COMMIT/],
+      ['insert', /INSERT/i],
+    ]) {
       const orm = connect(database.configure({ fetch: loseResponse(pattern, fail), retryTimeoutMs: 300 }))
       const work = t.mock.fn(() => orm[operation](MISLEADING_LABEL))
       await assert.rejects(transaction(work), hasCode('TRANSACTION_UNKNOWN'))
@@ -61,15 +68,17 @@ for (const [name, connect] of Object.entries(orms)) {
   test(`${name} takes no lock in the concurrent mode, and is repeated after a conflict`, async (t) => {
     const database = await startDatabase(t)
     const bodies = []
-    const orm = connect(database.configure({
-      transactionMode: 'concurrent',
-      async fetch (url, init) {
-        bodies.push(String(Buffer.from(init.body ?? '')))
-        const isFirstCommit = bodies.at(-1).includes('COMMIT') && work.mock.callCount() === 1
-        if (isFirstCommit) await connect(database.configure()).deposit('other')
-        return fetch(url, init)
-      },
-    }))
+    const orm = connect(
+      database.configure({
+        transactionMode: 'concurrent',
+        async fetch(url, init) {
+          bodies.push(String(Buffer.from(init.body ?? '')))
+          const isFirstCommit = bodies.at(-1).includes('COMMIT') && work.mock.callCount() === 1
+          if (isFirstCommit) await connect(database.configure()).deposit('other')
+          return fetch(url, init)
+        },
+      }),
+    )
     const work = t.mock.fn(() => orm.deposit('a'))
     await transaction(work)
     assert.deepEqual(bodies.join().match(/BEGIN \w+/g), ['BEGIN CONCURRENT', 'BEGIN CONCURRENT'])
@@ -80,7 +89,10 @@ for (const [name, connect] of Object.entries(orms)) {
     const database = await startDatabase(t)
     const send = t.mock.fn(fetch)
     const orm = connect({ ...database.configure({ fetch: send }), authToken: 'wrong' })
-    await assert.rejects(transaction(() => orm.insert('a')), (error) => /401/.test(error.cause ?? error))
+    await assert.rejects(
+      transaction(() => orm.insert('a')),
+      (error) => /401/.test(error.cause ?? error),
+    )
     const attempts = send.mock.calls.filter((call) => /INSERT/i.test(Buffer.from(call.arguments[1].body ?? '')))
     assert.equal(attempts.length, 1)
   })
@@ -103,19 +115,26 @@ test('the concurrent mode changes neither batches, other modes nor values', asyn
 test('Prisma reads 64-bit integers, and keeps the types of other values', async (t) => {
   const { db } = orms.prisma((await startDatabase(t)).configure())
   await db.$executeRaw`CREATE TABLE item (id INTEGER PRIMARY KEY, isSold BOOLEAN)`
-  const items = [{ id: 1n, isSold: false }, { id: 2n ** 60n + 1n, isSold: true }]
+  const items = [
+    { id: 1n, isSold: false },
+    { id: 2n ** 60n + 1n, isSold: true },
+  ]
   for (const data of items) assert.deepEqual(await db.item.create({ data }), data)
   assert.deepEqual(await db.$transaction((tx) => tx.item.findMany()), items)
   assert.deepEqual(await db.$queryRaw`SELECT * FROM item`, items)
-  assert.deepEqual(await db.$queryRaw`SELECT count(*) AS count, max(id) AS id FROM item`, [{ count: 2, id: items[1].id }])
+  assert.deepEqual(await db.$queryRaw`SELECT count(*) AS count, max(id) AS id FROM item`, [
+    { count: 2, id: items[1].id },
+  ])
 })
 
 test('four Prisma clients increment one row without retries', async (t) => {
   const database = await startDatabase(t)
-  await Promise.all(Array.from({ length: 4 }, async () => {
-    const orm = orms.prisma(database.configure())
-    for (let count = 0; count < 25; count++) await orm.deposit('a')
-  }))
+  await Promise.all(
+    Array.from({ length: 4 }, async () => {
+      const orm = orms.prisma(database.configure())
+      for (let count = 0; count < 25; count++) await orm.deposit('a')
+    }),
+  )
   assert.deepEqual(await database.read(), { balance: 100, entries: 100 })
 })
 
@@ -123,11 +142,13 @@ test('a deferred Prisma transaction conflicts, and is repeated', async (t) => {
   const database = await startDatabase(t)
   const { db } = orms.prisma(database.configure(), { transactionMode: 'deferred' })
   let runs = 0
-  await transaction(() => db.$transaction(async (tx) => {
-    const { balance } = await tx.account.findFirstOrThrow()
-    if (++runs === 1) await orms.kysely(database.configure()).deposit('concurrent')
-    await tx.$executeRaw`UPDATE account SET balance = ${balance + 1}`
-  }))
+  await transaction(() =>
+    db.$transaction(async (tx) => {
+      const { balance } = await tx.account.findFirstOrThrow()
+      if (++runs === 1) await orms.kysely(database.configure()).deposit('concurrent')
+      await tx.$executeRaw`UPDATE account SET balance = ${balance + 1}`
+    }),
+  )
   assert.equal(runs, 2)
   assert.deepEqual(await database.read(), { balance: 2, entries: 1 })
 })

@@ -15,7 +15,7 @@ import { cluster } from 'quorlite'
 export const authToken = '5f1c0de5'
 
 /** Starts a node with an empty database for the duration of the test `t`, and returns its URL. */
-export async function startNode (t) {
+export async function startNode(t) {
   const directory = mkdtempSync(join(tmpdir(), 'quorlite-js-'))
   const users = join(directory, 'users.json')
   const hash = createHash('sha256').update(authToken).digest('hex')
@@ -25,6 +25,9 @@ export async function startNode (t) {
   await once(server, 'spawn').catch((cause) => {
     throw new Error('could not start a node; add quorlited to PATH, or set QUORLITED to its path', { cause })
   })
+  // If this process is killed, the kernel closes the watcher's input, and the watcher stops the node.
+  const watcher = spawn('sh', ['-c', `read -r _; kill ${server.pid}`])
+  server.once('exit', () => watcher.kill())
   const log = text(server.stderr)
   t.after(async () => {
     server.kill('SIGKILL')
@@ -36,14 +39,14 @@ export async function startNode (t) {
 }
 
 /** Starts a node with the tables of schema.sql. */
-export async function startDatabase (t) {
+export async function startDatabase(t) {
   const url = await startNode(t)
   const client = createClient({ url, authToken })
   await client.executeMultiple(readFileSync(new URL('schema.sql', import.meta.url), 'utf8'))
   return {
     url,
     configure: (options) => ({ ...cluster([url], options), authToken }),
-    async read () {
+    async read() {
       const { rows } = await client.execute('SELECT balance, (SELECT count(*) FROM entry) AS entries FROM account')
       return { ...rows[0] }
     },

@@ -9,7 +9,7 @@ import { cluster } from 'quorlite'
 const HEAD = 'HTTP/1.1 200 OK\r\nConnection: close\r\nX-Quorlite-Next: done\r\nContent-Type: application/json\r\n'
 
 /** Sends a request to a server that responds to the first attempt with `bytes`, and to others with their mark. */
-async function sendWithFirstResponse (t, bytes) {
+async function sendWithFirstResponse(t, bytes) {
   const server = createServer(async (request, response) => {
     await once(request.resume(), 'end')
     const mark = request.headers['x-quorlite-attempt']

@@ -1,4 +1,5 @@
-// Builds src/ into dist/. `node build.js DIR` writes to another directory, e.g. to compare it with the committed bundle.
+// Builds src/ into dist/. `node build.js DIR` writes to another directory, e.g. to compare it with the committed
+// bundle.
 import { cpSync, rmSync } from "node:fs";
 import { build } from "esbuild";
 
@@ -6,7 +7,13 @@ const outDir = process.argv[2] ?? "dist";
 rmSync(outDir, { recursive: true, force: true });
 await build({
   // The editor and the plot are separate bundles, so that only the Query page has to load them.
-  entryPoints: { "js/theme": "src/theme.ts", "js/console": "src/main.tsx", "js/editor": "src/query/editor.ts", "js/plot": "src/query/plot.ts", "css/console": "src/console.css" },
+  entryPoints: {
+    "js/theme": "src/theme.ts",
+    "js/console": "src/main.tsx",
+    "js/editor": "src/query/editor.ts",
+    "js/plot": "src/query/plot.ts",
+    "css/console": "src/console.css",
+  },
   external: ["./editor.js", "./plot.js"],
   outdir: `${outDir}/static`,
   bundle: true,

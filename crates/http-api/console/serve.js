@@ -13,14 +13,21 @@ createServer(async (incoming, outgoing) => {
   if (path.startsWith("/console/")) {
     const name = path.slice("/console/".length) || "index.html";
     const content = await readFile(`dist/${name.replaceAll("..", "")}`).catch(() => null);
-    outgoing.writeHead(content ? 200 : 404, { "content-type": TYPES[name.split(".").at(-1)] ?? "text/plain", "content-security-policy": POLICY });
+    outgoing.writeHead(content ? 200 : 404, {
+      "content-type": TYPES[name.split(".").at(-1)] ?? "text/plain",
+      "content-security-policy": POLICY,
+    });
     outgoing.end(content);
     return;
   }
-  const upstream = request(new URL(incoming.url, node), { method: incoming.method, headers: incoming.headers }, (response) => {
-    outgoing.writeHead(response.statusCode, response.headers);
-    response.pipe(outgoing);
-  });
+  const upstream = request(
+    new URL(incoming.url, node),
+    { method: incoming.method, headers: incoming.headers },
+    (response) => {
+      outgoing.writeHead(response.statusCode, response.headers);
+      response.pipe(outgoing);
+    },
+  );
   // Drop the connection instead of returning 502, so that the browser sees the same network error as without the proxy.
   upstream.on("error", () => incoming.destroy());
   outgoing.on("close", () => upstream.destroy());

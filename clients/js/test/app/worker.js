@@ -7,7 +7,7 @@ import { configure, handle } from './handler.js'
 const config = configure(SETTINGS)
 
 export default {
-  async fetch (request) {
+  async fetch(request) {
     return new Response(await handle(new URL(request.url).pathname, (name) => orms[name](config)))
   },
 }

@@ -21,7 +21,9 @@ await build({
 })
 
 // Without the second flag, workerd would tolerate a promise that one request creates and another awaits.
-writeFileSync('config.capnp', `
+writeFileSync(
+  'config.capnp',
+  `
   using Workerd = import "/workerd/workerd.capnp";
   const config :Workerd.Config = (
     services = [
@@ -37,5 +39,6 @@ writeFileSync('config.capnp', `
     ],
     sockets = [(name = "http", address = "127.0.0.1:${port}", service = "main")],
   );
-`)
+`,
+)
 execFileSync(workerd.default, ['serve', 'config.capnp'], { stdio: 'inherit' })

@@ -6,7 +6,8 @@ const english = new Intl.NumberFormat("en-US");
 export const formatCount = (n: number): string => english.format(Math.round(n));
 
 /** `1 row`, `3 rows` */
-export const pluralize = (n: number, singular: string, plural = `${singular}s`): string => `${formatCount(n)} ${n === 1 ? singular : plural}`;
+export const pluralize = (n: number, singular: string, plural = `${singular}s`): string =>
+  `${formatCount(n)} ${n === 1 ? singular : plural}`;
 
 /** Formats a short duration, given in seconds: `0.3 ms`, `21 ms`, `1.4 s`. */
 export function formatLatency(value: number): string {
@@ -32,7 +33,9 @@ export function formatBytes(value: number): string {
   return `${unit === 0 || value >= 100 ? Math.round(value) : value.toPrecision(3)} ${UNITS[unit]}`;
 }
 
-/** Formats a backup location from `/status`, which uses rqlite's notation `dir:/backups, file:main.sqlite` for a path. */
+/**
+ * Formats a backup location from `/status`, which uses rqlite's notation `dir:/backups, file:main.sqlite` for a path.
+ */
 export const formatDestination = (destination: string): string => destination.replace(/^dir:(.*?)\/*, file:/, "$1/");
 
 const twoDigits = (n: number): string => String(n).padStart(2, "0");
@@ -46,7 +49,8 @@ export function formatTime(epochMs: number): string {
 }
 
 /** Like `formatTime`, with seconds: `09:41:07`. */
-export const formatTimestamp = (epochMs: number): string => `${formatTime(epochMs)}:${twoDigits(new Date(epochMs).getSeconds())}`;
+export const formatTimestamp = (epochMs: number): string =>
+  `${formatTime(epochMs)}:${twoDigits(new Date(epochMs).getSeconds())}`;
 
 /** `n2`, `n2 and n3`, `n2, n3 and n4` */
 export function formatList(words: string[], conjunction = "and"): string {

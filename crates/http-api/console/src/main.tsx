@@ -10,7 +10,20 @@ import { ClusterName, loadClusterName } from "./cluster/name";
 import { BackupPage, isBackupProblem } from "./backup/page";
 import { ClusterPage, OtherConsoles, currentHealth } from "./cluster/page";
 import { consoleUrl } from "./cluster/nodes";
-import { localId, isLeader, isReplica, leader, currentUser, hasPermission, isStatusDenied, members, offlineSince, problems, status, startPolling } from "./cluster/state";
+import {
+  localId,
+  isLeader,
+  isReplica,
+  leader,
+  currentUser,
+  hasPermission,
+  isStatusDenied,
+  members,
+  offlineSince,
+  problems,
+  status,
+  startPolling,
+} from "./cluster/state";
 
 import { DataPage } from "./data/page";
 import { QueryPage } from "./query/page";
@@ -20,7 +33,14 @@ import { activeDialog, CommandPalette, ShortcutsDialog, toggleTheme } from "./ui
 import { installShortcuts } from "./ui/keys";
 import { Menu, MenuButton } from "./ui/menu";
 
-const PAGES = { cluster: ClusterPage, query: QueryPage, data: DataPage, statements: StatementsPage, events: EventsPage, backup: BackupPage };
+const PAGES = {
+  cluster: ClusterPage,
+  query: QueryPage,
+  data: DataPage,
+  statements: StatementsPage,
+  events: EventsPage,
+  backup: BackupPage,
+};
 type PageName = keyof typeof PAGES;
 
 const route = signal(location.hash.slice(1));
@@ -37,12 +57,18 @@ function NodeBadge() {
   const problem = offlineSince.value ? "unreachable" : status.value && !leader.value ? "no leader" : "";
   const role = problem || (isLeader.value ? "leader" : isReplica.value ? "read replica" : "follower");
   const actions = () => [
-    ...members.value.filter((member) => member.id !== localId.value && member.api_addr).map((member) => ({ name: `Open ${member.id}'s console`, href: consoleUrl(member, location.hash) })),
+    ...members.value
+      .filter((member) => member.id !== localId.value && member.api_addr)
+      .map((member) => ({ name: `Open ${member.id}'s console`, href: consoleUrl(member, location.hash) })),
     { name: `Version ${status.value?.build.version.replace(/^v/, "")}`, href: apiUrl("/licenses") },
   ];
   if (!localId.value) return null;
   return (
-    <MenuButton label={`This console is served by ${localId.value}, ${role}. Open another node's console`} class={`here ${problem ? "bad" : isLeader.value ? "is-leader" : ""}`} actions={actions}>
+    <MenuButton
+      label={`This console is served by ${localId.value}, ${role}. Open another node's console`}
+      class={`here ${problem ? "bad" : isLeader.value ? "is-leader" : ""}`}
+      actions={actions}
+    >
       <b>{localId.value}</b> <i>{role}</i>
     </MenuButton>
   );
@@ -112,7 +138,14 @@ function Console() {
   const Page: (props: { rest: string[] }) => ComponentChildren = PAGES[name];
   return (
     <>
-      <a class="skip" href="#main" onClick={(event) => (event.preventDefault(), document.querySelector<HTMLElement>("main")?.focus())}>
+      <a
+        class="skip"
+        href="#main"
+        onClick={(event) => {
+          event.preventDefault();
+          document.querySelector<HTMLElement>("main")?.focus();
+        }}
+      >
         Skip to content
       </a>
       <TopBar name={name} />

@@ -1,4 +1,5 @@
-// Runs the browser tests against real nodes. It is started by `tests/console/test_console.py`, which manages the node processes.
+// Runs the browser tests against real nodes. It is started by `tests/console/test_console.py`, which manages the node
+// processes.
 import assert from "node:assert/strict";
 import { tmpdir } from "node:os";
 import { createInterface } from "node:readline";
@@ -24,7 +25,11 @@ async function controlNode(verb, name) {
 
 /** Executes statements directly through the HTTP API. */
 async function execute(url, ...statements) {
-  const response = await fetch(`${url}/db/execute`, { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(statements) });
+  const response = await fetch(`${url}/db/execute`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify(statements),
+  });
   const { results, error } = await response.json();
   assert.equal(error ?? results.find((result) => result.error)?.error, undefined);
   return results;
@@ -33,31 +38,43 @@ async function execute(url, ...statements) {
 async function leader() {
   for (;;) {
     for (const url of Object.values(nodes)) {
-      const found = await fetch(`${url}/nodes?ver=2&timeout=1s`).then((response) => response.json(), () => ({ nodes: [] }));
+      const found = await fetch(`${url}/nodes?ver=2&timeout=1s`).then(
+        (response) => response.json(),
+        () => ({ nodes: [] }),
+      );
       const leaderNode = found.nodes?.find((node) => node.leader);
       if (leaderNode) return leaderNode.id;
     }
   }
 }
 
-const browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium", args: ["--no-sandbox"] });
+const browser = await chromium.launch({
+  executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
+  args: ["--no-sandbox"],
+});
 
 /**
- * Opens the console. `page.check()` fails if the page logged an error or sent a cross-origin request. Set `page.mayFail` to
- * ignore failed requests, e.g. while a node is down.
+ * Opens the console. `page.check()` fails if the page logged an error or sent a cross-origin request. Set
+ * `page.mayFail` to ignore failed requests, e.g. while a node is down.
  */
 async function open(url, options = {}) {
-  const context = await browser.newContext({ viewport: { width: 1440, height: 900 }, acceptDownloads: true, ...options });
+  const context = await browser.newContext({
+    viewport: { width: 1440, height: 900 },
+    acceptDownloads: true,
+    ...options,
+  });
   const page = await context.newPage();
   const problems = [];
   page.setDefaultTimeout(20_000);
   page.on("pageerror", (error) => problems.push(`error: ${error.stack}`));
   page.on("console", (message) => {
     const isExpected = page.mayFail && message.text().startsWith("Failed to load resource");
-    if (message.type() === "error" && !isExpected) problems.push(`console: ${message.text()} ${message.location().url}`);
+    if (message.type() === "error" && !isExpected)
+      problems.push(`console: ${message.text()} ${message.location().url}`);
   });
   page.on("request", (request) => {
-    if (!/^(blob|data):/.test(request.url()) && new URL(request.url()).origin !== new URL(page.origin ?? url).origin) problems.push(`loads ${request.url()}`);
+    if (!/^(blob|data):/.test(request.url()) && new URL(request.url()).origin !== new URL(page.origin ?? url).origin)
+      problems.push(`loads ${request.url()}`);
   });
   page.check = () => assert.deepEqual(problems, []);
   await page.goto(`${url}/console/`);
@@ -65,7 +82,17 @@ async function open(url, options = {}) {
 }
 
 const world = { browser, nodes, controlNode, execute, leader, open };
-const tests = { ...cluster, ...query, ...data, ...backup, ...activity, ...accessibility, ...permissions, ...stream, ...failover };
+const tests = {
+  ...cluster,
+  ...query,
+  ...data,
+  ...backup,
+  ...activity,
+  ...accessibility,
+  ...permissions,
+  ...stream,
+  ...failover,
+};
 const filters = process.argv.slice(2);
 let failed = 0;
 for (const [name, test] of Object.entries(tests)) {
@@ -79,7 +106,11 @@ for (const [name, test] of Object.entries(tests)) {
     console.log(`FAIL ${name}: ${error.stack}`);
     const page = browser.contexts().at(-1)?.pages()[0];
     const screenshot = `${tmpdir()}/quorlite-console-${failed}.png`;
-    if (page) await page.screenshot({ path: screenshot }).then(() => console.log(`screenshot: ${screenshot}`), () => {});
+    if (page)
+      await page.screenshot({ path: screenshot }).then(
+        () => console.log(`screenshot: ${screenshot}`),
+        () => {},
+      );
   }
   for (const context of browser.contexts()) await context.close();
 }

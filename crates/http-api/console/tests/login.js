@@ -3,7 +3,10 @@
 import { chromium } from "playwright-core";
 
 const [url, username, password, sql] = process.argv.slice(2);
-const browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium", args: ["--no-sandbox"] });
+const browser = await chromium.launch({
+  executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
+  args: ["--no-sandbox"],
+});
 try {
   const page = await browser.newPage({ httpCredentials: { username, password } });
   await page.goto(url);

@@ -2,5 +2,13 @@
 import { build } from "esbuild";
 
 const outfile = "node_modules/.unit.test.mjs";
-await build({ entryPoints: ["tests/unit.test.ts"], outfile, bundle: true, platform: "node", format: "esm", jsx: "automatic", jsxImportSource: "preact" });
+await build({
+  entryPoints: ["tests/unit.test.ts"],
+  outfile,
+  bundle: true,
+  platform: "node",
+  format: "esm",
+  jsx: "automatic",
+  jsxImportSource: "preact",
+});
 await import(`../${outfile}`);

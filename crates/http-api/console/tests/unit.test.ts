@@ -17,7 +17,7 @@ import { computePoint } from "../src/cluster/points";
 
 const RESPONSE =
   '{"results":[{"columns":["a","b"],"types":["integer","text"],"values":[[1,"x],[\\""],[9007199254740993,null],[[0,255],"é"]],"time":0.5},' +
-  '{"columns":["c"],"types":["real"]},{"rows_affected":2},{"columns":["d"],"types":["text"],"values":[["0.1234567890123456789"],[0.12345678901234567]],"error":"cut"}]}';
+  '{"columns":["c"],"types":["real"]},{"rows_affected":2},{"columns":["d"],"types":["text"],"values":[["0.1234567890123456789"],[0.12345678901234566]],"error":"cut"}]}';
 
 test("rows are parsed correctly for every chunk size", () => {
   for (let size = 1; size <= RESPONSE.length; size++) {
@@ -29,8 +29,12 @@ test("rows are parsed correctly for every chunk size", () => {
     });
     for (let from = 0; from < RESPONSE.length; from += size) assert.ok(reader.push(RESPONSE.slice(from, from + size)));
     const { results } = reader.finish();
-    assert.deepEqual(rows[0], [[1, 'x],["'], [9007199254740993n, null], [Uint8Array.of(0, 255), "é"]]);
-    assert.deepEqual(rows[3], [["0.1234567890123456789"], [0.12345678901234567]]);
+    assert.deepEqual(rows[0], [
+      [1, 'x],["'],
+      [9007199254740993n, null],
+      [Uint8Array.of(0, 255), "é"],
+    ]);
+    assert.deepEqual(rows[3], [["0.1234567890123456789"], [0.12345678901234566]]);
     assert.equal(results[0]?.time, 0.5);
     assert.equal(results[2]?.rows_affected, 2);
     assert.equal(results[3]?.error, "cut");
@@ -43,7 +47,9 @@ test("the row callback can stop the reader", () => {
 });
 
 test("large integers keep their precision, and digits in strings are left alone", () => {
-  assert.deepEqual(parseRows('[-9223372036854775808,"9223372036854775807",1234567890123456,1e300]'), [[-9223372036854775808n, "9223372036854775807", 1234567890123456, 1e300]]);
+  assert.deepEqual(parseRows('[-9223372036854775808,"9223372036854775807",1234567890123456,1e300]'), [
+    [-9223372036854775808n, "9223372036854775807", 1234567890123456, 1e300],
+  ]);
 });
 
 test("REAL values keep their type when they are parsed, exported and bound", () => {
@@ -54,7 +60,11 @@ test("REAL values keep their type when they are parsed, exported and bound", () 
 });
 
 test("statements are sent with exact values", () => {
-  const sent = encodeStatements([{ sql: "a" }, { sql: "b", values: [9007199254740993n, new NumberLiteral("5.0"), null, Uint8Array.of(1, 2), 'q"'] }, { sql: "c", named: { x: 1 } }]);
+  const sent = encodeStatements([
+    { sql: "a" },
+    { sql: "b", values: [9007199254740993n, new NumberLiteral("5.0"), null, Uint8Array.of(1, 2), 'q"'] },
+    { sql: "c", named: { x: 1 } },
+  ]);
   assert.equal(sent, '["a",["b",9007199254740993,5.0,null,[1,2],"q\\""],["c",{"x":1}]]');
 });
 
@@ -66,7 +76,14 @@ CREATE TEMP TRIGGER r AFTER INSERT ON t BEGIN
 END;
 WITH q(a) AS (SELECT 1) INSERT INTO t SELECT * FROM q`;
   const parts = splitStatements(text);
-  assert.deepEqual(parts.map((part) => [part.verb, part.line]), [["SELECT", 2], ["CREATE", 3], ["INSERT", 6]]);
+  assert.deepEqual(
+    parts.map((part) => [part.verb, part.line]),
+    [
+      ["SELECT", 2],
+      ["CREATE", 3],
+      ["INSERT", 6],
+    ],
+  );
   assert.deepEqual(parts[0]?.parameters, [":x", "?"]);
   assert.ok(parts[0]?.words.has("a;b") && parts[0].words.has("t"));
   assert.ok(parts[1]?.sql.endsWith("END"));
@@ -79,20 +96,39 @@ WITH q(a) AS (SELECT 1) INSERT INTO t SELECT * FROM q`;
 
 test("DROP TABLE is recognized in any spelling, and nothing else is", () => {
   const dropped = (text: string) => splitStatements(text).map(droppedTable);
-  assert.deepEqual(dropped('drop /* x */ Table a; DROP TABLE IF EXISTS main."b c"; DROP TABLE[if]; DROP TABLE if'), ["a", 'main."b c"', "[if]", "if"]);
+  assert.deepEqual(dropped('drop /* x */ Table a; DROP TABLE IF EXISTS main."b c"; DROP TABLE[if]; DROP TABLE if'), [
+    "a",
+    'main."b c"',
+    "[if]",
+    "if",
+  ]);
   const others = `SELECT 'DROP TABLE a'; EXPLAIN DROP TABLE a; DROP INDEX "table"; DROP VIEW v; DROP TABLE`;
   assert.deepEqual(dropped(others), Array(5).fill(undefined));
 });
 
 test("parameter types are inferred from their syntax", () => {
-  assert.deepEqual(["12", "-1.5e3", "x'00ff'", "null", "12a", "'12'", ""].map(inferredType), ["number", "number", "blob", "NULL", "text", "text", "text"]);
+  assert.deepEqual(["12", "-1.5e3", "x'00ff'", "null", "12a", "'12'", ""].map(inferredType), [
+    "number",
+    "number",
+    "blob",
+    "NULL",
+    "text",
+    "text",
+    "text",
+  ]);
   assert.equal(parseValue("'it''s'"), "it's");
-  assert.deepEqual(["+5", ".5", "5.", "007", "-.5e2"].map((typed) => JSON.parse((parseValue(typed) as NumberLiteral).text)), [5, 0.5, 5, 7, -50]);
-  assert.deepEqual(parameterNames(splitStatements("SELECT ?, :a, ?, :a")[0]!), ["?1", ":a", "?3"]);
+  assert.deepEqual(
+    ["+5", ".5", "5.", "007", "-.5e2"].map((typed) => JSON.parse((parseValue(typed) as NumberLiteral).text)),
+    [5, 0.5, 5, 7, -50],
+  );
+  assert.deepEqual(splitStatements("SELECT ?, :a, ?, :a").map(parameterNames), [["?1", ":a", "?3"]]);
 });
 
 test("quantiles are interpolated within a bucket", () => {
-  const page = (a: number, b: number) => parseMetrics(`# HELP x\nd_bucket{operation="execute",le="0.001"} ${a}\nd_bucket{operation="execute",le="0.01"} ${b}\nd_bucket{operation="execute",le="+Inf"} ${b}`);
+  const page = (a: number, b: number) =>
+    parseMetrics(
+      `# HELP x\nd_bucket{operation="execute",le="0.001"} ${a}\nd_bucket{operation="execute",le="0.01"} ${b}\nd_bucket{operation="execute",le="+Inf"} ${b}`,
+    );
   assert.equal(quantile(0.5, page(10, 10), page(20, 20), "d", 'operation="execute"'), 0.0005);
   assert.ok(Number.isNaN(quantile(0.5, page(1, 1), page(1, 1), "d", 'operation="execute"')));
 });
@@ -105,7 +141,15 @@ test("durations, sizes and lists are formatted for display", () => {
   assert.equal(parseDurationSeconds("1h2m3.5s"), 3723.5);
 });
 
-const member = (id: string, overrides: Partial<Member> = {}): Member => ({ id, addr: "", version: "v1", voter: true, reachable: true, leader: id === "n1", ...overrides });
+const member = (id: string, overrides: Partial<Member> = {}): Member => ({
+  id,
+  addr: "",
+  version: "v1",
+  voter: true,
+  reachable: true,
+  leader: id === "n1",
+  ...overrides,
+});
 const cluster = (members: Member[], overrides: Partial<ClusterState> = {}): ClusterState => ({
   localId: "n1",
   leader: "n1",
@@ -119,48 +163,122 @@ const cluster = (members: Member[], overrides: Partial<ClusterState> = {}): Clus
 });
 
 test("the health summary reports a problem of several nodes once", () => {
-  const problem = (node: string, description: string, remedy = "start it") => ({ name: "node_unreachable", severity: "warning" as const, node, summary: "down", description, remedy });
+  const problem = (node: string, description: string, remedy = "start it") => ({
+    name: "node_unreachable",
+    severity: "warning" as const,
+    node,
+    summary: "down",
+    description,
+    remedy,
+  });
   const assess = (...problems: ClusterState["problems"]) => assessHealth(cluster([], { problems }));
-  assert.deepEqual(assess(problem("n3", "refused"), problem("n2", "refused")), { level: "warn", title: "n2 and n3: down.", text: "Details: refused. Remedy: start it.", otherProblems: [] });
-  assert.equal(assess(problem("n2", "refused"), problem("n3", "reset")).text, "Details: refused (n2); reset (n3). Remedy: start it.");
-  assert.equal(assess(problem("n2", "refused"), problem("n3", "timed out", "wait longer")).otherProblems?.[0]?.text, "Details: timed out. Remedy: wait longer.");
+  assert.deepEqual(assess(problem("n3", "refused"), problem("n2", "refused")), {
+    level: "warn",
+    title: "n2 and n3: down.",
+    text: "Details: refused. Remedy: start it.",
+    otherProblems: [],
+  });
+  assert.equal(
+    assess(problem("n2", "refused"), problem("n3", "reset")).text,
+    "Details: refused (n2); reset (n3). Remedy: start it.",
+  );
+  assert.equal(
+    assess(problem("n2", "refused"), problem("n3", "timed out", "wait longer")).otherProblems?.[0]?.text,
+    "Details: timed out. Remedy: wait longer.",
+  );
 });
 
 test("the health summary reports the most serious problem of the server's list", () => {
   const summary = (state: ClusterState) => [assessHealth(state).title, assessHealth(state).text].join(" ");
   const three = [member("n1"), member("n2"), member("n3")];
-  assert.equal(summary(cluster(three)), "n1 is the leader, and all 3 voters are up. The cluster can tolerate one voter failure.");
-  assert.equal(summary(cluster(three.slice(0, 2))), "n1 is the leader, and both voters are up. If any voter fails, writes will stop.");
+  assert.equal(
+    summary(cluster(three)),
+    "n1 is the leader, and all 3 voters are up. The cluster can tolerate one voter failure.",
+  );
+  assert.equal(
+    summary(cluster(three.slice(0, 2))),
+    "n1 is the leader, and both voters are up. If any voter fails, writes will stop.",
+  );
   assert.match(summary(cluster(three, { offlineSince: 1, leader: "" })), /^The console cannot reach n1\./);
   assert.match(summary(cluster([member("n1")])), /^n1 is the only voter: there is no fault tolerance\./);
   const problems: ClusterState["problems"] = [
-    { name: "archive_failing", severity: "critical", node: "n1", summary: "log archiving is failing", description: "the bucket does not exist", remedy: "create it" },
-    { name: "slow_fsync", severity: "warning", node: "n3", summary: "fsync is slow", description: "an fsync took 2s", remedy: "check the disk" },
+    {
+      name: "archive_failing",
+      severity: "critical",
+      node: "n1",
+      summary: "log archiving is failing",
+      description: "the bucket does not exist",
+      remedy: "create it",
+    },
+    {
+      name: "slow_fsync",
+      severity: "warning",
+      node: "n3",
+      summary: "fsync is slow",
+      description: "an fsync took 2s",
+      remedy: "check the disk",
+    },
   ];
   assert.deepEqual(assessHealth(cluster(three, { problems })), {
     level: "critical",
     title: "n1: log archiving is failing.",
     text: "Details: the bucket does not exist. Remedy: create it.",
-    otherProblems: [{ level: "warn", title: "n3: fsync is slow.", text: "Details: an fsync took 2s. Remedy: check the disk." }],
+    otherProblems: [
+      { level: "warn", title: "n3: fsync is slow.", text: "Details: an fsync took 2s. Remedy: check the disk." },
+    ],
   });
   assert.match(summary(cluster(three, { problems, offlineSince: 1 })), /^The console cannot reach n1\./);
   const replica = member("r1", { voter: false });
-  assert.match(summary(cluster([...three, replica], { lagOf: (candidate) => (candidate === replica ? 5000 : 0), catchUpSeconds: () => 120 })), /r1 is catching up, about 2 min left\.$/);
+  assert.match(
+    summary(
+      cluster([...three, replica], {
+        lagOf: (candidate) => (candidate === replica ? 5000 : 0),
+        catchUpSeconds: () => 120,
+      }),
+    ),
+    /r1 is catching up, about 2 min left\.$/,
+  );
 });
 
 test("a job shows its progress and the time left, if they are known", () => {
-  const job = { kind: "send_database", peer: "n4", phase: "copying", done_bytes: 2e9, total_bytes: 8e9, seconds_left: 120 };
-  assert.equal(describeJob(job), `Transfer to n4: copying, ${formatBytes(2e9)} of ${formatBytes(8e9)}, about 2 min left.`);
-  assert.equal(describeJob({ kind: "restore", peer: null, phase: "installing", done_bytes: 0, total_bytes: null, seconds_left: null }), "Restore: installing.");
+  const job = {
+    kind: "send_database",
+    peer: "n4",
+    phase: "copying",
+    done_bytes: 2e9,
+    total_bytes: 8e9,
+    seconds_left: 120,
+  };
+  assert.equal(
+    describeJob(job),
+    `Transfer to n4: copying, ${formatBytes(2e9)} of ${formatBytes(8e9)}, about 2 min left.`,
+  );
+  assert.equal(
+    describeJob({
+      kind: "restore",
+      peer: null,
+      phase: "installing",
+      done_bytes: 0,
+      total_bytes: null,
+      seconds_left: null,
+    }),
+    "Restore: installing.",
+  );
 });
 
 test("CSV and JSON distinguish NULL, empty strings, numbers, text and BLOBs", () => {
   const row: Cell[] = [null, "", 7, "7", "007", 1, "true", 9007199254740993n, Uint8Array.of(0, 255), "\\x00"];
   const columns = row.map((_, i) => `c${i}`);
-  assert.equal(formatRows("csv", columns, [row]).split("\r\n")[1], ',"",7,"7",007,1,true,9007199254740993,\\x00ff,"\\x00"');
+  assert.equal(
+    formatRows("csv", columns, [row]).split("\r\n")[1],
+    ',"",7,"7",007,1,true,9007199254740993,\\x00ff,"\\x00"',
+  );
   assert.equal(formatRows("csv", ["a", "b"], [[".5", "."]]), 'a,b\r\n".5",.\r\n');
   assert.equal(formatRows("csv", ["a"], [[null]]), "a\r\n\\N\r\n");
-  assert.equal(formatRows("json", ["a", "b", "c"], [[1, Uint8Array.of(0, 255), null]]), '[\n{"a":1,"b":{"$blob":"00ff"},"c":null}\n]\n');
+  assert.equal(
+    formatRows("json", ["a", "b", "c"], [[1, Uint8Array.of(0, 255), null]]),
+    '[\n{"a":1,"b":{"$blob":"00ff"},"c":null}\n]\n',
+  );
 });
 
 test("a point has the utilization of the write lock and the conflicts", () => {
@@ -174,19 +292,61 @@ test("a point has the utilization of the write lock and the conflicts", () => {
       ['quorlite_transactions_total{outcome="conflict"}', at * 2],
     ]);
   const { lockHeld, lockWaiters, commits, conflicts } = computePoint([sample(3), sample(6)]);
-  assert.deepEqual({ lockHeld, lockWaiters, commits, conflicts }, { lockHeld: 50, lockWaiters: 7, commits: 10, conflicts: 2 });
+  assert.deepEqual(
+    { lockHeld, lockWaiters, commits, conflicts },
+    { lockHeld: 50, lockWaiters: 7, commits: 10, conflicts: 2 },
+  );
 });
 
 test("a time series accepts SQLite's time formats in any order", () => {
   const march = Date.UTC(2026, 2, 1) / 1000;
-  for (const cell of ["2026-03", "2026-03-01", "2026-03-01 00", "2026-03-01 00:00:00.000000", "2026-03-01T01:00+01:00", march, march * 1000]) assert.equal(parseTime(cell), march, String(cell));
+  for (const cell of [
+    "2026-03",
+    "2026-03-01",
+    "2026-03-01 00",
+    "2026-03-01 00:00:00.000000",
+    "2026-03-01T01:00+01:00",
+    march,
+    march * 1000,
+  ])
+    assert.equal(parseTime(cell), march, String(cell));
   for (const cell of ["Gent 1", "2026-13", 2026, null]) assert.equal(parseTime(cell), NaN, String(cell));
-  assert.deepEqual(toTimeSeries([[march + 2, 5], [null, 6], [march, 7n], [march + 1, null]], 0, 1), [[march, march + 1, march + 2], [7, null, 5]]);
-  assert.equal(toTimeSeries([["2026-03", 1], ["2026-04", 2], ["total", 3]], 0, 1), null);
+  assert.deepEqual(
+    toTimeSeries(
+      [
+        [march + 2, 5],
+        [null, 6],
+        [march, 7n],
+        [march + 1, null],
+      ],
+      0,
+      1,
+    ),
+    [
+      [march, march + 1, march + 2],
+      [7, null, 5],
+    ],
+  );
+  assert.equal(
+    toTimeSeries(
+      [
+        ["2026-03", 1],
+        ["2026-04", 2],
+        ["total", 3],
+      ],
+      0,
+      1,
+    ),
+    null,
+  );
 });
 
 test("a very short sampling interval reuses the previous rate", () => {
-  const sample = (at: number, reads: number) => new Map([["at", at], ['quorlite_reads_total{level="weak"}', reads]]);
+  const sample = (at: number, reads: number) =>
+    new Map([
+      ["at", at],
+      ['quorlite_reads_total{level="weak"}', reads],
+    ]);
   const history = [sample(0, 0), sample(3, 30)];
   assert.equal(computePoint(history).reads, 10);
   assert.equal(computePoint([...history, sample(3.01, 50)]).reads, 10);

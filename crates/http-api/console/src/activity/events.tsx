@@ -75,7 +75,11 @@ function Events() {
         </label>
       </div>
       <ActivityProblems activity={activity} />
-      {activity.data ? <EventTable events={events.filter((event) => !kind || event.kind === kind)} /> : !activity.error && <p class="note delayed">Loading…</p>}
+      {activity.data ? (
+        <EventTable events={events.filter((event) => !kind || event.kind === kind)} />
+      ) : (
+        !activity.error && <p class="note delayed">Loading…</p>
+      )}
     </section>
   );
 }

@@ -38,7 +38,8 @@ export function useActivity<T>(path: string, refreshMs?: number): Activity<T> {
       scheduleNext();
     };
     const scheduleNext = () => {
-      if (refreshMs && !request.signal.aborted) timer = setTimeout(() => (document.hidden ? scheduleNext() : load()), refreshMs);
+      if (refreshMs && !request.signal.aborted)
+        timer = setTimeout(() => (document.hidden ? scheduleNext() : load()), refreshMs);
     };
     void load();
     return () => {

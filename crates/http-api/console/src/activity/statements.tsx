@@ -16,7 +16,8 @@ const PATH = "/quorlite/statements";
 const TITLE = "Statement statistics";
 
 /** Point reads take microseconds, which `formatLatency` would show as zero. */
-const formatSeconds = (seconds: number): string => (seconds > 0 && seconds < 0.001 ? `${Math.round(seconds * 1e6)} µs` : formatLatency(seconds));
+const formatSeconds = (seconds: number): string =>
+  seconds > 0 && seconds < 0.001 ? `${Math.round(seconds * 1e6)} µs` : formatLatency(seconds);
 
 /** The counters, by their field name, which is also the value of the `sort` parameter. */
 const COLUMNS = [
@@ -49,7 +50,8 @@ function confirmReset(onReset: () => void): void {
       const { nodes } = await fetchJson<{ nodes: MemberResponse[] }>(`${PATH}?${MEMBER_TIMEOUT}`, { method: "DELETE" });
       onReset();
       const failed = nodes.filter((node) => node.error).map((node) => node.id);
-      if (failed.length > 0) throw new Error(`${formatList(failed)} did not respond. The statistics of the other nodes were reset.`);
+      if (failed.length > 0)
+        throw new Error(`${formatList(failed)} did not respond. The statistics of the other nodes were reset.`);
     },
   };
 }
@@ -80,7 +82,15 @@ function StatementDetails({ statement: { sql, has_plan } }: { statement: Stateme
   );
 }
 
-function StatementTable({ statements, sort, onSort }: { statements: StatementStatistics[]; sort: Counter; onSort: (field: Counter) => void }) {
+function StatementTable({
+  statements,
+  sort,
+  onSort,
+}: {
+  statements: StatementStatistics[];
+  sort: Counter;
+  onSort: (field: Counter) => void;
+}) {
   const [openId, setOpenId] = useState("");
   return (
     <div class="scroll">
@@ -100,7 +110,11 @@ function StatementTable({ statements, sort, onSort }: { statements: StatementSta
             <Fragment key={statement.id}>
               <tr>
                 <td>
-                  <button class="sql" aria-expanded={statement.id === openId} onClick={() => setOpenId(statement.id === openId ? "" : statement.id)}>
+                  <button
+                    class="sql"
+                    aria-expanded={statement.id === openId}
+                    onClick={() => setOpenId(statement.id === openId ? "" : statement.id)}
+                  >
                     <code>{statement.sql}</code>
                   </button>
                 </td>
@@ -129,14 +143,18 @@ function Statements() {
   const [sort, setSort] = useState<Counter>("total_time");
   const [node, setNode] = useState("");
   // The list is not refreshed automatically, because its rows would move while the user reads a plan.
-  const activity = useActivity<{ statements: StatementStatistics[]; count: number; evictions: number }>(`${PATH}?sort=${sort}${node && `&node=${encodeURIComponent(node)}`}`);
+  const activity = useActivity<{ statements: StatementStatistics[]; count: number; evictions: number }>(
+    `${PATH}?sort=${sort}${node && `&node=${encodeURIComponent(node)}`}`,
+  );
   const { data } = activity;
   return (
     <section class="page activity">
       <div class="headline">
         <div>
           <h1>{TITLE}</h1>
-          <p>Totals since each node started or was reset. Values are omitted. Select a statement to see its query plan.</p>
+          <p>
+            Totals since each node started or was reset. Values are omitted. Select a statement to see its query plan.
+          </p>
         </div>
       </div>
       <div class="toolbar">
@@ -167,7 +185,8 @@ function Statements() {
           <StatementTable statements={data.statements} sort={sort} onSort={setSort} />
           <p class="note">
             {data.count > data.statements.length && `The top ${data.statements.length} of `}
-            {pluralize(data.count, "statement")}.{data.evictions > 0 && " Statements with a low total time were removed to make room for others."}
+            {pluralize(data.count, "statement")}.
+            {data.evictions > 0 && " Statements with a low total time were removed to make room for others."}
           </p>
         </>
       )}

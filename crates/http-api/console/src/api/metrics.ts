@@ -1,6 +1,9 @@
 // Parses the Prometheus text exposition format.
 
-/** Sample values, keyed by name and labels exactly as they appear in the text, e.g. `quorlite_reads_total{level="weak"}`. */
+/**
+ * Sample values, keyed by name and labels exactly as they appear in the text, e.g.
+ * `quorlite_reads_total{level="weak"}`.
+ */
 export type Metrics = Map<string, number>;
 
 export function parseMetrics(text: string): Metrics {
@@ -21,7 +24,8 @@ export function* familySamples(metrics: Metrics, name: string): Generator<[strin
 }
 
 /** Extracts one label's value from a label list such as `level="weak",le="0.1"`. */
-export const labelValue = (labels: string, name: string): string => new RegExp(`(?:^|,)${name}="((?:[^"\\\\]|\\\\.)*)"`).exec(labels)?.[1] ?? "";
+export const labelValue = (labels: string, name: string): string =>
+  new RegExp(`(?:^|,)${name}="((?:[^"\\\\]|\\\\.)*)"`).exec(labels)?.[1] ?? "";
 
 /**
  * Estimates a quantile, in seconds, of the histogram observations recorded between two scrapes. Like Prometheus's
@@ -40,7 +44,10 @@ export function quantile(fraction: number, before: Metrics, after: Metrics, name
   if (total <= 0) return NaN;
   let [lowerBound, countBelow] = [0, 0];
   for (const [bound, cumulative] of buckets) {
-    if (cumulative >= total * fraction) return bound === Infinity ? lowerBound : lowerBound + ((bound - lowerBound) * (total * fraction - countBelow)) / Math.max(1, cumulative - countBelow);
+    if (cumulative >= total * fraction)
+      return bound === Infinity
+        ? lowerBound
+        : lowerBound + ((bound - lowerBound) * (total * fraction - countBelow)) / Math.max(1, cumulative - countBelow);
     [lowerBound, countBelow] = [bound, cumulative];
   }
   return lowerBound;

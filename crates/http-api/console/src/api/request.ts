@@ -38,10 +38,15 @@ const DEFAULT_MESSAGES: Record<number, string> = {
   503: "The node is overloaded or has no leader.",
 };
 
-/** Returns the URL of an API path such as `/status`. A reverse proxy may serve the API and the console under a path prefix. */
+/**
+ * Returns the URL of an API path such as `/status`. A reverse proxy may serve the API and the console under a path
+ * prefix.
+ */
 export const apiUrl = (path: string): string => new URL(`..${path}`, location.href).href;
 
-/** Returns the Authorization header for the override credentials. Without an override, the browser adds its own header. */
+/**
+ * Returns the Authorization header for the override credentials. Without an override, the browser adds its own header.
+ */
 export function authHeaders(): Record<string, string> {
   const override = credentials.value;
   if (!override) return {};
@@ -55,8 +60,8 @@ export async function sendRequest(path: string, request: RequestOptions = {}): P
   try {
     response = await fetch(apiUrl(path), {
       ...request,
-      // With this header, a missing permission does not open the browser's login dialog. The console prompts for credentials
-      // instead, and names the required permission.
+      // With this header, a missing permission does not open the browser's login dialog. The console prompts for
+      // credentials instead, and names the required permission.
       headers: { "x-quorlite-console": "1", ...authHeaders(), ...request.headers },
       credentials: credentials.value ? "omit" : "same-origin",
       cache: "no-store",
@@ -71,7 +76,10 @@ export async function sendRequest(path: string, request: RequestOptions = {}): P
     throw new NetworkError(`The node is unreachable. A gateway returned HTTP ${response.status}.`);
   }
   const text = (await response.text().catch(() => "")).trim();
-  throw new HttpError(response.status, text || DEFAULT_MESSAGES[response.status] || `The node returned HTTP ${response.status}.`);
+  throw new HttpError(
+    response.status,
+    text || DEFAULT_MESSAGES[response.status] || `The node returned HTTP ${response.status}.`,
+  );
 }
 
 export async function fetchJson<T>(path: string, request?: RequestOptions): Promise<T> {

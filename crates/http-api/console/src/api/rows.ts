@@ -1,7 +1,7 @@
 // Streaming parser for query responses, so that rows can be displayed before the response is complete.
 //
-// A response has the form `{"results":[{"columns":[…],"types":[…],"values":[[row],[row],…],…},…]}`. The parser extracts the
-// rows and parses them one chunk at a time. The remaining text, called the envelope, is parsed at the end.
+// A response has the form `{"results":[{"columns":[…],"types":[…],"values":[[row],[row],…],…},…]}`. The parser extracts
+// the rows and parses them one chunk at a time. The remaining text, called the envelope, is parsed at the end.
 
 /** A number that keeps its notation, so that `5.0` is shown and bound as a REAL and not as an INTEGER. */
 export class NumberLiteral {
@@ -17,8 +17,8 @@ export class NumberLiteral {
 }
 
 /**
- * A SQLite value. Integers outside JavaScript's safe range are `bigint`, and BLOBs are byte arrays. A REAL is a `NumberLiteral`
- * if JavaScript would not format it as a REAL, e.g. `1.0` or infinity.
+ * A SQLite value. Integers outside JavaScript's safe range are `bigint`, and BLOBs are byte arrays. A REAL is a
+ * `NumberLiteral` if JavaScript would not format it as a REAL, e.g. `1.0` or infinity.
  */
 export type Cell = null | number | bigint | NumberLiteral | string | Uint8Array;
 
@@ -123,7 +123,8 @@ export class ResultReader {
   }
 
   #beginValues(): void {
-    // The envelope ends just inside `values`. Closing the open brackets makes it valid JSON, which gives us the columns.
+    // The envelope ends just inside `values`. Closing the open brackets makes it valid JSON, which gives us the
+    // columns.
     const results = (JSON.parse(`${this.#envelope}]}]}`) as Envelope).results;
     const { columns = [], types = [] } = results[this.#index] ?? {};
     this.#header = { columns, types };
@@ -166,7 +167,11 @@ export function parseRows(text: string): Cell[][] {
       const cell = row[i];
       if (typeof cell !== "object" || cell === null) continue;
       const wrapped = cell as { integer: string } | { real: string };
-      row[i] = Array.isArray(cell) ? Uint8Array.from(cell) : "real" in wrapped ? new NumberLiteral(wrapped.real) : BigInt(wrapped.integer);
+      row[i] = Array.isArray(cell)
+        ? Uint8Array.from(cell)
+        : "real" in wrapped
+          ? new NumberLiteral(wrapped.real)
+          : BigInt(wrapped.integer);
     }
   }
   return rows as Cell[][];

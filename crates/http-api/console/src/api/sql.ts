@@ -53,13 +53,28 @@ export const newIdempotencyKey = (): string => crypto.getRandomValues(new Uint32
 const JSON_TYPE = { "content-type": "application/json" };
 
 /** Sends statements to `path`, and passes rows to `onRows` as they arrive. */
-export async function sendStatements(path: string, statements: Statement[], onRows: RowsCallback, request: RequestOptions = {}): Promise<SqlResponse> {
-  const response = await sendRequest(path, { method: "POST", body: encodeStatements(statements), ...request, headers: { ...JSON_TYPE, ...request.headers } });
+export async function sendStatements(
+  path: string,
+  statements: Statement[],
+  onRows: RowsCallback,
+  request: RequestOptions = {},
+): Promise<SqlResponse> {
+  const response = await sendRequest(path, {
+    method: "POST",
+    body: encodeStatements(statements),
+    ...request,
+    headers: { ...JSON_TYPE, ...request.headers },
+  });
   const reader = new ResultReader(onRows);
   const decoder = new TextDecoder();
   const body = response.body?.getReader();
   const header = (name: string) => response.headers.get(name);
-  const metadata = { servedBy: header("x-rqlite-served-by"), index: Number(header("x-quorlite-index") ?? 0), session: header("x-quorlite-session"), transaction: header("x-quorlite-transaction") };
+  const metadata = {
+    servedBy: header("x-rqlite-served-by"),
+    index: Number(header("x-quorlite-index") ?? 0),
+    session: header("x-quorlite-session"),
+    transaction: header("x-quorlite-transaction"),
+  };
   while (body) {
     const { done, value } = await body.read();
     if (done) break;
@@ -75,11 +90,23 @@ export async function sendStatements(path: string, statements: Statement[], onRo
 export const enforcesForeignKeys = signal(true);
 
 /** Returns the statement that applies `enforcesForeignKeys` to the rest of a request or session. */
-export const foreignKeysPragma = (): Statement => ({ sql: `PRAGMA foreign_keys=${enforcesForeignKeys.value ? "ON" : "OFF"}` });
+export const foreignKeysPragma = (): Statement => ({
+  sql: `PRAGMA foreign_keys=${enforcesForeignKeys.value ? "ON" : "OFF"}`,
+});
 
 /** Like `sendStatements`, but applies `enforcesForeignKeys`. The response contains only the results of `statements`. */
-export async function sendWrites(path: string, statements: Statement[], onRows: RowsCallback, request?: RequestOptions): Promise<SqlResponse> {
-  const response = await sendStatements(path, [foreignKeysPragma(), ...statements], (index, header, rows) => onRows(index - 1, header, rows), request);
+export async function sendWrites(
+  path: string,
+  statements: Statement[],
+  onRows: RowsCallback,
+  request?: RequestOptions,
+): Promise<SqlResponse> {
+  const response = await sendStatements(
+    path,
+    [foreignKeysPragma(), ...statements],
+    (index, header, rows) => onRows(index - 1, header, rows),
+    request,
+  );
   const [pragma, ...results] = response.results ?? [];
   return { ...response, results, error: response.error ?? pragma?.error };
 }
@@ -89,10 +116,18 @@ export interface Rows {
   rows: Cell[][];
 }
 
-/** Runs the console's own queries, which the statement statistics omit, and returns all their rows. Throws if any query fails. */
+/**
+ * Runs the console's own queries, which the statement statistics omit, and returns all their rows. Throws if any query
+ * fails.
+ */
 export async function queryRows(statements: Statement[], query = "", request?: RequestOptions): Promise<Rows[]> {
   const rowsByResult: Cell[][][] = statements.map(() => []);
-  const response = await sendStatements(`/db/query?${STORED_VALUES}&skip_statistics${query}`, statements, (index, _, rows) => Boolean(rowsByResult[index]?.push(...rows)), request);
+  const response = await sendStatements(
+    `/db/query?${STORED_VALUES}&skip_statistics${query}`,
+    statements,
+    (index, _, rows) => Boolean(rowsByResult[index]?.push(...rows)),
+    request,
+  );
   const error = response.error ?? response.results.find((result) => result.error)?.error;
   if (error) throw new Error(error);
   return response.results.map((result, index) => ({ columns: result.columns ?? [], rows: rowsByResult[index] ?? [] }));

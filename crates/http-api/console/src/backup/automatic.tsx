@@ -27,7 +27,9 @@ const formatIsoTime = (time: string): string => formatTimestamp(Date.parse(time)
 
 function describeVerification({ is_valid, problem, restore_point }: Verification): string {
   if (!is_valid) return `The restore drill failed: ${problem}.`;
-  return restore_point ? `The restore drill passed: the state at ${formatIsoTime(restore_point.time)} can be restored.` : "The restore drill passed.";
+  return restore_point
+    ? `The restore drill passed: the state at ${formatIsoTime(restore_point.time)} can be restored.`
+    : "The restore drill passed.";
 }
 
 function describeRestorableRange({ ranges, gaps }: History): string {
@@ -41,7 +43,13 @@ function describeRestorableRange({ ranges, gaps }: History): string {
 /** Distinguishes a history from the other histories in the same location. */
 function HistoryLabel({ history }: { history: History }) {
   const { id, state, is_own, is_foreign, bytes, last_write } = history;
-  const labels = [is_own && "this cluster", is_foreign && "files without a manifest", state === "retired" && "retired", last_write && `last write at ${formatIsoTime(last_write)}`, formatBytes(bytes)];
+  const labels = [
+    is_own && "this cluster",
+    is_foreign && "files without a manifest",
+    state === "retired" && "retired",
+    last_write && `last write at ${formatIsoTime(last_write)}`,
+    formatBytes(bytes),
+  ];
   return (
     <>
       History <code>{id}</code> ({labels.filter(Boolean).join(", ")}).{" "}
@@ -106,7 +114,13 @@ function BackupTable({ listing, showsNames, isBusy, verify }: BackupTableProps) 
   );
 }
 
-export function AutomaticBackups({ listing, setListing }: { listing: Listing | null; setListing: (listing: Listing) => void }) {
+export function AutomaticBackups({
+  listing,
+  setListing,
+}: {
+  listing: Listing | null;
+  setListing: (listing: Listing) => void;
+}) {
   const [showsNames, setShowsNames] = useState(false);
   const [listError, setListError] = useState("");
   const [task, setTask] = useState<TaskState | null>(null);
@@ -129,7 +143,13 @@ export function AutomaticBackups({ listing, setListing }: { listing: Listing | n
     try {
       const { index } = await runTask<{ index: number | null }>(PATH, { method: "POST" }, showProgress);
       if (hasPermission("backup")) await loadListing();
-      setTask({ status: "succeeded", text: index === null ? "There is nothing to back up, because the database has never been written to." : "Stored a backup of the database." });
+      setTask({
+        status: "succeeded",
+        text:
+          index === null
+            ? "There is nothing to back up, because the database has never been written to."
+            : "Stored a backup of the database.",
+      });
     } catch (error) {
       setTask({ status: "failed", text: (error as Error).message });
     }
@@ -137,7 +157,10 @@ export function AutomaticBackups({ listing, setListing }: { listing: Listing | n
   const confirmBackup = () => {
     confirmation.value = {
       title: "Back up the database now?",
-      lines: ["The leader uploads a backup, even if nothing has changed.", "Like a scheduled backup, it can expire earlier backups."],
+      lines: [
+        "The leader uploads a backup, even if nothing has changed.",
+        "Like a scheduled backup, it can expire earlier backups.",
+      ],
       request: { method: "POST", path: PATH },
       confirmLabel: "Back up",
       kind: "main",
@@ -147,10 +170,15 @@ export function AutomaticBackups({ listing, setListing }: { listing: Listing | n
     };
   };
   const verify = async (backup?: Backup) => {
-    const { signal } = (verification.current = new AbortController());
+    verification.current = new AbortController();
+    const { signal } = verification.current;
     showProgress(`Verifying ${backup?.label ?? "the newest state"}…`);
     try {
-      const result = await runTask<Verification>(`${PATH}/verify${backup ? `?${new URLSearchParams({ name: backup.name })}` : ""}`, { method: "POST", signal }, showProgress);
+      const result = await runTask<Verification>(
+        `${PATH}/verify${backup ? `?${new URLSearchParams({ name: backup.name })}` : ""}`,
+        { method: "POST", signal },
+        showProgress,
+      );
       setTask({ status: result.is_valid ? "succeeded" : "failed", text: describeVerification(result) });
     } catch (error) {
       setTask({ status: "failed", text: (error as Error).message });
@@ -164,7 +192,12 @@ export function AutomaticBackups({ listing, setListing }: { listing: Listing | n
         {hasPermission("backup") && (
           <>
             <label>
-              <input type="checkbox" checked={showsNames} onChange={(event) => setShowsNames(event.currentTarget.checked)} /> Show names
+              <input
+                type="checkbox"
+                checked={showsNames}
+                onChange={(event) => setShowsNames(event.currentTarget.checked)}
+              />{" "}
+              Show names
             </label>
             <button class="plain" onClick={loadListing}>
               Refresh
@@ -180,10 +213,13 @@ export function AutomaticBackups({ listing, setListing }: { listing: Listing | n
           </button>
         )}
       </div>
-      {listing && listing.backups.length > 0 && <BackupTable listing={listing} showsNames={showsNames} isBusy={isBusy} verify={verify} />}
+      {listing && listing.backups.length > 0 && (
+        <BackupTable listing={listing} showsNames={showsNames} isBusy={isBusy} verify={verify} />
+      )}
       {listing && (
         <p class="soft">
-          {listing.backups.length > 0 ? pluralize(listing.backups.length, "backup") : "There is no backup"} at {listing.destination}.
+          {listing.backups.length > 0 ? pluralize(listing.backups.length, "backup") : "There is no backup"} at{" "}
+          {listing.destination}.
         </p>
       )}
       {listing?.histories.map((history) => (
@@ -192,8 +228,12 @@ export function AutomaticBackups({ listing, setListing }: { listing: Listing | n
           {describeRestorableRange(history)}
         </p>
       ))}
-      {listing?.default && listing.histories.length > 1 && <p class="soft">An empty cluster would restore history {listing.default.history}.</p>}
-      {listing?.no_default_reason && listing.histories.length > 0 && !hasProblem("backup_conflict") && <p class="warning">A restore needs a decision: {listing.no_default_reason}</p>}
+      {listing?.default && listing.histories.length > 1 && (
+        <p class="soft">An empty cluster would restore history {listing.default.history}.</p>
+      )}
+      {listing?.no_default_reason && listing.histories.length > 0 && !hasProblem("backup_conflict") && (
+        <p class="warning">A restore needs a decision: {listing.no_default_reason}</p>
+      )}
       {!hasPermission("snapshot") && <p class="soft">Taking a backup requires the snapshot permission.</p>}
       {!hasPermission("backup") && <p class="soft">Listing and verifying backups requires the backup permission.</p>}
       <div role="status">{task && task.status !== "failed" && <p class={isBusy ? "soft" : ""}>{task.text}</p>}</div>

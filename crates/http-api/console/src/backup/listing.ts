@@ -8,7 +8,10 @@ export interface TimeRange {
 
 export interface Backup {
   name: string;
-  /** Selects the backup like its name. It is the time at the shortest unique precision, or the name if the time is unknown. */
+  /**
+   * Selects the backup like its name. It is the time at the shortest unique precision, or the name if the time is
+   * unknown.
+   */
   label: string;
   history: string;
   time: string;

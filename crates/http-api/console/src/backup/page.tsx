@@ -2,7 +2,16 @@
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import { apiUrl } from "../api/request";
-import { hasPermission, isReplica, members, metrics, offlineSince, type Problem, problems, status } from "../cluster/state";
+import {
+  hasPermission,
+  isReplica,
+  members,
+  metrics,
+  offlineSince,
+  type Problem,
+  problems,
+  status,
+} from "../cluster/state";
 import { describeProblems, type HealthSummary, parseDurationSeconds } from "../cluster/health";
 import { consoleUrl } from "../cluster/nodes";
 import { OtherProblems } from "../cluster/page";
@@ -29,32 +38,65 @@ interface AutoBackups {
 }
 
 /** Whether the headline of this page shows the problem, in place of the banner. */
-export const isBackupProblem = ({ name, severity }: Problem): boolean => severity === "critical" && /^(backup|archive)_/.test(name);
+export const isBackupProblem = ({ name, severity }: Problem): boolean =>
+  severity === "critical" && /^(backup|archive)_/.test(name);
 
 function summarizeBackups(auto: AutoBackups | undefined): HealthSummary {
-  if (!auto && isReplica.value) return { level: "", title: "This read replica has no backup configuration.", text: "The voters manage automatic backups." };
+  if (!auto && isReplica.value)
+    return {
+      level: "",
+      title: "This read replica has no backup configuration.",
+      text: "The voters manage automatic backups.",
+    };
   const lastDownload = status.value?.last_backup_time;
   if (!auto) {
-    const last = lastDownload ? ` The last backup was taken from this node at ${formatTime(Date.parse(lastDownload))}.` : "";
-    return { level: "", title: "Automatic backups are disabled.", text: `Start each node with -auto-backup FILE, and the leader will upload backups automatically. Set "continuous": true in that file to enable point-in-time recovery. Alternatively, run the command below from cron.${last}` };
+    const last = lastDownload
+      ? ` The last backup was taken from this node at ${formatTime(Date.parse(lastDownload))}.`
+      : "";
+    return {
+      level: "",
+      title: "Automatic backups are disabled.",
+      text: `Start each node with -auto-backup FILE, and the leader will upload backups automatically. Set "continuous": true in that file to enable point-in-time recovery. Alternatively, run the command below from cron.${last}`,
+    };
   }
   const destination = formatDestination(auto.upload_destination ?? "");
   const interval = auto.upload_interval ?? "";
   const schedule = `The leader uploads a backup to ${destination} every ${formatDuration(parseDurationSeconds(interval))}.`;
   const { archive } = auto;
-  if (archive?.last_error) return { level: "warn", title: `The log archive is behind${archive.recoverable_until ? `: it ends at ${formatTime(Date.parse(archive.recoverable_until))}` : ""}.`, text: `${archive.last_error}. ${schedule}` };
+  if (archive?.last_error)
+    return {
+      level: "warn",
+      title: `The log archive is behind${archive.recoverable_until ? `: it ends at ${formatTime(Date.parse(archive.recoverable_until))}` : ""}.`,
+      text: `${archive.last_error}. ${schedule}`,
+    };
   if (archive?.recoverable_until && !auto.last_error) {
     const lagSeconds = (Date.now() - Date.parse(archive.recoverable_until)) / 1000;
-    return { level: "", title: "Point-in-time recovery is available.", text: `You can restore to any time up to ${formatDuration(lagSeconds)} ago. The leader archives every write to ${destination}.` };
+    return {
+      level: "",
+      title: "Point-in-time recovery is available.",
+      text: `You can restore to any time up to ${formatDuration(lagSeconds)} ago. The leader archives every write to ${destination}.`,
+    };
   }
   const uploadedAt = Date.parse(auto.last_upload_time ?? "");
-  if (auto.last_error) return { level: "warn", title: `Backups need attention${uploadedAt > 0 ? `; the last successful backup was at ${formatTime(uploadedAt)}` : ""}.`, text: `${auto.last_error}. ${schedule}` };
+  if (auto.last_error)
+    return {
+      level: "warn",
+      title: `Backups need attention${uploadedAt > 0 ? `; the last successful backup was at ${formatTime(uploadedAt)}` : ""}.`,
+      text: `${auto.last_error}. ${schedule}`,
+    };
   // Before the first upload, the server reports a time in year 1.
   if (!(uploadedAt > 0)) return { level: "warn", title: "No backup has been reported yet.", text: schedule };
   const age = (Date.now() - uploadedAt) / 1000;
   const newEntries = (status.value?.store.raft?.applied_index ?? 0) - Number(auto.last_index ?? 0);
-  const written = newEntries > 0 ? `${pluralize(newEntries, "log entry has", "log entries have")} been written since the last backup.` : "Nothing has been written since the last backup.";
-  return { level: auto.overdue ? "warn" : "", title: `Backed up ${formatDuration(age)} ago.`, text: `${schedule} ${written}` };
+  const written =
+    newEntries > 0
+      ? `${pluralize(newEntries, "log entry has", "log entries have")} been written since the last backup.`
+      : "Nothing has been written since the last backup.";
+  return {
+    level: auto.overdue ? "warn" : "",
+    title: `Backed up ${formatDuration(age)} ago.`,
+    text: `${schedule} ${written}`,
+  };
 }
 
 interface ChoiceProps {
@@ -70,7 +112,11 @@ interface ChoiceProps {
 function Choice({ group, label, description, onChange, ...state }: ChoiceProps) {
   return (
     <label class="choice">
-      <input {...(group ? { type: "radio", name: group } : { type: "checkbox" })} {...state} onChange={(event) => onChange(event.currentTarget.checked)} />
+      <input
+        {...(group ? { type: "radio", name: group } : { type: "checkbox" })}
+        {...state}
+        onChange={(event) => onChange(event.currentTarget.checked)}
+      />
       <b>{label}</b>
       <span>{description}</span>
     </label>
@@ -85,7 +131,14 @@ function TableChoices({ tables, setTables }: { tables: string[]; setTables: (tab
         .filter((table) => table.type === "table")
         .map(({ name }) => (
           <label>
-            <input type="checkbox" checked={tables.includes(name)} onChange={(event) => setTables(event.currentTarget.checked ? [...tables, name] : tables.filter((option) => option !== name))} /> {name}
+            <input
+              type="checkbox"
+              checked={tables.includes(name)}
+              onChange={(event) =>
+                setTables(event.currentTarget.checked ? [...tables, name] : tables.filter((option) => option !== name))
+              }
+            />{" "}
+            {name}
           </label>
         ))}
     </fieldset>
@@ -96,31 +149,64 @@ function Download() {
   const [format, setFormat] = useState<"sqlite3" | "sql">("sqlite3");
   const [options, setOptions] = useState({ vacuum: false, deleteMode: false, gzip: false, local: false });
   const [tables, setTables] = useState<string[]>([]);
-  const bindOption = (name: keyof typeof options) => ({ checked: options[name], onChange: (checked: boolean) => setOptions({ ...options, [name]: checked }) });
+  const bindOption = (name: keyof typeof options) => ({
+    checked: options[name],
+    onChange: (checked: boolean) => setOptions({ ...options, [name]: checked }),
+  });
   const size = (metrics.value?.get("quorlite_database_bytes") ?? 0) + (metrics.value?.get("quorlite_wal_bytes") ?? 0);
   // A vacuumed copy is always in DELETE journal mode.
   const fileQuery = [options.vacuum ? "vacuum" : options.deleteMode && "fmt=delete"];
   const sqlQuery = ["fmt=sql", tables.length > 0 && `tables=${tables.map(encodeURIComponent).join()}`];
-  const query = [...(format === "sql" ? sqlQuery : fileQuery), options.gzip && "compress", options.local && "noleader"].filter(Boolean);
+  const query = [
+    ...(format === "sql" ? sqlQuery : fileQuery),
+    options.gzip && "compress",
+    options.local && "noleader",
+  ].filter(Boolean);
   const file = `backup.${format}${options.gzip ? ".gz" : ""}`;
   const href = `/db/backup${query.length ? `?${query.join("&")}` : ""}`;
   return (
     <section>
       <h2>Download</h2>
-      <Choice group="format" label="SQLite file" description={size ? `${formatBytes(size)} on disk` : ""} checked={format === "sqlite3"} onChange={() => setFormat("sqlite3")} />
-      <Choice group="format" label="SQL text" description={tables.length > 0 ? `only ${pluralize(tables.length, "table")}` : "all tables"} checked={format === "sql"} onChange={() => setFormat("sql")} />
+      <Choice
+        group="format"
+        label="SQLite file"
+        description={size ? `${formatBytes(size)} on disk` : ""}
+        checked={format === "sqlite3"}
+        onChange={() => setFormat("sqlite3")}
+      />
+      <Choice
+        group="format"
+        label="SQL text"
+        description={tables.length > 0 ? `only ${pluralize(tables.length, "table")}` : "all tables"}
+        checked={format === "sql"}
+        onChange={() => setFormat("sql")}
+      />
       <details>
         <summary>More options</summary>
         {format === "sql" ? (
           <TableChoices tables={tables} setTables={setTables} />
         ) : (
           <>
-            <Choice label="Vacuum" description="smaller; needs disk space for a second copy on the node" {...bindOption("vacuum")} />
-            <Choice label="DELETE journal mode" description="can be opened from a read-only directory" {...bindOption("deleteMode")} checked={options.deleteMode || options.vacuum} disabled={options.vacuum} />
+            <Choice
+              label="Vacuum"
+              description="smaller; needs disk space for a second copy on the node"
+              {...bindOption("vacuum")}
+            />
+            <Choice
+              label="DELETE journal mode"
+              description="can be opened from a read-only directory"
+              {...bindOption("deleteMode")}
+              checked={options.deleteMode || options.vacuum}
+              disabled={options.vacuum}
+            />
           </>
         )}
         <Choice label="gzip" description="decompress the file before you restore it" {...bindOption("gzip")} />
-        <Choice label="From this node" description="bypasses the leader; may be missing the latest writes" {...bindOption("local")} />
+        <Choice
+          label="From this node"
+          description="bypasses the leader; may be missing the latest writes"
+          {...bindOption("local")}
+        />
       </details>
       <p>
         <a class="button" href={apiUrl(href)} download={file}>
@@ -149,7 +235,9 @@ function UploadProgress({ upload, cancel }: { upload: Upload; cancel: () => void
       </p>
       <progress max={progress.total || 1} value={progress.sent} aria-label="Upload progress" />
       <p class="num soft">
-        {progress.isSent ? `Uploaded ${formatBytes(progress.total)}. Validating…` : `${formatBytes(progress.sent)} of ${formatBytes(progress.total)}, about ${formatDuration(secondsLeft)} left`}
+        {progress.isSent
+          ? `Uploaded ${formatBytes(progress.total)}. Validating…`
+          : `${formatBytes(progress.sent)} of ${formatBytes(progress.total)}, about ${formatDuration(secondsLeft)} left`}
         {!progress.isSent && <button onClick={cancel}>Cancel</button>}
       </p>
     </div>
@@ -186,8 +274,14 @@ function Restore() {
       confirmation.value = {
         title: kind === "SQL text" ? `Run ${file.name}?` : `Replace the database with ${file.name}?`,
         lines: [
-          kind === "SQL text" ? `The script runs atomically on ${scope}. The tables that it creates must not exist yet.` : `All current data will be overwritten on ${scope}.`,
-          ...(kind === "SQLite file" ? ["If there is a -wal or -journal file next to this file, upload a copy made with the .backup command of sqlite3 instead."] : []),
+          kind === "SQL text"
+            ? `The script runs atomically on ${scope}. The tables that it creates must not exist yet.`
+            : `All current data will be overwritten on ${scope}.`,
+          ...(kind === "SQLite file"
+            ? [
+                "If there is a -wal or -journal file next to this file, upload a copy made with the .backup command of sqlite3 instead.",
+              ]
+            : []),
           <>
             <a href={apiUrl("/db/backup")} download="before.sqlite3">
               Download a backup of the current data
@@ -216,7 +310,15 @@ function Restore() {
       {upload ? (
         <UploadProgress upload={upload} cancel={() => controller.current?.abort()} />
       ) : (
-        <div class={`upload drop ${isDraggedOver ? "over" : ""}`} onDragOver={(event) => (event.preventDefault(), setDraggedOver(true))} onDragLeave={() => setDraggedOver(false)} onDrop={drop}>
+        <div
+          class={`upload drop ${isDraggedOver ? "over" : ""}`}
+          onDragOver={(event) => {
+            event.preventDefault();
+            setDraggedOver(true);
+          }}
+          onDragLeave={() => setDraggedOver(false)}
+          onDrop={drop}
+        >
           <p>
             <span class="soft">Drop a SQLite file or SQL text here.</span>
             <button class="plain" onClick={() => fileInput.current?.click()}>
@@ -240,7 +342,10 @@ function Restore() {
           {error}
         </p>
       )}
-      <p class="soft">Nothing changes until the file is fully uploaded and validated. It then replaces the database on {nodeCount === 1 ? "this node" : nodeCount ? `all ${formatCount(nodeCount)} nodes` : "all nodes"}.</p>
+      <p class="soft">
+        Nothing changes until the file is fully uploaded and validated. It then replaces the database on{" "}
+        {nodeCount === 1 ? "this node" : nodeCount ? `all ${formatCount(nodeCount)} nodes` : "all nodes"}.
+      </p>
     </section>
   );
 }
@@ -248,7 +353,9 @@ function Restore() {
 export function BackupPage() {
   const [listing, setListing] = useState<Listing | null>(null);
   useEffect(() => void readSchema(), []);
-  const summary = describeProblems(problems.value.filter(isBackupProblem)) ?? summarizeBackups(status.value?.auto_backups as AutoBackups | undefined);
+  const summary =
+    describeProblems(problems.value.filter(isBackupProblem)) ??
+    summarizeBackups(status.value?.auto_backups as AutoBackups | undefined);
   const isUnconfigured = status.value !== null && !status.value.auto_backups;
   const voter = members.value.find((member) => member.voter && member.reachable);
   const example = `quorlite backup download backup.sqlite3 --host ${apiUrl("/").slice(0, -1)}`;
@@ -272,12 +379,24 @@ export function BackupPage() {
           )}
         </div>
       </div>
-      {!offlineSince.value && status.value?.auto_backups && <AutomaticBackups listing={listing} setListing={setListing} />}
-      {!offlineSince.value && status.value?.auto_backups && hasPermission("backup") && <PointInTimeRecovery listing={listing} />}
+      {!offlineSince.value && status.value?.auto_backups && (
+        <AutomaticBackups listing={listing} setListing={setListing} />
+      )}
+      {!offlineSince.value && status.value?.auto_backups && hasPermission("backup") && (
+        <PointInTimeRecovery listing={listing} />
+      )}
       {!offlineSince.value && (
         <div class="pair">
-          {hasPermission("backup") ? <Download /> : <p class="soft">Downloading backups requires the backup permission.</p>}
-          {hasPermission("load") ? <Restore /> : <p class="soft">Restoring the database requires the load permission.</p>}
+          {hasPermission("backup") ? (
+            <Download />
+          ) : (
+            <p class="soft">Downloading backups requires the backup permission.</p>
+          )}
+          {hasPermission("load") ? (
+            <Restore />
+          ) : (
+            <p class="soft">Restoring the database requires the load permission.</p>
+          )}
         </div>
       )}
     </section>

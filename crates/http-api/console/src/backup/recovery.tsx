@@ -1,4 +1,5 @@
-// Point-in-time recovery: search the log archive, undo a write, download an earlier state of the database, or restore tables.
+// Point-in-time recovery: search the log archive, undo a write, download an earlier state of the database, or restore
+// tables.
 
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { apiUrl } from "../api/request";
@@ -58,21 +59,38 @@ interface RestorePlan {
 
 const OUTCOME_UNKNOWN = "The restore either took effect completely or not at all. Check the data before you repeat it.";
 
-const beforeEntry = ({ position, time }: Entry): RestorePoint => ({ at: position.replace(/\d+$/, (index) => String(Number(index) - 1)), description: `before entry ${position}`, time: Date.parse(time) });
-const atTime = (at: string): RestorePoint => ({ at, description: `at ${formatTimestamp(Date.parse(at))}`, time: Date.parse(at) });
+const beforeEntry = ({ position, time }: Entry): RestorePoint => ({
+  at: position.replace(/\d+$/, (index) => String(Number(index) - 1)),
+  description: `before entry ${position}`,
+  time: Date.parse(time),
+});
+const atTime = (at: string): RestorePoint => ({
+  at,
+  description: `at ${formatTimestamp(Date.parse(at))}`,
+  time: Date.parse(at),
+});
 
-const restorePath = (at: string, tables: string): string => `/quorlite/restore/tables?${new URLSearchParams({ tables, at })}`;
+const restorePath = (at: string, tables: string): string =>
+  `/quorlite/restore/tables?${new URLSearchParams({ tables, at })}`;
 
 /** Formats a time for a `datetime-local` input, in the browser's time zone. */
-const toLocalInput = (time: number): string => new Date(time - new Date(time).getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
+const toLocalInput = (time: number): string =>
+  new Date(time - new Date(time).getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
 
 /** Previews (GET) or performs (POST) a table restore, and reports its progress. */
-async function runRestore(method: "GET" | "POST", path: string, onProgress: (text: string) => void, signal?: AbortSignal): Promise<RestorePlan> {
+async function runRestore(
+  method: "GET" | "POST",
+  path: string,
+  onProgress: (text: string) => void,
+  signal?: AbortSignal,
+): Promise<RestorePlan> {
   try {
     return await runTask<RestorePlan>(path, { method, signal }, onProgress);
   } catch (error) {
     if (!(error instanceof TaskError)) throw error;
-    throw new Error(`${error.message}\n${method === "POST" && error.isOutcomeUnknown ? OUTCOME_UNKNOWN : "No changes were made."}`);
+    throw new Error(
+      `${error.message}\n${method === "POST" && error.isOutcomeUnknown ? OUTCOME_UNKNOWN : "No changes were made."}`,
+    );
   }
 }
 
@@ -82,7 +100,12 @@ function PlanSummary({ plan, addTable }: { plan: RestorePlan; addTable: (name: s
       {plan.tables.map((table) => (
         <p>
           <b>{table.name}</b>
-          {[`insert ${pluralize(table.rows_inserted, "row")}`, `update ${formatCount(table.rows_updated)}`, `delete ${formatCount(table.rows_deleted)}`, ...table.schema_changes].join(", ")}
+          {[
+            `insert ${pluralize(table.rows_inserted, "row")}`,
+            `update ${formatCount(table.rows_updated)}`,
+            `delete ${formatCount(table.rows_deleted)}`,
+            ...table.schema_changes,
+          ].join(", ")}
         </p>
       ))}
       {plan.foreign_key_violations.map(({ table, parent, rows }) => (
@@ -98,7 +121,8 @@ function PlanSummary({ plan, addTable }: { plan: RestorePlan; addTable: (name: s
       ))}
       {plan.child_tables.map((child) => (
         <p>
-          Child table {child.name} may need a restore too: {pluralize(child.rows_inserted, "row")} missing, {formatCount(child.rows_updated)} changed.
+          Child table {child.name} may need a restore too: {pluralize(child.rows_inserted, "row")} missing,{" "}
+          {formatCount(child.rows_updated)} changed.
           <button class="plain" onClick={() => addTable(child.name)}>
             Add {child.name}
           </button>
@@ -134,7 +158,8 @@ function RestorePanel({ restorePoint }: { restorePoint: RestorePoint }) {
     setTables(`${tables}, ${name}`);
   };
   const loadPreview = async () => {
-    const { signal } = (preview.current = new AbortController());
+    preview.current = new AbortController();
+    const { signal } = preview.current;
     const update = (next: PanelState) => signal.aborted || setState(next);
     update({ progress: "Reconstructing the database…" });
     try {
@@ -148,14 +173,20 @@ function RestorePanel({ restorePoint }: { restorePoint: RestorePoint }) {
     const previewedPath = restorePath(plan.restore_point.at, tables);
     confirmation.value = {
       title: `Restore ${names}?`,
-      lines: [`This restores the state ${restorePoint.description}. All later changes to ${names} are lost.`, "The restore is atomic. It runs no cascade and no trigger, so other tables are not affected."],
+      lines: [
+        `This restores the state ${restorePoint.description}. All later changes to ${names} are lost.`,
+        "The restore is atomic. It runs no cascade and no trigger, so other tables are not affected.",
+      ],
       request: { method: "POST", path: previewedPath },
       confirmLabel: "Restore",
       kind: "danger",
       permission: "load",
       run: async () => {
         try {
-          setState({ plan: await runRestore("POST", previewedPath, (progress) => setState({ plan, progress })), isRestored: true });
+          setState({
+            plan: await runRestore("POST", previewedPath, (progress) => setState({ plan, progress })),
+            isRestored: true,
+          });
         } catch (error) {
           setState({ plan });
           throw error;
@@ -170,28 +201,54 @@ function RestorePanel({ restorePoint }: { restorePoint: RestorePoint }) {
     <section class="restore-point" aria-label="Restore point">
       <h3>The database {restorePoint.description}</h3>
       <p>
-        <a class="button" href={apiUrl(`/db/backup?at=${encodeURIComponent(restorePoint.at)}`)} download="before.sqlite3">
+        <a
+          class="button"
+          href={apiUrl(`/db/backup?at=${encodeURIComponent(restorePoint.at)}`)}
+          download="before.sqlite3"
+        >
           Download database
         </a>
         <span class="soft">or restore tables:</span>
-        <input aria-label="Tables" list="past-tables" placeholder="customers, orders" value={tables} onInput={(event) => setTables(event.currentTarget.value)} />
+        <input
+          aria-label="Tables"
+          list="past-tables"
+          placeholder="customers, orders"
+          value={tables}
+          onInput={(event) => setTables(event.currentTarget.value)}
+        />
         <datalist id="past-tables">
-          {(schema.value?.tables ?? []).filter((candidate) => candidate.type === "table").map((candidate) => <option value={candidate.name} />)}
+          {(schema.value?.tables ?? [])
+            .filter((candidate) => candidate.type === "table")
+            .map((candidate) => (
+              <option value={candidate.name} />
+            ))}
         </datalist>
         <button class="plain" disabled={!tables.trim() || !!progress} onClick={loadPreview}>
           Preview
         </button>
         {hasPermission("load") && (
-          <button class="plain" disabled={!plan || isRestored || !!progress} onClick={() => plan && confirmRestore(plan)}>
+          <button
+            class="plain"
+            disabled={!plan || isRestored || !!progress}
+            onClick={() => plan && confirmRestore(plan)}
+          >
             Restore…
           </button>
         )}
       </p>
       <div role="status">
         {progress && <p class="soft">{progress}</p>}
-        {!progress && !plan && !error && <p class="soft">{tables.trim() ? "Click Preview to see what would change. A restore requires a preview of the same tables and time." : "To restore tables, enter their names and click Preview."}</p>}
+        {!progress && !plan && !error && (
+          <p class="soft">
+            {tables.trim()
+              ? "Click Preview to see what would change. A restore requires a preview of the same tables and time."
+              : "To restore tables, enter their names and click Preview."}
+          </p>
+        )}
         {plan && !hasPermission("load") && <p class="soft">Restoring tables requires the load permission.</p>}
-        {plan && <p class="soft">{isRestored ? "The restore made these changes:" : "The restore would make these changes:"}</p>}
+        {plan && (
+          <p class="soft">{isRestored ? "The restore made these changes:" : "The restore would make these changes:"}</p>
+        )}
         {plan && <PlanSummary plan={plan} addTable={addTable} />}
       </div>
       {error && (
@@ -205,7 +262,11 @@ function RestorePanel({ restorePoint }: { restorePoint: RestorePoint }) {
 
 type Selection = { kind: "restore"; point: RestorePoint } | { kind: "undo"; position: string };
 
-type SearchState = { status: "idle" } | { status: "running"; progress: string } | { status: "failed"; error: string } | { status: "done"; result: SearchResult };
+type SearchState =
+  | { status: "idle" }
+  | { status: "running"; progress: string }
+  | { status: "failed"; error: string }
+  | { status: "done"; result: SearchResult };
 
 export function PointInTimeRecovery({ listing }: { listing: Listing | null }) {
   const [state, setState] = useState<SearchState>({ status: "idle" });
@@ -219,14 +280,17 @@ export function PointInTimeRecovery({ listing }: { listing: Listing | null }) {
   useEffect(() => () => currentSearch.current?.abort(), []);
   const search = async () => {
     currentSearch.current?.abort();
-    const { signal } = (currentSearch.current = new AbortController());
+    currentSearch.current = new AbortController();
+    const { signal } = currentSearch.current;
     const update = (next: SearchState) => signal.aborted || setState(next);
     const parameters = new URLSearchParams({ contains });
     if (until) parameters.set("at", new Date(until).toISOString());
     update({ status: "running", progress: "Searching…" });
     try {
       // With `progress`, the search has no timeout, as in `quorlite backup search`.
-      const result = await runTask<SearchResult>(`/quorlite/archive?${parameters}&progress`, { signal }, (progress) => update({ status: "running", progress }));
+      const result = await runTask<SearchResult>(`/quorlite/archive?${parameters}&progress`, { signal }, (progress) =>
+        update({ status: "running", progress }),
+      );
       update({ status: "done", result });
     } catch (error) {
       update({ status: "failed", error: (error as Error).message });
@@ -249,13 +313,29 @@ export function PointInTimeRecovery({ listing }: { listing: Listing | null }) {
         }}
       >
         <label>
-          Statements containing <input placeholder="DELETE FROM customers" value={contains} onInput={(event) => setContains(event.currentTarget.value)} />
+          Statements containing{" "}
+          <input
+            placeholder="DELETE FROM customers"
+            value={contains}
+            onInput={(event) => setContains(event.currentTarget.value)}
+          />
         </label>
         <label>
-          in the hour before <input type="datetime-local" step="1" value={until} onInput={(event) => setUntil(event.currentTarget.value)} />
+          in the hour before{" "}
+          <input
+            type="datetime-local"
+            step="1"
+            value={until}
+            onInput={(event) => setUntil(event.currentTarget.value)}
+          />
         </label>
         <button class="plain">Find</button>
-        <button type="button" class="plain" disabled={!until} onClick={() => setRestorePoint(atTime(new Date(until).toISOString()))}>
+        <button
+          type="button"
+          class="plain"
+          disabled={!until}
+          onClick={() => setRestorePoint(atTime(new Date(until).toISOString()))}
+        >
           Use this time
         </button>
       </form>
@@ -265,7 +345,9 @@ export function PointInTimeRecovery({ listing }: { listing: Listing | null }) {
         </p>
       )}
       <div role="status">
-        {state.status === "idle" && <p class="soft">Click the timeline to choose a time, or enter part of a statement and click Find.</p>}
+        {state.status === "idle" && (
+          <p class="soft">Click the timeline to choose a time, or enter part of a statement and click Find.</p>
+        )}
         {state.status === "running" && <p class="soft">{state.progress}</p>}
         {result && entries.length === 0 && <p class="soft">No matching statements in that hour.</p>}
       </div>
@@ -280,15 +362,25 @@ export function PointInTimeRecovery({ listing }: { listing: Listing | null }) {
               <code>
                 {entry.has_error && <b class="failed">Returned an error</b>} {entry.text}
               </code>
-              <button aria-pressed={undoPosition === entry.position} onClick={() => setSelection(undoPosition === entry.position ? null : { kind: "undo", position: entry.position })}>
+              <button
+                aria-pressed={undoPosition === entry.position}
+                onClick={() =>
+                  setSelection(undoPosition === entry.position ? null : { kind: "undo", position: entry.position })
+                }
+              >
                 Undo…
               </button>
-              <button aria-pressed={restorePoint?.at === beforeEntry(entry).at} onClick={() => setRestorePoint(beforeEntry(entry))}>
+              <button
+                aria-pressed={restorePoint?.at === beforeEntry(entry).at}
+                onClick={() => setRestorePoint(beforeEntry(entry))}
+              >
                 Before this…
               </button>
             </li>
           ))}
-          {result?.has_more && <li class="soft">There are older entries. Narrow the search or choose an earlier time.</li>}
+          {result?.has_more && (
+            <li class="soft">There are older entries. Narrow the search or choose an earlier time.</li>
+          )}
         </ol>
       )}
       {undoPosition && <UndoPanel key={undoPosition} position={undoPosition} />}

@@ -10,7 +10,9 @@ interface TimelineProps {
 }
 
 export function Timeline({ listing, selectedMs, selectTime }: TimelineProps) {
-  const history = listing.histories.find(({ is_own }) => is_own) ?? listing.histories.find(({ id }) => id === listing.default?.history);
+  const history =
+    listing.histories.find(({ is_own }) => is_own) ??
+    listing.histories.find(({ id }) => id === listing.default?.history);
   const first = history?.ranges[0];
   const last = history?.ranges.at(-1);
   if (!history || !first || !last) return null;
@@ -33,7 +35,13 @@ export function Timeline({ listing, selectedMs, selectTime }: TimelineProps) {
           const fromMs = Date.parse(gap.from);
           const untilMs = Date.parse(gap.until);
           const title = `Not restorable between ${formatTimestamp(fromMs)} and ${formatTimestamp(untilMs)}`;
-          return <span class="gap" title={title} style={{ left: `${toPercent(fromMs)}%`, right: `${100 - toPercent(untilMs)}%` }} />;
+          return (
+            <span
+              class="gap"
+              title={title}
+              style={{ left: `${toPercent(fromMs)}%`, right: `${100 - toPercent(untilMs)}%` }}
+            />
+          );
         })}
         {backups.map((backup) => (
           <i title={`Backup ${backup.label}`} style={{ left: `${toPercent(Date.parse(backup.time))}%` }} />

@@ -18,13 +18,18 @@ interface UndoReport {
   index: number | null;
 }
 
-type UndoState = { status: "running"; progress: string } | { status: "failed"; error: string } | { status: "done"; report: UndoReport };
+type UndoState =
+  | { status: "running"; progress: string }
+  | { status: "failed"; error: string }
+  | { status: "done"; report: UndoReport };
 
 const OUTCOME_UNKNOWN = "The undo either took effect completely or not at all. You can safely repeat it.";
 
 function describeOutcome({ index, required_flag }: UndoReport): string {
   if (index !== null) return "The undo made these changes:";
-  return required_flag ? "Apart from the conflicts, the undo would make these changes:" : "The undo would make these changes:";
+  return required_flag
+    ? "Apart from the conflicts, the undo would make these changes:"
+    : "The undo would make these changes:";
 }
 
 function UndoSummary({ position, report }: { position: string; report: UndoReport }) {
@@ -37,7 +42,8 @@ function UndoSummary({ position, report }: { position: string; report: UndoRepor
       {report.tables.map((table) => (
         <p>
           <b>{table.name}</b>
-          insert {pluralize(table.rows_inserted, "row")}, update {formatCount(table.rows_updated)}, delete {formatCount(table.rows_deleted)}
+          insert {pluralize(table.rows_inserted, "row")}, update {formatCount(table.rows_updated)}, delete{" "}
+          {formatCount(table.rows_deleted)}
         </p>
       ))}
       {report.conflicts.map(({ table, kind, rows, examples }) => (
@@ -66,10 +72,18 @@ export function UndoPanel({ position }: { position: string }) {
   const run = async (method: "GET" | "POST", signal?: AbortSignal) => {
     const update = (next: UndoState) => signal?.aborted || setState(next);
     try {
-      update({ status: "done", report: await runTask<UndoReport>(path, { method, signal }, (progress) => update({ status: "running", progress })) });
+      update({
+        status: "done",
+        report: await runTask<UndoReport>(path, { method, signal }, (progress) =>
+          update({ status: "running", progress }),
+        ),
+      });
     } catch (error) {
       const isUnknown = method === "POST" && (!(error instanceof TaskError) || error.isOutcomeUnknown);
-      update({ status: "failed", error: `${(error as Error).message}\n${isUnknown ? OUTCOME_UNKNOWN : "No changes were made."}` });
+      update({
+        status: "failed",
+        error: `${(error as Error).message}\n${isUnknown ? OUTCOME_UNKNOWN : "No changes were made."}`,
+      });
     }
   };
   useEffect(() => {
@@ -80,7 +94,10 @@ export function UndoPanel({ position }: { position: string }) {
   const confirmUndo = () => {
     confirmation.value = {
       title: `Undo entry ${position}?`,
-      lines: ["This reverts the rows that the write changed, and keeps all later writes.", "The undo is atomic, and is refused if a later write conflicts with it."],
+      lines: [
+        "This reverts the rows that the write changed, and keeps all later writes.",
+        "The undo is atomic, and is refused if a later write conflicts with it.",
+      ],
       request: { method: "POST", path },
       confirmLabel: "Undo",
       kind: "danger",

@@ -12,7 +12,9 @@ export async function detectFileKind(file: File): Promise<FileKind> {
   const text = new TextDecoder().decode(isGzip ? await readGzipHead(file) : head);
   // The server recognizes uncompressed SQL text from pg_dump.
   if (text.startsWith("PGDMP") || text.startsWith("toc.dat\0") || (isGzip && text.startsWith("--\n-- PostgreSQL"))) {
-    throw new Error("This is a PostgreSQL dump, which SQLite cannot load. To migrate the database, see docs/guides/postgresql.md.");
+    throw new Error(
+      "This is a PostgreSQL dump, which SQLite cannot load. To migrate the database, see docs/guides/postgresql.md.",
+    );
   }
   if (isGzip) throw new Error("This file is compressed with gzip. Decompress it first.");
   if (text === "SQLite format 3\0") return "SQLite file";
@@ -40,10 +42,17 @@ export interface Progress {
 }
 
 /** Picks the endpoint. A single-node cluster loads a SQLite file with /boot, which bypasses the Raft log. */
-export const uploadPath = (kind: FileKind, nodeCount: number): string => (kind === "SQLite file" && nodeCount === 1 ? "/boot" : "/db/load");
+export const uploadPath = (kind: FileKind, nodeCount: number): string =>
+  kind === "SQLite file" && nodeCount === 1 ? "/boot" : "/db/load";
 
 /** Uses XMLHttpRequest, because `fetch` does not report upload progress. */
-export function uploadFile(file: File, kind: FileKind, path: string, onProgress: (progress: Progress) => void, signal: AbortSignal): Promise<void> {
+export function uploadFile(
+  file: File,
+  kind: FileKind,
+  path: string,
+  onProgress: (progress: Progress) => void,
+  signal: AbortSignal,
+): Promise<void> {
   return new Promise((resolve, reject) => {
     const request = new XMLHttpRequest();
     request.open("POST", apiUrl(path));
@@ -52,11 +61,13 @@ export function uploadFile(file: File, kind: FileKind, path: string, onProgress:
     for (const [name, value] of Object.entries(authHeaders())) request.setRequestHeader(name, value);
     request.upload.onprogress = ({ loaded, total }) => onProgress({ sent: loaded, total, isSent: false });
     request.upload.onload = () => onProgress({ sent: file.size, total: file.size, isSent: true });
-    request.onerror = () => reject(new Error("The connection to the node was lost. Check whether the data was restored before you retry."));
+    request.onerror = () =>
+      reject(new Error("The connection to the node was lost. Check whether the data was restored before you retry."));
     request.onabort = () => reject(new Error("Upload canceled. The database was not changed."));
     request.onload = () => {
       const text = request.responseText.trim();
-      if (request.status < 200 || request.status > 299) return reject(new Error(text || `The node returned HTTP ${request.status}.`));
+      if (request.status < 200 || request.status > 299)
+        return reject(new Error(text || `The node returned HTTP ${request.status}.`));
       const error = firstError(text);
       return error ? reject(new Error(error)) : resolve();
     };

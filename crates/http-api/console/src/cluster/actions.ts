@@ -9,10 +9,17 @@ import { latestIndex, localId, leader, refreshNodes, type Member, members } from
 const JSON_TYPE = "application/json";
 
 /** Opens a confirmation dialog, and then sends exactly the request that the dialog showed. */
-function confirmAndSend(options: Omit<Confirmation, "run"> & { request: NonNullable<Confirmation["request"]> }, successMessage: string): void {
+function confirmAndSend(
+  options: Omit<Confirmation, "run"> & { request: NonNullable<Confirmation["request"]> },
+  successMessage: string,
+): void {
   const { method, path, type, body } = options.request;
   const run = async () => {
-    await sendRequest(path, { method: method as "POST" | "DELETE", headers: type ? { "content-type": type } : {}, body });
+    await sendRequest(path, {
+      method: method as "POST" | "DELETE",
+      headers: type ? { "content-type": type } : {},
+      body,
+    });
     showToast(successMessage);
     await refreshNodes();
   };
@@ -23,7 +30,10 @@ export function transferLeadership({ id }: Member): void {
   confirmAndSend(
     {
       title: `Make ${id} the leader?`,
-      lines: [`Writes pause for about a second, until ${id} takes over. No writes are lost.`, "Reads at level none are not affected."],
+      lines: [
+        `Writes pause for about a second, until ${id} takes over. No writes are lost.`,
+        "Reads at level none are not affected.",
+      ],
       request: { method: "POST", path: "/leader?wait", type: JSON_TYPE, body: JSON.stringify({ id }) },
       confirmLabel: "Transfer leadership",
       kind: "main",
@@ -40,11 +50,14 @@ function describeRemoval(removed: Member): string {
   const up = voters.filter((member) => member.reachable).length;
   const quorum = Math.floor(voters.length / 2) + 1;
   if (voters.length === 0) return "This node is the only voter. The cluster would no longer accept writes.";
-  if (up < quorum) return `Only ${up} of the ${voters.length} remaining voters are up. The cluster would lose its quorum and no longer accept writes.`;
+  if (up < quorum)
+    return `Only ${up} of the ${voters.length} remaining voters are up. The cluster would lose its quorum and no longer accept writes.`;
   if (voters.length === 1) return "1 voter will remain. If it fails, the cluster is unavailable.";
   const tolerated = up - quorum;
   const remaining = `${voters.length} voters will remain`;
-  return tolerated === 0 ? `${remaining}, and ${voters.length === 2 ? "both" : "all reachable voters"} must stay up to accept writes.` : `${remaining}, and ${tolerated} of them can fail without losing the quorum.`;
+  return tolerated === 0
+    ? `${remaining}, and ${voters.length === 2 ? "both" : "all reachable voters"} must stay up to accept writes.`
+    : `${remaining}, and ${tolerated} of them can fail without losing the quorum.`;
 }
 
 export function removeNode(member: Member): void {
@@ -101,7 +114,10 @@ export function resyncNode(): void {
   confirmAndSend(
     {
       title: `Resync ${localId.value}?`,
-      lines: [`${localId.value} stops serving requests until it has downloaded the database from ${leader.value}.`, "Use this if you know that this node's data is corrupt or has diverged."],
+      lines: [
+        `${localId.value} stops serving requests until it has downloaded the database from ${leader.value}.`,
+        "Use this if you know that this node's data is corrupt or has diverged.",
+      ],
       request: { method: "POST", path: "/quorlite/resync" },
       confirmLabel: "Resync",
       kind: "danger",

@@ -1,6 +1,7 @@
 // Summarizes cluster health as one headline: the most serious problem that the nodes report, and its remedy.
 //
-// The console has no health rules of its own. It adds only what the nodes cannot report: that it cannot read their list.
+// The console has no health rules of its own. It adds only what the nodes cannot report: that it cannot read their
+// list.
 
 import { formatBytes, formatList, formatTime, formatDuration } from "../format";
 import type { Job, Member, Problem } from "./state";
@@ -37,34 +38,59 @@ const isVoter = (member: Member): boolean => member.voter || member.catching_up 
 /** Converts a duration string from the server, such as `1m2.5s` or `350ms`, to seconds. */
 export function parseDurationSeconds(text: string): number {
   const units: Record<string, number> = { h: 3600, m: 60, s: 1, ms: 1e-3, µs: 1e-6, ns: 1e-9 };
-  return [...text.matchAll(/([\d.]+)(ms|µs|ns|h|m|s)/g)].reduce((sum, [, n, unit]) => sum + Number(n) * (units[unit ?? ""] ?? 0), 0);
+  return [...text.matchAll(/([\d.]+)(ms|µs|ns|h|m|s)/g)].reduce(
+    (sum, [, n, unit]) => sum + Number(n) * (units[unit ?? ""] ?? 0),
+    0,
+  );
 }
 
-const JOB_TITLES: Record<string, string> = { send_database: "Transfer to", receive_database: "Transfer from", backup: "Backup", dump: "SQL dump", restore: "Restore" };
+const JOB_TITLES: Record<string, string> = {
+  send_database: "Transfer to",
+  receive_database: "Transfer from",
+  backup: "Backup",
+  dump: "SQL dump",
+  restore: "Restore",
+};
 
 /** Describes the progress of a job, e.g. "Transfer to n4: copying, 2.0 GB of 8.0 GB, about 3 min left." */
 export function describeJob(job: Job): string {
   const title = [JOB_TITLES[job.kind] ?? job.kind, job.peer].filter(Boolean).join(" ");
-  const size = job.total_bytes ? `${formatBytes(job.done_bytes)} of ${formatBytes(job.total_bytes)}` : job.done_bytes > 0 && formatBytes(job.done_bytes);
+  const size = job.total_bytes
+    ? `${formatBytes(job.done_bytes)} of ${formatBytes(job.total_bytes)}`
+    : job.done_bytes > 0 && formatBytes(job.done_bytes);
   const left = job.seconds_left && `about ${formatDuration(job.seconds_left)} left`;
   return `${title}: ${[job.phase, size, left].filter(Boolean).join(", ")}.`;
 }
 
 export function assessHealth(cluster: ClusterState): HealthSummary {
-  return checkConnection(cluster) ?? checkPermission(cluster) ?? describeProblems(cluster.problems) ?? describeHealthy(cluster);
+  return (
+    checkConnection(cluster) ??
+    checkPermission(cluster) ??
+    describeProblems(cluster.problems) ??
+    describeHealthy(cluster)
+  );
 }
 
 function checkConnection({ offlineSince, localId }: ClusterState): HealthSummary | undefined {
   if (offlineSince === null) return undefined;
   const text = `The connection was lost at ${formatTime(offlineSince)}. Showing the last known state, and retrying every 2 s.`;
-  return { level: "critical", title: `The console cannot reach ${localId || "the node"}.`, text, showOtherConsoles: true };
+  return {
+    level: "critical",
+    title: `The console cannot reach ${localId || "the node"}.`,
+    text,
+    showOtherConsoles: true,
+  };
 }
 
 function checkPermission({ isStatusDenied }: ClusterState): HealthSummary | undefined {
-  return isStatusDenied ? { level: "", title: "You cannot view the cluster status.", text: "This requires the status permission." } : undefined;
+  return isStatusDenied
+    ? { level: "", title: "You cannot view the cluster status.", text: "This requires the status permission." }
+    : undefined;
 }
 
-/** Describes each kind of problem once, even if it affects several nodes. Returns undefined if there are no problems. */
+/**
+ * Describes each kind of problem once, even if it affects several nodes. Returns undefined if there are no problems.
+ */
 export function describeProblems(problems: Problem[]): HealthSummary | undefined {
   const groups: ProblemGroup[] = [];
   for (const problem of problems) {
@@ -83,8 +109,14 @@ function describeGroup(group: ProblemGroup): HealthSummary {
   const [{ severity, summary, description, remedy }] = group;
   const nodes = formatList([...new Set(group.map((problem) => problem.node))].sort());
   const hasOneCause = group.every((problem) => problem.description === description);
-  const details = hasOneCause ? description : group.map((problem) => `${problem.description} (${problem.node})`).join("; ");
-  return { level: severity === "critical" ? "critical" : "warn", title: `${nodes}: ${summary}.`, text: `Details: ${details}. Remedy: ${remedy}.` };
+  const details = hasOneCause
+    ? description
+    : group.map((problem) => `${problem.description} (${problem.node})`).join("; ");
+  return {
+    level: severity === "critical" ? "critical" : "warn",
+    title: `${nodes}: ${summary}.`,
+    text: `Details: ${details}. Remedy: ${remedy}.`,
+  };
 }
 
 /** Describes how many voter failures the cluster can tolerate while all voters are up. */
@@ -98,13 +130,19 @@ function describeHealthy(cluster: ClusterState): HealthSummary {
   const { members, leader } = cluster;
   if (!leader) return { level: "", title: "Loading…", text: "" };
   const voters = members.filter(isVoter);
-  const lagging = members.filter((member) => member.catching_up || (cluster.lagOf(member) ?? 0) > LAG_THRESHOLD_ENTRIES);
+  const lagging = members.filter(
+    (member) => member.catching_up || (cluster.lagOf(member) ?? 0) > LAG_THRESHOLD_ENTRIES,
+  );
   const notes = lagging.map((member) => {
     const secondsLeft = cluster.catchUpSeconds(member.id);
     return `${member.id} is catching up${secondsLeft ? `, about ${formatDuration(secondsLeft)} left` : ""}.`;
   });
   if (voters.length <= 1) {
-    return { level: "", title: `${leader} is the only voter: there is no fault tolerance.`, text: ["Add two more nodes to tolerate one failure.", ...notes].join(" ") };
+    return {
+      level: "",
+      title: `${leader} is the only voter: there is no fault tolerance.`,
+      text: ["Add two more nodes to tolerate one failure.", ...notes].join(" "),
+    };
   }
   const title = `${leader} is the leader, and ${voters.length === 2 ? "both" : `all ${voters.length}`} voters are up.`;
   return { level: "", title, text: [describeFaultTolerance(members), ...notes].join(" ") };

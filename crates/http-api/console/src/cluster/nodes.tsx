@@ -1,4 +1,5 @@
-// The node table. Each row plots the node's replication lag on a logarithmic scale, with the end of the log at the right edge.
+// The node table. Each row plots the node's replication lag on a logarithmic scale, with the end of the log at the
+// right edge.
 //
 // A row shows only the state of a failed node. The headline explains the cause and the remedy.
 
@@ -6,7 +7,18 @@ import { formatCount, formatDuration, formatLatency } from "../format";
 import { Dots, MenuButton } from "../ui/menu";
 import { compactLog, transferLeadership, removeNode, resyncNode } from "./actions";
 import { LAG_THRESHOLD_ENTRIES } from "./health";
-import { lagOf, latestIndex, localId, leader, hasPermission, type Member, members, offlineSince, status, catchUpSeconds } from "./state";
+import {
+  lagOf,
+  latestIndex,
+  localId,
+  leader,
+  hasPermission,
+  type Member,
+  members,
+  offlineSince,
+  status,
+  catchUpSeconds,
+} from "./state";
 
 /** The number of orders of magnitude that the lag scale covers. */
 const SCALE_DECADES = 5.2;
@@ -17,7 +29,8 @@ const IN_FLIGHT_ENTRIES = 10;
 const lagPosition = (entries: number): string =>
   `calc((100% - 7px) * ${Math.max(0, 1 - Math.log10(Math.max(1, entries / IN_FLIGHT_ENTRIES)) / SCALE_DECADES).toFixed(4)})`;
 
-export const consoleUrl = (member: Member, consoleLink = ""): string => `${member.api_addr ?? ""}/console/${consoleLink}`;
+export const consoleUrl = (member: Member, consoleLink = ""): string =>
+  `${member.api_addr ?? ""}/console/${consoleLink}`;
 
 /** Returns the node's HTTP address without the scheme, e.g. `node1:4001`. */
 const displayAddress = (member: Member): string => (member.api_addr ?? "").replace(/^https?:\/\//, "");
@@ -33,7 +46,9 @@ function LagTrack({ member, lag }: { member: Member; lag: number | undefined }) 
   const statusName = statusClass(member);
   return (
     <div class="track" role="cell">
-      {(lag ?? 0) > IN_FLIGHT_ENTRIES && <i class={`gap ${statusName === "unreachable" ? "unreachable" : ""}`} style={{ left: lagPosition(lag ?? 0) }} />}
+      {(lag ?? 0) > IN_FLIGHT_ENTRIES && (
+        <i class={`gap ${statusName === "unreachable" ? "unreachable" : ""}`} style={{ left: lagPosition(lag ?? 0) }} />
+      )}
       <i class={`dot ${statusName} ${lag === undefined ? "unknown" : ""}`} style={{ left: lagPosition(lag ?? 0) }} />
     </div>
   );
@@ -48,13 +63,24 @@ function Role({ member }: { member: Member }) {
 }
 
 function nodeActions(member: Member) {
-  const consoleLink = member.reachable && member.id !== localId.value ? [{ name: "Open console", href: consoleUrl(member) }] : [];
-  const canLead = member.voter && member.reachable && !member.quarantine && !member.leader && leader.value && hasPermission("leader-ops");
+  const consoleLink =
+    member.reachable && member.id !== localId.value ? [{ name: "Open console", href: consoleUrl(member) }] : [];
+  const canLead =
+    member.voter &&
+    member.reachable &&
+    !member.quarantine &&
+    !member.leader &&
+    leader.value &&
+    hasPermission("leader-ops");
   return [
     ...consoleLink,
     ...(canLead ? [{ name: "Make leader…", run: () => transferLeadership(member) }] : []),
-    ...(member.id === localId.value && leader.value && hasPermission("snapshot") ? [{ name: "Compact log…", run: compactLog }] : []),
-    ...(member.id === localId.value && !member.leader && hasPermission("load") ? [{ name: "Resync…", red: true, run: resyncNode }] : []),
+    ...(member.id === localId.value && leader.value && hasPermission("snapshot")
+      ? [{ name: "Compact log…", run: compactLog }]
+      : []),
+    ...(member.id === localId.value && !member.leader && hasPermission("load")
+      ? [{ name: "Resync…", red: true, run: resyncNode }]
+      : []),
     ...(hasPermission("remove") && leader.value ? [{ name: "Remove…", red: true, run: () => removeNode(member) }] : []),
   ];
 }
@@ -111,7 +137,8 @@ const TICKS: [number, string][] = [
 export function NodeTable() {
   const purged = status.value?.store.raft?.purged_index ?? 0;
   const retainedEntries = latestIndex.value - purged;
-  // Until the log is truncated, no follower needs a snapshot. The label is also omitted if it would overlap a scale label.
+  // Until the log is truncated, no follower needs a snapshot. The label is also omitted if it would overlap a scale
+  // label.
   const showsSnapshotLabel = purged > 0 && retainedEntries > 20_000;
   return (
     <div class="nodes" role="table" aria-label="Nodes">

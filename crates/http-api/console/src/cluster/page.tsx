@@ -9,8 +9,21 @@ import { parseDurationSeconds, assessHealth, describeJob, type HealthSummary } f
 import { consoleUrl, NodeTable } from "./nodes";
 import { type Point, averageStages } from "./points";
 import {
-  lagOf, localId, isStatusDenied, isLeader, leader, hasPermission, members, metrics, earlierMetrics, offlineSince, points, problems, status,
-  catchUpSeconds, type ScanProgress,
+  lagOf,
+  localId,
+  isStatusDenied,
+  isLeader,
+  leader,
+  hasPermission,
+  members,
+  metrics,
+  earlierMetrics,
+  offlineSince,
+  points,
+  problems,
+  status,
+  catchUpSeconds,
+  type ScanProgress,
 } from "./state";
 
 export function currentHealth(shownProblems = problems.value): HealthSummary {
@@ -92,15 +105,25 @@ const formatDecimal = (value: number): string => (value < 10 ? value.toFixed(1) 
 /** Picks one unit, MB or GB, for a whole chart, based on its largest value. */
 function byteUnit(maxBytes: number): { unit: string; format: (value: number) => string } {
   const [unit, size] = maxBytes >= 1e9 ? ["GB", 1e9] : ["MB", 1e6];
-  return { unit: unit as string, format: (value) => (value / (size as number)).toFixed(maxBytes / (size as number) < 100 ? (unit === "GB" ? 2 : 1) : 0) };
+  return {
+    unit: unit as string,
+    format: (value) =>
+      (value / (size as number)).toFixed(maxBytes / (size as number) < 100 ? (unit === "GB" ? 2 : 1) : 0),
+  };
 }
 
 function Charts() {
   const all = points.value;
   const series = (value: (point: Point) => number) => all.map(value);
-  const maxOf = (...values: ((point: Point) => number)[]) => Math.max(0, ...all.flatMap((point) => values.map((value) => value(point))).filter((value) => value > 0));
+  const maxOf = (...values: ((point: Point) => number)[]) =>
+    Math.max(0, ...all.flatMap((point) => values.map((value) => value(point))).filter((value) => value > 0));
   const followers = [...new Set(all.flatMap((point) => Object.keys(point.lag)))].sort();
-  const disk = byteUnit(maxOf((point) => point.database, (point) => point.log));
+  const disk = byteUnit(
+    maxOf(
+      (point) => point.database,
+      (point) => point.log,
+    ),
+  );
   const memory = byteUnit(maxOf((point) => point.memory));
   const leaderNode = members.value.find((member) => member.leader);
   const leaderOnlyNote = isLeader.value ? null : leaderNode ? (
@@ -135,12 +158,27 @@ function Charts() {
         format={formatDecimal}
         minScale={10}
       />
-      <Chart title="Write lock utilization" unit="%" lines={[{ points: series((point) => point.lockHeld) }]} fixedScale={100} placeholder={leaderOnlyNote} />
-      <Chart title="Waiting for the lock" unit="writers" lines={[{ points: series((point) => point.lockWaiters) }]} format={formatDecimal} placeholder={leaderOnlyNote} />
+      <Chart
+        title="Write lock utilization"
+        unit="%"
+        lines={[{ points: series((point) => point.lockHeld) }]}
+        fixedScale={100}
+        placeholder={leaderOnlyNote}
+      />
+      <Chart
+        title="Waiting for the lock"
+        unit="writers"
+        lines={[{ points: series((point) => point.lockWaiters) }]}
+        format={formatDecimal}
+        placeholder={leaderOnlyNote}
+      />
       <Chart
         title="Replication lag"
         unit="entries"
-        lines={(followers.length ? followers : [""]).map((name) => ({ name: name || localId.value, points: series((point) => point.lag[name] ?? NaN) }))}
+        lines={(followers.length ? followers : [""]).map((name) => ({
+          name: name || localId.value,
+          points: series((point) => point.lag[name] ?? NaN),
+        }))}
         minScale={100}
       />
       <Chart
@@ -153,7 +191,13 @@ function Charts() {
         format={disk.format}
         minScale={1e6}
       />
-      <Chart title="Memory" unit={memory.unit} lines={[{ points: series((point) => point.memory) }]} format={memory.format} minScale={1e6} />
+      <Chart
+        title="Memory"
+        unit={memory.unit}
+        lines={[{ points: series((point) => point.memory) }]}
+        format={memory.format}
+        minScale={1e6}
+      />
     </div>
   );
 }
@@ -170,7 +214,11 @@ function WriteStages() {
       <h2>An average write takes {formatStageMs(totalMs)} ms</h2>
       <ol>
         {averages.map((stage, i) => (
-          <li class={`s${i} ${stage.ms < totalMs * 0.08 ? "small" : ""}`} style={{ flex: `${stage.ms / totalMs} 0 0` }} title={`${formatStageMs(stage.ms)} ms ${stage.name}`}>
+          <li
+            class={`s${i} ${stage.ms < totalMs * 0.08 ? "small" : ""}`}
+            style={{ flex: `${stage.ms / totalMs} 0 0` }}
+            title={`${formatStageMs(stage.ms)} ms ${stage.name}`}
+          >
             <b>{formatStageMs(stage.ms)}</b> {stage.name}
           </li>
         ))}
@@ -184,9 +232,25 @@ const SECTIONS: [string, (tree: Record<string, unknown>) => unknown][] = [
   ["Cluster", (tree) => ({ ...(tree.cluster as object), mux: tree.mux })],
   ["Raft", (tree) => (tree.store as Record<string, unknown>).raft],
   ["SQLite", (tree) => (tree.store as Record<string, unknown>).sqlite3],
-  ["Store", (tree) => Object.fromEntries(Object.entries(tree.store as object).filter(([name]) => !["raft", "sqlite3", "snapshot_store", "nodes"].includes(name)))],
+  [
+    "Store",
+    (tree) =>
+      Object.fromEntries(
+        Object.entries(tree.store as object).filter(
+          ([name]) => !["raft", "sqlite3", "snapshot_store", "nodes"].includes(name),
+        ),
+      ),
+  ],
   ["Snapshots", (tree) => (tree.store as Record<string, unknown>).snapshot_store],
-  ["System", (tree) => ({ ...(tree.os as object), ...(tree.runtime as object), ...(tree.build as object), ...(tree.node as object) })],
+  [
+    "System",
+    (tree) => ({
+      ...(tree.os as object),
+      ...(tree.runtime as object),
+      ...(tree.build as object),
+      ...(tree.node as object),
+    }),
+  ],
 ];
 
 /** Shows a section of the status as a flat list of dotted names and values. */
@@ -266,7 +330,8 @@ export function ClusterPage() {
           <div class="part">
             <h2>{localId.value}</h2>
             <span class="soft">
-              up {formatDuration(parseDurationSeconds(current.node.uptime))} · HTTP {current.cluster?.api_addr} · Raft {current.store.addr} · term {raft?.term}
+              up {formatDuration(parseDurationSeconds(current.node.uptime))} · HTTP {current.cluster?.api_addr} · Raft{" "}
+              {current.store.addr} · term {raft?.term}
               {describeVerification()}
             </span>
           </div>

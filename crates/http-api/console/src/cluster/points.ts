@@ -26,18 +26,32 @@ export interface Point {
   memory: number;
 }
 
-const sum = (metrics: Metrics, name: string): number => [...familySamples(metrics, name)].reduce((all, [, value]) => all + value, 0);
+const sum = (metrics: Metrics, name: string): number =>
+  [...familySamples(metrics, name)].reduce((all, [, value]) => all + value, 0);
 
 /** Computes the point for the last of `samples`. Each sample stores its Unix time in seconds under the key `at`. */
 export function computePoint(samples: Metrics[]): Point {
   const now = samples.at(-1);
   const before = samples.at(-2);
   const earlier = samples.at(-1 - LATENCY_WINDOW_STEPS) ?? samples[0];
-  const empty = { writes: NaN, reads: NaN, p50: NaN, p99: NaN, lockHeld: NaN, lockWaiters: NaN, commits: NaN, conflicts: NaN, lag: {}, log: NaN, database: NaN, memory: NaN };
+  const empty = {
+    writes: NaN,
+    reads: NaN,
+    p50: NaN,
+    p99: NaN,
+    lockHeld: NaN,
+    lockWaiters: NaN,
+    commits: NaN,
+    conflicts: NaN,
+    lag: {},
+    log: NaN,
+    database: NaN,
+    memory: NaN,
+  };
   if (!now) return empty;
   const timeOf = (metrics?: Metrics) => metrics?.get("at") ?? 0;
-  // The page's first scrape can immediately follow the last sample in the node's history. That interval is too short for a
-  // meaningful rate, so use the previous interval instead.
+  // The page's first scrape can immediately follow the last sample in the node's history. That interval is too short
+  // for a meaningful rate, so use the previous interval instead.
   const [to, from] = before && timeOf(now) - timeOf(before) < STEP_S / 2 ? [before, samples.at(-3)] : [now, before];
   // A counter that decreased was reset by a restart.
   const rate = (name: string) => {
@@ -48,7 +62,9 @@ export function computePoint(samples: Metrics[]): Point {
     earlier && earlier !== now ? quantile(fraction, earlier, now, "quorlite_write_duration_seconds") * 1000 : NaN;
   const isLeader = now.get("quorlite_raft_is_leader") === 1;
   const applyLag = (now.get("quorlite_raft_committed_index") ?? NaN) - (now.get("quorlite_raft_applied_index") ?? NaN);
-  const followers = [...familySamples(now, "quorlite_raft_follower_lag_entries")].filter(([, lag]) => !Number.isNaN(lag));
+  const followers = [...familySamples(now, "quorlite_raft_follower_lag_entries")].filter(
+    ([, lag]) => !Number.isNaN(lag),
+  );
   return {
     writes: rate("quorlite_applied_entries_total"),
     reads: rate("quorlite_reads_total"),
@@ -59,7 +75,9 @@ export function computePoint(samples: Metrics[]): Point {
     lockWaiters: isLeader ? rate("quorlite_write_lock_wait_seconds_total") : NaN,
     commits: rate('quorlite_transactions_total{outcome="committed"}'),
     conflicts: rate('quorlite_transactions_total{outcome="conflict"}'),
-    lag: isLeader ? Object.fromEntries(followers.map(([labels, value]) => [labelValue(labels, "follower"), value])) : { "": applyLag },
+    lag: isLeader
+      ? Object.fromEntries(followers.map(([labels, value]) => [labelValue(labels, "follower"), value]))
+      : { "": applyLag },
     log: now.get("quorlite_log_bytes") ?? NaN,
     database: (now.get("quorlite_database_bytes") ?? NaN) + (now.get("quorlite_wal_bytes") ?? 0),
     memory: now.get("process_resident_memory_bytes") ?? NaN,
@@ -84,7 +102,8 @@ export function averageStages(before: Metrics, now: Metrics): Stage[] {
   const name = "quorlite_write_stage_duration_seconds";
   return STAGES.flatMap(([stage, description]) => {
     const labels = `{stage="${stage}"}`;
-    const increase = (suffix: string) => (now.get(`${name}_${suffix}${labels}`) ?? 0) - (before.get(`${name}_${suffix}${labels}`) ?? 0);
+    const increase = (suffix: string) =>
+      (now.get(`${name}_${suffix}${labels}`) ?? 0) - (before.get(`${name}_${suffix}${labels}`) ?? 0);
     const [total, count] = [increase("sum"), increase("count")];
     return count > 0 ? [{ name: description, ms: (total / count) * 1000 }] : [];
   });

@@ -1,4 +1,5 @@
-// Cluster state shared by all pages. It is polled from /status, /nodes, /quorlite/problems and /metrics while the tab is visible.
+// Cluster state shared by all pages. It is polled from /status, /nodes, /quorlite/problems and /metrics while the tab
+// is visible.
 
 import { computed, signal, untracked } from "@preact/signals";
 import { type Metrics, parseMetrics } from "../api/metrics";
@@ -55,8 +56,22 @@ export interface Status {
     addr?: string;
     dir?: string;
     leader?: { node_id: string; addr: string };
-    raft?: { state: string; term: number; commit_index: number; applied_index: number; purged_index: number; applying_index: number; apply_duration: string };
-    divergence?: { quarantined: boolean; reason: string; corruption?: string; verification?: Verification; hashing?: ScanProgress | null };
+    raft?: {
+      state: string;
+      term: number;
+      commit_index: number;
+      applied_index: number;
+      purged_index: number;
+      applying_index: number;
+      apply_duration: string;
+    };
+    divergence?: {
+      quarantined: boolean;
+      reason: string;
+      corruption?: string;
+      verification?: Verification;
+      hashing?: ScanProgress | null;
+    };
     jobs?: Job[];
     sqlite3?: Record<string, unknown>;
   };
@@ -103,23 +118,34 @@ export const offlineSince = signal<number | null>(null);
 export const lagHistory = new Map<string, { at: number; behind: number }[]>();
 
 export const localId = computed(() => status.value?.store.node_id ?? "");
-export const leader = computed(() => members.value.find((member) => member.leader && member.reachable)?.id ?? status.value?.store.leader?.node_id ?? "");
+export const leader = computed(
+  () =>
+    members.value.find((member) => member.leader && member.reachable)?.id ?? status.value?.store.leader?.node_id ?? "",
+);
 export const isLeader = computed(() => localId.value !== "" && leader.value === localId.value);
-export const isReplica = computed(() => members.value.some((member) => member.id === localId.value && !member.voter && !member.catching_up));
+export const isReplica = computed(() =>
+  members.value.some((member) => member.id === localId.value && !member.voter && !member.catching_up),
+);
 
-/** True if the cluster is known to have no leader. False if the user cannot see the status or the node is unreachable. */
+/**
+ * True if the cluster is known to have no leader. False if the user cannot see the status or the node is unreachable.
+ */
 export const isLeaderless = computed(() => status.value !== null && leader.value === "" && offlineSince.value === null);
 
 export const hasProblem = (name: string): boolean => problems.value.some((problem) => problem.name === name);
 
-export const hasPermission = (permission: string): boolean => currentUser.value.permissions.some((granted) => granted === "all" || granted === permission);
+export const hasPermission = (permission: string): boolean =>
+  currentUser.value.permissions.some((granted) => granted === "all" || granted === permission);
 
 const RETRY_INTERVAL_MS = 2000;
 const NODES_INTERVAL_MS = 5000;
 
 /** The highest committed log index that any reachable node reports. */
 export const latestIndex = computed(() =>
-  Math.max(status.value?.store.raft?.commit_index ?? 0, ...members.value.filter((member) => !member.quarantine).map((member) => member.applied_index ?? 0)),
+  Math.max(
+    status.value?.store.raft?.commit_index ?? 0,
+    ...members.value.filter((member) => !member.quarantine).map((member) => member.applied_index ?? 0),
+  ),
 );
 
 /** Returns a node's replication lag in entries, or undefined if it is unknown. */
@@ -140,7 +166,9 @@ function updateMembers(nodes: Member[]): void {
   }
 }
 
-/** Estimates the seconds until a node has caught up, from the last 30 s. Returns undefined if its lag is not shrinking. */
+/**
+ * Estimates the seconds until a node has caught up, from the last 30 s. Returns undefined if its lag is not shrinking.
+ */
 export function catchUpSeconds(id: string): number | undefined {
   const recent = lagHistory.get(id) ?? [];
   const [first, last] = [recent[0], recent.at(-1)];
@@ -190,7 +218,10 @@ function addGap(steps: number): void {
   points.value = [...points.value, ...gap].slice(-POINTS_MAX);
 }
 
-/** Calls `poll` every `intervalMs`, and more often while the node is unreachable. Polling pauses while the tab is hidden. */
+/**
+ * Calls `poll` every `intervalMs`, and more often while the node is unreachable. Polling pauses while the tab is
+ * hidden.
+ */
 function pollEvery(intervalMs: number, poll: () => Promise<void>, onMissed: (steps: number) => void = () => {}): void {
   let timer = 0;
   let last = Date.now();

@@ -1,4 +1,5 @@
-// Reads a table one page at a time. It uses keyset pagination instead of OFFSET, so the last page is as fast as the first.
+// Reads a table one page at a time. It uses keyset pagination instead of OFFSET, so the last page is as fast as the
+// first.
 
 import { signal } from "@preact/signals";
 import { type Cell, NumberLiteral } from "../api/rows";
@@ -27,22 +28,28 @@ export interface Page {
 export type PageCursor = { key: Cell[]; direction: "older" | "newer" } | null;
 
 /** Returns an alias for the rowid that no column shadows. */
-const rowidAlias = (table: Table): string => ["rowid", "_rowid_", "oid"].find((candidate) => table.columns.every((column) => column.name.toLowerCase() !== candidate)) ?? "rowid";
+const rowidAlias = (table: Table): string =>
+  ["rowid", "_rowid_", "oid"].find((candidate) =>
+    table.columns.every((column) => column.name.toLowerCase() !== candidate),
+  ) ?? "rowid";
 
-/** Returns the quoted columns that uniquely identify a row. Views and virtual tables have none, and are read-only here. */
+/**
+ * Returns the quoted columns that uniquely identify a row. Views and virtual tables have none, and are read-only here.
+ */
 export function rowKeyColumns(table: Table): string[] {
   if (table.type !== "table") return [];
   const key = primaryKeyColumns(table);
   const columns = key.map((column) => table.columns.find((candidate) => candidate.name === column));
   const isInteger = columns.length === 1 && columns[0]?.type === "integer";
   // SQLite allows NULL in any other primary key, unless its columns are declared NOT NULL.
-  const isKeyNotNull = isInteger || table.withoutRowid || (key.length > 0 && columns.every((column) => column?.notNull));
+  const isKeyNotNull =
+    isInteger || table.withoutRowid || (key.length > 0 && columns.every((column) => column?.notNull));
   return isKeyNotNull ? key.map(quoteIdentifier) : [rowidAlias(table)];
 }
 
 /**
- * Appends a value to `values` and returns its placeholder. A string that looks like a BLOB literal is inlined instead, because
- * the API would bind it as a BLOB. Infinity is also inlined, because it is not a valid parameter.
+ * Appends a value to `values` and returns its placeholder. A string that looks like a BLOB literal is inlined instead,
+ * because the API would bind it as a BLOB. Infinity is also inlined, because it is not a valid parameter.
  */
 export function bindValue(value: Cell, values: Cell[]): string {
   if (typeof value === "string" && /^x'([0-9a-f]{2})*'$/i.test(value)) return sqlLiteral(value);
@@ -58,23 +65,38 @@ export async function readPage(table: Table, filter: string, cursor: PageCursor,
   const values: Cell[] = [];
   const conditions = filter.trim() ? [`(${filter}\n)`] : [];
   const rowValue = (terms: string[]) => (terms.length === 1 ? terms[0] : `(${terms.join(", ")})`);
-  if (cursor && key.length) conditions.push(`${rowValue(key)} ${isAscending ? ">" : "<"} ${rowValue(cursor.key.map((value) => bindValue(value, values)))}`);
-  const order = key.length ? ` ORDER BY ${key.map((column) => `${column} ${isAscending ? "ASC" : "DESC"}`).join(", ")}` : "";
+  if (cursor && key.length)
+    conditions.push(
+      `${rowValue(key)} ${isAscending ? ">" : "<"} ${rowValue(cursor.key.map((value) => bindValue(value, values)))}`,
+    );
+  const order = key.length
+    ? ` ORDER BY ${key.map((column) => `${column} ${isAscending ? "ASC" : "DESC"}`).join(", ")}`
+    : "";
   const where = conditions.length ? ` WHERE ${conditions.join(" AND ")}` : "";
   const sql = `SELECT ${[...key, ...columns].join(", ")} FROM ${quoteIdentifier(table.name)}${where}${order} LIMIT ${PAGE_ROWS + 1}`;
   const [result] = await queryRows([{ sql, values }], `&level=${level}`);
-  const rows = (result?.rows ?? []).map((cells) => ({ key: cells.slice(0, key.length), cells: cells.slice(key.length) }));
+  const rows = (result?.rows ?? []).map((cells) => ({
+    key: cells.slice(0, key.length),
+    cells: cells.slice(key.length),
+  }));
   const hasMore = rows.length > PAGE_ROWS;
   const pageRows = rows.slice(0, PAGE_ROWS);
   if (isAscending) pageRows.reverse();
-  return { rows: pageRows, hasNewer: isAscending ? hasMore : cursor !== null, hasOlder: key.length > 0 && (isAscending || hasMore) };
+  return {
+    rows: pageRows,
+    hasNewer: isAscending ? hasMore : cursor !== null,
+    hasOlder: key.length > 0 && (isAscending || hasMore),
+  };
 }
 
 /** Counts the rows that match `filter`. Returns null if the query fails or exceeds `timeout`. */
 export async function countRows(table: Table, filter = "", timeout = ""): Promise<number | null> {
   const where = filter.trim() ? ` WHERE (${filter}\n)` : "";
   const query = `&level=none${timeout && `&db_timeout=${timeout}`}`;
-  const results = await queryRows([{ sql: `SELECT count(*) FROM ${quoteIdentifier(table.name)}${where}` }], query).catch(() => []);
+  const results = await queryRows(
+    [{ sql: `SELECT count(*) FROM ${quoteIdentifier(table.name)}${where}` }],
+    query,
+  ).catch(() => []);
   const n = results[0]?.rows[0]?.[0] ?? null;
   return isNumber(n) ? Number(n) : null;
 }

@@ -19,9 +19,11 @@ export interface Edit {
 /** Unsaved edits, keyed by table name and row key. */
 export const edits = signal<ReadonlyMap<string, Edit>>(new Map());
 
-export const editId = (table: Table, row: Row): string => JSON.stringify([table.name, ...row.key.map((cell) => `${typeof cell} ${cellText(cell)}`)]);
+export const editId = (table: Table, row: Row): string =>
+  JSON.stringify([table.name, ...row.key.map((cell) => `${typeof cell} ${cellText(cell)}`)]);
 export const findEdit = (table: Table, row: Row): Edit | undefined => edits.value.get(editId(table, row));
-export const editsForTable = (table: Table): Edit[] => [...edits.value.values()].filter((edit) => edit.table.name === table.name);
+export const editsForTable = (table: Table): Edit[] =>
+  [...edits.value.values()].filter((edit) => edit.table.name === table.name);
 
 function storeEdit(edit: Edit): void {
   const all = new Map(edits.value);
@@ -57,21 +59,32 @@ export function currentValue(table: Table, row: Row, column: number): Cell {
 }
 
 /**
- * Builds the UPDATE or DELETE for an edit. This is optimistic locking: the WHERE clause also compares the original values, so
- * the statement has no effect if another client has changed them.
+ * Builds the UPDATE or DELETE for an edit. This is optimistic locking: the WHERE clause also compares the original
+ * values, so the statement has no effect if another client has changed them.
  */
-export function editStatement({ table, row, changes, isDeleted }: Edit, renderValue: (value: Cell, values: Cell[]) => string = bindValue): Statement {
+export function editStatement(
+  { table, row, changes, isDeleted }: Edit,
+  renderValue: (value: Cell, values: Cell[]) => string = bindValue,
+): Statement {
   const values: Cell[] = [];
   const column = (i: number) => quoteIdentifier(table.columns[i]?.name ?? "");
   const assignments = [...changes].map(([i, value]) => `${column(i)} = ${renderValue(value, values)}`);
   const key = rowKeyColumns(table);
   const keyConditions = key.map((part, i) => `${part} = ${renderValue(row.key[i] ?? null, values)}`);
-  // VACUUM can reassign rowids, so compare every column if the row is identified by its rowid. Do the same for a DELETE.
-  const comparesAllColumns = isDeleted || !table.columns.some((candidate) => candidate.key > 0) || key.some((part) => /^(_?rowid_?|oid)$/.test(part));
+  // VACUUM can reassign rowids, so compare every column if the row is identified by its rowid. Do the same for a
+  // DELETE.
+  const comparesAllColumns =
+    isDeleted ||
+    !table.columns.some((candidate) => candidate.key > 0) ||
+    key.some((part) => /^(_?rowid_?|oid)$/.test(part));
   const compared = comparesAllColumns ? table.columns.map((_, i) => i) : [...changes.keys()];
-  const unchangedConditions = compared.filter((i) => !key.includes(column(i))).map((i) => `${column(i)} IS ${renderValue(row.cells[i] ?? null, values)}`);
+  const unchangedConditions = compared
+    .filter((i) => !key.includes(column(i)))
+    .map((i) => `${column(i)} IS ${renderValue(row.cells[i] ?? null, values)}`);
   const where = [...keyConditions, ...unchangedConditions].join(" AND ");
-  const sql = isDeleted ? `DELETE FROM ${quoteIdentifier(table.name)} WHERE ${where}` : `UPDATE ${quoteIdentifier(table.name)} SET ${assignments.join(", ")} WHERE ${where}`;
+  const sql = isDeleted
+    ? `DELETE FROM ${quoteIdentifier(table.name)} WHERE ${where}`
+    : `UPDATE ${quoteIdentifier(table.name)} SET ${assignments.join(", ")} WHERE ${where}`;
   return { sql, values };
 }
 
@@ -85,15 +98,22 @@ export interface SaveResult {
   conflicts: Edit[];
 }
 
-/** The last batch of edits and its idempotency key. Retrying the same batch reuses the key, so it is applied only once. */
+/**
+ * The last batch of edits and its idempotency key. Retrying the same batch reuses the key, so it is applied only once.
+ */
 let lastBatch: { text: string; key: string } = { text: "", key: "" };
 
 export async function saveEdits(batch: Edit[]): Promise<SaveResult> {
   const statements = batch.map((edit) => editStatement(edit));
   const text = batch.map(previewSql).join(";");
   if (lastBatch.text !== text) lastBatch = { text, key: newIdempotencyKey() };
-  const response = await sendWrites("/db/execute", statements, () => true, { headers: { "idempotency-key": lastBatch.key } });
-  if (response.code === "outcome_unknown") throw new Error("The outcome of this write is unknown. It is safe to save again: the changes will not be applied twice.");
+  const response = await sendWrites("/db/execute", statements, () => true, {
+    headers: { "idempotency-key": lastBatch.key },
+  });
+  if (response.code === "outcome_unknown")
+    throw new Error(
+      "The outcome of this write is unknown. It is safe to save again: the changes will not be applied twice.",
+    );
   const error = response.error ?? response.results.find((result) => result.error)?.error;
   lastBatch = { text: "", key: "" };
   if (error) throw new Error(`${error}\nNo changes were saved.`);

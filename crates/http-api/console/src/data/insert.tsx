@@ -11,7 +11,14 @@ import { Dialog } from "../ui/dialog";
 import { bindValue } from "./browse";
 import type { Column, Table } from "./schema";
 
-const placeholderFor = (column: Column): string => (column.default !== null ? column.default : column.key && column.type === "integer" ? "auto" : column.notNull ? "" : "NULL");
+const placeholderFor = (column: Column): string =>
+  column.default !== null
+    ? column.default
+    : column.key && column.type === "integer"
+      ? "auto"
+      : column.notNull
+        ? ""
+        : "NULL";
 
 export function InsertDialog({ table, close }: { table: Table; close: (inserted: boolean) => void }) {
   const [inputs, setInputs] = useState<Record<string, string>>({});
@@ -25,10 +32,17 @@ export function InsertDialog({ table, close }: { table: Table; close: (inserted:
       const text = inputs[column.name] ?? "";
       return bindValue(/char|clob|text/.test(column.type) ? text : parseValue(text), values);
     });
-    const clause = filled.length ? `(${filled.map((column) => quoteIdentifier(column.name)).join(", ")}) VALUES (${placeholders.join(", ")})` : "DEFAULT VALUES";
+    const clause = filled.length
+      ? `(${filled.map((column) => quoteIdentifier(column.name)).join(", ")}) VALUES (${placeholders.join(", ")})`
+      : "DEFAULT VALUES";
     try {
       // The idempotency key makes it safe to click again if the outcome of the first attempt is unknown.
-      const response = await sendWrites("/db/execute", [{ sql: `INSERT INTO ${quoteIdentifier(table.name)} ${clause}`, values }], () => true, { headers: { "idempotency-key": key.current } });
+      const response = await sendWrites(
+        "/db/execute",
+        [{ sql: `INSERT INTO ${quoteIdentifier(table.name)} ${clause}`, values }],
+        () => true,
+        { headers: { "idempotency-key": key.current } },
+      );
       if (response.code !== "outcome_unknown") key.current = newIdempotencyKey();
       const failure = response.error ?? response.results[0]?.error;
       if (failure) throw new Error(failure);
@@ -41,7 +55,12 @@ export function InsertDialog({ table, close }: { table: Table; close: (inserted:
   return (
     <Dialog label={`Insert a row into ${table.name}`} class="insert" onClose={() => close(false)}>
       <h2>Insert a row into {table.name}</h2>
-      <form onSubmit={(event) => (event.preventDefault(), void insert())}>
+      <form
+        onSubmit={(event) => {
+          event.preventDefault();
+          void insert();
+        }}
+      >
         <div class="fields">
           {columns.map((column, i) => (
             <label>

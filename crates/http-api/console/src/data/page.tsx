@@ -18,7 +18,8 @@ async function countTables({ tables }: Schema): Promise<void> {
   // Count one table at a time, to limit the load on the node.
   for (const table of tables) {
     if (schema.value?.tables !== tables || document.hidden || offlineSince.value) return;
-    if (table.type === "table") rowCounts.value = { ...rowCounts.value, [table.name]: await countRows(table, "", COUNT_TIMEOUT) };
+    if (table.type === "table")
+      rowCounts.value = { ...rowCounts.value, [table.name]: await countRows(table, "", COUNT_TIMEOUT) };
   }
 }
 
@@ -42,7 +43,12 @@ function TableList({ tables, selected }: { tables: Table[]; selected: Table | un
   const edited = new Set([...edits.value.values()].map((edit) => edit.table.name));
   const entry = (table: Table) => (
     <li>
-      <a href={tableUrl(table.name)} aria-current={table === selected ? "true" : undefined} class={edited.has(table.name) ? "edited" : ""} title={table.name}>
+      <a
+        href={tableUrl(table.name)}
+        aria-current={table === selected ? "true" : undefined}
+        class={edited.has(table.name) ? "edited" : ""}
+        title={table.name}
+      >
         {table.name}
       </a>
       <RowCount table={table} />
@@ -58,7 +64,9 @@ function TableList({ tables, selected }: { tables: Table[]; selected: Table | un
         aria-label="Find a table"
         value={text}
         onInput={(event) => setText(event.currentTarget.value)}
-        onKeyDown={(event) => event.key === "Enter" && matches[0] && (location.hash = tableUrl(matches[0].name))}
+        onKeyDown={(event) => {
+          if (event.key === "Enter" && matches[0]) location.hash = tableUrl(matches[0].name);
+        }}
       />
       <ul>{matches.filter((table) => table.type !== "view").map(entry)}</ul>
       {views.length > 0 && <h2>Views</h2>}
@@ -102,11 +110,19 @@ export function DataPage({ rest }: { rest: string[] }) {
   useEffect(() => void readSchema().then(() => schema.value && countTables(schema.value)), []);
   const [name = "", filter = ""] = rest;
   const loaded = schema.value;
-  if (!loaded) return <section class="page empty soft delayed">{offlineSince.value ? "" : schemaError.value || "Loading…"}</section>;
+  if (!loaded)
+    return (
+      <section class="page empty soft delayed">{offlineSince.value ? "" : schemaError.value || "Loading…"}</section>
+    );
   if (loaded.tables.length === 0) {
     return (
       <section class="page empty">
-        No tables yet. {hasPermission("execute") && <button class="link" onClick={() => openInEditor(EXAMPLE_TABLE)}>Create one</button>}
+        No tables yet.{" "}
+        {hasPermission("execute") && (
+          <button class="link" onClick={() => openInEditor(EXAMPLE_TABLE)}>
+            Create one
+          </button>
+        )}
       </section>
     );
   }
@@ -114,7 +130,11 @@ export function DataPage({ rest }: { rest: string[] }) {
   return (
     <section class="page data">
       <TableList tables={loaded.tables} selected={table} />
-      {table ? <ConfirmedTableView key={`${table.name}/${filter}`} table={table} filter={filter} /> : <p class="empty">Table {name} does not exist.</p>}
+      {table ? (
+        <ConfirmedTableView key={`${table.name}/${filter}`} table={table} filter={filter} />
+      ) : (
+        <p class="empty">Table {name} does not exist.</p>
+      )}
       {table && <Structure key={table.name} table={table} />}
     </section>
   );

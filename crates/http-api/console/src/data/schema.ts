@@ -68,40 +68,69 @@ const text = (value: unknown): string => (value === null || value === undefined 
 function buildSchema([tables, columns, foreign, indexes, triggers]: Rows[]): Schema {
   const tablesByName = new Map<string, Table>();
   for (const [name, type, withoutRowid, sql] of tables?.rows ?? []) {
-    const table = { name: text(name), type: text(type) as Table["type"], withoutRowid: withoutRowid === 1, sql: text(sql) };
+    const table = {
+      name: text(name),
+      type: text(type) as Table["type"],
+      withoutRowid: withoutRowid === 1,
+      sql: text(sql),
+    };
     tablesByName.set(table.name, { ...table, columns: [], foreignKeys: [], indexes: [], triggers: [] });
   }
   for (const [table, name, type, notNull, value, key, hidden] of columns?.rows ?? []) {
     // `hidden` is 1 for hidden columns of virtual tables, and 2 or 3 for generated columns.
     if (hidden === 1) continue;
-    const column = { name: text(name), type: text(type).toLowerCase(), notNull: notNull === 1, key: Number(key), generated: hidden !== 0 };
+    const column = {
+      name: text(name),
+      type: text(type).toLowerCase(),
+      notNull: notNull === 1,
+      key: Number(key),
+      generated: hidden !== 0,
+    };
     tablesByName.get(text(table))?.columns.push({ ...column, default: value === null ? null : text(value) });
   }
   for (const [table, id, from, to, column, onDelete] of foreign?.rows ?? []) {
     const keys = tablesByName.get(text(table))?.foreignKeys ?? [];
-    const key = keys.find((candidate) => candidate.id === id) ?? { id: Number(id), from: [], table: text(to), to: [], onDelete: text(onDelete) };
+    const key = keys.find((candidate) => candidate.id === id) ?? {
+      id: Number(id),
+      from: [],
+      table: text(to),
+      to: [],
+      onDelete: text(onDelete),
+    };
     if (!keys.includes(key)) keys.push(key);
     key.from.push(text(from));
     if (column !== null) key.to.push(text(column));
   }
   for (const [table, name, unique, origin, column] of indexes?.rows ?? []) {
     const tableIndexes = tablesByName.get(text(table))?.indexes ?? [];
-    const index = tableIndexes.find((candidate) => candidate.name === name) ?? { name: text(name), unique: unique === 1, isExplicit: origin === "c", columns: [] };
+    const index = tableIndexes.find((candidate) => candidate.name === name) ?? {
+      name: text(name),
+      unique: unique === 1,
+      isExplicit: origin === "c",
+      columns: [],
+    };
     if (!tableIndexes.includes(index)) tableIndexes.push(index);
     index.columns.push(column === null ? "(expression)" : text(column));
   }
-  for (const [table, name, sql] of triggers?.rows ?? []) tablesByName.get(text(table))?.triggers.push({ name: text(name), sql: text(sql) });
+  for (const [table, name, sql] of triggers?.rows ?? [])
+    tablesByName.get(text(table))?.triggers.push({ name: text(name), sql: text(sql) });
   for (const table of tablesByName.values()) {
-    for (const key of table.foreignKeys) if (key.to.length === 0) key.to = primaryKeyColumns(tablesByName.get(key.table));
+    for (const key of table.foreignKeys)
+      if (key.to.length === 0) key.to = primaryKeyColumns(tablesByName.get(key.table));
   }
   return { tables: [...tablesByName.values()] };
 }
 
 /** Returns the columns of a table's primary key, in key order. */
 export const primaryKeyColumns = (table: Table | undefined): string[] =>
-  (table?.columns ?? []).filter((column) => column.key > 0).sort((a, b) => a.key - b.key).map((column) => column.name);
+  (table?.columns ?? [])
+    .filter((column) => column.key > 0)
+    .sort((a, b) => a.key - b.key)
+    .map((column) => column.name);
 
-/** Reloads the schema. If that fails, e.g. because there is no leader, it falls back to a local read at level `none`. */
+/**
+ * Reloads the schema. If that fails, e.g. because there is no leader, it falls back to a local read at level `none`.
+ */
 export async function readSchema(level: Level = "weak"): Promise<void> {
   try {
     schema.value = buildSchema(await queryRows(QUERIES, `&level=${level}`));

@@ -4,7 +4,10 @@ import { useState } from "preact/hooks";
 import { copyToClipboard } from "../ui/copy";
 import { type ForeignKey, schema, type Table } from "./schema";
 
-/** The filters that the user has entered or confirmed in this tab, or that the console has generated. Any website can put SQL in a link. */
+/**
+ * The filters that the user has entered or confirmed in this tab, or that the console has generated. Any website can
+ * put SQL in a link.
+ */
 export const trustedFilters = new Set([""]);
 
 /** Returns the link to the rows of `table` that match `filter`, and trusts that filter from now on. */
@@ -26,7 +29,17 @@ const BOX_WIDTH = 104;
 const BOX_OFFSETS = [8, 175];
 
 /** Draws a related table above or below the selected table, and the line that connects them. */
-function RelatedBox({ slot, isAbove, related, isCentered }: { slot: number; isAbove: boolean; related: RelatedTable; isCentered: boolean }) {
+function RelatedBox({
+  slot,
+  isAbove,
+  related,
+  isCentered,
+}: {
+  slot: number;
+  isAbove: boolean;
+  related: RelatedTable;
+  isCentered: boolean;
+}) {
   const left = isCentered ? 92 : (BOX_OFFSETS[slot] ?? 0);
   const middle = left + BOX_WIDTH / 2 + 0.5;
   const to = isCentered ? middle : slot === 0 ? 116.5 : 171.5;
@@ -41,7 +54,12 @@ function RelatedBox({ slot, isAbove, related, isCentered }: { slot: number; isAb
       <text x={left + BOX_WIDTH / 2} y={isAbove ? 18 : 159} text-anchor="middle">
         {truncate(related.table)}
       </text>
-      <text class="on" x={isRight ? middle - 4 : middle + 4} y={isAbove ? 46 : 134} text-anchor={isRight ? "end" : "start"}>
+      <text
+        class="on"
+        x={isRight ? middle - 4 : middle + 4}
+        y={isAbove ? 46 : 134}
+        text-anchor={isRight ? "end" : "start"}
+      >
         {truncate(related.on)}
       </text>
     </a>
@@ -52,7 +70,9 @@ function Relations({ table }: { table: Table }) {
   const parents = table.foreignKeys.map((key) => ({ table: key.table, on: key.from.join(", ") }));
   const referencesTable = (key: ForeignKey) => key.table.toLowerCase() === table.name.toLowerCase();
   const children = (schema.value?.tables ?? []).flatMap((other) =>
-    other === table ? [] : other.foreignKeys.filter(referencesTable).map((key) => ({ table: other.name, on: key.from.join(", ") })),
+    other === table
+      ? []
+      : other.foreignKeys.filter(referencesTable).map((key) => ({ table: other.name, on: key.from.join(", ") })),
   );
   if (parents.length + children.length === 0) return <p class="soft first">None.</p>;
   if (parents.length > DIAGRAM_COLUMNS_MAX || children.length > DIAGRAM_COLUMNS_MAX) {
@@ -79,7 +99,12 @@ function Relations({ table }: { table: Table }) {
   }
   const [top, height] = [parents.length ? 0 : 62, (children.length ? 168 : 98) - (parents.length ? 0 : 62)];
   return (
-    <svg class="relations" viewBox={`0 ${top} 288 ${height}`} role="group" aria-label={`Tables related to ${table.name}`}>
+    <svg
+      class="relations"
+      viewBox={`0 ${top} 288 ${height}`}
+      role="group"
+      aria-label={`Tables related to ${table.name}`}
+    >
       {parents.map((item, i) => (
         <RelatedBox slot={i} isAbove related={item} isCentered={parents.length === 1} />
       ))}
@@ -101,7 +126,10 @@ export function Structure({ table }: { table: Table }) {
   const describeColumn = (name: string) => {
     const column = table.columns.find((item) => item.name === name);
     const key = table.foreignKeys.find((item) => item.from.includes(name));
-    const isUnique = table.indexes.some((index) => index.unique && !index.isExplicit && index.columns.length === 1 && index.columns[0] === name && !column?.key);
+    const isUnique = table.indexes.some(
+      (index) =>
+        index.unique && !index.isExplicit && index.columns.length === 1 && index.columns[0] === name && !column?.key,
+    );
     const constraints = [
       column?.key && "primary key",
       column?.notNull && !column.key && "not null",
@@ -143,7 +171,11 @@ export function Structure({ table }: { table: Table }) {
         {table.triggers.map((trigger) => (
           <li>
             <b title={trigger.name}>{trigger.name}</b>
-            <span title={trigger.sql}>{/\b(before|after|instead\s+of)\s+(insert|delete|update)(\s+of\s+[^\s,]+)?/i.exec(trigger.sql)?.[0].toLowerCase() ?? ""}</span>
+            <span title={trigger.sql}>
+              {/\b(before|after|instead\s+of)\s+(insert|delete|update)(\s+of\s+[^\s,]+)?/i
+                .exec(trigger.sql)?.[0]
+                .toLowerCase() ?? ""}
+            </span>
           </li>
         ))}
       </ul>

@@ -16,7 +16,18 @@ import { Dots, MenuButton } from "../ui/menu";
 import { GridView } from "../ui/rows";
 import { countRows, rowCounts, type PageCursor, rowKeyColumns, type Page, PAGE_ROWS, readPage } from "./browse";
 import { describeCascades } from "./cascades";
-import { editCell, currentValue, discardEdits, type Edit, findEdit, edits, editsForTable, previewSql, toggleDeleted, saveEdits } from "./edits";
+import {
+  editCell,
+  currentValue,
+  discardEdits,
+  type Edit,
+  findEdit,
+  edits,
+  editsForTable,
+  previewSql,
+  toggleDeleted,
+  saveEdits,
+} from "./edits";
 import { InsertDialog } from "./insert";
 import { readSchema, schema, type Table } from "./schema";
 import { tableUrl } from "./structure";
@@ -27,8 +38,8 @@ const EMPTY_PAGE: Page = { rows: [], hasNewer: false, hasOlder: false };
 const EDITABLE_BLOB_BYTES_MAX = 64 * 1024;
 
 /**
- * Converts user input to a value for a column. Text columns take the input as is, unless it replaces a BLOB. Otherwise the
- * type is inferred.
+ * Converts user input to a value for a column. Text columns take the input as is, unless it replaces a BLOB. Otherwise
+ * the type is inferred.
  */
 const parseCellInput = (table: Table, column: number, input: string, before: Cell) => {
   const type = table.columns[column]?.type ?? "";
@@ -42,7 +53,13 @@ function confirmDrop(kind: "table" | "view" | "index", objectName: string, rows:
   const body = encodeStatements([foreignKeysPragma(), { sql }]);
   confirmation.value = {
     title: `Drop ${kind} ${objectName}?`,
-    lines: [kind === "table" ? `The table and ${rows ? `its ${pluralize(rows, "row")}` : "all its rows"} will be deleted on every node.` : "No rows are deleted.", ...(kind === "table" ? dropTableCascadeWarning() : []), "You can get it back only by restoring a backup."],
+    lines: [
+      kind === "table"
+        ? `The table and ${rows ? `its ${pluralize(rows, "row")}` : "all its rows"} will be deleted on every node.`
+        : "No rows are deleted.",
+      ...(kind === "table" ? dropTableCascadeWarning() : []),
+      "You can get it back only by restoring a backup.",
+    ],
     request: { method: "POST", path: "/db/execute", type: "application/json", body },
     confirmLabel: `Drop ${kind}`,
     kind: "danger",
@@ -66,7 +83,15 @@ interface CellEdit {
 }
 
 /** The input that overlays the cell being edited. */
-function CellEditor({ grid, editing, onDone }: { grid: Grid; editing: CellEdit; onDone: (input: string | null) => void }) {
+function CellEditor({
+  grid,
+  editing,
+  onDone,
+}: {
+  grid: Grid;
+  editing: CellEdit;
+  onDone: (input: string | null) => void;
+}) {
   const field = useRef<HTMLInputElement>(null);
   const box = grid.cellBox(editing.row, editing.column);
   useLayoutEffect(() => field.current?.select(), []);
@@ -98,7 +123,8 @@ function UnsavedEdits({ table, onSaved }: { table: Table; onSaved: (conflicts: E
     try {
       const saved = await saveEdits(editsForTable(table));
       setState({ busy: false, error: "" });
-      if (saved.savedCount) showToast(`${pluralize(saved.savedCount, "row")} changed at log index ${formatCount(saved.index)}.`);
+      if (saved.savedCount)
+        showToast(`${pluralize(saved.savedCount, "row")} changed at log index ${formatCount(saved.index)}.`);
       onSaved(saved.conflicts);
     } catch (error) {
       setState({ busy: false, error: (error as Error).message });
@@ -106,7 +132,13 @@ function UnsavedEdits({ table, onSaved }: { table: Table; onSaved: (conflicts: E
   }, [table, onSaved]);
   useEffect(() => {
     const onKeyDown = (event: KeyboardEvent) => {
-      if ((event.ctrlKey || event.metaKey) && event.key === "Enter" && editsForTable(table).length && !document.querySelector("dialog[open]")) void save();
+      if (
+        (event.ctrlKey || event.metaKey) &&
+        event.key === "Enter" &&
+        editsForTable(table).length &&
+        !document.querySelector("dialog[open]")
+      )
+        void save();
     };
     addEventListener("keydown", onKeyDown);
     return () => removeEventListener("keydown", onKeyDown);
@@ -114,8 +146,14 @@ function UnsavedEdits({ table, onSaved }: { table: Table; onSaved: (conflicts: E
   if (unsaved.length === 0) return null;
   const cells = unsaved.reduce((sum, setEditing) => sum + setEditing.changes.size, 0);
   const deletedRows = unsaved.filter((setEditing) => setEditing.isDeleted).length;
-  const summary = [cells > 0 && `${pluralize(cells, "cell")} changed`, deletedRows > 0 && `${pluralize(deletedRows, "row")} deleted`].filter(Boolean).join(", ");
-  const cascades = deletedRows > 0 && enforcesForeignKeys.value ? describeCascades(table, schema.value?.tables ?? []) : "";
+  const summary = [
+    cells > 0 && `${pluralize(cells, "cell")} changed`,
+    deletedRows > 0 && `${pluralize(deletedRows, "row")} deleted`,
+  ]
+    .filter(Boolean)
+    .join(", ");
+  const cascades =
+    deletedRows > 0 && enforcesForeignKeys.value ? describeCascades(table, schema.value?.tables ?? []) : "";
   const isBlocked = isLeaderless.value || offlineSince.value !== null;
   return (
     <section class="pending" aria-label="Unsaved changes">
@@ -133,14 +171,20 @@ function UnsavedEdits({ table, onSaved }: { table: Table; onSaved: (conflicts: E
         </p>
       )}
       <pre tabIndex={0}>
-        {splitForHighlighting(unsaved.map((setEditing) => `${previewSql(setEditing)};`).join("\n")).map((part, i) => (i % 2 === 0 ? part : part.startsWith("'") ? <i>{part}</i> : <b>{part}</b>))}
+        {splitForHighlighting(unsaved.map((setEditing) => `${previewSql(setEditing)};`).join("\n")).map((part, i) =>
+          i % 2 === 0 ? part : part.startsWith("'") ? <i>{part}</i> : <b>{part}</b>,
+        )}
       </pre>
       {state.error && (
         <p class="error" role="alert">
           {state.error}
         </p>
       )}
-      <p>{isBlocked ? "Saving requires a reachable leader. Your changes are kept in this tab." : "If another client has changed a row, the console reports the conflict and does not overwrite the row."}</p>
+      <p>
+        {isBlocked
+          ? "Saving requires a reachable leader. Your changes are kept in this tab."
+          : "If another client has changed a row, the console reports the conflict and does not overwrite the row."}
+      </p>
     </section>
   );
 }
@@ -152,19 +196,37 @@ function Header({ table, onInserted, filter }: { table: Table; onInserted: () =>
   const kind = table.type === "view" ? "view" : "table";
   const actions = [
     { name: "Copy CREATE statement", run: () => void copyToClipboard(table.sql) },
-    ...(canWrite ? table.indexes.filter((index) => index.isExplicit).map((index) => ({ name: `Drop index ${index.name}…`, red: true, run: () => confirmDrop("index", index.name, null) })) : []),
+    ...(canWrite
+      ? table.indexes
+          .filter((index) => index.isExplicit)
+          .map((index) => ({
+            name: `Drop index ${index.name}…`,
+            red: true,
+            run: () => confirmDrop("index", index.name, null),
+          }))
+      : []),
     ...(canWrite ? [{ name: `Drop ${kind}…`, red: true, run: () => confirmDrop(kind, table.name, rows) }] : []),
   ];
-  const query = () => openInEditor(`SELECT ${table.columns.map((column) => quoteIdentifier(column.name)).join(", ")}\nFROM ${quoteIdentifier(table.name)}${filter ? `\nWHERE ${filter}` : ""}\nLIMIT 100;`);
+  const query = () =>
+    openInEditor(
+      `SELECT ${table.columns.map((column) => quoteIdentifier(column.name)).join(", ")}\nFROM ${quoteIdentifier(table.name)}${filter ? `\nWHERE ${filter}` : ""}\nLIMIT 100;`,
+    );
   return (
     <header>
       <h1>{table.name}</h1>
-      <select class="narrow" aria-label="Table" value={table.name} onChange={(event) => (location.hash = tableUrl(event.currentTarget.value))}>
+      <select
+        class="narrow"
+        aria-label="Table"
+        value={table.name}
+        onChange={(event) => (location.hash = tableUrl(event.currentTarget.value))}
+      >
         {schema.value?.tables.map((item) => (
           <option>{item.name}</option>
         ))}
       </select>
-      <span class="soft">{typeof rows === "number" ? pluralize(rows, "row") : table.type === "table" ? "" : `${table.type}, read-only`}</span>
+      <span class="soft">
+        {typeof rows === "number" ? pluralize(rows, "row") : table.type === "table" ? "" : `${table.type}, read-only`}
+      </span>
       <span class="grow" />
       {canWrite && table.type === "table" && <ForeignKeysSwitch />}
       {canWrite && table.type === "table" && (
@@ -252,19 +314,31 @@ export function TableView({ table, filter }: { table: Table; filter: string }) {
     link: (row: number, column: number) => {
       const name = table.columns[column]?.name ?? "";
       const foreign = table.foreignKeys.find((item) => item.from.length === 1 && item.from[0] === name);
-      return foreign && tableUrl(foreign.table, `${foreign.to[0] ?? "rowid"} = ${sqlLiteral(rows[row]?.cells[column] ?? null)}`);
+      return (
+        foreign &&
+        tableUrl(foreign.table, `${foreign.to[0] ?? "rowid"} = ${sqlLiteral(rows[row]?.cells[column] ?? null)}`)
+      );
     },
     selected: setSelected,
     open: (row: number, column: number) => {
       const stored = rows[row]?.cells[column];
-      const isReadOnly = !canEdit || table.columns[column]?.generated || (stored instanceof Uint8Array && stored.length > EDITABLE_BLOB_BYTES_MAX);
+      const isReadOnly =
+        !canEdit ||
+        table.columns[column]?.generated ||
+        (stored instanceof Uint8Array && stored.length > EDITABLE_BLOB_BYTES_MAX);
       if (!isReadOnly && rows[row]) setEditing({ row, column, text: cellText(currentValue(table, rows[row], column)) });
     },
     clear: (row: number, column: number) => canEdit && rows[row] && editCell(table, rows[row], column, null),
   };
   const finishEditing = (input: string | null) => {
     const row = editing && rows[editing.row];
-    if (row && input !== null) editCell(table, row, editing.column, parseCellInput(table, editing.column, input, row.cells[editing.column] ?? null));
+    if (row && input !== null)
+      editCell(
+        table,
+        row,
+        editing.column,
+        parseCellInput(table, editing.column, input, row.cells[editing.column] ?? null),
+      );
     setEditing(null);
     grid.current?.element.focus();
   };
@@ -273,9 +347,24 @@ export function TableView({ table, filter }: { table: Table; filter: string }) {
   return (
     <div class="table">
       <Header table={table} filter={filter} onInserted={reload} />
-      <form class="where" onSubmit={(event) => (event.preventDefault(), (location.hash = tableUrl(table.name, new FormData(event.currentTarget).get("filter") as string)))}>
+      <form
+        class="where"
+        onSubmit={(event) => {
+          event.preventDefault();
+          location.hash = tableUrl(table.name, new FormData(event.currentTarget).get("filter") as string);
+        }}
+      >
         <code>WHERE</code>
-        <input class="mono" name="filter" data-search defaultValue={filter} placeholder={`${table.columns[1]?.name ?? table.columns[0]?.name} = …`} aria-label="Filter" autocomplete="off" spellcheck={false} />
+        <input
+          class="mono"
+          name="filter"
+          data-search
+          defaultValue={filter}
+          placeholder={`${table.columns[1]?.name ?? table.columns[0]?.name} = …`}
+          aria-label="Filter"
+          autocomplete="off"
+          spellcheck={false}
+        />
       </form>
       {error && !offlineSince.value && (
         <p class="error" role="alert">
@@ -285,18 +374,28 @@ export function TableView({ table, filter }: { table: Table; filter: string }) {
       {page && rows.length === 0 && !error ? (
         <p class="result-body empty">{filter ? "No matching rows." : "No rows yet."}</p>
       ) : page ? (
-        <GridView source={page} rows={rows.length} version={edits.value} options={options} grid={(created) => (grid.current = created)} />
+        <GridView
+          source={page}
+          rows={rows.length}
+          version={edits.value}
+          options={options}
+          grid={(created) => (grid.current = created)}
+        />
       ) : (
         <p class="result-body empty soft delayed">{error ? "" : "Loading…"}</p>
       )}
       {editing && grid.current && <CellEditor grid={grid.current} editing={editing} onDone={finishEditing} />}
       <div class="foot">
         <span role="status">
-          {rows.length > 0 && `${formatCount(first)}–${formatCount(last)}${typeof total === "number" ? ` of ${formatCount(total)}` : ""}${key.length ? `, sorted by ${key.join(", ")} descending` : ""}`}
+          {rows.length > 0 &&
+            `${formatCount(first)}–${formatCount(last)}${typeof total === "number" ? ` of ${formatCount(total)}` : ""}${key.length ? `, sorted by ${key.join(", ")} descending` : ""}`}
         </span>
         <span class="grow" />
         {canEdit && selectedRow && (
-          <button onClick={() => toggleDeleted(table, selectedRow)}>{findEdit(table, selectedRow)?.isDeleted ? "Keep" : "Delete"} row {selectedRow.key.map(cellText).join(", ").slice(0, 40)}</button>
+          <button onClick={() => toggleDeleted(table, selectedRow)}>
+            {findEdit(table, selectedRow)?.isDeleted ? "Keep" : "Delete"} row{" "}
+            {selectedRow.key.map(cellText).join(", ").slice(0, 40)}
+          </button>
         )}
         <button disabled={!page?.hasNewer} onClick={() => goToPage("newer")}>
           ‹ Newer

@@ -17,7 +17,12 @@ export function ResultChart({ result }: { result: Result }) {
   const { columns, rows, count } = result;
   const [pickedValues, setValues] = useState<number | null>(null);
   const [pickedLabels, setLabels] = useState<number | null>(null);
-  const samples = columns.map((_, i) => rows.slice(0, SAMPLE_ROWS).map((row) => row[i] ?? null).filter((cell) => cell !== null));
+  const samples = columns.map((_, i) =>
+    rows
+      .slice(0, SAMPLE_ROWS)
+      .map((row) => row[i] ?? null)
+      .filter((cell) => cell !== null),
+  );
   const numeric = samples.map((cells) => rows.length > 0 && cells.every(isNumber));
   const temporal = samples.map((cells) => cells.length > 0 && cells.every((cell) => !Number.isNaN(parseTime(cell))));
   const lastMeasure = numeric.findLastIndex((isNumeric, i) => isNumeric && !temporal[i]);
@@ -25,7 +30,10 @@ export function ResultChart({ result }: { result: Result }) {
   const firstTime = temporal.findIndex((isTime, i) => isTime && i !== values);
   const labels = pickedLabels ?? (firstTime >= 0 ? firstTime : Math.max(0, numeric.indexOf(false)));
   // `rows` grows in place while the result arrives.
-  const series = useMemo(() => (labels === values ? null : toTimeSeries(rows, labels, values)), [rows, count, labels, values]);
+  const series = useMemo(
+    () => (labels === values ? null : toTimeSeries(rows, labels, values)),
+    [rows, count, labels, values],
+  );
   if (values < 0) return <div class="result-body empty">A chart requires a numeric column.</div>;
   const pick = (label: string, value: number, set: (value: number) => void, isEligible: (i: number) => boolean) => (
     <label class="pick">
@@ -39,10 +47,19 @@ export function ResultChart({ result }: { result: Result }) {
     <div class="result-body result-chart" tabIndex={0} role="group" aria-label="Chart">
       <p>
         {pick("Values", values, setValues, (i) => numeric[i] === true)} {pick("Labels", labels, setLabels, () => true)}
-        {series && <span class="soft"> Showing {pluralize(series[0].length, "row")}. Drag to zoom, and double-click to reset.</span>}
+        {series && (
+          <span class="soft">
+            {" "}
+            Showing {pluralize(series[0].length, "row")}. Drag to zoom, and double-click to reset.
+          </span>
+        )}
         {!series && rows.length > BARS_MAX && <span class="soft"> Showing the first {BARS_MAX} rows.</span>}
       </p>
-      {series ? <Line name={columns[values] ?? ""} series={series} /> : <Bars rows={rows.slice(0, BARS_MAX)} labels={labels} values={values} />}
+      {series ? (
+        <Line name={columns[values] ?? ""} series={series} />
+      ) : (
+        <Bars rows={rows.slice(0, BARS_MAX)} labels={labels} values={values} />
+      )}
     </div>
   );
 }
@@ -51,7 +68,10 @@ function Line({ name, series }: { name: string; series: TimeSeries }) {
   const box = useRef<HTMLDivElement>(null);
   const [bundle, setBundle] = useState<typeof import("./plot") | null>(null);
   const [error, setError] = useState("");
-  useEffect(() => void import("./plot.js").then(setBundle, () => setError("Could not load the chart. Reload the page.")), []);
+  useEffect(
+    () => void import("./plot.js").then(setBundle, () => setError("Could not load the chart. Reload the page.")),
+    [],
+  );
   useEffect(() => (box.current ? bundle?.mountPlot(box.current, name, series) : undefined), [bundle, name, series]);
   if (error) return <p role="alert">{error}</p>;
   return <div class="plot" ref={box} role="img" aria-label={`${name} over time`} />;

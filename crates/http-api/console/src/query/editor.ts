@@ -1,12 +1,28 @@
-// The SQL editor. CodeMirror runs in a shadow root, because the Content Security Policy blocks its styles anywhere else.
+// The SQL editor. CodeMirror runs in a shadow root, because the Content Security Policy blocks its styles anywhere
+// else.
 
-import { autocompletion, closeBrackets, closeBracketsKeymap, closeCompletion, completionKeymap } from "@codemirror/autocomplete";
+import {
+  autocompletion,
+  closeBrackets,
+  closeBracketsKeymap,
+  closeCompletion,
+  completionKeymap,
+} from "@codemirror/autocomplete";
 import { defaultKeymap, history, historyKeymap } from "@codemirror/commands";
 import { sql, SQLDialect, SQLite, type SQLNamespace } from "@codemirror/lang-sql";
 import { bracketMatching, HighlightStyle, syntaxHighlighting } from "@codemirror/language";
 import { Compartment, EditorState, Prec, RangeSet, StateEffect, StateField } from "@codemirror/state";
 import {
-  Decoration, type DecorationSet, drawSelection, EditorView, GutterMarker, gutterLineClass, highlightSpecialChars, keymap, lineNumbers, placeholder,
+  Decoration,
+  type DecorationSet,
+  drawSelection,
+  EditorView,
+  GutterMarker,
+  gutterLineClass,
+  highlightSpecialChars,
+  keymap,
+  lineNumbers,
+  placeholder,
 } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
 import { KEYWORDS } from "../ui/cell";
@@ -35,7 +51,10 @@ export interface EditorOptions {
   keys: Record<string, () => boolean>;
 }
 
-/** CodeMirror's SQLite dialect also has the words of standard SQL and of the sqlite3 shell, so its word lists are replaced. */
+/**
+ * CodeMirror's SQLite dialect also has the words of standard SQL and of the sqlite3 shell, so its word lists are
+ * replaced.
+ */
 const dialect = SQLDialect.define({
   ...SQLite.spec,
   keywords: [...KEYWORDS, "stored", "strict"].join(" "),
@@ -57,7 +76,9 @@ const theme = EditorView.theme({
   ".cm-content": { padding: "12px 0", caretColor: "var(--ink)" },
   ".cm-line": { padding: "0 16px" },
   ".cm-cursor": { borderLeftColor: "var(--ink)" },
-  "&.cm-focused > .cm-scroller > .cm-selectionLayer .cm-selectionBackground, .cm-selectionBackground": { backgroundColor: "var(--blue-tint)" },
+  "&.cm-focused > .cm-scroller > .cm-selectionLayer .cm-selectionBackground, .cm-selectionBackground": {
+    backgroundColor: "var(--blue-tint)",
+  },
   ".cm-gutters": { backgroundColor: "var(--sheet)", color: "var(--ink-3)", border: "none", fontSize: "11px" },
   ".cm-lineNumbers": { minWidth: "56px" },
   ".cm-lineNumbers .cm-gutterElement": { padding: "0 12px 0 0", borderRight: "2px solid transparent" },
@@ -65,13 +86,37 @@ const theme = EditorView.theme({
   ".cm-lineNumbers .cm-gutterElement.current": { borderRightColor: "var(--ink)", color: "var(--ink)" },
   ".cm-placeholder": { color: "var(--ink-3)" },
   ".cm-failed": { backgroundColor: "var(--red-tint)" },
-  ".cm-matchingBracket, &.cm-focused .cm-matchingBracket": { backgroundColor: "var(--hover)", outline: "1px solid var(--edge)" },
-  ".cm-tooltip": { backgroundColor: "var(--sheet)", color: "var(--ink)", border: "none", borderRadius: "6px", boxShadow: "var(--shadow)", padding: "4px" },
+  ".cm-matchingBracket, &.cm-focused .cm-matchingBracket": {
+    backgroundColor: "var(--hover)",
+    outline: "1px solid var(--edge)",
+  },
+  ".cm-tooltip": {
+    backgroundColor: "var(--sheet)",
+    color: "var(--ink)",
+    border: "none",
+    borderRadius: "6px",
+    boxShadow: "var(--shadow)",
+    padding: "4px",
+  },
   ".cm-tooltip.cm-tooltip-autocomplete > ul": { fontFamily: "var(--mono)", fontSize: "12px", minWidth: "280px" },
-  ".cm-tooltip.cm-tooltip-autocomplete > ul > li": { lineHeight: "24px", padding: "0 8px", borderRadius: "3px", display: "flex" },
-  ".cm-tooltip-autocomplete ul li[aria-selected]": { backgroundColor: "var(--blue-tint) !important", color: "var(--ink) !important" },
+  ".cm-tooltip.cm-tooltip-autocomplete > ul > li": {
+    lineHeight: "24px",
+    padding: "0 8px",
+    borderRadius: "3px",
+    display: "flex",
+  },
+  ".cm-tooltip-autocomplete ul li[aria-selected]": {
+    backgroundColor: "var(--blue-tint) !important",
+    color: "var(--ink) !important",
+  },
   ".cm-completionMatchedText": { textDecoration: "none", color: "var(--blue)", fontWeight: "700" },
-  ".cm-completionDetail": { marginLeft: "auto", paddingLeft: "16px", color: "var(--ink-2)", fontStyle: "normal", fontFamily: "var(--sans)" },
+  ".cm-completionDetail": {
+    marginLeft: "auto",
+    paddingLeft: "16px",
+    color: "var(--ink-2)",
+    fontStyle: "normal",
+    fontFamily: "var(--sans)",
+  },
 });
 
 class StatementMarker extends GutterMarker {
@@ -90,7 +135,8 @@ function statementMarkers(state: EditorState, statements: EditorOptions["stateme
   let last = 0;
   for (const part of ranges) {
     const [first, end] = [state.doc.lineAt(part.from).number, state.doc.lineAt(part.to).number];
-    for (let line = Math.max(first, last + 1); line <= end; line++) marks.push((part === current ? MARKERS.current : MARKERS.statement).range(state.doc.line(line).from));
+    for (let line = Math.max(first, last + 1); line <= end; line++)
+      marks.push((part === current ? MARKERS.current : MARKERS.statement).range(state.doc.line(line).from));
     last = end;
   }
   return RangeSet.of(marks);
@@ -103,7 +149,9 @@ const errorLineField = StateField.define<DecorationSet>({
     for (const effect of transaction.effects) {
       if (!effect.is(setErrorLine)) continue;
       const { doc } = transaction.state;
-      return effect.value > 0 && effect.value <= doc.lines ? Decoration.set([Decoration.line({ class: "cm-failed" }).range(doc.line(effect.value).from)]) : Decoration.none;
+      return effect.value > 0 && effect.value <= doc.lines
+        ? Decoration.set([Decoration.line({ class: "cm-failed" }).range(doc.line(effect.value).from)])
+        : Decoration.none;
     }
     return transaction.docChanged ? Decoration.none : marks;
   },
@@ -111,8 +159,8 @@ const errorLineField = StateField.define<DecorationSet>({
 });
 
 /**
- * Handles typing over a selection. By default, the browser would preserve the selected text's formatting in a style attribute,
- * which violates the Content Security Policy.
+ * Handles typing over a selection. By default, the browser would preserve the selected text's formatting in a style
+ * attribute, which violates the Content Security Policy.
  */
 const replaceSelectionOnInput = EditorView.domEventHandlers({
   beforeinput(event, view) {
@@ -120,8 +168,11 @@ const replaceSelectionOnInput = EditorView.domEventHandlers({
     const text = event.data;
     if (event.inputType !== "insertText" || text === null || from === to || view.composing) return false;
     event.preventDefault();
-    const insert = () => view.state.update(view.state.replaceSelection(text), { userEvent: "input.type", scrollIntoView: true });
-    const isHandled = view.state.facet(EditorView.inputHandler).some((handler) => handler(view, from, to, text, insert));
+    const insert = () =>
+      view.state.update(view.state.replaceSelection(text), { userEvent: "input.type", scrollIntoView: true });
+    const isHandled = view.state
+      .facet(EditorView.inputHandler)
+      .some((handler) => handler(view, from, to, text, insert));
     if (!isHandled) view.dispatch(insert());
     return true;
   },
@@ -133,7 +184,8 @@ export function mountEditor(host: HTMLElement, options: EditorOptions): Editor {
   const sqlLanguage = (schema: SQLNamespace) => sql({ dialect, schema, upperCaseKeywords: true });
   const statements = StateField.define<RangeSet<GutterMarker>>({
     create: (state) => statementMarkers(state, options.statements),
-    update: (marks, transaction) => (transaction.docChanged || transaction.selection ? statementMarkers(transaction.state, options.statements) : marks),
+    update: (marks, transaction) =>
+      transaction.docChanged || transaction.selection ? statementMarkers(transaction.state, options.statements) : marks,
     provide: (field) => gutterLineClass.from(field),
   });
   const view = new EditorView({
@@ -161,9 +213,15 @@ export function mountEditor(host: HTMLElement, options: EditorOptions): Editor {
         placeholder("SELECT …"),
         // Tab is deliberately unbound, so that it moves the focus out of the editor.
         keymap.of([...closeBracketsKeymap, ...completionKeymap, ...defaultKeymap, ...historyKeymap]),
-        EditorView.contentAttributes.of({ "aria-label": "SQL", tabindex: "0", autocapitalize: "off", spellcheck: "false" }),
+        EditorView.contentAttributes.of({
+          "aria-label": "SQL",
+          tabindex: "0",
+          autocapitalize: "off",
+          spellcheck: "false",
+        }),
         EditorView.updateListener.of((update) => {
-          if (update.docChanged || update.selectionSet) options.onChange(update.state.doc.toString(), update.state.selection.main.head);
+          if (update.docChanged || update.selectionSet)
+            options.onChange(update.state.doc.toString(), update.state.selection.main.head);
         }),
       ],
     }),
@@ -171,7 +229,11 @@ export function mountEditor(host: HTMLElement, options: EditorOptions): Editor {
   return {
     text: () => view.state.doc.toString(),
     selection: () => view.state.selection.main,
-    setText: (text) => view.dispatch({ changes: { from: 0, to: view.state.doc.length, insert: text }, selection: { anchor: text.length } }),
+    setText: (text) =>
+      view.dispatch({
+        changes: { from: 0, to: view.state.doc.length, insert: text },
+        selection: { anchor: text.length },
+      }),
     focus: () => view.focus(),
     setSchema: (schema) => view.dispatch({ effects: language.reconfigure(sqlLanguage(schema)) }),
     markErrorLine: (line) => view.dispatch({ effects: setErrorLine.of(line) }),

@@ -30,7 +30,12 @@ const text = signal(loadStored("query.text", ""));
 const cursor = signal(0);
 const parameterInputs = signal<Record<string, string>>({});
 const history = signal<string[]>(loadStored("query.history", []));
-const settings = signal<Settings>({ level: "weak", freshness: "", strict: false, ...loadStored<Partial<Settings>>("query.settings", {}) });
+const settings = signal<Settings>({
+  level: "weak",
+  freshness: "",
+  strict: false,
+  ...loadStored<Partial<Settings>>("query.settings", {}),
+});
 
 /** Null until the editor bundle has loaded. */
 let editor: Editor | null = null;
@@ -47,7 +52,10 @@ function statementsToRun(): ParsedStatement[] {
   const selected = editor?.selection();
   if (selected && selected.from !== selected.to) {
     const lines = text.value.slice(0, selected.from).split("\n").length - 1;
-    return splitStatements(text.value.slice(selected.from, selected.to)).map((part) => ({ ...part, line: part.line + lines }));
+    return splitStatements(text.value.slice(selected.from, selected.to)).map((part) => ({
+      ...part,
+      line: part.line + lines,
+    }));
   }
   const part = statementAt(splitStatements(text.value), cursor.value);
   return part ? [part] : [];
@@ -65,7 +73,11 @@ function run(parts: ParsedStatement[]): boolean {
   const noun = tables.length === 1 ? "table" : "tables";
   confirmation.value = {
     title: `Drop ${noun} ${formatList(tables)}?`,
-    lines: [`All rows in the ${noun} will be deleted on every node.`, ...dropTableCascadeWarning(), "After the change is committed, you can undo it only by restoring a backup."],
+    lines: [
+      `All rows in the ${noun} will be deleted on every node.`,
+      ...dropTableCascadeWarning(),
+      "After the change is committed, you can undo it only by restoring a backup.",
+    ],
     confirmLabel: `Drop ${noun}`,
     kind: "danger",
     permission: "execute",
@@ -80,10 +92,15 @@ function execute(parts: ParsedStatement[]): void {
   history.value = [script, ...history.value.filter((entry) => entry !== script)].slice(0, HISTORY_MAX);
   store("query.history", history.value);
   const bound = parts.map((part) => ({ part, statement: bindParameters(part, parameterInputs.value) }));
-  void runAll(bound, settings.value).then(() => editor?.markErrorLine(results.value.find((result) => result.state === "failed")?.part.line ?? 0));
+  void runAll(bound, settings.value).then(() =>
+    editor?.markErrorLine(results.value.find((result) => result.state === "failed")?.part.line ?? 0),
+  );
 }
 
-/** Handles the up arrow like a shell: in an empty editor it recalls the last query, and each further press goes back one more. */
+/**
+ * Handles the up arrow like a shell: in an empty editor it recalls the last query, and each further press goes back one
+ * more.
+ */
 function recallHistory(): boolean {
   const content = text.value;
   const position = content === "" ? 0 : history.value.indexOf(content) + 1;
@@ -110,7 +127,11 @@ function EditorBox() {
             cursor.value = position;
             store("query.text", content);
           },
-          keys: { "Mod-Enter": () => run(statementsToRun()), "Mod-Shift-Enter": () => run(splitStatements(text.value)), ArrowUp: recallHistory },
+          keys: {
+            "Mod-Enter": () => run(statementsToRun()),
+            "Mod-Shift-Enter": () => run(splitStatements(text.value)),
+            ArrowUp: recallHistory,
+          },
         });
         cursor.value = 0;
         updateCompletions();
@@ -124,7 +145,15 @@ function EditorBox() {
       editor = null;
     };
   }, []);
-  const updateCompletions = () => editor?.setSchema(Object.fromEntries((schema.value?.tables ?? []).map((table) => [table.name, table.columns.map(({ name, type }) => ({ label: name, detail: type }))])));
+  const updateCompletions = () =>
+    editor?.setSchema(
+      Object.fromEntries(
+        (schema.value?.tables ?? []).map((table) => [
+          table.name,
+          table.columns.map(({ name, type }) => ({ label: name, detail: type })),
+        ]),
+      ),
+    );
   useEffect(updateCompletions, [schema.value]);
   return (
     <div class="editor" ref={box}>
@@ -166,7 +195,8 @@ function Tables() {
 }
 
 function History() {
-  if (history.value.length === 0) return <p class="soft">Queries that you run appear here. The history is stored in this browser.</p>;
+  if (history.value.length === 0)
+    return <p class="soft">Queries that you run appear here. The history is stored in this browser.</p>;
   const clear = () => {
     history.value = [];
     store("query.history", []);
@@ -176,7 +206,13 @@ function History() {
       <ul class="history">
         {history.value.map((sql) => (
           <li>
-            <button title={sql} onClick={() => (editor?.setText(sql), editor?.focus())}>
+            <button
+              title={sql}
+              onClick={() => {
+                editor?.setText(sql);
+                editor?.focus();
+              }}
+            >
               {sql.replace(/\s+/g, " ").slice(0, 80)}
             </button>
           </li>
@@ -200,13 +236,18 @@ const runningQueries = signal<RunningQuery[]>([]);
 
 function pollRunningQueries(): void {
   if (document.hidden || offlineSince.value || !hasPermission("leader-ops")) return;
-  fetchJson<{ queries: RunningQuery[] }>("/quorlite/queries").then(({ queries }) => (runningQueries.value = queries), () => {});
+  fetchJson<{ queries: RunningQuery[] }>("/quorlite/queries").then(
+    ({ queries }) => (runningQueries.value = queries),
+    () => {},
+  );
 }
 
 function RunningQueries() {
-  if (!hasPermission("leader-ops")) return <p class="soft">Viewing running queries requires the leader-ops permission.</p>;
+  if (!hasPermission("leader-ops"))
+    return <p class="soft">Viewing running queries requires the leader-ops permission.</p>;
   if (runningQueries.value.length === 0) return <p class="soft">No queries are running on this node.</p>;
-  const cancel = (id: number) => sendRequest(`/quorlite/queries?id=${id}`, { method: "DELETE" }).then(pollRunningQueries, pollRunningQueries);
+  const cancel = (id: number) =>
+    sendRequest(`/quorlite/queries?id=${id}`, { method: "DELETE" }).then(pollRunningQueries, pollRunningQueries);
   return (
     <ul class="reads">
       {runningQueries.value.map(({ id, sql, age, client }) => (
@@ -260,7 +301,9 @@ function Parameters({ parts }: { parts: ParsedStatement[] }) {
             aria-label={`Value of ${name}`}
             autocomplete="off"
             spellcheck={false}
-            onInput={(event) => (parameterInputs.value = { ...parameterInputs.value, [name]: event.currentTarget.value })}
+            onInput={(event) =>
+              (parameterInputs.value = { ...parameterInputs.value, [name]: event.currentTarget.value })
+            }
             onKeyDown={(event) => event.key === "Enter" && run(statementsToRun())}
           />
           <span class="faint">{inferredType(parameterInputs.value[name] ?? "")}</span>
@@ -281,10 +324,22 @@ function LevelPicker() {
       {current.level === "none" && (
         <>
           <label class="pick">
-            Freshness <input size={4} placeholder="5s" value={current.freshness} onChange={(event) => set({ freshness: event.currentTarget.value })} />
+            Freshness{" "}
+            <input
+              size={4}
+              placeholder="5s"
+              value={current.freshness}
+              onChange={(event) => set({ freshness: event.currentTarget.value })}
+            />
           </label>
           <label class="pick">
-            <input type="checkbox" checked={current.strict} disabled={!current.freshness} onChange={(event) => set({ strict: event.currentTarget.checked })} /> strict
+            <input
+              type="checkbox"
+              checked={current.strict}
+              disabled={!current.freshness}
+              onChange={(event) => set({ strict: event.currentTarget.checked })}
+            />{" "}
+            strict
           </label>
         </>
       )}
@@ -327,18 +382,30 @@ export function QueryPage() {
             Stop
           </button>
         ) : (
-          <button class="main" disabled={!part || needsLeader || offlineSince.value !== null} onClick={() => run(statementsToRun())}>
+          <button
+            class="main"
+            disabled={!part || needsLeader || offlineSince.value !== null}
+            onClick={() => run(statementsToRun())}
+          >
             Run <kbd>Ctrl ↵</kbd>
           </button>
         )}
         {all.length > 1 && (
-          <button class="plain" disabled={running.value !== null || isLeaderless.value || offlineSince.value !== null} onClick={() => run(all)}>
+          <button
+            class="plain"
+            disabled={running.value !== null || isLeaderless.value || offlineSince.value !== null}
+            onClick={() => run(all)}
+          >
             Run all
           </button>
         )}
         {transaction.value && (
           <>
-            <span>{transaction.value === FAILED_TRANSACTION ? "The transaction failed. None of its changes were committed." : "A transaction is open."}</span>
+            <span>
+              {transaction.value === FAILED_TRANSACTION
+                ? "The transaction failed. None of its changes were committed."
+                : "A transaction is open."}
+            </span>
             <button disabled={running.value !== null} onClick={() => endTransaction("COMMIT")}>
               Commit
             </button>
@@ -348,11 +415,19 @@ export function QueryPage() {
           </>
         )}
         <Parameters parts={part ? [part] : []} />
-        {needsLeader && !hasProblem("no_leader") && <span class="soft">Writes are unavailable until a leader is elected.</span>}
-        {isLeaderless.value && !needsLeader && settings.value.level !== "none" && (
-          <button onClick={() => (settings.value = { ...settings.value, level: "none" })}>Switch to level none to read without a leader</button>
+        {needsLeader && !hasProblem("no_leader") && (
+          <span class="soft">Writes are unavailable until a leader is elected.</span>
         )}
-        {!canWrite && <span class="soft">{currentUser.value.user ? `${currentUser.value.user} has` : "You have"} read-only access.</span>}
+        {isLeaderless.value && !needsLeader && settings.value.level !== "none" && (
+          <button onClick={() => (settings.value = { ...settings.value, level: "none" })}>
+            Switch to level none to read without a leader
+          </button>
+        )}
+        {!canWrite && (
+          <span class="soft">
+            {currentUser.value.user ? `${currentUser.value.user} has` : "You have"} read-only access.
+          </span>
+        )}
         <span class="grow" />
         <ForeignKeysSwitch disabled={transaction.value !== null} />
         <LevelPicker />

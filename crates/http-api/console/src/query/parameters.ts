@@ -7,16 +7,24 @@ import type { ParsedStatement } from "./statements";
 /** Parses `null`, `12`, `1.5` or `x'00ff'`. Any other input is text, and quotes force text: `'12'`. */
 export function parseValue(input: string): Cell {
   if (/^null$/i.test(input.trim())) return null;
-  if (/^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i.test(input.trim())) return new NumberLiteral(toJsonNumber(input.trim()));
+  if (/^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i.test(input.trim()))
+    return new NumberLiteral(toJsonNumber(input.trim()));
   const blob = /^x'((?:[0-9a-f]{2})*)'$/i.exec(input.trim());
   if (blob) return Uint8Array.from(blob[1]?.match(/../g) ?? [], (byte) => parseInt(byte, 16));
   const quoted = /^'(.*)'$/s.exec(input);
   return quoted ? (quoted[1] ?? "").replaceAll("''", "'") : input;
 }
 
-/** Converts a number to JSON syntax, which allows no leading `+` or zeros, and requires digits on both sides of the point. */
+/**
+ * Converts a number to JSON syntax, which allows no leading `+` or zeros, and requires digits on both sides of the
+ * point.
+ */
 const toJsonNumber = (number: string): string =>
-  number.replace(/^\+/, "").replace(/^(-?)0+(?=\d)/, "$1").replace(/^(-?)\./, "$10.").replace(/\.(?=e|$)/i, ".0");
+  number
+    .replace(/^\+/, "")
+    .replace(/^(-?)0+(?=\d)/, "$1")
+    .replace(/^(-?)\./, "$10.")
+    .replace(/\.(?=e|$)/i, ".0");
 
 /** Returns the name of the inferred type, which is shown next to the input. */
 export function inferredType(input: string): string {
@@ -26,11 +34,15 @@ export function inferredType(input: string): string {
 }
 
 /** Returns the input name for each parameter. An anonymous `?` is named after its position, e.g. `?2`. */
-export const parameterNames = (part: ParsedStatement): string[] => part.parameters.map((name, i) => (name === "?" ? `?${i + 1}` : name));
+export const parameterNames = (part: ParsedStatement): string[] =>
+  part.parameters.map((name, i) => (name === "?" ? `?${i + 1}` : name));
 
 export function bindParameters(part: ParsedStatement, inputs: Record<string, string>): Statement {
   const values = parameterNames(part).map((field) => parseValue(inputs[field] ?? ""));
   const areAllNamed = part.parameters.length > 0 && part.parameters.every((name) => !name.startsWith("?"));
   if (!areAllNamed) return { sql: part.sql, values };
-  return { sql: part.sql, named: Object.fromEntries(part.parameters.map((name, i) => [name.slice(1), values[i] ?? null])) };
+  return {
+    sql: part.sql,
+    named: Object.fromEntries(part.parameters.map((name, i) => [name.slice(1), values[i] ?? null])),
+  };
 }

@@ -6,7 +6,11 @@ import type { TimeSeries } from "./series";
 const LEGEND_HEIGHT = 32;
 
 const formatTick = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 6 }).format;
-const formatUtc = (seconds: number): string => new Date(seconds * 1000).toISOString().replace("T", " ").replace(/(\.000)?Z$/, "");
+const formatUtc = (seconds: number): string =>
+  new Date(seconds * 1000)
+    .toISOString()
+    .replace("T", " ")
+    .replace(/(\.000)?Z$/, "");
 
 /** Fills `box` with a line chart that follows its size and the theme. Returns a function that removes the chart. */
 export function mountPlot(box: HTMLElement, name: string, series: TimeSeries): () => void {

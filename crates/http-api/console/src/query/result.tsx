@@ -12,7 +12,20 @@ import { MenuButton } from "../ui/menu";
 import { GridView } from "../ui/rows";
 import { ResultChart } from "./chart";
 import { downloadResult, formatRows } from "./export";
-import { message, dependsOnForeignKeys, describeOrigin, queryString, type Result, results, running, type Settings, transaction, stopWatching, startWatching, watching } from "./run";
+import {
+  message,
+  dependsOnForeignKeys,
+  describeOrigin,
+  queryString,
+  type Result,
+  results,
+  running,
+  type Settings,
+  transaction,
+  stopWatching,
+  startWatching,
+  watching,
+} from "./run";
 import { isRead } from "./statements";
 
 type View = "rows" | "chart" | "plan";
@@ -25,7 +38,12 @@ const VIEWS: [View, string][] = [
 
 function tabLabel(result: Result): string {
   if (result.state === "failed") return "failed";
-  if (result.columns.length === 0) return result.state === "running" ? "running" : result.affected === undefined ? "done" : `${pluralize(result.affected, "row")} changed`;
+  if (result.columns.length === 0)
+    return result.state === "running"
+      ? "running"
+      : result.affected === undefined
+        ? "done"
+        : `${pluralize(result.affected, "row")} changed`;
   return `${result.state === "truncated" ? "first " : ""}${pluralize(result.count, "row")}`;
 }
 
@@ -39,21 +57,37 @@ export function Results({ settings }: { settings: Settings }) {
   const failed = all.findIndex((result) => result.state === "failed");
   useEffect(() => void (failed >= 0 && setSelectedIndex(failed)), [failed]);
   const result = all[selectedIndex] ?? all.at(-1);
-  if (!result) return <div class="result empty soft delayed">{running.value ? "Running…" : "Run a statement to see its results here."}</div>;
+  if (!result)
+    return (
+      <div class="result empty soft delayed">
+        {running.value ? "Running…" : "Run a statement to see its results here."}
+      </div>
+    );
   return (
     <section class="result" aria-label="Results">
       <div class="tabs">
         {all.map((item, i) => (
-          <button aria-pressed={item === result} class={item.state === "failed" ? "failed" : ""} onClick={() => setSelectedIndex(i)}>
+          <button
+            aria-pressed={item === result}
+            class={item.state === "failed" ? "failed" : ""}
+            onClick={() => setSelectedIndex(i)}
+          >
             Line {item.part.line} <span>{tabLabel(item)}</span>
           </button>
         ))}
         <span class="grow" />
-        {isRead(result.part) && all.length === 1 && !transaction.value && (result.state === "done" || watching.value) && (
-          <button aria-pressed={watching.value !== null} title="Refresh the result whenever it changes" onClick={() => (watching.value ? stopWatching() : void startWatching(settings))}>
-            Watch
-          </button>
-        )}
+        {isRead(result.part) &&
+          all.length === 1 &&
+          !transaction.value &&
+          (result.state === "done" || watching.value) && (
+            <button
+              aria-pressed={watching.value !== null}
+              title="Refresh the result whenever it changes"
+              onClick={() => (watching.value ? stopWatching() : void startWatching(settings))}
+            >
+              Watch
+            </button>
+          )}
         {isRead(result.part) &&
           VIEWS.map(([name, label]) => (
             <button aria-pressed={view === name} onClick={() => setView(name)}>
@@ -92,7 +126,10 @@ function Body({ result, view }: { result: Result; view: View }) {
   }
   if (view === "plan") return <Plan statement={result.statement} />;
   if (result.columns.length === 0) {
-    const done = result.affected === undefined ? "Done." : `${pluralize(result.affected, "row")} changed${result.index ? ` at log index ${formatCount(result.index)}` : ""}.`;
+    const done =
+      result.affected === undefined
+        ? "Done."
+        : `${pluralize(result.affected, "row")} changed${result.index ? ` at log index ${formatCount(result.index)}` : ""}.`;
     const last = result.part.verb === "INSERT" && result.lastId ? ` Last insert ID: ${result.lastId}.` : "";
     return (
       <div class="result-body empty">
@@ -119,7 +156,12 @@ function Body({ result, view }: { result: Result; view: View }) {
       {open !== null && (
         <Dialog label="Full value" class="value" onClose={() => setOpen(null)}>
           <pre tabIndex={0}>{open}</pre>
-          <form onSubmit={(event) => (event.preventDefault(), setOpen(null))}>
+          <form
+            onSubmit={(event) => {
+              event.preventDefault();
+              setOpen(null);
+            }}
+          >
             <button type="button" class="plain" onClick={() => copyToClipboard(open)}>
               Copy
             </button>
@@ -140,7 +182,8 @@ interface PlanStep {
 
 /** Explains the query plan steps that commonly make a query slow. */
 function explainStep({ text }: PlanStep): string {
-  if (/^SCAN (?!CONSTANT)/.test(text)) return /USING (COVERING )?INDEX/.test(text) ? "full index scan" : "full table scan";
+  if (/^SCAN (?!CONSTANT)/.test(text))
+    return /USING (COVERING )?INDEX/.test(text) ? "full index scan" : "full table scan";
   if (/^USE TEMP B-TREE FOR (GROUP|ORDER|DISTINCT)/.test(text)) return "temporary sort";
   return /AUTOMATIC/.test(text) ? "builds a temporary index" : "";
 }
@@ -163,21 +206,38 @@ export function Plan({ statement }: { statement: Statement }) {
       (error: Error) => setSteps(error.message),
     );
   }, [statement]);
-  const scans = useMemo(() => Array.isArray(steps) && steps.some((step) => explainStep(step) === "full table scan"), [steps]);
+  const scans = useMemo(
+    () => Array.isArray(steps) && steps.some((step) => explainStep(step) === "full table scan"),
+    [steps],
+  );
   if (steps === null) return <div class="result-body empty soft delayed">Loading…</div>;
-  if (typeof steps === "string") return <div class="result-body"><p class="error" role="alert">{steps}</p></div>;
+  if (typeof steps === "string")
+    return (
+      <div class="result-body">
+        <p class="error" role="alert">
+          {steps}
+        </p>
+      </div>
+    );
   return (
     <div class="result-body" tabIndex={0} role="group" aria-label="Plan">
       <ol class="plan">
         {steps.map((step) => (
-          <li class={explainStep(step) === "full table scan" ? "warn" : ""} style={{ marginLeft: `${step.depth * 24}px` }}>
+          <li
+            class={explainStep(step) === "full table scan" ? "warn" : ""}
+            style={{ marginLeft: `${step.depth * 24}px` }}
+          >
             <code>{step.text}</code>
             <span>{explainStep(step)}</span>
           </li>
         ))}
       </ol>
       {steps.length === 0 && <p class="hint">This statement does not search or scan any table.</p>}
-      {scans && <p class="hint">SCAN reads every row of the table. An index on the columns in the WHERE clause may avoid this.</p>}
+      {scans && (
+        <p class="hint">
+          SCAN reads every row of the table. An index on the columns in the WHERE clause may avoid this.
+        </p>
+      )}
     </div>
   );
 }
@@ -185,8 +245,14 @@ export function Plan({ statement }: { statement: Statement }) {
 function Footer({ result, settings }: { result: Result; settings: Settings }) {
   const { columns, rows, state } = result;
   const path = isRead(result.part) ? `/db/query${queryString(settings)}` : "/db/request";
-  const request = { type: "application/json", body: encodeStatements(dependsOnForeignKeys(result.part) ? [foreignKeysPragma(), result.statement] : [result.statement]) };
-  const copyAs = (format: "csv" | "json" | "markdown") => () => copyToClipboard(formatRows(format, columns, rows), `${pluralize(rows.length, "row")} copied.`);
+  const request = {
+    type: "application/json",
+    body: encodeStatements(
+      dependsOnForeignKeys(result.part) ? [foreignKeysPragma(), result.statement] : [result.statement],
+    ),
+  };
+  const copyAs = (format: "csv" | "json" | "markdown") => () =>
+    copyToClipboard(formatRows(format, columns, rows), `${pluralize(rows.length, "row")} copied.`);
   return (
     <div class="foot">
       <span role="status">
@@ -220,7 +286,9 @@ function Footer({ result, settings }: { result: Result; settings: Settings }) {
           </MenuButton>
         </>
       )}
-      <button onClick={() => copyToClipboard(curlCommand(path, request), "Copied as a curl command.")}>Copy as curl</button>
+      <button onClick={() => copyToClipboard(curlCommand(path, request), "Copied as a curl command.")}>
+        Copy as curl
+      </button>
     </div>
   );
 }

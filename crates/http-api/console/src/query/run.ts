@@ -1,12 +1,22 @@
 // Executes the editor's statements and stores their results.
 //
-// Reads are sent one at a time. A batch that contains a write is sent as one atomic request with an idempotency key. A BEGIN
-// without a matching COMMIT or ROLLBACK opens an interactive transaction, and later statements run inside it.
+// Reads are sent one at a time. A batch that contains a write is sent as one atomic request with an idempotency key. A
+// BEGIN without a matching COMMIT or ROLLBACK opens an interactive transaction, and later statements run inside it.
 
 import { signal } from "@preact/signals";
 import { sendRequest, readLines, HttpError, NetworkError } from "../api/request";
 import type { Cell, RowsCallback } from "../api/rows";
-import { type SqlResponse, encodeStatements, foreignKeysPragma, type Level, newIdempotencyKey, sendStatements, sendWrites, type Statement, STORED_VALUES } from "../api/sql";
+import {
+  type SqlResponse,
+  encodeStatements,
+  foreignKeysPragma,
+  type Level,
+  newIdempotencyKey,
+  sendStatements,
+  sendWrites,
+  type Statement,
+  STORED_VALUES,
+} from "../api/sql";
 import { isLeader } from "../cluster/state";
 import { changesSchema, readSchema } from "../data/schema";
 import { isRead, type ParsedStatement } from "./statements";
@@ -55,32 +65,58 @@ export const message = signal<{ text: string; retry?: () => void } | null>(null)
 export const transaction = signal<string | null>(null);
 
 /**
- * Replaces the token after BEGIN or the transaction has failed. Later statements were meant to be part of the transaction, so
- * they must not run in autocommit mode.
+ * Replaces the token after BEGIN or the transaction has failed. Later statements were meant to be part of the
+ * transaction, so they must not run in autocommit mode.
  */
 export const FAILED_TRANSACTION = "failed";
 
-/** The opaque state of the server's session, which carries out BEGIN, savepoints and PRAGMAs until the transaction ends. */
+/**
+ * The opaque state of the server's session, which carries out BEGIN, savepoints and PRAGMAs until the transaction ends.
+ */
 let session = "new";
 
 // Roll back when the user leaves the page. The token would be lost, and the open transaction would block other writers.
 addEventListener("pagehide", () => {
-  if (transaction.value) sendRequest("/db/transaction/rollback", { method: "POST", headers: { "x-quorlite-transaction": transaction.value }, keepalive: true }).catch(() => {});
+  if (transaction.value)
+    sendRequest("/db/transaction/rollback", {
+      method: "POST",
+      headers: { "x-quorlite-transaction": transaction.value },
+      keepalive: true,
+    }).catch(() => {});
   transaction.value = null;
 });
 
 /** The query string for reads with these settings. */
 export function queryString({ level, freshness, strict }: Settings): string {
-  const freshnessQuery = level === "none" && freshness ? `&freshness=${encodeURIComponent(freshness)}${strict ? "&freshness_strict" : ""}` : "";
+  const freshnessQuery =
+    level === "none" && freshness
+      ? `&freshness=${encodeURIComponent(freshness)}${strict ? "&freshness_strict" : ""}`
+      : "";
   return `?level=${level}${freshnessQuery}&${STORED_VALUES}&timings`;
 }
 
 /** The results of the latest run, which are mutated as responses arrive. The UI renders shallow copies of them. */
 let latest: Result[] = [];
-const redraw = (): void => void (results.value = latest.map((result) => ({ ...result })));
+
+function redraw(): void {
+  results.value = latest.map((result) => ({ ...result }));
+}
 
 function newResult(part: ParsedStatement, statement: Statement, level: Level): Result {
-  return { part, statement, state: "running", columns: [], rows: [], count: 0, error: "", warning: "", seconds: 0, index: 0, servedBy: null, level };
+  return {
+    part,
+    statement,
+    state: "running",
+    columns: [],
+    rows: [],
+    count: 0,
+    error: "",
+    warning: "",
+    seconds: 0,
+    index: 0,
+    servedBy: null,
+    level,
+  };
 }
 
 /** Returns a callback that appends streamed rows to `all`, and re-renders at most once per animation frame. */
@@ -93,7 +129,15 @@ function rowCollector(all: Result[], startedAt: number, isLimited: boolean) {
     result.columns = header.columns;
     const remainingRows = isLimited ? ROWS_MAX - result.rows.length : Infinity;
     for (const row of rows.length > remainingRows ? rows.slice(0, remainingRows) : rows) result.rows.push(row);
-    size += rows.reduce((sum, row) => sum + row.reduce<number>((bytes, cell) => bytes + (typeof cell === "string" || cell instanceof Uint8Array ? cell.length : 8), 0), 0);
+    size += rows.reduce(
+      (sum, row) =>
+        sum +
+        row.reduce<number>(
+          (bytes, cell) => bytes + (typeof cell === "string" || cell instanceof Uint8Array ? cell.length : 8),
+          0,
+        ),
+      0,
+    );
     result.count = result.rows.length;
     result.seconds = (performance.now() - startedAt) / 1000;
     if (!isRedrawScheduled) {
@@ -109,7 +153,10 @@ function rowCollector(all: Result[], startedAt: number, isLimited: boolean) {
 
 const changesRows = (verb: string): boolean => ["INSERT", "REPLACE", "UPDATE", "DELETE", "WITH"].includes(verb);
 
-/** Whether the Foreign keys switch applies. It is not sent with other statements, because VACUUM must be alone in a request. */
+/**
+ * Whether the Foreign keys switch applies. It is not sent with other statements, because VACUUM must be alone in a
+ * request.
+ */
 export const dependsOnForeignKeys = ({ verb, words }: ParsedStatement): boolean =>
   changesRows(verb) || verb === "DROP" || verb === "ALTER" || (verb === "PRAGMA" && words.has("foreign_keys"));
 
@@ -125,7 +172,10 @@ function completeResults(all: Result[], response: SqlResponse, startedAt: number
     result.affected = changesRows(result.part.verb) ? (outcome?.rows_affected ?? 0) : undefined;
     result.warning = outcome?.warning ?? "";
     result.lastId = outcome?.last_insert_id;
-    result.error = outcome?.error ?? response.error ?? (outcome || response.isTruncated ? "" : "Skipped because an earlier statement failed.");
+    result.error =
+      outcome?.error ??
+      response.error ??
+      (outcome || response.isTruncated ? "" : "Skipped because an earlier statement failed.");
     result.state = response.isTruncated ? "truncated" : result.error ? "failed" : "done";
   });
   redraw();
@@ -144,7 +194,12 @@ async function readOne(result: Result, settings: Settings, signal: AbortSignal):
   for (let attempt = 1; ; attempt++) {
     const startedAt = performance.now();
     try {
-      const response = await (dependsOnForeignKeys(result.part) ? sendWrites : sendStatements)(path, [result.statement], rowCollector([result], startedAt, true), { signal });
+      const response = await (dependsOnForeignKeys(result.part) ? sendWrites : sendStatements)(
+        path,
+        [result.statement],
+        rowCollector([result], startedAt, true),
+        { signal },
+      );
       message.value = null;
       return completeResults([result], response, startedAt);
     } catch (error) {
@@ -168,16 +223,27 @@ async function writeAll(all: Result[], settings: Settings, key: string, signal: 
     const hasRead = all.some((result) => isRead(result.part) || /\breturning\b/i.test(result.part.sql));
     const path = `${hasRead ? "/db/request" : "/db/execute"}${queryString(settings)}`;
     const send = all.some((result) => dependsOnForeignKeys(result.part)) ? sendWrites : sendStatements;
-    const response = await send(path, statements, rowCollector(all, startedAt, false), { signal, headers: { "idempotency-key": key } });
+    const response = await send(path, statements, rowCollector(all, startedAt, false), {
+      signal,
+      headers: { "idempotency-key": key },
+    });
     completeResults(all, response, startedAt);
     const failed = all.some((result) => result.error);
-    if (response.code === "outcome_unknown") message.value = { text: "The outcome of this write is unknown. It is safe to retry: the write will not be applied twice.", retry };
+    if (response.code === "outcome_unknown")
+      message.value = {
+        text: "The outcome of this write is unknown. It is safe to retry: the write will not be applied twice.",
+        retry,
+      };
     else if (failed && all.length > 1) message.value = { text: "All statements were rolled back." };
     if (!failed && all.some((result) => changesSchema(result.part.verb))) void readSchema();
   } catch (error) {
     failResults(all, error, signal);
     if (error instanceof HttpError && error.status === 503) message.value = { text: "Nothing was written.", retry };
-    else if (error instanceof NetworkError || signal.aborted) message.value = { text: "The outcome of this write is unknown. It is safe to retry: the write will not be applied twice.", retry };
+    else if (error instanceof NetworkError || signal.aborted)
+      message.value = {
+        text: "The outcome of this write is unknown. It is safe to retry: the write will not be applied twice.",
+        retry,
+      };
   }
 }
 
@@ -195,18 +261,30 @@ function needsSession(all: Result[]): boolean {
 
 /** Starts a session that follows the Foreign keys switch, and returns its state. */
 async function startSession(signal?: AbortSignal): Promise<string> {
-  const response = await sendStatements("/db/request", [foreignKeysPragma()], () => true, { signal, headers: { "x-quorlite-session": "new" } });
+  const response = await sendStatements("/db/request", [foreignKeysPragma()], () => true, {
+    signal,
+    headers: { "x-quorlite-session": "new" },
+  });
   const error = response.error ?? response.results[0]?.error;
   if (error || !response.session) throw new Error(error ?? "The node did not start a session.");
   return response.session;
 }
 
 /** Runs one statement in the session. */
-async function runInSession(part: ParsedStatement, statement: Statement, query: string, onRows: RowsCallback, signal?: AbortSignal): Promise<SqlResponse> {
-  const begins = !transaction.value ? ["BEGIN", "SAVEPOINT"].includes(part.verb) : transaction.value === FAILED_TRANSACTION && part.verb === "BEGIN";
+async function runInSession(
+  part: ParsedStatement,
+  statement: Statement,
+  query: string,
+  onRows: RowsCallback,
+  signal?: AbortSignal,
+): Promise<SqlResponse> {
+  const begins = !transaction.value
+    ? ["BEGIN", "SAVEPOINT"].includes(part.verb)
+    : transaction.value === FAILED_TRANSACTION && part.verb === "BEGIN";
   if (transaction.value === FAILED_TRANSACTION) {
     session = "new";
-    if (!begins && !endsTransaction(part)) throw new Error("Skipped because the transaction has failed. Roll it back and start a new one.");
+    if (!begins && !endsTransaction(part))
+      throw new Error("Skipped because the transaction has failed. Roll it back and start a new one.");
     if (!begins) {
       transaction.value = null;
       if (part.verb === "ROLLBACK") return { results: [{}], servedBy: null, index: 0, isTruncated: false };
@@ -232,23 +310,44 @@ async function runInTransaction(all: Result[], settings: Settings, signal: Abort
   for (const [position, result] of all.entries()) {
     const startedAt = performance.now();
     try {
-      completeResults([result], await runInSession(result.part, result.statement, queryString(settings), rowCollector([result], startedAt, false), signal), startedAt);
+      completeResults(
+        [result],
+        await runInSession(
+          result.part,
+          result.statement,
+          queryString(settings),
+          rowCollector([result], startedAt, false),
+          signal,
+        ),
+        startedAt,
+      );
     } catch (error) {
       // The node has aborted the transaction, or will abort it because the client disconnected.
       const isAborted = (error instanceof HttpError && error.status === 409) || signal.aborted;
       // An interrupted COMMIT or RELEASE may have succeeded. Keep the token, so that the COMMIT can be retried.
       const isEnding = endsTransaction(result.part);
-      if (isAborted && transaction.value && !((isEnding || result.part.verb === "RELEASE") && signal.aborted)) transaction.value = isEnding ? null : FAILED_TRANSACTION;
-      failResults([result], error instanceof HttpError && error.status === 409 ? new Error(JSON.parse(error.message).error) : error, signal);
+      if (isAborted && transaction.value && !((isEnding || result.part.verb === "RELEASE") && signal.aborted))
+        transaction.value = isEnding ? null : FAILED_TRANSACTION;
+      failResults(
+        [result],
+        error instanceof HttpError && error.status === 409 ? new Error(JSON.parse(error.message).error) : error,
+        signal,
+      );
     }
-    if (result.error) return failResults(all.slice(position + 1), new Error("Skipped because an earlier statement failed."), signal);
+    if (result.error)
+      return failResults(all.slice(position + 1), new Error("Skipped because an earlier statement failed."), signal);
   }
 }
 
 /** Handles the Commit and Roll back buttons. */
 export async function endTransaction(verb: "COMMIT" | "ROLLBACK"): Promise<void> {
   try {
-    const { error } = await runInSession({ verb, words: new Set<string>() } as ParsedStatement, { sql: verb }, "", () => true);
+    const { error } = await runInSession(
+      { verb, words: new Set<string>() } as ParsedStatement,
+      { sql: verb },
+      "",
+      () => true,
+    );
     if (error) throw new Error(error);
     message.value = { text: verb === "COMMIT" ? "The transaction was committed." : "The transaction was rolled back." };
   } catch (error) {
@@ -274,7 +373,12 @@ export async function startWatching(settings: Settings): Promise<void> {
   while (!signal.aborted && latest[0]) {
     const { part, statement } = latest[0];
     try {
-      const response = await sendRequest(`/db/subscribe?level=${settings.level}`, { method: "POST", headers: { "content-type": "application/json" }, body: encodeStatements([statement]), signal });
+      const response = await sendRequest(`/db/subscribe?level=${settings.level}`, {
+        method: "POST",
+        headers: { "content-type": "application/json" },
+        body: encodeStatements([statement]),
+        signal,
+      });
       for await (const line of readLines(response)) {
         const { error } = JSON.parse(line) as { error?: string };
         if (error) throw new HttpError(200, error);

@@ -12,7 +12,9 @@ const TIME_TEXT = /^(\d{4}-\d\d)(?:-(\d\d)(?:[ T](\d\d)(?::(\d\d(?::\d\d(?:\.\d+
 /** A number counts as a Unix time only between the years 2001 and 2096, so that IDs and counts do not. */
 const isUnixTime = (seconds: number): boolean => seconds >= 1e9 && seconds < 4e9;
 
-/** Returns the Unix time in seconds, or NaN if `cell` is not a time. As in SQLite, a time without an offset is in UTC. */
+/**
+ * Returns the Unix time in seconds, or NaN if `cell` is not a time. As in SQLite, a time without an offset is in UTC.
+ */
 export function parseTime(cell: Cell): number {
   if (isNumber(cell)) return [Number(cell), Number(cell) / 1000].find(isUnixTime) ?? NaN;
   const match = typeof cell === "string" && TIME_TEXT.exec(cell);
@@ -21,7 +23,9 @@ export function parseTime(cell: Cell): number {
   return Date.parse(`${month}-${day}T${hour}:${rest}${offset}`) / 1000;
 }
 
-/** Omits the rows whose time is NULL. Returns null if the column has other values than times, or fewer than two times. */
+/**
+ * Omits the rows whose time is NULL. Returns null if the column has other values than times, or fewer than two times.
+ */
 export function toTimeSeries(rows: Cell[][], timeColumn: number, valueColumn: number): TimeSeries | null {
   const points = [];
   for (const row of rows) {

@@ -34,7 +34,8 @@ function* tokenize(text: string): Generator<Token> {
     if (name !== undefined) yield { kind: "word", text: `"${name}`, from, to };
     else if (/^(?:\?|[:@$].)/.test(lexeme)) yield { kind: "parameter", text: lexeme, from, to };
     else if (/^[\p{L}_]/u.test(lexeme)) yield { kind: "word", text: lexeme, from, to };
-    else yield { kind: ({ ";": "end", "(": "open", ")": "close" } as const)[lexeme] ?? "other", text: lexeme, from, to };
+    else
+      yield { kind: ({ ";": "end", "(": "open", ")": "close" } as const)[lexeme] ?? "other", text: lexeme, from, to };
   }
 }
 
@@ -65,7 +66,9 @@ export function splitStatements(text: string): ParsedStatement[] {
 /** Whether the tokens end inside a trigger body, where a semicolon does not terminate the CREATE TRIGGER statement. */
 function isInTrigger(tokens: Token[]): boolean {
   const words = tokens.slice(0, 4).map((token) => token.text.toUpperCase());
-  const isTrigger = words[0] === "CREATE" && (words[1] === "TRIGGER" || (/^TEMP(ORARY)?$/.test(words[1] ?? "") && words[2] === "TRIGGER"));
+  const isTrigger =
+    words[0] === "CREATE" &&
+    (words[1] === "TRIGGER" || (/^TEMP(ORARY)?$/.test(words[1] ?? "") && words[2] === "TRIGGER"));
   if (!isTrigger) return false;
   const isEnded = tokens.at(-1)?.text.toUpperCase() === "END" && tokens.at(-2)?.kind === "end";
   return !isEnded;
@@ -82,7 +85,9 @@ function parseStatement(text: string, tokens: Token[]): ParsedStatement {
     verb: findVerb(tokens),
     // Each `?` is a separate parameter, while all occurrences of a name are the same parameter.
     parameters: named.filter((name, i) => name === "?" || named.indexOf(name) === i),
-    words: new Set(tokens.filter((token) => token.kind === "word").map((token) => token.text.replace(/^"/, "").toLowerCase())),
+    words: new Set(
+      tokens.filter((token) => token.kind === "word").map((token) => token.text.replace(/^"/, "").toLowerCase()),
+    ),
   };
 }
 
@@ -93,7 +98,8 @@ function findVerb(tokens: Token[]): string {
   for (const token of tokens) {
     if (token.kind === "open") depth++;
     if (token.kind === "close") depth--;
-    if (depth === 0 && token.kind === "word" && MAIN_VERBS.has(token.text.toUpperCase())) return token.text.toUpperCase();
+    if (depth === 0 && token.kind === "word" && MAIN_VERBS.has(token.text.toUpperCase()))
+      return token.text.toUpperCase();
   }
   return first;
 }

@@ -63,17 +63,24 @@ export function Chart({ title, unit, lines, format = formatCount, minScale = 1, 
   }, []);
   const { width, height } = size;
   const [right, bottom] = [width - MARGIN, height - 20];
-  const yMax = fixedScale ?? roundUp(Math.max(minScale * 0.98, ...lines.flatMap((line) => line.points.filter((value) => !Number.isNaN(value)))));
+  const yMax =
+    fixedScale ??
+    roundUp(Math.max(minScale * 0.98, ...lines.flatMap((line) => line.points.filter((value) => !Number.isNaN(value)))));
   const x = (i: number) => (i / (POINTS_MAX - 1)) * right;
   const y = (value: number) => bottom - (value / yMax) * (bottom - TOP);
   const hovered = hoveredIndex.value;
-  const value = (line: Series) => line.points[hovered === null ? line.points.length - 1 : hovered - (POINTS_MAX - line.points.length)] ?? NaN;
+  const value = (line: Series) =>
+    line.points[hovered === null ? line.points.length - 1 : hovered - (POINTS_MAX - line.points.length)] ?? NaN;
   // Omit a series from the legend if it has no value at the selected time, unless no series has one.
   const isInLegend = (line: Series) => !Number.isNaN(value(line)) || lines.every((other) => Number.isNaN(value(other)));
   const colorClass = (i: number) => (i === lines.length - 1 ? "c1" : "c2");
   const onPointerMove = (event: PointerEvent) => {
     const box = figure.current?.getBoundingClientRect();
-    if (box) hoveredIndex.value = Math.min(POINTS_MAX - 1, Math.max(0, Math.round(((event.clientX - box.left) / right) * (POINTS_MAX - 1))));
+    if (box)
+      hoveredIndex.value = Math.min(
+        POINTS_MAX - 1,
+        Math.max(0, Math.round(((event.clientX - box.left) / right) * (POINTS_MAX - 1))),
+      );
   };
   const ago = hovered === null ? "now" : `${Math.round(((POINTS_MAX - 1 - hovered) * STEP_S) / 60)} min ago`;
   return (
@@ -102,7 +109,9 @@ export function Chart({ title, unit, lines, format = formatCount, minScale = 1, 
             </text>
           ))}
         {!placeholder && lines.map((line, i) => <path class={colorClass(i)} d={svgPath(line.points, x, y)} />)}
-        {hovered !== null && !placeholder && <line class="cursor" x1={x(hovered)} x2={x(hovered)} y1={TOP} y2={bottom} />}
+        {hovered !== null && !placeholder && (
+          <line class="cursor" x1={x(hovered)} x2={x(hovered)} y1={TOP} y2={bottom} />
+        )}
         <text class="time" x="0" y={height - 4}>
           15 min ago
         </text>

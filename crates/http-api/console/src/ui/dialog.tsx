@@ -87,7 +87,15 @@ function ConfirmDialog({ options }: { options: Confirmation }) {
           </button>
         </p>
       )}
-      {state.denied ? <CredentialsPrompt permission={options.permission} /> : state.error && <p class="error" role="alert">{state.error}</p>}
+      {state.denied ? (
+        <CredentialsPrompt permission={options.permission} />
+      ) : (
+        state.error && (
+          <p class="error" role="alert">
+            {state.error}
+          </p>
+        )
+      )}
       <form
         onSubmit={(event) => {
           event.preventDefault();
@@ -97,13 +105,21 @@ function ConfirmDialog({ options }: { options: Confirmation }) {
         {requiredText && (
           <label class="typed">
             Type <code>{requiredText}</code>
-            <input value={state.typed} onInput={(event) => setState({ ...state, typed: event.currentTarget.value })} autocomplete="off" spellcheck={false} />
+            <input
+              value={state.typed}
+              onInput={(event) => setState({ ...state, typed: event.currentTarget.value })}
+              autocomplete="off"
+              spellcheck={false}
+            />
           </label>
         )}
         <button type="button" class="plain" onClick={close} autofocus>
           Cancel
         </button>
-        <button class={options.kind} disabled={state.busy || (requiredText !== undefined && state.typed !== requiredText)}>
+        <button
+          class={options.kind}
+          disabled={state.busy || (requiredText !== undefined && state.typed !== requiredText)}
+        >
           {state.busy ? "Working…" : options.confirmLabel}
         </button>
       </form>
@@ -126,11 +142,20 @@ export function CredentialsPrompt({ permission }: { permission: string }) {
       </legend>
       <label>
         Username
-        <input value={entered.name} autocomplete="off" onChange={(event) => change({ name: event.currentTarget.value })} />
+        <input
+          value={entered.name}
+          autocomplete="off"
+          onChange={(event) => change({ name: event.currentTarget.value })}
+        />
       </label>
       <label>
         Password
-        <input type="password" value={entered.password} autocomplete="off" onChange={(event) => change({ password: event.currentTarget.value })} />
+        <input
+          type="password"
+          value={entered.password}
+          autocomplete="off"
+          onChange={(event) => change({ password: event.currentTarget.value })}
+        />
       </label>
       <p class="soft">These credentials are kept in memory until you close this tab.</p>
     </fieldset>

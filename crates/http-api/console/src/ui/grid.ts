@@ -1,8 +1,8 @@
-// A virtualized table: only the visible rows exist in the DOM. All rows have the same height, so a row's position follows from
-// its index.
+// A virtualized table: only the visible rows exist in the DOM. All rows have the same height, so a row's position
+// follows from its index.
 //
-// In this file, a "row" is an index into the data, and a "line" is a position on the screen. They differ when the grid is
-// sorted.
+// In this file, a "row" is an index into the data, and a "line" is a position on the screen. They differ when the grid
+// is sorted.
 
 import type { Cell } from "../api/rows";
 import { formatCount } from "../format";
@@ -51,7 +51,10 @@ let gridCount = 0;
 
 const textMeasurer = document.createElement("canvas").getContext("2d");
 
-/** Returns the width in pixels that a column header needs, including its padding. The font matches `.grid-head` in console.css. */
+/**
+ * Returns the width in pixels that a column header needs, including its padding. The font matches `.grid-head` in
+ * console.css.
+ */
 function measureHeader(text: string): number {
   if (!textMeasurer) return COLUMN_WIDTH_MAX;
   textMeasurer.font = "600 12px system-ui, sans-serif";
@@ -119,7 +122,9 @@ export class Grid {
       const cells = lines.map((row) => value(row, column)).filter((cell) => cell !== null);
       return this.options.numeric?.[column] ?? (cells.length > 0 && cells.every(isNumber));
     });
-    const headerWidths = columns.map((name) => Math.min(COLUMN_WIDTH_MAX, measureHeader(this.options.sortable ? `${name} ↓` : name)));
+    const headerWidths = columns.map((name) =>
+      Math.min(COLUMN_WIDTH_MAX, measureHeader(this.options.sortable ? `${name} ↓` : name)),
+    );
     this.#widths = headerWidths.map((headerWidth, column) => {
       const longest = Math.max(...lines.map((row) => cellPreview(value(row, column)).length), 4);
       return Math.round(Math.min(COLUMN_WIDTH_MAX, Math.max(56, headerWidth, longest * 7.3 + 26)));
@@ -133,7 +138,10 @@ export class Grid {
     // Text may use the remaining space. Numbers are right-aligned, and would end up far away from the other columns.
     const lastWidthMax = this.#numeric.at(-1) ? `${last}px` : "1fr";
     const tracks = this.#widths.slice(0, -1).map((width) => `${width}px`);
-    this.element.style.setProperty("--columns", [`${number}px`, ...tracks, `minmax(${lastWidthMin}px, ${lastWidthMax})`].join(" "));
+    this.element.style.setProperty(
+      "--columns",
+      [`${number}px`, ...tracks, `minmax(${lastWidthMin}px, ${lastWidthMax})`].join(" "),
+    );
     this.element.style.setProperty("--least", `${others + lastWidthMin}px`);
     this.#renderHeader();
   }
@@ -196,7 +204,10 @@ export class Grid {
   /** Renders the visible rows. With `force`, rows that are already in the DOM are rendered again. */
   render(force = false): void {
     const first = Math.max(0, Math.floor(this.element.scrollTop / ROW_HEIGHT) - OVERSCAN_ROWS);
-    const last = Math.min(this.#rowCount, first + Math.ceil(this.element.clientHeight / ROW_HEIGHT) + 2 * OVERSCAN_ROWS);
+    const last = Math.min(
+      this.#rowCount,
+      first + Math.ceil(this.element.clientHeight / ROW_HEIGHT) + 2 * OVERSCAN_ROWS,
+    );
     for (const [line, element] of this.#rendered) {
       if (!force && line >= first && line < last) continue;
       element.remove();
@@ -224,11 +235,15 @@ export class Grid {
   /** Selects the cell at a line and column. */
   select(line: number, column: number): void {
     const before = this.#selection;
-    this.#selection = [Math.min(this.#rowCount - 1, Math.max(0, line)), Math.min(this.options.columns.length - 1, Math.max(0, column))];
+    this.#selection = [
+      Math.min(this.#rowCount - 1, Math.max(0, line)),
+      Math.min(this.options.columns.length - 1, Math.max(0, column)),
+    ];
     this.#scrollToSelection();
     if (before[0] !== this.#selection[0]) this.options.selected?.(this.rowAt(this.#selection[0]));
     this.render();
-    // Update the existing elements instead of replacing them, because both clicks of a double click must hit the same element.
+    // Update the existing elements instead of replacing them, because both clicks of a double click must hit the same
+    // element.
     this.#cell(...before)?.classList.remove("at");
     this.#cell(...before)?.removeAttribute("id");
     const cell = this.#cell(...this.#selection);
@@ -245,11 +260,15 @@ export class Grid {
     const top = line * ROW_HEIGHT;
     const [head, height] = [this.#header.offsetHeight, this.element.clientHeight];
     if (top < this.element.scrollTop) this.element.scrollTop = top;
-    if (top + ROW_HEIGHT > this.element.scrollTop + height - head) this.element.scrollTop = top + ROW_HEIGHT - height + head;
-    const left = this.#widths.slice(0, column).reduce((sum, width) => sum + width, this.options.numbered === false ? 12 : 64);
+    if (top + ROW_HEIGHT > this.element.scrollTop + height - head)
+      this.element.scrollTop = top + ROW_HEIGHT - height + head;
+    const left = this.#widths
+      .slice(0, column)
+      .reduce((sum, width) => sum + width, this.options.numbered === false ? 12 : 64);
     const width = this.#widths[column] ?? 0;
     if (left < this.element.scrollLeft) this.element.scrollLeft = column === 0 ? 0 : left;
-    if (left + width > this.element.scrollLeft + this.element.clientWidth) this.element.scrollLeft = left + width - this.element.clientWidth;
+    if (left + width > this.element.scrollLeft + this.element.clientWidth)
+      this.element.scrollLeft = left + width - this.element.clientWidth;
   }
 
   #sortBy(column: number): void {
@@ -301,7 +320,8 @@ export class Grid {
     else if (this.#rowCount === 0) return;
     else if (event.key === "Enter") this.options.open?.(row, column);
     else if (event.key === "Delete") this.options.clear?.(row, column);
-    else if (hasModifier && event.key === "c" && !getSelection()?.toString()) void copyToClipboard(cellText(this.options.value(row, column)));
+    else if (hasModifier && event.key === "c" && !getSelection()?.toString())
+      void copyToClipboard(cellText(this.options.value(row, column)));
     else if (event.key === "Escape") this.element.blur();
     else return;
     event.preventDefault();

@@ -2,7 +2,14 @@
 
 import { activeDialog } from "./palette";
 
-const PAGES: Record<string, string> = { c: "cluster", q: "query", d: "data", s: "statements", e: "events", b: "backup" };
+const PAGES: Record<string, string> = {
+  c: "cluster",
+  q: "query",
+  d: "data",
+  s: "statements",
+  e: "events",
+  b: "backup",
+};
 
 const isTyping = (event: KeyboardEvent): boolean => {
   const target = event.composedPath()[0];
@@ -17,7 +24,8 @@ export function installShortcuts(): void {
       activeDialog.value = activeDialog.value === "palette" ? "" : "palette";
       return;
     }
-    if (isTyping(event) || event.ctrlKey || event.metaKey || event.altKey || document.querySelector("dialog[open]")) return;
+    if (isTyping(event) || event.ctrlKey || event.metaKey || event.altKey || document.querySelector("dialog[open]"))
+      return;
     const page = PAGES[event.key];
     if (previousKey === "g" && page) location.hash = page;
     else if (event.key === "?") activeDialog.value = "shortcuts";

@@ -19,11 +19,19 @@ interface OpenMenu {
 
 const openMenu = signal<OpenMenu | null>(null);
 
-export function MenuButton(props: { label: string; actions: () => Action[]; class?: string; children: ComponentChildren }) {
+export function MenuButton(props: {
+  label: string;
+  actions: () => Action[];
+  class?: string;
+  children: ComponentChildren;
+}) {
   const toggle = (event: TargetedMouseEvent<HTMLButtonElement>) => {
     const button = event.currentTarget;
     event.stopPropagation();
-    openMenu.value = openMenu.value?.button === button ? null : { actions: props.actions(), anchor: button.getBoundingClientRect(), button };
+    openMenu.value =
+      openMenu.value?.button === button
+        ? null
+        : { actions: props.actions(), anchor: button.getBoundingClientRect(), button };
   };
   return (
     <button type="button" class={props.class} aria-haspopup="menu" aria-label={props.label} onClick={toggle}>
@@ -67,7 +75,10 @@ export function Menu() {
     items.at((items.indexOf(document.activeElement as HTMLElement) + step) % items.length)?.focus();
   };
   const fitsBelow = menu.anchor.bottom + menu.actions.length * 28 + 16 < innerHeight;
-  const position = { right: `${Math.max(8, innerWidth - menu.anchor.right)}px`, ...(fitsBelow ? { top: `${menu.anchor.bottom + 4}px` } : { bottom: `${innerHeight - menu.anchor.top + 4}px` }) };
+  const position = {
+    right: `${Math.max(8, innerWidth - menu.anchor.right)}px`,
+    ...(fitsBelow ? { top: `${menu.anchor.bottom + 4}px` } : { bottom: `${innerHeight - menu.anchor.top + 4}px` }),
+  };
   return (
     <div class="menu" role="menu" ref={box} style={position} onKeyDown={onKeyDown}>
       {menu.actions.map(({ name, red, href, run }) =>

@@ -25,7 +25,12 @@ interface Command {
   go: () => void;
 }
 
-const pageCommand = (name: string, key: string): Command => ({ name, kind: "page", keys: `G ${key}`, go: () => (location.hash = name.toLowerCase()) });
+const pageCommand = (name: string, key: string): Command => ({
+  name,
+  kind: "page",
+  keys: `G ${key}`,
+  go: () => (location.hash = name.toLowerCase()),
+});
 
 function allCommands(): Command[] {
   const tables = schema.value?.tables ?? [];
@@ -37,9 +42,18 @@ function allCommands(): Command[] {
     pageCommand("Statements", "S"),
     pageCommand("Events", "E"),
     pageCommand("Backup", "B"),
-    ...tables.map(({ name, type }) => ({ name, kind: type, go: () => (location.hash = `data/${encodeURIComponent(name)}`) })),
+    ...tables.map(({ name, type }) => ({
+      name,
+      kind: type,
+      go: () => (location.hash = `data/${encodeURIComponent(name)}`),
+    })),
     ...others.map((member) => ({ name: member.id, kind: "node", go: () => location.assign(consoleUrl(member)) })),
-    ...(hasPermission("snapshot") ? [{ name: "Check consistency…", kind: "action", go: checkConsistency }, { name: "Compact log…", kind: "action", go: compactLog }] : []),
+    ...(hasPermission("snapshot")
+      ? [
+          { name: "Check consistency…", kind: "action", go: checkConsistency },
+          { name: "Compact log…", kind: "action", go: compactLog },
+        ]
+      : []),
     { name: "Toggle theme", kind: "action", go: toggleTheme },
     { name: "Keyboard shortcuts", kind: "action", keys: "?", go: () => (activeDialog.value = "shortcuts") },
   ];
@@ -132,7 +146,12 @@ export function ShortcutsDialog() {
           </div>
         ))}
       </dl>
-      <form onSubmit={(event) => (event.preventDefault(), (activeDialog.value = ""))}>
+      <form
+        onSubmit={(event) => {
+          event.preventDefault();
+          activeDialog.value = "";
+        }}
+      >
         <button class="plain" autofocus>
           Close
         </button>

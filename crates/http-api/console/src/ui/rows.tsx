@@ -3,8 +3,17 @@
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { Grid, type GridOptions } from "./grid";
 
-/** `source` identifies the data: when it changes, a new grid is created. Change `version` to re-render values and classes. */
-export function GridView(props: { source: unknown; rows: number; version?: unknown; options: GridOptions; grid?: (grid: Grid | null) => void }) {
+/**
+ * `source` identifies the data: when it changes, a new grid is created. Change `version` to re-render values and
+ * classes.
+ */
+export function GridView(props: {
+  source: unknown;
+  rows: number;
+  version?: unknown;
+  options: GridOptions;
+  grid?: (grid: Grid | null) => void;
+}) {
   const box = useRef<HTMLDivElement>(null);
   const grid = useRef<Grid | null>(null);
   useLayoutEffect(() => {

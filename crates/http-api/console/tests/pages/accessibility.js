@@ -1,4 +1,5 @@
-// Checks every page with axe in both themes and at phone size, and optionally takes the screenshots for the documentation.
+// Checks every page with axe in both themes and at phone size, and optionally takes the screenshots for the
+// documentation.
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 
@@ -6,9 +7,24 @@ const AXE = await readFile(new URL("../../node_modules/axe-core/axe.min.js", imp
 const SCREENSHOT_DIR = new URL("../../../../../docs/console/", import.meta.url).pathname;
 
 const CITIES = "CASE i % 4 WHEN 0 THEN 'Gent' WHEN 1 THEN 'Aarhus' WHEN 2 THEN 'Bilbao' ELSE 'Turku' END";
-const numbers = (count, select) => `WITH RECURSIVE k(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM k WHERE i < ${count}) ${select} FROM k`;
+const numbers = (count, select) =>
+  `WITH RECURSIVE k(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM k WHERE i < ${count}) ${select} FROM k`;
 const SCHEMA = [
-  ...["event", "reminder", "parcel", "customer", "box", "site", "pet", "kept", "wanted", "unwanted", "beat", "found_by_name", "after_it"].map((table) => `DROP TABLE IF EXISTS ${table}`),
+  ...[
+    "event",
+    "reminder",
+    "parcel",
+    "customer",
+    "box",
+    "site",
+    "pet",
+    "kept",
+    "wanted",
+    "unwanted",
+    "beat",
+    "found_by_name",
+    "after_it",
+  ].map((table) => `DROP TABLE IF EXISTS ${table}`),
   "CREATE TABLE site(id INTEGER PRIMARY KEY, city TEXT NOT NULL, street TEXT)",
   "CREATE TABLE box(id INTEGER PRIMARY KEY, site_id INTEGER REFERENCES site(id), size TEXT)",
   "CREATE TABLE customer(id INTEGER PRIMARY KEY, name TEXT NOT NULL)",
@@ -43,11 +59,19 @@ SELECT * FROM parcel ORDER BY id DESC;`;
 /** Generates a varying read and write load until `signal` aborts, so that the charts in the screenshots have data. */
 async function traffic(url, signal) {
   const post = (path, ...statements) =>
-    fetch(url + path, { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(statements) }).then((response) => response.text());
+    fetch(url + path, {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify(statements),
+    }).then((response) => response.text());
   for (let step = 0; !signal.aborted; step++) {
     const pace = 2 + Math.sin(step / 170) + Math.sin(step / 47) / 2 + Math.random() / 2;
-    const writes = Array.from({ length: Math.round(2 * pace) }, (_, i) => post("/db/execute", ["INSERT INTO event(parcel_id, what) VALUES(?, 'seen')", 1 + ((step + i) % 5000)]));
-    const reads = Array.from({ length: Math.round(6 * pace) }, (_, i) => post("/db/query", ["SELECT * FROM parcel WHERE id = ?", 1 + ((step * i) % 5000)]));
+    const writes = Array.from({ length: Math.round(2 * pace) }, (_, i) =>
+      post("/db/execute", ["INSERT INTO event(parcel_id, what) VALUES(?, 'seen')", 1 + ((step + i) % 5000)]),
+    );
+    const reads = Array.from({ length: Math.round(6 * pace) }, (_, i) =>
+      post("/db/query", ["SELECT * FROM parcel WHERE id = ?", 1 + ((step * i) % 5000)]),
+    );
     await Promise.all([...writes, ...reads, new Promise((resolve) => setTimeout(resolve, 200))]);
   }
 }
@@ -75,7 +99,11 @@ const PAGES = {
   },
   statements: async (page) => {
     const body = JSON.stringify(Array(20).fill([SQL.split(";")[0], { before: "2030" }]));
-    await fetch(new URL("/db/query", page.url()), { method: "POST", headers: { "content-type": "application/json" }, body }).then((response) => response.text());
+    await fetch(new URL("/db/query", page.url()), {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body,
+    }).then((response) => response.text());
     await page.getByRole("button", { name: "Refresh" }).click();
     await page.getByRole("button", { name: "SELECT s.city, count(*) AS waiting" }).click();
     await page.getByRole("group", { name: "Plan" }).waitFor();
@@ -93,8 +121,12 @@ const PAGES = {
 async function findViolations(page) {
   // The Content Security Policy blocks injected script tags, but does not apply to code that the debugger evaluates.
   await page.evaluate(AXE);
-  const { violations } = await page.evaluate(() => window.axe.run(document, { runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"] }));
-  return violations.flatMap(({ id, nodes }) => nodes.map((node) => `${id}: ${node.html.slice(0, 160)} ${node.failureSummary}`));
+  const { violations } = await page.evaluate(() =>
+    window.axe.run(document, { runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"] }),
+  );
+  return violations.flatMap(({ id, nodes }) =>
+    nodes.map((node) => `${id}: ${node.html.slice(0, 160)} ${node.failureSummary}`),
+  );
 }
 
 /** Saves a screenshot for the documentation, with an example path in place of the test's temporary backup directory. */

@@ -2,11 +2,20 @@
 import assert from "node:assert/strict";
 
 export const activity = {
-  "statements page lists the cluster's statements, sorts them and shows their plans": async ({ nodes, leader, execute, open }) => {
+  "statements page lists the cluster's statements, sorts them and shows their plans": async ({
+    nodes,
+    leader,
+    execute,
+    open,
+  }) => {
     const leaderId = await leader();
     const followerId = Object.keys(nodes).find((id) => id !== leaderId);
     const url = nodes[followerId];
-    await execute(url, "CREATE TABLE measured(id INTEGER PRIMARY KEY, nick TEXT)", "INSERT INTO measured VALUES(1, 'a'), (2, 'b')");
+    await execute(
+      url,
+      "CREATE TABLE measured(id INTEGER PRIMARY KEY, nick TEXT)",
+      "INSERT INTO measured VALUES(1, 'a'), (2, 'b')",
+    );
     const page = await open(url);
     await page.getByRole("link", { name: "Statements", exact: true }).click();
     await page.getByRole("button", { name: "Reset…" }).click();
@@ -19,7 +28,8 @@ export const activity = {
     await page.getByRole("link", { name: "Statements", exact: true }).click();
     await page.getByText("No statements have run yet.").waitFor();
 
-    for (const nick of ["secret", "a", "b"]) await fetch(`${url}/db/query?q=${encodeURIComponent(`SELECT id FROM measured WHERE nick = '${nick}'`)}`);
+    for (const nick of ["secret", "a", "b"])
+      await fetch(`${url}/db/query?q=${encodeURIComponent(`SELECT id FROM measured WHERE nick = '${nick}'`)}`);
     await execute(url, "INSERT INTO measured VALUES(3, 'secret'), (4, 'secret'), (5, 'secret')");
     await page.getByRole("button", { name: "Refresh" }).click();
     const table = page.getByRole("table", { name: "Statements" });
@@ -64,23 +74,36 @@ export const activity = {
     assert.equal(await table.getByRole("row").nth(1).getByRole("cell").count(), 8);
     for (const width of [390, 360, 320]) {
       await page.setViewportSize({ width, height: 844 });
-      const cutOff = await table.locator("th.num, td").evaluateAll((cells) =>
-        cells.filter((cell) => cell.getBoundingClientRect().right > innerWidth || cell.scrollWidth > cell.clientWidth).map((cell) => cell.textContent),
-      );
+      const cutOff = await table
+        .locator("th.num, td")
+        .evaluateAll((cells) =>
+          cells
+            .filter((cell) => cell.getBoundingClientRect().right > innerWidth || cell.scrollWidth > cell.clientWidth)
+            .map((cell) => cell.textContent),
+        );
       assert.deepEqual(cutOff, [], `at ${width} px`);
     }
     await page.unrouteAll({ behavior: "wait" });
     page.check();
   },
 
-  "events page shows an election and its reason as it happens, and names a node that is down": async ({ nodes, leader, controlNode, open }) => {
+  "events page shows an election and its reason as it happens, and names a node that is down": async ({
+    nodes,
+    leader,
+    controlNode,
+    open,
+  }) => {
     const oldId = await leader();
     const [newId, otherId] = Object.keys(nodes).filter((id) => id !== oldId);
     const page = await open(nodes[newId]);
     await page.getByRole("link", { name: "Events", exact: true }).click();
     const table = page.getByRole("table", { name: "Events" });
     await table.getByText(`${newId} started`, { exact: true }).waitFor();
-    const transfer = await fetch(`${nodes[oldId]}/leader?wait`, { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify({ id: newId }) });
+    const transfer = await fetch(`${nodes[oldId]}/leader?wait`, {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify({ id: newId }),
+    });
     assert.equal(transfer.status, 200);
     await page.locator(".toolbar select").selectOption("election");
     const newest = table.getByRole("row").nth(1);

@@ -63,7 +63,14 @@ export const backup = {
   "backup page shows a failing backup once": async ({ nodes, open }) => {
     const page = await open(nodes.n1);
     const description = "the bucket does not exist";
-    const problem = { name: "backup_failing", severity: "critical", node: "n1", summary: "backups are failing", description, remedy: "create it" };
+    const problem = {
+      name: "backup_failing",
+      severity: "critical",
+      node: "n1",
+      summary: "backups are failing",
+      description,
+      remedy: "create it",
+    };
     await editResponses(page, /\/quorlite\/problems/, (json) => (json.problems = [problem]));
     await editResponses(page, /\/status$/, (json) => (json.auto_backups.last_error = description));
     await page.getByRole("link", { name: "Query", exact: true }).click();
@@ -77,16 +84,26 @@ export const backup = {
 
   "backup page of a read replica links to a voter": async ({ nodes, open }) => {
     const page = await open(nodes.n1);
-    await editResponses(page, /\/nodes\?/, (json) => json.nodes.forEach((node) => (node.voter = node.id === "n2")));
+    await editResponses(page, /\/nodes\?/, (json) => {
+      for (const node of json.nodes) node.voter = node.id === "n2";
+    });
     await editResponses(page, /\/status$/, (json) => delete json.auto_backups);
     await page.getByRole("link", { name: "Backup", exact: true }).click();
-    assert.equal(await page.getByRole("link", { name: "Open this page on n2" }).getAttribute("href"), `${nodes.n2}/console/#backup`);
+    assert.equal(
+      await page.getByRole("link", { name: "Open this page on n2" }).getAttribute("href"),
+      `${nodes.n2}/console/#backup`,
+    );
     assert.equal(await page.getByText("backups are disabled").count(), 0);
     await page.unrouteAll({ behavior: "wait" });
     page.check();
   },
 
-  "backup as SQL text contains only the selected tables, and invalid uploads are rejected": async ({ nodes, leader, execute, open }) => {
+  "backup as SQL text contains only the selected tables, and invalid uploads are rejected": async ({
+    nodes,
+    leader,
+    execute,
+    open,
+  }) => {
     const url = nodes[await leader()];
     await execute(url, "CREATE TABLE IF NOT EXISTS wanted(a)", "CREATE TABLE IF NOT EXISTS unwanted(a)");
     const page = await open(url);
@@ -99,19 +116,39 @@ export const backup = {
     const text = await readFile(await (await saved).path(), "utf8");
     assert.ok(text.includes("CREATE TABLE wanted") && !text.includes("unwanted"), text);
     const field = page.getByLabel("File to load");
-    for (const buffer of [Buffer.from("PGDMP\x01\x0f\0"), Buffer.from("toc.dat\0\0"), gzipSync("--\n-- PostgreSQL database dump\n")]) {
+    for (const buffer of [
+      Buffer.from("PGDMP\x01\x0f\0"),
+      Buffer.from("toc.dat\0\0"),
+      gzipSync("--\n-- PostgreSQL database dump\n"),
+    ]) {
       await field.setInputFiles({ name: "dump", mimeType: "application/octet-stream", buffer });
       await page.getByRole("alert").getByText("docs/guides/postgresql.md").waitFor();
-      await field.setInputFiles({ name: "backup.gz", mimeType: "application/gzip", buffer: Buffer.from([0x1f, 0x8b, 8, 0]) });
+      await field.setInputFiles({
+        name: "backup.gz",
+        mimeType: "application/gzip",
+        buffer: Buffer.from([0x1f, 0x8b, 8, 0]),
+      });
       await page.getByRole("alert").getByText("This file is compressed with gzip. Decompress it first.").waitFor();
     }
-    await field.setInputFiles({ name: "bad.sql", mimeType: "text/plain", buffer: Buffer.from("CREATE TABLE half(a); CREATE TABEL x(a);") });
+    await field.setInputFiles({
+      name: "bad.sql",
+      mimeType: "text/plain",
+      buffer: Buffer.from("CREATE TABLE half(a); CREATE TABEL x(a);"),
+    });
     await page.getByRole("button", { name: "Run script" }).click();
-    await page.getByRole("alert").getByText(/syntax error/).waitFor();
+    await page
+      .getByRole("alert")
+      .getByText(/syntax error/)
+      .waitFor();
     page.check();
   },
 
-  "backup page lists, takes and verifies automatic backups through a follower": async ({ nodes, leader, execute, open }) => {
+  "backup page lists, takes and verifies automatic backups through a follower": async ({
+    nodes,
+    leader,
+    execute,
+    open,
+  }) => {
     const leaderId = await leader();
     const url = nodes[Object.keys(nodes).find((id) => id !== leaderId)];
     await execute(url, "CREATE TABLE IF NOT EXISTS unrelated(a)");
@@ -131,7 +168,9 @@ export const backup = {
 
     // The file under the configured name is only an export. A drill reads the backups in the repository.
     const directory = `${destination}.archive/data`;
-    const intact = await Promise.all((await readdir(directory)).map(async (name) => [`${directory}/${name}`, await readFile(`${directory}/${name}`)]));
+    const intact = await Promise.all(
+      (await readdir(directory)).map(async (name) => [`${directory}/${name}`, await readFile(`${directory}/${name}`)]),
+    );
     for (const [path, content] of intact) await writeFile(path, content.subarray(0, content.length / 2));
     try {
       await page.getByRole("button", { name: "Verify backup" }).first().click();
@@ -157,7 +196,12 @@ export const backup = {
     page.check();
   },
 
-  "backup page searches only on request, and replaces the old list with the progress": async ({ nodes, leader, execute, open }) => {
+  "backup page searches only on request, and replaces the old list with the progress": async ({
+    nodes,
+    leader,
+    execute,
+    open,
+  }) => {
     const url = nodes[await leader()];
     await execute(url, "CREATE TABLE IF NOT EXISTS searched(a)", "INSERT INTO searched VALUES(1)");
     const page = await open(url);
@@ -172,9 +216,14 @@ export const backup = {
 
     // The next search reports its progress, and never ends.
     await page.evaluate(() => {
-      const line = new TextEncoder().encode(`${JSON.stringify({ progress: { stage: "searching", bytes: 1000, total_bytes: 4000 } })}\n`);
+      const line = new TextEncoder().encode(
+        `${JSON.stringify({ progress: { stage: "searching", bytes: 1000, total_bytes: 4000 } })}\n`,
+      );
       const realFetch = window.fetch;
-      window.fetch = async (resource, options) => (resource.includes("/quorlite/archive") ? new Response(new ReadableStream({ start: (stream) => stream.enqueue(line) })) : realFetch(resource, options));
+      window.fetch = async (resource, options) =>
+        resource.includes("/quorlite/archive")
+          ? new Response(new ReadableStream({ start: (stream) => stream.enqueue(line) }))
+          : realFetch(resource, options);
     });
     await page.getByRole("button", { name: "Find" }).click();
     await page.getByText(/Progress: searching, 1.* of 4/).waitFor();
@@ -184,7 +233,11 @@ export const backup = {
 
   "backup page undoes a write, and shows the command for a conflict": async ({ nodes, leader, execute, open }) => {
     const url = nodes[await leader()];
-    await execute(url, "CREATE TABLE undone(id INTEGER PRIMARY KEY, name)", "INSERT INTO undone VALUES(1, 'a'), (2, 'b')");
+    await execute(
+      url,
+      "CREATE TABLE undone(id INTEGER PRIMARY KEY, name)",
+      "INSERT INTO undone VALUES(1, 'a'), (2, 'b')",
+    );
     const page = await open(url);
     await page.getByRole("link", { name: "Backup", exact: true }).click();
     await page.getByRole("heading", { name: "Point-in-time recovery is available." }).waitFor();
@@ -193,7 +246,8 @@ export const backup = {
     await execute(url, "INSERT INTO undone VALUES(1, 'later')");
     await page.getByLabel("Statements containing").fill("DELETE FROM undone");
     await page.getByRole("button", { name: "Find" }).click();
-    const preview = (hasText) => page.getByRole("listitem").filter({ hasText }).getByRole("button", { name: "Undo…" }).click();
+    const preview = (hasText) =>
+      page.getByRole("listitem").filter({ hasText }).getByRole("button", { name: "Undo…" }).click();
     const undo = page.getByRole("button", { name: "Undo this write…" });
     await preview("id=1");
     await page.getByText(/quorlite undo \S+ --new-ids/).waitFor();
@@ -209,11 +263,26 @@ export const backup = {
     page.check();
   },
 
-  "backup page finds an accidental DELETE and restores only the selected tables": async ({ nodes, leader, execute, open }) => {
+  "backup page finds an accidental DELETE and restores only the selected tables": async ({
+    nodes,
+    leader,
+    execute,
+    open,
+  }) => {
     const url = nodes[await leader()];
     await execute(url, "CREATE TABLE IF NOT EXISTS unrelated(a)");
-    await execute(url, "DROP TABLE IF EXISTS lost", "CREATE TABLE lost(id INTEGER PRIMARY KEY, day DATE)", "INSERT INTO lost VALUES(7, '2026-03-01')");
-    await execute(url, "DROP TABLE IF EXISTS part", "CREATE TABLE part(lost REFERENCES lost)", "INSERT INTO part VALUES(7)");
+    await execute(
+      url,
+      "DROP TABLE IF EXISTS lost",
+      "CREATE TABLE lost(id INTEGER PRIMARY KEY, day DATE)",
+      "INSERT INTO lost VALUES(7, '2026-03-01')",
+    );
+    await execute(
+      url,
+      "DROP TABLE IF EXISTS part",
+      "CREATE TABLE part(lost REFERENCES lost)",
+      "INSERT INTO part VALUES(7)",
+    );
     await assert.rejects(execute(url, "DELETE FROM lost_and_found"), /no such table/);
     await execute(url, "DELETE FROM lost");
     await execute(url, "DELETE FROM part");
@@ -228,7 +297,10 @@ export const backup = {
     assert.equal(await page.getByText("DELETE FROM part").count(), 0);
     assert.doesNotMatch(await entry.textContent(), /Returned an error/);
     await entry.getByRole("button", { name: "Before this…" }).click();
-    const [tables, preview] = [page.getByLabel("Tables", { exact: true }), page.getByRole("button", { name: "Preview" })];
+    const [tables, preview] = [
+      page.getByLabel("Tables", { exact: true }),
+      page.getByRole("button", { name: "Preview" }),
+    ];
     await tables.fill("typo");
     await preview.click();
     await page.getByRole("alert").getByText("no such table: typo").waitFor();
@@ -245,7 +317,9 @@ export const backup = {
     await page.getByRole("button", { name: "Restore…" }).click();
     await page.getByRole("dialog").getByRole("button", { name: "Restore", exact: true }).click();
     await page.getByText("Restored lost, part to the state before entry").waitFor();
-    const response = await fetch(`${url}/db/query?stored_dates&q=SELECT+day,(SELECT+count(*)+FROM+unrelated)+FROM+lost,part`);
+    const response = await fetch(
+      `${url}/db/query?stored_dates&q=SELECT+day,(SELECT+count(*)+FROM+unrelated)+FROM+lost,part`,
+    );
     assert.deepEqual((await response.json()).results[0].values, [["2026-03-01", 1]]);
     page.check();
   },

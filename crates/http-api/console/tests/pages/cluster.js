@@ -10,7 +10,8 @@ export const cluster = {
     const table = page.getByRole("table", { name: "Nodes" });
     assert.equal(await table.getByRole("row").count(), 4);
     await table.getByRole("row", { name: new RegExp(`^${leaderId}.*this node.*leader.*up to date`) }).waitFor();
-    for (const title of ["Writes", "Reads", "Write latency", "Replication lag", "Disk", "Memory"]) await page.getByRole("img", { name: `${title}, last 15 minutes` }).waitFor();
+    for (const title of ["Writes", "Reads", "Write latency", "Replication lag", "Disk", "Memory"])
+      await page.getByRole("img", { name: `${title}, last 15 minutes` }).waitFor();
     await page.getByRole("button", { name: "Raft" }).click();
     await page.getByText("commit_index", { exact: true }).waitFor();
     await page.getByRole("button", { name: "Status as JSON" }).click();
@@ -23,7 +24,11 @@ export const cluster = {
     // Use names as long as those in Kubernetes.
     await page.route(/\/nodes\?/, async (route) => {
       const json = await (await route.fetch()).json();
-      for (const node of json.nodes) Object.assign(node, { id: `quorlite-production-${node.id}`, api_addr: `http://${node.id}.quorlite.default.svc.cluster.local:4001` });
+      for (const node of json.nodes)
+        Object.assign(node, {
+          id: `quorlite-production-${node.id}`,
+          api_addr: `http://${node.id}.quorlite.default.svc.cluster.local:4001`,
+        });
       await route.fulfill({ json });
     });
     await page.reload();
@@ -37,10 +42,17 @@ export const cluster = {
         while (walker.nextNode()) {
           const range = document.createRange();
           range.selectNode(walker.currentNode);
-          if (!walker.currentNode.parentElement.matches(".sr-only")) for (const box of range.getClientRects()) labels.push({ text: range.toString(), box });
+          if (!walker.currentNode.parentElement.matches(".sr-only"))
+            for (const box of range.getClientRects()) labels.push({ text: range.toString(), box });
         }
-        const overlap = (a, b) => a.left + 1 < b.right && b.left + 1 < a.right && a.top + 1 < b.bottom && b.top + 1 < a.bottom;
-        return labels.flatMap((a, i) => labels.slice(i + 1).filter((b) => overlap(a.box, b.box)).map((b) => `${a.text} / ${b.text}`));
+        const overlap = (a, b) =>
+          a.left + 1 < b.right && b.left + 1 < a.right && a.top + 1 < b.bottom && b.top + 1 < a.bottom;
+        return labels.flatMap((a, i) =>
+          labels
+            .slice(i + 1)
+            .filter((b) => overlap(a.box, b.box))
+            .map((b) => `${a.text} / ${b.text}`),
+        );
       });
       assert.deepEqual(overlaps, [], `at ${width} px`);
     }
@@ -58,7 +70,10 @@ export const cluster = {
       const zero = await axis.getByText("0", { exact: true }).boundingBox();
       const dot = await page.locator(".dot.leader").boundingBox();
       assert.ok(title.y + title.height <= zero.y, `the title is above the ticks at ${width} px`);
-      assert.ok(Math.abs(zero.x + zero.width / 2 - (dot.x + dot.width / 2)) < 1, `the leader is at zero at ${width} px`);
+      assert.ok(
+        Math.abs(zero.x + zero.width / 2 - (dot.x + dot.width / 2)) < 1,
+        `the leader is at zero at ${width} px`,
+      );
     }
     page.check();
   },
@@ -71,7 +86,11 @@ export const cluster = {
     for (let n = 0; !(await heading.isVisible()); n++) await execute(url, ["INSERT INTO beat VALUES(?)", n]);
     await page.getByText("replication to a quorum").waitFor();
     // The node stores 15 minutes of history, so a newly opened page has chart data immediately.
-    for (let samples = 0; samples < 4; samples = (await (await fetch(`${url}/quorlite/metrics`)).json()).samples.length);
+    for (
+      let samples = 0;
+      samples < 4;
+      samples = (await (await fetch(`${url}/quorlite/metrics`)).json()).samples.length
+    );
     const later = await open(url);
     const lines = later.locator("figure", { has: later.getByText("Writes") }).locator("path");
     await lines.waitFor();
@@ -117,7 +136,12 @@ export const cluster = {
     const url = nodes[await leader()];
     await execute(url, "CREATE TABLE IF NOT EXISTS found_by_name(a)");
     const page = await open(url);
-    for (const [key, name] of [["d", "Data"], ["b", "Backup"], ["q", "Query"], ["c", "Cluster"]]) {
+    for (const [key, name] of [
+      ["d", "Data"],
+      ["b", "Backup"],
+      ["q", "Query"],
+      ["c", "Cluster"],
+    ]) {
       await page.keyboard.press("g");
       await page.keyboard.press(key);
       await page.locator(`.pages [aria-current=page]:text-is("${name}")`).waitFor();

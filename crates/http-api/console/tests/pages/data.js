@@ -115,14 +115,20 @@ export const data = {
     await type(page, 0, 5, "1");
     await page.getByRole("button", { name: "Save 1 row" }).click();
     await page.getByText("1 row changed at log index").waitFor();
-    const stored = await fetch(`${url}/db/query?q=SELECT+at||typeof(at),typeof(ok)+FROM+parcel+WHERE+id=450`).then((response) => response.json());
+    const stored = await fetch(`${url}/db/query?q=SELECT+at||typeof(at),typeof(ok)+FROM+parcel+WHERE+id=450`).then(
+      (response) => response.json(),
+    );
     assert.deepEqual(stored.results[0].values, [["2026-08-01 10:00text", "integer"]]);
     page.check();
   },
 
   "data page shows and edits BLOB and REAL values exactly": async ({ nodes, leader, execute, open }) => {
     const url = nodes[await leader()];
-    await execute(url, "CREATE TABLE sample(id BLOB PRIMARY KEY, data, n, note TEXT) WITHOUT ROWID", "INSERT INTO sample VALUES(x'ff80', x'00fe', 1.0, CAST(x'61ff' AS TEXT))");
+    await execute(
+      url,
+      "CREATE TABLE sample(id BLOB PRIMARY KEY, data, n, note TEXT) WITHOUT ROWID",
+      "INSERT INTO sample VALUES(x'ff80', x'00fe', 1.0, CAST(x'61ff' AS TEXT))",
+    );
     const page = await open(url);
     await page.goto(`${url}/console/#data/sample`);
     await cell(page, 0, 0).getByText("x'ff80'").waitFor();
@@ -131,7 +137,9 @@ export const data = {
     await type(page, 0, 2, "2.0");
     await page.getByRole("button", { name: "Save 1 row" }).click();
     await page.getByText("1 row changed at log index").waitFor();
-    const stored = await fetch(`${url}/db/query?q=SELECT+quote(data),quote(n)+FROM+sample`).then((response) => response.json());
+    const stored = await fetch(`${url}/db/query?q=SELECT+quote(data),quote(n)+FROM+sample`).then((response) =>
+      response.json(),
+    );
     assert.deepEqual(stored.results[0].values, [["X'FD'", "2.0"]]);
     await execute(url, "DROP TABLE sample");
     page.check();
@@ -162,7 +170,9 @@ export const data = {
     const page = await open(url);
     await page.goto(`${url}/console/#data/project`);
     await page.getByRole("button", { name: "Delete row 1" }).click();
-    const warning = page.getByText("it also deletes all related rows in ticket and reply, and resets the references in invoice.");
+    const warning = page.getByText(
+      "it also deletes all related rows in ticket and reply, and resets the references in invoice.",
+    );
     await warning.waitFor();
     await page.getByRole("checkbox", { name: "Foreign keys" }).uncheck();
     await warning.waitFor({ state: "detached" });
@@ -202,7 +212,10 @@ export const data = {
     assert.ok(await drop.isDisabled());
     await page.getByRole("dialog").getByRole("textbox").fill("parcel");
     await drop.click();
-    await page.getByRole("navigation", { name: "Tables" }).getByRole("link", { name: "parcel" }).waitFor({ state: "detached" });
+    await page
+      .getByRole("navigation", { name: "Tables" })
+      .getByRole("link", { name: "parcel" })
+      .waitFor({ state: "detached" });
     page.check();
   },
 };

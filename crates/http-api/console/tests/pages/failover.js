@@ -2,7 +2,13 @@
 import assert from "node:assert/strict";
 
 export const failover = {
-  "failover: the console reports a failed leader and its successor": async ({ nodes, controlNode, leader, execute, open }) => {
+  "failover: the console reports a failed leader and its successor": async ({
+    nodes,
+    controlNode,
+    leader,
+    execute,
+    open,
+  }) => {
     const leaderId = await leader();
     const [follower] = Object.keys(nodes).filter((name) => name !== leaderId);
     const page = await open(nodes[follower]);
@@ -22,7 +28,12 @@ export const failover = {
     page.check();
   },
 
-  "failover: the console suggests a longer timeout for a node that times out": async ({ nodes, controlNode, leader, open }) => {
+  "failover: the console suggests a longer timeout for a node that times out": async ({
+    nodes,
+    controlNode,
+    leader,
+    open,
+  }) => {
     const leaderId = await leader();
     const follower = Object.keys(nodes).find((name) => name !== leaderId);
     const page = await open(nodes[leaderId]);
@@ -48,7 +59,12 @@ export const failover = {
     page.check();
   },
 
-  "failover: the console keeps the last known state and links to other nodes when its node fails": async ({ nodes, controlNode, leader, open }) => {
+  "failover: the console keeps the last known state and links to other nodes when its node fails": async ({
+    nodes,
+    controlNode,
+    leader,
+    open,
+  }) => {
     const leaderId = await leader();
     const page = await open(nodes[leaderId]);
     await page.getByRole("heading", { name: `${leaderId} is the leader` }).waitFor();
@@ -67,7 +83,12 @@ export const failover = {
     page.check();
   },
 
-  "failover: without a quorum, the console lists the nodes to start and can still read": async ({ nodes, controlNode, leader, open }) => {
+  "failover: without a quorum, the console lists the nodes to start and can still read": async ({
+    nodes,
+    controlNode,
+    leader,
+    open,
+  }) => {
     const leaderId = await leader();
     const others = Object.keys(nodes).filter((name) => name !== leaderId);
     const page = await open(nodes[leaderId]);

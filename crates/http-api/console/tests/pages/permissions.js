@@ -1,4 +1,5 @@
-// Tests that users with limited permissions see explanations instead of errors. They use a node with authentication and HTTPS.
+// Tests that users with limited permissions see explanations instead of errors. They use a node with authentication and
+// HTTPS.
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 
@@ -8,7 +9,10 @@ const PASSWORD = "secret";
 
 /** Sends a request directly to the node. `user` has the form `name:password`. */
 function fetchAs(user, path, request = {}) {
-  return fetch(`${node}${path}`, { ...request, headers: { "content-type": "application/json", authorization: `Basic ${btoa(user)}` } });
+  return fetch(`${node}${path}`, {
+    ...request,
+    headers: { "content-type": "application/json", authorization: `Basic ${btoa(user)}` },
+  });
 }
 
 /** Sets a user's permissions, and waits until the node has reloaded the users file. */
@@ -23,7 +27,10 @@ async function setPermissions(username, permissions) {
 
 /** Opens the console as a user with the given permissions. */
 async function openAs(username, permissions, { open }) {
-  const body = JSON.stringify(["CREATE TABLE IF NOT EXISTS seen(id INTEGER PRIMARY KEY, a)", "INSERT INTO seen(a) VALUES('here')"]);
+  const body = JSON.stringify([
+    "CREATE TABLE IF NOT EXISTS seen(id INTEGER PRIMARY KEY, a)",
+    "INSERT INTO seen(a) VALUES('here')",
+  ]);
   const created = await fetchAs(process.env.QUORLITE_USER, "/db/execute", { method: "POST", body });
   assert.equal(created.status, 200);
   await setPermissions(username, permissions);
@@ -78,7 +85,18 @@ export const permissions = {
   "a user whose permission was revoked is prompted for credentials, which are not stored": async (world) => {
     const page = await openAs("helper", ["snapshot", "status", "ui"], world);
     await page.getByRole("button", { name: "Check consistency…" }).click();
-    await setPermissions("operator", ["execute", "query", "load", "backup", "snapshot", "status", "ready", "remove", "leader-ops", "ui"]);
+    await setPermissions("operator", [
+      "execute",
+      "query",
+      "load",
+      "backup",
+      "snapshot",
+      "status",
+      "ready",
+      "remove",
+      "leader-ops",
+      "ui",
+    ]);
     await setPermissions("helper", ["status", "ui"]);
     page.mayFail = true;
     const dialog = page.getByRole("dialog");

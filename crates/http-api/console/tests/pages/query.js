@@ -11,13 +11,15 @@ async function write(page, text) {
 }
 
 /**
- * Scrolls in small steps, with a jump on every tenth step, and returns the cost of each step in milliseconds. The cost is the
- * CPU time of the page's main thread, including layout and painting, so other load on the machine does not affect it.
+ * Scrolls in small steps, with a jump on every tenth step, and returns the cost of each step in milliseconds. The cost
+ * is the CPU time of the page's main thread, including layout and painting, so other load on the machine does not
+ * affect it.
  */
 async function scroll(page) {
   const debug = await page.context().newCDPSession(page);
   await debug.send("Performance.enable", { timeDomain: "threadTicks" });
-  const spent = async () => (await debug.send("Performance.getMetrics")).metrics.find(({ name }) => name === "TaskDuration").value * 1000;
+  const spent = async () =>
+    (await debug.send("Performance.getMetrics")).metrics.find(({ name }) => name === "TaskDuration").value * 1000;
   const costs = [];
   for (let step = 0; step < 200; step++) {
     const before = await spent();
@@ -46,7 +48,9 @@ export const query = {
     page.mayFail = true;
     await page.getByRole("link", { name: "Query", exact: true }).click();
     await write(page, "SELECT 1");
-    await page.route(/\/db\/query\?level/, (route) => route.fulfill({ status: 503, headers: { "x-rqlite-version": "10" }, body: "too many reads" }));
+    await page.route(/\/db\/query\?level/, (route) =>
+      route.fulfill({ status: 503, headers: { "x-rqlite-version": "10" }, body: "too many reads" }),
+    );
     await page.keyboard.press("Control+Enter");
     await page.getByRole("alert").getByText("too many reads").waitFor();
     assert.equal(await page.getByText("too many reads").count(), 1);
@@ -54,7 +58,10 @@ export const query = {
   },
 
   "query page enforces foreign keys, also in a transaction": async (world) => {
-    await world.execute(world.nodes[await world.leader()], "CREATE TABLE tree(id INTEGER PRIMARY KEY, parent REFERENCES tree)");
+    await world.execute(
+      world.nodes[await world.leader()],
+      "CREATE TABLE tree(id INTEGER PRIMARY KEY, parent REFERENCES tree)",
+    );
     for (const sql of ["INSERT INTO tree VALUES(1, 2)", "BEGIN; INSERT INTO tree VALUES(1, 2)"]) {
       const page = await openQuery(world);
       await write(page, sql);
@@ -86,7 +93,12 @@ export const query = {
   "query page refreshes a watched result when it changes": async (world) => {
     const page = await openQuery(world);
     const url = world.nodes[await world.leader()];
-    await world.execute(url, "DROP TABLE IF EXISTS watched", "CREATE TABLE watched(n)", "INSERT INTO watched VALUES(1)");
+    await world.execute(
+      url,
+      "DROP TABLE IF EXISTS watched",
+      "CREATE TABLE watched(n)",
+      "INSERT INTO watched VALUES(1)",
+    );
     await write(page, "SELECT sum(n) AS total FROM watched");
     await run(page);
     await cell(page, 0, 0).getByText("1").waitFor();
@@ -102,7 +114,10 @@ export const query = {
 
   "query page runs writes atomically and binds parameters": async (world) => {
     const page = await openQuery(world);
-    await write(page, "DROP TABLE IF EXISTS pet;\nCREATE TABLE pet(id INTEGER PRIMARY KEY, name TEXT, weight REAL);\nINSERT INTO pet VALUES(9007199254740993, 'Momo', 4.5), (2, 'Rex', NULL);");
+    await write(
+      page,
+      "DROP TABLE IF EXISTS pet;\nCREATE TABLE pet(id INTEGER PRIMARY KEY, name TEXT, weight REAL);\nINSERT INTO pet VALUES(9007199254740993, 'Momo', 4.5), (2, 'Rex', NULL);",
+    );
     await page.keyboard.press("Control+Shift+Enter");
     await page.getByRole("dialog").getByRole("button", { name: "Drop table" }).click();
     await page.getByText("2 rows changed at log index").waitFor();
@@ -142,7 +157,10 @@ export const query = {
     const options = page.locator(".cm-tooltip-autocomplete li");
     await options.getByText("RETURNING").waitFor();
     // RESIGNAL is standard SQL, and RESTORE is a command of the sqlite3 shell.
-    assert.deepEqual((await options.allTextContents()).filter((word) => ["RESIGNAL", "RESTORE"].includes(word)), []);
+    assert.deepEqual(
+      (await options.allTextContents()).filter((word) => ["RESIGNAL", "RESTORE"].includes(word)),
+      [],
+    );
     await run(page);
     await page.getByText("1 row in").waitFor();
     assert.equal(await options.count(), 0);
@@ -157,14 +175,24 @@ export const query = {
     // Sorting adds an arrow to the header.
     await page.getByRole("button", { name: "amount" }).click();
     const headers = page.getByRole("columnheader").getByRole("button");
-    assert.deepEqual(await headers.evaluateAll((all) => all.map((header) => header.scrollWidth > header.clientWidth)), [false, false, false, false]);
+    assert.deepEqual(await headers.evaluateAll((all) => all.map((header) => header.scrollWidth > header.clientWidth)), [
+      false,
+      false,
+      false,
+      false,
+    ]);
     assert.ok((await headers.last().boundingBox()).width < 100);
     page.check();
   },
 
   "query page keeps a transaction open until commit or rollback": async (world) => {
     const page = await openQuery(world);
-    await world.execute(page.url().split("/console")[0], "DROP TABLE IF EXISTS stock", "CREATE TABLE stock(id INTEGER PRIMARY KEY, n)", "INSERT INTO stock VALUES(1, 5)");
+    await world.execute(
+      page.url().split("/console")[0],
+      "DROP TABLE IF EXISTS stock",
+      "CREATE TABLE stock(id INTEGER PRIMARY KEY, n)",
+      "INSERT INTO stock VALUES(1, 5)",
+    );
     const outside = async () => {
       const response = await fetch(`${page.url().split("/console")[0]}/db/query?q=SELECT n FROM stock`);
       return (await response.json()).results[0].values[0][0];
@@ -178,7 +206,11 @@ export const query = {
     await page.getByRole("button", { name: "Roll back" }).click();
     await page.getByText("The transaction was rolled back.").waitFor();
     assert.equal(await outside(), 5);
-    for (const [text, expected] of [["BEGIN IMMEDIATE", "Done."], ["UPDATE stock SET n = 3", "1 row changed."], ["COMMIT", "Done."]]) {
+    for (const [text, expected] of [
+      ["BEGIN IMMEDIATE", "Done."],
+      ["UPDATE stock SET n = 3", "1 row changed."],
+      ["COMMIT", "Done."],
+    ]) {
       await write(page, text);
       await run(page);
       await page.getByText(expected, { exact: true }).waitFor();
@@ -226,14 +258,20 @@ export const query = {
 
   "query page draws a time series over all rows, and keeps charts inside their panel": async (world) => {
     const page = await openQuery(world);
-    await write(page, "WITH RECURSIVE k(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM k LIMIT 365) SELECT date('2026-01-01', i || ' days') AS day, i AS orders FROM k");
+    await write(
+      page,
+      "WITH RECURSIVE k(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM k LIMIT 365) SELECT date('2026-01-01', i || ' days') AS day, i AS orders FROM k",
+    );
     await run(page);
     await page.getByText("365 rows in").waitFor();
     await page.getByRole("button", { name: "Chart" }).click();
     const area = await page.locator(".plot .u-over").boundingBox();
     await page.mouse.move(area.x + area.width - 1, area.y + 10);
     await page.locator(".plot").getByText("2026-12-31 00:00:00").waitFor();
-    const fitsPage = () => page.locator("main").evaluate((main) => main.scrollHeight <= main.clientHeight && main.scrollWidth <= main.clientWidth);
+    const fitsPage = () =>
+      page
+        .locator("main")
+        .evaluate((main) => main.scrollHeight <= main.clientHeight && main.scrollWidth <= main.clientWidth);
     assert.ok(await fitsPage());
     await page.getByLabel("Labels").selectOption({ label: "orders" });
     await page.getByText("Showing the first 40 rows.").waitFor();
@@ -258,20 +296,29 @@ export const query = {
     assert.equal(await pasted(), 'city,n\r\n"Gent, BE",3\r\nTurku,7\r\n');
     await page.getByRole("button", { name: "Copy as curl" }).click();
     await page.getByText("Copied as a curl command.").waitFor();
-    assert.match(await pasted(), /^curl -H 'Content-Type: application\/json' --data-binary '\["WITH .*\/db\/query\?level=weak/);
+    assert.match(
+      await pasted(),
+      /^curl -H 'Content-Type: application\/json' --data-binary '\["WITH .*\/db\/query\?level=weak/,
+    );
     page.check();
   },
 
   "query page scrolls smoothly through 100,000 rows": async (world) => {
     const page = await openQuery(world);
-    const row = "i, 'QL' || i, i * 7 % 384, i * 31 % 20000, 'waiting', 40 + i % 9400, '2026-07-31 09:36', NULL, 'second reminder sent'";
-    await write(page, `WITH RECURSIVE k(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM k WHERE i < 100500) SELECT ${row} FROM k`);
+    const row =
+      "i, 'QL' || i, i * 7 % 384, i * 31 % 20000, 'waiting', 40 + i % 9400, '2026-07-31 09:36', NULL, 'second reminder sent'";
+    await write(
+      page,
+      `WITH RECURSIVE k(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM k WHERE i < 100500) SELECT ${row} FROM k`,
+    );
     await run(page);
     await page.getByText("Result truncated. Use Download to get all rows.").waitFor();
     await page.getByText("First 100,000 rows in").waitFor();
     const costs = await scroll(page);
     const slowest = Math.max(...costs);
-    console.log(`     scroll step: mean ${(costs.reduce((sum, cost) => sum + cost) / costs.length).toFixed(1)} ms, max ${slowest.toFixed(1)} ms`);
+    console.log(
+      `     scroll step: mean ${(costs.reduce((sum, cost) => sum + cost) / costs.length).toFixed(1)} ms, max ${slowest.toFixed(1)} ms`,
+    );
     assert.ok(slowest < 50, `a step took ${slowest} ms`);
     const rows = await page.locator(".grid-row").count();
     assert.ok(rows > 10 && rows < 80, `${rows} rows are in the DOM`);
@@ -288,7 +335,10 @@ export const query = {
 
   "query page lists and cancels running queries": async (world) => {
     const page = await openQuery(world);
-    await write(page, "WITH RECURSIVE endless(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM endless) SELECT count(*) FROM endless");
+    await write(
+      page,
+      "WITH RECURSIVE endless(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM endless) SELECT count(*) FROM endless",
+    );
     await run(page);
     await page.getByRole("button", { name: /^Running/ }).click();
     await page.locator(".reads li", { hasText: "endless" }).getByRole("button", { name: "Cancel" }).click();

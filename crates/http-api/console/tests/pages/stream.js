@@ -12,11 +12,17 @@ async function post(path, body) {
 }
 
 export const stream = {
-  "stream: a live query and a change feed with tickets keep updating when the leader is killed": async ({ browser, controlNode }) => {
+  "stream: a live query and a change feed with tickets keep updating when the leader is killed": async ({
+    browser,
+    controlNode,
+  }) => {
     const q = "SELECT max(n) FROM counter";
     await post("/db/execute", ["CREATE TABLE counter(n INTEGER PRIMARY KEY)", "INSERT INTO counter VALUES(0)"]);
     const urls = {};
-    for (const [path, scope] of [["subscribe", { q }], ["changes", { tables: "counter" }]]) {
+    for (const [path, scope] of [
+      ["subscribe", { q }],
+      ["changes", { tables: "counter" }],
+    ]) {
       const { ticket } = await post(`/db/ticket?${new URLSearchParams(scope)}`);
       assert.equal((await fetch(`${proxy}/db/${path}?${new URLSearchParams(scope)}`)).status, 401);
       urls[path] = `/db/${path}?${new URLSearchParams({ ...scope, ticket })}`;
@@ -25,7 +31,12 @@ export const stream = {
     page.setDefaultTimeout(60_000);
     await page.goto(`${proxy}/version`);
     await page.evaluate((urls) => {
-      Object.assign(window, { inserted: [], errors: 0, live: new EventSource(urls.subscribe), feed: new EventSource(urls.changes) });
+      Object.assign(window, {
+        inserted: [],
+        errors: 0,
+        live: new EventSource(urls.subscribe),
+        feed: new EventSource(urls.changes),
+      });
       live.onmessage = ({ data }) => (window.latest = (JSON.parse(data).rows ?? JSON.parse(data).added)[0][0]);
       feed.onmessage = ({ data }) => inserted.push(...JSON.parse(data).events.map((event) => event.after.n));
       live.onerror = feed.onerror = () => errors++;

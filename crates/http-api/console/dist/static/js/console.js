@@ -235,8 +235,8 @@ let s={...t,...i};n(s),s.name&&s.password&&(He.value=s)};return r("fieldset",{cl
 r("code",{children:e})," permission."]}),r("label",{children:["Username",r("input",{value:t.name,autocomplete:"off",onChange:i=>o({name:i.currentTarget.value})})]}),
 r("label",{children:["Password",r("input",{type:"password",value:t.password,autocomplete:"off",onChange:i=>o({password:i.currentTarget.value})})]}),r("p",{class:"\
 soft",children:"These credentials are kept in memory until you close this tab."})]})}function Rn({disabled:e=!1}){return r("label",{class:"pick",title:"Enforce foreign keys, and run actions such as ON DELETE CASCADE, for writes from this tab",children:[
-r("input",{type:"checkbox",checked:at.value,disabled:e,onChange:t=>at.value=t.currentTarget.checked})," Foreign keys"]})}var Pn=()=>at.value?["Foreign keys are \
-enforced, so DROP TABLE fails if it would delete or change rows in other tables."]:[];function yt(e){if(/^null$/i.test(e.trim()))return null;if(/^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i.test(e.trim()))return new pe(va(e.trim()));let t=/^x'((?:[0-9a-f]{2})*)'$/i.
+r("input",{type:"checkbox",checked:at.value,disabled:e,onChange:t=>at.value=t.currentTarget.checked})," ","Foreign keys"]})}var Pn=()=>at.value?["Foreign keys a\
+re enforced, so DROP TABLE fails if it would delete or change rows in other tables."]:[];function yt(e){if(/^null$/i.test(e.trim()))return null;if(/^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i.test(e.trim()))return new pe(va(e.trim()));let t=/^x'((?:[0-9a-f]{2})*)'$/i.
 exec(e.trim());if(t)return Uint8Array.from(t[1]?.match(/../g)??[],o=>parseInt(o,16));let n=/^'(.*)'$/s.exec(e);return n?(n[1]??"").replaceAll("''","'"):e}var va=e=>e.
 replace(/^\+/,"").replace(/^(-?)0+(?=\d)/,"$1").replace(/^(-?)\./,"$10.").replace(/\.(?=e|$)/i,".0");function ts(e){let t=yt(e);return t===null?"NULL":t instanceof
 pe?"number":t instanceof Uint8Array?"blob":"text"}var hr=e=>e.parameters.map((t,n)=>t==="?"?`?${n+1}`:t);function ns(e,t){let n=hr(e).map(i=>yt(t[i]??""));return e.
@@ -307,8 +307,8 @@ null)),p=c.map(g=>n.length>0&&g.every(Pe)),u=c.map(g=>g.length>0&&g.every(y=>!Nu
 !0)),d=u.findIndex((g,y)=>g&&y!==m),b=a??(d>=0?d:Math.max(0,p.indexOf(!1))),h=he(()=>b===m?null:is(n,b,m),[n,o,b,m]);if(m<0)return r("div",{class:"result-body e\
 mpty",children:"A chart requires a numeric column."});let v=(g,y,P,$)=>r("label",{class:"pick",children:[g," ",r("select",{value:y,onChange:q=>P(Number(q.currentTarget.
 value)),children:t.map((q,Te)=>$(Te)&&r("option",{value:Te,children:q}))})]});return r("div",{class:"result-body result-chart",tabIndex:0,role:"group","aria-lab\
-el":"Chart",children:[r("p",{children:[v("Values",m,s,g=>p[g]===!0)," ",v("Labels",b,l,()=>!0),h&&r("span",{class:"soft",children:[" Showing ",M(h[0].length,"ro\
-w"),". Drag to zoom, and double-click to reset."]}),!h&&n.length>_r&&r("span",{class:"soft",children:[" Showing the first ",_r," rows."]})]}),h?r(Ra,{name:t[m]??
+el":"Chart",children:[r("p",{children:[v("Values",m,s,g=>p[g]===!0)," ",v("Labels",b,l,()=>!0),h&&r("span",{class:"soft",children:[" ","Showing ",M(h[0].length,
+"row"),". Drag to zoom, and double-click to reset."]}),!h&&n.length>_r&&r("span",{class:"soft",children:[" Showing the first ",_r," rows."]})]}),h?r(Ra,{name:t[m]??
 "",series:h}):r(Pa,{rows:n.slice(0,_r),labels:b,values:m})]})}function Ra({name:e,series:t}){let n=O(null),[o,i]=_(null),[s,a]=_("");return N(()=>{import("./plot.js").
 then(i,()=>a("Could not load the chart. Reload the page."))},[]),N(()=>n.current?o?.mountPlot(n.current,e,t):void 0,[o,e,t]),s?r("p",{role:"alert",children:s}):
 r("div",{class:"plot",ref:n,role:"img","aria-label":`${e} over time`})}function Pa({rows:e,labels:t,values:n}){let o=s=>Math.abs(Number(s[n]??0)),i=Math.max(...e.
@@ -340,8 +340,8 @@ function Ua(e){let t=e[0]?.text.toUpperCase()??"";if(t!=="WITH")return t;let n=0
 ord"&&qa.has(o.text.toUpperCase()))return o.text.toUpperCase();return t}function bs(e){if(e.verb!=="DROP")return;let t=[...gs(e.sql)],n=(i,s)=>t[i]?.text.toUpperCase()===
 s,o=t[n(2,"IF")&&n(3,"EXISTS")?4:2];return n(1,"TABLE")&&o?e.sql.slice(o.from):void 0}function wr(e,t){return e.find(n=>t<=n.to+1)??e.at(-1)}var Ba=1e5,Ha=64*1024*1024,vs=1e3,Fa=5,jt=w([]),me=w(null),ie=w(null),F=w(null),ut="failed",wt="new";addEventListener("pagehide",()=>{F.value&&Z("/db/transactio\
 n/rollback",{method:"POST",headers:{"x-quorlite-transaction":F.value},keepalive:!0}).catch(()=>{}),F.value=null});function Vt({level:e,freshness:t,strict:n}){let o=e===
-"none"&&t?`&freshness=${encodeURIComponent(t)}${n?"&freshness_strict":""}`:"";return`?level=${e}${o}&${Ut}&timings`}var Wt=[],Gt=()=>{jt.value=Wt.map(e=>({...e}))};
-function _s(e,t,n){return{part:e,statement:t,state:"running",columns:[],rows:[],count:0,error:"",warning:"",seconds:0,index:0,servedBy:null,level:n}}function xr(e,t,n){
+"none"&&t?`&freshness=${encodeURIComponent(t)}${n?"&freshness_strict":""}`:"";return`?level=${e}${o}&${Ut}&timings`}var Wt=[];function Gt(){jt.value=Wt.map(e=>({
+...e}))}function _s(e,t,n){return{part:e,statement:t,state:"running",columns:[],rows:[],count:0,error:"",warning:"",seconds:0,index:0,servedBy:null,level:n}}function xr(e,t,n){
 let o=0,i=!1;return(s,a,l)=>{let c=e[s];if(!c)return!0;c.columns=a.columns;let p=n?Ba-c.rows.length:1/0;for(let u of l.length>p?l.slice(0,p):l)c.rows.push(u);return o+=
 l.reduce((u,f)=>u+f.reduce((m,d)=>m+(typeof d=="string"||d instanceof Uint8Array?d.length:8),0),0),c.count=c.rows.length,c.seconds=(performance.now()-t)/1e3,i||
 (i=!0,requestAnimationFrame(()=>{i=!1,Gt()})),!n||l.length<=p&&o<Ha}}var ys=e=>["INSERT","REPLACE","UPDATE","DELETE","WITH"].includes(e),An=({verb:e,words:t})=>ys(
@@ -391,7 +391,7 @@ index ${C(e.index)}`:""}.`,a=e.part.verb==="INSERT"&&e.lastId?` Last insert ID: 
 state==="running"?"Running\u2026":s+a}),e.warning&&r("p",{class:"warning",role:"status",children:e.warning})]})}if(t==="chart")return r(as,{result:e},e.columns.
 join());let i={columns:e.columns,value:(s,a)=>e.rows[s]?.[a]??null,sortable:!0,label:`Rows of line ${e.part.line}`,open:(s,a)=>o(_e(e.rows[s]?.[a]??null))};return r(
 x,{children:[r(Mn,{source:e.rows,rows:e.count,options:i}),n!==null&&r($e,{label:"Full value",class:"value",onClose:()=>o(null),children:[r("pre",{tabIndex:0,children:n}),
-r("form",{onSubmit:s=>(s.preventDefault(),o(null)),children:[r("button",{type:"button",class:"plain",onClick:()=>j(n),children:"Copy"}),r("button",{class:"plain",
+r("form",{onSubmit:s=>{s.preventDefault(),o(null)},children:[r("button",{type:"button",class:"plain",onClick:()=>j(n),children:"Copy"}),r("button",{class:"plain",
 autofocus:!0,children:"Close"})]})]})]})}function Cr({text:e}){return/^SCAN (?!CONSTANT)/.test(e)?/USING (COVERING )?INDEX/.test(e)?"full index scan":"full tabl\
 e scan":/^USE TEMP B-TREE FOR (GROUP|ORDER|DISTINCT)/.test(e)?"temporary sort":/AUTOMATIC/.test(e)?"builds a temporary index":""}function Er({statement:e}){let[
 t,n]=_(null);N(()=>{n(null);let i={...e,sql:`EXPLAIN QUERY PLAN ${e.sql}`};ct([i],"&level=none").then(([s])=>{let a=new Map([[0,-1]]),l=(s?.rows??[]).map(([c,p,
@@ -425,7 +425,7 @@ has(o.name.toLowerCase()));return e.length===0?r("p",{class:"soft delayed",child
 o=>r(x,{children:[r("h2",{children:r("a",{href:`#data/${encodeURIComponent(o.name)}`,children:o.name})}),n.length>0&&r("ul",{children:o.columns.map(i=>r("li",{children:[
 i.name,r("span",{children:[i.type,i.key>0&&", key"]})]}))})]}))})}function nl(){if(Je.value.length===0)return r("p",{class:"soft",children:"Queries that you run\
  appear here. The history is stored in this browser."});let e=()=>{Je.value=[],qn("query.history",[])};return r(x,{children:[r("ul",{class:"history",children:Je.
-value.map(t=>r("li",{children:r("button",{title:t,onClick:()=>(ae?.setText(t),ae?.focus()),children:t.replace(/\s+/g," ").slice(0,80)})}))}),r("button",{class:"\
+value.map(t=>r("li",{children:r("button",{title:t,onClick:()=>{ae?.setText(t),ae?.focus()},children:t.replace(/\s+/g," ").slice(0,80)})}))}),r("button",{class:"\
 plain",onClick:e,children:"Clear"})]})}var Qt=w([]);function On(){document.hidden||A.value||!S("leader-ops")||te("/quorlite/queries").then(({queries:e})=>Qt.value=
 e,()=>{})}function rl(){if(!S("leader-ops"))return r("p",{class:"soft",children:"Viewing running queries requires the leader-ops permission."});if(Qt.value.length===
 0)return r("p",{class:"soft",children:"No queries are running on this node."});let e=t=>Z(`/quorlite/queries?id=${t}`,{method:"DELETE"}).then(On,On);return r("u\
@@ -437,19 +437,20 @@ children:[r("div",{class:"tabs",children:Object.keys(Ps).map(o=>r("button",{"ari
 ...new Set(e.flatMap(hr))];return r(x,{children:t.map(n=>r("label",{class:"parameter",children:[r("code",{children:n}),r("input",{value:zt.value[n]??"",size:12,
 "aria-label":`Value of ${n}`,autocomplete:"off",spellcheck:!1,onInput:o=>zt.value={...zt.value,[n]:o.currentTarget.value},onKeyDown:o=>o.key==="Enter"&&xt(In())}),
 r("span",{class:"faint",children:ts(zt.value[n]??"")})]}))})}function il(){let e=ze.value,t=n=>{ze.value={...e,...n},qn("query.settings",ze.value)};return r(x,{
-children:[e.level==="none"&&r(x,{children:[r("label",{class:"pick",children:["Freshness ",r("input",{size:4,placeholder:"5s",value:e.freshness,onChange:n=>t({freshness:n.
-currentTarget.value})})]}),r("label",{class:"pick",children:[r("input",{type:"checkbox",checked:e.strict,disabled:!e.freshness,onChange:n=>t({strict:n.currentTarget.
-checked})})," strict"]})]}),r("label",{class:"pick",children:["Read consistency"," ",r("select",{value:e.level,onChange:n=>t({level:n.currentTarget.value}),children:Qo.
-map(n=>r("option",{children:n}))})]})]})}function al(e){e.defaultPrevented||e.key!=="Enter"||!(e.ctrlKey||e.metaKey)||(e.preventDefault(),xt(e.shiftKey?Ne(fe.value):
-In()))}function Ns(){N(()=>{se()},[]);let e=Ne(fe.value),t=wr(e,Jt.value),n=ot.value&&t!==void 0&&!ye(t),o=S("execute");return r("section",{class:"page query",onKeyDown:al,
-children:[r("h1",{class:"sr-only",children:"Query"}),r("div",{class:"write-area",children:[r(el,{}),r(ol,{})]}),r("div",{class:"run",children:[me.value?r("butto\
-n",{class:"main",onClick:()=>me.value?.abort(),children:"Stop"}):r("button",{class:"main",disabled:!t||n||A.value!==null,onClick:()=>xt(In()),children:["Run ",r(
-"kbd",{children:"Ctrl \u21B5"})]}),e.length>1&&r("button",{class:"plain",disabled:me.value!==null||ot.value||A.value!==null,onClick:()=>xt(e),children:"Run all"}),
-F.value&&r(x,{children:[r("span",{children:F.value===ut?"The transaction failed. None of its changes were committed.":"A transaction is open."}),r("button",{disabled:me.
-value!==null,onClick:()=>Tr("COMMIT"),children:"Commit"}),r("button",{disabled:me.value!==null,onClick:()=>Tr("ROLLBACK"),children:"Roll back"})]}),r(sl,{parts:t?
-[t]:[]}),n&&!xn("no_leader")&&r("span",{class:"soft",children:"Writes are unavailable until a leader is elected."}),ot.value&&!n&&ze.value.level!=="none"&&r("bu\
-tton",{onClick:()=>ze.value={...ze.value,level:"none"},children:"Switch to level none to read without a leader"}),!o&&r("span",{class:"soft",children:[Fe.value.
-user?`${Fe.value.user} has`:"You have"," read-only access."]}),r("span",{class:"grow"}),r(Rn,{disabled:F.value!==null}),r(il,{})]}),r($s,{settings:ze.value})]})}var Nr="/quorlite/statements",Ls="Statement statistics",Rr=e=>e>0&&e<.001?`${Math.round(e*1e6)} \xB5s`:_t(e),Pr=[{field:"calls",label:"Calls",format:C},{field:"\
+children:[e.level==="none"&&r(x,{children:[r("label",{class:"pick",children:["Freshness"," ",r("input",{size:4,placeholder:"5s",value:e.freshness,onChange:n=>t(
+{freshness:n.currentTarget.value})})]}),r("label",{class:"pick",children:[r("input",{type:"checkbox",checked:e.strict,disabled:!e.freshness,onChange:n=>t({strict:n.
+currentTarget.checked})})," ","strict"]})]}),r("label",{class:"pick",children:["Read consistency"," ",r("select",{value:e.level,onChange:n=>t({level:n.currentTarget.
+value}),children:Qo.map(n=>r("option",{children:n}))})]})]})}function al(e){e.defaultPrevented||e.key!=="Enter"||!(e.ctrlKey||e.metaKey)||(e.preventDefault(),xt(
+e.shiftKey?Ne(fe.value):In()))}function Ns(){N(()=>{se()},[]);let e=Ne(fe.value),t=wr(e,Jt.value),n=ot.value&&t!==void 0&&!ye(t),o=S("execute");return r("sectio\
+n",{class:"page query",onKeyDown:al,children:[r("h1",{class:"sr-only",children:"Query"}),r("div",{class:"write-area",children:[r(el,{}),r(ol,{})]}),r("div",{class:"\
+run",children:[me.value?r("button",{class:"main",onClick:()=>me.value?.abort(),children:"Stop"}):r("button",{class:"main",disabled:!t||n||A.value!==null,onClick:()=>xt(
+In()),children:["Run ",r("kbd",{children:"Ctrl \u21B5"})]}),e.length>1&&r("button",{class:"plain",disabled:me.value!==null||ot.value||A.value!==null,onClick:()=>xt(
+e),children:"Run all"}),F.value&&r(x,{children:[r("span",{children:F.value===ut?"The transaction failed. None of its changes were committed.":"A transaction is \
+open."}),r("button",{disabled:me.value!==null,onClick:()=>Tr("COMMIT"),children:"Commit"}),r("button",{disabled:me.value!==null,onClick:()=>Tr("ROLLBACK"),children:"\
+Roll back"})]}),r(sl,{parts:t?[t]:[]}),n&&!xn("no_leader")&&r("span",{class:"soft",children:"Writes are unavailable until a leader is elected."}),ot.value&&!n&&
+ze.value.level!=="none"&&r("button",{onClick:()=>ze.value={...ze.value,level:"none"},children:"Switch to level none to read without a leader"}),!o&&r("span",{class:"\
+soft",children:[Fe.value.user?`${Fe.value.user} has`:"You have"," read-only access."]}),r("span",{class:"grow"}),r(Rn,{disabled:F.value!==null}),r(il,{})]}),r($s,
+{settings:ze.value})]})}var Nr="/quorlite/statements",Ls="Statement statistics",Rr=e=>e>0&&e<.001?`${Math.round(e*1e6)} \xB5s`:_t(e),Pr=[{field:"calls",label:"Calls",format:C},{field:"\
 total_time",label:"Total time",format:Rr},{field:"mean_time",label:"Mean",format:Rr},{field:"max_time",label:"Max",format:Rr},{field:"rows",label:"Rows",format:C},
 {field:"errors",label:"Errors",format:C},{field:"full_scans",label:"Full scans",format:C}];function ll(e){V.value={title:"Reset the statement statistics?",lines:[
 "Every node discards its statistics and starts counting again.","Your data is not affected."],request:{method:"DELETE",path:Nr},confirmLabel:"Reset",kind:"main",
@@ -570,7 +571,7 @@ return`${e} ${t}% done${n===null?"":`, about ${Y(n)} left`}`}function Il(){let{v
 t)}`:"";return e?.running?` \xB7 ${Vs("consistency check",e.running)}${n}`:e?.error?` \xB7 consistency check incomplete: ${e.error}${n}`:e?.last?` \xB7 consistency\
  checked ${Y(e.age_seconds)} ago${n}`:n}function Gs(){let e=D.value,t=e?.store.raft;return r("section",{class:`page cluster ${A.value?"stale":""}`,children:[r(Ml,
 {}),e?.store.open&&r(x,{children:[r(Fs,{}),r("div",{class:"part",children:[r("h2",{children:L.value}),r("span",{class:"soft",children:["up ",Y(Un(e.node.uptime)),
-" \xB7 HTTP ",e.cluster?.api_addr," \xB7 Raft ",e.store.addr," \xB7 term ",t?.term,Il()]})]}),r(Al,{}),r(Dl,{}),r(ql,{})]})]})}var pt=class extends Error{constructor(n,o){super(n);this.isOutcomeUnknown=o}isOutcomeUnknown};async function Qe(e,t,n){let o={};try{for await(let i of _n(await Z(
+" \xB7 HTTP ",e.cluster?.api_addr," \xB7 Raft"," ",e.store.addr," \xB7 term ",t?.term,Il()]})]}),r(Al,{}),r(Dl,{}),r(ql,{})]})]})}var pt=class extends Error{constructor(n,o){super(n);this.isOutcomeUnknown=o}isOutcomeUnknown};async function Qe(e,t,n){let o={};try{for await(let i of _n(await Z(
 e,t))){if(o=JSON.parse(i),!o.progress)continue;let{stage:s,bytes:a,total_bytes:l,index:c}=o.progress,p=l?` of ${ne(l)}`:"";n(`Progress: ${s}${a?`, ${ne(a)}${p}`:
 c?`, entry ${C(c)}`:""}\u2026`)}}catch(i){if(![Ce,TypeError,SyntaxError].some(s=>i instanceof s))throw i}if(o.result)return o.result;throw new pt(o.error??"The \
 connection to the node was lost.",!o.error||o.code==="outcome_unknown")}var Wn="/quorlite/backups",Zt=e=>de(Date.parse(e));function Ul({is_valid:e,problem:t,restore_point:n}){return e?n?`The restore drill passed: the state at ${Zt(n.
@@ -589,14 +590,14 @@ u(),()=>c.current?.abort()),[]);let f=async()=>{p("Taking a backup\u2026");try{l
 ceeded",text:h===null?"There is nothing to back up, because the database has never been written to.":"Stored a backup of the database."})}catch(h){l({status:"fa\
 iled",text:h.message})}},m=()=>{V.value={title:"Back up the database now?",lines:["The leader uploads a backup, even if nothing has changed.","Like a scheduled \
 backup, it can expire earlier backups."],request:{method:"POST",path:Wn},confirmLabel:"Back up",kind:"main",permission:"snapshot",run:async()=>{f()}}},d=async h=>{
-let{signal:v}=c.current=new AbortController;p(`Verifying ${h?.label??"the newest state"}\u2026`);try{let g=await Qe(`${Wn}/verify${h?`?${new URLSearchParams({name:h.
-name})}`:""}`,{method:"POST",signal:v},p);l({status:g.is_valid?"succeeded":"failed",text:Ul(g)})}catch(g){l({status:"failed",text:g.message})}},b=a?.status==="r\
-unning";return r("section",{class:"automatic",children:[r("div",{class:"toolbar",children:[r("h2",{children:"Automatic backups"}),S("backup")&&r(x,{children:[r(
-"label",{children:[r("input",{type:"checkbox",checked:n,onChange:h=>o(h.currentTarget.checked)})," Show names"]}),r("button",{class:"plain",onClick:u,children:"\
+c.current=new AbortController;let{signal:v}=c.current;p(`Verifying ${h?.label??"the newest state"}\u2026`);try{let g=await Qe(`${Wn}/verify${h?`?${new URLSearchParams(
+{name:h.name})}`:""}`,{method:"POST",signal:v},p);l({status:g.is_valid?"succeeded":"failed",text:Ul(g)})}catch(g){l({status:"failed",text:g.message})}},b=a?.status===
+"running";return r("section",{class:"automatic",children:[r("div",{class:"toolbar",children:[r("h2",{children:"Automatic backups"}),S("backup")&&r(x,{children:[
+r("label",{children:[r("input",{type:"checkbox",checked:n,onChange:h=>o(h.currentTarget.checked)})," ","Show names"]}),r("button",{class:"plain",onClick:u,children:"\
 Refresh"}),r("button",{class:"plain",disabled:b,onClick:()=>d(),children:"Verify latest"})]}),S("snapshot")&&r("button",{class:"plain",disabled:b,onClick:m,children:"\
 Back up now\u2026"})]}),e&&e.backups.length>0&&r(Fl,{listing:e,showsNames:n,isBusy:b,verify:d}),e&&r("p",{class:"soft",children:[e.backups.length>0?M(e.backups.
-length,"backup"):"There is no backup"," at ",e.destination,"."]}),e?.histories.map(h=>r("p",{children:[e.histories.length>1&&r(Hl,{history:h}),Bl(h)]},h.id)),e?.
-default&&e.histories.length>1&&r("p",{class:"soft",children:["An empty cluster would restore history ",e.default.history,"."]}),e?.no_default_reason&&e.histories.
+length,"backup"):"There is no backup"," at"," ",e.destination,"."]}),e?.histories.map(h=>r("p",{children:[e.histories.length>1&&r(Hl,{history:h}),Bl(h)]},h.id)),
+e?.default&&e.histories.length>1&&r("p",{class:"soft",children:["An empty cluster would restore history ",e.default.history,"."]}),e?.no_default_reason&&e.histories.
 length>0&&!xn("backup_conflict")&&r("p",{class:"warning",children:["A restore needs a decision: ",e.no_default_reason]}),!S("snapshot")&&r("p",{class:"soft",children:"\
 Taking a backup requires the snapshot permission."}),!S("backup")&&r("p",{class:"soft",children:"Listing and verifying backups requires the backup permission."}),
 r("div",{role:"status",children:a&&a.status!=="failed"&&r("p",{class:b?"soft":"",children:a.text})}),[...new Set([i,a?.status==="failed"&&a.text])].filter(Boolean).
@@ -610,7 +611,7 @@ style:{left:`${p(Date.parse(m.time))}%`}})),t!==void 0&&r("b",{style:{left:`${p(
 n",{children:["Ticks are backups.",o.gaps.length>0&&" Hatched times cannot be restored."]}),r("span",{children:de(l)})]})]})}var Wl="The undo either took effect completely or not at all. You can safely repeat it.";function Kl({index:e,required_flag:t}){return e!==null?"The undo made t\
 hese changes:":t?"Apart from the conflicts, the undo would make these changes:":"The undo would make these changes:"}function jl({position:e,report:t}){return r(
 x,{children:[r("p",{children:r("code",{children:t.sql})}),r("p",{class:"soft",children:Kl(t)}),t.tables.map(n=>r("p",{children:[r("b",{children:n.name}),"insert\
- ",M(n.rows_inserted,"row"),", update ",C(n.rows_updated),", delete ",C(n.rows_deleted)]})),t.conflicts.map(({table:n,kind:o,rows:i,examples:s})=>r("p",{class:"\
+ ",M(n.rows_inserted,"row"),", update ",C(n.rows_updated),", delete"," ",C(n.rows_deleted)]})),t.conflicts.map(({table:n,kind:o,rows:i,examples:s})=>r("p",{class:"\
 warn",children:["Conflict in ",n," (",o.replaceAll("_"," "),"): ",M(i,"row"),", e.g. ",s.join(", ")]})),t.warnings.map(n=>r("p",{class:"warn",children:["Warning\
 : ",n]})),t.notes.map(n=>r("p",{class:"soft",children:["Note: ",n]})),t.required_flag&&r("p",{children:["To resolve the conflicts, run ",r("code",{children:`quo\
 rlite undo ${e} ${t.required_flag}`})]})]})}function Ys({position:e}){let[t,n]=_({status:"running",progress:"Replaying the log\u2026"}),o=`/quorlite/undo?${new URLSearchParams(
@@ -630,12 +631,12 @@ ${e==="POST"&&i.isOutcomeUnknown?Vl:"No changes were made."}`):i}}function zl({p
 {children:n.name}),[`insert ${M(n.rows_inserted,"row")}`,`update ${C(n.rows_updated)}`,`delete ${C(n.rows_deleted)}`,...n.schema_changes].join(", ")]})),e.foreign_key_violations.
 map(({table:n,parent:o,rows:i})=>r("p",{class:"warn",children:["The restore leaves ",M(i,"row")," in ",n," without a parent row in ",o,"."]})),e.warnings.map(n=>r(
 "p",{class:"warn",children:["Warning: ",n]})),e.notes.map(n=>r("p",{class:"soft",children:["Note: ",n]})),e.child_tables.map(n=>r("p",{children:["Child table ",
-n.name," may need a restore too: ",M(n.rows_inserted,"row")," missing, ",C(n.rows_updated)," changed.",r("button",{class:"plain",onClick:()=>t(n.name),children:[
+n.name," may need a restore too: ",M(n.rows_inserted,"row")," missing,"," ",C(n.rows_updated)," changed.",r("button",{class:"plain",onClick:()=>t(n.name),children:[
 "Add ",n.name]})]}))]})}function Jl({restorePoint:e}){let[t,n]=_(""),[o,i]=_({}),s=O(null),a=O(!1),l=ei(e.at,t);ce(()=>(i({}),a.current&&p(),a.current=!1,()=>s.
-current?.abort()),[l]);let c=h=>{a.current=!0,n(`${t}, ${h}`)},p=async()=>{let{signal:h}=s.current=new AbortController,v=g=>h.aborted||i(g);v({progress:"Reconst\
-ructing the database\u2026"});try{v({plan:await ti("GET",l,g=>v({progress:g}),h)})}catch(g){v({error:g.message})}},u=h=>{let v=h.tables.map(y=>y.name).join(", "),
-g=ei(h.restore_point.at,t);V.value={title:`Restore ${v}?`,lines:[`This restores the state ${e.description}. All later changes to ${v} are lost.`,"The restore is\
- atomic. It runs no cascade and no trigger, so other tables are not affected."],request:{method:"POST",path:g},confirmLabel:"Restore",kind:"danger",permission:"\
+current?.abort()),[l]);let c=h=>{a.current=!0,n(`${t}, ${h}`)},p=async()=>{s.current=new AbortController;let{signal:h}=s.current,v=g=>h.aborted||i(g);v({progress:"\
+Reconstructing the database\u2026"});try{v({plan:await ti("GET",l,g=>v({progress:g}),h)})}catch(g){v({error:g.message})}},u=h=>{let v=h.tables.map(y=>y.name).join(
+", "),g=ei(h.restore_point.at,t);V.value={title:`Restore ${v}?`,lines:[`This restores the state ${e.description}. All later changes to ${v} are lost.`,"The rest\
+ore is atomic. It runs no cascade and no trigger, so other tables are not affected."],request:{method:"POST",path:g},confirmLabel:"Restore",kind:"danger",permission:"\
 load",run:async()=>{try{i({plan:await ti("POST",g,y=>i({plan:h,progress:y})),isRestored:!0})}catch(y){throw i({plan:h}),y}X(`Restored ${v} to the state ${e.description}\
 .`),await se()}}},{progress:f,error:m,plan:d,isRestored:b}=o;return r("section",{class:"restore-point","aria-label":"Restore point",children:[r("h3",{children:[
 "The database ",e.description]}),r("p",{children:[r("a",{class:"button",href:ue(`/db/backup?at=${encodeURIComponent(e.at)}`),download:"before.sqlite3",children:"\
@@ -647,12 +648,12 @@ u(d),children:"Restore\u2026"})]}),r("div",{role:"status",children:[f&&r("p",{cl
 "load")&&r("p",{class:"soft",children:"Restoring tables requires the load permission."}),d&&r("p",{class:"soft",children:b?"The restore made these changes:":"Th\
 e restore would make these changes:"}),d&&r(zl,{plan:d,addTable:c})]}),m&&r("p",{class:"error",role:"alert",children:m})]})}function ni({listing:e}){let[t,n]=_(
 {status:"idle"}),[o,i]=_(""),[s,a]=_(""),[l,c]=_(null),p=l?.kind==="restore"?l.point:null,u=l?.kind==="undo"?l.position:null,f=g=>c({kind:"restore",point:g}),m=O(
-null);N(()=>()=>m.current?.abort(),[]);let d=async()=>{m.current?.abort();let{signal:g}=m.current=new AbortController,y=$=>g.aborted||n($),P=new URLSearchParams(
+null);N(()=>()=>m.current?.abort(),[]);let d=async()=>{m.current?.abort(),m.current=new AbortController;let{signal:g}=m.current,y=$=>g.aborted||n($),P=new URLSearchParams(
 {contains:o});s&&P.set("at",new Date(s).toISOString()),y({status:"running",progress:"Searching\u2026"});try{let $=await Qe(`/quorlite/archive?${P}&progress`,{signal:g},
 q=>y({status:"running",progress:q}));y({status:"done",result:$})}catch($){y({status:"failed",error:$.message})}},b=g=>{f(Zs(g)),a(Gl(Date.parse(g)))},h=t.status===
 "done"?t.result:null,v=h?.entries??[];return r("section",{class:"archive",children:[r("h2",{children:"Point-in-time recovery"}),e&&r(Qs,{listing:e,selectedMs:p?.
-time,selectTime:b}),r("form",{onSubmit:g=>{g.preventDefault(),d()},children:[r("label",{children:["Statements containing ",r("input",{placeholder:"DELETE FROM c\
-ustomers",value:o,onInput:g=>i(g.currentTarget.value)})]}),r("label",{children:["in the hour before ",r("input",{type:"datetime-local",step:"1",value:s,onInput:g=>a(
+time,selectTime:b}),r("form",{onSubmit:g=>{g.preventDefault(),d()},children:[r("label",{children:["Statements containing"," ",r("input",{placeholder:"DELETE FRO\
+M customers",value:o,onInput:g=>i(g.currentTarget.value)})]}),r("label",{children:["in the hour before"," ",r("input",{type:"datetime-local",step:"1",value:s,onInput:g=>a(
 g.currentTarget.value)})]}),r("button",{class:"plain",children:"Find"}),r("button",{type:"button",class:"plain",disabled:!s,onClick:()=>f(Zs(new Date(s).toISOString())),
 children:"Use this time"})]}),t.status==="failed"&&r("p",{class:"error",role:"alert",children:t.error}),r("div",{role:"status",children:[t.status==="idle"&&r("p",
 {class:"soft",children:"Click the timeline to choose a time, or enter part of a statement and click Find."}),t.status==="running"&&r("p",{class:"soft",children:t.
@@ -707,12 +708,12 @@ d==="SQL text"?`The script runs atomically on ${b}. The tables that it creates m
 te file"?["If there is a -wal or -journal file next to this file, upload a copy made with the .backup command of sqlite3 instead."]:[],r(x,{children:[r("a",{href:ue(
 "/db/backup"),download:"before.sqlite3",children:"Download a backup of the current data"})," ","first."]})],request:{method:"POST",path:Br(d,c),body:`@${m.name}`},
 confirmLabel:d==="SQL text"?"Run script":"Replace",kind:"danger",permission:"load",run:async()=>{p(m,d)}}}catch(d){o(d.message)}};return r("section",{children:[
-r("h2",{children:"Restore from a file"}),e?r(tc,{upload:e,cancel:()=>l.current?.abort()}):r("div",{class:`upload drop ${i?"over":""}`,onDragOver:m=>(m.preventDefault(),
-s(!0)),onDragLeave:()=>s(!1),onDrop:m=>{m.preventDefault(),s(!1),u(m.dataTransfer?.files[0])},children:[r("p",{children:[r("span",{class:"soft",children:"Drop a\
+r("h2",{children:"Restore from a file"}),e?r(tc,{upload:e,cancel:()=>l.current?.abort()}):r("div",{class:`upload drop ${i?"over":""}`,onDragOver:m=>{m.preventDefault(),
+s(!0)},onDragLeave:()=>s(!1),onDrop:m=>{m.preventDefault(),s(!1),u(m.dataTransfer?.files[0])},children:[r("p",{children:[r("span",{class:"soft",children:"Drop a\
  SQLite file or SQL text here."}),r("button",{class:"plain",onClick:()=>a.current?.click(),children:"Choose a file\u2026"})]}),r("input",{ref:a,type:"file",hidden:!0,
 "aria-label":"File to load",onChange:m=>{u(m.currentTarget.files?.[0]),m.currentTarget.value=""}})]}),n&&r("p",{class:"error",role:"alert",children:n}),r("p",{class:"\
-soft",children:["Nothing changes until the file is fully uploaded and validated. It then replaces the database on ",c===1?"this node":c?`all ${C(c)} nodes`:"all\
- nodes","."]})]})}function si(){let[e,t]=_(null);N(()=>{se()},[]);let n=Ar(We.value.filter(Hr))??Xl(D.value?.auto_backups),o=D.value!==null&&!D.value.auto_backups,
+soft",children:["Nothing changes until the file is fully uploaded and validated. It then replaces the database on"," ",c===1?"this node":c?`all ${C(c)} nodes`:"\
+all nodes","."]})]})}function si(){let[e,t]=_(null);N(()=>{se()},[]);let n=Ar(We.value.filter(Hr))??Xl(D.value?.auto_backups),o=D.value!==null&&!D.value.auto_backups,
 i=U.value.find(a=>a.voter&&a.reachable),s=`quorlite backup download backup.sqlite3 --host ${ue("/").slice(0,-1)}`;return r("section",{class:"page backup",children:[
 r("div",{class:`headline ${n.level}`,children:r("div",{role:"status",children:[r("h1",{children:D.value?n.title:"Backup"}),r("p",{children:D.value&&n.text}),r(Ur,
 {health:n}),o&&vt.value&&i&&r("p",{children:r("a",{href:we(i,"#backup"),children:["Open this page on ",i.id]})}),o&&!vt.value&&r("p",{class:"command",children:[
@@ -768,10 +769,10 @@ columns.filter(p=>!p.generated),c=async()=>{let p=l.filter(d=>n[d.name]),u=[],f=
 m=p.length?`(${p.map(d=>ee(d.name)).join(", ")}) VALUES (${f.join(", ")})`:"DEFAULT VALUES";try{let d=await qe("/db/execute",[{sql:`INSERT INTO ${ee(e.name)} ${m}`,
 values:u}],()=>!0,{headers:{"idempotency-key":a.current}});d.code!=="outcome_unknown"&&(a.current=je());let b=d.error??d.results[0]?.error;if(b)throw new Error(
 b);X(`1 row inserted at log index ${C(d.index)}.`),t(!0)}catch(d){s(d.message)}};return r($e,{label:`Insert a row into ${e.name}`,class:"insert",onClose:()=>t(!1),
-children:[r("h2",{children:["Insert a row into ",e.name]}),r("form",{onSubmit:p=>(p.preventDefault(),void c()),children:[r("div",{class:"fields",children:l.map(
-(p,u)=>r("label",{children:[r("code",{children:p.name}),r("span",{class:"faint",children:p.type}),r("input",{autofocus:u===0,value:n[p.name]??"",placeholder:ic(
-p),autocomplete:"off",spellcheck:!1,onInput:f=>{o({...n,[p.name]:f.currentTarget.value}),a.current=je()}})]}))}),i&&r("p",{class:"error",role:"alert",children:i}),
-r("button",{type:"button",class:"plain",onClick:()=>t(!1),children:"Cancel"}),r("button",{class:"write",children:"Insert row"})]})]})}var ac={rows:[],hasNewer:!1,hasOlder:!1},lc=64*1024,cc=(e,t,n,o)=>{let i=e.columns[t]?.type??"";return(/char|clob|text/.test(i)||i===""&&typeof o=="string")&&!(o instanceof
+children:[r("h2",{children:["Insert a row into ",e.name]}),r("form",{onSubmit:p=>{p.preventDefault(),c()},children:[r("div",{class:"fields",children:l.map((p,u)=>r(
+"label",{children:[r("code",{children:p.name}),r("span",{class:"faint",children:p.type}),r("input",{autofocus:u===0,value:n[p.name]??"",placeholder:ic(p),autocomplete:"\
+off",spellcheck:!1,onInput:f=>{o({...n,[p.name]:f.currentTarget.value}),a.current=je()}})]}))}),i&&r("p",{class:"error",role:"alert",children:i}),r("button",{type:"\
+button",class:"plain",onClick:()=>t(!1),children:"Cancel"}),r("button",{class:"write",children:"Insert row"})]})]})}var ac={rows:[],hasNewer:!1,hasOlder:!1},lc=64*1024,cc=(e,t,n,o)=>{let i=e.columns[t]?.type??"";return(/char|clob|text/.test(i)||i===""&&typeof o=="string")&&!(o instanceof
 Uint8Array)?n:yt(n)};function gi(e,t,n){let o=`DROP ${e.toUpperCase()} ${ee(t)}`,i=it([lt(),{sql:o}]);V.value={title:`Drop ${e} ${t}?`,lines:[e==="table"?`The t\
 able and ${n?`its ${M(n,"row")}`:"all its rows"} will be deleted on every node.`:"No rows are deleted.",...e==="table"?Pn():[],"You can get it back only by rest\
 oring a backup."],request:{method:"POST",path:"/db/execute",type:"application/json",body:i},confirmLabel:`Drop ${e}`,kind:"danger",requiredText:e==="table"?t:void 0,
@@ -808,22 +809,22 @@ map(k=>k.name),numbered:!1,label:`Rows of ${e.name}`,value:(k,T)=>{let W=q[k];re
 W);return nn&&ke(nn.table,`${nn.to[0]??"rowid"} = ${Ve(q[k]?.cells[T]??null)}`)},selected:h,open:(k,T)=>{let W=q[k]?.cells[T];!(!g||e.columns[T]?.generated||W instanceof
 Uint8Array&&W.length>lc)&&q[k]&&f({row:k,column:T,text:_e(jr(e,q[k],T))})},clear:(k,T)=>g&&q[k]&&Wr(e,q[k],T,null)},Ue=k=>{let T=u&&q[u.row];T&&k!==null&&Wr(e,T,
 u.column,cc(e,u.column,k,T.cells[u.column]??null)),f(null),v.current?.element.focus()},re=q[b],Me=a+q.length-1;return r("div",{class:"table",children:[r(pc,{table:e,
-filter:t,onInserted:P}),r("form",{class:"where",onSubmit:k=>(k.preventDefault(),location.hash=ke(e.name,new FormData(k.currentTarget).get("filter"))),children:[
+filter:t,onInserted:P}),r("form",{class:"where",onSubmit:k=>{k.preventDefault(),location.hash=ke(e.name,new FormData(k.currentTarget).get("filter"))},children:[
 r("code",{children:"WHERE"}),r("input",{class:"mono",name:"filter","data-search":!0,defaultValue:t,placeholder:`${e.columns[1]?.name??e.columns[0]?.name} = \u2026`,
 "aria-label":"Filter",autocomplete:"off",spellcheck:!1})]}),c&&!A.value&&r("p",{class:"error",role:"alert",children:c}),n&&q.length===0&&!c?r("p",{class:"result\
 -body empty",children:t?"No matching rows.":"No rows yet."}):n?r(Mn,{source:n,rows:q.length,version:Se.value,options:B,grid:k=>v.current=k}):r("p",{class:"resul\
 t-body empty soft delayed",children:c?"":"Loading\u2026"}),u&&v.current&&r(uc,{grid:v.current,editing:u,onDone:Ue}),r("div",{class:"foot",children:[r("span",{role:"\
 status",children:q.length>0&&`${C(a)}\u2013${C(Me)}${typeof Te=="number"?` of ${C(Te)}`:""}${E.length?`, sorted by ${E.join(", ")} descending`:""}`}),r("span",{
-class:"grow"}),g&&re&&r("button",{onClick:()=>li(e,re),children:[Et(e,re)?.isDeleted?"Keep":"Delete"," row ",re.key.map(_e).join(", ").slice(0,40)]}),r("button",
-{disabled:!n?.hasNewer,onClick:()=>$("newer"),children:"\u2039 Newer"}),r("button",{disabled:!n?.hasOlder,onClick:()=>$("older"),children:"Older \u203A"})]}),r(
-dc,{table:e,onSaved:P})]})}var mc="200ms";async function fc({tables:e}){for(let t of e){if(H.value?.tables!==e||document.hidden||A.value)return;t.type==="table"&&(xe.value={...xe.value,[t.
+class:"grow"}),g&&re&&r("button",{onClick:()=>li(e,re),children:[Et(e,re)?.isDeleted?"Keep":"Delete"," row"," ",re.key.map(_e).join(", ").slice(0,40)]}),r("butt\
+on",{disabled:!n?.hasNewer,onClick:()=>$("newer"),children:"\u2039 Newer"}),r("button",{disabled:!n?.hasOlder,onClick:()=>$("older"),children:"Older \u203A"})]}),
+r(dc,{table:e,onSaved:P})]})}var mc="200ms";async function fc({tables:e}){for(let t of e){if(H.value?.tables!==e||document.hidden||A.value)return;t.type==="table"&&(xe.value={...xe.value,[t.
 name]:await Ct(t,"",mc)})}}function hc({table:e}){let t=xe.value[e.name];if(t===void 0)return null;if(t!==null)return r("span",{children:C(t)});let n=async()=>{
 xe.value={...xe.value,[e.name]:await Ct(e)}};return r("button",{class:"count","aria-label":`Count the rows of ${e.name}`,onClick:n,children:"?"})}function gc({tables:e,
 selected:t}){let[n,o]=_(""),i=e.filter(c=>c.name.toLowerCase().includes(n.toLowerCase())),s=new Set([...Se.value.values()].map(c=>c.table.name)),a=c=>r("li",{children:[
 r("a",{href:ke(c.name),"aria-current":c===t?"true":void 0,class:s.has(c.name)?"edited":"",title:c.name,children:c.name}),r(hc,{table:c})]}),l=i.filter(c=>c.type===
 "view");return r("nav",{class:"list","aria-label":"Tables",children:[r("input",{type:"search","data-search":!0,placeholder:"Find a table","aria-label":"Find a t\
-able",value:n,onInput:c=>o(c.currentTarget.value),onKeyDown:c=>c.key==="Enter"&&i[0]&&(location.hash=ke(i[0].name))}),r("ul",{children:i.filter(c=>c.type!=="vie\
-w").map(a)}),l.length>0&&r("h2",{children:"Views"}),r("ul",{children:l.map(a)})]})}function bc({table:e,filter:t}){let[n,o]=_(Gn.has(t));if(n)return r(bi,{table:e,
+able",value:n,onInput:c=>o(c.currentTarget.value),onKeyDown:c=>{c.key==="Enter"&&i[0]&&(location.hash=ke(i[0].name))}}),r("ul",{children:i.filter(c=>c.type!=="v\
+iew").map(a)}),l.length>0&&r("h2",{children:"Views"}),r("ul",{children:l.map(a)})]})}function bc({table:e,filter:t}){let[n,o]=_(Gn.has(t));if(n)return r(bi,{table:e,
 filter:t});let i=()=>location.replace(ke(e.name));return r("div",{class:"table",children:r($e,{label:"Run the filter from this link?",onClose:i,children:[r("h2",
 {children:"Run the filter from this link?"}),r("p",{children:r("code",{children:["WHERE ",t]})}),r("form",{children:[r("button",{type:"button",class:"plain",onClick:i,
 autofocus:!0,children:"Cancel"}),r("button",{type:"button",class:"main",onClick:()=>{Gn.add(t),o(!0)},children:"Run filter"})]})]})})}var vc=`CREATE TABLE pet (\
@@ -832,7 +833,7 @@ autofocus:!0,children:"Cancel"}),r("button",{type:"button",class:"main",onClick:
   name TEXT NOT NULL,
   weight REAL
 );`;function vi({rest:e}){N(()=>{se().then(()=>H.value&&fc(H.value))},[]);let[t="",n=""]=e,o=H.value;if(!o)return r("section",{class:"page empty soft delayed",children:A.
-value?"":$n.value||"Loading\u2026"});if(o.tables.length===0)return r("section",{class:"page empty",children:["No tables yet. ",S("execute")&&r("button",{class:"\
+value?"":$n.value||"Loading\u2026"});if(o.tables.length===0)return r("section",{class:"page empty",children:["No tables yet."," ",S("execute")&&r("button",{class:"\
 link",onClick:()=>St(vc),children:"Create one"})]});let i=o.tables.find(s=>s.name===t)??(t?void 0:o.tables[0]);return r("section",{class:"page data",children:[r(
 gc,{tables:o.tables,selected:i}),i?r(bc,{table:i,filter:n},`${i.name}/${n}`):r("p",{class:"empty",children:["Table ",t," does not exist."]}),i&&r(mi,{table:i},i.
 name)]})}var le=w("");function Gr(){let e=document.documentElement,t=e.dataset.theme==="dark"?"light":"dark";e.dataset.theme=t,localStorage.setItem("theme",t)}var $t=(e,t)=>({
@@ -851,7 +852,7 @@ tion"],["/","focus the search or filter field"],["Ctrl \u21B5","run the statemen
 ditor","recall previous queries"],["arrows, Home, End","move in a table"],["\u21B5","edit a cell, or show its full value"],["Del","set a cell to NULL"],["Ctrl C",
 "copy a cell"],["Esc","close a dialog, or leave the table"]];function yi(){return le.value!=="shortcuts"?null:r($e,{label:"Keyboard shortcuts",onClose:()=>le.value=
 "",children:[r("h2",{children:"Keyboard shortcuts"}),r("p",{class:"soft",children:"Ctrl is \u2318 on a Mac."}),r("dl",{class:"keys",children:wc.map(([e,t])=>r("\
-div",{children:[r("dt",{children:r("kbd",{children:e})}),r("dd",{children:t})]}))}),r("form",{onSubmit:e=>(e.preventDefault(),le.value=""),children:r("button",{
+div",{children:[r("dt",{children:r("kbd",{children:e})}),r("dd",{children:t})]}))}),r("form",{onSubmit:e=>{e.preventDefault(),le.value=""},children:r("button",{
 class:"plain",autofocus:!0,children:"Close"})})]})}var xc={c:"cluster",q:"query",d:"data",s:"statements",e:"events",b:"backup"},Sc=e=>{let t=e.composedPath()[0];return t instanceof HTMLElement&&(t.matches("input\
 , textarea, select")||t.isContentEditable)};function wi(){let e="";addEventListener("keydown",t=>{if((t.ctrlKey||t.metaKey)&&t.key.toLowerCase()==="k"){t.preventDefault(),
 le.value=le.value==="palette"?"":"palette";return}if(Sc(t)||t.ctrlKey||t.metaKey||t.altKey||document.querySelector("dialog[open]"))return;let n=xc[t.key];if(e===
@@ -870,7 +871,7 @@ r(Tc,{}),r(Cc,{}),r("button",{class:"find",onClick:()=>le.value="palette",childr
 a-label":"Toggle theme",onClick:Gr,children:r("svg",{viewBox:"0 0 16 16","aria-hidden":"true",children:[r("circle",{cx:"8",cy:"8",r:"6.2"}),r("path",{class:"fil\
 l",d:"M8 1.8a6.2 6.2 0 0 1 0 12.4z"})]})})]})}function $c({name:e}){let t=Fn(We.value.filter(n=>e!=="backup"||!Hr(n)));return e==="cluster"||t.level!=="critical"?
 null:r("p",{class:"banner",role:"status",children:[r("b",{children:t.title})," ",t.text,t.showOtherConsoles&&r(Ir,{})]})}function Rc(){let{name:e,rest:t}=kc(),n=zr[e];
-return r(x,{children:[r("a",{class:"skip",href:"#main",onClick:o=>(o.preventDefault(),document.querySelector("main")?.focus()),children:"Skip to content"}),r(Ec,
+return r(x,{children:[r("a",{class:"skip",href:"#main",onClick:o=>{o.preventDefault(),document.querySelector("main")?.focus()},children:"Skip to content"}),r(Ec,
 {name:e}),r($c,{name:e}),r("main",{id:"main",tabIndex:-1,children:r(n,{rest:t})}),r("p",{class:"toast",role:"status",hidden:!Bt.value,children:Bt.value}),r(es,{}),
 r(_i,{}),r(yi,{}),r(os,{})]})}De(()=>{let e=Fn(),t=e.level?e.title.replace(/\.$/,""):Q.value?`${Q.value} is the leader`:"";document.title=t?`${t} \xB7 Quorlite`:
 "Quorlite"});wi();Lr();Ho();var Jr=document.createElement("div");Jr.id="app";document.body.append(Jr);co(r(Rc,{}),Jr);
