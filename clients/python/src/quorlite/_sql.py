@@ -75,8 +75,6 @@ class Statement:
     is_for_update: bool
     # Whether this is BEGIN READONLY or a PRAGMA that needs no transaction. Like a query, it can run on any node.
     can_run_locally: bool = False
-    # The target of an INSERT or REPLACE, in upper case and without its quotes or schema.
-    inserted_table: str | None = None
 
 
 def scan_statement(sql: str) -> Statement:
@@ -143,7 +141,6 @@ def _scan_tokens(sql: str, tokens: list[re.Match[str]]) -> Statement:
         has_prefix=words[0] == "WITH" or sql.startswith("\ufeff"),
         is_for_update=bool(pieces),
         can_run_locally=_can_run_locally(kind, words),
-        inserted_table=_find_inserted_table(words) if kind is Kind.DML else None,
     )
 
 
@@ -166,16 +163,6 @@ def _can_run_locally(kind: Kind, words: list[str]) -> bool:
     if kind is Kind.BEGIN:
         return "READONLY" in words
     return kind is Kind.STANDALONE and words[0] == "PRAGMA"
-
-
-def _find_inserted_table(words: list[str]) -> str | None:
-    if "INTO" not in words:
-        return None
-    start = words.index("INTO") + 1
-    match words[start : start + 3]:
-        case [_, ".", name] | [name, *_]:
-            return name.strip("\"'`[]")
-    return None
 
 
 def _find_verb_after_ctes(words: list[str]) -> str:

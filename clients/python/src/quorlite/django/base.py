@@ -15,7 +15,6 @@ from django.utils.asyncio import async_unsafe
 
 import quorlite
 from quorlite._session import TRANSACTION_MODES
-from quorlite.django._keys import KeyReservations
 from quorlite.django._options import make_driver_options, make_url
 from quorlite.django._requests import find_page
 from quorlite.django.client import DatabaseClient
@@ -42,10 +41,6 @@ class DatabaseWrapper(sqlite.DatabaseWrapper):
     # While `run_transaction` enters its `atomic()` block, this overrides `transaction_mode`.
     next_transaction_mode: str | None = None
 
-    def __init__(self, *args: Any, **kwargs: Any) -> None:
-        super().__init__(*args, **kwargs)
-        self.key_reservations = KeyReservations(self._connect_in_autocommit_mode)
-
     def get_connection_params(self) -> dict[str, Any]:
         settings = self.settings_dict
         self.transaction_mode = (settings["OPTIONS"].get("transaction_mode", "IMMEDIATE") or "DEFERRED").upper()
@@ -68,36 +63,17 @@ class DatabaseWrapper(sqlite.DatabaseWrapper):
         connection.executescript(self.settings_dict["OPTIONS"].get("init_command", ""))
         return connection
 
-    def _connect_in_autocommit_mode(self) -> quorlite.Connection:
-        url, options = make_url(self.settings_dict), make_driver_options(self.settings_dict)
-        return self.get_new_connection({"url": url, **options, "autocommit": True})
-
     def get_database_version(self) -> tuple[int, ...]:
         return quorlite.sqlite_version_info
 
     def create_cursor(self, name: str | None = None) -> Any:
-        cursor = self.connection.cursor(_FormatCursor)
-        cursor.key_reservations = self.key_reservations
-        return cursor
+        return self.connection.cursor(_FormatCursor)
 
     def _start_transaction_under_autocommit(self) -> None:
         mode = self.next_transaction_mode or self.transaction_mode
         self.validate_thread_sharing()
         with debug_transaction(self, f"BEGIN {mode}"), self.wrap_database_errors:
             self.connection._run(self.connection._session.defer_begin(mode))
-        self.key_reservations.begin_transaction(mode)
-
-    def commit(self) -> None:
-        self.key_reservations.disable()
-        super().commit()
-
-    def rollback(self) -> None:
-        self.key_reservations.disable()
-        super().rollback()
-
-    def close(self) -> None:
-        super().close()
-        self.key_reservations.close()
 
     def is_usable(self) -> bool:
         # The driver reconnects automatically.
@@ -107,25 +83,16 @@ class DatabaseWrapper(sqlite.DatabaseWrapper):
 class _FormatCursor(quorlite.Cursor):
     """Accepts the placeholders that Django uses, `%s` and `%(name)s`."""
 
-    key_reservations: KeyReservations
-
     def execute(self, sql: str, parameters: Any = None, /) -> Any:
         if parameters is not None:
             sql = _convert_placeholders(sql, parameters)
-        self.key_reservations.observe_statement(sql)
         return super().execute(sql, () if parameters is None else parameters)
 
     def executemany(self, sql: str, parameters: Iterable[Any], /) -> Any:
         rest = iter(parameters)
         first = list(islice(rest, 1))
         sql = _convert_placeholders(sql, first[0] if first else ())
-        self.key_reservations.observe_statement(sql)
         return super().executemany(sql, chain(first, rest))
-
-    def executescript(self, sql: str, /) -> Any:
-        # A script commits the open transaction, and can begin one in any mode.
-        self.key_reservations.disable()
-        return super().executescript(sql)
 
 
 def _convert_placeholders(sql: str, parameters: Any) -> str:

@@ -5,17 +5,17 @@ Most replacements use an argument more than once. That is possible only here, wh
 
 import contextlib
 import copy
-from collections.abc import Iterator
 from typing import Any
 
 import django
 from django.core.exceptions import FieldError, FullResultSet
-from django.db.models import Aggregate, AutoField, Func, Value
+from django.db.models import Aggregate, Func
 from django.db.models.expressions import Combinable, CombinedExpression, DurationExpression
 from django.db.models.functions import Random
 from django.db.models.sql import compiler
 
 from quorlite.django import _dates
+from quorlite.django._attempt import find_attempt
 from quorlite.django._fragment import Fragment, compose
 
 # The last 19 digits of a UUID, after its version: 12 random bits, the variant and 62 random bits (RFC 9562).
@@ -145,30 +145,11 @@ def _is_date_arithmetic(node: Any) -> bool:
 
 
 class SQLInsertCompiler(compiler.SQLInsertCompiler, SQLCompiler):
-    """Adds reserved keys to the statement, but never to the objects. As usual, they receive theirs from RETURNING."""
-
-    connection: Any
-    _reserved_keys: Iterator[int] | None = None
-
     def execute_sql(self, returning_fields: Any = None) -> Any:  # type: ignore[override]
-        meta = self.query.get_meta()
-        if not isinstance(meta.pk, AutoField) or meta.pk in self.query.fields:
-            return super().execute_sql(returning_fields)
-        # Reserve no keys for a statement that Django is about to reject.
-        self.connection.validate_no_broken_transaction()
-        reservation = self.connection.key_reservations.reserve(meta.db_table, len(self.query.objs))
-        with self.connection.wrap_database_errors, reservation as keys:
-            if keys is not None:
-                self._reserved_keys = iter(keys)
-                self.query = copy.copy(self.query)
-                self.query.fields = [meta.pk, *self.query.fields]
-            return super().execute_sql(returning_fields)
-
-    def pre_save_val(self, field: Any, obj: Any) -> Any:
-        if self._reserved_keys is not None and field.primary_key:
-            # The key is already a database value, so a custom field's `get_prep_value` must not convert it.
-            return Value(next(self._reserved_keys))
-        return super().pre_save_val(field, obj)
+        rows = super().execute_sql(returning_fields)
+        if attempt := find_attempt(self.connection):
+            attempt.record_insert(self.query, returning_fields or (), rows)
+        return rows
 
 
 class SQLDeleteCompiler(compiler.SQLDeleteCompiler, SQLCompiler):
@@ -176,12 +157,7 @@ class SQLDeleteCompiler(compiler.SQLDeleteCompiler, SQLCompiler):
 
 
 class SQLUpdateCompiler(compiler.SQLUpdateCompiler, SQLCompiler):
-    connection: Any
-
-    def as_sql(self) -> Any:  # type: ignore[override]
-        if any(field.primary_key for field, _, _ in self.query.values):
-            self.connection.key_reservations.exclude_table(self.query.get_meta().db_table)
-        return super().as_sql()
+    pass
 
 
 class SQLAggregateCompiler(compiler.SQLAggregateCompiler, SQLCompiler):
