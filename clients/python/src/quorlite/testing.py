@@ -16,13 +16,16 @@ if TYPE_CHECKING:
 
 __all__ = ["EphemeralNode"]
 
+# Stops the process $0 at the end of its input, which is a pipe that the kernel closes when Python dies.
+_WATCHER_SCRIPT = 'read -r _; kill -TERM "$0"'
+
 
 class EphemeralNode:
     """A running `quorlited -ephemeral`, with an empty database on free ports.
 
     The server is the program in the environment variable `QUORLITED`, or else `quorlited` in `PATH`. `flags` are added
     to its command line. The constructor returns when the node is ready, and raises `RuntimeError` if it cannot start.
-    The node stops at the end of a `with` block, in `stop()`, or when Python exits.
+    The node stops at the end of a `with` block, in `stop()`, or when Python exits or is killed.
     """
 
     def __init__(self, flags: Sequence[str] = ()) -> None:
@@ -34,8 +37,18 @@ class EphemeralNode:
             )
         log = tempfile.TemporaryFile()  # noqa: SIM115
         command = [program, "-ephemeral", *flags]
-        process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log, text=True)
-        self._stop = weakref.finalize(self, _stop_process, process, log, os.getpid())
+        # In their own sessions, both processes survive a signal to the whole test run, so the node can delete its data.
+        process = subprocess.Popen(
+            command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log, text=True, start_new_session=True
+        )
+        watcher = subprocess.Popen(
+            ["/bin/sh", "-c", _WATCHER_SCRIPT, str(process.pid)],
+            stdin=subprocess.PIPE,
+            stdout=log,
+            stderr=log,
+            start_new_session=True,
+        )
+        self._stop = weakref.finalize(self, _stop_node, process, watcher, log, os.getpid())
         assert process.stdout is not None
         self.url: str = process.stdout.readline().strip()
         if not self.url:
@@ -70,8 +83,9 @@ class EphemeralNode:
             return bytes(response.read())
 
 
-def _stop_process(process: subprocess.Popen[str], log: IO[bytes], owner_id: int) -> None:
+def _stop_node(process: subprocess.Popen[str], watcher: subprocess.Popen[bytes], log: IO[bytes], owner_id: int) -> None:
     # A forked test worker must not stop the node of its parent.
     if os.getpid() == owner_id:
-        with process, log:
+        with process, watcher, log:
             process.terminate()
+            watcher.kill()

@@ -157,6 +157,9 @@ public final class TestNode implements AutoCloseable {
                 .redirectErrorStream(true)
                 .redirectOutput(log)
                 .start();
+        // If the JVM is killed, the kernel closes the watcher's input, and the watcher kills the node.
+        Process watcher = new ProcessBuilder("sh", "-c", "read -r _; kill -KILL " + process.pid()).start();
+        process.onExit().thenRun(watcher::destroyForcibly);
     }
 
     private boolean isListening() throws IOException {
