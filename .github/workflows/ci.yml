@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stages: [readme, style clippy, system simulator chaos, slow, pytest, javascript python go java]
+        stages: [readme, style clippy console, system simulator chaos, slow, pytest, javascript python go java]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container:
@@ -43,7 +43,7 @@ jobs:
           restore-keys: packages-${{ matrix.stages }}-
       - run: .ci/run ${{ matrix.stages }}
 
-  # Tier 1 on real ARM64 hardware, whose memory ordering qemu does not reproduce.
+  # `cargo test` on real ARM64 hardware, whose memory ordering qemu does not reproduce.
   arm64:
     runs-on: ubuntu-24.04-arm
     timeout-minutes: 60
