@@ -88,7 +88,7 @@ def test_page(page, clone, tmp_path):
     download_dependencies(clone, blocks, tmp_path)
 
     env = {**os.environ, "CARGO_NET_OFFLINE": "true", "npm_config_offline": "true"}
-    # The pages expect the programs in target/release.
+    # The pages expect the programs in target/debug.
     env.pop("CARGO_TARGET_DIR", None)
     began = time.monotonic()
     done = subprocess.run(

@@ -97,6 +97,12 @@ async fn measure(arguments: &BenchArguments, nodes: Arc<NodePool>) -> anyhow::Re
         host: host.into(),
     }));
     try_join_all(clients.iter().map(BenchClient::connect)).await?;
+    if cfg!(debug_assertions) {
+        warn_of_development_build("quorlite")?;
+    }
+    if clients[0].is_development_node().await {
+        warn_of_development_build("the server")?;
+    }
     if let Some(setup) = workload.build_setup_request() {
         let created = clients[0].execute(setup).await;
         created.context("could not create the workload's table")?;
@@ -117,6 +123,14 @@ async fn measure(arguments: &BenchArguments, nodes: Arc<NodePool>) -> anyhow::Re
     };
     let measurement = run::run(plan, senders).await.context("request failed")?;
     Ok(Report { measurement, batch })
+}
+
+fn warn_of_development_build(program: &str) -> io::Result<()> {
+    writeln!(
+        io::stderr(),
+        "warning: {program} is a development build, which is several times slower; build with --release for \
+         measurements and production"
+    )
 }
 
 /// Sends requests to one node, and never retries them.
@@ -149,6 +163,13 @@ impl BenchClient {
             Ok(_) | Err(ClientError::Status { .. }) => Ok(()),
             Err(error) => Err(error),
         }
+    }
+
+    /// Returns whether the node reports a development build. Returns false if the user may not read its status.
+    async fn is_development_node(&self) -> bool {
+        let url = self.nodes.url(&self.host, "status?key=build.development");
+        let response = self.fetch(self.nodes.request(Method::GET, &url)).await;
+        response.is_ok_and(|body| body.trim_ascii() == b"true")
     }
 
     /// Sends `request`. Fails if the request or any of its statements reports an error.

@@ -797,6 +797,9 @@ fn log_startup(config: &Config) {
         command = process::redacted_command_line().join(" "),
         "starting"
     );
+    if cfg!(debug_assertions) {
+        warn!("this development build is several times slower; build with --release for measurements and production");
+    }
     let dir = &config.store.dir;
     info!(node = %config.store.name, address = %config.store.address, dir = %dir.display(), "node configuration");
     if !is_data_directory(dir)

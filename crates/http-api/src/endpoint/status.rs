@@ -194,6 +194,7 @@ fn build_section() -> Value {
         "build_time": option_env!("QUORLITE_BUILD_TIME").unwrap_or("unknown"),
         "compiler_toolchain": "rustc",
         "compiler_command": "cargo",
+        "development": cfg!(debug_assertions),
     })
 }
 

@@ -87,3 +87,13 @@ fn a_failed_statement_ends_the_run_and_rolls_back_its_batch() {
     assert!(error.contains("request failed: UNIQUE constraint failed"), "{error}");
     assert_eq!(count_rows(&node, "t"), 0);
 }
+
+#[test]
+fn only_development_builds_cause_warnings() {
+    let output = run_bench(&Node::start(), &["-e", "SELECT 1"], "--duration 10ms");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    for program in ["quorlite", "the server"] {
+        let warning = format!("{program} is a development build");
+        assert_eq!(stderr.contains(&warning), cfg!(debug_assertions), "{stderr}");
+    }
+}

@@ -105,16 +105,16 @@ drizzle() {
 }
 
 # Replaces Cargo, because the test has already built the programs. Like Cargo, `cargo run` puts only the server into
-# target/release, and `cargo build` adds the shell. tests/docs/test_readme_tour.py runs the same pages with the real
+# target/debug, and `cargo build` adds the shell. tests/docs/test_readme_tour.py runs the same pages with the real
 # Cargo.
 cargo() {
-  mkdir -p target/release
+  mkdir -p target/debug
   case $* in
-    'run --release -- '*)
-      ln -sf "$(type -P quorlited)" target/release/
-      quorlited "${@:4}"
+    'run -- '*)
+      ln -sf "$(type -P quorlited)" target/debug/
+      quorlited "${@:3}"
       ;;
-    'build --release') ln -sf "$(type -P quorlited)" "$(type -P quorlite)" target/release/ ;;
+    build) ln -sf "$(type -P quorlited)" "$(type -P quorlite)" target/debug/ ;;
     *)
       echo "session.sh does not support: cargo $*" >&2
       return 1
