@@ -52,7 +52,8 @@ mod route;
 mod service;
 pub mod session;
 pub mod sql;
-#[cfg(any(test, debug_assertions))]
+// A Cargo feature would make `cargo test` compile this crate and all its dependents again. The linker omits the module
+// from the programs.
 pub mod testing;
 pub mod transaction;
 pub mod transfer;
