@@ -33,6 +33,7 @@ PORTS = range(20000, 32000)
 CANDIDATE_PORTS = itertools.cycle(random.sample(PORTS, len(PORTS)))
 
 POLL_S = 0.02
+POLL_S_MAX = 0.25
 PR_SET_PDEATHSIG = 1
 
 # Name and password of a user with all permissions, for clusters with authentication.
@@ -70,14 +71,15 @@ def output(*args, cwd=ROOT):
 
 
 def wait_for(condition, what, timeout_s=30.0, poll_s=POLL_S):
-    """Polls `condition` until it returns a truthy value, and returns that value."""
-    deadline = time.monotonic() + timeout_s
+    """Polls `condition` until it returns a truthy value, and returns that value. Backs off during a long wait."""
+    started = time.monotonic()
+    deadline = started + timeout_s
     while True:
         value = condition()
         if value:
             return value
         check(time.monotonic() < deadline, f"timed out after {timeout_s:.0f} s waiting for {what}")
-        time.sleep(poll_s)
+        time.sleep(max(poll_s, min((time.monotonic() - started) / 50, POLL_S_MAX)))
 
 
 def free_ports(count):

@@ -64,6 +64,29 @@ pub struct AutoBackup {
     /// disabled.
     pub(crate) archive_delay: Option<Duration>,
     pub(crate) repository: Arc<Repository>,
+    pub(crate) limits: SchedulerLimits,
+}
+
+/// The sizes and intervals of the scheduler that operators cannot configure. Tests lower them.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SchedulerLimits {
+    /// Target size of the entries in one log segment, before compression. Compressing a segment takes a few times this
+    /// much memory.
+    pub segment_target_bytes: usize,
+    /// Minimum time between two listings of the records, which reveal other heads.
+    pub head_check_interval: Duration,
+    /// Maximum time until the scheduler notices a change of its role, or that an extra backup is needed.
+    pub tick_max: Duration,
+}
+
+impl Default for SchedulerLimits {
+    fn default() -> Self {
+        Self {
+            segment_target_bytes: 8 * 1024 * 1024,
+            head_check_interval: Duration::from_secs(5),
+            tick_max: Duration::from_secs(1),
+        }
+    }
 }
 
 /// The parsed `-auto-restore` configuration.
@@ -122,6 +145,7 @@ impl AutoBackup {
             is_vacuumed: is_vacuumed && archive_delay.is_none(),
             retention,
             archive_delay,
+            limits: SchedulerLimits::default(),
             repository: Arc::new(Repository::new(destination)),
         })
     }

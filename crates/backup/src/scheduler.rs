@@ -43,9 +43,6 @@ use crate::status::{AutoBackupState, BackupStatus, report_status};
 #[cfg(test)]
 mod tests;
 
-/// Maximum time until the scheduler notices a change of its role, or that an extra backup is needed.
-const TICK_MAX: Duration = Duration::from_secs(1);
-
 /// How many segments a listing has to return to count as progress.
 const LISTING_PROGRESS_MIN: u64 = 500;
 
@@ -89,9 +86,9 @@ impl Scheduler {
         Self {
             tick: config
                 .archive_delay
-                .unwrap_or(TICK_MAX)
+                .unwrap_or(config.limits.tick_max)
                 .min(config.interval)
-                .min(TICK_MAX),
+                .min(config.limits.tick_max),
             uploaded_content: AtomicU64::new(0),
             metrics: SchedulerMetrics::register(node.metrics()),
             reporter: node.monitor().problems().add_reporter(),

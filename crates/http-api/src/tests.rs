@@ -13,6 +13,7 @@ use service::queue::BatchReceiver;
 use service::testing::{self, SingleNode, TEST_TIMEOUT};
 use service::{AccessControl, Ingress, Service, ServiceOptions};
 use store::config::Config;
+use test_wait::wait_until;
 use tokio::net::TcpStream;
 
 use super::{ApiOptions, ApiState, Backend, Phase};
@@ -145,14 +146,7 @@ impl TestServer {
 
     /// Waits until `condition` is true.
     pub async fn wait_until(&self, condition: impl Fn(&Service) -> bool) {
-        let waiting = async {
-            while !condition(self.service()) {
-                tokio::task::yield_now().await;
-            }
-        };
-        tokio::time::timeout(TEST_TIMEOUT, waiting)
-            .await
-            .expect("timed out waiting for the condition");
+        wait_until("the condition", || condition(self.service())).await;
     }
 
     pub async fn send(&self, method: Method, target: &str, headers: &[(&str, &str)], body: &str) -> TestResponse {

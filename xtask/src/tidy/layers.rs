@@ -2,7 +2,7 @@
 //!
 //! The rules also apply to dev-dependencies: a test that needs a higher-level crate belongs in that crate. There are
 //! two exceptions. The tests of `store` and `quorlited` may use the simulator, and any test may use `launcher`,
-//! `fake-bucket`, `fixtures`, `http-wire`, `patched-sqlite`, `test-size` and the external crates in
+//! `fake-bucket`, `fixtures`, `http-wire`, `patched-sqlite`, `test-size`, `test-wait` and the external crates in
 //! `RESTRICTED_DEPENDENCIES` other than openraft.
 
 use super::finding::Finding;
@@ -79,9 +79,10 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("quorlite", &["client", "http-guard", "protocol", "sql-syntax"]),
     ("fixtures", &[]),
     ("test-size", &[]),
+    ("test-wait", &[]),
     ("http-wire", &[]),
     ("fake-bucket", &["http-wire"]),
-    ("launcher", &["http-wire"]),
+    ("launcher", &["http-wire", "test-wait"]),
     ("loadgen", &["patched-sqlite"]),
     ("checkers", &["protocol"]),
     ("chaos", &["protocol", "checkers", "launcher", "http-wire"]),
@@ -190,6 +191,7 @@ fn check_dependency(
                     "http-wire",
                     "patched-sqlite",
                     "test-size",
+                    "test-wait",
                 ]
                 .contains(target));
         let is_forbidden =

@@ -12,6 +12,7 @@ use service::ResponseBody;
 use service::message::BackupRequest;
 use service::testing::{SingleNode, TEST_TIMEOUT, test_options};
 use service::transfer::stream_local_backup;
+use test_wait::wait_until;
 
 use super::Restore;
 use crate::config::AutoRestore;
@@ -228,10 +229,7 @@ async fn deferred_restore_retries_the_download_of_a_backup_that_may_exist() {
     let node = SingleNode::start_without_cluster(test_options()).await;
     let config = make_restore_config(&bucket, r#""continue_on_failure": true,"#);
     let repair_bucket = async {
-        let mut ticker = tokio::time::interval(Duration::from_millis(10));
-        while matches!(read_counters(&node), [_, 0, ..]) {
-            ticker.tick().await;
-        }
+        wait_until("a failed attempt", || !matches!(read_counters(&node), [_, 0, ..])).await;
         bucket.fail_reads(None);
         std::future::pending().await
     };

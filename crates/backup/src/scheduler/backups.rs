@@ -91,7 +91,7 @@ impl<'s> BackupTaker<'s> {
             uploaded_content,
             schedule: Schedule::Unknown,
             retry_at: Instant::now(),
-            head_watch: HeadWatch::new(),
+            head_watch: HeadWatch::new(session.config.limits.head_check_interval),
             deletion_retry_at: Instant::now(),
             reviewed_version: 0,
             latest: None,

@@ -13,10 +13,8 @@ use crate::names::Record;
 use crate::repository::Repository;
 use crate::scheduler::session::View;
 
-/// Minimum time between two listings of the records.
-const CHECK_INTERVAL: Duration = Duration::from_secs(5);
-
 pub(super) struct HeadWatch {
+    check_interval: Duration,
     next_check_at: Instant,
     /// The records that the last check found, without the claims.
     records: Vec<Record>,
@@ -29,8 +27,9 @@ enum WatchState {
 }
 
 impl HeadWatch {
-    pub fn new() -> Self {
+    pub fn new(check_interval: Duration) -> Self {
         Self {
+            check_interval,
             next_check_at: Instant::now(),
             records: Vec::new(),
             state: WatchState::Unchanged,
@@ -43,7 +42,7 @@ impl HeadWatch {
             return Ok(());
         }
         view.has_uploaded = false;
-        self.next_check_at = Instant::now() + CHECK_INTERVAL;
+        self.next_check_at = Instant::now() + self.check_interval;
         let mut stored = repository.list_records().await?;
         stored.retain(is_lasting);
         let known: Vec<Record> = view.catalog.records.values().copied().filter(is_lasting).collect();
@@ -56,7 +55,7 @@ impl HeadWatch {
         } else if stored != self.records {
             self.state = WatchState::Changed {
                 changed_at: now,
-                next_read_at: now + CHECK_INTERVAL,
+                next_read_at: now + self.check_interval,
             };
         }
         self.records = stored;

@@ -29,10 +29,6 @@ use crate::scheduler::session::{Cursor, DELETION_RETRY_DELAY, Notice, Session, V
 use crate::status::LogArchiveStatus;
 use crate::timestamp::now_us;
 
-/// Target size of the entries in one log segment, before compression. Compressing a segment takes a few times this much
-/// memory.
-const SEGMENT_TARGET_BYTES: usize = 8 * 1024 * 1024;
-
 /// Entries that change nothing are uploaded only with the next write or backup, or once there are this many.
 const IDLE_ENTRIES_MAX: usize = 1000;
 
@@ -259,7 +255,7 @@ impl<'s> LogUploader<'s> {
             return Ok(self.skip_gap(view));
         };
         let archive = self.session.node.archive();
-        let reading = archive.read_segment_after(index, SEGMENT_TARGET_BYTES);
+        let reading = archive.read_segment_after(index, self.segment_target_bytes());
         let segment = match self.watchdog.suspend_during(reading).await? {
             NextSegment::UpToDate => return Ok(Step::Reached(index)),
             NextSegment::Gap => return Ok(self.skip_gap(view)),
@@ -335,7 +331,7 @@ impl<'s> LogUploader<'s> {
     async fn find_first_write_time_us(&self) -> Result<Option<i64>, Error> {
         let archive = self.session.node.archive();
         let mut last = 0;
-        while let NextSegment::Segment(segment) = archive.read_segment_after(last, SEGMENT_TARGET_BYTES).await? {
+        while let NextSegment::Segment(segment) = archive.read_segment_after(last, self.segment_target_bytes()).await? {
             for entry in &segment.entries {
                 if let Some(time_us) = entry.describe()?.time_us {
                     return Ok(Some(time_us));
@@ -443,6 +439,10 @@ impl<'s> LogUploader<'s> {
         self.session.node.archive().track_upload(pause_max, upload).await
     }
 
+    fn segment_target_bytes(&self) -> usize {
+        self.session.config.limits.segment_target_bytes
+    }
+
     fn add_small_segment(&mut self, segment: Segment, revision: String, content_hashes: Vec<VerifiedContent>) {
         // Other histories may need the segments of an earlier timeline, so those are never rewritten.
         let is_previous = |last: &Segment| {
@@ -467,7 +467,8 @@ impl<'s> LogUploader<'s> {
             return Ok(());
         };
         let entry_bytes: u64 = segments.iter().map(|(segment, _)| segment.entry_bytes).sum();
-        let is_full = segments.len() >= COMPACTION_COUNT || entry_bytes + next_bytes > SEGMENT_TARGET_BYTES as u64;
+        let is_full =
+            segments.len() >= COMPACTION_COUNT || entry_bytes + next_bytes > self.segment_target_bytes() as u64;
         if !is_full && last_at - first_at < COMPACTION_AGE {
             return Ok(());
         }
@@ -483,7 +484,7 @@ impl<'s> LogUploader<'s> {
             ..last
         };
         let archive = self.session.node.archive();
-        let reading = archive.read_segment_after(segment.first - 1, 2 * SEGMENT_TARGET_BYTES);
+        let reading = archive.read_segment_after(segment.first - 1, 2 * self.segment_target_bytes());
         let NextSegment::Segment(mut content) = reading.await? else {
             return Ok(());
         };

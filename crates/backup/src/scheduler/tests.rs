@@ -10,7 +10,9 @@ use service::testing::{SingleNode, TEST_TIMEOUT, test_options};
 use service::{Caller, ServiceOptions};
 use store::node::ReadRequest;
 use tempfile::NamedTempFile;
+use test_wait::Wait;
 
+use crate::config::SchedulerLimits;
 use crate::reports::{Detail, Progress, RestoreRequest, SearchRequest};
 use crate::scheduler::Scheduler;
 use crate::scheduler::counters::SchedulerMetrics;
@@ -19,11 +21,15 @@ use crate::storage::object::Digest;
 use crate::timestamp::{format_rfc3339, now_us};
 use crate::{AutoBackup, AutoRestore, Backups, Offline, Restore};
 
-const POLL_INTERVAL: Duration = Duration::from_millis(5);
-
 const CONTINUOUS: &str = r#""interval": "1h", "continuous": true, "delay": "10ms","#;
 const HOURLY: &str = r#""interval": "1h","#;
 const FREQUENT: &str = r#""interval": "20ms","#;
+
+const LIMITS: SchedulerLimits = SchedulerLimits {
+    segment_target_bytes: 256 * 1024,
+    head_check_interval: Duration::from_millis(500),
+    tick_max: Duration::from_millis(100),
+};
 
 const EXPORT: &str = "db/main.gz";
 
@@ -86,7 +92,8 @@ impl Fixture {
     async fn restart(&mut self, fields: &str) {
         self.stop().await;
         self.config = write_config(&self.bucket, fields, EXPORT);
-        let config = AutoBackup::read(self.config.path()).unwrap();
+        let mut config = AutoBackup::read(self.config.path()).unwrap();
+        config.limits = LIMITS;
         self.backups = Backups::new(Some(&config), self.node.service.clone());
         let status = self.backups.status().clone();
         let scheduler = Scheduler::new(config, self.node.service.clone(), status, SystemTime::now());
@@ -130,18 +137,12 @@ impl Fixture {
     }
 
     async fn wait_until(&self, condition: impl Fn() -> bool) {
-        let mut ticks = tokio::time::interval(POLL_INTERVAL);
-        let waited = tokio::time::timeout(TEST_TIMEOUT, async {
-            while !condition() {
-                ticks.tick().await;
-            }
-        });
-        assert!(
-            waited.await.is_ok(),
-            "{:#?} {:?}",
-            self.bucket.object_names(),
-            self.state()
-        );
+        let wait = Wait::start();
+        while !condition() {
+            let objects = self.bucket.object_names();
+            wait.pause(format!("the scheduler: {objects:#?} {:?}", self.state()))
+                .await;
+        }
     }
 
     async fn wait_until_archived(&self) {
@@ -494,7 +495,7 @@ async fn idle_cluster_sends_no_requests() {
     fixture.write_and_archive("CREATE TABLE t(v)").await;
     fixture.wait_until(|| fixture.metrics().uploads_ok.get() == 1).await;
     // The check for other histories that follows the last upload may be this much later.
-    wait_for_skips(300).await;
+    wait_for_skips(30).await;
     let requests = fixture.bucket.request_count();
     fixture.node.node.integrity().verify(TEST_TIMEOUT).await.unwrap();
     wait_for_skips(50).await;
@@ -506,7 +507,10 @@ async fn small_segments_are_compacted_unless_deletions_are_denied() {
     let fixture = Fixture::start(r#""interval": "1h", "continuous": true, "delay": "1ms","#).await;
     let (first, hash) = fixture.write_and_archive("CREATE TABLE t(v)").await;
     // Three such writes do not fit in one segment.
-    let large_write = format!("UPDATE t SET v = length('{}')", "x".repeat(3_000_000));
+    let large_write = format!(
+        "UPDATE t SET v = length('{}')",
+        "x".repeat(LIMITS.segment_target_bytes * 3 / 8)
+    );
     for _ in 0..3 {
         fixture.write_and_archive(&large_write).await;
     }

@@ -31,8 +31,8 @@ const INSERT_ROW: &str = "INSERT INTO t DEFAULT VALUES";
 const COUNT_ROWS: &str = "SELECT count(*) FROM t";
 
 /// A query whose result is larger than the flow control window.
-const LARGE_QUERY: &str = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n+1 FROM c WHERE n<400000) \
-                    SELECT n, 'some text beside it', 1.5, NULL, x'00ff' FROM c";
+const LARGE_QUERY: &str = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n+1 FROM c WHERE n<40000) \
+                    SELECT n, printf('%500s', 'text'), 1.5, NULL, x'00ff' FROM c";
 
 #[tokio::test]
 async fn follower_forwards_requests_to_leader() {

@@ -96,7 +96,7 @@ const ENDLESS_QUERY: &str = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i
 fn start_statement(node: &Node, sql: &str, kind: &str) -> (Child, String) {
     let mut command = node.shell_command(&["-t", "10m", "-e", sql]);
     let shell = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    let id = launcher::poll_until("the statement is listed", || {
+    let id = test_wait::poll_until("the statement is listed", || {
         let listed = node.execute(".queries");
         let line = listed.lines().find(|line| line.contains(sql))?;
         let (id, rest) = line.split_once(',')?;

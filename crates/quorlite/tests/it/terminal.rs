@@ -9,8 +9,9 @@ use std::time::{Duration, Instant};
 use launcher::Node;
 use rustix::pty::{grantpt, ptsname, unlockpt};
 use rustix::termios::{Winsize, tcsetwinsize};
+use test_wait::TEST_TIMEOUT;
 
-use crate::node::{WAIT_TIMEOUT, http_get, wait_until};
+use crate::node::{http_get, wait_until};
 
 const CTRL_C: &str = "\x03";
 const CTRL_D: &str = "\x04";
@@ -104,7 +105,7 @@ impl Terminal {
     }
 
     fn wait_until(&mut self, what: &str, condition: impl Fn(&str) -> bool) -> String {
-        let deadline = Instant::now() + WAIT_TIMEOUT;
+        let deadline = Instant::now() + TEST_TIMEOUT;
         loop {
             let screen = self.screen.screen().contents();
             if condition(&screen) {
@@ -292,7 +293,7 @@ fn ctrl_c_cancels_the_statement_without_exiting() {
     let endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n;";
     terminal.type_keys(&format!("{endless}{ENTER}"));
     let queries = || node.execute("SELECT 1") + &http_get(node.port, "/quorlite/queries").unwrap();
-    let deadline = Instant::now() + WAIT_TIMEOUT;
+    let deadline = Instant::now() + TEST_TIMEOUT;
     while !queries().contains("RECURSIVE") {
         assert!(Instant::now() < deadline, "the query never ran");
     }

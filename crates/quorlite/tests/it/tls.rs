@@ -205,7 +205,7 @@ fn never_sends_plaintext_when_tls_is_required() {
     assert_eq!(dump.matches("request not sent").count(), 4, "{dump}");
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
     command.args(["proxy", "-l", "127.0.0.1:0"]).args(args);
-    let proxy = ServerProcess::spawn(command, tempfile::tempfile().unwrap()).unwrap();
+    let proxy = ServerProcess::spawn_for_test(command).unwrap();
     let expected = format!("ignoring http://127.0.0.1:{} because", node.port);
     wait_until(&expected, || proxy.log().contains(&expected));
 }

@@ -8,10 +8,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use http_wire::{BodyReader, Headers, Request, Response};
-use launcher::{Node, poll_until};
+use launcher::Node;
 use parking_lot::Mutex;
 use rustix::process::Signal;
 use serde_json::Value;
+use test_wait::poll_until;
 
 use crate::node::{http_get, send_signal, wait_until};
 

@@ -3,16 +3,12 @@
 use std::io::Write as _;
 use std::os::fd::OwnedFd;
 use std::process::{Command, Output, Stdio};
-use std::time::Duration;
 
 use http_wire::Request;
-use launcher::poll_until;
 use rustix::fs::OFlags;
 use rustix::process::{Pid, Signal, kill_process};
 use rustix::pty::{OpenptFlags, openpt};
-
-/// Timeout for every wait in the tests.
-pub const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
+use test_wait::poll_until;
 
 pub fn is_ready(port: u16) -> bool {
     launcher::is_ready(&format!("127.0.0.1:{port}"))

@@ -6,8 +6,9 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Instant;
 
-use launcher::{TEST_TIMEOUT, TestServer};
+use launcher::TestServer;
 use rustix::fs::{Mode, OFlags};
+use test_wait::TEST_TIMEOUT;
 
 use crate::support::server::temp_data_dir;
 

@@ -4,7 +4,8 @@ use std::path::Path;
 use std::process::Command;
 
 use http_wire::Request;
-use launcher::{Addresses, ServerProcess, Signal, TestServer, is_ready, poll_until};
+use launcher::{Addresses, ServerProcess, Signal, TestServer, is_ready};
+use test_wait::poll_until;
 
 use crate::support::server::{run_quorlited, temp_data_dir};
 
@@ -60,7 +61,7 @@ fn usage_errors_have_the_expected_exit_code_and_message() {
 #[test]
 fn options_of_both_binaries_put_the_kind_of_setting_last() {
     for name in ["quorlite", "quorlited"] {
-        let program = Path::new(env!("CARGO_BIN_EXE_quorlited")).with_file_name(name);
+        let program = launcher::find_program(name);
         let output = Command::new(program).args(["generate", "fish"]).output().unwrap();
         let script = String::from_utf8(output.stdout).unwrap();
         let options = Vec::from_iter(
@@ -259,7 +260,7 @@ fn start_ephemeral_node(temp_dir: &Path, args: &[&str]) -> (ServerProcess, Strin
         .args([env!("CARGO_BIN_EXE_quorlited"), "-ephemeral"])
         .args(args)
         .env("TMPDIR", temp_dir);
-    let mut node = ServerProcess::spawn(command, tempfile::tempfile().unwrap()).unwrap();
+    let mut node = ServerProcess::spawn_for_test(command).unwrap();
     let line = poll_until("the URL", || {
         let text = std::fs::read_to_string(output.path()).unwrap();
         (text.ends_with('\n') || node.try_wait().unwrap().is_some()).then_some(text)

@@ -1,7 +1,8 @@
 //! Tests three-node clusters: joining, request forwarding, leadership transfer and node removal.
 
 use hyper::Method;
-use launcher::{Addresses, TEST_TIMEOUT, TestResponse, TestServer};
+use launcher::{Addresses, TestResponse, TestServer};
+use test_wait::TEST_TIMEOUT;
 
 use crate::support::cluster::TestCluster;
 use crate::support::server::{assert_same_content, temp_data_dir};
@@ -267,9 +268,8 @@ async fn three_nodes_bootstrap_a_cluster() {
         nodes.push(TestServer::spawn(&dir, addresses, &args));
     }
     for node in &nodes {
-        let ready = tokio::time::timeout(TEST_TIMEOUT / 2, node.wait_ready()).await;
-        let logs: Vec<String> = nodes.iter().map(TestServer::log).collect();
-        assert!(ready.is_ok(), "{}", logs.join("\n"));
+        let ready = tokio::time::timeout(std::time::Duration::from_secs(15), node.wait_ready()).await;
+        ready.expect("a cluster should form in seconds");
         let members = node.wait_for("/nodes", |response| {
             response.json().as_object().is_some_and(|nodes| nodes.len() == 3)
         });

@@ -296,7 +296,7 @@ async fn write_fixture(fixture: &Path) {
     post(&node, "/db/execute", &[], &make_insert("checkpoint")).await;
     wait_until_archived(&node).await;
     let floor = dir.path().join("db/1/db.floor");
-    launcher::poll_until("a checkpoint", || floor.exists().then_some(())).unwrap();
+    test_wait::poll_until("a checkpoint", || floor.exists().then_some(())).unwrap();
     node.stop().await;
 
     let mut node = TestServer::start(dir.path(), &flags).await;

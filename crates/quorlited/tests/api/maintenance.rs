@@ -2,8 +2,9 @@
 //! the end of outdated streams.
 
 use hyper::Method;
-use launcher::{TEST_TIMEOUT, TestServer};
+use launcher::TestServer;
 use serde_json::json;
+use test_wait::TEST_TIMEOUT;
 
 use crate::support::server::temp_data_dir;
 use crate::support::streams::JsonLineStream;

@@ -1,7 +1,8 @@
 //! Tests the HTTP API of a single node.
 
 use hyper::Method;
-use launcher::{Addresses, TEST_TIMEOUT, TestServer};
+use launcher::{Addresses, TestServer};
+use test_wait::TEST_TIMEOUT;
 
 use crate::support::server::temp_data_dir;
 

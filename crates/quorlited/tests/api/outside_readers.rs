@@ -5,8 +5,9 @@
 use std::fs;
 use std::path::Path;
 
-use launcher::{Addresses, TEST_TIMEOUT, TestServer};
+use launcher::{Addresses, TestServer};
 use rusqlite::Connection;
+use test_wait::wait_until;
 
 use crate::support::cluster::TestCluster;
 use crate::support::server::temp_data_dir;
@@ -92,14 +93,10 @@ async fn reader_of_a_replaced_database_finishes_its_transaction_and_then_fails()
     reader.execute_batch("BEGIN").unwrap();
     assert_eq!(read_value(&reader), 1);
     assert_eq!(node.post_bytes("/db/load", backup).await.0, 200);
-    let deadline = tokio::time::Instant::now() + TEST_TIMEOUT;
-    while dir.join("db/1").exists() || dir.join("db/scratch-deleting-1").exists() {
-        assert!(
-            tokio::time::Instant::now() < deadline,
-            "the old database was not deleted"
-        );
-        node.get("/readyz").await;
-    }
+    wait_until("the deletion of the old database", || {
+        !dir.join("db/1").exists() && !dir.join("db/scratch-deleting-1").exists()
+    })
+    .await;
     let length = reader.query_row("SELECT length(v) FROM large", [], |row| row.get::<_, i64>(0));
     assert_eq!(length.unwrap(), 6_000_000);
     reader.execute_batch("COMMIT").unwrap();

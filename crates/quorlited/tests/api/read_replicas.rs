@@ -1,9 +1,10 @@
 //! Tests the consistency levels of a read replica whose leader is gone.
 
 use hyper::Method;
-use launcher::{TEST_TIMEOUT, TestServer};
+use launcher::TestServer;
 use serde_json::json;
 use tempfile::TempDir;
+use test_wait::TEST_TIMEOUT;
 
 use crate::support::server::{run_quorlited, temp_data_dir};
 

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 #[cfg(target_os = "linux")]
 use std::time::{Duration, Instant};
 
-use launcher::{TEST_TIMEOUT, TestServer};
+use launcher::TestServer;
 
 use crate::support::server::temp_data_dir;
 
@@ -77,7 +77,7 @@ async fn point_reads_are_not_blocked_when_a_previously_fast_query_becomes_slow()
             assert!(written.contains("rows_affected"), "{written}");
         }
     };
-    tokio::time::timeout(TEST_TIMEOUT, short)
+    tokio::time::timeout(std::time::Duration::from_secs(30), short)
         .await
         .expect("point reads should not be blocked");
     for query in long {

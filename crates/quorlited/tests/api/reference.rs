@@ -76,13 +76,7 @@ fn configuration_page_is_current() {
 #[test]
 fn cli_page_is_current() {
     let server = Path::new(env!("CARGO_BIN_EXE_quorlited"));
-    let client = server.with_file_name("quorlite");
-    assert!(
-        client.exists(),
-        "{} is missing: cargo build -p quorlite",
-        client.display()
-    );
-
+    let client = launcher::find_program("quorlite");
     let text = format_command_index(&client) + &format_command_index(server);
     check_or_update_page("docs/reference/cli.md", &text);
 }

@@ -1,6 +1,5 @@
 //! Checks each command that a remedy of `quorlite doctor` suggests with the parser of its program.
 
-use std::path::Path;
 use std::process::Command;
 
 use launcher::{TestServer, free_port};
@@ -27,7 +26,7 @@ fn is_accepted(command: &str) -> bool {
     }
     // The client connects only after it has parsed its whole command line.
     let address = format!("127.0.0.1:{}", free_port());
-    let mut client = Command::new(Path::new(env!("CARGO_BIN_EXE_quorlited")).with_file_name(&words[0]));
+    let mut client = Command::new(launcher::find_program(&words[0]));
     client.args(words[1..].iter().map(|word| word.replace("HOST", &address)));
     if command.starts_with("quorlite node wait") {
         client.arg("--timeout=1ms");

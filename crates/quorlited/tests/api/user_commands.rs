@@ -7,10 +7,11 @@ use std::process::{Command, Output};
 
 use auth::Credentials;
 use auth::users::{CredentialLookup, Users, find_node_credentials, hash_token};
-use launcher::{TestServer, poll_until};
+use launcher::TestServer;
 use ring::hmac::{HMAC_SHA256, Key};
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use test_wait::poll_until;
 
 use crate::support::server::send_get;
 

@@ -1,12 +1,15 @@
 //! Tests that WebSockets are subject to the same limits and permissions as other connections.
 
 use futures_util::StreamExt;
-use launcher::{TEST_TIMEOUT, TestServer};
+use launcher::TestServer;
 use serde_json::{Value, json};
 use tokio_tungstenite::tungstenite::Message;
 
 use crate::support::server::temp_data_dir;
 use crate::support::streams::{connect_websocket, open_authenticated_stream, send_and_receive};
+
+/// How long a socket that never authenticates may hold a file descriptor.
+const EVICTION_TIME_MAX: std::time::Duration = std::time::Duration::from_secs(30);
 
 fn make_execute_message(sql: &str) -> Value {
     json!({"type": "request", "request_id": 1, "request": {"type": "execute", "stream_id": 1, "stmt": {"sql": sql}}})
@@ -25,12 +28,12 @@ async fn unauthenticated_sockets_are_limited_and_time_out() {
     let mut silent = Vec::new();
     // The node has fewer file descriptors than this, so the new sockets must evict the old ones.
     for _ in 0..300 {
-        let socket = tokio::time::timeout(TEST_TIMEOUT, connect_websocket(&server)).await;
+        let socket = tokio::time::timeout(EVICTION_TIME_MAX, connect_websocket(&server)).await;
         silent.push(socket.unwrap().unwrap());
     }
     assert!(!server.log().contains("Too many open files"), "{}", server.log());
     for mut socket in silent {
-        let next = tokio::time::timeout(TEST_TIMEOUT, socket.next()).await.unwrap();
+        let next = tokio::time::timeout(EVICTION_TIME_MAX, socket.next()).await.unwrap();
         assert!(
             !matches!(next, Some(Ok(Message::Text(_) | Message::Ping(_)))),
             "{next:?}"

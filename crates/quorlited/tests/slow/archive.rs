@@ -8,7 +8,8 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use hyper::Method;
-use launcher::{TEST_TIMEOUT, TestServer};
+use launcher::TestServer;
+use test_wait::{Wait, wait_until};
 
 use crate::support::cluster::TestCluster;
 use crate::support::server::{run_quorlited, temp_data_dir};
@@ -250,19 +251,13 @@ async fn insert_until_stopped(
 /// Waits until the row counter `written` has increased by at least `rows`.
 async fn wait_for_rows(written: &AtomicUsize, rows: usize) {
     let wanted = written.load(Ordering::Relaxed) + rows;
-    let deadline = Instant::now() + TEST_TIMEOUT;
-    let mut ticker = tokio::time::interval(Duration::from_millis(20));
-    while written.load(Ordering::Relaxed) < wanted {
-        assert!(Instant::now() < deadline, "no writes");
-        ticker.tick().await;
-    }
+    wait_until("more writes", || written.load(Ordering::Relaxed) >= wanted).await;
 }
 
 /// Waits until one of `nodes` is the leader and reports that the log archive is less than a second behind, and returns
 /// that node.
 async fn wait_for_archiving_leader<'n>(nodes: &[&'n TestServer]) -> &'n TestServer {
-    let deadline = Instant::now() + TEST_TIMEOUT;
-    let mut ticker = tokio::time::interval(Duration::from_millis(20));
+    let wait = Wait::start();
     loop {
         for node in nodes {
             let is_leader = node.get("/status?key=store.raft.state").await.json() == "Leader";
@@ -270,8 +265,7 @@ async fn wait_for_archiving_leader<'n>(nodes: &[&'n TestServer]) -> &'n TestServ
                 return node;
             }
         }
-        assert!(Instant::now() < deadline, "no node is archiving:\n{}", nodes[0].log());
-        ticker.tick().await;
+        wait.pause("an archiving leader").await;
     }
 }
 
@@ -279,7 +273,7 @@ async fn wait_for_archiving_leader<'n>(nodes: &[&'n TestServer]) -> &'n TestServ
 /// reports. Returns the instant up to which the archive is complete.
 async fn wait_until_archive_lag_covers_now(leader: &TestServer) -> Instant {
     let started = Instant::now();
-    let mut ticker = tokio::time::interval(Duration::from_millis(20));
+    let wait = Wait::start();
     loop {
         let now = Instant::now();
         let lag_seconds = fetch_archive_lag_seconds(leader).await;
@@ -287,8 +281,7 @@ async fn wait_until_archive_lag_covers_now(leader: &TestServer) -> Instant {
         if lag_seconds < elapsed.as_secs_f64() {
             return started + elapsed.saturating_sub(Duration::from_secs_f64(lag_seconds));
         }
-        assert!(elapsed < TEST_TIMEOUT, "the archive is behind:\n{}", leader.log());
-        ticker.tick().await;
+        wait.pause("the archive to catch up").await;
     }
 }
 

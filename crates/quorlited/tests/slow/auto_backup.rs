@@ -1,11 +1,11 @@
 //! Tests automatic backups, and restoring them into new nodes.
 
 use std::path::PathBuf;
-use std::time::Instant;
 
 use fake_bucket::{Fault, TestBucket};
 use hyper::Method;
-use launcher::{Addresses, TEST_TIMEOUT, TestServer};
+use launcher::{Addresses, TestServer};
+use test_wait::wait_until;
 
 use crate::support::cluster::TestCluster;
 use crate::support::server::{assert_same_content, run_quorlited, temp_data_dir};
@@ -20,16 +20,6 @@ pub fn write_backup_config(temp_dir: &tempfile::TempDir, bucket: &TestBucket, ex
     );
     std::fs::write(&path, text).unwrap();
     path
-}
-
-/// Waits until `condition` returns true. Panics with `message` if the test timeout expires first.
-pub async fn wait_until(message: &str, condition: impl Fn() -> bool) {
-    let deadline = Instant::now() + TEST_TIMEOUT;
-    let mut ticker = tokio::time::interval(std::time::Duration::from_millis(10));
-    while !condition() {
-        assert!(Instant::now() < deadline, "{message}");
-        ticker.tick().await;
-    }
 }
 
 #[tokio::test]
@@ -47,7 +37,7 @@ async fn new_leader_retries_an_interrupted_backup_which_can_then_be_restored() {
         )
         .await;
     assert!(!written.contains("error"), "{written}");
-    wait_until("no backup was started", || bucket.uploads_started() == 1).await;
+    wait_until("the start of a backup", || bucket.uploads_started() == 1).await;
     let output = cluster.nodes[0].get("/status?key=auto_backups").await.json();
     assert!(
         output["uploaded_bytes"].is_u64() && output["last_index"] == "0",
@@ -57,10 +47,10 @@ async fn new_leader_retries_an_interrupted_backup_which_can_then_be_restored() {
     assert!(bucket.object("main.sqlite").is_none());
     bucket.fail_uploads(None, 0);
     // Backups run at a low priority, so the timeout applies to each step.
-    wait_until("the backup was not retried", || bucket.uploads_started() > 1).await;
+    wait_until("a retry", || bucket.uploads_started() > 1).await;
     let has_manifest = || bucket.object_names().iter().any(|name| name.contains("/backups/"));
-    wait_until("no backup was made", has_manifest).await;
-    wait_until("the backup was not exported", || bucket.object("main.sqlite").is_some()).await;
+    wait_until("a backup", has_manifest).await;
+    wait_until("the export", || bucket.object("main.sqlite").is_some()).await;
 
     assert_same_content(&cluster.nodes).await;
     let content = cluster.nodes[0].get("/quorlite/hash").await.json()["hash"].clone();
@@ -95,7 +85,7 @@ async fn auto_restore_survives_the_loss_of_the_first_leader() {
         r#"["CREATE TABLE t AS SELECT randomblob(15000000) AS v"]"#,
     )
     .await;
-    wait_until("no backup was made", || bucket.object("main.sqlite").is_some()).await;
+    wait_until("a backup", || bucket.object("main.sqlite").is_some()).await;
     let content = node.get("/quorlite/hash").await.json()["hash"].clone();
     node.stop().await;
 
@@ -181,7 +171,7 @@ async fn backup_skips_vacuum_when_disk_space_is_low() {
     let args = ["-auto-backup", path.to_str().unwrap(), "-disk-watermark", &watermark];
     let node = TestServer::spawn(&dir, &at, &args);
     node.wait_for_log("not enough disk space to vacuum the backup").await;
-    wait_until("no backup was made", || bucket.object("main.sqlite").is_some()).await;
+    wait_until("a backup", || bucket.object("main.sqlite").is_some()).await;
     let rejected = node.get("/db/backup?vacuum").await;
     assert!(rejected.body.contains("retry without `vacuum`"), "{}", rejected.body);
 }
@@ -194,7 +184,7 @@ async fn follower_is_ready_only_after_the_restore() {
     let node = TestServer::start(&dir, &["-auto-backup", path.to_str().unwrap()]).await;
     node.post_text("/db/execute", r#"["CREATE TABLE t AS SELECT 250 AS a"]"#)
         .await;
-    wait_until("no backup was made", || bucket.object("main.sqlite").is_some()).await;
+    wait_until("a backup", || bucket.object("main.sqlite").is_some()).await;
     node.stop().await;
 
     // A node that joins a cluster defers its download. When it becomes the leader, the restore stays pending for as

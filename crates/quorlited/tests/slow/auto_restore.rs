@@ -7,8 +7,9 @@ use fake_bucket::{Object, TestBucket};
 use hyper::Method;
 use launcher::{Addresses, TestServer};
 use serde_json::Value;
+use test_wait::wait_until;
 
-use crate::auto_backup::{wait_until, write_backup_config};
+use crate::auto_backup::write_backup_config;
 use crate::support::server::temp_data_dir;
 
 /// The backup's object name.
@@ -38,7 +39,7 @@ impl StoredBackup {
                 .await
                 .contains("error")
         );
-        wait_until("no backup was made", || bucket.object(BACKUP_NAME).is_some()).await;
+        wait_until("a backup", || bucket.object(BACKUP_NAME).is_some()).await;
         let content = node.get("/quorlite/hash").await.json()["hash"].clone();
         node.stop().await;
         Self { bucket, content }
@@ -109,7 +110,7 @@ fn has_unfinished_load(dir: &Path) -> bool {
 /// thread stalls, the load may already have finished.
 async fn wait_for_load_to_start(node: &TestServer, dir: &Path, content: &Value) {
     tokio::select! {
-        () = wait_until("no load was started", || has_unfinished_load(dir)) => {}
+        () = wait_until("the start of the load", || has_unfinished_load(dir)) => {}
         () = wait_for_content_hash(node, content) => {}
     }
 }
@@ -187,7 +188,7 @@ async fn cluster_that_skipped_its_restore_does_not_overwrite_the_backup() {
     let path = format!("/quorlite/backups/retire?history={}", &history[..16]);
     let retired = node.post(&path, "").await;
     assert_eq!(retired.status, 200, "{}", retired.body);
-    wait_until("no backup was made", || stored.object() != good).await;
+    wait_until("a backup", || stored.object() != good).await;
     node.stop().await;
 }
 

@@ -10,9 +10,10 @@ use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response};
 use hyper_util::rt::TokioIo;
-use launcher::{Addresses, TEST_TIMEOUT, TestResponse, TestServer};
+use launcher::{Addresses, TestResponse, TestServer};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
+use test_wait::{TEST_TIMEOUT, Wait, wait_for};
 use tokio::net::TcpListener;
 
 use crate::support::cluster::TestCluster;
@@ -85,15 +86,11 @@ impl TestWebhook {
 
     /// Waits until at least `count` change groups have arrived, and returns all groups. A group contains the row
     /// changes of one write.
-    async fn wait_for_groups(&self, count: usize, server: &TestServer) -> Vec<Value> {
-        let arrived = async {
-            let mut ticker = tokio::time::interval(Duration::from_millis(10));
-            while self.groups().len() < count {
-                ticker.tick().await;
-            }
-        };
-        let arrived = tokio::time::timeout(TEST_TIMEOUT, arrived).await;
-        assert!(arrived.is_ok(), "only {:?} arrived:\n{}", self.groups(), server.log());
+    async fn wait_for_groups(&self, count: usize) -> Vec<Value> {
+        let wait = Wait::start();
+        while self.groups().len() < count {
+            wait.pause(format!("{count} groups: {:?}", self.groups())).await;
+        }
         self.groups()
     }
 }
@@ -117,7 +114,7 @@ async fn write_is_delivered_to_a_webhook() {
     let body = r#"[["INSERT INTO t(name) VALUES(?)", "x"], ["UPDATE t SET name='y'"], ["DELETE FROM t"]]"#;
     let written = server.post_text("/db/execute?raft_index", body).await;
     let index = serde_json::from_str::<Value>(&written).unwrap()["raft_index"].clone();
-    let groups = sink.wait_for_groups(1, &server).await;
+    let groups = sink.wait_for_groups(1).await;
     let time = &groups[0]["commit_timestamp"];
     assert!(time.as_i64().unwrap() > 1_700_000_000_000, "{time}");
     let row = |name: &str| json!({"id": 1, "name": name});
@@ -145,16 +142,8 @@ async fn write_is_delivered_to_stdout() {
         .post_text("/db/execute", r#"["INSERT INTO t(name) VALUES('x')"]"#)
         .await;
     let found = |text: String| text.lines().find(|line| line.starts_with('{')).map(str::to_owned);
-    let mut ticker = tokio::time::interval(Duration::from_millis(10));
-    let line = tokio::time::timeout(TEST_TIMEOUT, async {
-        loop {
-            match found(std::fs::read_to_string(&out).unwrap()) {
-                Some(line) => return line,
-                None => ticker.tick().await,
-            };
-        }
-    });
-    let document: Value = serde_json::from_str(&line.await.unwrap()).unwrap();
+    let line = wait_for("a document", || found(std::fs::read_to_string(&out).unwrap())).await;
+    let document: Value = serde_json::from_str(&line).unwrap();
     assert_eq!(
         document["payload"][0]["events"][0]["after"],
         json!({"id": 1, "name": "x"})
@@ -186,7 +175,7 @@ async fn delivery_is_complete_and_ordered_after_failures_and_a_crash() {
         }
     }
     sink.set_mode(WebhookMode::Healthy);
-    sink.wait_for_groups(30, &server).await;
+    sink.wait_for_groups(30).await;
     server
         .wait_for("/status?key=cdc.highwater_mark", |response| {
             response.json() == indexes[29]
@@ -233,7 +222,7 @@ async fn new_leader_delivers_pending_changes() {
     };
     second.post_text("/db/execute", CREATE_TABLE).await;
     let mut indexes = insert_rows(second, 10).await;
-    let groups = sink.wait_for_groups(10, first).await;
+    let groups = sink.wait_for_groups(10).await;
     for node in &cluster.nodes {
         // Followers also learn the high-water mark, which is the index of the last delivered entry.
         let is_last = |response: &TestResponse| response.json() == indexes[9];
@@ -463,7 +452,7 @@ async fn cdc_reenables_capture_and_disabling_capture_ends_live_queries() {
     let sending = TestServer::start(&dir, &["-cdc-config", &sink.url]).await;
     sending.post_text("/db/execute", CREATE_TABLE).await;
     insert_rows(&sending, 1).await;
-    sink.wait_for_groups(1, &sending).await;
+    sink.wait_for_groups(1).await;
     sending.post_text("/quorlite/settings", off).await;
     // A node with `-cdc-config` re-enables change capture automatically.
     let is_on = |response: &TestResponse| response.json()["changes"] == true;

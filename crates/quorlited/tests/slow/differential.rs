@@ -19,7 +19,6 @@ mod oracle;
 use std::fmt::Write as _;
 use std::ops::Range;
 use std::panic::AssertUnwindSafe;
-use std::path::Path;
 use std::process::Command;
 
 use futures_util::FutureExt as _;
@@ -221,7 +220,7 @@ async fn compare_sessions(cluster: &TestCluster, seed: u64) {
 
 /// Returns a command that runs `quorlite`.
 fn shell_command() -> Command {
-    let shell = Path::new(env!("CARGO_BIN_EXE_quorlited")).with_file_name("quorlite");
+    let shell = launcher::find_program("quorlite");
     assert!(
         shell.exists(),
         "{} is missing: cargo build -p quorlite",

@@ -4,7 +4,6 @@ mod name_server;
 pub mod stores;
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use crate::auto_backup::write_backup_config;
 use crate::support::server::{temp_data_dir, write_users_file};
@@ -12,9 +11,6 @@ use fake_bucket::TestBucket;
 use launcher::{Addresses, TestServer, free_port};
 use name_server::NameServer;
 use stores::FakeKvStore;
-
-/// How long a node may take to become ready. Discovery and elections may each need several rounds.
-const READY_TIMEOUT: Duration = Duration::from_secs(100);
 
 /// The directory, addresses and arguments of a node, so that it can be restarted.
 struct Machine {
@@ -46,8 +42,7 @@ impl Machine {
 async fn wait_for_cluster(nodes: &[TestServer]) -> String {
     let mut ids = Vec::new();
     for node in nodes {
-        node.wait_for_with_timeout("/readyz", READY_TIMEOUT, |response| response.status == 200)
-            .await;
+        node.wait_ready().await;
         node.wait_for("/status?key=store.nodes", |response| {
             response
                 .json()

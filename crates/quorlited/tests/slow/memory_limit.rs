@@ -7,8 +7,9 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use http_wire::{Request, Response};
 use hyper::Method;
-use launcher::{TEST_TIMEOUT, TestServer};
+use launcher::TestServer;
 use serde_json::{Value, json};
+use test_wait::TEST_TIMEOUT;
 
 use crate::support::server::{assert_same_content, temp_data_dir};
 

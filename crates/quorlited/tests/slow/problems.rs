@@ -14,6 +14,7 @@ use launcher::{Addresses, TestServer};
 use rcgen::{CertificateParams, KeyPair};
 use serde_json::{Value, json};
 use store::problems::ProblemKind;
+use test_wait::Wait;
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio::time::Instant;
 
@@ -22,9 +23,6 @@ use crate::changes::{TestWebhook, WebhookMode};
 use crate::discovery::stores::FakeKvStore;
 use crate::support::cluster::TestCluster;
 use crate::support::server::{temp_data_dir, write_users_file};
-
-/// How long a scenario waits for a problem to appear or disappear, which leaves time for a busy machine.
-const PROBLEM_TIMEOUT: Duration = Duration::from_secs(90);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -107,10 +105,9 @@ impl Expected {
 
     /// Waits until the listed problems of this kind satisfy `condition`, and returns them.
     async fn wait_until(self, node: &TestServer, condition: impl Fn(&[Value]) -> bool) -> Vec<Value> {
-        let deadline = Instant::now() + PROBLEM_TIMEOUT;
-        let mut ticker = tokio::time::interval(POLL_INTERVAL);
+        let wait = Wait::start();
         loop {
-            assert!(ticker.tick().await < deadline, "{:?}: {}", self.0, node.log());
+            wait.pause(format!("a change of {:?}", self.0)).await;
             let Ok(response) = node.try_send(Method::GET, "/quorlite/problems", &[], "").await else {
                 continue;
             };

@@ -2,10 +2,11 @@
 
 use std::path::PathBuf;
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use launcher::{TEST_TIMEOUT, TestServer};
+use launcher::TestServer;
 use net::{Channel, Dial as _, NodeSecrets, TcpTransport};
+use test_wait::Wait;
 use tokio::runtime::Handle;
 
 /// Runs `quorlited` to completion, and returns its exit code, standard output and standard error.
@@ -34,8 +35,7 @@ pub fn send_get(server: &TestServer, target: &str, headers: &[(&str, &str)]) -> 
 
 /// Waits until all nodes report the same applied index and content hash.
 pub async fn assert_same_content(nodes: &[TestServer]) {
-    let deadline = Instant::now() + TEST_TIMEOUT;
-    let mut ticker = tokio::time::interval(Duration::from_millis(10));
+    let wait = Wait::start();
     // Query every node in each round, because any of them may be behind, and an election appends another entry.
     loop {
         let mut hashes = Vec::new();
@@ -46,8 +46,7 @@ pub async fn assert_same_content(nodes: &[TestServer]) {
         if hashes.iter().all(|hash| hash.0 == 200 && hash.1 == hashes[0].1) {
             return;
         }
-        assert!(Instant::now() < deadline, "{hashes:?}\n{}", nodes[0].log());
-        ticker.tick().await;
+        wait.pause(format!("identical content: {hashes:?}")).await;
     }
 }
 

@@ -6,8 +6,9 @@ use http_body_util::{BodyExt, Empty};
 use hyper::Request;
 use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
-use launcher::{TEST_TIMEOUT, TestServer};
+use launcher::TestServer;
 use serde_json::{Value, json};
+use test_wait::TEST_TIMEOUT;
 use tokio::net::TcpStream;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::{WebSocketStream, client_async};
@@ -52,7 +53,7 @@ impl JsonLineStream {
 
     /// Returns the next message. Skips all heartbeats except a change feed's first, because they depend on timing.
     pub async fn next(&mut self) -> Value {
-        let deadline = tokio::time::Instant::now() + 4 * TEST_TIMEOUT;
+        let deadline = tokio::time::Instant::now() + TEST_TIMEOUT;
         loop {
             if let Some(end) = self.rest.iter().position(|byte| *byte == b'\n') {
                 let line: Vec<u8> = self.rest.drain(..=end).collect();

@@ -2,11 +2,11 @@
 
 use std::io::Read;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
 
 use fake_bucket::{Object, TestBucket};
-use launcher::{TEST_TIMEOUT, TestServer};
+use launcher::TestServer;
 use serde_json::json;
+use test_wait::Wait;
 
 use crate::support::server::temp_data_dir;
 
@@ -62,17 +62,14 @@ async fn write_that_fills_the_disk_fails_and_frees_the_space() {
         "{written}"
     );
     // Retry the write, because the node checks the free disk space only periodically.
-    let deadline = Instant::now() + TEST_TIMEOUT;
+    let wait = Wait::start();
     loop {
         let response = server.post_text("/db/execute", r#"["INSERT INTO b VALUES(1)"]"#).await;
         if response.contains(r#""rows_affected":1"#) {
             break;
         }
-        assert!(
-            response.contains("nearly full") && Instant::now() < deadline,
-            "{response}\n{}",
-            server.log()
-        );
+        assert!(response.contains("nearly full"), "{response}");
+        wait.pause("free disk space").await;
     }
     server.stop().await;
 }
@@ -219,10 +216,9 @@ async fn pinned_wal_leaves_room_for_its_checkpoint() {
     assert!(free_mib > 80, "{free_mib} MiB are left for the checkpoint and the log");
 
     assert!(reader.wait().unwrap().success());
-    let deadline = Instant::now() + TEST_TIMEOUT;
+    let wait = Wait::start();
     while let Err(response) = try_write(&server, insert).await {
-        assert!(Instant::now() < deadline, "{response}\n{}", server.log());
-        tokio::time::sleep(Duration::from_millis(50)).await;
+        wait.pause(format!("a successful write: {response}")).await;
     }
     server.stop().await;
 }

@@ -139,13 +139,8 @@ fn install_drizzle() {
 
 /// Runs a script in new Linux namespaces. When the shell exits, the kernel kills every process that the script started.
 fn run_shell_session(dir: &Path, script: &str) -> std::process::Output {
-    let programs = Path::new(env!("CARGO_BIN_EXE_quorlited")).parent().unwrap();
-    let shell = programs.join("quorlite");
-    assert!(
-        shell.exists(),
-        "{} is missing: cargo build -p quorlite",
-        shell.display()
-    );
+    let shell = launcher::find_program("quorlite");
+    let programs = shell.parent().unwrap();
     let path = format!("{}:{}", programs.display(), std::env::var("PATH").unwrap());
     Command::new("timeout")
         .args([

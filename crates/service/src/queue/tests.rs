@@ -11,6 +11,7 @@ use protocol::request::Statement;
 use sqlite::disk::{self, FaultAction, FileFaults};
 use store::Node;
 use tempfile::TempDir;
+use test_wait::Wait;
 
 use super::{QueueResult, QueuedWrite};
 use crate::testing::{NoPeers, TEST_TIMEOUT, open_node, test_options};
@@ -85,10 +86,10 @@ async fn canceling_a_batch_drops_only_the_request_that_is_canceled_again() {
     let endless = "INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT max(x) FROM c";
     let endless = enqueue(&service, endless).await;
     let innocent = enqueue(&service, "INSERT INTO t VALUES(1)").await;
-    let mut poll = tokio::time::interval(Duration::from_millis(5));
+    let wait = Wait::start();
     let mut cancellations = 0;
     while cancellations < 2 {
-        poll.tick().await;
+        wait.pause("two cancellations").await;
         let active = node.proposal_queue().active_writes();
         cancellations += active
             .iter()

@@ -6,6 +6,7 @@ use futures_util::{StreamExt, stream};
 use metrics::Registry;
 use protocol::request::Statement;
 use protocol::rows::{RowEncoder, replay};
+use test_wait::wait_until;
 
 use super::admission::AdmissionError;
 use super::{Reads, SlowQueryLog, render};
@@ -170,10 +171,7 @@ async fn slow_client_receives_full_result_from_spill_file() {
     };
     let mut slow_body = chunks.next().await.unwrap().unwrap().to_vec();
     // Consume nothing more until the read has finished.
-    let mut poll = tokio::time::interval(Duration::from_millis(5));
-    while reads.spilled.get() == 0 {
-        poll.tick().await;
-    }
+    wait_until("the spilled result", || reads.spilled.get() > 0).await;
     while let Some(chunk) = chunks.next().await {
         let chunk = chunk.unwrap();
         // Each chunk must be decodable on its own, because other nodes and the libSQL front end decode chunks

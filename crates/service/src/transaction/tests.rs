@@ -5,6 +5,7 @@ use std::time::Duration;
 use auth::{AccessControl, Credentials, Permission};
 use protocol::request::{OutcomeKind, RequestKind, Statement, StatementResult, Value};
 use protocol::rows::RowEncoder;
+use test_wait::wait_until;
 
 use super::{BeginTransaction, TransactionMode, TransactionToken};
 use crate::open_transactions::capacity::EVICTION_IDLE_MIN;
@@ -187,12 +188,7 @@ async fn idle_transaction_is_aborted() {
     })
     .await;
     let token = client.begin(TransactionMode::Deferred).await;
-    let aborted = async {
-        while client.count_ended("aborted") == 0 {
-            tokio::task::yield_now().await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, aborted).await.unwrap();
+    wait_until("the abort", || client.count_ended("aborted") > 0).await;
     let error = client.run_statement(token, COUNT_SQL).await.unwrap_err();
     assert!(error.to_string().contains("idle for 1ms"), "{error}");
 }

@@ -300,7 +300,13 @@ async fn database_without_its_wal_can_be_booted_on_a_new_node() {
 /// rebuild the database, because the file that the boot entry refers to is gone.
 #[tokio::test(flavor = "multi_thread")]
 async fn node_resyncs_if_log_cannot_rebuild_the_database() {
-    let mut cluster = Cluster::form_with(&["a"], configure_frequent_consistency_checks).await;
+    // The test stops the leader, so it needs the default election timeout.
+    let mut cluster = Cluster::form_with_runner(
+        store::environment::Runner::Threads,
+        &["a"],
+        configure_frequent_consistency_checks,
+    )
+    .await;
     let node = cluster.leader().await;
     execute_ok(&node, &["CREATE TABLE before(id)"]).await;
     let other = tempfile::tempdir().unwrap();

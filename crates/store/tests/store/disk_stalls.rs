@@ -107,7 +107,7 @@ impl LogFile for StallingFile {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn writes_survive_disk_stall_longer_than_election_timeout() {
-    let cluster = Cluster::form(&["a", "b", "c"]).await;
+    let cluster = Cluster::form_with_elections(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
     execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     cluster.network.stall.set_stalled(true);

@@ -13,8 +13,8 @@ use store::{Error, Node};
 
 use crate::check::run_check;
 use crate::support::{
-    Cluster, Fault, POLL_INTERVAL, TIMEOUT, config, execute, execute_ok, installed_snapshots, make_read_request, query,
-    reopen, wait_for,
+    Cluster, Fault, TIMEOUT, config, execute, execute_ok, installed_snapshots, make_read_request, query, reopen,
+    wait_for,
 };
 
 /// A write that exceeds node c's limit on the size of a value. It fails on node c and succeeds on the other nodes.
@@ -412,7 +412,7 @@ async fn follower_resyncs_if_an_entry_never_finishes_on_its_database() {
     // take long on a busy machine, so use a generous deadline.
     let node_c = node_named(&cluster, "c");
     let deadline = tokio::time::Instant::now() + 3 * TIMEOUT;
-    let mut poll = tokio::time::interval(POLL_INTERVAL);
+    let mut poll = tokio::time::interval(std::time::Duration::from_millis(100));
     while node_c.applied() < last {
         assert!(poll.tick().await < deadline, "{:?}", node_c.status());
     }

@@ -332,7 +332,7 @@ async fn third_concurrent_load_evicts_the_least_recently_used_load() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pending_load_survives_restarts_log_purges_and_node_joins() {
-    let mut cluster = Cluster::form(&["a", "b", "c"]).await;
+    let mut cluster = Cluster::form_with_elections(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
     let file = make_database_file(1).await;
     let id = leader.writer().generate_random_id();

@@ -10,16 +10,16 @@ use store::config::Config;
 use store::member::{AddMemberOutcome, Leadership, NodeId, RemovalPolicy};
 use store::node::Node;
 use store::recovery::new_membership;
+use test_wait::Wait;
 
 use crate::crashes::copy_dir;
 use crate::support::{
-    Cluster, Fault, POLL_INTERVAL, TIMEOUT, TestNetwork, config, execute, execute_ok, open, query, remove_member_ok,
-    reopen, wait_for,
+    Cluster, Fault, TIMEOUT, TestNetwork, config, execute, execute_ok, open, query, remove_member_ok, reopen, wait_for,
 };
 
 #[tokio::test(flavor = "multi_thread")]
 async fn removed_leader_steps_down_and_rejects_weak_reads() {
-    let mut cluster = Cluster::form(&["a", "b", "c"]).await;
+    let mut cluster = Cluster::form_with_elections(&["a", "b", "c"]).await;
     let removed = cluster.leader().await;
     execute_ok(&removed, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     remove_member_ok(&removed, &removed.peer().name).await;
@@ -116,7 +116,7 @@ async fn node_that_rejoins_during_its_removal_remains_a_member() {
         () = wait_for("the start of the removal", || leader.status().is_changing_membership.then_some(())) => {}
     }
     let rejoin = async {
-        let mut poll = tokio::time::interval(POLL_INTERVAL);
+        let wait = Wait::start();
         while cluster
             .leader()
             .await
@@ -125,7 +125,7 @@ async fn node_that_rejoins_during_its_removal_remains_a_member() {
             .await
             .is_err()
         {
-            poll.tick().await;
+            wait.pause("the rejoin").await;
         }
     };
     let (outcome, restarted) = tokio::join!(tokio::time::timeout(TIMEOUT, rejoin), reopen(stopped, &cluster.network));

@@ -11,7 +11,7 @@ use crate::support::{Cluster, Fault, TIMEOUT, config, execute, execute_ok, open_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn heartbeats_work_when_connect_time_exceeds_heartbeat_interval() {
-    let cluster = Cluster::form(&["a", "b", "c"]).await;
+    let cluster = Cluster::form_with_elections(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
     execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     // Make new connections slow. The leadership transfer below forces the new leader to open such connections.
@@ -67,7 +67,7 @@ async fn unreachable_peer_does_not_block_log_purge() {
 #[tokio::test(flavor = "multi_thread")]
 async fn stopped_follower_does_not_delay_snapshots() {
     let mut cluster = Cluster::form_with(&["a", "b", "c"], |config| {
-        config.snapshot_entries = 64;
+        config.snapshot_entries = 16;
         config.catch_up_bytes_max = 0;
     })
     .await;
@@ -88,12 +88,12 @@ async fn stopped_follower_does_not_delay_snapshots() {
             execute_ok(&leader, &[&format!("INSERT INTO t VALUES({id})")]).await;
         }
     };
-    insert_rows(400).await;
+    insert_rows(100).await;
     leader.snapshots().take(Some(0)).await.expect("a snapshot");
-    wait_for("a purged log", || (leader.status().purged > 300).then_some(())).await;
+    wait_for("a purged log", || (leader.status().purged > 75).then_some(())).await;
     // The follower now needs a snapshot, but is unreachable.
     let before = leader.status().snapshot.index;
-    insert_rows(200).await;
+    insert_rows(50).await;
     wait_for("an automatic snapshot", || {
         (leader.status().snapshot.index > before).then_some(())
     })
@@ -102,7 +102,7 @@ async fn stopped_follower_does_not_delay_snapshots() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn paused_follower_blocks_neither_writes_nor_shutdown() {
-    let cluster = Cluster::form(&["a", "b", "c"]).await;
+    let cluster = Cluster::form_with_elections(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
     execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY, v BLOB)"]).await;
     let paused = cluster.follower().await;

@@ -14,8 +14,9 @@ use rusqlite::types::ValueRef;
 use rusqlite::{Connection, params};
 use store::Error;
 use store::node::transaction::{CommitOutcome, TransactionMode};
+use test_wait::Wait;
 
-use crate::support::{Cluster, POLL_INTERVAL, TIMEOUT, execute_ok, query};
+use crate::support::{Cluster, TIMEOUT, execute_ok, query};
 use crate::transactions::make_commit_key;
 
 const TRANSACTION_COUNT: usize = 80;
@@ -190,9 +191,8 @@ async fn random_transactions_match_plain_sqlite() {
     let mut random_below = |below: usize| random.next_u32() as usize % below;
     let mut committed = 0;
     let mut index = 0;
-    let mut poll = tokio::time::interval(POLL_INTERVAL);
-    let deadline = tokio::time::Instant::now() + TIMEOUT;
     for number in 0..TRANSACTION_COUNT {
+        let wait = Wait::start();
         let leader = cluster.leader().await;
         let mut followers = cluster.nodes.iter().filter(|node| node.peer() != leader.peer());
         let follower = followers.nth(number % 2).unwrap();
@@ -209,9 +209,7 @@ async fn random_transactions_match_plain_sqlite() {
                 match transaction.run(statement, RequestKind::Request, TIMEOUT).await {
                     // On a busy machine, the leader's lease can expire before the transaction starts. Retry until it is
                     // renewed.
-                    Err(Error::NotLeader { .. }) if results.is_empty() => {
-                        assert!(poll.tick().await < deadline, "no lease")
-                    }
+                    Err(Error::NotLeader { .. }) if results.is_empty() => wait.pause("a lease").await,
                     result => break result.unwrap(),
                 }
             };
@@ -242,7 +240,7 @@ async fn random_transactions_match_plain_sqlite() {
             match leader.transactions().commit(entry.clone(), TIMEOUT).await {
                 Ok(CommitOutcome::Committed(at)) => break at,
                 // The entry was definitely not appended, so it is safe to retry.
-                Err(Error::NotLeader { .. }) => assert!(poll.tick().await < deadline, "no lease"),
+                Err(Error::NotLeader { .. }) => wait.pause("a lease").await,
                 outcome => panic!("{number}: {outcome:?}"),
             }
         };

@@ -21,7 +21,7 @@ pub fn make_recovery_voters(names: &[&str]) -> Option<Vec<RecoveryMember>> {
 
 /// Forms a cluster, inserts three rows and stops every node. Returns the configurations for restarting them.
 async fn form_and_stop_cluster(names: &[&str]) -> (Cluster, Vec<Config>) {
-    let mut cluster = Cluster::form(names).await;
+    let mut cluster = Cluster::form_with_elections(names).await;
     let leader = cluster.leader().await;
     let reply = execute_ok(
         &leader,
@@ -114,7 +114,7 @@ async fn survivor_without_database_recovers_from_its_log() {
 /// an uncommitted entry. The acknowledged write must survive recovery.
 #[tokio::test(flavor = "multi_thread")]
 async fn recovery_keeps_a_write_that_only_one_survivor_has() {
-    let mut cluster = Cluster::form(&["a", "b", "c", "d"]).await;
+    let mut cluster = Cluster::form_with_elections(&["a", "b", "c", "d"]).await;
     let leader = cluster.leader().await;
     let reply = execute_ok(
         &leader,
@@ -152,7 +152,7 @@ async fn recovery_keeps_a_write_that_only_one_survivor_has() {
 /// own last entry.
 #[tokio::test(flavor = "multi_thread")]
 async fn lagging_survivor_receives_snapshot() {
-    let mut cluster = Cluster::form(&["a", "b", "c"]).await;
+    let mut cluster = Cluster::form_with_elections(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
     let reply = execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     cluster.assert_converged(reply.index).await;

@@ -73,7 +73,7 @@ async fn wait_for_more_entries(node: &Node, count: u64) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn full_cluster_restart_loses_no_writes() {
-    let mut cluster = Cluster::form(&["a", "b", "c"]).await;
+    let mut cluster = Cluster::form_with_elections(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
     execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     let workload = Workload::start(&leader);
@@ -175,7 +175,7 @@ async fn new_node_receives_snapshot_under_load() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn leader_shutdown_under_load_loses_no_acknowledged_writes() {
-    let mut cluster = Cluster::form(&["a", "b", "c"]).await;
+    let mut cluster = Cluster::form_with_elections(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
     execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     let workload = Workload::start(&leader);

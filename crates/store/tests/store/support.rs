@@ -23,15 +23,16 @@ use store::member::{Leadership, Peer, RemovalPolicy};
 use store::node::ReadRequest;
 use store::{Error, Node};
 use tempfile::TempDir;
+use test_wait::Wait;
 use tokio::sync::mpsc;
 
 use crate::conditions::{Conditions, delay, relay_frames};
 use crate::disk_stalls::{Stall, StallingDisk};
 
-/// How long a test waits for a condition before it fails.
-pub const TIMEOUT: Duration = Duration::from_secs(120);
+pub use test_wait::{TEST_TIMEOUT as TIMEOUT, wait_for};
 
-pub const POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// An election timeout that a healthy node does not reach, even on a saturated machine.
+const LONG_ELECTION_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A network fault that affects connections to one address.
 #[derive(Clone, Copy, Debug)]
@@ -55,6 +56,8 @@ pub enum Fault {
 pub struct TestNetwork {
     nodes: Mutex<HashMap<String, Node>>,
     faults: Mutex<HashMap<String, Fault>>,
+    /// Overrides the election timeout of every node, including nodes that join or restart later.
+    election_timeout: Option<Duration>,
     /// Stalls the log fsyncs of all nodes.
     pub stall: Arc<Stall>,
     /// Delay between applying a batch and reporting it to Raft.
@@ -218,7 +221,10 @@ pub async fn open(config: Config, network: &Arc<TestNetwork>) -> Result<Node, Er
     open_with_runner(Runner::Threads, config, network).await
 }
 
-pub async fn open_with_runner(runner: Runner, config: Config, network: &Arc<TestNetwork>) -> Result<Node, Error> {
+pub async fn open_with_runner(runner: Runner, mut config: Config, network: &Arc<TestNetwork>) -> Result<Node, Error> {
+    if let Some(timeout) = network.election_timeout {
+        config.election_timeout = timeout;
+    }
     let host = Arc::new(TestHost {
         network: network.clone(),
         name: config.name.clone(),
@@ -253,6 +259,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
+    /// Forms a cluster in real time, whose leader changes only if the test transfers leadership.
     pub async fn form(names: &[&str]) -> Self {
         Self::form_with(names, |_| {}).await
     }
@@ -263,14 +270,33 @@ impl Cluster {
         Self::form_with_runner(Runner::Inline, names, |_| {}).await
     }
 
-    /// Forms a cluster, applying `change` to each node's configuration.
+    /// Like [`Self::form`], but applies `change` to each node's configuration.
     pub async fn form_with(names: &[&str], change: impl Fn(&mut Config)) -> Self {
-        Self::form_with_runner(Runner::Threads, names, change).await
+        let network = TestNetwork {
+            election_timeout: Some(LONG_ELECTION_TIMEOUT),
+            ..TestNetwork::default()
+        };
+        Self::form_on_network(network, Runner::Threads, names, change).await
     }
 
-    /// Like [`Self::form_with`], but `runner` determines where the nodes do their blocking work.
+    /// Forms a cluster in real time with the default timeouts, for a test of elections or failure detection. On a busy
+    /// machine, its leader can change at any time.
+    pub async fn form_with_elections(names: &[&str]) -> Self {
+        Self::form_with_runner(Runner::Threads, names, |_| {}).await
+    }
+
+    /// Forms a cluster with the default timeouts. `runner` determines where the nodes do their blocking work.
     pub async fn form_with_runner(runner: Runner, names: &[&str], change: impl Fn(&mut Config)) -> Self {
-        let network = Arc::new(TestNetwork::default());
+        Self::form_on_network(TestNetwork::default(), runner, names, change).await
+    }
+
+    async fn form_on_network(
+        network: TestNetwork,
+        runner: Runner,
+        names: &[&str],
+        change: impl Fn(&mut Config),
+    ) -> Self {
+        let network = Arc::new(network);
         let mut nodes = Vec::new();
         let mut dirs = Vec::new();
         for name in names {
@@ -346,18 +372,6 @@ impl Cluster {
     }
 }
 
-/// Polls `probe` until it returns a value. Panics after [`TIMEOUT`], with a message that names `what`.
-pub async fn wait_for<T>(what: &str, mut probe: impl FnMut() -> Option<T>) -> T {
-    let deadline = tokio::time::Instant::now() + TIMEOUT;
-    let mut poll = tokio::time::interval(POLL_INTERVAL);
-    loop {
-        if let Some(found) = probe() {
-            return found;
-        }
-        assert!(poll.tick().await < deadline, "no {what} within {TIMEOUT:?}");
-    }
-}
-
 pub async fn execute(node: &Node, statements: &[&str]) -> Result<WriteReply, Error> {
     let statements = statements.iter().map(|sql| Statement::new(*sql)).collect();
     node.writer()
@@ -367,13 +381,12 @@ pub async fn execute(node: &Node, statements: &[&str]) -> Result<WriteReply, Err
 
 /// Executes `statements` and asserts that none of them fails.
 pub async fn execute_ok(node: &Node, statements: &[&str]) -> WriteReply {
-    let mut poll = tokio::time::interval(POLL_INTERVAL);
-    let deadline = tokio::time::Instant::now() + TIMEOUT;
+    let wait = Wait::start();
     let reply = loop {
         match execute(node, statements).await {
             // The leader lost contact with its quorum on a busy machine. The write was definitely not appended, so it is safe to
             // retry.
-            Err(Error::NotLeader { leader: None }) => assert!(poll.tick().await < deadline, "no lease"),
+            Err(Error::NotLeader { leader: None }) => wait.pause("a lease").await,
             result => break result.expect("write accepted"),
         }
     };
@@ -405,19 +418,18 @@ pub async fn remove_member_ok(leader: &Node, name: &str) {
 }
 
 /// Repeats `request` while the leader rejects it because a peer did not respond in time, which happens to
-/// healthy peers on a busy machine. Returns the last result after [`TIMEOUT`].
+/// healthy peers on a busy machine.
 async fn retry_while_peers_are_slow<F: Future<Output = Result<(), Error>>>(
     request: impl Fn() -> F,
 ) -> Result<(), Error> {
-    let deadline = tokio::time::Instant::now() + TIMEOUT;
-    let mut poll = tokio::time::interval(POLL_INTERVAL);
+    let wait = Wait::start();
     loop {
         let result = request().await;
         let is_peer_slow = matches!(&result, Err(Error::Membership(message)) if message.contains("not respond"));
-        if !is_peer_slow || tokio::time::Instant::now() >= deadline {
+        if !is_peer_slow {
             return result;
         }
-        poll.tick().await;
+        wait.pause(format!("responsive peers: {result:?}")).await;
     }
 }
 
@@ -434,7 +446,7 @@ pub fn make_read_request(level: ReadLevel) -> ReadRequest {
 /// Inserts rows with consecutive IDs, starting at `first`, until `stop` is set or a write has an unknown outcome.
 pub async fn insert_until_stopped(node: Node, first: u64, stop: Arc<AtomicBool>) -> InsertOutcomes {
     let mut inserted = InsertOutcomes::default();
-    let mut poll = tokio::time::interval(POLL_INTERVAL);
+    let mut backoff = tokio::time::interval(Duration::from_millis(5));
     let mut id = first;
     while !stop.load(Ordering::Relaxed) {
         match execute(&node, &[&format!("INSERT INTO t(id) VALUES({id})")]).await {
@@ -451,7 +463,7 @@ pub async fn insert_until_stopped(node: Node, first: u64, stop: Arc<AtomicBool>)
                 | Error::NotReady,
             ) => {
                 inserted.rejected.push(id);
-                poll.tick().await;
+                backoff.tick().await;
             }
             Err(Error::LeadershipLost | Error::ApplyTimeout | Error::Stopped(_)) => {
                 inserted.unknown.push(id);
@@ -537,12 +549,11 @@ pub async fn reopen(config: Config, network: &Arc<TestNetwork>) -> Node {
 
 /// Like [`reopen`], but `runner` determines where the node does its blocking work.
 pub async fn reopen_with_runner(runner: Runner, config: Config, network: &Arc<TestNetwork>) -> Node {
-    let deadline = tokio::time::Instant::now() + TIMEOUT;
-    let mut poll = tokio::time::interval(POLL_INTERVAL);
+    let wait = Wait::start();
     loop {
         match open_with_runner(runner, config.clone(), network).await {
             Ok(node) => return node,
-            Err(Error::DataDirLocked(_)) => assert!(poll.tick().await < deadline, "still locked after {TIMEOUT:?}"),
+            Err(Error::DataDirLocked(_)) => wait.pause("the directory's lock").await,
             Err(error) => panic!("reopen: {error:?}"),
         }
     }

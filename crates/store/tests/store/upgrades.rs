@@ -14,7 +14,7 @@ fn verified_index(node: &Node) -> Option<u64> {
 #[tokio::test(flavor = "multi_thread")]
 async fn replicas_are_verified_after_the_last_node_is_upgraded() {
     let names = ["a", "b", "c"];
-    let mut cluster = Cluster::form(&names).await;
+    let mut cluster = Cluster::form_with_elections(&names).await;
     let mut last_mixed_write = 0;
     for name in names {
         let sql = format!("CREATE TABLE {name}(x)");

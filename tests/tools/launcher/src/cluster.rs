@@ -2,10 +2,10 @@
 
 use anyhow::{Context as _, Result};
 use http_wire::Request;
+use test_wait::poll_until;
 
 use crate::node::Node;
 use crate::ports::Addresses;
-use crate::process::poll_until;
 
 /// A cluster of server processes, whose node IDs are `n1`, `n2` and so on.
 pub struct ProcessCluster {

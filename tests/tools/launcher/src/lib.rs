@@ -8,8 +8,8 @@
 //! | [`SupervisedNode`] | a [`Node`] that is restarted whenever it exits |
 //! | [`ServerProcess`] | tools that build their own command line, and must not panic |
 //!
-//! Each of them kills its processes when it is dropped, so a failed test leaves no server running. The system tests
-//! that are written in Python use their own fixtures instead.
+//! Each of them kills its processes when it is dropped or the test run is killed, and prints their logs if the test
+//! fails. The system tests that are written in Python use their own fixtures instead.
 
 #![allow(clippy::unwrap_used, reason = "a test's failure is a panic")]
 
@@ -17,14 +17,17 @@ mod cluster;
 mod node;
 mod ports;
 mod process;
+mod programs;
 mod supervisor;
 mod test_server;
+mod watcher;
 
 pub use rustix::process::Signal;
 
 pub use cluster::ProcessCluster;
 pub use node::{Node, rqlite_command};
 pub use ports::{Addresses, free_port};
-pub use process::{ServerProcess, is_ready, poll_until};
+pub use process::{ServerProcess, is_ready};
+pub use programs::find_program;
 pub use supervisor::SupervisedNode;
-pub use test_server::{TEST_TIMEOUT, TestResponse, TestServer};
+pub use test_server::{TestResponse, TestServer};

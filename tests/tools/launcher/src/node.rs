@@ -10,7 +10,8 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::ports::Addresses;
-use crate::process::{ServerProcess, find_program};
+use crate::process::ServerProcess;
+use crate::programs::find_program;
 
 /// A running node.
 pub struct Node {

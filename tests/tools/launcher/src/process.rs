@@ -4,19 +4,15 @@ use std::ffi::OsStr;
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::time::{Duration, Instant};
 
 use http_wire::Request;
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
+use test_wait::poll_until;
 
 use crate::ports::Addresses;
-
-/// Timeout for every wait. It is longer than any startup or election takes, even on a heavily loaded machine.
-const TIMEOUT: Duration = Duration::from_secs(60);
-
-const POLL_INTERVAL: Duration = Duration::from_millis(2);
+use crate::watcher::Watcher;
 
 const LOG_TAIL_LINES: usize = 5;
 
@@ -24,7 +20,10 @@ const LOG_TAIL_LINES: usize = 5;
 pub struct ServerProcess {
     command: Command,
     child: Child,
+    /// `None` after the process has been reaped.
+    watcher: Option<Watcher>,
     log: File,
+    prints_log: bool,
 }
 
 impl ServerProcess {
@@ -39,7 +38,15 @@ impl ServerProcess {
     ) -> io::Result<Self> {
         command.args(["-http-addr", &addresses.http, "-raft-addr", &addresses.raft]);
         command.arg("-stop-delay=0s").args(flags).arg(dir);
-        Self::spawn(command, tempfile::tempfile()?)
+        Self::spawn_for_test(command)
+    }
+
+    /// Runs a complete command line, and adds the process's standard error to the test's output when it is dropped. A
+    /// failing test thus also shows the logs of the nodes that it stopped earlier.
+    pub fn spawn_for_test(command: Command) -> io::Result<Self> {
+        let mut process = Self::spawn(command, tempfile::tempfile()?)?;
+        process.prints_log = true;
+        Ok(process)
     }
 
     /// Runs a complete command line, and writes the process's standard error to `log`. [`Self::log`] requires that the
@@ -47,7 +54,15 @@ impl ServerProcess {
     pub fn spawn(mut command: Command, log: File) -> io::Result<Self> {
         command.stdin(Stdio::null()).stdout(Stdio::null());
         let child = command.stderr(log.try_clone()?).spawn()?;
-        Ok(Self { command, child, log })
+        let mut process = Self {
+            command,
+            child,
+            watcher: None,
+            log,
+            prints_log: false,
+        };
+        process.watcher = Some(Watcher::start(&process.child)?);
+        Ok(process)
     }
 
     /// Returns the process ID.
@@ -73,7 +88,7 @@ impl ServerProcess {
     ///
     /// Fails if the process exits or the wait times out. The error includes the end of the server's log.
     pub fn wait_ready(&mut self, http_address: &str) -> io::Result<()> {
-        let outcome = poll_until("the server to become ready", || match self.child.try_wait() {
+        let outcome = poll_until("the server to become ready", || match self.try_wait() {
             Ok(None) => is_ready(http_address).then_some(Ok(())),
             Ok(Some(status)) => Some(Err(io::Error::other(format!("the server exited with {status}")))),
             Err(error) => Some(Err(error)),
@@ -106,12 +121,17 @@ impl ServerProcess {
 
     /// Returns the exit status, or `None` if the process is still running.
     pub fn try_wait(&mut self) -> io::Result<Option<ExitStatus>> {
-        self.child.try_wait()
+        let status = self.child.try_wait()?;
+        if status.is_some() {
+            self.watcher = None;
+        }
+        Ok(status)
     }
 
     /// Sends SIGKILL, unless the process has already exited, and waits for it to exit.
     pub fn kill(&mut self) -> io::Result<()> {
         self.child.kill()?;
+        self.watcher = None;
         self.child.wait().map(drop)
     }
 
@@ -124,31 +144,21 @@ impl ServerProcess {
     pub fn restart(&mut self) -> io::Result<()> {
         self.kill()?;
         self.child = self.command.spawn()?;
+        self.watcher = Some(Watcher::start(&self.child)?);
         Ok(())
     }
 }
 
 impl Drop for ServerProcess {
+    #[expect(
+        clippy::print_stderr,
+        reason = "the test harness shows this output if the test fails"
+    )]
     fn drop(&mut self) {
         let _ = self.kill();
-    }
-}
-
-/// Calls `poll` until it returns a value.
-///
-/// # Errors
-///
-/// Fails after one minute, with a message that includes `what`.
-pub fn poll_until<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> io::Result<T> {
-    let deadline = Instant::now() + TIMEOUT;
-    loop {
-        if let Some(value) = poll() {
-            return Ok(value);
+        if self.prints_log {
+            eprintln!("---- log of process {} ----\n{}", self.id(), self.log());
         }
-        if Instant::now() > deadline {
-            return Err(io::Error::other(format!("timed out waiting for {what}")));
-        }
-        std::thread::sleep(POLL_INTERVAL);
     }
 }
 
@@ -156,13 +166,4 @@ pub fn poll_until<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> io::Res
 pub fn is_ready(http_address: &str) -> bool {
     let response = Request::get("/readyz").send(http_address);
     response.is_ok_and(|response| response.status == 200)
-}
-
-/// Returns the path of a program of this workspace, e.g. `quorlited`, in the build that contains the running test.
-pub(crate) fn find_program(name: &str) -> PathBuf {
-    // Cargo places tests in a subdirectory of the directory of the programs.
-    let test = std::env::current_exe().unwrap();
-    let path = test.parent().unwrap().with_file_name(name);
-    assert!(path.exists(), "{} is missing: cargo build -p {name}", path.display());
-    path
 }

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 use std::process::{Command, ExitStatus};
-use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
@@ -11,18 +10,15 @@ use hyper::{HeaderMap, Method, Request};
 use hyper_util::rt::TokioIo;
 use rustix::process::{Resource, Signal, getrlimit, setrlimit};
 use serde_json::Value;
+use test_wait::{Wait, wait_for, wait_until};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 
 use crate::ports::Addresses;
-use crate::process::{ServerProcess, find_program};
-
-/// The default timeout for waiting on a condition.
-pub const TEST_TIMEOUT: Duration = Duration::from_secs(30);
-
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
+use crate::process::ServerProcess;
+use crate::programs::find_program;
 
 /// A server process, which is killed when dropped.
 pub struct TestServer {
@@ -136,12 +132,7 @@ impl TestServer {
 
     /// Waits until the log contains `text`.
     pub async fn wait_for_log(&self, text: &str) {
-        let deadline = Instant::now() + TEST_TIMEOUT;
-        let mut ticker = tokio::time::interval(POLL_INTERVAL);
-        while !self.log().contains(text) {
-            assert!(Instant::now() < deadline, "never logged {text}:\n{}", self.log());
-            ticker.tick().await;
-        }
+        wait_until(&format!("{text:?} in the log"), || self.log().contains(text)).await;
     }
 
     /// Sends the signal `name`, e.g. `TERM`.
@@ -160,15 +151,7 @@ impl TestServer {
 
     /// Waits for the process to exit.
     pub async fn wait_for_exit(&mut self) -> ExitStatus {
-        let deadline = Instant::now() + TEST_TIMEOUT;
-        let mut ticker = tokio::time::interval(POLL_INTERVAL);
-        loop {
-            if let Some(status) = self.process.try_wait().unwrap() {
-                return status;
-            }
-            assert!(Instant::now() < deadline, "still running:\n{}", self.log());
-            ticker.tick().await;
-        }
+        wait_for("the server to exit", || self.process.try_wait().unwrap()).await
     }
 
     /// Returns whether the process has exited, without waiting.
@@ -180,7 +163,7 @@ impl TestServer {
     pub async fn stop(mut self) {
         self.send_signal("TERM");
         let status = self.wait_for_exit().await;
-        assert!(status.success(), "{status}\n{}", self.log());
+        assert!(status.success(), "{status}");
     }
 
     /// Waits until `/readyz` returns 200.
@@ -189,30 +172,17 @@ impl TestServer {
     }
 
     /// Sends GET requests for `target` until a response satisfies `predicate`, and returns that response. Panics after
-    /// [`TEST_TIMEOUT`].
+    /// [`test_wait::TEST_TIMEOUT`].
     pub async fn wait_for(&self, target: &str, predicate: impl Fn(&TestResponse) -> bool) -> TestResponse {
-        self.wait_for_with_timeout(target, TEST_TIMEOUT, predicate).await
-    }
-
-    /// Like [`Self::wait_for`], but panics after `timeout`.
-    pub async fn wait_for_with_timeout(
-        &self,
-        target: &str,
-        timeout: Duration,
-        predicate: impl Fn(&TestResponse) -> bool,
-    ) -> TestResponse {
-        let deadline = Instant::now() + timeout;
-        let mut ticker = tokio::time::interval(POLL_INTERVAL);
-        let mut last = None;
-        while Instant::now() < deadline {
-            match self.try_send(Method::GET, target, &[], "").await {
+        let wait = Wait::start();
+        loop {
+            let last = match self.try_send(Method::GET, target, &[], "").await {
                 Ok(response) if predicate(&response) => return response,
-                Ok(response) => last = Some(response),
-                Err(_) => {}
-            }
-            ticker.tick().await;
+                Ok(response) => format!("{} {}", response.status, response.body),
+                Err(error) => error.to_string(),
+            };
+            wait.pause(format!("{}{target}: {last}", self.http)).await;
         }
-        panic!("timed out waiting for {target}: {last:?}\n{}", self.log());
     }
 
     /// Sends a GET request.
@@ -233,7 +203,7 @@ impl TestServer {
     /// Sends a GET request, asserts that it succeeds, and returns the body as bytes.
     pub async fn download(&self, target: &str) -> Bytes {
         let response = self.send_request_bytes(Method::GET, target, &[], Bytes::new()).await;
-        let (status, _, body) = response.unwrap_or_else(|error| panic!("{target}: {error}\n{}", self.log()));
+        let (status, _, body) = response.unwrap_or_else(|error| panic!("{target}: {error}"));
         assert_eq!(status, 200, "{target}");
         body
     }
@@ -241,15 +211,15 @@ impl TestServer {
     /// Sends a POST request with a binary body, and returns the status and the response body.
     pub async fn post_bytes(&self, target: &str, body: Bytes) -> (u16, String) {
         let response = self.send_request_bytes(Method::POST, target, &[], body).await;
-        let (status, _, body) = response.unwrap_or_else(|error| panic!("{target}: {error}\n{}", self.log()));
+        let (status, _, body) = response.unwrap_or_else(|error| panic!("{target}: {error}"));
         (status, String::from_utf8(body.to_vec()).unwrap())
     }
 
-    /// Sends a request on a new connection. Panics with the server's log if there is no response.
+    /// Sends a request on a new connection. Panics if there is no response.
     pub async fn send(&self, method: Method, target: &str, headers: &[(&str, &str)], body: &str) -> TestResponse {
         match self.try_send(method, target, headers, body).await {
             Ok(response) => response,
-            Err(error) => panic!("{target}: {error}\n{}", self.log()),
+            Err(error) => panic!("{target}: {error}"),
         }
     }
 

@@ -5,19 +5,25 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Child, Command, ExitCode, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use mutation::Mutation;
+use rustix::process::{Resource, Signal, getrlimit, setrlimit};
 
 use crate::oracle::grammar::STATEMENT_KINDS;
 use crate::plan::SimWorkload;
 use crate::run;
 
-/// A seed that runs longer than this is considered stuck. Time during which the parent process is suspended does not
-/// count.
-const SEED_TIMEOUT: Duration = Duration::from_secs(300);
+/// A seed that uses more CPU time than this is considered stuck. Unlike a deadline, this limit does not depend on the
+/// machine's load.
+const SEED_CPU_TIME_MAX: Duration = Duration::from_secs(300);
+
+/// The deadline for a deadlocked seed, which uses no CPU time. Time during which the parent process is suspended does
+/// not count.
+const SEED_TIMEOUT: Duration = Duration::from_secs(1800);
 
 /// If at least this many seeds pass, every expected fault and operation must have occurred in at least one of them.
 const COVERAGE_SEEDS_MIN: usize = 40;
@@ -169,6 +175,9 @@ pub fn run_seeds(seeds: Range<u64>, options: ExploreOptions) -> Result<ExitCode>
         std::thread::sleep(POLL_INTERVAL);
         for mut job in std::mem::take(&mut running) {
             match job.child.try_wait().context("could not wait for the seed's process")? {
+                Some(status) if status.signal() == Some(Signal::XCPU.as_raw()) => {
+                    tally.record_timeout(&job, &format!("{SEED_CPU_TIME_MAX:?} of CPU time"));
+                }
                 Some(status) => {
                     let output = job.read_output()?;
                     if options.runs_twice && status.success() && job.first_summary.is_none() {
@@ -185,7 +194,7 @@ pub fn run_seeds(seeds: Range<u64>, options: ExploreOptions) -> Result<ExitCode>
                     job.child
                         .wait()
                         .context("could not wait for the killed process of a seed that timed out")?;
-                    tally.record_timeout(&job);
+                    tally.record_timeout(&job, &format!("{SEED_TIMEOUT:?}"));
                 }
                 None => {
                     job.elapsed += POLL_INTERVAL;
@@ -205,6 +214,13 @@ pub fn run_seeds(seeds: Range<u64>, options: ExploreOptions) -> Result<ExitCode>
     } else {
         ExitCode::FAILURE
     })
+}
+
+/// Makes the kernel send SIGXCPU to this process, which runs one seed, when it exceeds `SEED_CPU_TIME_MAX`.
+pub fn limit_cpu_time() -> Result<()> {
+    let mut limit = getrlimit(Resource::Cpu);
+    limit.current = Some(SEED_CPU_TIME_MAX.as_secs());
+    setrlimit(Resource::Cpu, limit).context("could not limit the CPU time of the seed")
 }
 
 /// Returns the last line of a seed's output.
@@ -303,12 +319,9 @@ impl SeedResults {
     }
 
     #[expect(clippy::print_stdout, reason = "each seed's result is this program's output")]
-    fn record_timeout(&mut self, job: &SeedJob) {
+    fn record_timeout(&mut self, job: &SeedJob, limit: &str) {
         self.failed.push(job.seed);
-        println!(
-            "seed {} FAILED: the simulation did not finish within {SEED_TIMEOUT:?}",
-            job.seed
-        );
+        println!("seed {} FAILED: the simulation did not finish within {limit}", job.seed);
     }
 
     /// Adds the event counts from a summary line such as `seed 1 ok trace …: 2 kill, 3 reset`.

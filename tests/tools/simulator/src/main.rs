@@ -93,12 +93,11 @@ fn run_command() -> Result<ExitCode> {
         SimWorkload::Mixed
     };
     match (seed, seeds) {
-        (Some(seed), None) => run::run(
-            SimPlan::new(seed, workload, mutation),
-            mutation,
-            OutputOptions { prints_trace, log },
-            scratch,
-        ),
+        (Some(seed), None) => {
+            explore::limit_cpu_time()?;
+            let plan = SimPlan::new(seed, workload, mutation);
+            run::run(plan, mutation, OutputOptions { prints_trace, log }, scratch)
+        }
         (None, Some(seeds)) => explore::run_seeds(
             seeds,
             ExploreOptions {

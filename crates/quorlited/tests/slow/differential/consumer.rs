@@ -4,11 +4,12 @@
 //! the consumer times out. An incorrect message either fails to apply, or keeps the copy from matching after a later
 //! step.
 
-use launcher::{TEST_TIMEOUT, TestServer};
+use launcher::TestServer;
 use rusqlite::config::DbConfig;
 use rusqlite::types::Value as SqliteValue;
 use rusqlite::{Connection, params_from_iter};
 use serde_json::Value;
+use test_wait::TEST_TIMEOUT;
 
 use super::oracle::{Content, Oracle, read_content};
 use crate::support::streams::JsonLineStream;

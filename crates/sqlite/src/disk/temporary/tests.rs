@@ -1,8 +1,8 @@
 //! Tests incremental file deletion.
 
 use std::fs::{self, File};
-use std::thread;
-use std::time::{Duration, Instant};
+
+use test_wait::poll_until;
 
 use crate::disk::temporary::{FileRemover, REMOVAL_CHUNK_BYTES, TemporaryFile};
 
@@ -21,11 +21,8 @@ fn incremental_removal_does_not_truncate_hard_links() {
     fs::hard_link(&kept, dir_path.join("load")).unwrap();
     FileRemover::Incremental.remove(&dir_path).unwrap();
     assert!(!dir_path.exists(), "the directory is renamed immediately");
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while dir.path().join("scratch-deleting-7").exists() {
-        assert!(Instant::now() < deadline, "the directory was not deleted in time");
-        thread::yield_now();
-    }
+    let renamed = dir.path().join("scratch-deleting-7");
+    poll_until("the deletion", || (!renamed.exists()).then_some(())).unwrap();
     assert_eq!(fs::metadata(&kept).unwrap().len(), REMOVAL_CHUNK_BYTES + 1);
 }
 
@@ -52,9 +49,8 @@ fn large_temporary_file_is_truncated_on_drop() {
 
     drop(TemporaryFile::new(file));
 
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while fs::metadata(&path).unwrap().len() != 1 {
-        assert!(Instant::now() < deadline, "the file was not truncated in time");
-        thread::yield_now();
-    }
+    poll_until("the truncation", || {
+        (fs::metadata(&path).unwrap().len() == 1).then_some(())
+    })
+    .unwrap();
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use service::queue::BODY_BYTES_MAX;
+use test_wait::wait_until;
 
 use crate::tests::{TestResponse, TestServer};
 
@@ -207,11 +208,11 @@ async fn waiting_fails_only_if_a_write_that_was_in_the_queue_is_dropped() {
         .await;
     let create = r#"["CREATE TABLE t(a INTEGER PRIMARY KEY, b)", "INSERT INTO t(b) VALUES('b')"]"#;
     let elect_when_queued = async {
-        let mut poll = tokio::time::interval(Duration::from_millis(5));
         let metrics = &server.api.ingress.metrics;
-        while metrics.value("quorlite_queue_accepted_requests_total", &[]) != Some(3) {
-            poll.tick().await;
-        }
+        wait_until("three queued requests", || {
+            metrics.value("quorlite_queue_accepted_requests_total", &[]) == Some(3)
+        })
+        .await;
         server.node.as_ref().unwrap().bootstrap().await;
     };
     let (empty, write, ()) = tokio::join!(
