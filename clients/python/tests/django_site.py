@@ -10,7 +10,13 @@ from django.db import connections
 
 URLS = types.ModuleType("urls")
 
-settings.configure(DATABASES={}, ROOT_URLCONF=URLS, ALLOWED_HOSTS=["*"], SECRET_KEY="test")
+settings.configure(
+    DATABASES={},
+    INSTALLED_APPS=["django.contrib.contenttypes"],
+    ROOT_URLCONF=URLS,
+    ALLOWED_HOSTS=["*"],
+    SECRET_KEY="test",
+)
 django.setup()
 
 

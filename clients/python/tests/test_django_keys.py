@@ -4,6 +4,8 @@ import types
 import uuid
 
 import pytest
+from django.contrib.contenttypes.fields import GenericForeignKey
+from django.contrib.contenttypes.models import ContentType
 from django.db import IntegrityError, OperationalError, models, router, transaction
 from django.db.models.expressions import RawSQL
 
@@ -44,6 +46,22 @@ class Ticket(Base):
     id = models.TextField(primary_key=True, db_default=RawSQL("hex(randomblob(8))", ()))
 
 
+class Digest(Base):
+    id = models.BinaryField(primary_key=True)
+
+
+class Invoice(Base):
+    id = models.BigAutoField(primary_key=True)
+    digest = models.ForeignKey(Digest, models.CASCADE)
+
+
+class Note(Base):
+    id = models.BigAutoField(primary_key=True)
+    content_type = models.ForeignKey(ContentType, models.CASCADE)
+    object_id = models.TextField(null=True)
+    subject = GenericForeignKey()
+
+
 ORDERS = Order.objects.db_manager("db")
 LINES = Line.objects.db_manager("db")
 
@@ -53,7 +71,7 @@ def db(add_database, quorlite_url, monkeypatch):
     monkeypatch.setattr(router, "routers", [types.SimpleNamespace(db_for_write=lambda *_, **__: "db")])
     db = add_database("db", quorlite_url, transaction_mode="CONCURRENT")
     with db.schema_editor() as editor:
-        for model in (Order, Gift, Line, Card, Token, Ticket):
+        for model in (Order, Gift, Line, Card, Token, Ticket, Digest, Invoice):
             editor.create_model(model)
     return db
 
@@ -90,6 +108,37 @@ def test_retry_inserts_again_and_copies_the_new_key(run_with_conflict, insert):
     line = Line(order=order)
     run_with_conflict(lambda: (insert(order), save(line)))
     assert (order.id, LINES.get().order_id) == (2, 2)
+
+
+@pytest.mark.parametrize("reload", [lambda line: None, lambda line: line.order])
+def test_foreign_key_of_a_refreshed_object(run_with_conflict, reload):
+    order = Order(customer="Ann")
+    line = Line(order=order)
+    run_with_conflict(lambda: (save(order, line), line.refresh_from_db(), reload(line), save(line)))
+    assert LINES.get().order_id == 2
+
+
+def test_generic_foreign_key(db, run_with_conflict):
+    with db.schema_editor() as editor:
+        editor.create_model(ContentType)
+        editor.create_model(Note)
+    ContentType.objects.db_manager("db").get_for_model(Order)
+    order = Order(customer="Ann")
+    note = Note()
+
+    def work():
+        save(order)
+        if note.object_id is None:
+            note.subject = order
+        save(note)
+
+    run_with_conflict(work)
+    assert Note.objects.using("db").get().object_id == "2"
+
+
+def test_unhashable_foreign_key(run_with_conflict):
+    digest = Digest(id=bytearray(b"key"))
+    run_with_conflict(lambda: save(Order(customer="Ann"), digest, Invoice(digest=digest)))
 
 
 def test_inherited_keys(run_with_conflict):

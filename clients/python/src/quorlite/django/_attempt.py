@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from django.db.models import Model
+from django.utils.hashable import make_hashable
 
 # Transactions on different databases can be nested.
 _running_attempts: ContextVar[tuple["Attempt", ...]] = ContextVar("running_attempts", default=())
@@ -36,6 +37,9 @@ class Attempt:
         self.connection = connection
         self._inserts: list[_Insert] = []
         self._saved_by_id: dict[int, Any] = {}
+        self._inserted_ids: set[int] = set()
+        # The inserted object from which each saved object has copied a key. `refresh_from_db` discards that reference.
+        self._key_sources: dict[tuple[int, Any], Any] = {}
         # Pairs of a field and its value. The key that an upsert returns can also belong to an older row.
         self._new_keys: set[tuple[Any, Any]] = set()
         self._upserted_keys: set[tuple[Any, Any]] = set()
@@ -53,6 +57,10 @@ class Attempt:
     def record_save(self, instance: Any) -> None:
         """Records an object that is about to copy the keys of its related objects."""
         self._saved_by_id[id(instance)] = instance
+        for field in _list_foreign_keys(instance):
+            related = field.get_cached_value(instance, None)
+            if id(related) in self._inserted_ids:
+                self._key_sources[id(instance), field] = related
 
     def record_insert(self, query: Any, returning_fields: Sequence[Any], rows: Sequence[Any]) -> None:
         """Records a successful INSERT, before Django assigns the returned `rows` to the query's objects."""
@@ -63,19 +71,22 @@ class Attempt:
             for field, value in zip(returning_fields, row or (), strict=False):
                 if _is_generated_key(instance, field):
                     placeholders[field] = getattr(instance, field.attname)
-                    keys.add((field, value))
+                    keys.add((field, make_hashable(value)))
+            self._inserted_ids.add(id(instance))
             self._inserts.append(_Insert(instance, instance._state.adding, instance._state.db, placeholders))
 
     def reset_objects(self) -> bool:
         """Removes the attempt's keys from all objects. Returns false if a foreign key may still contain one."""
-        inserted_ids = {id(insert.instance) for insert in self._inserts}
+        self._restore_related_objects()
         is_complete = True
         for instance in self._saved_by_id.values():
             if instance._state.db not in (None, self.connection.alias):
                 continue
-            for field in instance._meta.concrete_fields:
-                if field.is_relation:
-                    is_complete &= self._reset_foreign_key(instance, field, inserted_ids)
+            for field in _list_foreign_keys(instance):
+                is_complete &= self._reset_foreign_key(instance, field)
+            for field in instance._meta.private_fields:
+                if hasattr(field, "fk_field"):
+                    self._reset_generic_foreign_key(instance, field)
         # If an object was inserted several times, its earliest state wins.
         for insert in reversed(self._inserts):
             insert.instance._state.adding = insert.was_adding
@@ -84,11 +95,17 @@ class Attempt:
                 setattr(insert.instance, field.attname, placeholder)
         return is_complete
 
-    def _reset_foreign_key(self, instance: Any, field: Any, inserted_ids: set[int]) -> bool:
+    def _restore_related_objects(self) -> None:
+        for (instance_id, field), related in self._key_sources.items():
+            instance = self._saved_by_id[instance_id]
+            if vars(instance).get(field.attname) == vars(related).get(field.target_field.attname):
+                field.set_cached_value(instance, related)
+
+    def _reset_foreign_key(self, instance: Any, field: Any) -> bool:
         # Attribute access would load a deferred field, and an assignment would discard the related object.
         values = vars(instance)
-        key = (_find_referenced_field(field), values.get(field.attname))
-        has_inserted_target = id(field.get_cached_value(instance, None)) in inserted_ids
+        key = (_find_referenced_field(field), make_hashable(values.get(field.attname)))
+        has_inserted_target = id(field.get_cached_value(instance, None)) in self._inserted_ids
         if key in self._upserted_keys and not has_inserted_target:
             return False
         if key in self._new_keys or key in self._upserted_keys:
@@ -100,10 +117,22 @@ class Attempt:
                 field.delete_cached_value(instance)
         return True
 
+    def _reset_generic_foreign_key(self, instance: Any, field: Any) -> None:
+        related = field.get_cached_value(instance, None)
+        if id(related) not in self._inserted_ids:
+            return
+        key = (_find_referenced_field(related._meta.pk), make_hashable(vars(instance).get(field.fk_field)))
+        if key in self._new_keys or key in self._upserted_keys:
+            setattr(instance, field.name, None)
+
 
 def find_attempt(connection: Any) -> Attempt | None:
     """Returns the attempt that is running on `connection`."""
     return next((each for each in reversed(_running_attempts.get()) if each.connection is connection), None)
+
+
+def _list_foreign_keys(instance: Any) -> list[Any]:
+    return [field for field in instance._meta.concrete_fields if field.is_relation]
 
 
 def _is_generated_key(instance: Any, field: Any) -> bool:
