@@ -258,14 +258,23 @@ impl ForkPool {
         })
     }
 
-    /// Closes the idle connections that have not been used since the last call, but keeps one of them as a spare. Also
-    /// closes the idle connections to a replaced database, which keep its files on disk. Call this every few seconds.
+    /// Closes the idle connections that have not been used since the last call, but keeps one of them as a spare for
+    /// read-only forks and one for writable forks, because a new connection must parse the schema. Also closes the idle
+    /// connections to a replaced database, which keep its files on disk. Call this every few seconds.
     pub fn close_unused_connections(&self) {
         let generation = self.readers.generation().number();
         let unneeded = {
             let mut state = self.state.lock();
-            let count = state.idle_min.saturating_sub(1);
-            let mut unneeded: Vec<_> = state.idle.drain(..count).collect();
+            let mut unneeded = Vec::new();
+            let mut spare_modes = Vec::new();
+            for position in (0..state.idle_min).rev() {
+                let mode = state.idle[position].context.mode();
+                if spare_modes.contains(&mode) {
+                    unneeded.push(state.idle.remove(position));
+                } else {
+                    spare_modes.push(mode);
+                }
+            }
             unneeded.extend(state.idle.extract_if(.., |idle| idle.generation.number() != generation));
             state.idle_min = state.idle.len();
             unneeded

@@ -18,6 +18,7 @@ const REQUIRED_PATCHES: &[&str] = &[
     "sqlite/list-patches",
     "sqlite/preupdate-allocation",
     "sqlite/random-rowid",
+    "sqlite/rebind-expiry",
     "sqlite/vtab-constraints",
     "sqlite/word-size",
     "sqlite-vec/canonical-nan",

@@ -8,8 +8,8 @@
 //!
 //! Invariants:
 //! * A statement that is not executing is reset, so it keeps no lock or snapshot.
-//! * Values are bound by pointer and are never read after their [`Execution`] ends. Only an execution can step a
-//!   statement, and it clears the bindings before it starts.
+//! * Text and BLOBs are bound by pointer and are never read after their [`Execution`] ends. Only an execution can step
+//!   a statement, and it unbinds them before it starts.
 
 #![allow(unsafe_code)]
 
@@ -70,6 +70,17 @@ pub struct CachedConnection {
     unmeasured_bytes: Cell<u64>,
     /// Number of calls to [`Self::clear_cache`], which wraps around.
     cache_version: Cell<i32>,
+    unbind_policy: UnbindPolicy,
+}
+
+/// Which parameters are unbound after an execution.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum UnbindPolicy {
+    /// All parameters. If the planner has examined one of them, e.g. in a join or in `LIMIT ?`, SQLite compiles the
+    /// statement for every execution, so its plan never depends on earlier values (invariant D3).
+    All,
+    /// Integers stay bound, so that SQLite compiles the statement again only if a new value can change its plan.
+    KeepIntegers,
 }
 
 #[derive(Default)]
@@ -125,6 +136,16 @@ impl CachedConnection {
             reservation: RefCell::new(Reservation::new(Share::Caches)),
             unmeasured_bytes: Cell::new(u64::MAX),
             cache_version: Cell::new(0),
+            unbind_policy: UnbindPolicy::All,
+        }
+    }
+
+    /// Like [`Self::new`], but integers stay bound between executions, so every execution must bind all parameters. A
+    /// plan can then depend on earlier executions, which is not acceptable for the writer or a fork (invariant D3).
+    pub(crate) fn for_reader(connection: Connection, statements_max: usize) -> Self {
+        Self {
+            unbind_policy: UnbindPolicy::KeepIntegers,
+            ..Self::new(connection, statements_max)
         }
     }
 
@@ -327,7 +348,7 @@ impl CachedConnection {
         let tail = if tail.bytes().all(blank) { "" } else { tail };
         let columns = ColumnNames::end_prepare(sql.get(..consumed).unwrap_or_default());
         Ok((
-            NonNull::new(statement).map(|statement| RawStatement::new(statement, columns)),
+            NonNull::new(statement).map(|statement| RawStatement::new(statement, columns, self.unbind_policy)),
             tail,
         ))
     }
@@ -364,7 +385,7 @@ impl CachedConnection {
 }
 
 impl CachedStatement<'_> {
-    /// Starts an execution with no parameters bound.
+    /// Starts an execution. No parameters are bound, except for the integers that a reader keeps.
     pub fn begin(&mut self) -> Execution<'_> {
         self.raw_mut().begin()
     }
@@ -525,8 +546,12 @@ impl<'a> Execution<'a> {
     pub fn bind(&mut self, index: usize, value: CellRef<'a>) -> Result<(), SqlError> {
         let index = c_int::try_from(index).unwrap_or(c_int::MAX);
         let statement = self.raw.pointer();
+        if self.raw.unbind_policy == UnbindPolicy::KeepIntegers && !matches!(value, CellRef::Integer(_) | CellRef::Null)
+        {
+            self.raw.parameters_to_unbind.push(index);
+        }
         // SAFETY: the statement is alive. Text and BLOBs are bound by pointer and live for `'a`, which outlasts this
-        // execution. No later execution reads them, because the bindings are cleared before the next execution starts.
+        // execution. No later execution reads them, because they are unbound before the next execution starts.
         let code = unsafe {
             match value {
                 CellRef::Null => ffi::sqlite3_bind_null(statement, index),
@@ -656,8 +681,11 @@ struct RawStatement {
     /// The result columns, and the value of `reprepare_count` when they were read. They are read again after SQLite
     /// recompiles the statement.
     columns: Option<(u32, Arc<Columns>)>,
-    /// Whether the statement is reset and has no bound values.
+    /// Whether the statement is reset and borrows no values.
     is_reset: bool,
+    unbind_policy: UnbindPolicy,
+    /// With [`UnbindPolicy::KeepIntegers`], the indexes of the parameters that have other values.
+    parameters_to_unbind: Vec<c_int>,
     /// See [`CachedStatement::set_tag`].
     tag: Option<u32>,
     /// The value of `reprepare_count` when the statement was last found small enough to cache. The size is measured
@@ -678,11 +706,13 @@ struct RawStatement {
 unsafe impl Send for RawStatement {}
 
 impl RawStatement {
-    fn new(statement: NonNull<ffi::sqlite3_stmt>, used_columns: ColumnNames) -> Self {
+    fn new(statement: NonNull<ffi::sqlite3_stmt>, used_columns: ColumnNames, unbind_policy: UnbindPolicy) -> Self {
         Self {
             statement,
             columns: None,
             is_reset: true,
+            unbind_policy,
+            parameters_to_unbind: Vec::new(),
             tag: None,
             size_checked_at: None,
             cells: Vec::new(),
@@ -706,7 +736,7 @@ impl RawStatement {
         }
     }
 
-    /// Resets the statement and clears its bindings.
+    /// Resets the statement and unbinds its parameters according to its [`UnbindPolicy`].
     fn reset(&mut self) {
         if self.is_reset {
             return;
@@ -714,10 +744,19 @@ impl RawStatement {
         self.is_reset = true;
         self.cells.clear();
         // SAFETY: the statement is alive. `sqlite3_reset` only repeats the last step's error, which was already
-        // reported.
+        // reported. After a reset, binding NULL fails only for a parameter that does not exist.
         unsafe {
             ffi::sqlite3_reset(self.pointer());
-            ffi::sqlite3_clear_bindings(self.pointer());
+            match self.unbind_policy {
+                UnbindPolicy::All => {
+                    ffi::sqlite3_clear_bindings(self.pointer());
+                }
+                UnbindPolicy::KeepIntegers => {
+                    while let Some(index) = self.parameters_to_unbind.pop() {
+                        ffi::sqlite3_bind_null(self.pointer(), index);
+                    }
+                }
+            }
         }
     }
 

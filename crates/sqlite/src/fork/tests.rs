@@ -440,6 +440,28 @@ fn pool_closes_unused_connections_but_keeps_a_spare() {
 }
 
 #[test]
+fn pool_keeps_a_spare_connection_for_each_mode() {
+    let database = TestDatabase::new();
+    let modes = [false, true].map(|is_read_only| ForkOptions {
+        is_read_only,
+        ..ForkOptions::default()
+    });
+    for options in &modes {
+        drop((
+            database.pool.open(options).unwrap(),
+            database.pool.open(options).unwrap(),
+        ));
+    }
+    for _ in 0..3 {
+        database.pool.close_unused_connections();
+    }
+    assert_eq!(database.pool.state.lock().idle.len(), 2);
+    for options in &modes {
+        assert!(database.pool.open_inline(options).is_some(), "{options:?}");
+    }
+}
+
+#[test]
 fn pool_keeps_no_spare_connection_to_a_replaced_database() {
     let mut database = TestDatabase::new();
     drop(database.begin_transaction());

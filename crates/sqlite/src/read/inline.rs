@@ -17,7 +17,7 @@
 //! * A statement's profile is discarded when the schema changes or SQLite recompiles the statement.
 //! * A statement is short only if each of its steps takes time linear in the size of the values that the step reads,
 //!   because the quantum can be checked only between steps. A query that encounters a large value is interrupted too.
-//! * An inline query never waits for a lock or a connection.
+//! * An inline query never waits for a lock or a connection, and never opens a connection or loads a schema.
 
 use std::time::Duration;
 

@@ -10,6 +10,10 @@
 //!                                 └────────── Generation ◄─────────┘  its directory is deleted with the last reference
 //! ```
 //!
+//! Inline queries have their own readers, but cannot open one or load its schema, which takes milliseconds with hundreds
+//! of tables. An inline query without a usable reader is rerun on a query thread, and the next reader that such a thread
+//! returns is reserved for inline queries.
+//!
 //! Invariants:
 //!
 //! * A lease that is acquired after [`ReaderPool::switch`] has returned reads the new database (invariant D8).
@@ -90,10 +94,18 @@ struct PoolState {
     /// Idle readers reserved for inline queries. They are kept separate from `idle`, so that long queries cannot occupy
     /// all of them.
     idle_inline: Vec<Reader>,
+    /// Set if an inline query has found no usable reader, until a leased reader moves to `idle_inline`.
+    needs_inline_reader: bool,
     /// Number of idle and leased readers, excluding readers for inline queries.
     open: usize,
     /// Set once this pool has been replaced.
     is_retired: bool,
+}
+
+impl PoolState {
+    fn can_keep_inline(&self, reader: &Reader) -> bool {
+        !self.is_retired && reader.is_reusable() && !reader.cached_connection.should_close()
+    }
 }
 
 impl Default for ReaderPoolOptions {
@@ -168,13 +180,7 @@ impl ReaderPool {
         if !pool.statement_profiles.can_run_inline(statements, options) {
             return false;
         }
-        let idle = pool.state.lock().idle_inline.pop();
-        if idle.is_none() && accounting::are_caches_full() {
-            return false;
-        }
-        // Opening a reader here is rare, because readers for inline queries stay open. The pool ends up with as many of
-        // these readers as the peak number of concurrent inline queries.
-        let Ok(mut reader) = idle.map_or_else(|| self.open_reader(&pool), Ok) else {
+        let Some(mut reader) = pool.take_inline() else {
             return false;
         };
         // Ignore errors here. The caller reruns the query on another thread, and that run reports the error if it
@@ -333,8 +339,26 @@ impl GenerationPool {
         Ok(reader)
     }
 
+    /// Takes a reader for an inline query, or requests one for later queries. The pool ends up with about as many of
+    /// these readers as the peak number of concurrent inline queries.
+    fn take_inline(&self) -> Option<Reader> {
+        let mut state = self.state.lock();
+        let reader = state.idle_inline.pop();
+        if reader.is_none() {
+            state.needs_inline_reader = !accounting::are_caches_full();
+        }
+        reader
+    }
+
     fn check_in(&self, reader: Reader) {
         let mut state = self.state.lock();
+        if state.needs_inline_reader && reader.has_schema() && state.can_keep_inline(&reader) {
+            state.needs_inline_reader = false;
+            state.idle_inline.push(reader);
+            drop(state);
+            self.release_slot();
+            return;
+        }
         // Keep one idle reader even if memory is short, so that not every query has to parse a large schema.
         let idle_max = if reader.cached_connection.should_close() {
             1
@@ -354,13 +378,22 @@ impl GenerationPool {
     }
 
     /// Puts a reader that is reserved for inline queries back into the pool, or closes it if it cannot be reused.
-    fn check_in_inline(&self, reader: Reader) {
+    fn check_in_inline(&self, mut reader: Reader) {
         let mut state = self.state.lock();
-        if state.is_retired || !reader.is_reusable() || reader.cached_connection.should_close() {
+        if reader.has_schema() && state.can_keep_inline(&reader) {
+            state.idle_inline.push(reader);
+            return;
+        }
+        let has_room = self.options.connections_max == 0 || state.open < self.options.connections_max;
+        if !reader.has_schema() && has_room && reader.release_snapshot().is_ok() {
+            // The query is rerun on the most recently returned reader, which then loads the schema and moves back.
+            state.needs_inline_reader = true;
+            state.open += 1;
+            drop(state);
+            self.check_in(reader);
+        } else {
             drop(state);
             drop(reader);
-        } else {
-            state.idle_inline.push(reader);
         }
     }
 
@@ -377,7 +410,7 @@ impl GenerationPool {
         drop(closed);
     }
 
-    /// Stops counting a reader toward the connection limit, after it was closed or could not be opened.
+    /// Stops counting a reader toward the connection limit, e.g. after it was closed or could not be opened.
     fn release_slot(&self) {
         self.state.lock().open -= 1;
         self.reader_available.notify_one();

@@ -163,7 +163,7 @@ impl Reader {
             session: SessionContext::default(),
             has_changed_settings: Cell::new(false),
             is_like_case_sensitive: false,
-            cached_connection: CachedConnection::new(connection, CACHED_STATEMENTS_MAX),
+            cached_connection: CachedConnection::for_reader(connection, CACHED_STATEMENTS_MAX),
             monitor,
             authorizer,
             statement_profiles: Arc::default(),
@@ -283,6 +283,11 @@ impl Reader {
     pub(crate) fn is_reusable(&self) -> bool {
         fault!(OldTransaction, return true);
         !self.authorizer.is_tainted() && (self.connection().is_autocommit() || self.open_snapshot.is_open)
+    }
+
+    /// Returns whether the reader has loaded a schema, and has not yet found it to be outdated.
+    pub(super) fn has_schema(&self) -> bool {
+        self.schema_version.get().is_some()
     }
 
     fn query_with_limits(
@@ -446,16 +451,16 @@ impl Reader {
     ) -> Result<(), StopReason> {
         let mut bindings = Bindings::new(&statement.parameters, ReportedCount::Remaining)?;
         let _transaction = self.begin_read()?;
-        // Taking the snapshot may have revealed a schema change, which discards the cost profiles. Check again that the
-        // statement is known to be short.
-        if self.monitor.is_inline() && !self.statement_profiles.is_short(&statement.sql) {
+        // Taking the snapshot may have revealed a schema change to this reader. Another reader may also have discarded
+        // the statement's cost profile.
+        if self.monitor.is_inline() && !(self.has_schema() && self.statement_profiles.is_short(&statement.sql)) {
             return Err(StopReason::Interrupted(InterruptReason::StepQuantum));
         }
         let (first, tail) = self.prepare_next(&statement.sql)?;
         let Some(first) = first else {
             return stop_if_sink_closed(sink.columns(&Columns::default()));
         };
-        // Lower the limits only now, so that they do not apply to loading the schema.
+        // Lower the limits only now, so that they do not apply to preparing the statement.
         let inline_limits = LengthLimits {
             value_bytes_max: INLINE_VALUE_BYTES_MAX,
             sql_bytes_max: INLINE_VALUE_BYTES_MAX,
@@ -502,12 +507,17 @@ impl Reader {
     ///
     /// SQLite itself notices a schema change only when it runs a statement. That is too late for PRAGMAs, EXPLAIN and
     /// column descriptions, whose results are computed during preparation, and for the authorizer.
+    ///
+    /// An inline query only marks the schema as outdated, because loading it could exceed the quantum.
     fn begin_read(&self) -> Result<Option<ReadTransaction<'_>>, SqlError> {
         let transaction = self.connection().is_autocommit().then(|| ReadTransaction::begin(self));
         let transaction = transaction.transpose()?;
         let version = self.authorizer.bypass(|| self.cached_connection.schema_version())?;
         if self.schema_version.get() != Some(version) {
             self.schema_version.set(None);
+            if self.monitor.is_inline() {
+                return Ok(transaction);
+            }
             self.cached_connection.clear_cache();
             self.authorizer.load_schema(&self.cached_connection)?;
             self.statement_profiles.discard_if_stale(version);

@@ -3,6 +3,7 @@
 use std::ops::ControlFlow;
 
 use protocol::request::{Parameter, Statement, Value};
+use protocol::rows::CellRef;
 
 use super::InlineOutcome;
 use crate::read::reader::tests::reader::{Fixture, RecordingSink, run_query};
@@ -228,4 +229,68 @@ fn long_error_message_is_not_lost_inline() {
     assert!(try_inline_with_defaults(&mut reader, &query(1)).is_some());
     assert_eq!(try_inline_with_defaults(&mut reader, &query(2)), None);
     assert!(run_without_inlining(&mut reader, &query(2))[1].contains("bad JSON path"));
+}
+
+#[test]
+fn statement_whose_plan_examines_a_parameter_is_reused() {
+    let fixture = Fixture::new();
+    let mut reader = fixture.open_reader();
+    for sql in [
+        "SELECT b.nick FROM pet a JOIN pet b ON b.weight=a.weight WHERE a.id=?",
+        "SELECT nick FROM pet WHERE weight=? ORDER BY id",
+        "SELECT nick FROM pet LIMIT ?",
+    ] {
+        let query = statement_with_parameter(sql, 2);
+        let expected = run_without_inlining(&mut reader, &query);
+        run_until_profiled(&mut reader, &query);
+        assert_eq!(try_inline_with_defaults(&mut reader, &query), Some(expected), "{sql}");
+        let omitted = run_without_inlining(&mut reader, &single_statement(sql)).concat();
+        assert!(omitted.contains("not enough args"), "{omitted}");
+    }
+}
+
+#[test]
+fn results_do_not_depend_on_earlier_parameters() {
+    let fixture = Fixture::new();
+    let schema = "CREATE TABLE t(a, b, c); CREATE INDEX partial ON t(c) WHERE a=5 AND b=6;
+                  INSERT INTO t VALUES(5, 6, 1), (5, 7, 2), (5, 1, 3), (5, 0, 4), (1, 6, 5)";
+    fixture.writer.execute_batch(schema).unwrap();
+    let mut reader = fixture.open_reader();
+    for sql in [
+        "SELECT c FROM t WHERE a=? AND b=? ORDER BY c",
+        "SELECT c FROM t WHERE a=?1 AND b=?2 ORDER BY c LIMIT ?2",
+        "SELECT c FROM t WHERE a=? ORDER BY c LIMIT ?",
+    ] {
+        for values in [[5, 6], [5, 7], [5, 1], [5, 0], [5, 6], [1, 6], [5, 2]] {
+            let mut query = single_statement(sql);
+            let parameters = values.map(|value| Parameter::positional(Some(Value::Integer(value))));
+            query[0].parameters.extend(parameters);
+            let expected = run_without_inlining(&mut fixture.open_reader(), &query);
+            assert_eq!(run_without_inlining(&mut reader, &query), expected, "{sql} {values:?}");
+        }
+    }
+}
+
+#[test]
+fn borrowed_values_are_unbound_however_an_execution_ends() {
+    let fixture = Fixture::new();
+    let reader = fixture.open_reader();
+    let (statement, _) = reader.cached_connection.prepare("SELECT ?, json(?), ?").unwrap();
+    let mut statement = statement.unwrap();
+    for (json, steps) in [("1", 0), ("1", 1), ("1", 2), ("malformed", 1)] {
+        let mut execution = statement.begin();
+        execution.bind(1, CellRef::Integer(7)).unwrap();
+        execution.bind(2, CellRef::Text(json.as_bytes())).unwrap();
+        execution.bind(3, CellRef::Blob(b"blob")).unwrap();
+        for _ in 0..steps {
+            assert_eq!(execution.step().is_ok(), json == "1");
+        }
+        drop(execution);
+        let mut execution = statement.begin();
+        execution.step().unwrap();
+        assert!(matches!(
+            execution.row().unwrap(),
+            [CellRef::Integer(7), CellRef::Null, CellRef::Null]
+        ));
+    }
 }

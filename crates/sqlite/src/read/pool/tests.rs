@@ -214,6 +214,13 @@ fn inline_queries_ignore_connection_limit_and_see_new_generation() {
     );
     assert_eq!(query_integer(&mut one, SQL), Some(1));
     assert_eq!(query_integer(&mut two, SQL), Some(1), "readers share profiles");
+    assert_eq!(
+        query_integer_inline(&readers, SQL),
+        None,
+        "an inline query opens no reader"
+    );
+    drop(two);
+    let _three = readers.check_out(NO_WAIT).unwrap();
     assert!(matches!(readers.check_out(NO_WAIT), Err(Error::Busy)));
     assert_eq!(query_integer_inline(&readers, SQL), Some(1));
     assert_eq!(readers.open_count(), 2, "inline queries use a separate connection");
@@ -226,10 +233,42 @@ fn inline_queries_ignore_connection_limit_and_see_new_generation() {
         None,
         "the new database has no profiles"
     );
-    for _ in 0..2 {
+    for _ in 0..3 {
+        assert_eq!(query_integer_inline(&readers, SQL), None);
         assert_eq!(query_integer(&mut readers.check_out(NO_WAIT).unwrap(), SQL), Some(2));
     }
     assert_eq!(query_integer_inline(&readers, SQL), Some(2));
+}
+
+#[test]
+fn queries_run_inline_with_a_large_schema_and_after_a_migration() {
+    const SQL: &str = "SELECT a FROM t";
+    let dir = tempfile::tempdir().unwrap();
+    let generations = GenerationStore::open(dir.path()).unwrap();
+    let writer = create_database_with_value(&generations.current().database(), 7);
+    let tables = Vec::from_iter((0..200).map(|number| format!("CREATE TABLE t{number}(a UNIQUE, b UNIQUE);")));
+    let now = Instant::now();
+    let readers = ReaderPool::new(
+        generations.current().clone(),
+        DatabaseOptions::default(),
+        ReaderPoolOptions::default(),
+        Arc::new(move || now),
+    );
+    for migration in [tables.concat().as_str(), "ALTER TABLE t ADD b;"] {
+        writer.execute_batch(&format!("BEGIN; {migration} COMMIT")).unwrap();
+        assert_eq!(
+            query_integer_inline(&readers, SQL),
+            None,
+            "only a query thread loads the schema"
+        );
+        for _ in 0..3 {
+            if query_integer_inline(&readers, SQL).is_none() {
+                query_integer(&mut readers.check_out(NO_WAIT).unwrap(), SQL);
+            }
+        }
+        assert_eq!(query_integer_inline(&readers, SQL), Some(7));
+        assert!(!readers.has_leases());
+    }
 }
 
 /// A sink that signals each row on `row_received`, then yields its time slice and blocks on `resume`.
