@@ -23,7 +23,7 @@ import threading
 import pytest
 
 from harness.binaries import TARGET
-from harness.cluster import ROOT, Cluster, Node, free_ports, output, wait_for
+from harness.cluster import NO_STATISTICS, ROOT, Cluster, Node, free_ports, output, wait_for
 from harness.load import RETRY_DELAY_S, TABLE, Load
 from harness.operations import (
     TIMEOUT_S,
@@ -198,7 +198,7 @@ def has_installed_snapshot(node):
 
 def check_restore(binary, config, content_hash, writes, transactions, *options):
     """Restores the archive in `config` with the server `binary`, and checks the resulting node."""
-    with Cluster(1, binary) as restored:
+    with Cluster(1, binary, [NO_STATISTICS]) as restored:
         (node,) = restored.nodes
         output(binary, "restore", "--from", config, *options, node.data)
         restored.start(TIMEOUT_S)
@@ -316,7 +316,7 @@ def test_rolling_upgrade(make_cluster, baseline, quorlited, shell, request):
     output(baseline, "backup", "key", key)
     config = write_backup_config(cluster.directory / "backup.json", cluster.directory / "storage", key)
     for node in cluster.nodes:
-        node.flags += ["-auto-backup", config]
+        node.flags += ["-auto-backup", config, NO_STATISTICS]
     cluster.start(TIMEOUT_S)
     cluster.leader().execute(*SCHEMA)
 

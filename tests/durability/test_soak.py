@@ -24,7 +24,7 @@ import time
 
 import pytest
 
-from harness.cluster import Cluster, output, wait_for
+from harness.cluster import NO_STATISTICS, Cluster, output, wait_for
 from harness.operations import (
     TIMEOUT_S,
     Session,
@@ -45,7 +45,7 @@ SAMPLE_INTERVAL_S = 2.0
 # Each client pauses between operations, so that the test can run in the background.
 PAUSE_S = 0.05
 # These limits make the page caches and the idempotency keys reach their full size during the warmup.
-FLAGS = ["-memory-limit=128MB", "-idempotency-bytes-max=262144"]
+FLAGS = ["-memory-limit=128MB", "-idempotency-bytes-max=262144", NO_STATISTICS]
 # How much the median of each resource may grow.
 GROWTH_MAX = {"memory MB": 10, "descriptors": 12, "other files MB": 5}
 # The retained log takes hours to reach its full size, and the WAL grows during each backup, so both have fixed limits.
@@ -252,7 +252,7 @@ def print_log_summary(nodes):
 
 def check_restore(cluster, config, writers):
     wait_until_archived(cluster)
-    with Cluster(1, cluster.binary) as restored:
+    with Cluster(1, cluster.binary, [NO_STATISTICS]) as restored:
         (node,) = restored.nodes
         output(cluster.binary, "restore", "--from", config, node.data)
         restored.start(TIMEOUT_S)

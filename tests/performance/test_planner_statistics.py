@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from harness.cluster import wait_for
+from harness.cluster import NO_STATISTICS, wait_for
 from harness.operations import verify
 
 pytestmark = pytest.mark.performance
@@ -38,20 +38,23 @@ def test_growing_table_gets_the_selective_index_with_default_flags(cluster, scal
 
 
 def test_write_delay_while_an_index_of_one_gb_is_analyzed(make_cluster, scale):
-    cluster = make_cluster(1, flags=["-auto-optimize-int=24h"])
+    cluster = make_cluster(1, flags=[NO_STATISTICS])
     cluster.start()
     (node,) = cluster.nodes
     # This is the worst case, because the whole database is one index.
     node.execute("CREATE TABLE large(k TEXT PRIMARY KEY) WITHOUT ROWID", "CREATE TABLE probe(v)")
     insert_rows(node, scale(2_000_000, short=BATCH_ROWS), "INSERT INTO large SELECT printf('%0440d', i) FROM n")
-    node.execute("PRAGMA optimize")
+    node.terminate()
+    node.flags.remove(NO_STATISTICS)
+    cluster.start()
     delays_s = []
 
     def write_and_check():
         began = time.monotonic()
         node.execute("INSERT INTO probe VALUES(1)")
         delays_s.append(time.monotonic() - began)
-        return node.query("SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_stat1'")
+        has_statistics = node.query("SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_stat1'")
+        return has_statistics and node.query("SELECT 1 FROM sqlite_stat1 WHERE idx = 'large'")
 
     wait_for(write_and_check, "the statistics", 300, poll_s=0.01)
     megabytes = node.query("PRAGMA page_count")[0][0] * 4096 // 10**6

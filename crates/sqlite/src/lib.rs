@@ -77,6 +77,7 @@ pub use crate::ffi::connection::CheckpointProgress;
 pub use crate::ffi::head::{CheckpointGauge, WalPosition};
 pub use crate::ffi::mark_file_on_fatal_signal;
 pub use crate::ffi::platform::release_free_memory;
+pub use crate::ffi::read_thread_cpu_time;
 pub use crate::ffi::statement::{CachedConnection, CachedStatement, Execution, SqlError, StepStatus};
 pub use crate::ffi::vfs::seed_randomness;
 pub use crate::fork::{Fork, ForkError, ForkHandle, ForkOptions, ForkPool};

@@ -62,6 +62,9 @@ pub struct DatabaseOptions {
     pub read_disk_budget: Option<Arc<dyn ReadDiskBudget>>,
     /// Counts `PRAGMA optimize`, which only requests that the leader check the planner statistics.
     pub optimize_requests: Arc<AtomicU64>,
+    /// Counts the rows that statements and their triggers change, so that the leader knows when to check the planner
+    /// statistics. It includes changes that are rolled back or executed again.
+    pub changed_rows: Arc<AtomicU64>,
     /// The cluster version of a new database, or `None` for the newest version.
     pub initial_version: Option<ClusterVersion>,
 }

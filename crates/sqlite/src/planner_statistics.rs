@@ -1,36 +1,42 @@
-//! Finds the indexes whose planner statistics (`sqlite_stat1`) are missing or out of date.
+//! Finds the planner statistics (`sqlite_stat1`) that are missing or out of date.
+//!
+//! SQLite assumes that a table without statistics has a million rows. If only large tables were analyzed, a join of 20
+//! rows with 200,000 rows would therefore scan the larger table. Once any table is large or has statistics, all
+//! ordinary tables get them.
 //!
 //! SQLite's own `PRAGMA optimize` cannot be replicated, because it estimates sizes from the page layout, which differs
-//! between nodes. Here, estimates only decide which index the leader proposes to analyze. The resulting statistics depend
+//! between nodes. Here, the leader logs the sizes that it has measured as literals. The statistics of an index depend
 //! only on the rows: with `SQLITE_ENABLE_STAT4`, ANALYZE counts them exactly even under an analysis limit.
 //!
-//! An estimate can be far off, e.g. after a large DELETE. [`IndexSurvey::confirm`] therefore counts the entries of an
-//! index before it is analyzed, so that an unchanged index is never analyzed twice. That also reads the index into the
-//! operating system's cache while no write is waiting.
+//! An estimate can be far off, e.g. after a large DELETE. [`StatisticsSurvey::confirm`] therefore counts the entries of
+//! an index before it is analyzed, so that an unchanged index is never analyzed twice. That also reads the index into
+//! the operating system's cache while no write is waiting.
 
 mod btree;
+mod update;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use protocol::request::{SessionContext, Statement, WriteRequest};
 use protocol::rows::CellRef;
 
 use crate::error::Error;
 use crate::ffi::statement::SqlError;
 use crate::identifier::quote_identifier;
-use crate::planner_statistics::btree::{count_tree, estimate_tree};
+use crate::planner_statistics::btree::{TreeSize, count_tree, estimate_tree};
+use crate::planner_statistics::update::{Index, LARGE_TABLE_ROWS_MIN, RECORDED_ROWS_MIN, UpdateAction};
 use crate::read::pool::ReaderPool;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
 
-/// The approximate number of entries that ANALYZE compares, as in SQLite's `PRAGMA optimize`.
-const ANALYSIS_LIMIT: u32 = 2000;
+pub use self::update::{StatisticsUpdate, group_into_entries, make_request};
 
-/// Smaller tables are fast with any plan, and their statistics would soon be misleading.
-const TABLE_ROWS_MIN: u64 = 1000;
+/// The size that is recorded for an empty table, which may be about to be filled.
+const EMPTY_TABLE_ROWS: u64 = 1000;
 
-/// Sizes below this many entries count as equal, e.g. for a partial index on a queue that is nearly empty.
-const SIGNIFICANT_ENTRIES_MIN: u64 = 100;
+/// Up to this size, statistics are stale after a change by a quarter. Above it, the factors below apply.
+const COUNTED_ROWS_MAX: u64 = 100_000;
+/// A survey only estimates a larger b-tree, even if it has few rows.
+const COUNTED_BYTES_MAX: u64 = 64 << 20;
 
 /// The factor by which the estimated size must differ from the statistics. It allows for an error in the estimate of a
 /// tenfold change.
@@ -38,91 +44,115 @@ const ESTIMATED_CHANGE_FACTOR: u64 = 8;
 /// The factor by which the exact size must differ. It is lower, so that an index is rarely counted in vain.
 const COUNTED_CHANGE_FACTOR: u64 = 5;
 
-/// An index that should be analyzed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct StaleIndex {
-    /// The name of the index.
-    pub name: String,
-    /// The name of its table.
-    pub table: String,
-    /// The estimated size of the pages that ANALYZE reads, in bytes.
-    pub bytes: u64,
-    root_page: u32,
-    recorded_entries: Option<u64>,
-    /// The SQL that replaces the statistics.
-    sql: String,
+/// A row of `sqlite_stat1`.
+struct Record {
+    /// The lowercase name of the index, or `None` for a *size row*, which only has the size of the table.
+    index: Option<String>,
+    entries: u64,
 }
 
-impl StaleIndex {
-    /// Returns the write that analyzes this index.
-    pub fn make_request(&self) -> WriteRequest {
-        WriteRequest {
-            statements: vec![Statement::new(self.sql.as_str())],
-            analysis_limit: ANALYSIS_LIMIT,
-            // With its own session, the write leaves the cluster's `last_insert_rowid()` and `changes()` alone.
-            session: Some(SessionContext::default()),
-            ..WriteRequest::default()
-        }
+impl Record {
+    fn describes(&self, index: &Index) -> bool {
+        let name = self.index.as_ref();
+        name.is_some_and(|name| name.eq_ignore_ascii_case(&index.recorded_name))
     }
 }
 
-/// A snapshot of the database in which indexes are compared with their statistics. All methods block on the disk, and
-/// fail if the database cannot be read or the snapshot exceeds its limits.
-pub struct IndexSurvey {
+/// The result of comparing one table with its statistics.
+#[derive(Default)]
+struct TableCheck {
+    rows: u64,
+    updates: Vec<StatisticsUpdate>,
+}
+
+/// A snapshot of the database in which tables and indexes are compared with their statistics. All methods block on the
+/// disk, and fail if the database cannot be read or the snapshot exceeds its limits.
+pub struct StatisticsSurvey {
     snapshot: SnapshotGuard,
     /// The root page of each table by name, or 0 for a virtual table.
     tables: BTreeMap<String, u32>,
     /// The root page of each index by name, except for the primary keys of WITHOUT ROWID tables.
     indexes: BTreeMap<String, u32>,
-    /// The number of entries according to `sqlite_stat1`, by the lowercase names of the table and the index.
-    recorded_entries: BTreeMap<[String; 2], u64>,
+    /// The rows of `sqlite_stat1` by lowercase table name, newest first. SQLite loads them in rowid order, so the
+    /// newest row wins.
+    records: BTreeMap<String, Vec<Record>>,
 }
 
-impl IndexSurvey {
+impl StatisticsSurvey {
     /// Takes a snapshot of the database of `readers`.
     pub fn open(readers: &ReaderPool, limits: SnapshotLimits) -> Result<Self, Error> {
         let clock = Arc::clone(&readers.clock);
         let snapshot = SnapshotGuard::take(&readers.generation(), &readers.database, clock, limits)?;
         let tables = read_root_pages(&snapshot, "table")?;
         let indexes = read_root_pages(&snapshot, "index")?;
-        let mut recorded_entries = BTreeMap::new();
-        if tables.contains_key("sqlite_stat1") {
-            let sql = "SELECT lower(tbl), lower(idx), CAST(stat AS INTEGER) FROM sqlite_stat1";
-            recorded_entries = collect_rows(&snapshot, sql, |row| match row {
-                [table, index, CellRef::Integer(entries)] => {
-                    Some(([to_name(table)?, to_name(index)?], entries.unsigned_abs()))
-                }
-                _ => None,
-            })?;
-        }
+        let records = if tables.contains_key("sqlite_stat1") {
+            read_records(&snapshot)?
+        } else {
+            BTreeMap::new()
+        };
         Ok(Self {
             snapshot,
             tables,
             indexes,
-            recorded_entries,
+            records,
         })
     }
 
-    /// Returns the indexes whose statistics appear to be stale. Reads a few dozen pages of each large table and index.
-    pub fn find_stale_indexes(&self) -> Result<Vec<StaleIndex>, Error> {
+    /// Returns the updates that appear to be needed. Reads a few dozen pages of each table whose size has not changed.
+    pub fn find_updates(&self) -> Result<Vec<StatisticsUpdate>, Error> {
         let shadow_tables = self.list_shadow_tables()?;
-        let mut stale = Vec::new();
-        for table in self.tables.keys() {
-            if !table.starts_with("sqlite_") && !shadow_tables.contains(table) {
-                stale.extend(self.check_table(table)?);
+        let mut updates = self.find_records_without_table();
+        let mut needs_statistics = !updates.is_empty();
+        for (table, root_page) in &self.tables {
+            if *root_page == 0 || table.starts_with("sqlite_") || shadow_tables.contains(table) {
+                continue;
             }
+            let check = self.check_table(table)?;
+            needs_statistics |= check.rows >= LARGE_TABLE_ROWS_MIN || !self.records_of(table).is_empty();
+            updates.extend(check.updates);
         }
-        Ok(stale)
+        Ok(if needs_statistics { updates } else { Vec::new() })
     }
 
-    /// Reads the whole index that an earlier survey has `found`, and returns it if its statistics are indeed stale.
-    pub fn confirm(&self, found: &StaleIndex) -> Result<Option<StaleIndex>, Error> {
-        let mut stale = self.check_table(&found.table)?.into_iter();
-        let Some(index) = stale.find(|index| index.name == found.name) else {
-            return Ok(None);
-        };
-        let entries = count_tree(&self.snapshot, index.root_page)?.entries;
-        Ok(is_stale(index.recorded_entries, entries, COUNTED_CHANGE_FACTOR).then_some(index))
+    /// Returns the updates that an earlier survey has `found` and that are indeed needed. Reads each whole index.
+    pub fn confirm(&self, found: &[StatisticsUpdate]) -> Result<Vec<StatisticsUpdate>, Error> {
+        let subjects: BTreeSet<String> = found.iter().map(StatisticsUpdate::subject).collect();
+        let tables: BTreeSet<&str> = found.iter().map(|update| update.table.as_str()).collect();
+        let mut candidates = self.find_records_without_table();
+        for table in tables {
+            candidates.extend(self.check_table(table)?.updates);
+        }
+        candidates.retain(|update| subjects.contains(&update.subject()));
+        let mut confirmed = Vec::new();
+        for update in candidates {
+            if let UpdateAction::Analyze { index, .. } = &update.action {
+                let size = count_tree(&self.snapshot, index.root_page)?;
+                if !is_stale(index.recorded_entries, size.entries, COUNTED_CHANGE_FACTOR) {
+                    continue;
+                }
+            }
+            confirmed.push(update);
+        }
+        Ok(confirmed)
+    }
+
+    fn records_of(&self, table: &str) -> &[Record] {
+        self.records.get(&table.to_ascii_lowercase()).map_or(&[], Vec::as_slice)
+    }
+
+    /// Finds the statistics that RENAME has left behind. A new table with the old name would inherit them.
+    fn find_records_without_table(&self) -> Vec<StatisticsUpdate> {
+        let existing: BTreeSet<String> = self.tables.keys().map(|name| name.to_ascii_lowercase()).collect();
+        let mut updates = Vec::new();
+        for (table, records) in &self.records {
+            if !existing.contains(table) && !table.starts_with("sqlite_") {
+                for record in records {
+                    let index = record.index.clone();
+                    updates.push(StatisticsUpdate::new(table, UpdateAction::Delete { index }));
+                }
+            }
+        }
+        updates
     }
 
     fn list_shadow_tables(&self) -> Result<BTreeSet<String>, Error> {
@@ -130,73 +160,145 @@ impl IndexSurvey {
         if self.tables.values().all(|root_page| *root_page != 0) {
             return Ok(BTreeSet::new());
         }
-        collect_rows(&self.snapshot, "PRAGMA main.table_list", |row| match row {
+        let mut names: BTreeSet<String> = collect_rows(&self.snapshot, "PRAGMA main.table_list", |row| match row {
             [_, name, CellRef::Text(b"shadow"), ..] => to_name(name),
             _ => None,
+        })?;
+        // sqlite-vec does not declare these shadow tables.
+        for name in self.tables.keys() {
+            if let Some((owner, _)) = name.rsplit_once("_vector_chunks")
+                && self.tables.get(owner) == Some(&0)
+            {
+                names.insert(name.clone());
+            }
+        }
+        Ok(names)
+    }
+
+    fn list_indexes(&self, table: &str, table_root: u32) -> Result<Vec<Index>, Error> {
+        let sql = format!("PRAGMA main.index_list({})", quote_identifier(table));
+        collect_rows(&self.snapshot, &sql, |row| {
+            let [_, name, _, _, CellRef::Integer(partial)] = row else {
+                return None;
+            };
+            let name = to_name(name)?;
+            let (root_page, recorded_name) = match self.indexes.get(&name) {
+                Some(root_page) => (*root_page, name.clone()),
+                None => (table_root, table.to_owned()),
+            };
+            let mut index = Index {
+                name,
+                recorded_name,
+                root_page,
+                is_partial: *partial != 0,
+                recorded_entries: None,
+            };
+            let record = self.records_of(table).iter().find(|record| record.describes(&index));
+            index.recorded_entries = record.map(|record| record.entries);
+            Some(index)
         })
     }
 
-    fn check_table(&self, table: &str) -> Result<Vec<StaleIndex>, Error> {
-        let mut stale = Vec::new();
+    fn check_table(&self, table: &str) -> Result<TableCheck, Error> {
         let Some(&table_root) = self.tables.get(table).filter(|root_page| **root_page != 0) else {
-            return Ok(stale);
+            return Ok(TableCheck::default());
         };
-        let sql = format!("PRAGMA main.index_list({})", quote_identifier(table));
-        let names: Vec<String> = collect_rows(&self.snapshot, &sql, |row| to_name(row.get(1)?))?;
-        if names.is_empty() || !self.has_enough_rows(table_root)? {
-            return Ok(stale);
+        let mut indexes = self.list_indexes(table, table_root)?;
+        let mut updates = Vec::new();
+        let mut add_update = |action| updates.push(StatisticsUpdate::new(table, action));
+
+        // SQLite takes the table's size from the newest row that does not describe a partial index.
+        let mut size_source = None;
+        for record in self.records_of(table) {
+            match indexes.iter().find(|index| record.describes(index)) {
+                Some(index) if index.is_partial => {}
+                // The index belongs to a table that had this name before a RENAME.
+                None if record.index.is_some() => add_update(UpdateAction::Delete {
+                    index: record.index.clone(),
+                }),
+                Some(_) | None => size_source = size_source.or(Some(record)),
+            }
         }
-        for name in names {
-            // The primary key of a WITHOUT ROWID table is the table itself, and its statistics have the table's name.
-            let (root_page, recorded_name, cleanup) = match self.indexes.get(&name) {
-                Some(root_page) => (*root_page, name.as_str(), String::new()),
-                None => (table_root, table, self.make_primary_key_cleanup(table)),
+        let recorded_rows = size_source.map(|record| record.entries);
+        // A complete index has as many entries as its table, usually on far fewer pages.
+        let complete_index = indexes.iter().find(|index| !index.is_partial);
+        let root_page = complete_index.map_or(table_root, |index| index.root_page);
+        let rows = self.measure_tree(root_page, recorded_rows)?.entries;
+
+        if rows == 0 {
+            indexes.clear();
+            if size_source.is_none() {
+                add_update(UpdateAction::RecordSize { rows: EMPTY_TABLE_ROWS });
+            }
+        } else if size_source.is_none_or(|record| record.index.is_none())
+            && is_stale(recorded_rows, rows, ESTIMATED_CHANGE_FACTOR)
+        {
+            let rows = rows.max(RECORDED_ROWS_MIN);
+            add_update(UpdateAction::RecordSize { rows });
+        }
+        for index in indexes {
+            let entries = if index.is_partial {
+                self.measure_tree(index.root_page, index.recorded_entries)?.entries
+            } else {
+                rows
             };
-            let key = [table, recorded_name].map(str::to_ascii_lowercase);
-            let recorded_entries = self.recorded_entries.get(&key).copied();
-            let size = estimate_tree(&self.snapshot, root_page)?;
-            if is_stale(recorded_entries, size.entries, ESTIMATED_CHANGE_FACTOR) {
-                stale.push(StaleIndex {
-                    sql: format!("{cleanup}ANALYZE main.{}", quote_identifier(&name)),
-                    name,
-                    table: table.to_owned(),
-                    bytes: size.bytes,
-                    root_page,
-                    recorded_entries,
+            if is_stale(index.recorded_entries, entries, ESTIMATED_CHANGE_FACTOR) {
+                add_update(UpdateAction::Analyze {
+                    bytes: estimate_tree(&self.snapshot, index.root_page)?.bytes,
+                    index,
+                    table_rows: rows,
                 });
             }
         }
-        Ok(stale)
+        Ok(TableCheck { rows, updates })
     }
 
-    fn has_enough_rows(&self, root_page: u32) -> Result<bool, Error> {
-        let mut rows = estimate_tree(&self.snapshot, root_page)?.entries;
-        if (TABLE_ROWS_MIN / 2..2 * TABLE_ROWS_MIN).contains(&rows) {
-            rows = count_tree(&self.snapshot, root_page)?.entries;
+    /// Estimates the size of a b-tree. Counts it instead if that is cheap, unless the estimate is within a tenth of the
+    /// `recorded` size.
+    fn measure_tree(&self, root_page: u32, recorded: Option<u64>) -> Result<TreeSize, Error> {
+        let estimate = estimate_tree(&self.snapshot, root_page)?;
+        let is_unchanged = recorded.is_some_and(|recorded| recorded.abs_diff(estimate.entries) <= recorded / 10);
+        // The margin allows for an error in the estimate.
+        let is_cheap = estimate.entries <= COUNTED_ROWS_MAX / 4 * 5 && estimate.bytes <= COUNTED_BYTES_MAX;
+        if estimate.is_sampled && is_cheap && !is_unchanged {
+            count_tree(&self.snapshot, root_page)
+        } else {
+            Ok(estimate)
         }
-        Ok(rows >= TABLE_ROWS_MIN)
-    }
-
-    /// Returns SQL that deletes the statistics for the primary key of a WITHOUT ROWID table. ANALYZE would keep them,
-    /// because it looks for the name of the index.
-    fn make_primary_key_cleanup(&self, table: &str) -> String {
-        let literal = table.replace('\'', "''");
-        let mut statements = Vec::new();
-        for statistics in ["sqlite_stat1", "sqlite_stat4"] {
-            if self.tables.contains_key(statistics) {
-                statements.push(format!("DELETE FROM main.{statistics} WHERE idx='{literal}'; "));
-            }
-        }
-        statements.concat()
     }
 }
 
-/// Returns whether an index with `entries` has no statistics, or has grown or shrunk by `factor`.
+/// Returns whether a table or index with `entries` has no statistics, or has grown or shrunk significantly: by a
+/// quarter, or by `factor` if it has more than [`COUNTED_ROWS_MAX`] entries.
 fn is_stale(recorded_entries: Option<u64>, entries: u64, factor: u64) -> bool {
-    recorded_entries.is_none_or(|recorded| {
-        let smaller = recorded.min(entries).max(SIGNIFICANT_ENTRIES_MIN);
-        recorded.max(entries) / smaller >= factor
-    })
+    let Some(recorded) = recorded_entries else {
+        return true;
+    };
+    if entries <= COUNTED_ROWS_MAX {
+        entries.max(RECORDED_ROWS_MIN).abs_diff(recorded) >= recorded.div_ceil(4)
+    } else {
+        recorded.max(entries) / recorded.min(entries).max(1) >= factor
+    }
+}
+
+fn read_records(snapshot: &SnapshotGuard) -> Result<BTreeMap<String, Vec<Record>>, Error> {
+    let sql = "SELECT tbl, idx, CAST(stat AS INTEGER) FROM sqlite_stat1 ORDER BY rowid DESC";
+    let rows: Vec<(String, Record)> = collect_rows(snapshot, sql, |row| {
+        let [table, index, CellRef::Integer(entries)] = row else {
+            return None;
+        };
+        let index = match index {
+            CellRef::Null => None,
+            name => Some(to_name(name)?.to_ascii_lowercase()),
+        };
+        let entries = entries.unsigned_abs();
+        Some((to_name(table)?.to_ascii_lowercase(), Record { index, entries }))
+    })?;
+    let mut records = BTreeMap::<String, Vec<Record>>::new();
+    for (table, record) in rows {
+        records.entry(table).or_default().push(record);
+    }
+    Ok(records)
 }
 
 fn read_root_pages(snapshot: &SnapshotGuard, kind: &str) -> Result<BTreeMap<String, u32>, Error> {
@@ -222,8 +324,10 @@ fn collect_rows<T, C: Default + Extend<T>>(
     Ok(rows)
 }
 
-/// Returns `None` for a name that is not valid UTF-8, because a log entry cannot contain it.
+/// Returns `None` for a name that is not valid UTF-8 or contains NUL, because the SQL of a log entry cannot contain it.
 fn to_name(cell: &CellRef<'_>) -> Option<String> {
     let CellRef::Text(bytes) = cell else { return None };
-    String::from_utf8(bytes.to_vec()).ok()
+    String::from_utf8(bytes.to_vec())
+        .ok()
+        .filter(|name| !name.contains('\0'))
 }

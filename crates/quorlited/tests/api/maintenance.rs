@@ -19,7 +19,7 @@ async fn execute_ok(node: &TestServer, sql: &str) {
 #[tokio::test]
 async fn pragma_optimize_in_a_session_collects_statistics() {
     let (_temp_dir, dir) = temp_data_dir();
-    let node = TestServer::start(&dir, &[]).await;
+    let node = TestServer::start(&dir, &["-auto-optimize-int=5m"]).await;
     execute_ok(
         &node,
         &format!("CREATE TABLE t(a UNIQUE); {NUMBERS} INSERT INTO t SELECT i FROM n LIMIT 1000"),

@@ -30,6 +30,8 @@ pub(super) struct TreeSize {
     pub entries: u64,
     /// Excludes overflow pages.
     pub bytes: u64,
+    /// Whether some pages were skipped, so that the numbers are estimates.
+    pub is_sampled: bool,
 }
 
 pub(super) fn estimate_tree(snapshot: &SnapshotGuard, root_page: u32) -> Result<TreeSize, Error> {
@@ -52,6 +54,7 @@ fn measure_tree(snapshot: &SnapshotGuard, root_page: u32, sampled_max: usize) ->
     let mut level_pages: u64 = 1;
     for _ in 0..DEPTH_MAX {
         let step = known_pages.len().div_ceil(sampled_max);
+        size.is_sampled |= step > 1;
         let sample = std::mem::take(&mut known_pages)
             .into_iter()
             .skip(step / 2)

@@ -193,6 +193,8 @@ pub(crate) struct WriterContext {
     pub(crate) recorder: Mutex<StatementRecorder>,
     /// See [`DatabaseOptions::optimize_requests`].
     pub(super) optimize_requests: Arc<AtomicU64>,
+    /// See [`DatabaseOptions::changed_rows`].
+    pub(super) changed_rows: Arc<AtomicU64>,
     /// Limits the temporary files of read-only statements. Set only in a fork.
     pub(crate) read_disk_budget: Option<Arc<dyn ReadDiskBudget>>,
 }
@@ -326,6 +328,7 @@ impl WriterContext {
             callbacks: Arc::new(CallbackState::new()),
             read_disk_budget: None,
             optimize_requests: Arc::clone(&options.optimize_requests),
+            changed_rows: Arc::clone(&options.changed_rows),
             recorder: Mutex::new(StatementRecorder::new(options.statistics.clone())),
         }
     }

@@ -843,6 +843,7 @@ impl<'a> EntryExecutor<'a> {
         let readonly = statement.is_readonly() || explain;
         let mut execution = statement.begin();
         bindings.bind(&mut execution)?;
+        let total_changes_before = self.engine.total_changes();
         self.engine.begin_statement();
         let mut rows = collects_rows.then(|| self.begin_rows(readonly));
         let mut unlimited = u64::MAX;
@@ -875,6 +876,8 @@ impl<'a> EntryExecutor<'a> {
             self.changes = self.engine.changes();
             self.changed_rows = self.changes;
             self.statement_rows = self.changes.unsigned_abs();
+            let all_changes = self.engine.total_changes().abs_diff(total_changes_before);
+            context.changed_rows.fetch_add(all_changes, Relaxed);
         }
         match step_result.and(columns_result) {
             Ok(()) => Ok(StatementOutput {

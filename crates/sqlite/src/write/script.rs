@@ -495,7 +495,7 @@ impl<'a> ScriptRun<'a> {
         if let Err(error) = self.engine.flush_virtual_tables(self.flags)? {
             return Ok(Err(error));
         }
-        self.engine.finish_dump(self.flags)?;
+        self.engine.finish_postponed_reload(self.flags)?;
         if self.engine.is_tentative() {
             self.engine
                 .check_shadow_tables(&self.restored_virtual_tables, self.options)?;

@@ -256,6 +256,7 @@ impl<'a> EntryExecutor<'a> {
         }
         self.flag_deferred_violations();
         match outcome {
+            Ok(_) if self.is_automatic_analysis() => engine.update_schema_in_analysis(info, self.flags)?,
             Ok(_) => engine.update_schema(info, self.reload_point)?,
             Err(_) => engine.reload_after_statement(info)?,
         }

@@ -1,4 +1,4 @@
-//! Tests the automatic analysis of indexes, in virtual time.
+//! Tests the automatic planner statistics, in virtual time.
 #![expect(clippy::unwrap_used, reason = "test helpers may panic")]
 
 use std::time::Duration;
@@ -41,10 +41,10 @@ pub async fn insert_rows(node: &Node, count: u32, insert: &str) {
     .await;
 }
 
-/// Waits for as long as a check may take to begin, and returns the name and the recorded size of each analyzed index.
+/// Waits for as long as a check may take to begin, and returns the recorded size of each index or table.
 async fn read_sizes_after_check(node: &Node) -> Vec<String> {
     sleep(10 * SECOND).await;
-    let sql = "SELECT idx, CAST(stat AS INTEGER) FROM sqlite_stat1 ORDER BY idx";
+    let sql = "SELECT ifnull(idx, tbl), CAST(stat AS INTEGER) FROM sqlite_stat1 ORDER BY 1";
     let mut rows = query(node, sql, ReadLevel::None).await.unwrap();
     rows.retain(|row| !row.contains("no such table"));
     rows
@@ -68,7 +68,11 @@ async fn new_leader_analyzes_each_index_without_side_effects() {
         read_sizes_after_check(&leader).await,
         ["by_owner|9000", "by_tenant|9000"]
     );
-    assert_eq!(successor.applied(), before + 3, "a blank entry, and one for each index");
+    assert_eq!(
+        successor.applied(),
+        before + 3,
+        "a blank entry, the size and the analysis"
+    );
     for node in &cluster.nodes {
         assert!(explain(node).await.contains("by_owner"));
         assert_eq!(node.change_capture().log().count_after(before).unwrap(), 0);
@@ -88,17 +92,23 @@ async fn new_leader_analyzes_each_index_without_side_effects() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_a_tenfold_change_of_a_large_table_is_analyzed() {
+async fn change_by_a_quarter_is_analyzed_unless_the_table_is_huge() {
     let (_cluster, node) = form_cluster(&["a"], 3 * SECOND).await;
     execute_ok(&node, &["DROP INDEX by_tenant"]).await;
     insert_rows(&node, 999, INSERT_JOBS).await;
     assert!(read_sizes_after_check(&node).await.is_empty());
-    for (added, expected) in [(1, "by_owner|1000"), (3000, "by_owner|1000"), (8000, "by_owner|12000")] {
+    for (added, expected) in [
+        (1, "by_owner|1000"),
+        (249, "by_owner|1000"),
+        (1, "by_owner|1250"),
+        (58_750, "by_owner|60000"),
+        (70_000, "by_owner|60000"),
+    ] {
         insert_rows(&node, added, INSERT_JOBS).await;
         assert_eq!(read_sizes_after_check(&node).await, [expected]);
     }
-    execute_ok(&node, &["DELETE FROM job WHERE id % 10"]).await;
-    assert_eq!(read_sizes_after_check(&node).await, ["by_owner|1200"]);
+    execute_ok(&node, &["DELETE FROM job WHERE id % 100"]).await;
+    assert_eq!(read_sizes_after_check(&node).await, ["by_owner|1300"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -119,7 +129,8 @@ async fn unusual_indexes_are_analyzed_only_once() {
         insert_rows(&node, count, r#"REPLACE INTO "It's" SELECT i, i FROM n"#).await;
         let expected = [
             format!("It's|{count}"),
-            "no\"rows|0".to_owned(),
+            "job|1000".to_owned(),
+            "no\"rows|30".to_owned(),
             format!("temp|{count}"),
         ];
         assert_eq!(read_sizes_after_check(&node).await, expected);
@@ -133,7 +144,10 @@ async fn unusual_indexes_are_analyzed_only_once() {
 #[tokio::test(start_paused = true)]
 async fn request_from_a_follower_waits_for_an_expired_write_lock() {
     let (cluster, leader) = form_cluster(&["a", "b"], HOUR).await;
-    insert_rows(&leader, 1000, INSERT_JOBS).await;
+    insert_rows(&leader, 999, INSERT_JOBS).await;
+    leader.storage().request_optimize();
+    assert!(read_sizes_after_check(&leader).await.is_empty());
+    insert_rows(&leader, 1, INSERT_JOBS).await;
     let begun = leader
         .transactions()
         .begin(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
@@ -153,9 +167,81 @@ async fn request_from_a_follower_waits_for_an_expired_write_lock() {
 async fn pragma_optimize_requests_a_check_unless_the_interval_is_zero() {
     for (interval, expected) in [(HOUR, 2), (Duration::ZERO, 0)] {
         let (_cluster, node) = form_cluster(&["a"], interval).await;
-        insert_rows(&node, 1000, INSERT_JOBS).await;
+        insert_rows(&node, 999, INSERT_JOBS).await;
+        execute_ok(&node, &["PRAGMA optimize"]).await;
+        assert!(read_sizes_after_check(&node).await.is_empty());
+        insert_rows(&node, 1, INSERT_JOBS).await;
         assert!(read_sizes_after_check(&node).await.is_empty());
         execute_ok(&node, &["PRAGMA optimize"]).await;
         assert_eq!(read_sizes_after_check(&node).await.len(), expected);
     }
+}
+
+/// Returns a node with 1,000 jobs and with empty, small and unindexed tables, whose statistics are current.
+async fn form_analyzed_cluster() -> (Cluster, Node) {
+    let (cluster, node) = form_cluster(&["a"], HOUR).await;
+    let schema = "DROP INDEX by_tenant; CREATE TABLE empty(a); CREATE INDEX empty_a ON empty(a);
+                  CREATE TABLE plain(a); CREATE INDEX plain_few ON plain(a) WHERE a <= 40;
+                  CREATE TABLE tiny(a); CREATE INDEX tiny_a ON tiny(a); INSERT INTO tiny VALUES(1), (2)";
+    execute_ok(&node, &[schema]).await;
+    insert_rows(&node, 500, "INSERT INTO plain SELECT i FROM n").await;
+    assert!(read_sizes_after_check(&node).await.is_empty());
+    insert_rows(&node, 1000, INSERT_JOBS).await;
+    let before = node.applied();
+    assert_eq!(read_sizes_after_check(&node).await, ANALYZED_SIZES);
+    assert_eq!(
+        node.applied(),
+        before + 3,
+        "the sizes, the small tables and the large table"
+    );
+    assert_eq!(node.change_capture().log().count_after(before).unwrap(), 0);
+    (cluster, node)
+}
+
+const ANALYZED_SIZES: [&str; 5] = ["by_owner|1000", "empty|1000", "plain|500", "plain_few|40", "tiny_a|30"];
+
+#[tokio::test(start_paused = true)]
+async fn statistics_survive_manual_analysis_renaming_and_draining() {
+    let (_cluster, node) = form_analyzed_cluster().await;
+    for sql in ["ANALYZE", "ALTER TABLE job RENAME TO Task", "DELETE FROM Task"] {
+        execute_ok(&node, &[sql]).await;
+        assert_eq!(read_sizes_after_check(&node).await, ANALYZED_SIZES, "{sql}");
+    }
+    execute_ok(&node, &["ALTER TABLE tiny RENAME TO old; CREATE TABLE tiny(b)"]).await;
+    sleep(10 * SECOND).await;
+    let sql = "SELECT tbl, stat FROM sqlite_stat1 WHERE tbl IN ('job', 'old', 'Task', 'tiny')
+               UNION ALL SELECT tbl, idx FROM sqlite_stat4 WHERE tbl='job' ORDER BY 1";
+    let rows = query(&node, sql, ReadLevel::None).await.unwrap();
+    assert_eq!(rows, ["Task|1000 10", "old|30 1", "tiny|1000"]);
+
+    let before = node.applied();
+    node.storage().request_optimize();
+    sleep(10 * SECOND).await;
+    assert_eq!(node.applied(), before);
+}
+
+#[tokio::test(start_paused = true)]
+async fn statistics_of_a_user_are_kept_until_they_are_stale() {
+    let (_cluster, node) = form_analyzed_cluster().await;
+    let sql = "INSERT INTO sqlite_stat1 VALUES('job', 'by_owner', '1100 7'); CREATE INDEX by_tenant ON job(tenant)";
+    execute_ok(&node, &["UPDATE sqlite_stat1 SET stat='5 1' WHERE tbl='job'", sql]).await;
+    assert_eq!(
+        read_sizes_after_check(&node).await[..3],
+        ["by_owner|5", "by_owner|1100", "by_tenant|1000"]
+    );
+    insert_rows(&node, 1000, INSERT_JOBS).await;
+    assert_eq!(
+        read_sizes_after_check(&node).await[..2],
+        ["by_owner|2000", "by_tenant|2000"]
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn rows_that_a_trigger_changes_start_a_check() {
+    let (_cluster, node) = form_analyzed_cluster().await;
+    let trigger = "CREATE TRIGGER fill AFTER INSERT ON tiny BEGIN INSERT INTO empty SELECT id FROM job; END";
+    execute_ok(&node, &[trigger]).await;
+    assert_eq!(read_sizes_after_check(&node).await, ANALYZED_SIZES);
+    execute_ok(&node, &["INSERT INTO tiny VALUES(3)"]).await;
+    assert_eq!(read_sizes_after_check(&node).await[1..3], ["empty_a|1000", "plain|500"]);
 }

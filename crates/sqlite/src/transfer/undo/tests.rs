@@ -22,7 +22,12 @@ use crate::write::writer::DatabaseWriter;
 #[derive(Clone)]
 enum Entry {
     Sql(String),
-    Undo { undone: u64, script: Vec<u8> },
+    /// An entry with which the leader updates the planner statistics.
+    Analysis(String),
+    Undo {
+        undone: u64,
+        script: Vec<u8>,
+    },
 }
 
 struct Database {
@@ -82,10 +87,11 @@ impl Database {
         let writer = &mut self.writer;
         let seed = self.log.len() as u64;
         let (executed, effect) = match entry {
-            Entry::Sql(sql) => {
+            Entry::Sql(sql) | Entry::Analysis(sql) => {
                 let request = WriteRequest {
                     statements: vec![Statement::new(sql)],
                     seed,
+                    analysis_limit: if matches!(entry, Entry::Analysis(_)) { 2000 } else { 0 },
                     ..WriteRequest::default()
                 };
                 if sql == "VACUUM" {

@@ -1,20 +1,25 @@
 //! Keeps the query planner's statistics current (`-auto-optimize-int`).
 //!
-//! The leader checks them after its election, at every interval, and after any node has received `PRAGMA optimize`. It
-//! finds the stale indexes on a reader ([`sqlite::planner_statistics`]), and proposes one entry for each, so that other
-//! writes wait for at most one index. The statistics themselves are the only state, so a new leader simply continues.
+//! The leader checks them after its election, at every interval, after any node has received `PRAGMA optimize`, and
+//! after the schema or many rows have changed. It finds the stale statistics on a reader
+//! ([`sqlite::planner_statistics`]), and updates them in several entries, so that other writes wait for at most one large
+//! index. All of this work shares a [`TimeBudget`]. The statistics themselves are the only durable state, so a new leader
+//! simply continues.
 
-use std::collections::BTreeMap;
+mod budget;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use protocol::entry::{Command, CommandAction};
-use sqlite::planner_statistics::{IndexSurvey, StaleIndex};
-use sqlite::{QueryCancelToken, SnapshotLimits};
+use sqlite::planner_statistics::{StatisticsSurvey, StatisticsUpdate, group_into_entries, make_request};
+use sqlite::{QueryCancelToken, SnapshotLimits, read_thread_cpu_time};
 use tokio::time::{Instant, sleep};
 use tracing::info;
 
+use self::budget::TimeBudget;
 use crate::config::Config;
 use crate::database::Databases;
 use crate::environment::Runner;
@@ -32,7 +37,7 @@ use crate::raft::RaftNode;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long one index may block other writes. Many clients wait five seconds for a lock.
+/// How long one entry may block other writes. Many clients wait five seconds for a lock.
 const BLOCKING_TIME_MAX: Duration = Duration::from_secs(4);
 
 /// The expected speed of an analysis, which is a second per GB.
@@ -42,8 +47,18 @@ const ANALYZED_BYTES_PER_US: u64 = 1000;
 const RETRY_DELAY_FACTOR: u32 = 4;
 const RETRY_DELAY_MAX: Duration = Duration::from_hours(24);
 
-/// After a survey, the task rests this many times as long. Applications run `PRAGMA optimize` for every connection.
-const REST_FACTOR: u32 = 10;
+/// A check is due after this many rows have changed.
+const CHANGED_ROWS_MIN: u64 = 1000;
+
+/// A check is postponed while the schema changes at shorter intervals than this pause, but only for so many pauses.
+const MIGRATION_PAUSE: Duration = Duration::from_millis(500);
+const MIGRATION_PAUSES_MAX: u32 = 10;
+
+/// The assumed cost of logging and committing an entry.
+const COMMIT_TIME: Duration = Duration::from_millis(5);
+
+/// The assumed number of inline readers and idle fork connections, which also reload the schema after an entry.
+const UNCOUNTED_CONNECTIONS: usize = 4;
 
 pub(super) struct PlannerStatistics {
     config: Arc<Config>,
@@ -59,20 +74,25 @@ pub(super) struct PlannerStatistics {
     last_check: Option<LastCheck>,
     /// The latest count of `PRAGMA optimize` from each member.
     request_counts: BTreeMap<NodeId, u64>,
-    /// The indexes that could not be analyzed, by name.
+    /// The updates that have failed, by [`StatisticsUpdate::subject`].
     failures: BTreeMap<String, FailedAnalysis>,
-    /// While a problem is reported, the index of the last schema change before the check. A manual ANALYZE or a DROP
-    /// INDEX then ends the problem promptly.
-    reported_at_schema: Option<u64>,
+    budget: TimeBudget,
+    /// How long the last survey took to load the schema.
+    schema_load_time: Duration,
 }
 
 #[derive(Clone, Copy)]
 struct LastCheck {
     term: u64,
     at: Instant,
+    /// The index of the last schema change, load or ANALYZE before the check.
+    schema_index: u64,
+    changed_rows: u64,
 }
 
 struct FailedAnalysis {
+    /// The name of the table or index.
+    name: String,
     reason: String,
     at: Instant,
     retry_delay: Duration,
@@ -107,8 +127,6 @@ impl Task for PlannerStatistics {
 
 impl PlannerStatistics {
     pub(super) fn new(components: &Components, writer: Writer) -> Self {
-        // The first leader of a new cluster has an empty database.
-        let is_empty = *components.state.applied.borrow() == 0;
         Self {
             config: components.config.clone(),
             raft_node: components.consensus.node.clone(),
@@ -119,13 +137,11 @@ impl PlannerStatistics {
             writer,
             runner: components.environment.runner,
             reporter: components.problems.add_reporter(),
-            last_check: is_empty.then(|| LastCheck {
-                term: 1,
-                at: Instant::now(),
-            }),
+            last_check: None,
             request_counts: BTreeMap::new(),
             failures: BTreeMap::new(),
-            reported_at_schema: None,
+            budget: TimeBudget::new(Instant::now()),
+            schema_load_time: Duration::ZERO,
         }
     }
 
@@ -141,35 +157,72 @@ impl PlannerStatistics {
             .any(|(id, count)| *count > 0 && previous.get(id) != Some(count))
     }
 
+    fn schema_index(&self) -> u64 {
+        self.raft_node.state.applier.schema_changed_index()
+    }
+
+    fn changed_rows(&self) -> u64 {
+        self.databases.options().changed_rows.load(Ordering::Relaxed)
+    }
+
     fn is_due(&self, term: u64) -> bool {
-        let applier = &self.raft_node.state.applier;
-        if self.health.is_quarantined() {
+        let can_afford = |cost| self.budget.delay_for(cost, Instant::now()).is_zero();
+        if self.health.is_quarantined() || !can_afford(self.estimate_entry_overhead()) {
             return false;
         }
-        let is_outdated = |last: LastCheck| last.term != term || last.at.elapsed() >= self.config.analyze_interval;
-        self.last_check.is_none_or(is_outdated)
-            || self
-                .reported_at_schema
-                .is_some_and(|index| index != applier.schema_changed_index())
+        let Some(last) = self.last_check else {
+            return true;
+        };
+        // On a busy database, checks that find nothing must not use up the time for updates.
+        let has_many_changes = self.changed_rows().wrapping_sub(last.changed_rows) >= CHANGED_ROWS_MIN;
+        last.term != term
+            || last.at.elapsed() >= self.config.analyze_interval
+            || last.schema_index != self.schema_index()
+            || has_many_changes && can_afford(budget::CAPACITY / 3)
+    }
+
+    /// Returns the cost of an entry apart from its execution, which is mostly that all connections reload the schema.
+    fn estimate_entry_overhead(&self) -> Duration {
+        let open = self.databases.readers().open_count() + self.databases.forks().open_count();
+        COMMIT_TIME + self.schema_load_time * (open + UNCOUNTED_CONNECTIONS) as u32
     }
 
     async fn check_and_report(&mut self, term: u64) {
+        self.wait_for_migration().await;
+        // Rows are counted before they are committed, so the survey sees them only after the wait.
+        let changed_rows = self.changed_rows();
         self.wait_for_earlier_writes().await;
-        let started_at = Instant::now();
-        self.last_check = Some(LastCheck { term, at: started_at });
-        let schema = self.raft_node.state.applier.schema_changed_index();
-        let surveyed = self.survey(IndexSurvey::find_stale_indexes).await;
-        let rest = (started_at.elapsed() * REST_FACTOR).min(self.config.analyze_interval);
-        let findings = match surveyed {
-            Ok(indexes) => self.analyze_all(term, indexes).await,
+        self.last_check = Some(LastCheck {
+            term,
+            at: Instant::now(),
+            schema_index: self.schema_index(),
+            changed_rows,
+        });
+        let findings = match self.survey(StatisticsSurvey::find_updates).await {
+            Ok(updates) => {
+                self.update_all(term, updates).await;
+                self.list_failures()
+            }
             Err(error) => {
                 let description = format!("could not check the statistics: {}", error_chain(&error));
                 vec![Finding::new(ProblemKind::StatisticsOutdated, description)]
             }
         };
-        self.reported_at_schema = (!findings.is_empty()).then_some(schema);
         self.reporter.report(findings);
-        sleep(rest).await;
+    }
+
+    /// Waits briefly for a series of schema changes to end. They would make the check obsolete, and an entry can
+    /// conflict with a transaction that has read the schema.
+    async fn wait_for_migration(&self) {
+        let mut known_index = self.last_check.map(|last| last.schema_index);
+        for _ in 0..MIGRATION_PAUSES_MAX {
+            let index = Some(self.schema_index());
+            if known_index == index {
+                return;
+            }
+            known_index = index;
+            sleep(MIGRATION_PAUSE).await;
+        }
     }
 
     /// Waits for the write or the transaction that contains `PRAGMA optimize`, e.g. at the end of a migration.
@@ -185,10 +238,10 @@ impl PlannerStatistics {
         }
     }
 
-    /// Runs `work` on a new snapshot, at a low priority.
+    /// Runs `work` on a new snapshot, at a low priority, and charges it to the budget.
     async fn survey<T: Send + 'static>(
-        &self,
-        work: impl FnOnce(&IndexSurvey) -> Result<T, sqlite::Error> + Send + 'static,
+        &mut self,
+        work: impl FnOnce(&StatisticsSurvey) -> Result<T, sqlite::Error> + Send + 'static,
     ) -> Result<T, Error> {
         let cancel = CancelOnDrop(QueryCancelToken::new());
         let limits = SnapshotLimits {
@@ -196,66 +249,115 @@ impl PlannerStatistics {
             cancel: cancel.0.clone(),
         };
         let databases = self.databases.clone();
+        let started_at = Instant::now();
         let surveying = self.runner.run_low_priority(move || {
             let claim = databases.budget.claim_for_scan(limits.cancel.clone());
             claim.pin_wal(&databases.current(), "a check of the planner statistics");
-            work(&IndexSurvey::open(&databases.readers(), limits)?)
+            // The elapsed time would mostly measure how long other threads have preempted this thread.
+            let cpu_time_before = read_thread_cpu_time();
+            let survey = StatisticsSurvey::open(&databases.readers(), limits);
+            let load_time = read_thread_cpu_time().saturating_sub(cpu_time_before);
+            let result = survey.and_then(|survey| work(&survey));
+            (
+                result,
+                load_time,
+                read_thread_cpu_time().saturating_sub(cpu_time_before),
+            )
         });
-        Ok(surveying.await??)
+        let (result, load_time, total_time) = surveying.await?;
+        // In virtual time, work takes no time, and its real duration must have no effect.
+        let elapsed = started_at.elapsed();
+        self.schema_load_time = load_time.min(elapsed);
+        self.budget.spend(total_time.min(elapsed), Instant::now());
+        Ok(result?)
     }
 
-    /// Analyzes `indexes`, and returns a finding for each index that remains stale.
-    async fn analyze_all(&mut self, term: u64, indexes: Vec<StaleIndex>) -> Vec<Finding> {
-        let mut earlier_failures = std::mem::take(&mut self.failures);
-        let mut findings = Vec::new();
-        for index in indexes {
-            if self.raft_node.leader_term(Leadership::Current) != Some(term) {
-                self.last_check = None;
-                break;
-            }
-            let failure = match earlier_failures.remove(&index.name) {
-                Some(earlier) if earlier.at.elapsed() < earlier.retry_delay => earlier,
-                earlier => {
-                    let Err(reason) = self.analyze(index.clone()).await else {
-                        continue;
-                    };
-                    let delay = earlier.map_or(self.config.analyze_interval, |earlier| {
-                        earlier.retry_delay * RETRY_DELAY_FACTOR
-                    });
-                    FailedAnalysis {
-                        reason,
-                        at: Instant::now(),
-                        retry_delay: delay.min(RETRY_DELAY_MAX),
+    /// Carries out `updates` as fast as the budget allows, except for those that have failed recently.
+    async fn update_all(&mut self, term: u64, mut updates: Vec<StatisticsUpdate>) {
+        let subjects: BTreeSet<String> = updates.iter().map(StatisticsUpdate::subject).collect();
+        self.failures.retain(|subject, _| subjects.contains(subject));
+        updates.retain(|update| {
+            let failure = self.failures.get(&update.subject());
+            failure.is_none_or(|failure| failure.at.elapsed() >= failure.retry_delay)
+        });
+        let mut entries = VecDeque::from(group_into_entries(updates));
+        while let Some(mut entry) = entries.pop_front() {
+            match self.update(term, &entry).await {
+                Ok(()) => {
+                    for update in &entry {
+                        self.failures.remove(&update.subject());
                     }
                 }
-            };
-            let description = format!(
-                "could not analyze index {} of table {}: {}",
-                index.name, index.table, failure.reason
-            );
-            findings.push(Finding::new(ProblemKind::StatisticsOutdated, description).with_subject(&index.name));
-            self.failures.insert(index.name, failure);
+                Err(UpdateError::Abandoned) => {
+                    self.last_check = None;
+                    return;
+                }
+                Err(UpdateError::Failed(reason)) => {
+                    if let [update] = entry.as_slice() {
+                        self.record_failure(update, reason);
+                    } else {
+                        // One index, e.g. with an unknown collation, must not leave the others without statistics.
+                        entries.push_front(entry.split_off(entry.len() / 2));
+                        entries.push_front(entry);
+                    }
+                }
+            }
+        }
+    }
+
+    fn record_failure(&mut self, update: &StatisticsUpdate, reason: String) {
+        let subject = update.subject();
+        let delay = match self.failures.get(&subject) {
+            Some(earlier) => earlier.retry_delay * RETRY_DELAY_FACTOR,
+            None => self.config.analyze_interval,
+        };
+        let failure = FailedAnalysis {
+            name: update.name().to_owned(),
+            reason,
+            at: Instant::now(),
+            retry_delay: delay.min(RETRY_DELAY_MAX),
+        };
+        self.failures.insert(subject, failure);
+    }
+
+    fn list_failures(&self) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        for (subject, failure) in &self.failures {
+            let description = format!("could not analyze {subject}: {}", failure.reason);
+            findings.push(Finding::new(ProblemKind::StatisticsOutdated, description).with_subject(&failure.name));
         }
         findings
     }
 
-    /// Analyzes an index on all nodes if its statistics are indeed stale. Returns the reason if that fails.
-    async fn analyze(&self, found: StaleIndex) -> Result<(), String> {
-        let time_max = BLOCKING_TIME_MAX
+    fn blocking_time_max(&self) -> Duration {
+        BLOCKING_TIME_MAX
             .min(self.config.apply_timeout / 2)
-            .min(self.writer.execution_time_max(&[], None));
-        let too_large = format!(
-            "it has about {} MB, and would block writes for too long",
-            found.bytes.div_ceil(1_000_000)
-        );
-        if Duration::from_micros(found.bytes / ANALYZED_BYTES_PER_US) > time_max {
-            return Err(too_large);
+            .min(self.writer.execution_time_max(&[], None))
+    }
+
+    /// Waits for the budget, and then proposes one entry with the updates in `found` that are still needed.
+    async fn update(&mut self, term: u64, found: &[StatisticsUpdate]) -> Result<(), UpdateError> {
+        let expected_time = Duration::from_micros(sum_bytes(found) / ANALYZED_BYTES_PER_US);
+        if expected_time > self.blocking_time_max() {
+            return Err(UpdateError::too_large(found));
         }
-        let confirmed = self.survey(move |survey| survey.confirm(&found)).await;
-        let Some(index) = confirmed.map_err(|error| error_chain(&error))? else {
+        // The confirmation reads the same pages as the analysis.
+        let expected_cost = 2 * expected_time + self.estimate_entry_overhead();
+        sleep(self.budget.delay_for(expected_cost, Instant::now())).await;
+        if self.raft_node.leader_term(Leadership::Current) != Some(term) || self.health.is_quarantined() {
+            return Err(UpdateError::Abandoned);
+        }
+        let found = found.to_vec();
+        let updates = self.survey(move |survey| survey.confirm(&found)).await?;
+        if updates.is_empty() {
             return Ok(());
-        };
-        let command = Arc::new(Command::new(Some(CommandAction::Write(index.make_request()))));
+        }
+        self.propose(&updates).await
+    }
+
+    async fn propose(&mut self, updates: &[StatisticsUpdate]) -> Result<(), UpdateError> {
+        let command = Arc::new(Command::new(Some(CommandAction::Write(make_request(updates)))));
+        let time_max = self.blocking_time_max();
         let options = WriteOptions {
             execution_time_max: time_max,
             ..WriteOptions::default()
@@ -266,28 +368,61 @@ impl PlannerStatistics {
         };
         let started_at = Instant::now();
         let deadline = started_at + self.config.apply_timeout;
-        let reply = match self.writer.submit(command, options, deadline, access).await.0 {
-            Ok(reply) => reply,
-            Err(Error::WriteTimeout) => return Err(too_large),
-            // The next check, on this node or on the next leader, finds the index again.
-            Err(Error::NotLeader { .. } | Error::LeadershipLost | Error::TransferInProgress) => return Ok(()),
-            Err(error) => return Err(error_chain(&error)),
+        let result = self.writer.submit(command, options, deadline, access).await.0;
+        let elapsed = started_at.elapsed();
+        // Waiting for other writes and for the followers costs nothing.
+        let execution_time = match &result {
+            Ok(reply) => Duration::from_nanos(reply.outcomes.iter().map(|outcome| outcome.elapsed_ns).sum()),
+            Err(Error::WriteTimeout) => time_max,
+            Err(_) => Duration::ZERO,
+        };
+        let execution_time = execution_time.min(elapsed);
+        self.budget
+            .spend(execution_time + self.estimate_entry_overhead(), Instant::now());
+        let reply = match result {
+            Err(Error::WriteTimeout) => return Err(UpdateError::too_large(updates)),
+            result => result?,
         };
         if let Some(failure) = reply.error {
-            return Err(failure.message);
+            return Err(UpdateError::Failed(failure.message));
         }
         if let Some(error) = reply.outcomes.iter().find_map(|outcome| outcome.error()) {
-            return Err(error.message.clone());
+            return Err(UpdateError::Failed(error.message.clone()));
         }
-        let elapsed = started_at.elapsed();
-        info!(
-            table = index.table,
-            index = index.name,
-            ?elapsed,
-            "updated planner statistics"
-        );
+        let first = updates.first().map(StatisticsUpdate::name);
+        info!(first, count = updates.len(), ?elapsed, "updated planner statistics");
         // The followers need as long, and the writes that have waited should catch up first.
-        sleep(elapsed).await;
+        sleep(execution_time).await;
         Ok(())
     }
+}
+
+/// Why an entry has not updated the statistics.
+enum UpdateError {
+    /// This node cannot continue. The next check, on this node or on the next leader, finds the updates again.
+    Abandoned,
+    /// Contains the reason, for the operator.
+    Failed(String),
+}
+
+impl UpdateError {
+    fn too_large(updates: &[StatisticsUpdate]) -> Self {
+        let megabytes = sum_bytes(updates).div_ceil(1_000_000);
+        Self::Failed(format!(
+            "it has about {megabytes} MB, and would block writes for too long"
+        ))
+    }
+}
+
+impl From<Error> for UpdateError {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::NotLeader { .. } | Error::LeadershipLost | Error::TransferInProgress => Self::Abandoned,
+            error => Self::Failed(error_chain(&error)),
+        }
+    }
+}
+
+fn sum_bytes(updates: &[StatisticsUpdate]) -> u64 {
+    updates.iter().map(StatisticsUpdate::bytes).sum()
 }

@@ -652,7 +652,7 @@ fn no_undo_is_silently_wrong() {
                 failures.push(format!("seed {seed}: {problem} with {:?}", case.options));
                 for entry in &case.database.log {
                     match entry {
-                        Entry::Sql(sql) => println!("seed {seed}: {sql}"),
+                        Entry::Sql(sql) | Entry::Analysis(sql) => println!("seed {seed}: {sql}"),
                         Entry::Undo { undone, .. } => println!("seed {seed}: undo of entry {undone}"),
                     }
                 }

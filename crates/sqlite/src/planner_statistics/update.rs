@@ -1,0 +1,198 @@
+//! Groups updates of the planner statistics into log entries, and generates their SQL.
+//!
+//! The first entry records the sizes of all tables that lack statistics, so that the planner never compares an analyzed
+//! table with a table of unknown size. The second entry analyzes all small tables, because every entry makes all
+//! connections reload the schema. Each remaining table or index has its own entry, so that other writes can run in
+//! between.
+
+use protocol::request::{SessionContext, Statement, WriteRequest};
+
+use crate::identifier::quote_identifier;
+
+/// The approximate number of entries that ANALYZE compares, as in SQLite's `PRAGMA optimize`.
+const ANALYSIS_LIMIT: u32 = 2000;
+
+/// A database that has only smaller tables is fast with any plan.
+pub(super) const LARGE_TABLE_ROWS_MIN: u64 = 1000;
+
+/// The smallest size that is recorded. SQLite would scan a smaller table in inner loops, which is slow once it grows.
+pub(super) const RECORDED_ROWS_MIN: u64 = 30;
+
+/// The indexes of a large table share an entry up to this total size, which takes a few milliseconds to analyze.
+const SHARED_ENTRY_BYTES_MAX: u64 = 4 << 20;
+
+/// Limits the duration of an entry with thousands of small tables, because each ANALYZE reads all of `sqlite_stat1`.
+const ANALYSES_PER_ENTRY_MAX: usize = 1000;
+
+#[derive(Clone, Debug)]
+pub(super) struct Index {
+    pub name: String,
+    /// The name in `sqlite_stat1`. For the primary key of a WITHOUT ROWID table, this is the table's name.
+    pub recorded_name: String,
+    pub root_page: u32,
+    pub is_partial: bool,
+    pub recorded_entries: Option<u64>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum UpdateAction {
+    /// Deletes the statistics of a table or an index that no longer exists under the recorded names.
+    Delete {
+        index: Option<String>,
+    },
+    /// Replaces the row that has only the table's size.
+    RecordSize {
+        rows: u64,
+    },
+    Analyze {
+        index: Index,
+        table_rows: u64,
+        bytes: u64,
+    },
+}
+
+/// A change to one row of `sqlite_stat1`.
+#[derive(Clone, Debug)]
+pub struct StatisticsUpdate {
+    pub(super) table: String,
+    pub(super) action: UpdateAction,
+}
+
+impl StatisticsUpdate {
+    pub(super) fn new(table: &str, action: UpdateAction) -> Self {
+        Self {
+            table: table.to_owned(),
+            action,
+        }
+    }
+
+    /// Returns the name of the index, or of the table if the update concerns no index.
+    pub fn name(&self) -> &str {
+        self.index_name().unwrap_or(&self.table)
+    }
+
+    /// Describes what is updated, e.g. `index by_owner of table job`. This also identifies the update across surveys.
+    pub fn subject(&self) -> String {
+        match self.index_name() {
+            Some(index) => format!("index {index} of table {}", self.table),
+            None => format!("table {}", self.table),
+        }
+    }
+
+    /// Returns the estimated size of the pages that ANALYZE reads, in bytes.
+    pub fn bytes(&self) -> u64 {
+        match self.action {
+            UpdateAction::Analyze { bytes, .. } => bytes,
+            UpdateAction::Delete { .. } | UpdateAction::RecordSize { .. } => 0,
+        }
+    }
+
+    fn index_name(&self) -> Option<&str> {
+        match &self.action {
+            UpdateAction::Delete { index } => index.as_deref(),
+            UpdateAction::RecordSize { .. } => None,
+            UpdateAction::Analyze { index, .. } => Some(&index.name),
+        }
+    }
+}
+
+/// Divides the `updates` of a survey into log entries, in the order in which they should be proposed.
+pub fn group_into_entries(updates: Vec<StatisticsUpdate>) -> Vec<Vec<StatisticsUpdate>> {
+    let mut sizes = Vec::new();
+    let mut small = Vec::new();
+    let mut large: Vec<Vec<StatisticsUpdate>> = Vec::new();
+    for update in updates {
+        match update.action {
+            UpdateAction::Delete { .. } | UpdateAction::RecordSize { .. } => sizes.push(update),
+            UpdateAction::Analyze { table_rows, .. } if table_rows < LARGE_TABLE_ROWS_MIN => small.push(update),
+            UpdateAction::Analyze { .. } => match large.last_mut() {
+                Some(entry) if can_share_entry(entry, &update) => entry.push(update),
+                Some(_) | None => large.push(vec![update]),
+            },
+        }
+    }
+    let mut entries = Vec::new();
+    if !sizes.is_empty() {
+        entries.push(sizes);
+    }
+    entries.extend(small.chunks(ANALYSES_PER_ENTRY_MAX).map(<[_]>::to_vec));
+    entries.extend(large);
+    entries
+}
+
+fn can_share_entry(entry: &[StatisticsUpdate], update: &StatisticsUpdate) -> bool {
+    let bytes: u64 = entry.iter().map(StatisticsUpdate::bytes).sum();
+    entry.iter().all(|other| other.table == update.table) && bytes + update.bytes() <= SHARED_ENTRY_BYTES_MAX
+}
+
+/// Returns the write that carries out `updates` atomically.
+pub fn make_request(updates: &[StatisticsUpdate]) -> WriteRequest {
+    // This statement only creates the statistics tables.
+    let mut statements = vec!["ANALYZE main.sqlite_schema".to_owned()];
+    let mut sized_tables = Vec::new();
+    let mut size_rows = Vec::new();
+    let mut analyzed = Vec::new();
+    for StatisticsUpdate { table, action } in updates {
+        match action {
+            UpdateAction::Delete { index } => statements.extend(make_deletes(table, index.as_deref())),
+            UpdateAction::RecordSize { rows } => {
+                sized_tables.push(quote_text(table));
+                size_rows.push(format!("({}, NULL, '{rows}')", quote_text(table)));
+            }
+            UpdateAction::Analyze { index, .. } => {
+                // ANALYZE looks for the old rows under the name of the index.
+                if index.recorded_name != index.name {
+                    statements.extend(make_deletes(table, Some(&index.recorded_name)));
+                }
+                statements.push(format!("ANALYZE main.{}", quote_identifier(&index.name)));
+                analyzed.push(index);
+            }
+        }
+    }
+    if !size_rows.is_empty() {
+        statements.push(make_size_delete(&sized_tables.join(", ")));
+        statements.push(format!("INSERT INTO main.sqlite_stat1 VALUES {}", size_rows.join(", ")));
+    }
+    if !analyzed.is_empty() {
+        statements.push(format!(
+            "UPDATE main.sqlite_stat1 SET stat='{RECORDED_ROWS_MIN}' || ltrim(stat, '0123456789') \
+             WHERE CAST(stat AS INTEGER)<{RECORDED_ROWS_MIN} AND idx IN ({})",
+            list_recorded_names(&analyzed)
+        ));
+        // The row of a complete index replaces the size row. There is no such row if the table has just become empty.
+        analyzed.retain(|index| !index.is_partial);
+        let names = list_recorded_names(&analyzed);
+        statements.push(make_size_delete(&format!(
+            "SELECT tbl FROM main.sqlite_stat1 WHERE idx IN ({names})"
+        )));
+    }
+    WriteRequest {
+        statements: vec![Statement::new(statements.join("; ").as_str())],
+        analysis_limit: ANALYSIS_LIMIT,
+        // With its own session, the write leaves the cluster's `last_insert_rowid()` and `changes()` alone.
+        session: Some(SessionContext::default()),
+        ..WriteRequest::default()
+    }
+}
+
+fn make_deletes(table: &str, index: Option<&str>) -> [String; 2] {
+    let table = quote_text(table);
+    let index = index.map_or_else(|| "NULL".to_owned(), quote_text);
+    ["sqlite_stat1", "sqlite_stat4"].map(|statistics| {
+        format!("DELETE FROM main.{statistics} WHERE tbl COLLATE NOCASE={table} AND idx COLLATE NOCASE IS {index}")
+    })
+}
+
+/// Returns SQL that deletes the size rows of `tables`, which is a list of literals or a query.
+fn make_size_delete(tables: &str) -> String {
+    format!("DELETE FROM main.sqlite_stat1 WHERE idx IS NULL AND tbl COLLATE NOCASE IN ({tables})")
+}
+
+fn list_recorded_names(indexes: &[&Index]) -> String {
+    let names: Vec<String> = indexes.iter().map(|index| quote_text(&index.recorded_name)).collect();
+    names.join(", ")
+}
+
+fn quote_text(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "''"))
+}
