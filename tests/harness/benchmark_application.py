@@ -3,11 +3,11 @@
 usage: benchmark_application.py DATABASE_JSON create
        benchmark_application.py DATABASE_JSON {page,order,pgbench,pgbench-uuid} CLIENTS SECONDS
 
-`create` adds its own tables to the tables of `loadgen.py`. A workload runs in one process per client, and prints a
-report like the load generator's. It uses no templates or middleware, whose cost would hide that of the database.
+`create` adds the tables of `application_schema.py` and pgbench to the tables of `loadgen.py`. A workload runs in one
+process per client, and prints a report like the load generator's. It uses no templates or middleware, whose cost would
+hide that of the database.
 """
 
-import datetime
 import functools
 import json
 import multiprocessing
@@ -22,6 +22,7 @@ from django.conf import settings
 from django.core import signals
 from django.db import OperationalError, connection, models, transaction
 
+from harness.application_schema import ARTICLES, define_all_tables
 from harness.loadgen import ACCOUNTS, NUMBERS
 from quorlite import RetryTransactionError
 from quorlite.django import run_transaction
@@ -29,7 +30,8 @@ from quorlite.django import run_transaction
 settings.configure(DATABASES={"default": {**json.loads(sys.argv[1]), "CONN_MAX_AGE": None}}, USE_TZ=True)
 django.setup()
 
-ARTICLES = 1_000
+PAGE_ROWS = 20
+LISTED_PAGES = 5
 PAGES_PER_WRITE = 5
 # With few branches per client, the benchmark would mostly measure PostgreSQL's contention for their rows.
 BRANCHES = 100
@@ -46,13 +48,34 @@ class Model(models.Model):
         app_label = "benchmark"
 
 
+class Author(Model):
+    id = models.AutoField(primary_key=True)
+    name = models.TextField()
+
+    class Meta(Model.Meta):
+        db_table = "author"
+
+
+class Category(Model):
+    id = models.AutoField(primary_key=True)
+    name = models.TextField()
+
+    class Meta(Model.Meta):
+        db_table = "category"
+
+
 class Article(Model):
     id = models.AutoField(primary_key=True)
+    author = models.ForeignKey(Author, models.PROTECT)
+    category = models.ForeignKey(Category, models.PROTECT)
     title = models.CharField(max_length=100)
     summary = models.TextField()
     published_at = models.DateTimeField()
     is_public = models.BooleanField()
     views = models.IntegerField()
+
+    class Meta(Model.Meta):
+        db_table = "article"
 
 
 class Account(Model):
@@ -71,14 +94,14 @@ class Entry(Model):
         db_table = "bench_write"
 
 
-def create_articles():
-    with connection.schema_editor() as editor:
-        editor.create_model(Article)
-    now = datetime.datetime.now(datetime.timezone.utc)
-    Article.objects.bulk_create(
-        Article(id=n, title=f"Article {n}", summary="Lorem ipsum. " * 10, published_at=now, is_public=True, views=0)
-        for n in range(1, ARTICLES + 1)
-    )
+def create_application_tables():
+    statements = list(define_all_tables(connection.vendor))
+    # One request avoids hundreds of delayed round trips.
+    connection.ensure_connection()
+    if connection.vendor == "postgresql":
+        connection.connection.execute(";\n".join(statements))
+    else:
+        connection.connection.executescript(";\n".join(statements))
 
 
 def create_entries():
@@ -101,26 +124,28 @@ def create_pgbench_tables():
 
 
 def create_tables():
-    create_articles()
+    create_application_tables()
     create_entries()
     create_pgbench_tables()
     if connection.vendor == "postgresql":
-        connection.cursor().execute("ANALYZE benchmark_article, pgbench_branches, pgbench_tellers, pgbench_accounts")
+        connection.cursor().execute("ANALYZE")
 
 
 def serve_page(number):
-    """Runs ten queries, and on every fifth page a transaction. Returns the number of inserted rows."""
+    """Runs ten queries, six with joins, and on every fifth page a transaction. Returns the number of inserted rows."""
     signals.request_started.send(sender=None)
     is_writing = number % PAGES_PER_WRITE == 0
+    articles = Article.objects.select_related("author", "category").order_by("id")
     for _ in range(4):
         Account.objects.get(id=random.randint(1, ACCOUNTS))
-        article = Article.objects.get(id=random.randint(1, ARTICLES - 20))
+        article = articles.get(id=random.randint(1, ARTICLES))
     if is_writing:
         with transaction.atomic():
             Entry.objects.create(v="viewed")
             Article.objects.filter(id=article.id).update(views=models.F("views") + 1)
-    for first in (1, article.id):
-        assert len(Article.objects.filter(id__gte=first).order_by("id")[:20]) == 20
+    offset = random.randrange(LISTED_PAGES) * PAGE_ROWS
+    assert len(articles.filter(category=article.category)[offset : offset + PAGE_ROWS]) == PAGE_ROWS
+    assert len(articles.filter(author=article.author)[:PAGE_ROWS]) == PAGE_ROWS
     signals.request_finished.send(sender=None)
     return int(is_writing)
 

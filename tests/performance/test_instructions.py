@@ -6,16 +6,22 @@ timings, instruction counts barely depend on other load on the machine.
 
 Fails if a workload differs from instructions.json by more than 3% in either direction, because a baseline
 that is too high would hide regressions. UPDATE=1 updates the baseline. Commit that change separately and explain it.
+
+The workloads on an application's schema have no recorded baseline. Their cost with 200 tables is compared with their
+cost with only their own tables, which works with any build.
 """
 
 import concurrent.futures
 import json
 import os
 import re
+import shutil
 import subprocess
+import tempfile
 
 import pytest
 
+from harness.application_schema import define_all_tables, define_core_tables
 from harness.cluster import ROOT, output
 from harness.tools import install_debian_packages
 
@@ -41,21 +47,34 @@ WORKLOADS = {
     "transfer-immediate": (100, 400, 1),
     "transfer-concurrent": (100, 400, 1),
 }
+APPLICATION_WORKLOADS = {
+    "app-read": (50, 550, 1),
+    "app-join": (50, 550, 1),
+    "app-write": (50, 250, 1),
+    "app-transaction": (20, 100, 1),
+}
+SCHEMA_COST_RATIO_MAX = 1.1
+MIGRATION = ["ALTER TABLE category ADD COLUMN description TEXT"]
 
 
-def count(program, workload, requests):
+def count(program, workload, requests, data, flags):
+    """If `data` is a data directory, the node restarts on a copy of it."""
     args = ["valgrind", "--tool=callgrind", "--callgrind-out-file=/dev/null", program, workload, str(requests)]
-    completed = subprocess.run(args, capture_output=True, text=True, timeout=TIMEOUT_S)
+    with tempfile.TemporaryDirectory() as directory:
+        if data:
+            args += ["--data", shutil.copytree(data, f"{directory}/data", symlinks=True)]
+        completed = subprocess.run([*args, *flags], capture_output=True, text=True, timeout=TIMEOUT_S)
     collected = re.search(r"Collected : (\d+)", completed.stderr)
     assert completed.returncode == 0 and collected, f"{workload} {requests}: {completed.stderr}"
     return int(collected[1])
 
 
-def measure(program, workload, rounds):
-    short, long, units_per_request = WORKLOADS[workload]
+def measure(program, workload, rounds, data=None, flags=()):
+    short, long, units_per_request = (WORKLOADS | APPLICATION_WORKLOADS)[workload]
     # Runs can be parallel, because other processes do not affect the counts.
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        counts = list(pool.map(lambda requests: count(program, workload, requests), [short, long] * rounds))
+        lengths = [short, long] * rounds
+        counts = list(pool.map(lambda requests: count(program, workload, requests, data, flags), lengths))
     # Timers can only add instructions, so use the minimum.
     costs = [min(counts[length::2]) for length in (0, 1)]
     return round((costs[1] - costs[0]) / (long - short) / units_per_request)
@@ -90,3 +109,32 @@ def test_instruction_count(fixed_work, workload):
     if rustc != baseline["rustc"]:
         hint += f"; the baseline was recorded with {baseline['rustc']}, this is {rustc}"
     assert cost == expected, hint
+
+
+def create_data_directory(program, directory, statements):
+    script, data = directory / "schema.json", directory / "data"
+    # Automatic statistics have no samples either.
+    script.write_text(json.dumps(["; ".join(statements), "ANALYZE", "DELETE FROM sqlite_stat4"]))
+    data.mkdir()
+    output(program, "app-read", 0, "--data", data, "--load", script)
+    return data
+
+
+@pytest.fixture(scope="module")
+def core_data(fixed_work, tmp_path_factory):
+    return create_data_directory(fixed_work, tmp_path_factory.mktemp("core"), define_core_tables())
+
+
+@pytest.fixture(scope="module")
+def full_data(fixed_work, tmp_path_factory):
+    return create_data_directory(fixed_work, tmp_path_factory.mktemp("full"), define_all_tables())
+
+
+@pytest.mark.parametrize("workload", APPLICATION_WORKLOADS)
+def test_cost_does_not_depend_on_the_size_of_the_schema(fixed_work, core_data, full_data, workload):
+    install_debian_packages({"valgrind": "valgrind"})
+    reference = measure(fixed_work, workload, 1, core_data)
+    for event, flags in (("restart", []), ("migration", ["--migration", json.dumps(MIGRATION)])):
+        cost = measure(fixed_work, workload, 1, full_data, flags)
+        print(f"{workload:<18} {reference:>9,} -> {cost:>9,} {cost / reference - 1:+.1%} after a {event}")
+        assert cost <= SCHEMA_COST_RATIO_MAX * reference, f"200 tables cost too much after a {event}"

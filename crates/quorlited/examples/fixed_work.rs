@@ -2,13 +2,15 @@
 //!
 //! Runs a complete node, from the socket to SQLite and back, on a single thread. Log entries are flushed and applied
 //! inline, and timers run in virtual time, so that neither thread scheduling nor the machine's speed affects the count.
-//! All workloads share the same minimal client.
+//! All workloads share the same minimal client. The `app-` workloads need a data directory into which an earlier run
+//! has loaded the tables of `tests/harness/application_schema.py`.
 //!
 //! ```text
 //!  prepared requests ──► loopback socket ──► hyper ──► route ──► consensus ──► log ──► SQLite ──► checked responses
 //! ```
 
 use std::io;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
@@ -45,6 +47,14 @@ const CONCURRENT_CLIENTS: u64 = 64;
 /// Only one in this many response bodies is searched for an error, because searching adds to the instruction count. The
 /// number is not a multiple of 5, so that every step of a transfer is searched now and then.
 const ERROR_CHECK_INTERVAL: u64 = 16;
+
+/// Number of operations before a migration, after which all connections have loaded the old schema.
+const WARMUP_OPERATIONS: u64 = 10;
+
+const SELECT_ARTICLE: &str = "SELECT title, views FROM article WHERE id = ?";
+const JOIN_ARTICLE: &str = "SELECT title, author.name, category.name FROM article JOIN author ON author.id = author_id \
+                            JOIN category ON category.id = category_id WHERE article.id = ?";
+const INSERT_REPLY: &str = "INSERT INTO reply(article_id, author_id, body) VALUES(?, 7, 'Thank you')";
 
 /// The step in which virtual time advances.
 const TICK: Duration = Duration::from_millis(1);
@@ -114,6 +124,8 @@ enum Operation {
     },
     /// Runs the benchmark's transfer in five libSQL requests, the first of which is `begin`.
     Transfer { begin: &'static str },
+    /// Reads an article, updates it and adds a reply, in five libSQL requests.
+    ReplyTransaction,
 }
 
 #[derive(Clone, Copy)]
@@ -156,6 +168,19 @@ fn workload_by_name(name: &str) -> Result<Workload> {
         "transfer-concurrent" => Operation::Transfer {
             begin: "BEGIN CONCURRENT",
         },
+        "app-read" => Operation::Request {
+            target: "/db/query",
+            body: |number| build_article_body(SELECT_ARTICLE, number),
+        },
+        "app-join" => Operation::Request {
+            target: "/db/query",
+            body: |number| build_article_body(JOIN_ARTICLE, number),
+        },
+        "app-write" => Operation::Request {
+            target: "/db/execute",
+            body: |number| build_article_body(INSERT_REPLY, number),
+        },
+        "app-transaction" => Operation::ReplyTransaction,
         _ => bail!("unknown workload: {name}"),
     };
     let clients = if name == "writes" { CONCURRENT_CLIENTS } else { 1 };
@@ -172,6 +197,10 @@ fn build_execute_request(sql: &str, integers: &[u64]) -> String {
     let encode = |integer: &u64| format!(r#"{{"type":"integer","value":"{integer}"}}"#);
     let args = Vec::from_iter(integers.iter().map(encode)).join(",");
     format!(r#"{{"type":"execute","stmt":{{"sql":"{sql}","args":[{args}],"want_rows":true}}}}"#)
+}
+
+fn build_article_body(sql: &str, number: u64) -> String {
+    format!(r#"[["{sql}", {}]]"#, 1 + scattered_key(number))
 }
 
 fn build_insert_body(first: u64, rows: u64) -> String {
@@ -191,7 +220,8 @@ fn store_config(dir: &std::path::Path) -> Config {
     }
 }
 
-async fn open_single_node(dir: &std::path::Path, pace: Pace) -> Result<Node> {
+async fn open_single_node(dir: &std::path::Path, config: Config, pace: Pace) -> Result<Node> {
+    let is_new = dir.read_dir()?.next().is_none();
     let environment = Environment {
         transport: Arc::new(NoPeers),
         disk: open_log_disk(dir)?,
@@ -205,8 +235,10 @@ async fn open_single_node(dir: &std::path::Path, pace: Pace) -> Result<Node> {
         crash_guard: Arc::default(),
         metrics: Registry::default(),
     };
-    let node = Node::open(store_config(dir), environment).await?;
-    node.membership().initialize(vec![node.peer().clone()]).await?;
+    let node = Node::open(config, environment).await?;
+    if is_new {
+        node.membership().initialize(vec![node.peer().clone()]).await?;
+    }
     node.wait_ready(TIMEOUT).await?;
     Ok(node)
 }
@@ -300,6 +332,7 @@ impl Client {
         match operation {
             Operation::Request { target, body } => self.send(&build_http_request(target, &body(number))).await,
             Operation::Transfer { begin } => self.transfer(begin, number).await,
+            Operation::ReplyTransaction => self.add_reply(number).await,
         }
     }
 
@@ -314,6 +347,34 @@ impl Client {
             build_execute_request("UPDATE account SET balance = balance + 1 WHERE id = ?", &[to]),
             format!("{commit},{CLOSE_REQUEST}"),
         ];
+        self.send_on_one_stream(&steps).await
+    }
+
+    async fn add_reply(&mut self, number: u64) -> Result<()> {
+        let article = [1 + scattered_key(number)];
+        let commit = build_execute_request("COMMIT", &[]);
+        let steps = [
+            build_execute_request("BEGIN IMMEDIATE", &[]),
+            build_execute_request(SELECT_ARTICLE, &article),
+            build_execute_request("UPDATE article SET views = views + 1 WHERE id = ?", &article),
+            build_execute_request(INSERT_REPLY, &article),
+            format!("{commit},{CLOSE_REQUEST}"),
+        ];
+        self.send_on_one_stream(&steps).await
+    }
+
+    /// Sends a write that is not measured, so its response is always checked.
+    async fn execute_checked(&mut self, body: &str) -> Result<()> {
+        self.send(&build_http_request("/db/execute", body)).await?;
+        ensure!(
+            !contains_bytes(&self.buffer, b"\"error\""),
+            "{}",
+            String::from_utf8_lossy(&self.buffer)
+        );
+        Ok(())
+    }
+
+    async fn send_on_one_stream(&mut self, steps: &[String]) -> Result<()> {
         for (index, requests) in steps.iter().enumerate() {
             let baton = if index == 0 { "null" } else { self.baton()? };
             let body = format!(r#"{{"baton":{baton},"requests":[{requests}]}}"#);
@@ -376,6 +437,7 @@ async fn create_table(address: std::net::SocketAddr, operation: Operation) -> Re
             r#"["CREATE TABLE bench(k INTEGER PRIMARY KEY, v TEXT)"]"#,
             build_insert_body(0, INITIAL_ROWS),
         ),
+        Operation::ReplyTransaction => bail!("this workload requires --data"),
         Operation::Transfer { .. } => {
             let row = |id| format!(r#"["INSERT INTO account VALUES(?, 1000)", {id}]"#);
             (
@@ -389,15 +451,39 @@ async fn create_table(address: std::net::SocketAddr, operation: Operation) -> Re
     client.send(&build_http_request("/db/execute", &insert)).await
 }
 
-async fn run_workload(work: Workload, operations: u64) -> Result<()> {
+async fn prepare_database(address: std::net::SocketAddr, operation: Operation, arguments: &Arguments) -> Result<()> {
+    if arguments.data.is_none() {
+        create_table(address, operation).await?;
+    }
+    if let Some(path) = &arguments.load {
+        let body = std::fs::read_to_string(path)?;
+        Client::connect(address).await?.execute_checked(&body).await?;
+    }
+    if let Some(body) = &arguments.migration {
+        let mut client = Client::connect(address).await?;
+        for number in 0..WARMUP_OPERATIONS {
+            client.run_operation(operation, number).await?;
+        }
+        Client::connect(address).await?.execute_checked(body).await?;
+    }
+    Ok(())
+}
+
+async fn run_workload(work: Workload, arguments: &Arguments) -> Result<()> {
+    let operations = arguments.operations;
     spawn_ticker();
     let pace = if work.clients > 1 {
         Pace::WhileIdle
     } else {
         Pace::PerFlush
     };
-    let dir = tempfile::tempdir()?;
-    let node = open_single_node(dir.path(), pace).await?;
+    let temporary_dir = tempfile::tempdir()?;
+    let dir = arguments.data.as_deref().unwrap_or(temporary_dir.path());
+    let config = Config {
+        foreign_keys: arguments.data.is_some(),
+        ..store_config(dir)
+    };
+    let node = open_single_node(dir, config, pace).await?;
     let (ingress, batches) = Ingress::new(
         service_options(),
         Arc::new(AccessControl::disabled()),
@@ -406,14 +492,14 @@ async fn run_workload(work: Workload, operations: u64) -> Result<()> {
     let peers = Peers::new(NoPeers, node.metrics());
     let service = Service::new(ingress.clone(), node.clone(), Arc::new(peers), 1);
     flusher::spawn(&service, batches);
-    let api = Arc::new(ApiState::new(api_options(dir.path()), ingress));
+    let api = Arc::new(ApiState::new(api_options(dir), ingress));
     api.startup.enter(Phase::Serving(Arc::new(Backend::new(service))));
     let listener = HttpListener::bind("127.0.0.1:0").await?;
     let address = listener.local_addr()?;
     let (_stopper, stop) = server::shutdown_channel();
     let server = tokio::spawn(listener.serve(api, stop));
 
-    create_table(address, work.operation).await?;
+    prepare_database(address, work.operation, arguments).await?;
     let inhibitor = (pace == Pace::PerFlush).then(inhibit_auto_advance);
     let tasks: Vec<_> = (0..work.clients)
         .map(|client| {
@@ -442,16 +528,26 @@ struct Arguments {
     workload: String,
     /// Number of requests or transfers.
     operations: u64,
+    /// An existing data directory, which may be empty. Also enables foreign keys. By default, the workload creates its own
+    /// table in a temporary directory.
+    #[arg(long)]
+    data: Option<PathBuf>,
+    /// A file with a JSON array of statements to execute first.
+    #[arg(long)]
+    load: Option<PathBuf>,
+    /// A JSON array of statements to execute between a warmup and the workload.
+    #[arg(long)]
+    migration: Option<String>,
 }
 
 fn main() -> Result<()> {
-    let Arguments { workload, operations } = Arguments::parse();
-    let work = workload_by_name(&workload)?;
+    let arguments = Arguments::parse();
+    let work = workload_by_name(&arguments.workload)?;
     // Callgrind slows the node down by orders of magnitude. In real time, the number of write batches and maintenance
     // passes per request would therefore depend on the machine's speed and load.
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .start_paused(true)
         .build()?;
-    runtime.block_on(run_workload(work, operations))
+    runtime.block_on(run_workload(work, &arguments))
 }
