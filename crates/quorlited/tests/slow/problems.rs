@@ -91,7 +91,9 @@ impl Expected {
             r#"quorlite_problem{{name="{name}",severity="{}""#,
             self.0.severity().name()
         );
-        assert!(node.get("/metrics").await.body.contains(&series), "{series}");
+        // On a saturated machine, a slow step before the fault can start and end the same problem.
+        node.wait_for("/metrics", |response| response.body.contains(&series))
+            .await;
         let log = node.log();
         let logged = Vec::from_iter(log.lines().filter(|line| is_logged(line))).join("\n");
         assert!(!logged.contains(SECRET), "{logged}");
@@ -107,6 +109,8 @@ impl Expected {
     async fn wait_until(self, node: &TestServer, condition: impl Fn(&[Value]) -> bool) -> Vec<Value> {
         let wait = Wait::start();
         loop {
+            // All scenarios poll at the same time, and a problem takes seconds to appear.
+            tokio::time::sleep(POLL_INTERVAL).await;
             wait.pause(format!("a change of {:?}", self.0)).await;
             let Ok(response) = node.try_send(Method::GET, "/quorlite/problems", &[], "").await else {
                 continue;
