@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 __all__ = ["EphemeralNode"]
 
-# Stops the process $0 at the end of its input, which is a pipe that the kernel closes when Python dies.
+# Stops the process $0 at the end of its input, which is a pipe that the kernel closes when Python exits.
 _WATCHER_SCRIPT = 'read -r _; kill -TERM "$0"'
 
 

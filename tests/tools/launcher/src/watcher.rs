@@ -1,7 +1,7 @@
-//! Kills a server when the test process dies without running its destructors, e.g. after SIGKILL.
+//! Kills a server when the test process exits without running its destructors, e.g. after SIGKILL.
 //!
 //! A shell reads from a pipe whose other end only the test process has. The kernel closes that end when the process
-//! dies. `PR_SET_PDEATHSIG` is no alternative: it exists only on Linux, and fires when the spawning *thread* exits.
+//! exits. `PR_SET_PDEATHSIG` is no alternative: it exists only on Linux, and fires when the spawning *thread* exits.
 
 use std::io;
 use std::os::unix::process::CommandExt as _;
