@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
+	"errors"
 
 	"quorlite/internal/sqltext"
 )
@@ -150,7 +151,11 @@ func (s *stmt) ExecContext(ctx context.Context, args []driver.NamedValue) (drive
 	if err != nil {
 		return nil, config.standIn.convertError(err)
 	}
-	return result{lastInsertID: s.session.lastInsertID, rowsAffected: rowsAffected}, nil
+	return result{
+		lastInsertID:    s.session.lastInsertID,
+		rowsAffected:    rowsAffected,
+		isRowIDWithheld: s.session.isRowIDWithheld,
+	}, nil
 }
 
 // QueryContext runs all statements, and returns the rows of the last statement.
@@ -190,10 +195,17 @@ func toPositional(values []driver.Value) []driver.NamedValue {
 
 type result struct {
 	lastInsertID, rowsAffected int64
+	isRowIDWithheld            bool
 }
 
-// LastInsertId returns the rowid of the connection's latest INSERT, like sqlite3_last_insert_rowid.
-func (r result) LastInsertId() (int64, error) { return r.lastInsertID, nil }
+// LastInsertId returns the rowid of the connection's latest INSERT, like sqlite3_last_insert_rowid. It fails if a
+// concurrent transaction has inserted that row into a table without an INTEGER PRIMARY KEY.
+func (r result) LastInsertId() (int64, error) {
+	if r.isRowIDWithheld {
+		return 0, errors.New("BEGIN CONCURRENT withheld the row ID of the last insert; add RETURNING rowid to the INSERT")
+	}
+	return r.lastInsertID, nil
+}
 
 // RowsAffected returns the count of the last INSERT, UPDATE or DELETE in the call, or 0 if there was none.
 func (r result) RowsAffected() (int64, error) { return r.rowsAffected, nil }

@@ -51,6 +51,8 @@ type session struct {
 	// idleBaton is the last baton without a transaction. The session continues from it if ROLLBACK cannot be sent.
 	idleBaton    string
 	lastInsertID int64
+	// isRowIDWithheld means that lastInsertID is invalid.
+	isRowIDWithheld bool
 
 	state sessionState
 	// pendingBegin is the BEGIN statement in the state pending, and otherwise nil.
@@ -198,7 +200,9 @@ func (s *session) send(ctx context.Context, c *call) (*hrana.Result, error) {
 	if resp.Err != nil {
 		err = newStatementError(c, resp)
 	} else if id := resp.Result.LastInsertID; id != nil {
-		s.lastInsertID = *id
+		s.lastInsertID, s.isRowIDWithheld = *id, false
+	} else if resp.Result.IsRowIDWithheld {
+		s.isRowIDWithheld = true
 	}
 	if s.state == pending && resp.IsSkipped && resp.State == hrana.Autocommit {
 		s.handleFailedBegin(err)

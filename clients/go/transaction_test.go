@@ -206,10 +206,10 @@ func TestConcurrentMode(t *testing.T) {
 		check(t, transactions[0].Commit())
 		return transactions[1].Commit()
 	}
-	exec(t, db, "CREATE TABLE chosen (n INTEGER PRIMARY KEY); CREATE TABLE keyed (n TEXT PRIMARY KEY) WITHOUT ROWID")
+	exec(t, db, "CREATE TABLE chosen (n INTEGER PRIMARY KEY); CREATE TABLE keyed (n TEXT PRIMARY KEY)")
 	check(t, insertConcurrently("INSERT INTO chosen VALUES (?)"))
 	check(t, insertConcurrently("INSERT INTO keyed VALUES (?)"))
-	wantError(t, insertConcurrently("INSERT INTO t VALUES (?)"), quorlite.ErrRetryTransaction)
+	wantError(t, insertConcurrently("INSERT INTO t VALUES (?) RETURNING rowid"), quorlite.ErrRetryTransaction)
 	wantNumbers(t, db, "SELECT n FROM chosen UNION ALL SELECT n FROM keyed UNION ALL SELECT n FROM t", 1, 2, 1, 2, 1)
 
 	// The mode applies to only one transaction, so the next transaction on the same connection takes the lock.
@@ -302,7 +302,7 @@ func TestDocumentedConcurrentTransactionIsRepeatedAfterAConflict(t *testing.T) {
 	runs := 0
 	check(t, runConcurrent(t.Context(), db, func(tx *sql.Tx) error {
 		runs++
-		_, err := tx.Exec("INSERT INTO t VALUES (?)", runs)
+		_, err := tx.Exec("INSERT INTO t VALUES (?) RETURNING rowid", runs)
 		if runs == 1 {
 			exec(t, other, "INSERT INTO t VALUES (0)")
 		}

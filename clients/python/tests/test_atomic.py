@@ -259,8 +259,8 @@ def test_sqlalchemy_selects_the_mode_of_one_transaction(recorder, observer):
     ("definition", "make_key", "conflicts"),
     [
         ("(id INTEGER PRIMARY KEY)", lambda: None, True),
-        ("(id TEXT PRIMARY KEY)", lambda: uuid.uuid4().hex, True),
-        ("(id BIGINT PRIMARY KEY)", lambda: random.getrandbits(62), True),
+        ("(id TEXT PRIMARY KEY)", lambda: uuid.uuid4().hex, False),
+        ("(id BIGINT PRIMARY KEY)", lambda: random.getrandbits(62), False),
         ("(id INTEGER PRIMARY KEY)", lambda: random.getrandbits(62), False),
         ("(id INTEGER PRIMARY KEY AUTOINCREMENT)", lambda: random.getrandbits(62), False),
         ("(id TEXT PRIMARY KEY) WITHOUT ROWID", lambda: uuid.uuid4().hex, False),

@@ -1,11 +1,10 @@
-"""Runs the examples of the Python and SQLAlchemy pages, and the recipes for keys, as printed except for their ports."""
+"""Runs the examples of the Python and SQLAlchemy pages, as printed except for their ports."""
 
 import os
 import re
 
-import pytest
 from secure_node import TOKEN
-from support import ROOT, read_example_file, read_examples, run_python
+from support import read_example_file, read_examples, run_python
 
 PAGE = "docs/connecting/python.md"
 SQLALCHEMY_PAGE = "docs/connecting/sqlalchemy.md"
@@ -24,16 +23,3 @@ def test_examples(quorlite_url, secure_node):
 def test_pytest_example(tmp_path):
     (tmp_path / "test_users.py").write_text(read_example_file(PAGE, "test_users.py"))
     assert "2 passed" in run_python("-m", "pytest", cwd=tmp_path)
-
-
-@pytest.mark.parametrize("table", ["purchase", "visit"])
-def test_recipe_for_keys_does_not_conflict(connect, observer, table):
-    page = (ROOT / "docs/guides/types.md").read_text()
-    create, insert = re.findall(rf"^(?:CREATE TABLE|INSERT INTO) {table}\b.*", page, re.M)
-    observer.execute(create)
-    clients, keys = [connect(isolation_level="CONCURRENT") for _ in range(8)], []
-    for _ in range(5):
-        keys += [db.execute(insert).fetchone() for db in clients]
-        for db in clients:
-            db.commit()
-    assert observer.execute(f"SELECT id FROM {table} ORDER BY id").fetchall() == sorted(keys)

@@ -1807,7 +1807,12 @@ components:
       type: object
       required: [results]
       properties:
-        results: { type: array, items: { type: object } }
+        results:
+          type: array
+          items:
+            type: object
+            properties:
+              row_id_withheld: { type: boolean, description: "Replaces `last_insert_id` after `BEGIN CONCURRENT` has inserted into a table without an `INTEGER PRIMARY KEY`, until an insert of the session reports a row ID." }
         error: { type: string }
         sqlite_code: { type: string, description: "The name of SQLite's extended result code, if `error` is a SQL error and the request has the `sqlite_code` parameter. A full disk is always reported as SQLITE_FULL. A failed statement has the same field in its element of `results`." }
         code: { $ref: "#/components/schemas/ErrorCode" }

@@ -9,7 +9,7 @@ use prost::Message;
 
 use crate::Position;
 use crate::history::{Lineage, RestoreRecord, TimelineStart};
-use crate::request::{IdempotencyKey, RequestKind, SessionCounters, Statement, WriteRequest};
+use crate::request::{IdempotencyKey, RequestKind, RowidState, SessionCounters, Statement, WriteRequest};
 use crate::version::{ClusterVersion, UnsupportedVersion};
 
 /// A replicated command: the content of a log entry.
@@ -242,6 +242,41 @@ pub struct TransactionCommit {
     /// Only the leader uses this field, before it proposes the entry.
     #[prost(uint32, optional, tag = "11")]
     pub busy_timeout_ms: Option<u32>,
+    /// The [`RowidState`] of the session at BEGIN.
+    #[prost(enumeration = "RowidState", tag = "12")]
+    pub rowid_state: i32,
+    /// Whether results withhold hidden rowids, as they do in `BEGIN CONCURRENT`.
+    #[prost(bool, tag = "13")]
+    pub withholds_hidden_rowids: bool,
+}
+
+impl TransactionCommit {
+    /// Creates an empty transaction of a session that has `counters` at BEGIN.
+    pub fn with_counters(counters: SessionCounters) -> Self {
+        let SessionCounters {
+            last_insert_rowid,
+            changes,
+            total_changes,
+            rowid_state,
+        } = counters;
+        Self {
+            last_insert_rowid,
+            changes,
+            total_changes,
+            rowid_state,
+            ..Self::default()
+        }
+    }
+
+    /// Returns the session's counters at BEGIN.
+    pub fn initial_counters(&self) -> SessionCounters {
+        SessionCounters {
+            last_insert_rowid: self.last_insert_rowid,
+            changes: self.changes,
+            total_changes: self.total_changes,
+            rowid_state: self.rowid_state,
+        }
+    }
 }
 
 /// A statement of a [`TransactionCommit`], with a digest of the result that the client received.
@@ -267,6 +302,9 @@ pub struct TransactionStatement {
     /// A 16-byte hash of the result that the client received.
     #[prost(bytes = "bytes", tag = "6")]
     pub digest: Bytes,
+    /// The rowid that the statement inserted, if its result can reveal that rowid. It only selects the [`ConflictCause`].
+    #[prost(sint64, optional, tag = "7")]
+    pub revealed_rowid: Option<i64>,
 }
 
 /// The leader's decision about a [`TransactionCommit`]. The default is a conflict.
@@ -282,6 +320,36 @@ pub struct TransactionVerdict {
     /// `last_insert_rowid()` and `changes()`.
     #[prost(bool, tag = "3")]
     pub has_dml: bool,
+    /// For a conflict, its [`ConflictCause`].
+    #[prost(enumeration = "ConflictCause", tag = "4")]
+    pub conflict_cause: i32,
+}
+
+/// Why the replay of a transaction did not return the results that the client received.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
+#[repr(i32)]
+pub enum ConflictCause {
+    /// Another client changed data that the transaction read or wrote.
+    ChangedData = 0,
+    /// An insert generated a different rowid.
+    GeneratedId = 1,
+}
+
+impl ConflictCause {
+    /// Returns the error code in the reply to the COMMIT entry.
+    pub fn code(self) -> &'static str {
+        match self {
+            Self::ChangedData => "transaction_conflict",
+            Self::GeneratedId => "generated_id_conflict",
+        }
+    }
+
+    /// Returns the cause whose [`Self::code`] is `code`, if any.
+    pub fn from_code(code: &str) -> Option<Self> {
+        [Self::ChangedData, Self::GeneratedId]
+            .into_iter()
+            .find(|cause| cause.code() == code)
+    }
 }
 
 /// What a [`TransactionStatement`] did on the leader.

@@ -117,6 +117,42 @@ pub struct SessionCounters {
     /// `total_changes()`.
     #[prost(sint64, tag = "3")]
     pub total_changes: i64,
+    /// A [`RowidState`] that determines who may see `last_insert_rowid`.
+    #[prost(enumeration = "RowidState", tag = "4")]
+    pub rowid_state: i32,
+}
+
+impl SessionCounters {
+    /// Returns the last rowid, unless results must withhold it.
+    pub fn reported_rowid(&self) -> Option<i64> {
+        (self.rowid_state() == RowidState::Known).then_some(self.last_insert_rowid)
+    }
+
+    /// Returns the counters that may leave a transaction, in which a withheld rowid is unknown.
+    #[must_use]
+    pub fn without_withheld_rowid(mut self) -> Self {
+        if self.reported_rowid().is_none() {
+            self.last_insert_rowid = 0;
+            self.set_rowid_state(RowidState::Unknown);
+        }
+        self
+    }
+}
+
+/// Who may see a session's last rowid.
+///
+/// Overlapping `BEGIN CONCURRENT` transactions that insert into one table choose the same rowid. If that rowid is
+/// *hidden*, because the table has no `INTEGER PRIMARY KEY`, the clients do not receive it. It can then change at COMMIT
+/// without a conflict. Each state lasts until an insert sets another rowid.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
+#[repr(i32)]
+pub enum RowidState {
+    /// Results report the rowid, and SQL can read it.
+    Known = 0,
+    /// The running transaction has inserted a hidden rowid. Results withhold it, but SQL can read it.
+    Withheld = 1,
+    /// An earlier transaction has withheld the rowid. Results withhold it, and `last_insert_rowid()` fails.
+    Unknown = 2,
 }
 
 /// The part of a client session's state that affects the results of statements.
@@ -624,6 +660,20 @@ pub struct WriteCounters {
     /// `changes()` after the statement.
     #[prost(sint64, tag = "2")]
     pub rows_affected: i64,
+    /// Whether the rowid is withheld, in which case `last_insert_id` is 0; see [`RowidState`].
+    #[prost(bool, tag = "3")]
+    pub is_rowid_withheld: bool,
+}
+
+impl From<SessionCounters> for WriteCounters {
+    fn from(counters: SessionCounters) -> Self {
+        let rowid = counters.reported_rowid();
+        Self {
+            last_insert_id: rowid.unwrap_or_default(),
+            rows_affected: counters.changes,
+            is_rowid_withheld: rowid.is_none(),
+        }
+    }
 }
 
 /// A fully buffered result set. Used for statements that run as part of a log entry or in an interactive transaction.

@@ -43,6 +43,8 @@ pub struct ResultSummary {
     pub rows_affected: i64,
     /// Rowid of the most recently inserted row, as reported by the server.
     pub last_insert_id: i64,
+    /// Whether the server has withheld `last_insert_id`, as it can in `BEGIN CONCURRENT`.
+    pub is_row_id_withheld: bool,
     /// Execution time in seconds, if timings were requested.
     pub time: Option<f64>,
     /// A warning about a statement that succeeded.
@@ -191,6 +193,7 @@ impl<'de> Visitor<'de> for ResultVisitor<'_, '_> {
                 "sqlite_code" => summary.sqlite_code = map.next_value()?,
                 "rows_affected" => summary.rows_affected = map.next_value()?,
                 "last_insert_id" => summary.last_insert_id = map.next_value()?,
+                "row_id_withheld" => summary.is_row_id_withheld = map.next_value()?,
                 "time" => summary.time = map.next_value()?,
                 "warning" => summary.warning = map.next_value()?,
                 _ => {

@@ -30,7 +30,7 @@ use std::time::Duration;
 
 use auth::Permission;
 use net::BoxFuture;
-use protocol::entry::TransactionCommit;
+use protocol::entry::{ConflictCause, TransactionCommit};
 use protocol::request::{ClientKey, StatementDescription};
 use store::Node;
 use store::error::WriteOutcome;
@@ -753,9 +753,18 @@ fn stopping_error() -> Error {
     Error::new(FailureKind::Stopping, text)
 }
 
-fn conflict_error() -> Error {
-    let text = "database is locked: another client changed data that this transaction read or wrote; the transaction was \
-         rolled back and can be retried from BEGIN";
+fn conflict_error(cause: ConflictCause) -> Error {
+    let text = match cause {
+        ConflictCause::ChangedData => {
+            "database is locked: another client changed data that this transaction read or wrote; the transaction was \
+             rolled back and can be retried from BEGIN"
+        }
+        ConflictCause::GeneratedId => {
+            "database is locked: another client's write changed the generated ID of a row that this transaction inserted; \
+             the transaction was rolled back and can be retried from BEGIN; use BEGIN CONCURRENT only with keys that the \
+             client generates, such as UUIDs"
+        }
+    };
     Error::new(FailureKind::TransactionConflict, text)
 }
 
@@ -770,7 +779,7 @@ fn committed_reply(index: u64) -> TransactionReply {
 fn commit_outcome_to_reply(outcome: CommitOutcome) -> Result<TransactionReply, Error> {
     match outcome {
         CommitOutcome::Committed(index) => Ok(committed_reply(index)),
-        CommitOutcome::Conflict => Err(conflict_error()),
+        CommitOutcome::Conflict(cause) => Err(conflict_error(cause)),
         CommitOutcome::Aborted => Err(lost_error("it was aborted before COMMIT and had no effect")),
         CommitOutcome::Unknown => Err(Error::new(
             FailureKind::Unknown,

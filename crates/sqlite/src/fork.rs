@@ -105,6 +105,8 @@ pub struct ForkOptions {
     pub foreign_keys: bool,
     /// The client session's values of `last_insert_rowid()`, `changes()` and `total_changes()` at BEGIN.
     pub counters: SessionCounters,
+    /// Whether results withhold hidden rowids; see [`RowidState`](protocol::request::RowidState).
+    pub withholds_hidden_rowids: bool,
 }
 
 impl ForkOptions {
@@ -215,6 +217,7 @@ impl ForkPool {
         drop(state);
         let mut run = TransactionRun::new(options.counters, snapshot.version, options.is_read_only);
         run.is_measured = true;
+        run.withholds_hidden_rowids = options.withholds_hidden_rowids;
         Ok(Fork {
             connection: Some(connection),
             run,
@@ -761,9 +764,9 @@ impl Fork {
     }
 
     /// Returns the client session's values of `last_insert_rowid()`, `changes()` and `total_changes()` after the last
-    /// statement.
+    /// statement. They never contain a withheld rowid, which can still change.
     pub fn counters(&self) -> SessionCounters {
-        self.run.counters()
+        self.run.counters().without_withheld_rowid()
     }
 
     /// Returns a handle that can abort the fork from any thread.

@@ -98,7 +98,7 @@ pub use crate::transfer::dump::{Dump, DumpProgress};
 pub use crate::transfer::receiver::{DatabaseReceiver, StreamDigest, StreamSummary};
 pub use crate::transfer::stream::{DatabaseStream, JournalMode, PendingLoad};
 pub use crate::write::checkpoint::Checkpointer;
-pub use crate::write::commit::{CONFLICT_CODE, ReplayOutcome, ValidationOutcome};
+pub use crate::write::commit::{ReplayOutcome, ValidationOutcome};
 pub use crate::write::context::Finality;
 pub use crate::write::execute::{AttemptOutcome, ExecutedEntry, RetryState, SavepointPolicy};
 pub use crate::write::idempotency::{StoredKey, StoredReply, StoredWindow};

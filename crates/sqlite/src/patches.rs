@@ -20,6 +20,7 @@ const REQUIRED_PATCHES: &[&str] = &[
     "sqlite/random-rowid",
     "sqlite/rebind-expiry",
     "sqlite/vtab-constraints",
+    "sqlite/withheld-rowid",
     "sqlite/word-size",
     "sqlite-vec/canonical-nan",
     "sqlite-vec/failed-allocations",

@@ -20,7 +20,7 @@
 
 use bytes::Bytes;
 use protocol::Position;
-use protocol::request::SessionCounters;
+use protocol::request::{RowidState, SessionCounters};
 use protocol::rows::CellRef;
 use protocol::version::{ClusterVersion, UnsupportedVersion};
 use rusqlite::config::DbConfig;
@@ -123,6 +123,7 @@ impl ReplicaState {
     pub(crate) fn counters(&self) -> SessionCounters {
         SessionCounters {
             last_insert_rowid: self.last_rowid,
+            rowid_state: RowidState::Known.into(),
             changes: self.changes,
             total_changes: self.total_changes,
         }

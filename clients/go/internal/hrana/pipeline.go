@@ -35,8 +35,10 @@ type Result struct {
 	Cols         []Column          `json:"cols"`
 	Rows         []json.RawMessage `json:"rows"`
 	RowsAffected int64             `json:"affected_row_count"`
-	// LastInsertID is nil unless the statement is an INSERT.
+	// LastInsertID is nil unless the statement is an INSERT whose rowid is not withheld.
 	LastInsertID *int64 `json:"last_insert_rowid,string"`
+	// IsRowIDWithheld means that the connection no longer has a last rowid.
+	IsRowIDWithheld bool `json:"row_id_withheld"`
 }
 
 // DecodePipeline decodes the response to a request from [EncodePipeline].

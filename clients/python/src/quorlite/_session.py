@@ -46,7 +46,7 @@ from quorlite._page import Page, find_no_page
 from quorlite._result import PREFETCH_BYTES, Result, RowStream
 from quorlite._settings import Settings
 from quorlite._sql import Kind, Statement, scan_script, scan_statement
-from quorlite._values import Parameters, bind_parameters
+from quorlite._values import Parameters, WithheldRowId, bind_parameters
 
 LEGACY_TRANSACTION_CONTROL = -1
 
@@ -614,6 +614,9 @@ class Session:
         for step in response.steps:
             if step["last_insert_rowid"] is not None:
                 self.last_insert_rowid = int(step["last_insert_rowid"])
+            elif step.get("row_id_withheld"):
+                # `lastrowid` keeps the type annotation that it has in `sqlite3`.
+                self.last_insert_rowid = cast(int, WithheldRowId())
         self._update_state(response, may_commit=may_commit)
         if response.is_result_lost:
             raise ResultLostError(f"{response.error}; do not run the statement again")

@@ -5,7 +5,7 @@ import math
 import re
 import sqlite3
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, NoReturn
 
 from quorlite._sql import Statement
 
@@ -28,6 +28,24 @@ class InvalidText(bytes):
     def __repr__(self) -> str:
         # The fingerprint of a result must distinguish this from a BLOB.
         return f"InvalidText({bytes(self)!r})"
+
+
+class WithheldRowId:
+    """The `lastrowid` of an insert whose row ID `BEGIN CONCURRENT` has withheld. It cannot be bound or converted.
+
+    Reading the attribute must not raise, because ORMs read it and discard it. `None` could be stored as NULL.
+    """
+
+    def _reject(self, *_: object) -> NoReturn:
+        raise sqlite3.ProgrammingError(
+            "lastrowid is unknown, because BEGIN CONCURRENT withheld the row ID of the last insert; "
+            "add RETURNING rowid to the INSERT"
+        )
+
+    __conform__ = __index__ = __bool__ = __str__ = __format__ = _reject
+
+    def __repr__(self) -> str:
+        return "<withheld row ID>"
 
 
 def bind_parameters(statement: Statement, parameters: Parameters) -> list[Value]:

@@ -250,6 +250,9 @@ impl ResultsWriter {
                 self.json.key(key).integer(value);
             }
         }
+        if counters.is_rowid_withheld {
+            self.json.key("row_id_withheld").boolean(true);
+        }
         self.write_time(elapsed);
         if self.style.associative {
             self.json.key("rows").null();

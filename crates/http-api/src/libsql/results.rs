@@ -101,6 +101,8 @@ struct ResultCounters {
     rows: i64,
     /// The rowid of the last inserted row, if the statement was an INSERT and the rowid is known.
     rowid: Option<i64>,
+    /// Whether the session's last rowid is withheld, so that a client must not assume the previous rowid.
+    is_rowid_withheld: bool,
 }
 
 /// The output format for results.
@@ -364,6 +366,9 @@ impl ResultWriter {
                 self.push(rowid_quote);
             }
             None => self.push("null"),
+        }
+        if counters.is_rowid_withheld {
+            self.push(",\"row_id_withheld\":true");
         }
         match self.format {
             ResultFormat::Pipeline => {
@@ -703,7 +708,8 @@ fn reported_counters(kind: &StatementKind, result: &StatementResult) -> ResultCo
     match (kind, result.counters) {
         (StatementKind::Insert | StatementKind::UpdateOrDelete, Some(counters)) => ResultCounters {
             rows: counters.changes,
-            rowid: (*kind == StatementKind::Insert).then_some(counters.last_insert_rowid),
+            rowid: counters.reported_rowid().filter(|_| *kind == StatementKind::Insert),
+            is_rowid_withheld: counters.reported_rowid().is_none(),
         },
         _ => ResultCounters::default(),
     }

@@ -430,7 +430,7 @@ impl ResultSink for ResultPrinter<'_> {
             return Ok(());
         }
         writeln!(self.row_count_lines, "{count} row{plural} affected{time}")?;
-        if self.shows_last_insert_id {
+        if self.shows_last_insert_id && !summary.is_row_id_withheld {
             writeln!(self.row_count_lines, "last insert ID: {}", summary.last_insert_id)?;
         }
         Ok(())

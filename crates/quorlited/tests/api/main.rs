@@ -34,6 +34,7 @@ mod transactions;
 mod user_commands;
 mod users;
 mod websockets;
+mod withheld_rowids;
 
 #[allow(dead_code, reason = "each test program uses only some of the helpers")]
 #[path = "../support"]

@@ -55,6 +55,10 @@ const DIFFERENCES: &[(&str, &str)] = &[
         "the oracle uses BEGIN, and in a read-only transaction it runs only what SQLite reports as read-only",
     ),
     (
+        "`BEGIN CONCURRENT` withholds hidden row IDs",
+        "a seed that inserts hidden rowids does not use this mode (`Generator::uses_concurrent`)",
+    ),
+    (
         "A TEMP object lasts until the end of its transaction",
         "TEMP tables are created and dropped in the same batch",
     ),

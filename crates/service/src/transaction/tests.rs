@@ -134,7 +134,7 @@ async fn commit_conflicts_if_another_client_changed_rows_it_read() {
     let client = Client::start(test_options()).await;
     let token = client.begin(TransactionMode::Concurrent).await;
     client
-        .run_statement(token, "INSERT INTO t SELECT count(*) FROM t")
+        .run_statement(token, "INSERT INTO t SELECT count(*) FROM t RETURNING a")
         .await
         .unwrap();
     client.execute_autocommit(INSERT_SQL).await;

@@ -18,6 +18,7 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::{ptr, slice};
 
+use protocol::request::RowidState;
 use rusqlite::{Connection, DEFAULT_NAME, LoadExtensionGuard, ffi};
 
 use crate::accounting;
@@ -143,6 +144,43 @@ pub(super) unsafe fn has_autoincrement(db: *mut ffi::sqlite3, database: &CStr, t
 pub(crate) fn set_last_insert_rowid(connection: &Connection, rowid: i64) {
     // SAFETY: the handle is alive.
     unsafe { ffi::sqlite3_set_last_insert_rowid(connection.handle(), rowid) }
+}
+
+/// How the last rowid was set. The discriminants are defined in `withheld-rowid.patch`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RowidKind {
+    /// No insert has set it.
+    Unchanged = 0,
+    /// No insert has set it, and `last_insert_rowid()` fails.
+    Unknown = 1,
+    /// By an insert into a virtual table, or into a table with an `INTEGER PRIMARY KEY`.
+    Visible = 2,
+    /// By an insert into any other table that has rowids.
+    Hidden = 3,
+}
+
+impl RowidKind {
+    /// Returns the kind with which a statement begins.
+    pub(crate) fn before_statement(state: RowidState) -> Self {
+        match state {
+            RowidState::Known | RowidState::Withheld => Self::Unchanged,
+            RowidState::Unknown => Self::Unknown,
+        }
+    }
+}
+
+/// Sets the kind of the last rowid, and returns the previous kind.
+pub(crate) fn swap_rowid_kind(connection: &Connection, kind: RowidKind) -> RowidKind {
+    unsafe extern "C" {
+        fn quorlite_swap_rowid_kind(db: *mut ffi::sqlite3, kind: c_int) -> c_int;
+    }
+    // SAFETY: the handle is alive, and only this thread uses it.
+    match unsafe { quorlite_swap_rowid_kind(connection.handle(), kind as c_int) } {
+        1 => RowidKind::Unknown,
+        2 => RowidKind::Visible,
+        3 => RowidKind::Hidden,
+        _ => RowidKind::Unchanged,
+    }
 }
 
 /// Unregisters the virtual table module `name`, if it exists.

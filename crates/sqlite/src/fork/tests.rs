@@ -21,6 +21,7 @@ use crate::write::writer::DatabaseWriter;
 mod differential;
 mod failed_writes;
 mod inline;
+mod withheld_rowids;
 
 const CLOCK_US: i64 = 1_700_000_000_123_000;
 
@@ -77,20 +78,21 @@ impl TestDatabase {
     }
 
     fn begin_transaction_with_counters(&self, counters: SessionCounters) -> TestClient {
-        let options = ForkOptions {
+        self.begin_transaction_with_options(ForkOptions {
             foreign_keys: true,
             counters,
             ..ForkOptions::default()
-        };
+        })
+    }
+
+    fn begin_transaction_with_options(&self, options: ForkOptions) -> TestClient {
         let fork = self.pool.open(&options).unwrap();
         TestClient {
             entry: TransactionCommit {
                 base: fork.base_index(),
-                foreign_keys: true,
-                last_insert_rowid: counters.last_insert_rowid,
-                changes: counters.changes,
-                total_changes: counters.total_changes,
-                ..TransactionCommit::default()
+                foreign_keys: options.foreign_keys,
+                withholds_hidden_rowids: options.withholds_hidden_rowids,
+                ..TransactionCommit::with_counters(options.counters)
             },
             fork,
             clock_us: CLOCK_US + self.index as i64 * 1_000_000,
@@ -189,6 +191,7 @@ impl TestClient {
             seed,
             can_skip: result.can_skip,
             digest: result.digest.to_vec().into(),
+            revealed_rowid: result.revealed_rowid,
         });
         Ok(result)
     }
@@ -201,6 +204,7 @@ impl TestClient {
 /// Formats a result on one line: `[rows]`, `last_insert_id/rows_affected`, or `!code message` for an error.
 fn format_result(result: &ForkStatementResult) -> String {
     match result.result.kind.as_ref().unwrap() {
+        OutcomeKind::Changes(changes) if changes.is_rowid_withheld => format!("withheld/{}", changes.rows_affected),
         OutcomeKind::Changes(changes) => format!("{}/{}", changes.last_insert_id, changes.rows_affected),
         OutcomeKind::Error(error) => format!("!{} {error}", error.code),
         OutcomeKind::Rows(rows) => {
@@ -234,9 +238,13 @@ fn dump_content(connection: &Connection) -> String {
                   AND name NOT LIKE 'sqlite_quorlite%' AND name NOT LIKE 'sqlite_stat%' AND name<>'sqlite_schema' \
                   ORDER BY name";
     for table in query_rows(connection, tables).lines() {
+        let columns = query_rows(
+            connection,
+            &format!("SELECT iif(wr, '*', 'rowid, *') FROM pragma_table_list('{table}') WHERE schema='main'"),
+        );
         content += &format!(
             "{table}\n{}",
-            query_rows(connection, &format!("SELECT rowid, * FROM {table}"))
+            query_rows(connection, &format!("SELECT {columns} FROM {table}"))
         );
     }
     content + &query_rows(connection, "PRAGMA user_version")

@@ -39,7 +39,7 @@ use crate::accounting::{self, MemoryScope};
 use crate::clock::MonotonicClock;
 use crate::disk::{self, ReadDiskBudget, ReadDiskScope};
 use crate::error::Error;
-use crate::ffi::connection;
+use crate::ffi::connection::{self, RowidKind};
 use crate::ffi::statement::{CachedConnection, CachedStatement, ControlStatement, SqlError, StepStatus, to_sql_error};
 use crate::limits::INLINE_VALUE_BYTES_MAX;
 use crate::open::{DatabaseOptions, LengthLimitGuard, LengthLimits, READER_BUSY_TIMEOUT};
@@ -98,7 +98,7 @@ pub struct Reader {
     busy_timeout: Duration,
     /// Maximum time to keep a snapshot open.
     age_max: Duration,
-    /// The values of `last_insert_rowid()`, `changes()` and `total_changes()` for the session whose query is running.
+    /// The values of `changes()` and `total_changes()` for the session whose query is running.
     counters: Arc<Mutex<SessionCounters>>,
     /// The session whose query is running.
     session: SessionContext,
@@ -360,6 +360,9 @@ impl Reader {
     fn apply_session(&mut self, session: &SessionContext) -> Result<(), Error> {
         self.session = *session;
         *self.counters.lock() = session.counters;
+        let connection = self.cached_connection.connection();
+        connection::set_last_insert_rowid(connection, session.counters.last_insert_rowid);
+        connection::swap_rowid_kind(connection, RowidKind::before_statement(session.counters.rowid_state()));
         let is_case_sensitive = session.setting(Setting::CaseSensitiveLike.bit()).unwrap_or_default();
         if self.is_like_case_sensitive != is_case_sensitive {
             // Do not reuse this connection. `PRAGMA case_sensitive_like` permanently replaces LIKE with a function that
@@ -671,7 +674,7 @@ impl Reader {
     }
 }
 
-/// Overrides `last_insert_rowid()`, `changes()` and `total_changes()` so that they read from a shared
+/// Overrides `changes()` and `total_changes()` so that they read from a shared
 /// [`SessionCounters`], and returns that value for the caller to update.
 ///
 /// The connection's own counters are meaningless, because many sessions share the connection and none of them writes
@@ -684,7 +687,6 @@ fn install_counter_functions(connection: &Connection) -> Result<Arc<Mutex<Sessio
         let result = connection.create_scalar_function(name, 0, flags, move |_| Ok(read(&counters.lock())));
         result.map_err(Error::sqlite("install the counter functions"))
     };
-    install("last_insert_rowid", |counters| counters.last_insert_rowid)?;
     install("changes", |counters| counters.changes)?;
     install("total_changes", |counters| counters.total_changes)?;
     Ok(counters)

@@ -19,9 +19,9 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 
-use protocol::entry::{StatementRecord, TransactionCommit, TransactionVerdict};
+use protocol::entry::{ConflictCause, StatementRecord, TransactionCommit, TransactionVerdict};
 use protocol::fault;
-use protocol::request::{REPLY_NOT_KEPT, SessionCounters, WriteCounters, WriteReply};
+use protocol::request::{REPLY_NOT_KEPT, RowidState, WriteCounters, WriteReply};
 use rusqlite::ffi::{SQLITE_ABORT, SQLITE_BUSY};
 use sql_syntax::Setting;
 
@@ -34,9 +34,6 @@ use crate::write::execute::{
 };
 use crate::write::transaction::{TimedStatement, TransactionRun, deferred_violation_error};
 use crate::write::writer::DatabaseWriter;
-
-/// Error code for a transaction that failed with a conflict.
-pub const CONFLICT_CODE: &str = "transaction_conflict";
 
 const CONFLICT_MESSAGE: &str = "database is locked: a concurrent write changed data that this transaction read, so the transaction was rolled \
      back; retry the whole transaction";
@@ -79,12 +76,11 @@ impl DatabaseWriter {
         retry_state: RetryState,
     ) -> Result<ValidationOutcome, Error> {
         self.state_mut().advance_clock(transaction.clock_us);
-        let conflict = |executed| ValidationOutcome::Decided(executed, TransactionVerdict::default());
         if let Some(finished) = retry_state.finished {
-            return Ok(conflict(finished.executed));
+            return Ok(decide_conflict(finished.executed));
         }
         if transaction.requires_unchanged_base && !is_unchanged {
-            return Ok(conflict(self.make_conflict_result()));
+            return Ok(decide_conflict(self.make_conflict_result(ConflictCause::ChangedData)));
         }
         let mut replay = Replay::new(self, transaction);
         let mut statements = Vec::new();
@@ -95,6 +91,7 @@ impl DatabaseWriter {
                 is_committed,
                 statements,
                 has_dml: flags.has(StatementFlags::DML),
+                ..TransactionVerdict::default()
             };
             let executed = self.record_commit_counters(transaction, &verdict);
             return Ok(ValidationOutcome::Decided(executed, verdict));
@@ -102,11 +99,11 @@ impl DatabaseWriter {
         // A virtual table can keep state in memory that a rollback to a savepoint does not reset. For example, FTS4
         // would merge segments at the next commit because of rows that no other replica has ever inserted.
         let may_leave_traces = flags.has_any(StatementFlags::VIRTUAL.union(StatementFlags::SCHEMA));
-        let executed = self.make_conflict_result();
+        let executed = self.make_conflict_result(replay.conflict_cause);
         if self.engine().is_rolled_back() || may_leave_traces {
             return Ok(ValidationOutcome::RolledBack(self.make_retry_state(executed)));
         }
-        Ok(conflict(executed))
+        Ok(decide_conflict(executed))
     }
 
     /// Applies an interactive transaction according to the leader's `verdict`, inside the writer's transaction. Advances
@@ -126,7 +123,9 @@ impl DatabaseWriter {
             return Ok(ReplayOutcome::NotReproduced(finished.executed));
         }
         if !verdict.is_committed {
-            return Ok(ReplayOutcome::Reproduced(self.make_conflict_result()));
+            return Ok(ReplayOutcome::Reproduced(
+                self.make_conflict_result(verdict.conflict_cause()),
+            ));
         }
         if Replay::new(self, transaction).run_atomically(|replay| replay.repeat_effects(&verdict.statements))? {
             return Ok(ReplayOutcome::Reproduced(
@@ -144,8 +143,8 @@ impl DatabaseWriter {
         self.make_failed_result(SQLITE_ABORT, WriteReply::failed(NOT_REPRODUCED_MESSAGE, REPLY_NOT_KEPT))
     }
 
-    fn make_conflict_result(&self) -> ExecutedEntry {
-        self.make_failed_result(SQLITE_BUSY, WriteReply::failed(CONFLICT_MESSAGE, CONFLICT_CODE))
+    fn make_conflict_result(&self, cause: ConflictCause) -> ExecutedEntry {
+        self.make_failed_result(SQLITE_BUSY, WriteReply::failed(CONFLICT_MESSAGE, cause.code()))
     }
 
     fn make_failed_result(&self, code: i32, reply: WriteReply) -> ExecutedEntry {
@@ -173,11 +172,13 @@ impl DatabaseWriter {
         transaction: &TransactionCommit,
         verdict: &TransactionVerdict,
     ) -> ExecutedEntry {
-        let before = initial_counters(transaction);
+        let before = transaction.initial_counters();
         let after = verdict.statements.last().map_or(before, |last| last.counters);
         let state = self.state_mut();
         if verdict.has_dml {
-            state.last_rowid = after.last_insert_rowid;
+            if after.rowid_state() != RowidState::Unknown {
+                state.last_rowid = after.last_insert_rowid;
+            }
             state.changes = after.changes;
         }
         // Use wrapping arithmetic, because the client supplies the initial counters and they can have any value.
@@ -187,6 +188,7 @@ impl DatabaseWriter {
         effect_hash.add_changes(&WriteCounters {
             last_insert_id: after.last_insert_rowid,
             rows_affected: after.changes,
+            is_rowid_withheld: false,
         });
         ExecutedEntry {
             has_node_local_rows: false,
@@ -196,12 +198,15 @@ impl DatabaseWriter {
     }
 }
 
-fn initial_counters(transaction: &TransactionCommit) -> SessionCounters {
-    SessionCounters {
-        last_insert_rowid: transaction.last_insert_rowid,
-        changes: transaction.changes,
-        total_changes: transaction.total_changes,
-    }
+/// Returns the outcome of a transaction whose result, `executed`, reports a conflict.
+fn decide_conflict(executed: ExecutedEntry) -> ValidationOutcome {
+    let failure = executed.reply.error.as_ref();
+    let cause = failure.and_then(|failure| ConflictCause::from_code(&failure.code));
+    let verdict = TransactionVerdict {
+        conflict_cause: cause.unwrap_or_default().into(),
+        ..TransactionVerdict::default()
+    };
+    ValidationOutcome::Decided(executed, verdict)
 }
 
 /// One execution of a transaction's statements on the write connection.
@@ -211,6 +216,8 @@ struct Replay<'a> {
     limits: &'a SqlLimits,
     transaction: &'a TransactionCommit,
     run: TransactionRun,
+    /// The cause to report if the transaction does not commit.
+    conflict_cause: ConflictCause,
 }
 
 impl<'a> Replay<'a> {
@@ -220,7 +227,8 @@ impl<'a> Replay<'a> {
             engine: writer.engine(),
             limits: writer.limits(),
             transaction,
-            run: TransactionRun::for_replay(initial_counters(transaction), writer.state().version),
+            run: TransactionRun::for_replay(transaction, writer.state().version),
+            conflict_cause: ConflictCause::ChangedData,
         }
     }
 
@@ -279,6 +287,11 @@ impl<'a> Replay<'a> {
                 let digest_matches = statement.digest == outcome.digest[..];
                 fault!(NoResultComparison, let digest_matches = true);
                 if outcome.ended_transaction || !digest_matches {
+                    if let (Some(received), Some(replayed)) = (statement.revealed_rowid, outcome.revealed_rowid)
+                        && received != replayed
+                    {
+                        self.conflict_cause = ConflictCause::GeneratedId;
+                    }
                     return Ok(false);
                 }
                 effect = outcome.effect;

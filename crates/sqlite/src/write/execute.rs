@@ -37,8 +37,8 @@ use std::time::Instant;
 use protocol::error::SQLITE_MISUSE;
 use protocol::fault;
 use protocol::request::{
-    OutcomeKind, RecordedFailure, RequestKind, ResultSet, SessionCounters, Statement as Text, StatementResult,
-    WriteCounters, WriteReply, WriteRequest,
+    OutcomeKind, RecordedFailure, RequestKind, ResultSet, RowidState, SessionCounters, Statement as Text,
+    StatementResult, WriteCounters, WriteReply, WriteRequest,
 };
 use rusqlite::ffi::{
     SQLITE_AUTH, SQLITE_CONSTRAINT, SQLITE_CONSTRAINT_DATATYPE, SQLITE_CONSTRAINT_FOREIGNKEY, SQLITE_READONLY,
@@ -47,7 +47,7 @@ use sql_syntax::Setting;
 use xxhash_rust::xxh3::Xxh3Default;
 
 use crate::error::Error;
-use crate::ffi::connection;
+use crate::ffi::connection::{self, RowidKind};
 use crate::ffi::statement::{CachedStatement, SqlError, StepStatus};
 use crate::limits::SqlLimits;
 use crate::system_tables::{self, ReplicaState};
@@ -157,6 +157,11 @@ pub(crate) struct EntryExecutor<'a> {
     pub(super) changes: i64,
     /// Rows affected by the last INSERT, UPDATE or DELETE in the current unit, or 0 if there was none.
     changed_rows: i64,
+    rowid_state: RowidState,
+    /// The value of `rowid_state` after the insert of a hidden rowid.
+    pub(super) hidden_rowid_state: RowidState,
+    /// The last rowid that the statements so far have inserted outside of triggers.
+    pub(super) inserted_rowid: Option<i64>,
     pub(super) row_policy: RowPolicy,
     /// The [`Text::qualifies_columns`] flag of the current unit.
     pub(super) qualifies_columns: bool,
@@ -364,6 +369,9 @@ impl<'a> EntryExecutor<'a> {
             effect_hash: EffectHash::new(state.effect),
             changes: 0,
             changed_rows: 0,
+            rowid_state: RowidState::Known,
+            hidden_rowid_state: RowidState::Known,
+            inserted_rowid: None,
             row_policy: if engine.is_tentative() {
                 RowPolicy::Require
             } else {
@@ -672,12 +680,14 @@ impl<'a> EntryExecutor<'a> {
             last_insert_rowid: self.engine.last_rowid(),
             changes: self.changes,
             total_changes: self.engine.total_changes().wrapping_add(offset),
+            rowid_state: self.rowid_state.into(),
         }
     }
 
-    fn set_counters(&mut self, counters: SessionCounters) {
+    pub(super) fn set_counters(&mut self, counters: SessionCounters) {
         connection::set_last_insert_rowid(self.engine.connection(), counters.last_insert_rowid);
         self.changes = counters.changes;
+        self.rowid_state = counters.rowid_state();
         let offset = counters.total_changes.wrapping_sub(self.engine.total_changes());
         self.engine
             .context
@@ -845,6 +855,7 @@ impl<'a> EntryExecutor<'a> {
         bindings.bind(&mut execution)?;
         let total_changes_before = self.engine.total_changes();
         self.engine.begin_statement();
+        connection::swap_rowid_kind(self.engine.connection(), RowidKind::before_statement(self.rowid_state));
         let mut rows = collects_rows.then(|| self.begin_rows(readonly));
         let mut unlimited = u64::MAX;
         let bytes_left = if self.is_exempt_from_reply_limit {
@@ -871,6 +882,7 @@ impl<'a> EntryExecutor<'a> {
         let set_columns = |rows: &mut CollectedRows| rows.set_columns(&mut execution, bytes_left);
         let columns_result = rows.as_mut().map_or(Ok(()), set_columns);
         self.reply_truncated |= columns_result.is_err();
+        self.update_rowid_state();
         drop(execution);
         if is_dml {
             self.changes = self.engine.changes();
@@ -889,6 +901,16 @@ impl<'a> EntryExecutor<'a> {
                 partial_rows: rows.filter(|rows| readonly && rows.has_rows() && !self.reply_truncated),
             }),
         }
+    }
+
+    /// Records how the statement that has just run has set the last rowid, which even a failed statement can do.
+    fn update_rowid_state(&mut self) {
+        self.rowid_state = match connection::swap_rowid_kind(self.engine.connection(), RowidKind::Unchanged) {
+            RowidKind::Unchanged | RowidKind::Unknown => return,
+            RowidKind::Visible => RowidState::Known,
+            RowidKind::Hidden => self.hidden_rowid_state,
+        };
+        self.inserted_rowid = Some(self.engine.last_rowid());
     }
 
     fn begin_rows(&self, readonly: bool) -> CollectedRows {
@@ -920,10 +942,7 @@ impl<'a> EntryExecutor<'a> {
         match (rows, self.kind) {
             (Some(rows), _) => OutcomeKind::Rows(rows.into_result_set(None)),
             (None, RequestKind::Request | RequestKind::Query) if readonly => OutcomeKind::Rows(ResultSet::default()),
-            (None, _) => OutcomeKind::Changes(WriteCounters {
-                last_insert_id: self.engine.last_rowid(),
-                rows_affected: self.changes,
-            }),
+            (None, _) => OutcomeKind::Changes(self.counters().into()),
         }
     }
 

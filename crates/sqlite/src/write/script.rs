@@ -517,10 +517,7 @@ impl<'a> ScriptRun<'a> {
     }
 
     fn current_counters_outcome(&self) -> OutcomeKind {
-        OutcomeKind::Changes(WriteCounters {
-            last_insert_id: self.state.last_rowid,
-            rows_affected: self.state.changes,
-        })
+        OutcomeKind::Changes(WriteCounters::from(self.state.counters()))
     }
 
     fn build_result(&mut self, error: Option<SqlError>) -> ExecutedEntry {

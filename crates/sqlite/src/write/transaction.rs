@@ -15,6 +15,7 @@
 //!   commit only if the database has not changed since the fork was created.
 //! * Everything that the client received is covered by a digest, or else the statement is marked as requiring an
 //!   unchanged database.
+//! * A [withheld rowid](RowidState) is left out of the result, the digest and the session. Effects contain the real rowid.
 //! * A write that has no effect has been rolled back to its savepoint, because replicas skip it.
 
 use std::sync::Arc;
@@ -22,8 +23,10 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
 use prost::Message;
-use protocol::entry::{StatementEffect, TransactionStatement};
-use protocol::request::{OutcomeKind, RequestKind, SessionCounters, Statement as Text, StatementResult, WriteRequest};
+use protocol::entry::{StatementEffect, TransactionCommit, TransactionStatement};
+use protocol::request::{
+    OutcomeKind, RequestKind, RowidState, SessionCounters, Statement as Text, StatementResult, WriteRequest,
+};
 use protocol::version::ClusterVersion;
 use rusqlite::Connection;
 use rusqlite::ffi::SQLITE_CONSTRAINT_FOREIGNKEY;
@@ -57,6 +60,8 @@ pub struct ForkStatementResult {
     /// Hash of the result, for [`TransactionStatement`]. At commit, the leader replays the statement and compares its
     /// own result with this hash.
     pub digest: [u8; 16],
+    /// See [`TransactionStatement::revealed_rowid`].
+    pub revealed_rowid: Option<i64>,
     /// What the statement has changed, or `None` if it has certainly changed nothing.
     pub effect: Option<StatementEffect>,
     /// Whether the replay at commit can omit this statement if the database has not changed since the fork was opened.
@@ -79,6 +84,7 @@ impl ForkStatementResult {
         Self {
             result: StatementResult::new(OutcomeKind::Error(error)),
             digest: [0; 16],
+            revealed_rowid: None,
             effect: None,
             can_skip: false,
             requires_unchanged: true,
@@ -115,8 +121,11 @@ impl<'a> TimedStatement<'a> {
 /// The state that a transaction keeps between statements.
 #[derive(Clone)]
 pub(crate) struct TransactionRun {
-    /// Holds the cluster version and the session's change counters. The other fields are unused.
+    /// Holds the cluster version. The other fields are unused.
     state: ReplicaState,
+    counters: SessionCounters,
+    /// See [`TransactionCommit::withholds_hidden_rowids`].
+    pub(crate) withholds_hidden_rowids: bool,
     /// The union of the flags of all statements so far.
     flags: StatementFlags,
     is_read_only: bool,
@@ -157,11 +166,10 @@ impl TransactionRun {
         Self {
             state: ReplicaState {
                 version,
-                last_rowid: counters.last_insert_rowid,
-                changes: counters.changes,
-                total_changes: counters.total_changes,
                 ..ReplicaState::default()
             },
+            counters,
+            withholds_hidden_rowids: false,
             flags: StatementFlags::default(),
             is_read_only,
             is_measured: false,
@@ -171,10 +179,11 @@ impl TransactionRun {
     }
 
     /// Like [`Self::new`], for a replay at commit, whose rows no client receives.
-    pub(super) fn for_replay(counters: SessionCounters, version: ClusterVersion) -> Self {
+    pub(super) fn for_replay(transaction: &TransactionCommit, version: ClusterVersion) -> Self {
         Self {
             row_policy: RowPolicy::Omit,
-            ..Self::new(counters, version, false)
+            withholds_hidden_rowids: transaction.withholds_hidden_rowids,
+            ..Self::new(transaction.initial_counters(), version, false)
         }
     }
 
@@ -184,14 +193,12 @@ impl TransactionRun {
     }
 
     pub(super) fn set_counters(&mut self, counters: SessionCounters) {
-        self.state.last_rowid = counters.last_insert_rowid;
-        self.state.changes = counters.changes;
-        self.state.total_changes = counters.total_changes;
+        self.counters = counters;
     }
 
     /// Returns the session's change counters after the last statement.
     pub(crate) fn counters(&self) -> SessionCounters {
-        self.state.counters()
+        self.counters
     }
 
     /// Executes one SQL string in the transaction that is open on `engine`.
@@ -213,6 +220,10 @@ impl TransactionRun {
             ..WriteRequest::default()
         };
         let mut executor = EntryExecutor::new(engine, &mut self.state, &request, SavepointPolicy::Always, limits);
+        executor.set_counters(self.counters);
+        if self.withholds_hidden_rowids {
+            executor.hidden_rowid_state = RowidState::Withheld;
+        }
         executor.flags = self.flags;
         executor.is_in_transaction = true;
         executor.is_measured = self.is_measured;
@@ -231,7 +242,7 @@ impl TransactionRun {
         if let Some(spool) = &executor.row_spool {
             spool.end_result();
         }
-        executor.store_counters();
+        self.counters = executor.counters();
         self.flags = executor.flags;
         let has_temp_table = executor.has_temp_table()?;
         let is_node_local = summary.is_node_local && outcome.is_ok();
@@ -243,12 +254,13 @@ impl TransactionRun {
         let has_prepare_effect = engine.context.has_flags(StatementFlags::DEFERS_FOREIGN_KEYS)
             || engine.context.callbacks.has_missed_collation.load(Relaxed);
         if is_prepare_error && has_prepare_effect {
-            summary.extend_effect(self.state.last_rowid);
+            summary.extend_effect(self.counters.last_insert_rowid);
         }
-        let digest = result_digest(&result, &self.state, is_node_local);
+        let digest = result_digest(&result, self.counters, is_node_local);
         result.has_temp_table = has_temp_table;
         result.elapsed_ns = u64::try_from(started_at.elapsed().as_nanos()).unwrap_or(u64::MAX);
         Ok(ForkStatementResult {
+            revealed_rowid: executor.inserted_rowid.filter(|_| can_reveal_rowid(&result)),
             result,
             digest,
             effect: summary.effect,
@@ -261,12 +273,21 @@ impl TransactionRun {
     }
 }
 
+/// Returns whether the result of an insert can contain its rowid, as a counter or through `RETURNING`.
+fn can_reveal_rowid(result: &StatementResult) -> bool {
+    match &result.kind {
+        Some(OutcomeKind::Changes(changes)) => !changes.is_rowid_withheld,
+        Some(OutcomeKind::Rows(_)) => true,
+        Some(OutcomeKind::Error(_)) | None => false,
+    }
+}
+
 /// Hashes what the client receives for a statement: the columns and rows in order, or the error code and message, plus
-/// the session's `last_insert_rowid()` and `changes()`. If `is_node_local` is true, `result` can differ between nodes
-/// and is left out of the hash.
+/// the session's `changes()` and, unless it is withheld, `last_insert_rowid()`. If `is_node_local` is true, `result` can
+/// differ between nodes and is left out of the hash.
 ///
 /// A fork that computes another value than the leader only causes a conflict.
-fn result_digest(result: &StatementResult, state: &ReplicaState, is_node_local: bool) -> [u8; 16] {
+fn result_digest(result: &StatementResult, counters: SessionCounters, is_node_local: bool) -> [u8; 16] {
     let mut hash = Xxh3::new();
     match &result.kind {
         _ if is_node_local => {}
@@ -280,9 +301,10 @@ fn result_digest(result: &StatementResult, state: &ReplicaState, is_node_local: 
     }
     // `total_changes` is excluded because it includes rows changed by triggers and cascades, which the client never
     // saw.
-    for counter in [state.last_rowid, state.changes] {
-        hash.update(&counter.to_le_bytes());
+    if let Some(rowid) = counters.reported_rowid() {
+        hash.update(&rowid.to_le_bytes());
     }
+    hash.update(&counters.changes.to_le_bytes());
     hash.digest128().to_le_bytes()
 }
 

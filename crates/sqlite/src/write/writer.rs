@@ -575,10 +575,11 @@ impl DatabaseWriter {
         let mut effect_hash = EffectHash::new(self.state.effect);
         let mut outcomes = Vec::new();
         for text in request.statements.iter().filter(|text| !text.sql.is_empty()) {
-            let changes = WriteCounters {
-                last_insert_id: self.state.last_rowid,
-                rows_affected: self.state.changes,
-            };
+            let mut counters = self.state.counters();
+            if let Some(session) = request.session {
+                counters.rowid_state = session.counters.rowid_state;
+            }
+            let changes = WriteCounters::from(counters);
             let result = match request
                 .session
                 .and_then(|session| session.setting(Setting::QueryOnly.bit()))

@@ -31,7 +31,7 @@ use apply::read_pause::ReadLength;
 use memory::{Exhausted, Reservation, Share};
 use net::BoxFuture;
 use prost::Message;
-use protocol::entry::{self, AbortTransaction, Command, CommandAction, TransactionStatement};
+use protocol::entry::{self, AbortTransaction, Command, CommandAction, ConflictCause, TransactionStatement};
 use protocol::fault;
 use protocol::request::{
     IdempotencyKey, OutcomeKind, ReadLevel, ReplyOutcome, RequestKind, SessionCounters, Statement,
@@ -39,8 +39,7 @@ use protocol::request::{
 };
 use raft_log::Log;
 use sqlite::{
-    CONFLICT_CODE, Fork, ForkError, ForkHandle, ForkOptions, ForkStatementResult, RowSpool, SqlError,
-    unreserved_result_bytes,
+    Fork, ForkError, ForkHandle, ForkOptions, ForkStatementResult, RowSpool, SqlError, unreserved_result_bytes,
 };
 use tokio::time::Instant;
 
@@ -98,7 +97,7 @@ pub enum CommitOutcome {
     Committed(u64),
     /// Another client changed data that the transaction read or wrote. The transaction had no effect and can be retried
     /// from BEGIN.
-    Conflict,
+    Conflict(ConflictCause),
     /// The transaction was aborted before its COMMIT and had no effect.
     Aborted,
     /// The COMMIT is so old that its outcome is no longer stored.
@@ -396,8 +395,10 @@ impl CommitOutcome {
             (ReplyOutcome::Aborted, _) => Ok(Self::Aborted),
             (ReplyOutcome::Evicted | ReplyOutcome::KeyExpired, _) => Ok(Self::Unknown),
             (ReplyOutcome::KeyReused, _) => Ok(Self::KeyReused),
-            (ReplyOutcome::Complete, Some(failure)) if failure.code == CONFLICT_CODE => Ok(Self::Conflict),
-            (ReplyOutcome::Complete, Some(failure)) => Err(Error::TransactionAborted(failure.message.clone())),
+            (ReplyOutcome::Complete, Some(failure)) => match ConflictCause::from_code(&failure.code) {
+                Some(cause) => Ok(Self::Conflict(cause)),
+                None => Err(Error::TransactionAborted(failure.message.clone())),
+            },
         }
     }
 }
@@ -684,6 +685,7 @@ impl InteractiveTransaction {
         let options = ForkOptions {
             is_read_only: self.mode == TransactionMode::Read,
             starts_at_head: self.holds_write_lock(),
+            withholds_hidden_rowids: self.mode == TransactionMode::Concurrent,
             foreign_keys: self
                 .foreign_keys
                 .unwrap_or_else(|| transactions.enforces_foreign_keys()),
@@ -730,10 +732,8 @@ impl InteractiveTransaction {
         let entry = entry::TransactionCommit {
             base: fork.content_id(),
             foreign_keys: options.foreign_keys,
-            last_insert_rowid: counters.last_insert_rowid,
-            changes: counters.changes,
-            total_changes: counters.total_changes,
-            ..entry::TransactionCommit::default()
+            withholds_hidden_rowids: options.withholds_hidden_rowids,
+            ..entry::TransactionCommit::with_counters(counters)
         };
         Ok(Box::new(TransactionState {
             fork,
@@ -778,11 +778,7 @@ impl InteractiveTransaction {
         sent_count: usize,
         deadline: Instant,
     ) -> Result<(Box<TransactionState>, Vec<StatementResult>), Error> {
-        let counters = SessionCounters {
-            last_insert_rowid: state.entry.last_insert_rowid,
-            changes: state.entry.changes,
-            total_changes: state.entry.total_changes,
-        };
+        let counters = state.entry.initial_counters();
         let mut latest = self.open_fork(counters, deadline).await.inspect_err(|error| {
             self.phase = Phase::Ended(error.to_string());
         })?;
@@ -1054,6 +1050,7 @@ impl TransactionState {
         }
         statement.digest = output.digest.to_vec().into();
         statement.can_skip = output.can_skip;
+        statement.revealed_rowid = output.revealed_rowid;
         let bytes = statement.encoded_len() + statement.statement.as_ref().map_or(0, Statement::overhead_bytes);
         if self.memory.bytes() + bytes > COMMAND_BYTES_MAX {
             return Err(AbortCause {

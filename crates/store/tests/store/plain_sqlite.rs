@@ -31,7 +31,7 @@ const SCHEMA: &[&str] = &[
     "CREATE TRIGGER limited BEFORE INSERT ON account WHEN new.balance > 80 BEGIN SELECT RAISE(ABORT, 'too much'); END",
 ];
 
-/// Statement templates. Each `#` is replaced with a random digit.
+/// Statement templates. Each `#` is replaced with a random digit. Only hidden rowids are negative.
 const STATEMENT_TEMPLATES: &[&str] = &[
     "INSERT INTO account(name, balance) VALUES('n#', #0)",
     "INSERT INTO account(name, balance) VALUES('n#', #0), ('n#', #0) RETURNING id, name",
@@ -57,7 +57,7 @@ const STATEMENT_TEMPLATES: &[&str] = &[
     "RELEASE s#",
     "CREATE TABLE x#(a, b DEFAULT (1 + #))",
     "CREATE TABLE IF NOT EXISTS x# AS SELECT id AS a, balance AS b FROM account",
-    "INSERT INTO x#(a) VALUES(#), (#)",
+    "INSERT OR REPLACE INTO x#(rowid, a) VALUES(-#, #)",
     "CREATE INDEX i# ON x#(a)",
     "ALTER TABLE x# ADD COLUMN c DEFAULT '#'",
     "DROP TABLE IF EXISTS x#",
@@ -88,6 +88,14 @@ impl PlainSqlite {
         Self { connection, random }
     }
 
+    /// Replaces a hidden last rowid, which would be unknown in the next transaction of a session.
+    fn set_visible_rowid(&self) {
+        let insert = "CREATE TEMP TABLE IF NOT EXISTS visible(id INTEGER PRIMARY KEY); REPLACE INTO visible VALUES(1)";
+        if self.connection.last_insert_rowid() < 0 {
+            self.connection.execute_batch(insert).unwrap();
+        }
+    }
+
     fn counters(&self) -> SessionCounters {
         let counters = "SELECT last_insert_rowid(), changes(), total_changes()";
         let counters = self.connection.query_row(counters, params![], |row| {
@@ -95,6 +103,7 @@ impl PlainSqlite {
                 last_insert_rowid: row.get(0)?,
                 changes: row.get(1)?,
                 total_changes: row.get(2)?,
+                ..SessionCounters::default()
             })
         });
         counters.unwrap()
@@ -110,6 +119,9 @@ impl PlainSqlite {
             Err(rusqlite::Error::SqlInputError { msg, .. }) => format!("error: {msg}"),
             Err(error) => panic!("{sql}: {error}"),
             Ok(rows) if !rows.is_empty() => rows.join(" "),
+            Ok(_) if reports_change_counters(sql) && self.connection.last_insert_rowid() < 0 => {
+                format!("{} after a hidden rowid", self.connection.changes())
+            }
             Ok(_) if reports_change_counters(sql) => {
                 let connection = &self.connection;
                 format!("{} after {}", connection.changes(), connection.last_insert_rowid())
@@ -151,6 +163,9 @@ fn reports_change_counters(sql: &str) -> bool {
 fn format_result(sql: &str, result: &StatementResult) -> String {
     match &result.kind {
         Some(OutcomeKind::Error(text)) => format!("error: {text}"),
+        Some(OutcomeKind::Changes(changes)) if reports_change_counters(sql) && changes.is_rowid_withheld => {
+            format!("{} after a hidden rowid", changes.rows_affected)
+        }
         Some(OutcomeKind::Changes(changes)) if reports_change_counters(sql) => {
             format!("{} after {}", changes.rows_affected, changes.last_insert_id)
         }
@@ -235,6 +250,7 @@ async fn random_transactions_match_plain_sqlite() {
             assert_eq!(*formatted, plain.run(statement), "{number}: {statement:?}");
         }
         plain.connection.execute_batch("COMMIT").unwrap();
+        plain.set_visible_rowid();
         index = loop {
             let leader = cluster.leader().await;
             match leader.transactions().commit(entry.clone(), TIMEOUT).await {

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use futures_util::FutureExt;
+use protocol::entry::ConflictCause;
 use protocol::request::{
     ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, ReadLevel, RequestKind, SessionCounters, Statement,
 };
@@ -105,7 +106,10 @@ async fn a_follower_runs_transactions_that_the_leader_commits() {
     }
     assert!(matches!(
         outcomes[..],
-        [CommitOutcome::Committed(_), CommitOutcome::Conflict]
+        [
+            CommitOutcome::Committed(_),
+            CommitOutcome::Conflict(ConflictCause::ChangedData)
+        ]
     ));
     // Aborting a transaction that has already committed has no effect, and reports that it committed.
     let outcome = leader
@@ -167,7 +171,10 @@ async fn idle_transaction_loses_the_write_lock_to_a_waiting_write() {
     late.await.expect("the write proceeds");
     run_ok(&mut idle, "UPDATE stock SET n = 2").await;
     let committed = idle.commit(make_commit_key("idle"), TIMEOUT).await;
-    assert_eq!(committed.expect("decided"), CommitOutcome::Conflict);
+    assert_eq!(
+        committed.expect("decided"),
+        CommitOutcome::Conflict(ConflictCause::ChangedData)
+    );
 }
 
 /// The transaction reads the schema table, so it would conflict with any concurrent write, even to another table. A

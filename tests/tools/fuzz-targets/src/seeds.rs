@@ -570,6 +570,7 @@ fn sample_transaction() -> TransactionCommit {
         seed: 6,
         can_skip: true,
         digest: vec![9; 16].into(),
+        revealed_rowid: None,
     };
     TransactionCommit {
         statements: vec![statement],
@@ -601,6 +602,7 @@ fn sample_write_reply() -> protocol::request::WriteReply {
         StatementResult::new(OutcomeKind::Changes(WriteCounters {
             last_insert_id: 1,
             rows_affected: -2,
+            is_rowid_withheld: false,
         })),
         StatementResult::new(OutcomeKind::Rows(rows)),
         StatementResult::new(OutcomeKind::Error(protocol::error::SqlError::new("no such table"))),

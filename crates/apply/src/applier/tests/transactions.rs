@@ -50,6 +50,7 @@ impl Client {
             seed,
             can_skip: result.can_skip,
             digest: result.digest.to_vec().into(),
+            revealed_rowid: result.revealed_rowid,
         });
         self
     }

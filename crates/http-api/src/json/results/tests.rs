@@ -328,6 +328,7 @@ fn make_write_result(last_insert_id: i64, rows_affected: i64) -> StatementResult
     make_result(OutcomeKind::Changes(WriteCounters {
         last_insert_id,
         rows_affected,
+        is_rowid_withheld: false,
     }))
 }
 

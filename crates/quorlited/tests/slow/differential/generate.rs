@@ -33,6 +33,7 @@ const QUERIES: &[&str] = &[
     "PRAGMA <table_info(extra)|main.index_list(parent)|user_version|foreign_key_check(child)>",
 ];
 const COUNTER_QUERY: &str = "SELECT last_insert_rowid(), changes(), total_changes()";
+/// Only the last statement inserts hidden rowids.
 const INSERTS: &[&str] = &[
     "INSERT <|OR IGNORE|OR REPLACE|OR FAIL|OR ABORT|OR ROLLBACK> INTO parent(name, n) VALUES(^, #), (^, <#|#|-1|NULL>)",
     "<INSERT|REPLACE> INTO parent VALUES(<#|#|#|'x'>, ^, #) <|RETURNING id, n + 1>",
@@ -125,16 +126,23 @@ pub struct Constraints {
 }
 
 /// A SplitMix64 random number generator.
-pub struct Generator(u64);
+pub struct Generator {
+    state: u64,
+    /// Whether sessions use `BEGIN CONCURRENT`. If so, they do not insert hidden rowids, which that mode withholds.
+    uses_concurrent: bool,
+}
 
 impl Generator {
     pub fn new(seed: u64) -> Self {
-        Self(seed)
+        Self {
+            state: seed,
+            uses_concurrent: seed.is_multiple_of(2),
+        }
     }
 
     pub fn below(&mut self, limit: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        self.state = self.state.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.state ^ (self.state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
         usize::try_from((mixed ^ (mixed >> 31)) % limit as u64).unwrap()
     }
@@ -149,10 +157,11 @@ impl Generator {
 
     pub fn next_action(&mut self, constraints: &Constraints) -> Action {
         let has_session = constraints.front_end != FrontEnd::Token;
+        let concurrent = if self.uses_concurrent { "CONCURRENT" } else { "" };
         let modes: &[&'static str] = if constraints.may_write {
-            &["", "DEFERRED", "IMMEDIATE", "EXCLUSIVE", "CONCURRENT", "READONLY"]
+            &["", "DEFERRED", "IMMEDIATE", "EXCLUSIVE", concurrent, "READONLY"]
         } else {
-            &["", "CONCURRENT", "READONLY"]
+            &["", concurrent, "READONLY"]
         };
         match (self.below(20), constraints.is_autocommit) {
             (0 | 1, true) => Action::Begin(self.choose(modes)),
@@ -232,6 +241,7 @@ impl Generator {
                 constraints,
             ),
             6 if has_session => self.expand(&[COUNTER_INSERT], Effect::Insert),
+            6..=10 if self.uses_concurrent => self.expand(&INSERTS[..INSERTS.len() - 1], Effect::Insert),
             6..=10 => self.expand(INSERTS, Effect::Insert),
             11 | 12 => self.expand(UPDATES, Effect::UpdateOrDelete),
             _ => self.expand(SCHEMA_CHANGES, Effect::Write),

@@ -217,6 +217,7 @@ fn compare_serial_transactions(seed: u64) {
         last_insert_rowid: plain.connection().last_insert_rowid(),
         changes: plain.connection().changes() as i64,
         total_changes: plain.connection().total_changes() as i64,
+        ..SessionCounters::default()
     };
     let mut client = database.begin_transaction_with_counters(counters);
     plain.connection().execute_batch("BEGIN").unwrap();

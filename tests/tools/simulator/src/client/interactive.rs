@@ -225,7 +225,7 @@ impl SimTransport {
             CommitOutcome::Committed(index) => {
                 ("interactive transactions", Outcome::Acknowledged { index, value: None })
             }
-            CommitOutcome::Conflict => ("conflicts at COMMIT", Outcome::Rejected),
+            CommitOutcome::Conflict(_) => ("conflicts at COMMIT", Outcome::Rejected),
             CommitOutcome::Aborted => ("aborted transactions", Outcome::Rejected),
             CommitOutcome::Unknown => ("transactions with unknown outcome", Outcome::Unknown),
             CommitOutcome::CommittedByOtherAttempt | CommitOutcome::KeyReused => {

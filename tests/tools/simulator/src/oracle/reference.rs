@@ -424,6 +424,7 @@ impl ReferenceDatabase {
         OutcomeKind::Changes(WriteCounters {
             last_insert_id: self.connection.last_insert_rowid(),
             rows_affected: self.changes.get(),
+            is_rowid_withheld: false,
         })
     }
 

@@ -9,6 +9,7 @@ import java.util.Set;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import quorlite.jdbc.catalog.SchemaReader;
+import quorlite.jdbc.errors.SqlState;
 import quorlite.jdbc.hrana.Column;
 import quorlite.jdbc.session.StatementResult;
 import quorlite.jdbc.sqltext.InsertShape;
@@ -33,6 +34,9 @@ record GeneratedKeys(List<Column> columns, List<Object[]> rows, Set<String> unco
      * the double quotes, it is a string instead of an error in a table WITHOUT ROWID.
      */
     private static final String ROWID = "\"_rowid_\"";
+
+    /** Stands for a rowid that BEGIN CONCURRENT has withheld. That is an error only if the rowid is the key. */
+    private static final Object[] WITHHELD_ROWID = {};
 
     /** Any primary key other than the rowid has an index. */
     private static final String IS_KEYED_BY_ROWID = """
@@ -87,6 +91,10 @@ record GeneratedKeys(List<Column> columns, List<Object[]> rows, Set<String> unco
                 return NONE;
             }
         }
+        if (rows.contains(WITHHELD_ROWID)) {
+            throw SqlState.MISUSE.exception("BEGIN CONCURRENT withheld the row ID of the insert; "
+                    + "use RETURN_GENERATED_KEYS, or add RETURNING rowid to the INSERT");
+        }
         return new GeneratedKeys(columns, rows, Set.of());
     }
 
@@ -115,10 +123,17 @@ record GeneratedKeys(List<Column> columns, List<Object[]> rows, Set<String> unco
         }
         // As with xerial's sqlite-jdbc, a single new row has a key even if the application has not requested it, or
         // the table declares none.
-        if (result.updateCount() > 1 || insert.mayUpdate() || result.lastInsertRowId() == null) {
+        if (result.updateCount() > 1 || insert.mayUpdate()) {
             return NONE;
         }
-        Object[] key = {result.lastInsertRowId()};
+        Object[] key;
+        if (result.isRowIdWithheld()) {
+            key = returned.isEmpty() ? WITHHELD_ROWID : returned.get(0);
+        } else if (result.lastInsertRowId() != null) {
+            key = new Object[] {result.lastInsertRowId()};
+        } else {
+            return NONE;
+        }
         return new GeneratedKeys(NONE.columns, List.<Object[]>of(key), Set.of(insert.table()));
     }
 }

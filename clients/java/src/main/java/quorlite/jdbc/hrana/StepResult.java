@@ -19,6 +19,7 @@ public final class StepResult {
     private List<Column> columns = List.of();
     private long affectedRows;
     private Long lastInsertRowId;
+    private boolean isRowIdWithheld;
 
     private StepResult(byte[] body) {
         this.body = body;
@@ -33,6 +34,7 @@ public final class StepResult {
                 case "affected_row_count" -> result.affectedRows = parser.getLongValue();
                 case "last_insert_rowid" ->
                     result.lastInsertRowId = parser.hasToken(JsonToken.VALUE_NULL) ? null : parser.getValueAsLong();
+                case "row_id_withheld" -> result.isRowIdWithheld = parser.getBooleanValue();
                 case "rows" -> {
                     result.rowsStart = (int) parser.currentTokenLocation().getByteOffset();
                     result.rowsEnd =
@@ -57,6 +59,11 @@ public final class StepResult {
     /** Returns {@code last_insert_rowid()} after an INSERT, and otherwise null. */
     public Long lastInsertRowId() {
         return lastInsertRowId;
+    }
+
+    /** Returns whether BEGIN CONCURRENT has withheld the rowid, in which case {@link #lastInsertRowId} is null. */
+    public boolean isRowIdWithheld() {
+        return isRowIdWithheld;
     }
 
     /** Adds everything that the application can learn from this result to a hash. */

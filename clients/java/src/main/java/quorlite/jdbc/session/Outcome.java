@@ -29,7 +29,7 @@ record Outcome(List<StepResult> buffered, StreamedRows streamed, Failure failure
     /** Returns the result of a call with one statement. */
     StatementResult resultOrThrow() throws SQLException {
         throwIfFailed();
-        return streamed == null ? StatementResult.of(buffered.get(0)) : new StatementResult(streamed, 0, null);
+        return streamed == null ? StatementResult.of(buffered.get(0)) : new StatementResult(streamed, 0, null, false);
     }
 
     /** Returns whether only a part of the rows has arrived. */

@@ -40,7 +40,7 @@ public final class Script {
             }
             throw mayHaveCommitted ? forbidRepetition(e) : e;
         }
-        return new StatementResult(last.rows(), updateCount, last.lastInsertRowId());
+        return new StatementResult(last.rows(), updateCount, last.lastInsertRowId(), last.isRowIdWithheld());
     }
 
     private static SQLException forbidRepetition(SQLException error) {
