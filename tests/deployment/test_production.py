@@ -660,6 +660,8 @@ class Runbook:
             )
             if commands.startswith("quorlite backup search"):
                 commands = f"{commands.strip()} | tee found\n"
+            if commands.startswith("quorlite undo"):
+                commands = f"sed -i /leash/d accident.txt\n{commands}"
             if "needs a decision" in expected:
                 commands = f"{commands.strip()} | tee found || [ $? = 3 ]\n"
             if "peers.json" in commands:

@@ -25,9 +25,6 @@ use crate::timestamp::{format_rfc3339, format_utc, parse_time};
 /// Unless the user gives a start time, a search starts this many microseconds before its end.
 const DEFAULT_WINDOW_US: i64 = 3_600_000_000;
 
-/// Maximum number of characters of an entry's statements in a result.
-const TEXT_CHARACTERS_MAX: usize = 1000;
-
 /// A timestamp can be this many microseconds earlier than the start of its segment.
 const JITTER_US: i64 = sqlite::clock::SKEW_MAX_US;
 
@@ -204,7 +201,7 @@ impl Search<'_> {
                 index: entry.index,
                 position: self.planner.format_index(&self.planner.logs[position], entry.index),
                 time: format_rfc3339(time_us),
-                text: described.text.chars().take(TEXT_CHARACTERS_MAX).collect(),
+                text: self.filter.format_match(&described.text),
                 has_error: described.has_error,
             });
         }

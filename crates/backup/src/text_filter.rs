@@ -8,6 +8,9 @@ use sql_syntax::TokenKind;
 #[cfg(test)]
 mod tests;
 
+/// The statements before a match are omitted if they are longer than this, so that the match is on the first line.
+const CONTEXT_BYTES_MAX: usize = 60;
+
 /// A search text.
 pub(crate) struct TextFilter {
     characters: String,
@@ -27,6 +30,19 @@ impl TextFilter {
     pub fn matches(&self, sql: &str) -> bool {
         normalize_characters(sql).contains(&self.characters)
             || !self.tokens.is_empty() && normalize_tokens(sql).contains(&self.tokens)
+    }
+
+    /// Abbreviates `sql` such that the first matching statement remains visible.
+    pub fn format_match(&self, sql: &str) -> String {
+        let mut statements = sql_syntax::split_statements(sql).enumerate();
+        if let Some((count @ 1.., statement)) = statements.find(|(_, statement)| self.matches(statement)) {
+            let start = statement.as_ptr().addr() - sql.as_ptr().addr();
+            if start > CONTEXT_BYTES_MAX {
+                let noun = if count == 1 { "statement" } else { "statements" };
+                return format!("(after {count} {noun}) {}", sql_syntax::abbreviate(&sql[start..]));
+            }
+        }
+        sql_syntax::abbreviate(sql)
     }
 }
 

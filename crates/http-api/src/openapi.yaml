@@ -687,7 +687,7 @@ paths:
   /quorlite/undo:
     get:
       tags: [backup]
-      summary: Preview the undo of one write
+      summary: Preview the undo of selected writes
       operationId: previewUndo
       parameters:
         - $ref: "#/components/parameters/undo_entry"
@@ -698,7 +698,8 @@ paths:
       responses:
         "200":
           description: >-
-            The result has the `entry` and its `sql`, the changes to the `tables`, the `conflicts`, `warnings` and `notes`.
+            The result has the `entries` with their `time`, `sql` and row counts, the changes to the `tables` with three
+            `samples` each, the `conflicts`, `warnings` and `notes`.
             If conflicts prevent the undo, `required_flag` names the option of `quorlite undo` that helps.
           content:
             application/x-ndjson:
@@ -710,7 +711,7 @@ paths:
         "503": { $ref: "#/components/responses/RetryLater" }
     post:
       tags: [backup]
-      summary: Atomically undo one write, and keep all later writes
+      summary: Atomically undo selected writes, and keep all other writes
       operationId: undoEntry
       parameters:
         - $ref: "#/components/parameters/undo_entry"
@@ -723,7 +724,8 @@ paths:
           description: >-
             The result has the same fields as the preview, and the `index` of the undo. Earlier lines can have a `detail`
             with a `skipped` row, the preliminary result once the undo is `applied`, a `new_id`, or a `raced` row that
-            conflicts with a write that arrived after planning.
+            conflicts with a write that arrived after planning. A `skipped` row after `applied` was edited after planning, and
+            supersedes any earlier line for that row. The `samples` are empty.
           content:
             application/x-ndjson:
               schema: { $ref: "#/components/schemas/TaskLines" }
@@ -1645,7 +1647,7 @@ components:
       name: entry
       in: query
       required: true
-      description: The log index of the write to undo.
+      description: A comma-separated list of the log indexes of up to 500 writes to undo.
       schema: { type: string }
     undo_new_ids:
       name: new_ids

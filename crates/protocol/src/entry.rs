@@ -466,12 +466,12 @@ pub struct LoadEntry {
     pub undo: Option<UndoRecord>,
 }
 
-/// Identifies a [`LoadFormat::Tables`] script as the undo of an earlier entry.
-#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+/// Identifies a [`LoadFormat::Tables`] script as the undo of earlier entries.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct UndoRecord {
-    /// The index of the entry that is undone.
-    #[prost(uint64, tag = "1")]
-    pub undone_index: u64,
+    /// The indexes of the entries that are undone, in ascending order.
+    #[prost(uint64, repeated, packed = "false", tag = "1")]
+    pub undone_indexes: Vec<u64>,
     /// The last entry that the plan takes into account. The undo fails if a load has succeeded after that entry.
     #[prost(uint64, tag = "2")]
     pub planned_index: u64,

@@ -298,7 +298,7 @@ impl From<&FinishLoadRequest> for LoadRequest {
             key: load.key.clone(),
             execution_time_max: (load.db_timeout_us > 0).then(|| Duration::from_micros(load.db_timeout_us)),
             restore: load.restore.clone(),
-            undo: load.undo,
+            undo: load.undo.clone(),
         }
     }
 }

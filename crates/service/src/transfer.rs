@@ -583,7 +583,7 @@ impl LoadUpload {
             db_timeout_us: self.db_timeout_us,
             restore: self.restore,
             target: self.target,
-            undo: self.undo,
+            undo: self.undo.clone(),
         };
         let caller = Caller { timeout, ..self.caller };
         let served = self.service.authorize_and_run(&caller, request).await?;

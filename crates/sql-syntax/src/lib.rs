@@ -8,12 +8,14 @@
 //! text that is not recognized exactly is passed on to SQLite, and a statement that is classified as a query runs on a
 //! connection that cannot write.
 
+mod abbreviate;
 mod classify;
 mod normalize;
 mod pragma_table;
 mod split;
 mod token;
 
+pub use crate::abbreviate::abbreviate;
 pub use crate::classify::{BeginMode, Control, Pragma, Setting, StatementKind, TimeoutPragma, classify, parse_bool};
 pub use crate::normalize::{TRUNCATION_MARK, normalize};
 pub use crate::pragma_table::{NO_OP_SQL, PRAGMAS, PragmaClass, SessionAction, is_off};

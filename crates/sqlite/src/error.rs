@@ -138,7 +138,7 @@ pub enum Error {
     /// A table restore cannot create the copy with this name.
     #[error("{0} already exists; drop it, or choose another suffix")]
     CopyExists(String),
-    /// An entry cannot be undone for this reason, in which "it" is that entry.
+    /// The selected entries cannot be undone for this reason.
     #[error("{0}")]
     UndoRefused(String),
     /// The operation was canceled because its client disconnected or the node is shutting down.

@@ -96,6 +96,7 @@ impl Applier {
             LoadFormat::Tables
                 if load
                     .undo
+                    .as_ref()
                     .is_some_and(|undo| self.database.has_loaded_after(undo.planned_index)) =>
             {
                 WriteReply::failed(STALE_UNDO_MESSAGE, LOAD_REJECTED_CODE)

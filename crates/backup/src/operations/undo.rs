@@ -1,16 +1,18 @@
-//! Undoes one log entry on a running cluster. [`sqlite::transfer::undo`] explains the planning.
+//! Undoes log entries on a running cluster. [`sqlite::transfer::undo`] explains the planning.
 //!
 //! ```text
 //!  backup ──► log archive ──► Raft log ──► plan ──► load the script ──► Raft log ──► check
 //! ```
 
+use std::collections::BTreeSet;
+
 use common::responses::task::Stage;
-use common::responses::undo::{UndoDetail, UndoReport, describe_unchecked};
+use common::responses::undo::{UndoDetail, UndoReport, describe_unchecked, name_entries};
 use protocol::entry::{LoadFormat, UndoRecord};
 use protocol::request::ReadLevel;
 use service::transfer::reserve_backup_resources;
 use service::{Caller, Error, FailureKind, Permission, audit, authorize};
-use sqlite::transfer::undo::UndoOptions;
+use sqlite::transfer::undo::{UndoOptions, advise_manual_repair};
 use sqlite::{Interrupt, TemporaryFile};
 use store::node::ReadRequest;
 use store::node::archive::undo::ReplayedUndo;
@@ -24,15 +26,16 @@ use crate::operations::{ARCHIVING_OFF_MESSAGE, Backups, fail, finish_load, rejec
 use crate::planner::Planner;
 use crate::reports::{Progress, RestoreRequest};
 use crate::target::{Selector, Target};
+use crate::timestamp::format_rfc3339;
 
 /// Number of bytes that are read from the Raft log at a time.
 const LOG_READ_BYTES: usize = 1 << 20;
 
-/// The entry to undo, and how.
+/// The entries to undo, and how.
 #[derive(Clone, Debug)]
 pub struct UndoRequest {
-    /// `INDEX` or `CLUSTER:INDEX`.
-    pub entry: String,
+    /// Each is `INDEX` or `CLUSTER:INDEX`. Their order and repetitions do not matter.
+    pub entries: Vec<String>,
     /// How to treat conflicts.
     pub options: UndoOptions,
 }
@@ -52,7 +55,7 @@ impl Backups {
     ///
     /// # Errors
     ///
-    /// Returns [`FailureKind::Rejected`] if the entry cannot be undone for another reason.
+    /// Returns [`FailureKind::Rejected`] if the entries cannot be undone for another reason.
     pub async fn preview_undo(
         &self,
         caller: &Caller,
@@ -62,7 +65,7 @@ impl Backups {
         Ok(self.plan_undo(caller, request, progress).await?.report)
     }
 
-    /// Atomically reverts the row changes of an entry, and sends the rows that need attention to `details`.
+    /// Atomically reverts the row changes of the entries, and sends the rows that need attention to `details`.
     ///
     /// # Errors
     ///
@@ -79,7 +82,7 @@ impl Backups {
         audit(
             self.service.access(),
             caller,
-            &format!("undo entry {}", request.entry),
+            &format!("undo entry {}", request.entries.join(", ")),
             &result,
         );
         let (planned, index) = result?;
@@ -87,6 +90,9 @@ impl Backups {
             index: Some(index),
             ..planned.report
         };
+        for table in &mut report.tables {
+            table.samples.clear();
+        }
         let mut checked_report = report.clone();
         let checked = async {
             details
@@ -126,11 +132,12 @@ impl Backups {
             move |copy: ReplayedUndo<'_>| copy.undo.list_skipped_rows(&mut |detail| send_detail(&details, detail));
         (planned.replay, ()) = run_on_copy(planned.replay, list).await?;
         let file = script.try_clone().map_err(to_read_error)?;
-        let target = format!("entry {}", planned.report.entry);
+        let undone_indexes = planned.report.list_undone_indexes();
+        let target = name_entries(&undone_indexes);
         let mut load = self.send_file(caller, file, None, target, progress).await?;
         if let Some(upload) = &mut load.0 {
             upload.undo = Some(UndoRecord {
-                undone_index: planned.report.entry,
+                undone_indexes,
                 planned_index: planned.replay.index(),
             });
         }
@@ -147,13 +154,9 @@ impl Backups {
         if self.check_access(caller)?.archive_delay.is_none() {
             return Err(reject(ARCHIVING_OFF_MESSAGE));
         }
-        let entry = &request.entry;
         let planned = Box::pin(self.replay_and_plan(caller, request, progress)).await;
         planned.map_err(|error| match error.kind() {
-            FailureKind::Rejected => reject(format!(
-                "cannot undo entry {entry}: {error}; to repair rows by hand, copy them with quorlite restore tables TABLE \
-                 --before {entry} --suffix _old"
-            )),
+            FailureKind::Rejected => reject(format!("cannot undo {}: {error}", name_entries(&request.entries))),
             _ => fail(error),
         })
     }
@@ -164,27 +167,17 @@ impl Backups {
         request: &UndoRequest,
         progress: &Progress,
     ) -> Result<PlannedUndo<'_>, Error> {
-        let Ok(Target::Index {
-            writer,
-            index: index @ 1..,
-        }) = Target::parse(&request.entry)
-        else {
-            return Err(fail("the entry must be a log index of at least 1, or CLUSTER:INDEX"));
-        };
-        if index > self.fetch_present_index(caller).await? && writer.is_none() {
-            return Err(reject("the cluster's log has no such entry"));
-        }
+        let present = self.fetch_present_index(caller).await?;
         let mut reader = self.open(caller, &RestoreRequest::default(), Selector::Own).await?;
         // A vacuumed backup has other hidden rowids, and no log position.
         let unusable = reader.catalog.backups.iter().filter(|backup| !backup.is_replayable);
         reader.catalog.lost.extend(unusable);
+        let selected = find_indexes(&reader, &request.entries, present)?;
+        let first = selected.first().ok_or_else(|| reject("no entry is selected"))?;
         let plan = {
             let planner = create_planner(&reader)?;
-            let log = planner.find_log(writer, index)?;
-            if log.number != planner.latest_log().number {
-                return Err(reject("a restore has replaced the whole database since"));
-            }
-            let start = log.point(log.last_stored_index().unwrap_or(0).min(index - 1));
+            let log = planner.latest_log();
+            let start = log.point(log.last_stored_index().unwrap_or(0).min(first - 1));
             let plan = planner.plan_state(start)?;
             if plan.last != start {
                 return Err(reject("the log archive has a gap after the preceding restore"));
@@ -195,9 +188,9 @@ impl Backups {
         let _resources = reserve_backup_resources()?;
         let mut replay = restored.database.resume_replay().await?;
         if replay.index() != plan.last.index {
-            return Err(reject("no backup before it can be replayed"));
+            return Err(reject("no earlier backup can be replayed"));
         }
-        replay.begin_undo(index, request.options.clone());
+        replay.begin_undo(selected, request.options.clone());
         // Segments may have been compacted during the download.
         reader.reload().await?;
         let replay = replay_archive(&reader, replay, u64::MAX, progress).await?;
@@ -206,7 +199,10 @@ impl Backups {
         progress.set(Stage::Comparing);
         let plan = |copy: ReplayedUndo<'_>| {
             let (mut report, script) = copy.undo.plan(copy.writer)?;
-            copy.sql.clone_into(&mut report.sql);
+            for (entry, label) in report.entries.iter_mut().zip(copy.labels) {
+                entry.time = label.time_us.map(format_rfc3339);
+                entry.sql.clone_from(&label.sql);
+            }
             Ok((report, script))
         };
         let (replay, (report, script)) = run_on_copy(replay, plan).await?;
@@ -257,6 +253,30 @@ impl Backups {
         }
         Ok(replay)
     }
+}
+
+/// Returns the indexes of `entries`, which must be in the cluster's current log. That log ends at the index `present`.
+fn find_indexes(reader: &Reader<'_>, entries: &[String], present: u64) -> Result<BTreeSet<u64>, Error> {
+    let planner = create_planner(reader)?;
+    let mut indexes = BTreeSet::new();
+    for entry in entries {
+        let Ok(Target::Index {
+            writer,
+            index: index @ 1..,
+        }) = Target::parse(entry)
+        else {
+            return Err(fail("each entry must be a log index of at least 1, or CLUSTER:INDEX"));
+        };
+        if index > present && writer.is_none() {
+            return Err(reject(format!("the cluster's log has no such entry: {index}")));
+        }
+        if planner.find_log(writer, index)?.number != planner.latest_log().number {
+            let reason = "a restore has replaced the whole database since";
+            return Err(reject(advise_manual_repair(reason, entry)));
+        }
+        indexes.insert(index);
+    }
+    Ok(indexes)
 }
 
 fn create_planner<'r>(reader: &'r Reader<'_>) -> Result<Planner<'r>, Error> {

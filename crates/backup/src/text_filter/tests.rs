@@ -27,3 +27,21 @@ fn other_text_is_matched_literally() {
         assert!(!TextFilter::new(text).matches(sql), "{text}");
     }
 }
+
+#[test]
+fn result_shows_the_matching_statement_without_long_lists() {
+    let list = vec!["?"; 500].join(", ");
+    let sql = format!("DELETE FROM log WHERE id IN ({list}); DELETE FROM user WHERE id IN ({list}); COMMIT");
+    let format = |sql: &str| TextFilter::new("user").format_match(sql);
+    assert_eq!(
+        format(&sql),
+        "(after 1 statement) DELETE FROM user WHERE id IN (?, ... 499 more); COMMIT"
+    );
+    assert_eq!(
+        format("INSERT INTO user VALUES($1,$2), ($3,$4), ($5,$6)"),
+        "INSERT INTO user VALUES($1, ... 5 more)"
+    );
+    let short = "BEGIN; UPDATE user SET a=?, b='?,?,?,?,?' WHERE id IN (?, ?)";
+    assert_eq!(format(short), short);
+    assert_eq!(format(&"é".repeat(5000)), "é".repeat(1000) + "...");
+}

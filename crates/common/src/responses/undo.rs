@@ -5,16 +5,17 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+/// Maximum number of entries in one undo, which is as many as one search lists.
+pub const UNDO_ENTRIES_MAX: usize = 500;
+
 /// The result of an undo or its preview.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UndoReport {
-    /// The log index of the entry to undo.
-    pub entry: u64,
-    /// The start of that entry's SQL.
-    pub sql: String,
+    /// The selected entries, oldest first.
+    pub entries: Vec<SelectedEntry>,
     /// What the undo changes, not counting skipped rows.
     pub tables: Vec<UndoneTable>,
-    /// The conflicts that were found before the commit.
+    /// The conflicts that prevent the undo, or that it skips.
     pub conflicts: Vec<ConflictGroup>,
     /// The flag that helps, if the conflicts prevent the undo. Only a preview can have one.
     #[serde(deserialize_with = "Option::deserialize")]
@@ -29,15 +30,54 @@ pub struct UndoReport {
 }
 
 impl UndoReport {
+    /// Returns the indexes of the selected entries, except for entries that changed nothing.
+    pub fn list_undone_indexes(&self) -> Vec<u64> {
+        let undone = self.entries.iter().filter(|entry| entry.has_changes());
+        undone.map(|entry| entry.index).collect()
+    }
+
     /// Returns the error message if conflicts prevent the undo.
     pub fn describe_refusal(&self) -> Option<String> {
         let flag = self.required_flag.as_ref()?;
         let conflicts = Vec::from_iter(self.conflicts.iter().map(ToString::to_string));
         Some(format!(
-            "cannot undo entry {} because of conflicts: {}; to continue, add {flag}",
-            self.entry,
+            "cannot undo {} because of conflicts: {}; to continue, add {flag}",
+            name_entries(&self.list_undone_indexes()),
             conflicts.join("; ")
         ))
+    }
+}
+
+/// Names entries in a message, e.g. `entry 7` or `3 entries`.
+pub fn name_entries(entries: &[impl fmt::Display]) -> String {
+    match entries {
+        [entry] => format!("entry {entry}"),
+        _ => format!("{} entries", entries.len()),
+    }
+}
+
+/// An entry to undo. Its counts include cascades and triggers, but not the tables that the undo leaves alone.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SelectedEntry {
+    /// The log index.
+    pub index: u64,
+    /// When the entry was proposed, in RFC 3339 format, or `None` if it is not a write.
+    #[serde(deserialize_with = "Option::deserialize")]
+    pub time: Option<String>,
+    /// The start of the entry's SQL.
+    pub sql: String,
+    /// Number of rows that the entry inserted.
+    pub rows_inserted: u64,
+    /// Number of row updates that changed a value.
+    pub rows_updated: u64,
+    /// Number of rows that the entry deleted.
+    pub rows_deleted: u64,
+}
+
+impl SelectedEntry {
+    /// Returns whether the entry changed any row. Otherwise, the undo ignores it.
+    pub fn has_changes(&self) -> bool {
+        self.rows_inserted + self.rows_updated + self.rows_deleted > 0
     }
 }
 
@@ -54,6 +94,8 @@ pub struct UndoneTable {
     pub rows_deleted: u64,
     /// How many of the rows that are put back get a new ID.
     pub rows_renumbered: u64,
+    /// Up to three rows, e.g. `update id=7: total=0 -> 5`. Only a preview has them, because results often end up in logs.
+    pub samples: Vec<String>,
 }
 
 /// Why the change of a row cannot be reverted.
@@ -78,6 +120,10 @@ pub enum ConflictKind {
     SkippedParent,
     /// Removing the row would orphan other rows, or putting it back would give it another row's children.
     NewChildren,
+    /// A write that is not selected changed the row between two selected changes.
+    ChangedInBetween,
+    /// The row has or would reference a key that passed from one row to another between the selected entries.
+    ReassignedKey,
 }
 
 impl fmt::Display for ConflictKind {
@@ -92,6 +138,8 @@ impl fmt::Display for ConflictKind {
             Self::MissingParent => "with a missing or replaced parent",
             Self::SkippedParent => "with a conflicting parent",
             Self::NewChildren => "with new children",
+            Self::ChangedInBetween => "changed by another write in between",
+            Self::ReassignedKey => "with a key or parent key that passed to another row",
         })
     }
 }
@@ -132,9 +180,9 @@ pub struct ConflictRow {
     pub key: String,
     /// The kind of conflict.
     pub kind: ConflictKind,
-    /// The values before the entry, by column. Empty if the entry inserted the row.
+    /// The values before the selected changes, by column. Empty if they inserted the row.
     pub before: BTreeMap<String, String>,
-    /// The values after the entry, by column. Empty if the entry deleted the row.
+    /// The values after the selected changes, by column. Empty if they deleted the row.
     pub after: BTreeMap<String, String>,
     /// The columns that keep their later values while the rest of the row is reverted. Empty if the whole row is skipped.
     pub kept_columns: Vec<String>,
@@ -155,7 +203,8 @@ pub struct NewId {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum UndoDetail {
-    /// A row that the undo is going to skip.
+    /// A row that the undo skips. After [`Self::Applied`], the row was changed after planning, and this line supersedes
+    /// any earlier line for it.
     Skipped(ConflictRow),
     /// The undo has been committed, but not checked yet.
     Applied(UndoReport),
@@ -167,5 +216,8 @@ pub enum UndoDetail {
 
 /// Returns the warning for an undo whose check after the commit failed because of `cause`.
 pub fn describe_unchecked(cause: impl fmt::Display) -> String {
-    format!("the undo was applied but not checked against concurrent writes, and new IDs may not be listed: {cause}")
+    format!(
+        "the undo was applied but not checked against concurrent writes, and new IDs and skipped rows may not \
+         be listed: {cause}"
+    )
 }

@@ -9,7 +9,7 @@
 //! | `GET /quorlite/archive` | Searches the writes in the log archive. |
 //! | `GET`, `POST /quorlite/restore/backup` | Previews or performs the restore of the whole database. |
 //! | `GET`, `POST /quorlite/restore/tables` | Previews or performs the restore of tables to a point in time. |
-//! | `GET`, `POST /quorlite/undo` | Previews or performs the undo of one log entry. |
+//! | `GET`, `POST /quorlite/undo` | Previews or performs the undo of log entries. |
 //!
 //! Most of these tasks can take hours. Their response is therefore a stream of JSON lines: one with the
 //! progress every second, which also keeps proxies from closing the connection, and finally the result or the error.
@@ -21,7 +21,7 @@ use backup::{Backups, TableRestoreRequest, UndoOptions, UndoRequest};
 use bytes::Bytes;
 use common::responses::recovery::{RetiredHistory, TakenBackup};
 use common::responses::task::TaskLine;
-use common::responses::undo::UndoDetail;
+use common::responses::undo::{UNDO_ENTRIES_MAX, UndoDetail};
 use futures_util::stream;
 use hyper::StatusCode;
 use serde_json::{Value, json};
@@ -49,8 +49,8 @@ pub const ROUTES: &[ApiRoute] = &[
     json_route("/quorlite/restore/backup", Exactly, POST, Permission::Load, Open(|request, backend| Box::pin(restore_backup(request, &backend.backups)))),
     json_route("/quorlite/restore/tables", Exactly, GET, Permission::Backup, Open(|request, backend| Box::pin(restore_tables(request, &backend.backups)))),
     json_route("/quorlite/restore/tables", Exactly, POST, Permission::Load, Open(|request, backend| Box::pin(restore_tables(request, &backend.backups)))),
-    json_route("/quorlite/undo", Exactly, GET, Permission::Backup, Open(|request, backend| Box::pin(undo_entry(request, &backend.backups)))),
-    json_route("/quorlite/undo", Exactly, POST, Permission::Load, Open(|request, backend| Box::pin(undo_entry(request, &backend.backups)))),
+    json_route("/quorlite/undo", Exactly, GET, Permission::Backup, Open(|request, backend| Box::pin(undo_entries(request, &backend.backups)))),
+    json_route("/quorlite/undo", Exactly, POST, Permission::Load, Open(|request, backend| Box::pin(undo_entries(request, &backend.backups)))),
 ];
 
 const JSON_LINES_CONTENT_TYPE: &str = "application/x-ndjson";
@@ -180,17 +180,18 @@ async fn restore_tables(request: &mut ApiRequest, backups: &Backups) -> HandlerR
     }))
 }
 
-async fn undo_entry(request: &mut ApiRequest, backups: &Backups) -> HandlerResult {
+async fn undo_entries(request: &mut ApiRequest, backups: &Backups) -> HandlerResult {
     let undo = UndoRequest {
-        entry: read_text(request, "entry"),
+        entries: split_names(&read_text(request, "entry")),
         options: UndoOptions {
             assigns_new_ids: request.params.has_flag("new_ids"),
             skips_conflicts: request.params.has_flag("skip_conflicts"),
             excepted: split_names(&read_text(request, "except")),
         },
     };
-    if undo.entry.is_empty() {
-        let text = "the entry parameter is required, e.g. ?entry=48213";
+    if !(1..=UNDO_ENTRIES_MAX).contains(&undo.entries.len()) {
+        let text =
+            format!("the entry parameter must list 1 to {UNDO_ENTRIES_MAX} log indexes, e.g. ?entry=48213,48215");
         return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, text).into());
     }
     backups.check_access(&request.caller).map_err(reject(request))?;

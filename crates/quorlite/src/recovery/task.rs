@@ -24,6 +24,11 @@ impl ConfirmationArguments {
         !self.yes && io::stdin().is_terminal()
     }
 
+    /// Returns whether the user has not confirmed in advance, and cannot be prompted.
+    pub fn is_unavailable(&self) -> bool {
+        !self.yes && !io::stdin().is_terminal()
+    }
+
     /// Prompts with `question` if confirmation is needed, and fails unless the user agrees.
     pub fn confirm(&self, question: &str) -> anyhow::Result<()> {
         if !self.is_needed() {

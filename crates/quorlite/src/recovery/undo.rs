@@ -1,4 +1,4 @@
-//! `quorlite undo`, which reverts one write and keeps all later writes.
+//! `quorlite undo`, which reverts selected writes and keeps all other writes.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -7,7 +7,9 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::{anyhow, bail};
-use common::responses::undo::{ConflictRow, NewId, UndoDetail, UndoReport, describe_unchecked};
+use common::responses::undo::{
+    ConflictRow, NewId, SelectedEntry, UNDO_ENTRIES_MAX, UndoDetail, UndoReport, describe_unchecked, name_entries,
+};
 use common::restore_point::parse_previous_index;
 use serde::Serialize;
 
@@ -15,20 +17,20 @@ use crate::client::ApiClient;
 use crate::output::text::format_row_count;
 use crate::recovery::restore::parse_table_name;
 use crate::recovery::task::{ConfirmationArguments, TaskKind, build_path, run_task, run_task_with_details};
-use crate::report::{CommonArguments, OutcomeUnknown, Report, print_lines};
+use crate::report::{CommonArguments, OutcomeUnknown, Report, format_time, print_lines};
 
-/// Revert one write, e.g. an accidental DELETE, and keep all later writes.
+/// Revert writes, e.g. an accidental DELETE, and keep all other writes.
 #[derive(clap::Args)]
 #[command(
-    after_help = "An undo is atomic, and requires log archiving. Undo several writes newest first. If standard input is
-a terminal, the command shows a preview and prompts for confirmation.
+    after_help = "An undo is atomic, and requires log archiving. If standard input is a terminal, the command shows a
+preview and prompts for confirmation. Otherwise, several entries require --yes or --skip-conflicts.
 Exit status: 0 on success, 1 if nothing was changed, 2 for invalid arguments, 3 if rows were skipped or
 need to be checked, 4 if it is unknown whether the undo took effect."
 )]
 pub struct UndoArguments {
-    /// The log entry to undo, as listed by quorlite backup search.
-    #[arg(value_name = "INDEX", value_parser = parse_entry)]
-    entry: String,
+    /// Up to 500 log entries to undo, as listed by quorlite backup search.
+    #[arg(value_name = "INDEX", value_parser = parse_entry, required = true)]
+    entries: Vec<String>,
     /// Give new IDs to rows whose IDs were reused, repoint declared foreign keys, and print the mapping.
     #[arg(long)]
     new_ids: bool,
@@ -62,13 +64,24 @@ fn parse_entry(entry: &str) -> Result<String, &'static str> {
 
 /// Runs `quorlite undo`.
 pub fn run_undo_command(arguments: &UndoArguments) -> anyhow::Result<ExitCode> {
-    arguments.common.run(|client| undo_entry(client, arguments))
+    arguments.common.run(|client| undo_entries(client, arguments))
 }
 
-fn undo_entry(client: &ApiClient, arguments: &UndoArguments) -> anyhow::Result<Report> {
+fn undo_entries(client: &ApiClient, arguments: &UndoArguments) -> anyhow::Result<Report> {
+    if arguments.entries.len() > UNDO_ENTRIES_MAX {
+        bail!("cannot undo more than {UNDO_ENTRIES_MAX} entries together; start with the newest; nothing was changed");
+    }
+    // In a script, a search that was meant to find one write can also find good writes.
+    let is_deliberate = arguments.entries.len() == 1 || arguments.dry_run || arguments.skip_conflicts.is_some();
+    if !is_deliberate && arguments.confirmation.is_unavailable() {
+        bail!(
+            "to undo several entries without a terminal, check them with --dry-run, and add --yes; nothing was changed"
+        );
+    }
+    let entries = arguments.entries.join(",");
     let excepted = arguments.except.join(",");
     let parameters = [
-        ("entry", Some(arguments.entry.as_str())),
+        ("entry", Some(entries.as_str())),
         ("new_ids", arguments.new_ids.then_some("")),
         ("skip_conflicts", arguments.skip_conflicts.as_ref().map(|_| "")),
         ("except", (!excepted.is_empty()).then_some(excepted.as_str())),
@@ -76,7 +89,7 @@ fn undo_entry(client: &ApiClient, arguments: &UndoArguments) -> anyhow::Result<R
     let path = build_path("quorlite/undo", &parameters);
     let mut confirmed = Vec::new();
     if arguments.dry_run || arguments.confirmation.is_needed() {
-        let preview: UndoReport = run_task(client, TaskKind::Preview, &path)?;
+        let mut preview: UndoReport = run_task(client, TaskKind::Preview, &path)?;
         confirmed = format_plan(&preview);
         if let Some(refusal) = preview.describe_refusal() {
             print_lines(io::stderr(), &confirmed)?;
@@ -91,9 +104,19 @@ fn undo_entry(client: &ApiClient, arguments: &UndoArguments) -> anyhow::Result<R
             });
         }
         print_lines(io::stderr(), &confirmed)?;
+        let writes = if preview.entries.len() == 1 {
+            "this write"
+        } else {
+            "these writes"
+        };
         arguments
             .confirmation
-            .confirm(&format!("Undo this write at {}?", client.url()))?;
+            .confirm(&format!("Undo {writes} at {}?", client.url()))?;
+        // The result has no samples.
+        for table in &mut preview.tables {
+            table.samples.clear();
+        }
+        confirmed = format_plan(&preview);
     }
     client.catch_interrupts();
     let output = commit_undo(client, &path, arguments.skip_conflicts.as_deref())?;
@@ -115,12 +138,11 @@ fn undo_entry(client: &ApiClient, arguments: &UndoArguments) -> anyhow::Result<R
     {
         lines.push(format!("the skipped rows are in {}", file.display()));
     }
-    lines.extend(
-        output
-            .report
-            .index
-            .map(|index| format!("entry {} was undone by entry {index}", arguments.entry)),
-    );
+    if let Some(index) = output.report.index {
+        let undone = output.report.list_undone_indexes();
+        let verb = if undone.len() == 1 { "was" } else { "were" };
+        lines.push(format!("{} {verb} undone by entry {index}", name_entries(&undone)));
+    }
     Ok(Report {
         needs_attention: !output.report.warnings.is_empty(),
         json: serde_json::to_value(output)?,
@@ -166,6 +188,13 @@ fn commit_undo(client: &ApiClient, path: &str, skipped_path: Option<&Path>) -> a
             return Err(error);
         }
     }
+    // The rows that were skipped inside the write arrive after the commit.
+    if let Some(Err(error)) = skipped_file.as_ref().map(File::sync_all) {
+        output
+            .report
+            .warnings
+            .push(format!("could not save the skipped rows: {error}"));
+    }
     Ok(output)
 }
 
@@ -175,12 +204,30 @@ fn create_skipped_file(path: &Path) -> anyhow::Result<File> {
     created.map_err(|error| anyhow!("could not create {}: {error}; nothing was changed", path.display()))
 }
 
+fn format_entry(entry: &SelectedEntry) -> String {
+    let time = entry
+        .time
+        .as_ref()
+        .map_or(String::new(), |time| format!(" at {}", format_time(time)));
+    let counts = if entry.has_changes() {
+        format!(
+            "inserted {}, updated {}, deleted {}",
+            format_row_count(entry.rows_inserted),
+            entry.rows_updated,
+            entry.rows_deleted
+        )
+    } else {
+        "changed no rows, ignored".to_owned()
+    };
+    format!(
+        "entry {}{time} ({counts}): {}",
+        entry.index,
+        entry.sql.replace(['\n', '\r'], " ")
+    )
+}
+
 fn format_plan(report: &UndoReport) -> Vec<String> {
-    let mut lines = vec![format!(
-        "entry {}: {}",
-        report.entry,
-        report.sql.replace(['\n', '\r'], " ")
-    )];
+    let mut lines = Vec::from_iter(report.entries.iter().map(format_entry));
     for table in &report.tables {
         let mut inserted = format_row_count(table.rows_inserted);
         if table.rows_renumbered > 0 {
@@ -190,6 +237,9 @@ fn format_plan(report: &UndoReport) -> Vec<String> {
             "{}: insert {inserted}, update {}, delete {}",
             table.name, table.rows_updated, table.rows_deleted
         ));
+        for sample in &table.samples {
+            lines.push(format!("  {}", sample.replace(['\n', '\r'], " ")));
+        }
     }
     // A refusal lists the conflicts itself.
     if report.required_flag.is_none() {

@@ -1,6 +1,6 @@
-//! Plans the undo of one log entry, which keeps all later writes.
+//! Plans the undo of selected log entries, which keeps all other writes.
 //!
-//! Comparing the states before and after the entry is not enough. Suppose that the entry deleted the comments of ticket
+//! Comparing the states before and after an entry is not enough. Suppose that the entry deleted the comments of ticket
 //! 7, and that the application later deleted that ticket and reused its ID. Every state has a ticket 7, but the comments
 //! do not belong to the present one. An [`Undo`] therefore observes a private copy while all later entries are replayed:
 //!
@@ -8,6 +8,10 @@
 //!  the entry ──► later entries ──► plan ──► entries since planning ──► check ──► the undo's own entry
 //!  its rows      their changes      └──► script ──► the cluster's log            the new IDs
 //! ```
+//!
+//! The changes of several selected entries are merged for each row. A write in between is "later" for the rows that
+//! already have a selected change, and is part of the state to restore for the other rows. If a selected entry changes a
+//! row again after such a later write, the two changes cannot be separated from that write, so the whole row conflicts.
 //!
 //! `row` and `script` contain the rules, and are pure. `history` collects their input in the `journal`, and `rehearsal`
 //! runs the script on the copy. Whatever cannot be reverted with certainty is a conflict, or [`Error::UndoRefused`].
@@ -22,16 +26,18 @@ mod staging;
 mod triggers;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 
-use common::responses::undo::{ConflictGroup, ConflictKind, ConflictRow, UndoDetail, UndoReport};
+use common::responses::undo::{ConflictGroup, ConflictKind, ConflictRow, SelectedEntry, UndoDetail, UndoReport};
 
 use crate::disk::TemporaryFile;
 use crate::error::Error;
 pub use crate::transfer::undo::history::EntryEffect;
-use crate::transfer::undo::history::{History, read_schema, refuse};
+use crate::transfer::undo::history::{History, MIGRATIONS_TABLE, read_schema, refuse};
 use crate::transfer::undo::rehearsal::Rehearsal;
 pub use crate::transfer::undo::rehearsal::UndoOptions;
-use crate::transfer::undo::schema::KeyKind;
+use crate::transfer::undo::row::RaceOutcome;
+use crate::transfer::undo::schema::{KeyKind, Schema};
 use crate::transfer::undo::script::Script;
 use crate::transfer::undo::staging::{Purpose, write_script};
 use crate::transfer::undo::triggers::TriggerRules;
@@ -46,16 +52,20 @@ const EXAMPLES_MAX: usize = 5;
 /// Receives the rows that an undo reports individually.
 pub type DetailSink<'s> = &'s mut dyn FnMut(UndoDetail) -> Result<(), Error>;
 
-/// The undo of one entry. Every `writer` argument is the private copy. All methods block, and return
-/// [`Error::UndoRefused`] if the entry cannot be undone. After any error, the undo must be dropped.
+/// The undo of a set of entries. Every `writer` argument is the private copy. All methods block, and return
+/// [`Error::UndoRefused`] if the entries cannot be undone. After any error, the undo must be dropped.
 pub struct Undo {
     options: UndoOptions,
     history: History,
+    /// The selected entries that have been added.
+    entries: Vec<SelectedEntry>,
     /// The last entry that was added.
     last_index: u64,
     phase: Phase,
-    /// The warnings as of the undo's own entry.
-    late_warnings: Vec<String>,
+    /// Whether triggers maintain any of the reverted rows, or would run for them.
+    has_triggers: bool,
+    /// The warnings and notes as of the undo's own entry.
+    late_advice: UndoReport,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,58 +78,130 @@ enum Phase {
 }
 
 impl Undo {
-    /// Must be called before the copy applies the entry to undo, and before each later entry.
-    pub fn prepare_entry(writer: &mut DatabaseWriter) {
-        writer.record_changes();
-    }
-
-    /// Starts the undo of the entry `index`, which the copy has just applied.
-    pub fn begin(
-        writer: &DatabaseWriter,
-        index: u64,
-        effect: EntryEffect,
-        options: UndoOptions,
-    ) -> Result<Self, Error> {
-        let history = History::begin(writer, index, effect, &options.excepted)?;
-        let rules = TriggerRules {
-            schema: &history.schema,
-            excepted: &options.excepted,
-            entry_writes: &history.writes,
-        };
-        rules.check_direct_writes()?;
-        if history.changed.is_empty() {
-            let scope = if options.excepted.is_empty() {
-                ""
-            } else {
-                " in the other tables"
-            };
-            return refuse(format!("it changed no rows{scope}"));
-        }
+    /// Starts the undo of the entries `selected`. The first of them must be the next entry that the copy applies.
+    pub fn new(writer: &DatabaseWriter, selected: BTreeSet<u64>, options: UndoOptions) -> Result<Self, Error> {
         Ok(Self {
             options,
-            history,
-            last_index: index,
+            history: History::new(writer, selected)?,
+            entries: Vec::new(),
+            last_index: 0,
             phase: Phase::Collecting,
-            late_warnings: Vec::new(),
+            has_triggers: false,
+            late_advice: UndoReport::default(),
         })
     }
 
-    /// Adds the later entry `index`, which the copy has just applied.
-    pub fn add_entry(&mut self, writer: &DatabaseWriter, index: u64, effect: EntryEffect) -> Result<(), Error> {
+    /// Must be called before the copy applies the entry `index`.
+    pub fn prepare_entry(&mut self, writer: &mut DatabaseWriter, index: u64) -> Result<(), Error> {
+        if self.history.selected.contains(&index) {
+            return self.history.prepare_selected_entry(writer);
+        }
+        writer.record_changes();
+        Ok(())
+    }
+
+    /// Returns whether this is the undo of exactly the entries `indexes`, not counting entries that changed nothing.
+    pub fn reverts(&self, indexes: &[u64]) -> bool {
+        self.history.undone.iter().map(|entry| &entry.index).eq(indexes)
+    }
+
+    /// Adds the entry `index`, which the copy has just applied.
+    pub fn add_entry(&mut self, writer: &DatabaseWriter, index: u64, effect: &EntryEffect) -> Result<(), Error> {
         self.last_index = index;
         match self.phase {
-            Phase::Planned(_) if effect == EntryEffect::Undo(self.history.index) => {
+            Phase::Collecting => self.collect_entry(writer, index, effect),
+            Phase::Planned(_) if self.reverts(effect.undone_indexes()) => {
                 self.phase = Phase::Applied;
-                self.history.add_own_entry(writer)
+                let renumbered = self.history.add_own_entry(writer)?;
+                advise_of_new_ids(&self.history.schema, &renumbered, &mut self.late_advice);
+                Ok(())
             }
-            Phase::Collecting | Phase::Planned(_) => self.history.add_later_entry(writer, index, effect),
+            Phase::Planned(_) => self.history.add_later_entry(writer, index, effect),
             Phase::Applied => writer.take_recorded_changes(|_, _| Ok(())),
         }
     }
 
-    /// Finds the conflicts. Returns the preview without the entry's SQL, and unless conflicts prevent the undo, a script for
-    /// [`DatabaseWriter::run_restore_script`].
+    fn collect_entry(&mut self, writer: &DatabaseWriter, index: u64, effect: &EntryEffect) -> Result<(), Error> {
+        let selected = &self.history.selected;
+        if let Some(undone) = effect.undone_indexes().iter().find(|undone| selected.contains(undone)) {
+            return refuse(format!("entry {undone} was already undone by entry {index}"));
+        }
+        let added = if selected.contains(&index) {
+            self.add_selected_entry(writer, index, effect)
+        } else {
+            self.history.add_later_entry(writer, index, effect)
+        };
+        added.map_err(|error| self.add_repair_hint(error))?;
+        if self.history.selected.last() == Some(&index) {
+            self.check_selection()?;
+        }
+        Ok(())
+    }
+
+    fn add_selected_entry(&mut self, writer: &DatabaseWriter, index: u64, effect: &EntryEffect) -> Result<(), Error> {
+        let excepted = &self.options.excepted;
+        let writes = writer.take_recorded_writes();
+        let rules = TriggerRules {
+            schema: &self.history.schema,
+            excepted,
+            undone: &self.history.undone,
+        };
+        let direct_writes = rules.check_direct_writes(index, &writes);
+        let entry = self
+            .history
+            .add_selected_entry(writer, index, effect, writes, excepted)?;
+        self.entries.push(entry);
+        // DDL is reported first, because dropping a virtual table also counts as a write, for which --except does not help.
+        direct_writes
+    }
+
+    fn check_selection(&self) -> Result<(), Error> {
+        let History {
+            schema,
+            changed,
+            has_migration,
+            ..
+        } = &self.history;
+        for name in &self.options.excepted {
+            if schema.find_table(name).is_none() && !schema.is_virtual(name) {
+                return refuse(format!("--except names {name}, which was not a table at that entry"));
+            }
+        }
+        if !changed.is_empty() {
+            return Ok(());
+        }
+        let subject = if self.entries.len() == 1 {
+            "it"
+        } else {
+            "together, they"
+        };
+        let scope = if !self.options.excepted.is_empty() {
+            " in the other tables".to_owned()
+        } else if *has_migration {
+            format!(" outside {MIGRATIONS_TABLE}")
+        } else {
+            String::new()
+        };
+        refuse(format!("{subject} changed no rows{scope}"))
+    }
+
+    fn add_repair_hint(&self, error: Error) -> Error {
+        match (error, self.history.selected.first()) {
+            (Error::UndoRefused(reason), Some(first)) => Error::UndoRefused(advise_manual_repair(&reason, first)),
+            (error, _) => error,
+        }
+    }
+
+    /// Finds the conflicts. Returns the preview without the entries' times and SQL, and unless conflicts prevent the undo, a
+    /// script for [`DatabaseWriter::run_restore_script`].
     pub fn plan(&mut self, writer: &mut DatabaseWriter) -> Result<(UndoReport, Option<TemporaryFile>), Error> {
+        if self.entries.len() < self.history.selected.len() {
+            return refuse("the log has no such entry");
+        }
+        self.build_plan(writer).map_err(|error| self.add_repair_hint(error))
+    }
+
+    fn build_plan(&mut self, writer: &mut DatabaseWriter) -> Result<(UndoReport, Option<TemporaryFile>), Error> {
         debug_assert_eq!(self.phase, Phase::Collecting, "an undo is planned only once");
         self.phase = Phase::Planned(self.last_index);
         self.history.journal.interrupt = writer.interrupt_handle();
@@ -131,13 +213,24 @@ impl Undo {
         let schema = read_schema(writer)?;
         let script = rehearsal.build_script(writer, &schema)?;
         let mut report = UndoReport {
-            entry: self.history.index,
+            entries: self.entries.clone(),
             tables: rehearsal.run(writer, &script)?,
-            conflicts: self.group_conflicts(|_| Ok(()))?,
+            conflicts: self.group_conflicts(&[None], |_| Ok(()))?,
             warnings: rehearsal.warn_of_stale_counters(&script)?,
             ..UndoReport::default()
         };
+        let mut renumbered = BTreeSet::new();
+        for (target, table) in script.targets.iter().zip(&mut report.tables) {
+            table.samples = self.history.journal.list_samples(target.table, &schema.encoding)?;
+            if table.rows_renumbered > 0 {
+                renumbered.insert(table.name.clone());
+            }
+            if target.table.key_kind == KeyKind::HiddenRowid {
+                table.rows_renumbered = 0;
+            }
+        }
         self.add_advice(&script, &mut report);
+        advise_of_new_ids(&self.history.schema, &renumbered, &mut report);
         if report.required_flag.is_some() {
             return Ok((report, None));
         }
@@ -150,15 +243,21 @@ impl Undo {
             let conflicts = Vec::from_iter(report.conflicts.iter().map(ToString::to_string));
             return refuse(format!("every row would be skipped: {}", conflicts.join("; ")));
         }
+        let purpose = if self.options.skips_conflicts {
+            Purpose::CommitSkippingEdits
+        } else {
+            Purpose::Commit
+        };
         Ok((
             report,
-            Some(write_script(&script, &self.history, Purpose::Commit, writer.path())?),
+            Some(write_script(&script, &self.history, purpose, writer.path())?),
         ))
     }
 
     /// Passes the rows that the planned script skips to `sink`.
     pub fn list_skipped_rows(&self, sink: DetailSink<'_>) -> Result<(), Error> {
-        self.group_conflicts(|row| sink(UndoDetail::Skipped(row))).map(drop)
+        self.group_conflicts(&[None], |row| sink(UndoDetail::Skipped(row)))
+            .map(drop)
     }
 
     /// Finds conflicts with the entries since planning. Must be called right before the copy applies the undo's own entry.
@@ -179,19 +278,22 @@ impl Undo {
         let schema = read_schema(writer)?;
         let script = rehearsal.build_script(writer, &schema)?;
         rehearsal.run(writer, &script)?;
-        self.late_warnings = rehearsal.warn_of_stale_counters(&script)?;
+        self.late_advice.warnings = rehearsal.warn_of_stale_counters(&script)?;
         Ok(())
     }
 
-    /// Completes `report` after the undo's own entry, and passes the new IDs and the raced rows to `sink`.
+    /// Completes `report` after the undo's own entry, and passes the rows that it has skipped, renumbered or reverted
+    /// despite a race to `sink`.
     pub fn finish(&self, report: &mut UndoReport, sink: DetailSink<'_>) -> Result<(), Error> {
         if self.phase != Phase::Applied {
             return refuse("the undo had no effect on the private copy");
         }
-        for warning in &self.late_warnings {
-            if !report.warnings.contains(warning) {
-                report.warnings.push(warning.clone());
-            }
+        append_missing(&mut report.warnings, &self.late_advice.warnings);
+        append_missing(&mut report.notes, &self.late_advice.notes);
+        let skipped = self.group_conflicts(&[Some(RaceOutcome::Skipped)], |row| sink(UndoDetail::Skipped(row)))?;
+        if !skipped.is_empty() {
+            report.conflicts = self.group_conflicts(&[None, Some(RaceOutcome::Skipped)], |_| Ok(()))?;
+            append_missing(&mut report.warnings, &[self.warn_of_skipped_rows()]);
         }
         let mut counts = BTreeMap::<String, u64>::new();
         self.history.journal.for_each_new_id(|new_id| {
@@ -200,8 +302,11 @@ impl Undo {
         })?;
         for table in &mut report.tables {
             table.rows_renumbered = counts.remove(&table.name).unwrap_or(0);
+            for group in skipped.iter().filter(|group| group.table == table.name) {
+                table.rows_updated -= group.rows;
+            }
         }
-        for group in self.group_conflicts(|row| sink(UndoDetail::Raced(row)))? {
+        for group in self.group_conflicts(&[Some(RaceOutcome::Reverted)], |row| sink(UndoDetail::Raced(row)))? {
             report.warnings.push(format!(
                 "the undo conflicts with writes that arrived after planning; check {group}"
             ));
@@ -209,9 +314,10 @@ impl Undo {
         Ok(())
     }
 
-    /// Visits and counts the rows with conflicts, or after the commit, those whose conflicts are new.
+    /// Visits and counts the rows with conflicts that have one of the outcomes `races`. `None` selects the planned conflicts.
     fn group_conflicts(
         &self,
+        races: &[Option<RaceOutcome>],
         mut visit: impl FnMut(ConflictRow) -> Result<(), Error>,
     ) -> Result<Vec<ConflictGroup>, Error> {
         let History {
@@ -224,7 +330,7 @@ impl Undo {
         for table in schema.sort_parents_first(changed) {
             let mut groups = BTreeMap::new();
             journal.for_each_conflict(table, |row| {
-                if self.phase == Phase::Applied && !row.has_raced {
+                if !races.contains(&row.race) {
                     return Ok(());
                 }
                 let Some(row) = row.describe_conflict(table, &schema.encoding) else {
@@ -247,7 +353,16 @@ impl Undo {
         Ok(all_groups)
     }
 
-    fn add_advice(&self, script: &Script<'_>, report: &mut UndoReport) {
+    fn warn_of_skipped_rows(&self) -> String {
+        let counters = if self.has_triggers {
+            ", so counters that triggers maintain can be stale"
+        } else {
+            ""
+        };
+        format!("the conflicts are skipped{counters}")
+    }
+
+    fn add_advice(&mut self, script: &Script<'_>, report: &mut UndoReport) {
         let schema = script.schema;
         let suspended = Vec::from_iter(
             script
@@ -261,15 +376,11 @@ impl Undo {
                 suspended.join(", ")
             ));
         }
-        let mut has_triggers = !suspended.is_empty();
+        self.has_triggers = !suspended.is_empty();
         for name in &self.history.changed {
-            if self
-                .history
-                .writes
-                .iter()
-                .any(|write| write.trigger.is_some() && write.table == *name)
-            {
-                has_triggers = true;
+            let mut writes = self.history.undone.iter().flat_map(|entry| &entry.writes);
+            if writes.any(|write| write.trigger.is_some() && write.table == *name) {
+                self.has_triggers = true;
                 report.notes.push(format!(
                     "what triggers wrote to {name}, e.g. audit rows or counters, is reverted too, unless you add --except {name}"
                 ));
@@ -285,6 +396,11 @@ impl Undo {
                 "the virtual table {name} is left alone; if it is an index, rebuild it"
             ));
         }
+        if self.history.has_migration {
+            report.notes.push(format!(
+                "{MIGRATIONS_TABLE} is left alone, so that quorlite migrate does not repeat the migration"
+            ));
+        }
         if self.options.assigns_new_ids {
             report
                 .notes
@@ -294,12 +410,7 @@ impl Undo {
             return;
         }
         if self.options.skips_conflicts {
-            let counters = if has_triggers {
-                ", so counters that triggers maintain can be stale"
-            } else {
-                ""
-            };
-            report.warnings.push(format!("the conflicts are skipped{counters}"));
+            report.warnings.push(self.warn_of_skipped_rows());
             return;
         }
         let needs_new_ids = |group: &ConflictGroup| {
@@ -319,5 +430,39 @@ impl Undo {
             "--skip-conflicts FILE"
         };
         report.required_flag = Some(flag.to_owned());
+    }
+}
+
+/// Appends to the `reason` for rejecting an undo how to copy the rows from before `first_entry` instead.
+pub fn advise_manual_repair(reason: &str, first_entry: impl Display) -> String {
+    format!(
+        "{reason}; to repair rows by hand, copy them with quorlite restore tables TABLE --before {first_entry} \
+         --suffix _old"
+    )
+}
+
+/// Reports the tables among `renumbered` whose new IDs no foreign key follows.
+fn advise_of_new_ids(schema: &Schema, renumbered: &BTreeSet<String>, report: &mut UndoReport) {
+    for table in renumbered.iter().filter_map(|name| schema.find_table(name)) {
+        let name = &table.name;
+        let mut referenced = schema.list_keys_to(table).flat_map(|key| &key.parent_columns);
+        if table.key_kind == KeyKind::HiddenRowid {
+            report.notes.push(format!(
+                "some rows in {name} get new hidden row IDs, because theirs were reused"
+            ));
+        } else if !referenced.any(|column| table.primary_key.contains(column)) {
+            report.warnings.push(format!(
+                "no foreign key references the IDs of {name}, so columns that store a renumbered ID point to the wrong row \
+                 until you update them"
+            ));
+        }
+    }
+}
+
+fn append_missing(messages: &mut Vec<String>, additions: &[String]) {
+    for message in additions {
+        if !messages.contains(message) {
+            messages.push(message.clone());
+        }
     }
 }

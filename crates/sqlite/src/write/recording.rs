@@ -20,9 +20,14 @@ impl DatabaseWriter {
     /// Starts or continues recording. Call this before every entry, because a change of the cluster settings can reset
     /// the capture or replace the connection.
     pub(crate) fn record_changes(&mut self) {
-        if self.row_changes().is_recording() {
-            return;
+        if !self.row_changes().is_recording() {
+            self.restart_recording();
         }
+    }
+
+    /// Starts recording, such that [`Self::take_recorded_writes`] returns exactly the writes of the following statements.
+    pub(crate) fn restart_recording(&mut self) {
+        self.take_recorded_writes();
         // Even if capture is on, the statement cache must be cleared, so that the authorizer sees every statement.
         self.set_change_capture(false);
         self.set_change_capture(true);

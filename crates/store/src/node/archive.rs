@@ -49,7 +49,7 @@ use crate::environment::{Clock, Runner};
 use crate::error::Error;
 use crate::health::ReplicaHealth;
 use crate::health::verification::scan;
-use crate::node::archive::undo::{ReplayedUndo, UndoObserver};
+use crate::node::archive::undo::{EntryLabel, ReplayedUndo, UndoObserver};
 use crate::node::backup::{self, BackupSnapshot, BackupSource, Revision};
 use crate::node::components::Components;
 use crate::node::writer::Writer;
@@ -437,7 +437,15 @@ fn describe_entry(entry: &Entry) -> EntryDescription {
             undo: Some(undo),
             clock_us,
             ..
-        })) => (*clock_us, format!("(an undo of entry {})", undo.undone_index)),
+        })) => {
+            let noun = if undo.undone_indexes.len() == 1 {
+                "entry"
+            } else {
+                "entries"
+            };
+            let indexes = Vec::from_iter(undo.undone_indexes.iter().map(u64::to_string));
+            (*clock_us, format!("(an undo of {noun} {})", indexes.join(", ")))
+        }
         Some(CommandAction::Load(load)) => {
             let text = match load.form() {
                 LoadFormat::Cancel => return EntryDescription::default(),
@@ -682,8 +690,10 @@ impl ArchiveReplay {
     fn apply_batch(&mut self, batch: &mut Vec<Entry>) -> Result<(), Error> {
         if let Some(undo) = &mut self.undo {
             for entry in batch.drain(..) {
-                if entry.position.index == undo.index {
-                    undo.set_sql(describe_entry(&entry).text);
+                if undo.selected.contains(&entry.position.index) {
+                    let EntryDescription { time_us, text, .. } = describe_entry(&entry);
+                    let sql = sql_syntax::abbreviate(&text);
+                    undo.labels.push(EntryLabel { time_us, sql });
                 }
                 undo.apply_entry(&mut self.applier, &entry)?;
             }
@@ -746,17 +756,20 @@ impl ArchiveReplay {
         Ok(())
     }
 
-    /// Prepares the undo of the future entry `index`. [`Self::apply`] can then fail with [`sqlite::Error::UndoRefused`].
-    pub fn begin_undo(&mut self, index: u64, options: UndoOptions) {
-        debug_assert!(self.index() < index, "the entry has already been replayed");
-        self.undo = Some(Box::new(UndoObserver::new(index, options)));
+    /// Prepares the undo of future entries. [`Self::apply`] can then fail with [`sqlite::Error::UndoRefused`].
+    pub fn begin_undo(&mut self, selected: BTreeSet<u64>, options: UndoOptions) {
+        debug_assert!(
+            selected.first() > Some(&self.index()),
+            "an entry has already been replayed"
+        );
+        self.undo = Some(Box::new(UndoObserver::new(selected, options)));
     }
 
     /// Returns the undo that [`Self::begin_undo`] has prepared.
     ///
     /// # Errors
     ///
-    /// Returns [`sqlite::Error::UndoRefused`] if the replay has not reached the entry to undo.
+    /// Returns [`sqlite::Error::UndoRefused`] if the replay has not reached the first entry to undo.
     pub fn undo(&mut self) -> Result<ReplayedUndo<'_>, sqlite::Error> {
         let writer = self.applier.writer_mut();
         let undo = self

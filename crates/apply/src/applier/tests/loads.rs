@@ -149,7 +149,7 @@ fn undo_fails_if_a_load_has_succeeded_since_planning() {
                 bytes: chunk.bytes.len() as u64,
                 form: LoadFormat::Tables.into(),
                 undo: Some(UndoRecord {
-                    undone_index: 1,
+                    undone_indexes: vec![1],
                     planned_index,
                 }),
                 ..LoadEntry::default()

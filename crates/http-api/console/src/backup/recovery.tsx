@@ -260,7 +260,7 @@ function RestorePanel({ restorePoint }: { restorePoint: RestorePoint }) {
   );
 }
 
-type Selection = { kind: "restore"; point: RestorePoint } | { kind: "undo"; position: string };
+type Selection = { kind: "restore"; point: RestorePoint } | { kind: "undo"; positions: string[] };
 
 type SearchState =
   | { status: "idle" }
@@ -274,7 +274,14 @@ export function PointInTimeRecovery({ listing }: { listing: Listing | null }) {
   const [until, setUntil] = useState("");
   const [selection, setSelection] = useState<Selection | null>(null);
   const restorePoint = selection?.kind === "restore" ? selection.point : null;
-  const undoPosition = selection?.kind === "undo" ? selection.position : null;
+  const undoPositions = selection?.kind === "undo" ? selection.positions : [];
+  const selectUndo = (positions: string[]) => setSelection(positions.length > 0 ? { kind: "undo", positions } : null);
+  const toggleUndo = (position: string) =>
+    selectUndo(
+      undoPositions.includes(position)
+        ? undoPositions.filter((other) => other !== position)
+        : [...undoPositions, position],
+    );
   const setRestorePoint = (point: RestorePoint) => setSelection({ kind: "restore", point });
   const currentSearch = useRef<AbortController | null>(null);
   useEffect(() => () => currentSearch.current?.abort(), []);
@@ -358,15 +365,23 @@ export function PointInTimeRecovery({ listing }: { listing: Listing | null }) {
         <ol class="entries" tabIndex={0} aria-label="Log entries, newest first">
           {entries.toReversed().map((entry) => (
             <li>
-              <span class="num">{formatTimestamp(Date.parse(entry.time))}</span>
+              <span class="num">
+                {undoPositions.length > 0 && (
+                  <input
+                    type="checkbox"
+                    aria-label={`Include entry ${entry.position} in the undo`}
+                    checked={undoPositions.includes(entry.position)}
+                    onChange={() => toggleUndo(entry.position)}
+                  />
+                )}{" "}
+                {formatTimestamp(Date.parse(entry.time))}
+              </span>
               <code>
                 {entry.has_error && <b class="failed">Returned an error</b>} {entry.text}
               </code>
               <button
-                aria-pressed={undoPosition === entry.position}
-                onClick={() =>
-                  setSelection(undoPosition === entry.position ? null : { kind: "undo", position: entry.position })
-                }
+                aria-pressed={undoPositions.includes(entry.position)}
+                onClick={() => selectUndo(undoPositions.includes(entry.position) ? [] : [entry.position])}
               >
                 Undo…
               </button>
@@ -383,7 +398,7 @@ export function PointInTimeRecovery({ listing }: { listing: Listing | null }) {
           )}
         </ol>
       )}
-      {undoPosition && <UndoPanel key={undoPosition} position={undoPosition} />}
+      {undoPositions.length > 0 && <UndoPanel key={undoPositions.join()} positions={undoPositions} />}
       {restorePoint && <RestorePanel restorePoint={restorePoint} />}
     </section>
   );

@@ -1,15 +1,21 @@
-// Previews and performs the undo of one write. Conflicts need flags, for which the panel shows the shell's command.
+// Previews and performs the undo of writes. Conflicts need flags, for which the panel shows the shell's command.
 
 import { useEffect, useState } from "preact/hooks";
 import { hasPermission } from "../cluster/state";
-import { formatCount, pluralize } from "../format";
+import { formatCount, formatTimestamp, pluralize } from "../format";
 import { confirmation } from "../ui/dialog";
 import { runTask, TaskError } from "./task";
 
+interface RowCounts {
+  rows_inserted: number;
+  rows_updated: number;
+  rows_deleted: number;
+}
+
 /** The result of `/quorlite/undo`; see `common::responses::undo::UndoReport`. */
 interface UndoReport {
-  sql: string;
-  tables: { name: string; rows_inserted: number; rows_updated: number; rows_deleted: number }[];
+  entries: (RowCounts & { index: number; time: string | null; sql: string })[];
+  tables: (RowCounts & { name: string; samples: string[] })[];
   conflicts: { table: string; kind: string; rows: number; examples: string[] }[];
   required_flag: string | null;
   warnings: string[];
@@ -32,19 +38,38 @@ function describeOutcome({ index, required_flag }: UndoReport): string {
     : "The undo would make these changes:";
 }
 
-function UndoSummary({ position, report }: { position: string; report: UndoReport }) {
+function describeChanges({ rows_inserted, rows_updated, rows_deleted }: RowCounts): string {
+  if (rows_inserted + rows_updated + rows_deleted === 0) return "changed no rows, ignored";
+  const inserted = pluralize(rows_inserted, "row");
+  return `inserted ${inserted}, updated ${formatCount(rows_updated)}, deleted ${formatCount(rows_deleted)}`;
+}
+
+function UndoSummary({ positions, report }: { positions: string[]; report: UndoReport }) {
   return (
     <>
-      <p>
-        <code>{report.sql}</code>
-      </p>
+      {report.entries.map((entry) => (
+        <p>
+          <span class="soft">
+            Entry {entry.index}
+            {entry.time && ` at ${formatTimestamp(Date.parse(entry.time))}`} ({describeChanges(entry)})
+          </span>
+          <code>{entry.sql}</code>
+        </p>
+      ))}
       <p class="soft">{describeOutcome(report)}</p>
       {report.tables.map((table) => (
-        <p>
-          <b>{table.name}</b>
-          insert {pluralize(table.rows_inserted, "row")}, update {formatCount(table.rows_updated)}, delete{" "}
-          {formatCount(table.rows_deleted)}
-        </p>
+        <>
+          <p>
+            <b>{table.name}</b>
+            insert {pluralize(table.rows_inserted, "row")}, update {formatCount(table.rows_updated)}, delete{" "}
+            {formatCount(table.rows_deleted)}
+          </p>
+          {table.samples.map((sample) => (
+            <p class="soft">
+              <code>{sample}</code>
+            </p>
+          ))}
+        </>
       ))}
       {report.conflicts.map(({ table, kind, rows, examples }) => (
         <p class="warn">
@@ -59,16 +84,18 @@ function UndoSummary({ position, report }: { position: string; report: UndoRepor
       ))}
       {report.required_flag && (
         <p>
-          To resolve the conflicts, run <code>{`quorlite undo ${position} ${report.required_flag}`}</code>
+          To resolve the conflicts, run <code>{`quorlite undo ${positions.join(" ")} ${report.required_flag}`}</code>
         </p>
       )}
     </>
   );
 }
 
-export function UndoPanel({ position }: { position: string }) {
+export function UndoPanel({ positions }: { positions: string[] }) {
+  const title = positions.length === 1 ? `Undo entry ${positions[0]}` : `Undo ${positions.length} entries`;
+  const writes = positions.length === 1 ? "this write" : "these writes";
   const [state, setState] = useState<UndoState>({ status: "running", progress: "Replaying the log…" });
-  const path = `/quorlite/undo?${new URLSearchParams({ entry: position })}`;
+  const path = `/quorlite/undo?${new URLSearchParams({ entry: positions.join(",") })}`;
   const run = async (method: "GET" | "POST", signal?: AbortSignal) => {
     const update = (next: UndoState) => signal?.aborted || setState(next);
     try {
@@ -93,9 +120,9 @@ export function UndoPanel({ position }: { position: string }) {
   }, [path]);
   const confirmUndo = () => {
     confirmation.value = {
-      title: `Undo entry ${position}?`,
+      title: `${title}?`,
       lines: [
-        "This reverts the rows that the write changed, and keeps all later writes.",
+        `This reverts the rows that ${writes} changed, and keeps all other writes.`,
         "The undo is atomic, and is refused if a later write conflicts with it.",
       ],
       request: { method: "POST", path },
@@ -108,16 +135,16 @@ export function UndoPanel({ position }: { position: string }) {
   const isReady = state.status === "done" && state.report.index === null && !state.report.required_flag;
   return (
     <section class="restore-point" aria-label="Undo">
-      <h3>Undo entry {position}</h3>
+      <h3>{title}</h3>
       <div role="status">
         {state.status === "running" && <p class="soft">{state.progress}</p>}
-        {state.status === "done" && <UndoSummary position={position} report={state.report} />}
+        {state.status === "done" && <UndoSummary positions={positions} report={state.report} />}
       </div>
       {isReady && !hasPermission("load") && <p class="soft">An undo requires the load permission.</p>}
       {isReady && hasPermission("load") && (
         <p>
           <button class="plain" onClick={confirmUndo}>
-            Undo this write…
+            Undo {writes}…
           </button>
         </p>
       )}

@@ -231,18 +231,19 @@ export const backup = {
     page.check();
   },
 
-  "backup page undoes a write, and shows the command for a conflict": async ({ nodes, leader, execute, open }) => {
+  "backup page undoes writes, and shows the command for a conflict": async ({ nodes, leader, execute, open }) => {
     const url = nodes[await leader()];
     await execute(
       url,
       "CREATE TABLE undone(id INTEGER PRIMARY KEY, name)",
-      "INSERT INTO undone VALUES(1, 'a'), (2, 'b')",
+      "INSERT INTO undone VALUES(1, 'a'), (2, 'b'), (3, 'c')",
     );
     const page = await open(url);
     await page.getByRole("link", { name: "Backup", exact: true }).click();
     await page.getByRole("heading", { name: "Point-in-time recovery is available." }).waitFor();
     await execute(url, "DELETE FROM undone WHERE id=1");
     await execute(url, "DELETE FROM undone WHERE id=2");
+    await execute(url, "DELETE FROM undone WHERE id=3");
     await execute(url, "INSERT INTO undone VALUES(1, 'later')");
     await page.getByLabel("Statements containing").fill("DELETE FROM undone");
     await page.getByRole("button", { name: "Find" }).click();
@@ -254,11 +255,14 @@ export const backup = {
     assert.equal(await undo.count(), 0);
     await preview("id=2");
     await page.getByText("insert 1 row, update 0, delete 0").waitFor();
-    await undo.click();
+    await undo.waitFor();
+    await page.getByRole("listitem").filter({ hasText: "id=3" }).getByRole("checkbox").check();
+    await page.getByText("insert id=3: name='c'").waitFor();
+    await page.getByRole("button", { name: "Undo these writes…" }).click();
     await page.getByRole("dialog").getByRole("button", { name: "Undo", exact: true }).click();
     await page.getByText("The undo made these changes:").waitFor();
     const response = await fetch(`${url}/db/query?q=SELECT+name+FROM+undone`);
-    assert.deepEqual((await response.json()).results[0].values, [["later"], ["b"]]);
+    assert.deepEqual((await response.json()).results[0].values, [["later"], ["b"], ["c"]]);
     await execute(url, "DROP TABLE undone");
     page.check();
   },

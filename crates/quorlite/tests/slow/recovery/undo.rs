@@ -74,7 +74,8 @@ fn delete_is_undone_with_new_ids_while_inserts_continue() {
         count += 1;
     }
     let output = undo.join().unwrap();
-    assert!(output.status.success(), "{output:?}");
+    // No foreign key references the renumbered comments.
+    assert_eq!(output.status.code(), Some(3), "{output:?}");
     let consistent = "SELECT count(*) FROM tickets t, comments c, calls l
         WHERE comments=1 AND (c.ticket, c.title, l.ticket, l.title)=(t.id, t.title, t.id, t.title)";
     assert_eq!(fixture.query(consistent), json!([[count]]));
@@ -92,22 +93,48 @@ fn delete_is_undone_with_new_ids_while_inserts_continue() {
 }
 
 #[test]
-fn simultaneous_undos_apply_once() {
+fn one_command_undoes_many_deletes() {
+    let fixture = Fixture::start(1, &[]);
+    fixture.write(TICKETS);
+    fixture.run("backup now", 0);
+    let count = 500;
+    let mut line = "undo".to_owned();
+    for id in 1..=count {
+        line += &format!(" {}", fixture.write(&format!("DELETE FROM tickets WHERE id={id}")));
+    }
+    fixture.assert_fails(&line, "add --yes");
+    fixture.assert_fails(&format!("undo{} --yes", " 7".repeat(501)), "more than 500");
+    let preview = fixture.run(&format!("{line} --dry-run"), 0);
+    let last = &preview["entries"][count - 1];
+    assert_eq!(last["sql"], format!("DELETE FROM tickets WHERE id={count}"));
+    assert!(last["time"].is_string() && last["rows_deleted"] == 2, "{last}");
+    assert!(preview.to_string().contains("'old1'"), "{preview}");
+    let report = fixture.run(&format!("{line} --yes"), 0);
+    assert!(!report.to_string().contains("'old1'"), "{report}");
+    let joined = "SELECT count(*) FROM tickets t JOIN comments c ON c.ticket=t.id JOIN calls USING(ticket)";
+    assert_eq!(fixture.query(joined), json!([[500]]));
+    fixture.write("INSERT INTO f(f, rank) VALUES('integrity-check', 1)");
+    fixture.assert_fails(&format!("undo {}", last["index"]), "already undone");
+}
+
+#[test]
+fn simultaneous_undos_of_overlapping_sets_apply_once() {
     let fixture = Fixture::start(2, &[]);
     fixture.write(SHOP);
     fixture.run("backup now", 0);
+    let others = [1, 2].map(|id| fixture.write(&format!("DELETE FROM orders WHERE id={id}")).to_string());
     let index = fixture.write("DELETE FROM customers").to_string();
     fixture.write("INSERT INTO customers VALUES(1, 'bob')");
     let mut undos = Vec::new();
-    for node in &fixture.nodes {
+    for (node, other) in fixture.nodes.iter().zip(&others) {
         let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_quorlite"));
-        command.args(["undo", &index, "--new-ids", "--yes", "-H", &node.http_address()]);
+        command.args(["undo", &index, other, "--new-ids", "--yes", "-H", &node.http_address()]);
         undos.push(command.stdout(Stdio::null()).spawn().unwrap());
     }
     let mut codes = Vec::from_iter(undos.iter_mut().map(|undo| undo.wait().unwrap().code()));
     codes.sort();
     assert_eq!(codes, [Some(0), Some(1)]);
-    assert_eq!(fixture.count_rows(), "2 2");
+    assert_eq!(fixture.count_rows(), "2 1");
 }
 
 #[test]
@@ -121,7 +148,7 @@ fn entries_are_undone_newest_first_after_a_prompt() {
     fixture.assert_fails(&format!("undo {update}"), "deleted since");
     fixture.run(&format!("restore tables customers --before {delete} --suffix _old"), 0);
     let declined = fixture.run_on_terminal(&format!("undo {delete}"), "n\n");
-    let preview = "DELETE FROM customers\ncustomers: insert 1 row, update 0, delete 0\norders: insert 2 rows";
+    let preview = "DELETE FROM customers\ncustomers: insert 1 row, update 0, delete 0\n  insert id=1: name='x'\norders: insert 2 rows";
     assert!(
         String::from_utf8_lossy(&declined.stderr).contains(preview),
         "{declined:?}"

@@ -24,9 +24,9 @@ check_undo_delete() {
   quorlite -e "DELETE FROM orders WHERE item = 'canceled'"
   commands=$(sed -n '/^## Undo a bad DELETE/,/^## /p' "$ROOT/docs/operations/disaster-recovery.md" |
     sed -n '/```sh/,/```$/{/```/!p}')
-  if bash -ec "${commands//48213/$index}" 2>"$PAGE/undo.log"; then false; fi
+  if bash -ec "${commands/quorlite undo/sed -i /canceled/d accident.txt; quorlite undo}" 2>"$PAGE/undo.log"; then false; fi
   grep 'add --new-ids' "$PAGE/undo.log"
-  quorlite undo "$index" --new-ids
+  quorlite undo "$index" --new-ids || [ $? = 3 ] # No foreign key references the orders.
   expect_value kept/later/lost/displaced "SELECT group_concat(item, '/' ORDER BY id) FROM orders"
   quorlite -e "DROP TABLE orders"
 }

@@ -1,21 +1,23 @@
-//! Collects what the entry to undo and all later entries have changed, and refuses if the tables were redefined.
+//! Collects what the selected entries and all other entries since have changed, and refuses if the tables were redefined.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use protocol::changes::ChangeKind;
+use common::responses::undo::SelectedEntry;
+use protocol::changes::{Change, ChangeKind};
 
 use crate::error::Error;
 use crate::row_changes::TableWrite;
-use crate::transfer::table_restore::schema::{contains_name, list_objects};
-use crate::transfer::undo::journal::Journal;
-use crate::transfer::undo::row::{Operation, RowChange, read_rowid};
+use crate::transfer::table_restore::schema::{SchemaObject, contains_name, list_objects};
+use crate::transfer::undo::journal::{Event, Journal, Period};
+use crate::transfer::undo::row::{Operation, RaceOutcome, RowChange, read_rowid};
 use crate::transfer::undo::schema::{KeyKind, Schema, Table, list_definitions};
 use crate::write::writer::DatabaseWriter;
 
-const DDL_REASON: &str = "it contains DDL, which changes the schema";
+/// The table in which `quorlite migrate` records the applied migrations.
+pub(super) const MIGRATIONS_TABLE: &str = "quorlite_migrations";
 
 /// What an applied entry did, apart from its row changes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum EntryEffect {
     /// Nothing else.
     Ordinary,
@@ -23,24 +25,50 @@ pub enum EntryEffect {
     Vacuum,
     /// It replaced the whole database.
     Replacement,
-    /// It undid the entry with this index.
-    Undo(u64),
+    /// It combined several queued requests.
+    QueuedBatch,
+    /// It undid the entries with these indexes.
+    Undo(Vec<u64>),
+}
+
+impl EntryEffect {
+    pub(super) fn undone_indexes(&self) -> &[u64] {
+        match self {
+            Self::Undo(indexes) => indexes,
+            _ => &[],
+        }
+    }
+}
+
+/// A selected entry that has changed rows.
+pub(super) struct UndoneEntry {
+    pub index: u64,
+    /// The writes in its statements and their triggers.
+    pub writes: BTreeSet<TableWrite>,
+    /// The operations that would revert its changes, by table.
+    pub inverses: BTreeMap<String, BTreeSet<Operation>>,
 }
 
 pub(super) struct History {
-    /// The index of the entry to undo.
-    pub index: u64,
+    /// The indexes of all selected entries, including future entries.
+    pub selected: BTreeSet<u64>,
+    pub undone: Vec<UndoneEntry>,
     pub journal: Journal,
-    /// The schema at that entry.
+    /// The schema at the undone entries.
     pub schema: Schema,
-    /// The writes in its statements and their triggers.
-    pub writes: BTreeSet<TableWrite>,
+    /// The result of [`read_schema_version`] before the current selected entry.
+    schema_version: i64,
+    /// The index of a schema change or a VACUUM, after which no selected entry may change a row.
+    obstacle_index: Option<u64>,
+    /// Whether a selected entry has added a row to [`MIGRATIONS_TABLE`], which is left alone from then on.
+    pub has_migration: bool,
     /// The tables with rows to revert.
     pub changed: BTreeSet<String>,
     /// Those tables and their parents, whose definitions must not change.
     pub guarded: BTreeSet<String>,
-    /// The tables whose later changes are all in the journal: the guarded tables, and children that were not redefined.
-    tracked: BTreeSet<String>,
+    /// The tables whose later changes are all in the journal. After the last selected entry, these are only the guarded
+    /// tables, and children that were not redefined.
+    pub tracked: BTreeSet<String>,
     /// The index of the last VACUUM.
     pub vacuum_index: Option<u64>,
     /// The last entry that can affect the undo.
@@ -48,96 +76,209 @@ pub(super) struct History {
 }
 
 impl History {
-    /// Starts with the entry to undo, which `writer` has just applied.
-    pub fn begin(writer: &DatabaseWriter, index: u64, effect: EntryEffect, excepted: &[String]) -> Result<Self, Error> {
-        if effect == EntryEffect::Replacement {
-            return refuse("it replaced the whole database");
-        }
-        let mut history = Self {
-            index,
-            writes: writer.take_recorded_writes(),
+    /// Starts before `writer` applies the first of the entries `selected`.
+    pub fn new(writer: &DatabaseWriter, selected: BTreeSet<u64>) -> Result<Self, Error> {
+        Ok(Self {
+            selected,
+            undone: Vec::new(),
             journal: Journal::create(writer)?,
             schema: read_schema(writer)?,
+            schema_version: 0,
+            obstacle_index: None,
+            has_migration: false,
             changed: BTreeSet::new(),
             guarded: BTreeSet::new(),
             tracked: BTreeSet::new(),
             vacuum_index: None,
-            last_relevant_index: index,
-        };
-        history.add_undone_entry(writer, effect, excepted)?;
-        for name in excepted {
-            if history.schema.find_table(name).is_none() && !history.schema.is_virtual(name) {
-                return refuse(format!("--except names {name}, which was not a table at that entry"));
-            }
-        }
-        history.select_tables()?;
-        Ok(history)
+            last_relevant_index: 0,
+        })
     }
 
-    fn add_undone_entry(&self, writer: &DatabaseWriter, effect: EntryEffect, excepted: &[String]) -> Result<(), Error> {
+    /// Returns the index of the last selected entry that has changed rows, or 0.
+    pub fn last_undone_index(&self) -> u64 {
+        self.undone.last().map_or(0, |entry| entry.index)
+    }
+
+    /// Must be called before `writer` applies a selected entry.
+    pub fn prepare_selected_entry(&mut self, writer: &mut DatabaseWriter) -> Result<(), Error> {
+        // Nothing matters before the first selected change.
+        if self.undone.is_empty() && self.obstacle_index.is_some() {
+            *self = Self::new(writer, self.selected.clone())?;
+        }
+        self.schema_version = read_schema_version(writer)?;
+        writer.restart_recording();
+        Ok(())
+    }
+
+    /// Adds the selected entry `index`, which `writer` has just applied, and returns its row counts.
+    pub fn add_selected_entry(
+        &mut self,
+        writer: &DatabaseWriter,
+        index: u64,
+        effect: &EntryEffect,
+        writes: BTreeSet<TableWrite>,
+        excepted: &[String],
+    ) -> Result<SelectedEntry, Error> {
+        if *effect == EntryEffect::QueuedBatch {
+            return refuse(format!(
+                "entry {index} contains several queued requests, which can belong to other clients"
+            ));
+        }
+        self.add_effect(index, effect)?;
+        let has_same_schema = read_schema_version(writer)? == self.schema_version;
+        let mut counts = SelectedEntry {
+            index,
+            ..SelectedEntry::default()
+        };
+        let mut entry = UndoneEntry {
+            index,
+            writes,
+            inverses: BTreeMap::new(),
+        };
         writer.take_recorded_changes(|name, change| {
             if !change.kind().is_row() {
-                // An undo only suspends triggers.
-                return if matches!(effect, EntryEffect::Undo(_)) {
-                    Ok(())
-                } else {
-                    refuse(DDL_REASON)
-                };
+                // CREATE … IF NOT EXISTS can be without an effect, and an undo only suspends triggers.
+                let has_no_effect = has_same_schema && sql_syntax::begins_with(&change.sql, &["CREATE", "DROP"]);
+                if has_no_effect || matches!(effect, EntryEffect::Undo(_)) {
+                    return Ok(());
+                }
+                return refuse_ddl(index);
             }
-            // The shadow tables of virtual tables are left to the triggers.
-            let Some(table) = self.schema.find_table(name) else {
+            // Without its row, the next `quorlite migrate` would repeat the accident.
+            if name == MIGRATIONS_TABLE && (self.has_migration || change.kind() == ChangeKind::Insert) {
+                self.has_migration = true;
                 return Ok(());
-            };
-            let Some(change) = RowChange::from_captured(table, change) else {
-                return refuse(DDL_REASON);
-            };
-            if contains_name(excepted, name) {
-                // This change remains, so it can conflict like a later change.
-                return self.journal.add_later_change(self.index, table, change);
             }
-            if change.inverse() == Operation::Update && change.changes_any(&table.identity) {
-                return refuse(format!("it changed a primary or referenced key in {name}"));
+            match self.add_selected_change(&mut entry, name, change, excepted)? {
+                Some(Operation::Delete) => counts.rows_inserted += 1,
+                Some(Operation::Update) => counts.rows_updated += 1,
+                Some(Operation::Insert) => counts.rows_deleted += 1,
+                None => {}
             }
-            self.journal.add_undone_change(table, change)
+            Ok(())
         })?;
+        self.last_relevant_index = index;
+        if counts.has_changes() {
+            self.finish_undone_entry(entry)?;
+        }
+        self.select_tables(index);
+        Ok(counts)
+    }
+
+    /// Adds a row change to the table `name`. Returns the operation that reverts it, or `None` if it is ignored.
+    fn add_selected_change(
+        &self,
+        entry: &mut UndoneEntry,
+        name: &str,
+        change: Change,
+        excepted: &[String],
+    ) -> Result<Option<Operation>, Error> {
+        let index = entry.index;
+        if let Some(obstacle) = self.obstacle_index {
+            if change.before == change.after && change.old_row_id == change.new_row_id {
+                return Ok(None);
+            }
+            return refuse(format!(
+                "entry {obstacle} changed the schema or ran VACUUM between the selected entries"
+            ));
+        }
+        // The shadow tables of virtual tables are left to the triggers.
+        let Some(table) = self.schema.find_table(name) else {
+            return Ok(None);
+        };
+        let Some(change) = RowChange::from_captured(table, change) else {
+            return refuse_ddl(index);
+        };
+        if !change.has_effect() {
+            return Ok(None);
+        }
+        if contains_name(excepted, name) {
+            // This change remains, so it can conflict like a later change.
+            self.journal.add_later_change(index, table, change)?;
+            return Ok(None);
+        }
+        let inverse = change.inverse();
+        if inverse == Operation::Update && change.changes_any(&table.identity) {
+            return refuse(format!("entry {index} changed a primary or referenced key in {name}"));
+        }
+        if entry.inverses.is_empty() {
+            // The writes since the previous undone entry are later only for the rows that the journal has so far.
+            for table in self.list_changed_tables() {
+                self.journal
+                    .compare_later_changes(table, self.last_undone_index(), Period::InBetween)?;
+            }
+        }
+        entry.inverses.entry(table.name.clone()).or_default().insert(inverse);
+        if self.selected.len() > 1 && inverse != Operation::Update && self.schema.list_keys_to(table).next().is_some() {
+            self.journal.add_event(
+                table,
+                Event {
+                    index,
+                    is_selected: true,
+                    change: change.clone(),
+                },
+            )?;
+        }
+        self.journal.add_undone_change(index, table, change)?;
+        Ok(Some(inverse))
+    }
+
+    fn finish_undone_entry(&mut self, entry: UndoneEntry) -> Result<(), Error> {
+        for table in &self.schema.tables {
+            // The next selected entry can change any table.
+            self.tracked.insert(table.name.clone());
+            if !entry.inverses.contains_key(&table.name) {
+                continue;
+            }
+            if self.journal.has_rows(table)? {
+                self.changed.insert(table.name.clone());
+            } else {
+                self.changed.remove(&table.name);
+            }
+        }
+        self.undone.push(entry);
         self.journal.finish_undone_entry()
     }
 
-    fn select_tables(&mut self) -> Result<(), Error> {
-        for table in &self.schema.tables {
-            if self.journal.has_rows(table)? {
-                self.changed.insert(table.name.clone());
-            }
-        }
+    /// Determines the guarded and tracked tables after the selected entry `index`.
+    fn select_tables(&mut self, index: u64) {
         self.guarded.clone_from(&self.changed);
+        let mut children = BTreeSet::new();
         for key in &self.schema.foreign_keys {
             let [child, parent] = [key.child, key.parent].map(|id| &self.schema.tables[id].name);
             if self.changed.contains(child) {
                 self.guarded.insert(parent.clone());
             }
             if self.changed.contains(parent) {
-                self.tracked.insert(child.clone());
+                children.insert(child);
             }
         }
-        self.tracked.extend(self.guarded.iter().cloned());
-        Ok(())
+        if self.selected.last() == Some(&index) {
+            self.tracked
+                .retain(|name| self.guarded.contains(name) || children.contains(name));
+        }
     }
 
-    /// Adds the entry `index`, which `writer` has just applied.
-    pub fn add_later_entry(&mut self, writer: &DatabaseWriter, index: u64, effect: EntryEffect) -> Result<(), Error> {
-        let undone = match effect {
-            EntryEffect::Ordinary => None,
+    fn list_changed_tables(&self) -> impl Iterator<Item = &Table> {
+        self.changed.iter().filter_map(|name| self.schema.find_table(name))
+    }
+
+    fn add_effect(&mut self, index: u64, effect: &EntryEffect) -> Result<(), Error> {
+        match effect {
             EntryEffect::Vacuum => {
                 self.vacuum_index = Some(index);
+                self.obstacle_index.get_or_insert(index);
                 self.last_relevant_index = index;
-                None
+                Ok(())
             }
-            EntryEffect::Replacement => return refuse(format!("entry {index} replaced the whole database")),
-            EntryEffect::Undo(undone) if undone == self.index => {
-                return refuse(format!("it was already undone by entry {index}"));
-            }
-            EntryEffect::Undo(undone) => Some(undone),
-        };
+            EntryEffect::Replacement => refuse(format!("entry {index} replaced the whole database")),
+            EntryEffect::Ordinary | EntryEffect::QueuedBatch | EntryEffect::Undo(_) => Ok(()),
+        }
+    }
+
+    /// Adds the entry `index`, which is not selected, and which `writer` has just applied.
+    pub fn add_later_entry(&mut self, writer: &DatabaseWriter, index: u64, effect: &EntryEffect) -> Result<(), Error> {
+        self.add_effect(index, effect)?;
         let mut checksum = None::<u128>;
         let mut has_ddl = false;
         writer.take_recorded_changes(|name, change| {
@@ -149,6 +290,7 @@ impl History {
                 }
                 ChangeKind::Redefined | ChangeKind::Renamed => {
                     self.tracked.remove(name);
+                    self.obstacle_index.get_or_insert(index);
                 }
                 ChangeKind::Insert | ChangeKind::Update | ChangeKind::Delete => {
                     let Some(table) = self.tracked.get(name).and_then(|name| self.schema.find_table(name)) else {
@@ -157,6 +299,9 @@ impl History {
                     let Some(change) = RowChange::from_captured(table, change) else {
                         return refuse_redefinition(index, name);
                     };
+                    if !change.has_effect() {
+                        return Ok(());
+                    }
                     checksum = Some(checksum.unwrap_or(0).wrapping_add(change.checksum(table)));
                     self.journal.add_later_change(index, table, change)?;
                 }
@@ -169,14 +314,18 @@ impl History {
         }
         if let Some(checksum) = checksum {
             self.last_relevant_index = index;
-            self.journal.finish_later_entry(index, checksum, undone)?;
+            self.journal
+                .finish_later_entry(index, checksum, effect.undone_indexes())?;
         }
         Ok(())
     }
 
-    fn check_definitions(&self, writer: &DatabaseWriter, index: u64) -> Result<(), Error> {
+    fn check_definitions(&mut self, writer: &DatabaseWriter, index: u64) -> Result<(), Error> {
         let objects = writer.without_authorizer(|connection| list_objects(connection, "main"));
         let objects = objects.map_err(Error::sqlite("read the schema"))?;
+        if sort_objects(&objects) != sort_objects(&self.schema.objects) {
+            self.obstacle_index.get_or_insert(index);
+        }
         for name in &self.guarded {
             if list_definitions(&objects, name) != list_definitions(&self.schema.objects, name) {
                 return refuse_redefinition(index, name);
@@ -190,28 +339,76 @@ impl History {
         self.tracked.contains(&table.name) && (table.key_kind != KeyKind::HiddenRowid || self.vacuum_index.is_none())
     }
 
-    /// Reads the new IDs from the undo's own entry, which `writer` has just applied. The script inserts the rows of each
-    /// table in the order of the journal.
-    pub fn add_own_entry(&self, writer: &DatabaseWriter) -> Result<(), Error> {
+    /// Reads the new IDs and the skipped rows from the undo's own entry, which `writer` has just applied. Returns the
+    /// tables with new IDs, including hidden rowids.
+    pub fn add_own_entry(&self, writer: &DatabaseWriter) -> Result<BTreeSet<String>, Error> {
+        // A raced update was skipped unless it is among the entry's changes.
+        let mut has_raced_updates = false;
+        for table in self.list_changed_tables() {
+            self.journal.for_each_conflict(table, |mut row| {
+                if row.race.is_some() && row.change.inverse() == Operation::Update {
+                    has_raced_updates = true;
+                    row.race = Some(RaceOutcome::Skipped);
+                    self.journal.update_row(&row)?;
+                }
+                Ok(())
+            })?;
+        }
+        let mut renumbered = BTreeSet::new();
         let mut last_numbers = vec![0; self.schema.tables.len()];
         writer.take_recorded_changes(|name, change| {
-            let table = self
-                .schema
-                .find_table(name)
-                .filter(|table| table.key_kind == KeyKind::RowidAlias);
-            let (Some(table), ChangeKind::Insert) = (table, change.kind()) else {
+            let Some(table) = self.schema.find_table(name) else {
                 return Ok(());
             };
+            if change.kind() == ChangeKind::Update && has_raced_updates {
+                return self.add_own_update(table, change);
+            }
+            if change.kind() != ChangeKind::Insert || table.key_kind == KeyKind::WithoutRowid {
+                return Ok(());
+            }
+            // The script inserts the rows of each table in the order of the journal.
             let Some(row) = self.journal.find_next_inserted(table, last_numbers[table.id])? else {
                 return refuse(format!("the undo inserted an unexpected row into {name}"));
             };
             last_numbers[table.id] = row.number;
-            match read_rowid(table, &row.change.before) {
-                Some(old) if old != change.new_row_id => self.journal.add_new_id(table, old, change.new_row_id),
-                _ => Ok(()),
+            if let Some(old) = read_rowid(table, &row.change.before).filter(|old| *old != change.new_row_id) {
+                renumbered.insert(table.name.clone());
+                if table.key_kind == KeyKind::RowidAlias {
+                    self.journal.add_new_id(table, old, change.new_row_id)?;
+                }
             }
-        })
+            Ok(())
+        })?;
+        Ok(renumbered)
     }
+
+    fn add_own_update(&self, table: &Table, change: Change) -> Result<(), Error> {
+        let change = RowChange::from_captured(table, change).unwrap_or_default();
+        let Some(mut row) = self.journal.find_by_key(table, &change.before)? else {
+            return refuse(format!("the undo updated an unexpected row in {}", table.name));
+        };
+        if row.race.is_some() {
+            row.race = Some(RaceOutcome::Reverted);
+            self.journal.update_row(&row)?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the `objects` other than [`MIGRATIONS_TABLE`], in an order that suspending triggers preserves.
+fn sort_objects(objects: &[SchemaObject]) -> Vec<&SchemaObject> {
+    let mut sorted = Vec::from_iter(objects.iter().filter(|object| object.name != MIGRATIONS_TABLE));
+    sorted.sort_by_key(|object| (&object.table, object.kind));
+    sorted
+}
+
+/// Returns SQLite's count of schema changes, not counting the creation of [`MIGRATIONS_TABLE`] by the first migration.
+fn read_schema_version(writer: &DatabaseWriter) -> Result<i64, Error> {
+    let sql =
+        "SELECT schema_version - EXISTS(SELECT 1 FROM main.sqlite_schema WHERE name=?1) FROM pragma_schema_version";
+    writer
+        .without_authorizer(|connection| connection.query_row(sql, [MIGRATIONS_TABLE], |row| row.get(0)))
+        .map_err(Error::sqlite("read the schema"))
 }
 
 pub(super) fn read_schema(writer: &DatabaseWriter) -> Result<Schema, Error> {
@@ -224,8 +421,12 @@ pub(super) fn refuse<T>(reason: impl Into<String>) -> Result<T, Error> {
     Err(Error::UndoRefused(reason.into()))
 }
 
+fn refuse_ddl<T>(index: u64) -> Result<T, Error> {
+    refuse(format!("entry {index} contains DDL, which changes the schema"))
+}
+
 fn refuse_redefinition(index: u64, table: &str) -> Result<(), Error> {
     refuse(format!(
-        "entry {index} replaced table {table}, or changed its definition, indexes or triggers"
+        "entry {index} replaced table {table}, or changed its definition, unique indexes or triggers"
     ))
 }

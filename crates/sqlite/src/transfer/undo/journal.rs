@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use common::responses::undo::NewId;
+use common::responses::undo::{ConflictKind, NewId};
 use prost::Message as _;
 use protocol::changes::Change;
 use protocol::request::Cell;
@@ -15,27 +15,46 @@ use crate::error::Error;
 use crate::interrupt::Interrupt;
 use crate::open;
 use crate::transfer::undo::row::{
-    Operation, RowChange, UndoRow, decode_conflict, encode_cells, hash_visible_cells, read_rowid,
+    Operation, RaceOutcome, RowChange, UndoRow, decode_conflict, encode_cells, hash_visible_cells, read_rowid,
 };
 use crate::transfer::undo::schema::Table;
 use crate::write::writer::DatabaseWriter;
 
-/// `undone` has one [`UndoRow`] per row that the entry changed, with a `key` if the row exists afterward, and otherwise
-/// with a `hash`. The transaction is never committed.
+/// `undone` has one [`UndoRow`] per row that the selected entries changed. It has a `key` if the row exists after the last
+/// of them, and a `hash` if they deleted the row. `events` has the [`Event`]s. The transaction is never committed.
 const CREATE_TABLES: &str = "BEGIN;
-    CREATE TABLE undone(n INTEGER PRIMARY KEY, tbl, key, hash, conflict, kept, has_twin DEFAULT 0, is_pinned DEFAULT 0,
-                        has_raced DEFAULT 0, change);
+    CREATE TABLE undone(n INTEGER PRIMARY KEY, tbl, key, hash, first_index, has_later_change, conflict, kept,
+                        has_twin DEFAULT 0, is_pinned DEFAULT 0, orphan_bits DEFAULT 0, race, change);
     CREATE INDEX undone_table ON undone(tbl);
     CREATE INDEX undone_key ON undone(tbl, key) WHERE key NOT NULL;
-    CREATE TABLE later(entry, tbl, change);
-    CREATE INDEX later_table ON later(tbl, entry);
+    CREATE TABLE events(entry, tbl, is_selected, change);
+    CREATE INDEX events_table ON events(tbl, entry);
     CREATE TABLE checksums(entry INTEGER PRIMARY KEY, checksum);
     CREATE TABLE new_ids(tbl, old, new);";
 
 /// Sorting all hashes at once is much faster than inserting them in random order.
-const CREATE_HASH_INDEX: &str = "CREATE INDEX undone_hash ON undone(tbl, hash, has_twin) WHERE hash NOT NULL";
+const CREATE_HASH_INDEX: &str =
+    "CREATE INDEX IF NOT EXISTS undone_hash ON undone(tbl, hash, has_twin) WHERE hash NOT NULL";
 
-const SELECT_ROWS: &str = "SELECT change, n, conflict, kept, has_twin, is_pinned, has_raced FROM undone";
+const SELECT_ROWS: &str = "SELECT change, n, conflict, kept, has_twin, is_pinned, race, orphan_bits, first_index, \
+     has_later_change FROM undone";
+
+/// A single change. Selected changes are kept in this form only if they insert or delete a row of a parent table.
+pub(super) struct Event {
+    /// The index of the entry.
+    pub index: u64,
+    pub is_selected: bool,
+    pub change: RowChange,
+}
+
+/// When later changes happened.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Period {
+    /// Between two selected entries.
+    InBetween,
+    BeforePlanning,
+    AfterPlanning,
+}
 
 pub(super) struct Journal {
     connection: Connection,
@@ -58,43 +77,105 @@ impl Journal {
         })
     }
 
-    /// Adds a change of the entry to undo, and merges it with that entry's earlier changes to the same row. A row that is
-    /// inserted with the key of a deleted row is another row.
-    pub fn add_undone_change(&self, table: &Table, mut change: RowChange) -> Result<(), Error> {
-        if let Some(earlier) = self.find_by_key(table, &change.before)? {
-            self.execute("DELETE FROM undone WHERE n=?1", [earlier.number])?;
-            change.before = earlier.change.before;
-        }
-        if !(0..table.columns.len()).any(|column| change.changes(column)) {
+    /// Adds a change of the selected entry `index`, and merges it with the earlier selected changes to the same row. A row
+    /// that is inserted with the key of a deleted row is another row.
+    pub fn add_undone_change(&self, index: u64, table: &Table, change: RowChange) -> Result<(), Error> {
+        let row = match self.find_by_key(table, &change.before)? {
+            Some(mut row) => {
+                self.execute("DELETE FROM undone WHERE n=?1", [row.number])?;
+                row.add_selected_change(change);
+                row
+            }
+            None => UndoRow {
+                change,
+                first_index: index,
+                ..UndoRow::default()
+            },
+        };
+        let change = row.change;
+        if row.conflict.is_none() && !change.has_effect() {
             return Ok(());
         }
-        let key = encode_key(table, &change.after);
-        let hash = (change.inverse() == Operation::Insert).then(|| hash_visible_cells(table, &change.before));
-        let sql = "INSERT INTO undone(tbl, key, hash, change) VALUES(?1, ?2, ?3, ?4)";
-        self.execute(sql, (&table.name, key, hash, encode_change(change)))
-            .map(drop)
+        let values = (
+            &table.name,
+            encode_key(table, &change.after),
+            (change.inverse() == Operation::Insert).then(|| hash_visible_cells(table, &change.before)),
+            row.first_index as i64,
+            row.has_later_change,
+            row.conflict.map(|kind| kind as i64),
+            encode_change(change),
+        );
+        let sql = "INSERT INTO undone(tbl, key, hash, first_index, has_later_change, conflict, change) \
+                   VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7)";
+        self.execute(sql, values).map(drop)
     }
 
-    /// Must be called after the last change of the entry to undo.
+    /// Must be called after the last change of a selected entry.
     pub fn finish_undone_entry(&self) -> Result<(), Error> {
+        // The entry has seen the effects of the earlier writes, so their undo no longer cancels them.
+        self.execute("DELETE FROM checksums", ())?;
         self.execute(CREATE_HASH_INDEX, ()).map(drop)
+    }
+
+    /// Compares the rows of `table` with its later changes after the entry `index`, and notes the conflicts.
+    pub fn compare_later_changes(&self, table: &Table, index: u64, period: Period) -> Result<(), Error> {
+        self.for_each_later_change(table, index, |later| {
+            if later.before.is_empty() {
+                if let Some(mut row) = self.find_twin(table, &later.after)? {
+                    row.has_twin = true;
+                    self.update_row(&row)?;
+                }
+            } else if let Some(mut row) = self.find_by_key(table, &later.before)? {
+                if row.add_later_change(table, &later) && period == Period::AfterPlanning {
+                    // The committed script cannot keep single cells.
+                    row.conflict.get_or_insert(ConflictKind::ChangedSince);
+                    row.race = Some(RaceOutcome::Reverted);
+                }
+                self.update_row(&row)?;
+                if period == Period::InBetween {
+                    // The next selected entry must find this row, and must not mistake its successor for it.
+                    self.execute(
+                        "UPDATE undone SET key=?2 WHERE n=?1",
+                        (row.number, encode_key(table, &later.after)),
+                    )?;
+                }
+            }
+            Ok(())
+        })
     }
 
     pub fn has_rows(&self, table: &Table) -> Result<bool, Error> {
         Ok(self.find_row("tbl=?1", [&table.name])?.is_some())
     }
 
-    /// Returns the row that had the key in `cells` after the entry.
+    /// Returns the row that had the key in `cells` after the last selected entry.
     pub fn find_by_key(&self, table: &Table, cells: &[Cell]) -> Result<Option<UndoRow>, Error> {
         self.find_row("tbl=?1 AND key=?2", (&table.name, encode_key(table, cells)))
     }
 
     /// Returns a deleted row that equals `cells`, and that has no twin yet.
-    pub fn find_twin(&self, table: &Table, cells: &[Cell]) -> Result<Option<UndoRow>, Error> {
+    fn find_twin(&self, table: &Table, cells: &[Cell]) -> Result<Option<UndoRow>, Error> {
         self.find_row(
             "tbl=?1 AND hash=?2 AND has_twin=0",
             (&table.name, hash_visible_cells(table, cells)),
         )
+    }
+
+    /// Returns whether a row that is going to be reverted has a later change in another cell.
+    pub fn has_edited_rows(&self, table: &Table) -> Result<bool, Error> {
+        let condition = "tbl=?1 AND conflict IS NULL AND has_later_change";
+        Ok(self.find_row(condition, [&table.name])?.is_some())
+    }
+
+    /// Describes three rows, preferably without conflicts.
+    pub fn list_samples(&self, table: &Table, encoding: &str) -> Result<Vec<String>, Error> {
+        let mut samples = Vec::new();
+        let sql = format!("{SELECT_ROWS} WHERE tbl=?1 ORDER BY conflict NOT NULL, n LIMIT 3");
+        self.scan(&sql, [&table.name], decode_row, |row| {
+            samples.push(row.describe_sample(table, encoding));
+            Ok(())
+        })?;
+        Ok(samples)
     }
 
     pub fn find_by_number(&self, number: i64) -> Result<Option<UndoRow>, Error> {
@@ -103,18 +184,28 @@ impl Journal {
 
     /// Returns the first row after `number` that the committed script has put back.
     pub fn find_next_inserted(&self, table: &Table, number: i64) -> Result<Option<UndoRow>, Error> {
-        let condition = "tbl=?1 AND n>?2 AND key IS NULL AND (conflict IS NULL OR has_raced) ORDER BY n";
+        let condition = "tbl=?1 AND n>?2 AND key IS NULL AND (conflict IS NULL OR race NOT NULL) ORDER BY n";
         self.find_row(condition, (&table.name, number))
     }
 
     /// Stores everything about `row` except its change.
     pub fn update_row(&self, row: &UndoRow) -> Result<(), Error> {
-        let sql = "UPDATE undone SET conflict=?2, kept=?3, has_twin=?4, is_pinned=?5, has_raced=?6 WHERE n=?1";
+        let sql = "UPDATE undone SET conflict=?2, kept=?3, has_twin=?4, is_pinned=?5, race=?6, orphan_bits=?7, \
+                   has_later_change=?8 WHERE n=?1";
         let conflict = row.conflict.map(|kind| kind as i64);
         let kept = Vec::from_iter(row.kept.iter().flat_map(|column| column.to_le_bytes()));
         self.execute(
             sql,
-            (row.number, conflict, kept, row.has_twin, row.is_pinned, row.has_raced),
+            (
+                row.number,
+                conflict,
+                kept,
+                row.has_twin,
+                row.is_pinned,
+                row.race.map(|race| race as i64),
+                row.orphan_bits,
+                row.has_later_change,
+            ),
         )
         .map(drop)
     }
@@ -137,24 +228,54 @@ impl Journal {
         self.scan(&sql, [&table.name], decode_row, visit)
     }
 
-    pub fn add_later_change(&self, entry: u64, table: &Table, change: RowChange) -> Result<(), Error> {
-        let values = (entry as i64, &table.name, encode_change(change));
-        self.execute("INSERT INTO later VALUES(?1, ?2, ?3)", values).map(drop)
+    pub fn add_event(&self, table: &Table, event: Event) -> Result<(), Error> {
+        let values = (
+            event.index as i64,
+            &table.name,
+            event.is_selected,
+            encode_change(event.change),
+        );
+        self.execute("INSERT INTO events VALUES(?1, ?2, ?3, ?4)", values)
+            .map(drop)
+    }
+
+    pub fn add_later_change(&self, index: u64, table: &Table, change: RowChange) -> Result<(), Error> {
+        self.add_event(
+            table,
+            Event {
+                index,
+                is_selected: false,
+                change,
+            },
+        )
     }
 
     /// Ends a later entry, whose changes have the total [`RowChange::checksum`] `checksum`. If it is an undo that exactly
-    /// reverts the entry `undone`, neither entry counts anymore.
-    pub fn finish_later_entry(&self, entry: u64, checksum: u128, undone: Option<u64>) -> Result<(), Error> {
-        if let Some(undone) = undone {
-            let inverse = (undone as i64, checksum.wrapping_neg().to_le_bytes());
-            if self.execute("DELETE FROM checksums WHERE entry=?1 AND checksum=?2", inverse)? > 0 {
-                return self
-                    .execute(
-                        "DELETE FROM later WHERE entry IN (?1, ?2)",
-                        [undone as i64, entry as i64],
-                    )
-                    .map(drop);
+    /// reverts the entries `undone`, none of these entries counts anymore.
+    pub fn finish_later_entry(&self, entry: u64, checksum: u128, undone: &[u64]) -> Result<(), Error> {
+        let mut total = checksum;
+        let mut canceled = Vec::new();
+        for index in undone {
+            let sql = "SELECT checksum FROM checksums WHERE entry=?1";
+            self.scan(
+                sql,
+                [*index as i64],
+                |row| row.get(0),
+                |bytes| {
+                    total = total.wrapping_add(u128::from_le_bytes(bytes));
+                    canceled.push(index.to_string());
+                    Ok(())
+                },
+            )?;
+        }
+        if total == 0 && !canceled.is_empty() {
+            for table in ["checksums", "events"] {
+                self.execute(
+                    &format!("DELETE FROM {table} WHERE entry IN ({}, {entry})", canceled.join(", ")),
+                    (),
+                )?;
             }
+            return Ok(());
         }
         self.execute(
             "INSERT INTO checksums VALUES(?1, ?2)",
@@ -163,15 +284,33 @@ impl Journal {
         .map(drop)
     }
 
-    /// Visits the changes to `table` after the entry `index`, in order.
+    /// Visits the changes to `table` after the entry `index` that are not selected, in order.
     pub fn for_each_later_change(
         &self,
         table: &Table,
         index: u64,
         visit: impl FnMut(RowChange) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        let sql = "SELECT change FROM later WHERE tbl=?1 AND entry>?2 ORDER BY entry, rowid";
+        let sql = "SELECT change FROM events WHERE tbl=?1 AND entry>?2 AND NOT is_selected ORDER BY entry, rowid";
         self.scan(sql, (&table.name, index as i64), decode_change, visit)
+    }
+
+    /// Visits the events of `table` through the entry `last`, in order.
+    pub fn for_each_event(
+        &self,
+        table: &Table,
+        last: u64,
+        visit: impl FnMut(Event) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        let sql = "SELECT change, entry, is_selected FROM events WHERE tbl=?1 AND entry<=?2 ORDER BY entry, rowid";
+        let decode = |row: &Row<'_>| {
+            Ok(Event {
+                index: row.get(1).map(i64::unsigned_abs)?,
+                is_selected: row.get(2)?,
+                change: decode_change(row)?,
+            })
+        };
+        self.scan(sql, (&table.name, last as i64), decode, visit)
     }
 
     pub fn add_new_id(&self, table: &Table, old: i64, new: i64) -> Result<(), Error> {
@@ -244,7 +383,14 @@ fn decode_row(row: &Row<'_>) -> rusqlite::Result<UndoRow> {
         kept: kept.iter().copied().map(usize::from_le_bytes).collect(),
         has_twin: row.get(4)?,
         is_pinned: row.get(5)?,
-        has_raced: row.get(6)?,
+        race: match row.get::<_, Option<i64>>(6)? {
+            None => None,
+            Some(code) if code == RaceOutcome::Skipped as i64 => Some(RaceOutcome::Skipped),
+            Some(_) => Some(RaceOutcome::Reverted),
+        },
+        orphan_bits: row.get(7)?,
+        first_index: row.get(8).map(i64::unsigned_abs)?,
+        has_later_change: row.get(9)?,
     })
 }
 

@@ -3,13 +3,14 @@
 
 use std::collections::BTreeSet;
 
-use common::responses::undo::UndoneTable;
+use common::responses::undo::{ConflictKind, UndoneTable};
 use protocol::request::StatementResult;
 use rusqlite::Connection;
 
 use crate::error::Error;
 use crate::transfer::undo::history::{History, refuse};
-use crate::transfer::undo::row::{Operation, decode_conflict, read_rowid};
+use crate::transfer::undo::journal::{Event, Period};
+use crate::transfer::undo::row::{Operation, RaceOutcome, decode_conflict, read_rowid};
 use crate::transfer::undo::schema::{ColumnSet, KeyKind, Schema, Table};
 use crate::transfer::undo::script::{Script, Target, name_stage};
 use crate::transfer::undo::staging::{Purpose, write_script};
@@ -44,7 +45,7 @@ impl Rehearsal<'_> {
         let rules = TriggerRules {
             schema,
             excepted: &self.options.excepted,
-            entry_writes: &self.history.writes,
+            undone: &self.history.undone,
         };
         let mut targets = Vec::new();
         for table in schema.sort_parents_first(&self.history.changed) {
@@ -62,6 +63,7 @@ impl Rehearsal<'_> {
             operations: BTreeSet::new(),
             updated_columns: ColumnSet::new(),
             rowid_max: 0,
+            may_repeat_keys: self.history.undone.len() > 1,
             renumbered_column: None,
             suspended_triggers: Vec::new(),
             suspends_update_trigger: false,
@@ -70,8 +72,10 @@ impl Rehearsal<'_> {
         };
         let journal = &self.history.journal;
         journal.for_each_row(table, |row| {
-            target.operations.insert(row.change.inverse());
-            if row.change.inverse() == Operation::Update {
+            if row.change.inverse() != Operation::Update {
+                target.operations.insert(row.change.inverse());
+            } else if row.conflict != Some(ConflictKind::ChangedInBetween) {
+                target.operations.insert(Operation::Update);
                 target.updated_columns.extend(row.change.changed_columns());
             }
             target.rowid_max = target
@@ -79,7 +83,7 @@ impl Rehearsal<'_> {
                 .max(read_rowid(table, row.change.latest()).unwrap_or(0));
             Ok(())
         })?;
-        journal.for_each_later_change(table, 0, |change| {
+        journal.for_each_event(table, self.history.last_relevant_index, |Event { change, .. }| {
             target.rowid_max = target.rowid_max.max(read_rowid(table, change.latest()).unwrap_or(0));
             Ok(())
         })?;
@@ -100,7 +104,7 @@ impl Rehearsal<'_> {
         }
         if !target.updated_columns.is_disjoint(&table.identity) {
             return refuse(format!(
-                "it changed a key in {name} that a newer foreign key references"
+                "a selected entry changed a key in {name} that a newer foreign key references"
             ));
         }
         for key in schema.foreign_keys.iter().filter(|key| key.child == table.id) {
@@ -124,10 +128,17 @@ impl Rehearsal<'_> {
         Ok(())
     }
 
-    /// Notes all conflicts in the journal, and returns what the rest of the undo changes. The copy remains unchanged.
+    /// Notes all conflicts in the journal, and returns what the rest of the undo changes. Hidden rowids count as IDs
+    /// here. The copy remains unchanged.
     pub fn run(&self, writer: &mut DatabaseWriter, script: &Script<'_>) -> Result<Vec<UndoneTable>, Error> {
+        let (compared_index, period) = match self.planned_index {
+            Some(index) => (index, Period::AfterPlanning),
+            None => (self.history.last_undone_index(), Period::BeforePlanning),
+        };
         for target in &script.targets {
-            self.compare_later_changes(target.table)?;
+            self.history
+                .journal
+                .compare_later_changes(target.table, compared_index, period)?;
         }
         writer.set_change_capture(false);
         for _ in 0..ROUNDS_MAX {
@@ -138,7 +149,7 @@ impl Rehearsal<'_> {
                 return Ok(tables);
             }
         }
-        refuse("too many of its conflicts depend on each other")
+        refuse("too many conflicts depend on each other")
     }
 
     /// Returns a warning for each table whose triggers have seen a reverted cell in a later update. For example, moving a
@@ -147,14 +158,7 @@ impl Rehearsal<'_> {
         let journal = &self.history.journal;
         let mut warnings = Vec::new();
         for target in script.targets.iter().filter(|target| target.suspends_update_trigger) {
-            let mut is_affected = false;
-            journal.for_each_later_change(target.table, 0, |later| {
-                if !is_affected && let Some(row) = journal.find_by_key(target.table, &later.before)? {
-                    is_affected = row.conflict.is_none() && !later.changed_columns().is_empty();
-                }
-                Ok(())
-            })?;
-            if is_affected {
+            if journal.has_edited_rows(target.table)? {
                 warnings.push(format!(
                     "later writes changed other cells of the reverted rows in {}, so counters that its triggers maintain \
                      can be stale",
@@ -165,24 +169,6 @@ impl Rehearsal<'_> {
         Ok(warnings)
     }
 
-    fn compare_later_changes(&self, table: &Table) -> Result<(), Error> {
-        let journal = &self.history.journal;
-        journal.for_each_later_change(table, self.planned_index.unwrap_or(0), |later| {
-            if later.before.is_empty() {
-                if let Some(mut row) = journal.find_twin(table, &later.after)? {
-                    row.has_twin = true;
-                    journal.update_row(&row)?;
-                }
-            } else if let Some(mut row) = journal.find_by_key(table, &later.before)?
-                && row.add_later_change(table, &later)
-            {
-                row.has_raced = self.planned_index.is_some();
-                journal.update_row(&row)?;
-            }
-            Ok(())
-        })
-    }
-
     /// Runs the script in the open transaction. Returns `None` if it found new conflicts.
     fn run_round(&self, writer: &mut DatabaseWriter, script: &Script<'_>) -> Result<Option<Vec<UndoneTable>>, Error> {
         let mut file = write_script(script, self.history, Purpose::Rehearsal, writer.path())?;
@@ -190,7 +176,7 @@ impl Rehearsal<'_> {
         let (ScriptOutcome::Done(executed) | ScriptOutcome::RolledBack(executed)) = outcome;
         if let Some(error) = executed.reply.outcomes.iter().find_map(StatementResult::error) {
             return refuse(format!(
-                "reverting its rows fails with \"{}\"; if a trigger protects a table, add --except TABLE",
+                "reverting the rows fails with \"{}\"; if a trigger protects a table, add --except TABLE",
                 error.message
             ));
         }
@@ -205,24 +191,26 @@ impl Rehearsal<'_> {
         })
     }
 
-    /// Copies the conflicts and pins from a staging table to the journal. Returns whether any conflict is new.
+    /// Copies the conflicts, pins and orphans from a staging table to the journal. Returns whether any conflict is new.
     fn collect_findings(&self, connection: &Connection, table: &Table) -> Result<bool, Error> {
         let journal = &self.history.journal;
         let sql = format!(
-            "SELECT n, conflict, is_pinned FROM {} WHERE conflict NOT NULL OR is_pinned",
+            "SELECT n, conflict, is_pinned, orphan_bits FROM {} WHERE conflict NOT NULL OR is_pinned OR orphan_bits",
             name_stage(table)
         );
         let mut statement = connection.prepare(&sql).map_err(to_error)?;
         let mut has_new_conflicts = false;
         for finding in statement.query_map((), |row| row.try_into()).map_err(to_error)? {
-            let (number, conflict, is_pinned): (i64, Option<i64>, bool) = finding.map_err(to_error)?;
+            let (number, conflict, is_pinned, orphan_bits): (i64, Option<i64>, bool, i64) =
+                finding.map_err(to_error)?;
             let Some(mut row) = journal.find_by_number(number)?.filter(|row| row.conflict.is_none()) else {
                 continue;
             };
             row.is_pinned = is_pinned;
+            row.orphan_bits = orphan_bits;
             if let Some(code) = conflict {
                 row.conflict = Some(decode_conflict(code));
-                row.has_raced = self.planned_index.is_some();
+                row.race = self.planned_index.map(|_| RaceOutcome::Reverted);
                 has_new_conflicts = true;
             }
             journal.update_row(&row)?;
@@ -240,6 +228,7 @@ fn count_rows(connection: &Connection, script: &Script<'_>, table: &Table) -> ru
             rows_updated: count(1)?,
             rows_deleted: count(2)?,
             rows_renumbered: count(3)?,
+            samples: Vec::new(),
         })
     })
 }

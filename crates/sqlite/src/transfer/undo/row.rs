@@ -11,6 +11,9 @@ use xxhash_rust::xxh3::{xxh3_128, xxh3_128_with_seed};
 use crate::transfer::table_restore::schema::quote_string;
 use crate::transfer::undo::schema::{ColumnSet, Table};
 
+/// Maximum number of characters of a value in a preview.
+const SAMPLE_CHARACTERS_MAX: usize = 40;
+
 /// A kind of statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Operation {
@@ -20,6 +23,7 @@ pub(super) enum Operation {
 }
 
 /// A row's values in the order of [`Table::columns`]. A side is empty if the row does not exist.
+#[derive(Clone, Default)]
 pub(super) struct RowChange {
     pub before: Vec<Cell>,
     pub after: Vec<Cell>,
@@ -61,6 +65,10 @@ impl RowChange {
             (Some(CellRef::Real(before)), Some(CellRef::Real(after))) => before.to_bits() != after.to_bits(),
             _ => before != after,
         }
+    }
+
+    pub fn has_effect(&self) -> bool {
+        (0..self.latest().len()).any(|column| self.changes(column))
     }
 
     pub fn changes_any<'c>(&self, columns: impl IntoIterator<Item = &'c usize>) -> bool {
@@ -131,10 +139,15 @@ pub(super) fn read_rowid(table: &Table, cells: &[Cell]) -> Option<i64> {
     }
 }
 
-/// The net change of one row by the entry to undo, and what is known about reverting it.
+/// The net change of one row by the selected entries, and what is known about reverting it.
+#[derive(Default)]
 pub(super) struct UndoRow {
     pub number: i64,
     pub change: RowChange,
+    /// The index of the first selected entry that changed the row.
+    pub first_index: u64,
+    /// Whether another entry has changed any cell since then.
+    pub has_later_change: bool,
     /// Why the whole row is skipped.
     pub conflict: Option<ConflictKind>,
     /// The changed cells that keep their later values.
@@ -143,13 +156,35 @@ pub(super) struct UndoRow {
     pub has_twin: bool,
     /// Whether children outlived the deleted row, so that it must keep its key.
     pub is_pinned: bool,
-    /// Whether a conflict was found only after the commit.
-    pub has_raced: bool,
+    /// One bit for each of [`Table::references`] that had no parent even before the selected entries.
+    pub orphan_bits: i64,
+    /// Set if the conflict was found only after the commit.
+    pub race: Option<RaceOutcome>,
+}
+
+/// What the committed script did with a row that conflicts with a write that arrived after planning.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum RaceOutcome {
+    Reverted,
+    Skipped,
 }
 
 impl UndoRow {
+    /// Takes a further selected change of this row into account.
+    pub fn add_selected_change(&mut self, change: RowChange) {
+        self.change.after = change.after;
+        if self.has_later_change {
+            // The merged change includes the other write, so it is only reported, and never reverted.
+            self.conflict = Some(ConflictKind::ChangedInBetween);
+            if self.change.latest().is_empty() {
+                self.change.before = change.before;
+            }
+        }
+    }
+
     /// Takes a later update or deletion of this row into account. Returns whether that adds a conflict.
     pub fn add_later_change(&mut self, table: &Table, later: &RowChange) -> bool {
+        self.has_later_change = true;
         if self.conflict.is_some() {
             return false;
         }
@@ -177,6 +212,40 @@ impl UndoRow {
     /// Returns the cells to revert, and the other cells of the references that they belong to.
     pub fn list_staged_columns(&self, table: &Table) -> ColumnSet {
         complete_references(table, &(&self.change.changed_columns() - &self.kept))
+    }
+
+    /// Describes the row for a preview, e.g. `update id=7: total=0 -> 5`.
+    pub fn describe_sample(&self, table: &Table, encoding: &str) -> String {
+        let format_value = |cell| shorten_literal(format_literal(cell, encoding));
+        let format_cell = |column: usize| {
+            format!(
+                "{}={}",
+                table.columns[column].name,
+                format_value(&self.change.latest()[column])
+            )
+        };
+        let key = table.visible_key();
+        let mut cells = Vec::new();
+        for column in self.change.changed_columns() {
+            let is_kept = self.conflict.is_none() && self.kept.contains(&column);
+            if is_kept || key.contains(&column) || table.columns[column].captured_at.is_none() {
+                continue;
+            }
+            let mut cell = format_cell(column);
+            if self.change.inverse() == Operation::Update {
+                cell += &format!(" -> {}", format_value(&self.change.before[column]));
+            }
+            cells.push(cell);
+        }
+        let action = match self.change.inverse() {
+            _ if self.conflict.is_some() => "conflict",
+            Operation::Insert => "insert",
+            Operation::Update => "update",
+            Operation::Delete => "delete",
+        };
+        let key = Vec::from_iter(key.into_iter().map(format_cell)).join(" AND ");
+        let separator = if cells.is_empty() { "" } else { ": " };
+        format!("{action} {key}{separator}{}", cells.join(", "))
     }
 
     /// Describes the row's conflict, if it has one. `encoding` is the database's text encoding.
@@ -216,6 +285,13 @@ fn complete_references(table: &Table, columns: &ColumnSet) -> ColumnSet {
     touched.flatten().chain(columns).copied().collect()
 }
 
+fn shorten_literal(literal: String) -> String {
+    if literal.chars().count() <= SAMPLE_CHARACTERS_MAX {
+        return literal;
+    }
+    String::from_iter(literal.chars().take(SAMPLE_CHARACTERS_MAX - "...".len())) + "..."
+}
+
 fn format_literal(cell: &Cell, encoding: &str) -> String {
     let format_blob = |bytes: &[u8]| format!("x'{}'", hex::encode(bytes));
     match CellRef::from(cell) {
@@ -251,6 +327,8 @@ pub(super) fn decode_conflict(code: i64) -> ConflictKind {
         ConflictKind::MissingParent,
         ConflictKind::SkippedParent,
         ConflictKind::NewChildren,
+        ConflictKind::ChangedInBetween,
+        ConflictKind::ReassignedKey,
     ];
     kinds
         .into_iter()

@@ -18,6 +18,11 @@ const SELECT_KEY_INDEX: &str = "SELECT c.name, c.coll FROM pragma_index_list(?1,
 const SELECT_REFERENCES: &str =
     "SELECT CAST(id AS TEXT), \"table\", \"from\", \"to\" FROM pragma_foreign_key_list(?1, 'main') ORDER BY id, seq";
 
+/// The start of the definition of an index that is not unique. SQLite normalizes this part of the text.
+///
+/// Source: <https://sqlite.org/schematab.html#interpretation_of_the_schema_table>
+pub(super) const PLAIN_INDEX_PREFIX: &str = "CREATE INDEX ";
+
 /// Positions in [`Table::columns`].
 pub(super) type ColumnSet = BTreeSet<usize>;
 
@@ -66,6 +71,7 @@ pub(super) enum KeyKind {
 
 pub(super) struct KeyColumn {
     pub position: usize,
+    pub collation: String,
     /// The quoted name, with the key's collation if that differs from the column's.
     pub sql: String,
 }
@@ -84,6 +90,8 @@ pub(super) struct ForeignKey {
     /// The position in [`Schema::foreign_keys`].
     pub id: usize,
     pub child: usize,
+    /// The position in the child's [`Table::references`].
+    pub position: usize,
     pub parent: usize,
     pub child_columns: Vec<usize>,
     pub parent_columns: Vec<usize>,
@@ -135,6 +143,7 @@ impl Schema {
         let mut key = ForeignKey {
             id: self.foreign_keys.len(),
             child,
+            position: self.tables[child].references.len(),
             parent: parent.id,
             child_columns: Vec::new(),
             parent_columns: Vec::new(),
@@ -170,6 +179,10 @@ impl Schema {
             .find(|object| object.kind == kind && object.name.eq_ignore_ascii_case(name))
     }
 
+    pub fn list_keys_to(&self, parent: &Table) -> impl Iterator<Item = &ForeignKey> {
+        self.foreign_keys.iter().filter(|key| key.parent == parent.id)
+    }
+
     pub fn is_virtual(&self, name: &str) -> bool {
         self.find_object(ObjectKind::VirtualTable, name).is_some()
     }
@@ -200,9 +213,10 @@ impl Schema {
     }
 }
 
-/// Returns the definitions of `table`, its indexes and its triggers, in an order that VACUUM preserves.
+/// Returns the definitions of `table`, its unique indexes and its triggers, in an order that VACUUM preserves.
 pub(super) fn list_definitions<'o>(objects: &'o [SchemaObject], table: &str) -> Vec<&'o SchemaObject> {
     let mut definitions = Vec::from_iter(objects.iter().filter(|object| object.table.eq_ignore_ascii_case(table)));
+    definitions.retain(|object| !object.sql.starts_with(PLAIN_INDEX_PREFIX));
     definitions.sort_by_key(|object| object.kind);
     definitions
 }
@@ -287,7 +301,12 @@ impl Table {
             Some(collation) => format!("{} COLLATE {}", column.sql, quote_identifier(collation)),
             None => column.sql.clone(),
         };
-        self.key.push(KeyColumn { position, sql });
+        let collation = collation.unwrap_or(&column.collation).to_owned();
+        self.key.push(KeyColumn {
+            position,
+            collation,
+            sql,
+        });
         self.identity.insert(position);
     }
 

@@ -7,8 +7,8 @@
 //! | --- | --- |
 //! | `n`, `op` | the row's number in the journal, and the [`Operation`] that reverts its change |
 //! | `mask` | the [`CellRole`] of each column |
-//! | `conflict`, `has_twin`, `is_pinned` | see [`UndoRow`](super::row::UndoRow) |
-//! | `before3`, `after3` | column 3 before and after the entry |
+//! | `conflict`, `has_twin`, `is_pinned`, `orphan_bits`, `first_index` | see [`UndoRow`](super::row::UndoRow) |
+//! | `before3`, `after3` | column 3 before and after the selected entries |
 //! | `moved3` | the new ID that has replaced `before3`, or NULL |
 //! | `parent5` | the `n` of the deleted row that foreign key 5 referenced, or NULL |
 //!
@@ -22,15 +22,11 @@ use common::responses::undo::ConflictKind;
 use crate::identifier::quote_identifier;
 use crate::transfer::table_restore::schema::quote_string;
 use crate::transfer::undo::row::Operation;
-use crate::transfer::undo::schema::{ColumnSet, ForeignKey, KeyKind, Schema, Table, list_definitions};
+use crate::transfer::undo::schema::{ColumnSet, ForeignKey, PLAIN_INDEX_PREFIX, Schema, Table, list_definitions};
 
 const INSERT: u8 = Operation::Insert as u8;
 const UPDATE: u8 = Operation::Update as u8;
 const DELETE: u8 = Operation::Delete as u8;
-
-/// Inserting anything but 1 into this table aborts the script.
-const GUARD: &str = "temp.quorlite_undo_guard";
-const GUARD_MESSAGE: &str = "a concurrent write conflicts with the undo; repeat the undo";
 
 /// A table with rows to revert.
 pub(super) struct Target<'a> {
@@ -39,6 +35,8 @@ pub(super) struct Target<'a> {
     pub updated_columns: ColumnSet,
     /// The highest rowid in any change. New IDs exceed even those of skipped rows, which orphans may still reference.
     pub rowid_max: i64,
+    /// Whether two deleted rows can have the same key, because a write between the selected entries has reused it.
+    pub may_repeat_keys: bool,
     /// The position of the rowid, if rows whose rowid is in use get a new one.
     pub renumbered_column: Option<usize>,
     pub suspended_triggers: Vec<String>,
@@ -65,13 +63,27 @@ pub(super) enum KeyTable {
     Lost,
     /// The keys of the rows to remove.
     Removed,
-    /// The keys that later entries inserted or deleted. Only a rehearsal has this table.
+    /// The keys that later entries inserted or deleted, with the last such index as `n`. Only a rehearsal has this table
+    /// and the next two.
     Unstable,
+    /// Each [`KeyEvent`] from the first to the last of several selected entries, with the index as `n`.
+    Events,
+    /// The keys that passed from one row to another in that period.
+    Reassigned,
+}
+
+/// What an entry did with a parent key.
+#[derive(Clone, Copy)]
+pub(super) enum KeyEvent {
+    Released,
+    Taken,
+    /// An entry that is not selected has set a reference to the key.
+    Referenced,
 }
 
 impl KeyTable {
     pub fn name(self, key: &ForeignKey) -> String {
-        format!("temp.quorlite_undo_{self:?}{}", key.id)
+        format!("quorlite_undo_{self:?}{}", key.id)
     }
 }
 
@@ -89,7 +101,7 @@ pub(super) fn list_staged_columns(table: &Table) -> String {
     let cells = join(0..table.columns.len(), ", ", |column| {
         format!("before{column}, after{column}")
     });
-    format!("n, op, mask, conflict, has_twin, is_pinned, {cells}")
+    format!("n, op, mask, conflict, has_twin, is_pinned, orphan_bits, first_index, {cells}")
 }
 
 /// One step in passing a new ID on to the rows that reference it.
@@ -139,19 +151,19 @@ impl<'a> Script<'a> {
 
     /// Step 1: checks the definitions of the `guarded` tables, and creates the staging tables, which the caller fills.
     pub fn create_stages(&self, guarded: &BTreeSet<String>) -> Vec<String> {
-        let mut sql = vec![
-            "PRAGMA foreign_keys=OFF".to_owned(),
-            format!("CREATE TABLE {GUARD}(ok CONSTRAINT \"{GUARD_MESSAGE}\" CHECK(ok IS 1))"),
-        ];
-        for name in guarded {
+        let mut sql = vec!["PRAGMA foreign_keys=OFF".to_owned()];
+        for (number, name) in guarded.iter().enumerate() {
             let definitions = list_definitions(&self.schema.objects, name);
-            sql.push(format!(
-                "INSERT INTO {GUARD} SELECT count(sql)={} AND min(sql IN ({})) FROM main.sqlite_schema \
-                 WHERE tbl_name={} COLLATE NOCASE",
+            let is_unchanged = format!(
+                "SELECT count(sql)={} AND min(sql IN ({})) FROM main.sqlite_schema \
+                 WHERE tbl_name={} COLLATE NOCASE AND sql NOT GLOB '{PLAIN_INDEX_PREFIX}*'",
                 definitions.len(),
                 join(&definitions, ", ", |object| quote_string(&object.sql)),
                 quote_string(name)
-            ));
+            );
+            let guard = format!("temp.quorlite_undo_definition{number}");
+            sql.push(format!("CREATE TABLE {guard}(ok {})", abort_unless("ok IS 1", [name])));
+            sql.push(format!("INSERT INTO {guard} {is_unchanged}"));
         }
         for Target { table, .. } in &self.targets {
             let mut columns = vec![list_staged_columns(table).replacen("n,", "n INTEGER PRIMARY KEY,", 1)];
@@ -166,6 +178,20 @@ impl<'a> Script<'a> {
                 name_stage(table),
                 columns.join(", ")
             ));
+        }
+        sql
+    }
+
+    /// Optionally before step 2: omits the updated rows that were edited or deleted after planning. A row that reverts a
+    /// reference remains, because its parents may be removed or renumbered.
+    pub fn skip_edited_rows(&self) -> Vec<String> {
+        let mut sql = Vec::new();
+        for Target { table, .. } in self.list_targets(Operation::Update) {
+            let mut condition = format!("s.op={UPDATE} AND NOT {}", has_same_row(table, "after"));
+            for column in table.references.iter().flatten() {
+                condition += &format!(" AND NOT {}", is_staged(*column));
+            }
+            sql.push(format!("DELETE FROM {} AS s WHERE {condition}", name_stage(table)));
         }
         sql
     }
@@ -191,10 +217,15 @@ impl<'a> Script<'a> {
 
     /// Step 3, only in a rehearsal: creates the tables for the later changes, which the caller fills.
     pub fn create_history_tables(&self) -> Vec<String> {
-        let mut sql = Vec::from_iter(
-            self.list_restored_keys()
-                .map(|key| self.create_key_table(KeyTable::Unstable, key)),
-        );
+        let mut sql = Vec::new();
+        for key in self.list_related_keys() {
+            sql.extend([KeyTable::Unstable, KeyTable::Events].map(|kind| self.create_key_table(kind, key)));
+            sql.push(format!(
+                "CREATE INDEX temp.{0}_keys ON {0}({1}, event)",
+                KeyTable::Events.name(key),
+                list_key_names(key)
+            ));
+        }
         for key in self.list_movable_keys() {
             let columns = join(0..self.child(key).key.len(), ", ", |part| format!("key{part}"));
             sql.push(format!(
@@ -207,7 +238,8 @@ impl<'a> Script<'a> {
 
     /// Step 4, only in a rehearsal: finds the conflicts that the present state does not reveal.
     pub fn check_history(&self) -> Vec<String> {
-        let mut sql = Vec::new();
+        let mut sql = Vec::from_iter(self.list_related_keys().flat_map(|key| self.check_reassigned_keys(key)));
+        sql.extend(self.list_outgoing_keys().map(|key| self.find_orphans(key)));
         for key in self.list_movable_keys() {
             let same_row = match_key(&self.child(key).key, |column| {
                 format!("x.{} COLLATE BINARY", column.sql)
@@ -232,8 +264,15 @@ impl<'a> Script<'a> {
         }
         for key in self.list_outgoing_keys() {
             let is_replaced = is_unstable(key, &match_staged_reference(key));
+            // A deleted row is not the parent if it took the key only after the reference was lost.
+            let is_younger = format!(
+                "EXISTS(SELECT 1 FROM {} k WHERE {} AND k.event={} AND NOT k.is_selected AND k.n>s.first_index)",
+                KeyTable::Events.name(key),
+                match_staged_reference(key),
+                KeyEvent::Taken as u8
+            );
             let condition = format!(
-                "{} AND s.parent{} IS NULL AND {is_replaced}",
+                "{} AND iif(s.parent{} IS NULL, {is_replaced}, {is_younger})",
                 restores_reference(key),
                 key.id
             );
@@ -251,6 +290,52 @@ impl<'a> Script<'a> {
             sql.extend(keep_replacements(target.table));
         }
         sql
+    }
+
+    /// Marks the rows that have or reference a key that passed from one row to another between the selected entries. If only
+    /// selected entries have used the key, every restored reference means its first row, as within a single entry.
+    fn check_reassigned_keys(&self, key: &ForeignKey) -> Vec<String> {
+        let reassigned = KeyTable::Reassigned.name(key);
+        let names = list_key_names(key);
+        let mut sql = vec![
+            self.create_key_table(KeyTable::Reassigned, key),
+            format!(
+                "INSERT INTO {reassigned}({names}) SELECT {names} FROM {} GROUP BY {names} HAVING NOT min(is_selected) \
+                 AND min(rowid) FILTER (WHERE event={}) < max(rowid) FILTER (WHERE event={})",
+                KeyTable::Events.name(key),
+                KeyEvent::Released as u8,
+                KeyEvent::Taken as u8
+            ),
+        ];
+        let has_key = match_key(&key.parent_columns, |column| {
+            format!("ifnull(s.before{column}, s.after{column})")
+        });
+        let references_key = format!("{} AND {}", match_staged_reference(key), restores_reference(key));
+        for (table, matches) in [(key.parent, has_key), (key.child, references_key)] {
+            if let Some(target) = self.find_target(table) {
+                let condition = format!("EXISTS(SELECT 1 FROM {reassigned} k WHERE {matches})");
+                sql.push(mark(target.table, ConflictKind::ReassignedKey, &condition));
+            }
+        }
+        sql
+    }
+
+    /// Notes the references to a key that no row has had since before the first selected entry. SQLite shifts the bit of a
+    /// table's 65th foreign key to 0, so such a reference remains a conflict.
+    fn find_orphans(&self, key: &ForeignKey) -> String {
+        let matches = match_staged_reference(key);
+        format!(
+            "UPDATE {} AS s SET orphan_bits=orphan_bits | (1 << {}) WHERE {} AND s.parent{} IS NULL AND NOT {} AND NOT {} \
+             AND NOT EXISTS(SELECT 1 FROM {} k WHERE {matches} AND k.event<{})",
+            name_stage(self.child(key)),
+            key.position,
+            restores_reference(key),
+            key.id,
+            self.has_parent(key, |column| format!("s.before{column}")),
+            is_unstable(key, &matches),
+            KeyTable::Events.name(key),
+            KeyEvent::Referenced as u8
+        )
     }
 
     /// Marks the rows whose deleted parents cannot be put back.
@@ -307,7 +392,12 @@ impl<'a> Script<'a> {
         }
         for key in self.list_outgoing_keys() {
             let has_parent = self.has_parent(key, |column| format!("s.before{column}"));
-            let condition = format!("{} AND NOT {has_parent}", restores_reference(key));
+            // An orphan must not gain a parent, e.g. through a new ID.
+            let was_orphan = format!("s.orphan_bits & (1 << {})", key.position);
+            let condition = format!(
+                "{} AND iif({was_orphan}, {has_parent}, NOT {has_parent})",
+                restores_reference(key)
+            );
             sql.push(mark(self.child(key), ConflictKind::MissingParent, &condition));
         }
         for target in self
@@ -328,16 +418,30 @@ impl<'a> Script<'a> {
 
     /// Step 6, except in a rehearsal: aborts if any row has a conflict.
     pub fn abort_on_conflict(&self) -> Vec<String> {
-        let stages = self.targets.iter().map(|target| name_stage(target.table));
-        stages
-            .map(|stage| format!("INSERT INTO {GUARD} SELECT count(conflict)=0 FROM {stage}"))
-            .collect()
+        let mut sql = Vec::new();
+        for Target { table, .. } in &self.targets {
+            let parents = self.list_keys_of(table).map(|key| &self.parent(key).name);
+            let children = self.schema.list_keys_to(table).map(|key| &self.child(key).name);
+            let constraints = [
+                abort_unless(&format!("kind<>{}", ConflictKind::MissingParent as u8), parents),
+                abort_unless(&format!("kind<>{}", ConflictKind::NewChildren as u8), children),
+                abort_unless("kind IS NULL", [&table.name]),
+            ];
+            let stage = name_stage(table);
+            sql.push(format!(
+                "CREATE TEMP TABLE {stage}_guard(kind {})",
+                constraints.join(" ")
+            ));
+            sql.push(format!("INSERT INTO {stage}_guard SELECT min(conflict) FROM {stage}"));
+        }
+        sql
     }
 
     /// Returns a query for the numbers of inserted, updated, deleted and renumbered rows after a rehearsal.
     pub fn count_rows(&self, table: &Table) -> String {
-        let alias = table.rowid_position().filter(|_| table.key_kind == KeyKind::RowidAlias);
-        let new_id = alias.map_or("NULL".to_owned(), |column| self.new_id(table.id, "s", column));
+        let new_id = table
+            .rowid_position()
+            .map_or("NULL".to_owned(), |column| self.new_id(table.id, "s", column));
         let counts = join([INSERT, UPDATE, DELETE], ", ", |operation| {
             format!("count(*) FILTER (WHERE op={operation})")
         });
@@ -444,7 +548,11 @@ impl<'a> Script<'a> {
         let exists = has_row(table, "before", "1");
         let mut sql = vec![
             mark(table, ConflictKind::AlreadyPutBack, "s.has_twin"),
-            mark(table, ConflictKind::ReusedId, &format!("s.op={INSERT} AND {exists}")),
+            mark(
+                table,
+                ConflictKind::ReusedId,
+                &format!("s.op={INSERT} AND {}", is_key_reused(target)),
+            ),
         ];
         for key in self.list_movable_keys().filter(|key| key.parent == table.id) {
             let has_moved = join(&key.parent_columns, " OR ", |column| {
@@ -481,8 +589,12 @@ impl<'a> Script<'a> {
                 quote_identifier(&column.collation)
             )
         });
-        let names = join(0..key.parent_columns.len(), ", ", |part| format!("key{part}"));
-        format!("CREATE TABLE {}({definitions}, n, UNIQUE({names}))", kind.name(key))
+        let names = list_key_names(key);
+        let rest = match kind {
+            KeyTable::Events => "event, is_selected".to_owned(),
+            _ => format!("UNIQUE({names})"),
+        };
+        format!("CREATE TEMP TABLE {}({definitions}, n, {rest})", kind.name(key))
     }
 
     /// Creates a key table from one `side` of the staged parents that meet `condition`.
@@ -540,10 +652,10 @@ impl<'a> Script<'a> {
         })
     }
 
-    /// Returns the foreign keys for which the script can restore a reference or a parent.
-    pub fn list_restored_keys(&self) -> impl Iterator<Item = &'a ForeignKey> {
+    /// Returns the foreign keys whose child or parent table has rows to revert.
+    pub fn list_related_keys(&self) -> impl Iterator<Item = &'a ForeignKey> {
         let keys = self.schema.foreign_keys.iter();
-        keys.filter(|key| self.find_target(key.child).is_some() || self.performs(key.parent, Operation::Insert))
+        keys.filter(|key| self.find_target(key.child).is_some() || self.find_target(key.parent).is_some())
     }
 
     fn list_outgoing_keys(&self) -> impl Iterator<Item = &'a ForeignKey> {
@@ -633,7 +745,7 @@ fn renumber_rows(target: &Target<'_>) -> Vec<String> {
         return sql;
     };
     let mut used = format!(
-        "{}, (SELECT max({}) FROM {})",
+        "{}, (SELECT ifnull(max({}), 0) FROM {})",
         target.rowid_max, table.columns[column].sql, table.sql
     );
     if table.is_autoincrement {
@@ -642,11 +754,38 @@ fn renumber_rows(target: &Target<'_>) -> Vec<String> {
     }
     sql.push(format!(
         "UPDATE {stage} AS u SET before{column}=m.id, moved{column}=m.id FROM \
-         (SELECT n, max({used}) + row_number() OVER (ORDER BY before{column}) AS id FROM {stage} s \
+         (SELECT n, max({used}) + row_number() OVER (ORDER BY before{column}, n) AS id FROM {stage} s \
          WHERE s.op={INSERT} AND s.conflict IS NULL AND {}) m WHERE m.n=u.n",
-        has_row(table, "before", "1")
+        is_key_reused(target)
     ));
     sql
+}
+
+/// Returns the condition that the key of a deleted row belongs to a real row, or to a row that was deleted later.
+fn is_key_reused(target: &Target<'_>) -> String {
+    let table = target.table;
+    let exists = has_row(table, "before", "1");
+    if !target.may_repeat_keys {
+        return exists;
+    }
+    let key = join(&table.key, ", ", |column| {
+        format!(
+            "before{} COLLATE {}",
+            column.position,
+            quote_identifier(&column.collation)
+        )
+    });
+    format!(
+        "(s.n NOT IN (SELECT max(n) FROM {} WHERE op={INSERT} AND conflict IS NULL GROUP BY {key}) OR {exists})",
+        name_stage(table)
+    )
+}
+
+/// Returns a constraint whose violation aborts the script, with a message that names the `tables` to pause.
+fn abort_unless<'t>(condition: &str, tables: impl IntoIterator<Item = &'t String>) -> String {
+    let tables = join(BTreeSet::from_iter(tables), " and ", String::clone);
+    let message = format!("a concurrent write conflicts with the undo; pause writes to {tables}, and repeat the undo");
+    format!("CONSTRAINT {} CHECK({condition})", quote_identifier(&message))
 }
 
 /// Returns a statement that notes a conflict for the staged rows that meet `condition`.
@@ -679,14 +818,15 @@ fn has_same_row(table: &Table, side: &str) -> String {
     has_row(table, side, &same_cells)
 }
 
-/// Compares a cell by type and bytes, if it takes part.
+/// Compares a cell by type and bytes, if it takes part or belongs to the key.
 fn has_same_cell(table: &Table, side: &str, column: usize) -> String {
     let real = format!("x.{}", table.columns[column].sql);
     let staged = format!("s.{side}{column}");
-    format!(
-        "(NOT {} OR +{real} IS +{staged} COLLATE BINARY AND typeof({real})=typeof({staged}))",
-        is_staged(column)
-    )
+    let is_same = format!("(+{real} IS +{staged} COLLATE BINARY AND typeof({real})=typeof({staged}))");
+    if table.key_positions().contains(&column) {
+        return is_same;
+    }
+    format!("(NOT {} OR {is_same})", is_staged(column))
 }
 
 fn is_staged(column: usize) -> String {
@@ -704,11 +844,16 @@ fn restores_reference(key: &ForeignKey) -> String {
     })
 }
 
+/// Returns the condition that a later entry has inserted or deleted a key since the staged row's first selected change.
 fn is_unstable(key: &ForeignKey, condition: &str) -> String {
     format!(
-        "EXISTS(SELECT 1 FROM {} k WHERE {condition})",
+        "EXISTS(SELECT 1 FROM {} k WHERE {condition} AND k.n>=s.first_index)",
         KeyTable::Unstable.name(key)
     )
+}
+
+fn list_key_names(key: &ForeignKey) -> String {
+    join(0..key.parent_columns.len(), ", ", |part| format!("key{part}"))
 }
 
 fn match_staged_reference(key: &ForeignKey) -> String {

@@ -8,9 +8,12 @@ use protocol::rows::CellRef;
 use crate::disk::{TemporaryFile, create_unlinked_file};
 use crate::error::Error;
 use crate::transfer::undo::history::History;
+use crate::transfer::undo::journal::Event;
 use crate::transfer::undo::row::{Operation, select_cells};
 use crate::transfer::undo::schema::Table;
-use crate::transfer::undo::script::{CellRole, KeyTable, Script, list_staged_columns, name_later_children, name_stage};
+use crate::transfer::undo::script::{
+    CellRole, KeyEvent, KeyTable, Script, list_staged_columns, name_later_children, name_stage,
+};
 use crate::write::restore_script::RestoreScriptWriter;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -19,6 +22,8 @@ pub(super) enum Purpose {
     Rehearsal,
     /// The script omits the skipped rows, and aborts on any conflict.
     Commit,
+    /// Like [`Self::Commit`], but the script also skips updated rows that were edited after planning.
+    CommitSkippingEdits,
 }
 
 /// Writes `script` to a temporary file next to `database`, and rewinds that file.
@@ -35,15 +40,21 @@ pub(super) fn write_script(
     for target in &script.targets {
         stage_rows(output, history, target.table, purpose)?;
     }
+    if purpose == Purpose::CommitSkippingEdits {
+        write_statements(output, &script.skip_edited_rows())?;
+    }
     write_statements(output, &script.link_parents())?;
     if purpose == Purpose::Rehearsal {
         write_statements(output, &script.create_history_tables())?;
         stage_unstable_keys(output, history, script)?;
+        if history.undone.len() > 1 {
+            stage_key_events(output, history, script)?;
+        }
         stage_later_children(output, history, script)?;
         write_statements(output, &script.check_history())?;
     }
     write_statements(output, &script.revert_rows())?;
-    if purpose == Purpose::Commit {
+    if purpose != Purpose::Rehearsal {
         write_statements(output, &script.abort_on_conflict())?;
     }
     buffer.flush().map_err(to_error)?;
@@ -70,9 +81,14 @@ fn stage_rows(
         name_stage(table),
         list_staged_columns(table)
     ));
-    let key = table.key_positions();
+    // A rehearsal also examines the history of the referenced keys.
+    let key = if purpose == Purpose::Rehearsal {
+        Vec::from_iter(table.identity.iter().copied())
+    } else {
+        table.key_positions()
+    };
     history.journal.for_each_row(table, |row| {
-        if purpose == Purpose::Commit && row.conflict.is_some() {
+        if purpose != Purpose::Rehearsal && row.conflict.is_some() {
             return Ok(());
         }
         let mut mask = vec![CellRole::Reverted as u8; table.columns.len()];
@@ -94,6 +110,8 @@ fn stage_rows(
             row.conflict.map_or(CellRef::Null, |kind| CellRef::Integer(kind as i64)),
             CellRef::Integer(row.has_twin.into()),
             CellRef::Integer(row.is_pinned.into()),
+            CellRef::Integer(row.orphan_bits),
+            CellRef::Integer(row.first_index as i64),
         ];
         for (column, role) in mask.iter().enumerate() {
             let is_needed = *role != CellRole::Ignored as u8 || key.contains(&column);
@@ -114,18 +132,55 @@ fn stage_unstable_keys(
     history: &History,
     script: &Script<'_>,
 ) -> Result<(), Error> {
-    for key in script.list_restored_keys() {
-        let mut insert = Insert::new(format!("INSERT OR IGNORE INTO {}", KeyTable::Unstable.name(key)));
-        history.journal.for_each_later_change(script.parent(key), 0, |change| {
+    for key in script.list_related_keys() {
+        let mut insert = Insert::new(format!("REPLACE INTO {}", KeyTable::Unstable.name(key)));
+        let last = history.last_relevant_index;
+        history.journal.for_each_event(script.parent(key), last, |event| {
+            let change = &event.change;
             for side in [&change.before, &change.after] {
-                if !side.is_empty() && change.changes_any(&key.parent_columns) {
+                if !event.is_selected && !side.is_empty() && change.changes_any(&key.parent_columns) {
                     let mut values = select_cells(side, key.parent_columns.iter().copied());
-                    values.push(CellRef::Null);
+                    values.push(CellRef::Integer(event.index as i64));
                     insert.write(output, &values)?;
                 }
             }
             Ok(())
         })?;
+    }
+    Ok(())
+}
+
+fn stage_key_events(output: &mut RestoreScriptWriter<'_>, history: &History, script: &Script<'_>) -> Result<(), Error> {
+    let last = history.last_undone_index();
+    for key in script.list_related_keys() {
+        let mut insert = Insert::new(format!("INSERT INTO {}", KeyTable::Events.name(key)));
+        let mut stage = |event: &Event, kind: KeyEvent| {
+            let (cells, columns) = match kind {
+                KeyEvent::Released => (&event.change.before, &key.parent_columns),
+                KeyEvent::Taken => (&event.change.after, &key.parent_columns),
+                KeyEvent::Referenced => (&event.change.after, &key.child_columns),
+            };
+            if cells.is_empty() || !event.change.changes_any(columns) {
+                return Ok(());
+            }
+            let mut values = select_cells(cells, columns.iter().copied());
+            values.extend([event.index as i64, kind as i64, event.is_selected.into()].map(CellRef::Integer));
+            insert.write(output, &values)
+        };
+        history.journal.for_each_event(script.parent(key), last, |event| {
+            stage(&event, KeyEvent::Released)?;
+            stage(&event, KeyEvent::Taken)
+        })?;
+        // A child table that was redefined since has other columns, and gets no reference back.
+        if history.tracked.contains(&script.child(key).name) {
+            history.journal.for_each_event(script.child(key), last, |event| {
+                if event.is_selected {
+                    Ok(())
+                } else {
+                    stage(&event, KeyEvent::Referenced)
+                }
+            })?;
+        }
     }
     Ok(())
 }
@@ -143,7 +198,9 @@ fn stage_later_children(
         }
         let row_key = child.key_positions();
         let mut insert = Insert::new(format!("REPLACE INTO {}", name_later_children(key)));
-        history.journal.for_each_later_change(child, 0, |change| {
+        // A reference that was set before the last selected entry can mean the deleted parent.
+        let index = history.last_undone_index() - 1;
+        history.journal.for_each_later_change(child, index, |change| {
             let sets_reference = change.changes_any(&key.child_columns);
             for (side, is_later) in [(&change.before, false), (&change.after, sets_reference)] {
                 if !side.is_empty() && (sets_reference || change.changes_any(&row_key)) {

@@ -2,6 +2,7 @@
 
 mod examples;
 mod oracle;
+mod several_entries;
 
 use std::io::Read as _;
 
@@ -25,7 +26,7 @@ enum Entry {
     /// An entry with which the leader updates the planner statistics.
     Analysis(String),
     Undo {
-        undone: u64,
+        undone: Vec<u64>,
         script: Vec<u8>,
     },
 }
@@ -69,14 +70,14 @@ impl Database {
 
     /// Applies an entry, and returns its effect or its error.
     fn apply(&mut self, entry: Entry) -> Result<EntryEffect, String> {
-        if self.undo.is_ok() {
-            Undo::prepare_entry(&mut self.writer);
+        if let Ok(undo) = &mut self.undo {
+            undo.prepare_entry(&mut self.writer, self.log.len() as u64 + 1).unwrap();
         }
         let result = self.run_entry(&entry);
         self.log.push(entry);
         let effect = result.clone().unwrap_or(EntryEffect::Ordinary);
         if let Ok(undo) = &mut self.undo
-            && let Err(error) = undo.add_entry(&self.writer, self.log.len() as u64, effect)
+            && let Err(error) = undo.add_entry(&self.writer, self.log.len() as u64, &effect)
         {
             self.undo = Err(expect_refusal(error));
         }
@@ -111,7 +112,7 @@ impl Database {
                 let ScriptOutcome::Done(executed) = outcome.unwrap() else {
                     panic!("the undo was rolled back")
                 };
-                (executed, EntryEffect::Undo(*undone))
+                (executed, EntryEffect::Undo(undone.clone()))
             }
         };
         writer.commit().unwrap().unwrap();
@@ -126,11 +127,14 @@ impl Database {
 
     /// Applies `sql` as the entry to undo.
     fn cause_accident(&mut self, sql: &str, options: UndoOptions) -> Result<EntryEffect, String> {
-        Undo::prepare_entry(&mut self.writer);
-        let result = self.execute(sql);
-        let undo = Undo::begin(&self.writer, self.log.len() as u64, EntryEffect::Ordinary, options);
-        self.undo = undo.map_err(expect_refusal);
-        result
+        self.select([0], options);
+        self.execute(sql)
+    }
+
+    /// Selects future entries to undo. The next entry has the offset 0.
+    fn select(&mut self, offsets: impl IntoIterator<Item = usize>, options: UndoOptions) {
+        let indexes = offsets.into_iter().map(|offset| (self.log.len() + 1 + offset) as u64);
+        self.undo = Undo::new(&self.writer, indexes.collect(), options).map_err(expect_refusal);
     }
 
     /// Returns a database with the same log.
@@ -159,7 +163,7 @@ impl Database {
         undo.list_skipped_rows(&mut add_row).unwrap();
         Ok(Plan {
             entry: Entry::Undo {
-                undone: report.entry,
+                undone: report.list_undone_indexes(),
                 script,
             },
             report,
@@ -167,7 +171,7 @@ impl Database {
         })
     }
 
-    /// Applies the script, and returns the new IDs and the raced rows.
+    /// Applies the script, and returns the new IDs, the raced rows and the rows that it has skipped.
     fn commit(&mut self, plan: &mut Plan) -> Result<Vec<UndoDetail>, String> {
         if let Ok(undo) = &mut self.undo {
             undo.check_races(&mut self.writer).unwrap();

@@ -8,29 +8,28 @@ use std::collections::BTreeSet;
 use crate::error::Error;
 use crate::row_changes::TableWrite;
 use crate::transfer::table_restore::schema::{ObjectKind, SchemaObject, contains_name};
-use crate::transfer::undo::history::refuse;
+use crate::transfer::undo::history::{UndoneEntry, refuse};
 use crate::transfer::undo::row::Operation;
-use crate::transfer::undo::schema::Schema;
+use crate::transfer::undo::schema::{Schema, Table};
 use crate::transfer::undo::script::Target;
 use crate::write::writer::DatabaseWriter;
 
 pub(super) struct TriggerRules<'a> {
     pub schema: &'a Schema,
     pub excepted: &'a [String],
-    /// The writes in the statements of the entry to undo.
-    pub entry_writes: &'a BTreeSet<TableWrite>,
+    pub undone: &'a [UndoneEntry],
 }
 
 impl TriggerRules<'_> {
     /// Refuses an entry that wrote a virtual table other than through the trigger of an ordinary table.
-    pub fn check_direct_writes(&self) -> Result<(), Error> {
-        for TableWrite { table, trigger } in self.entry_writes {
+    pub fn check_direct_writes(&self, index: u64, writes: &BTreeSet<TableWrite>) -> Result<(), Error> {
+        for TableWrite { table, trigger } in writes {
             let trigger = trigger
                 .as_ref()
                 .and_then(|name| self.schema.find_object(ObjectKind::Trigger, name));
             let owner = trigger.and_then(|trigger| self.schema.find_table(&trigger.table));
             if self.needs_triggers(table) && owner.is_none() {
-                return refuse_virtual("it wrote directly to", table);
+                return refuse_virtual(&format!("entry {index} wrote directly to"), table);
             }
         }
         Ok(())
@@ -45,14 +44,10 @@ impl TriggerRules<'_> {
         for operation in target.operations.clone() {
             let writes = writer.list_writes(&format_probe(target, operation))?;
             let writes = writes.or_else(|error| refuse(format!("a trigger does not compile: {}", error.message)))?;
-            let mut written_by_entry = BTreeSet::new();
+            let written_by_entries = self.list_written_by_entries(target.table, operation)?;
             let mut written_by_undo = BTreeSet::new();
             for trigger in &triggers {
-                let event = find_event(trigger);
-                if event == Some(find_opposite(operation)) {
-                    written_by_entry.extend(self.list_virtual_tables(trigger, self.entry_writes)?);
-                }
-                if event != Some(operation) || list_tables(trigger, &writes).is_empty() {
+                if find_event(trigger) != Some(operation) || list_tables(trigger, &writes).is_empty() {
                     continue;
                 }
                 let virtual_tables = self.list_virtual_tables(trigger, &writes)?;
@@ -75,7 +70,9 @@ impl TriggerRules<'_> {
                     .iter()
                     .find(|table| is_one_way(&triggers, &writes, table))
             } else {
-                written_by_entry.symmetric_difference(&written_by_undo).next()
+                written_by_entries
+                    .iter()
+                    .find_map(|written| written.symmetric_difference(&written_by_undo).next())
             };
             if let Some(table) = unrestored {
                 let problem = format!("the triggers of {} would not restore", target.table.name);
@@ -83,6 +80,27 @@ impl TriggerRules<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Returns the virtual tables that the triggers of `table` wrote in each entry whose changes `operation` reverts. The
+    /// entries can differ, e.g. because REPLACE deletes a row without running the triggers.
+    fn list_written_by_entries(&self, table: &Table, operation: Operation) -> Result<Vec<BTreeSet<&str>>, Error> {
+        let mut triggers = self.schema.list_triggers(table);
+        triggers.retain(|trigger| find_event(trigger) == Some(find_opposite(operation)));
+        let mut written_by_entries = Vec::new();
+        for UndoneEntry { writes, inverses, .. } in self.undone {
+            if inverses
+                .get(&table.name)
+                .is_some_and(|operations| operations.contains(&operation))
+            {
+                let mut written = BTreeSet::new();
+                for trigger in &triggers {
+                    written.extend(self.list_virtual_tables(trigger, writes)?);
+                }
+                written_by_entries.push(written);
+            }
+        }
+        Ok(written_by_entries)
     }
 
     /// Makes the script omit OR IGNORE, which would also override the REPLACE in a running trigger.

@@ -1,23 +1,29 @@
 //! Lets an [`Undo`] observe the entries of a replay.
 
+use std::collections::BTreeSet;
 use std::slice;
 
 use apply::{Applier, Entry};
 use protocol::entry::{CommandAction, LoadFormat};
-use protocol::request::WriteReply;
+use protocol::request::{WriteReply, WriteRequest};
 use sqlite::transfer::undo::{EntryEffect, Undo, UndoOptions};
 use sqlite::{DatabaseWriter, Error};
 
-/// Maximum number of characters of the entry's SQL in a preview.
-const SQL_CHARACTERS_MAX: usize = 1000;
+/// What lets an operator recognize a selected entry.
+pub struct EntryLabel {
+    /// When the entry was proposed, in microseconds since the Unix epoch, or `None` if it is not a write.
+    pub time_us: Option<i64>,
+    /// The start of the entry's SQL.
+    pub sql: String,
+}
 
 /// The undo that a replay prepares.
 pub(super) struct UndoObserver {
-    /// The index of the entry to undo.
-    pub index: u64,
+    /// The indexes of the entries to undo.
+    pub selected: BTreeSet<u64>,
+    pub labels: Vec<EntryLabel>,
     options: UndoOptions,
-    sql: String,
-    /// `None` until the replay has applied that entry.
+    /// `None` until the replay has reached the first selected entry.
     undo: Option<Undo>,
 }
 
@@ -27,87 +33,69 @@ pub struct ReplayedUndo<'r> {
     pub undo: &'r mut Undo,
     /// The replayed database.
     pub writer: &'r mut DatabaseWriter,
-    /// The start of the SQL of the entry to undo.
-    pub sql: &'r str,
+    /// One label for each selected entry, oldest first.
+    pub labels: &'r [EntryLabel],
 }
 
 impl UndoObserver {
-    pub(super) fn new(index: u64, options: UndoOptions) -> Self {
+    pub(super) fn new(selected: BTreeSet<u64>, options: UndoOptions) -> Self {
         Self {
-            index,
+            selected,
+            labels: Vec::new(),
             options,
-            sql: String::new(),
             undo: None,
         }
     }
 
-    /// Returns `None` until the entry to undo has been applied.
+    /// Returns `None` until the first selected entry has been applied.
     pub(super) fn borrow_with<'r>(&'r mut self, writer: &'r mut DatabaseWriter) -> Option<ReplayedUndo<'r>> {
         Some(ReplayedUndo {
             undo: self.undo.as_mut()?,
             writer,
-            sql: &self.sql,
+            labels: &self.labels,
         })
-    }
-
-    pub(super) fn set_sql(&mut self, sql: String) {
-        self.sql = match sql.char_indices().nth(SQL_CHARACTERS_MAX) {
-            Some((end, _)) => format!("{}...", &sql[..end]),
-            None => sql,
-        };
     }
 
     /// Applies `entry` in its own transaction, so that the undo sees its changes and the schema right after it.
     pub(super) fn apply_entry(&mut self, applier: &mut Applier, entry: &Entry) -> Result<(), Error> {
-        self.prepare_entry(applier.writer_mut(), entry)?;
-        let replies = applier.apply(slice::from_ref(entry))?;
-        self.add_entry(applier.database().writer(), entry, &replies[0])
-    }
-
-    fn prepare_entry(&mut self, writer: &mut DatabaseWriter, entry: &Entry) -> Result<(), Error> {
-        if let (Some(undo), Some(CommandAction::Load(load))) = (&mut self.undo, entry.action())
-            && load.undo.is_some_and(|record| record.undone_index == self.index)
-        {
-            undo.check_races(writer)?;
-        }
-        if entry.position.index >= self.index {
-            Undo::prepare_entry(writer);
-        }
-        Ok(())
-    }
-
-    fn add_entry(&mut self, writer: &DatabaseWriter, entry: &Entry, reply: &WriteReply) -> Result<(), Error> {
         let index = entry.position.index;
-        let effect = find_effect(entry, reply);
-        if let Some(undo) = &mut self.undo {
-            return undo.add_entry(writer, index, effect);
+        if self.selected.first() == Some(&index) {
+            self.undo = Some(Undo::new(
+                applier.writer_mut(),
+                self.selected.clone(),
+                self.options.clone(),
+            )?);
         }
-        if index != self.index {
-            return Ok(());
-        }
-        if let Some(CommandAction::Write(write)) = entry.action()
-            && write
-                .statements
-                .iter()
-                .filter(|statement| statement.begins_queued_request)
-                .count()
-                > 1
+        let Some(undo) = &mut self.undo else {
+            return applier.apply(slice::from_ref(entry)).map(drop);
+        };
+        if let Some(CommandAction::Load(load)) = entry.action()
+            && let Some(record) = &load.undo
+            && undo.reverts(&record.undone_indexes)
         {
-            let reason = "it contains several queued requests, which can belong to other clients";
-            return Err(Error::UndoRefused(reason.to_owned()));
+            undo.check_races(applier.writer_mut())?;
         }
-        self.undo = Some(Undo::begin(writer, index, effect, self.options.clone())?);
-        Ok(())
+        undo.prepare_entry(applier.writer_mut(), index)?;
+        let replies = applier.apply(slice::from_ref(entry))?;
+        undo.add_entry(applier.database().writer(), index, &find_effect(entry, &replies[0]))
     }
+}
+
+fn count_queued_requests(write: &WriteRequest) -> usize {
+    let statements = write.statements.iter();
+    statements.filter(|statement| statement.begins_queued_request).count()
 }
 
 fn find_effect(entry: &Entry, reply: &WriteReply) -> EntryEffect {
     match entry.action() {
+        Some(CommandAction::Write(write)) if DatabaseWriter::runs_outside_transaction(write) && !reply.has_error() => {
+            EntryEffect::Vacuum
+        }
+        Some(CommandAction::Write(write)) if count_queued_requests(write) > 1 => EntryEffect::QueuedBatch,
         _ if reply.has_error() => EntryEffect::Ordinary,
-        Some(CommandAction::Write(write)) if DatabaseWriter::runs_outside_transaction(write) => EntryEffect::Vacuum,
-        Some(CommandAction::Load(load)) => match (load.form(), load.undo) {
+        Some(CommandAction::Load(load)) => match (load.form(), &load.undo) {
             (LoadFormat::File | LoadFormat::Restore | LoadFormat::Boot, _) => EntryEffect::Replacement,
-            (LoadFormat::Tables, Some(record)) => EntryEffect::Undo(record.undone_index),
+            (LoadFormat::Tables, Some(record)) => EntryEffect::Undo(record.undone_indexes.clone()),
             (LoadFormat::Tables | LoadFormat::Sql | LoadFormat::Cancel, _) => EntryEffect::Ordinary,
         },
         _ => EntryEffect::Ordinary,

@@ -11,12 +11,17 @@ const TICKETS: &str = "
     INSERT INTO t VALUES(1, 'a', 5, 9), (2, 'b', 5, 9), (3, 'c', 5, 9);
     INSERT INTO c VALUES(2, 'of b'), (3, 'of c');
     CREATE VIRTUAL TABLE f USING fts5(name);";
-const SELECT_COMMENTS: &str = "SELECT id || name || ' ' || body FROM t JOIN c ON t=id ORDER BY id";
-const DELETE: &str = "DELETE FROM t WHERE id=3";
-const INSERT: &str = "INSERT INTO t(name) VALUES('new')";
+pub(super) const SELECT_COMMENTS: &str = "SELECT id || name || ' ' || body FROM t JOIN c ON t=id ORDER BY id";
+pub(super) const DELETE: &str = "DELETE FROM t WHERE id=3";
+pub(super) const INSERT: &str = "INSERT INTO t(name) VALUES('new')";
 
 /// Applies `setup` after [`TICKETS`], and then `entries`, of which the first is to be undone.
 fn start(setup: &str, entries: &[&str], flags: &str) -> Database {
+    start_selected(setup, entries, &[0], flags)
+}
+
+/// Like [`start`], but the entries at the positions `selected` are to be undone.
+pub(super) fn start_selected(setup: &str, entries: &[&str], selected: &[usize], flags: &str) -> Database {
     let options = UndoOptions {
         assigns_new_ids: flags.contains("--new-ids"),
         skips_conflicts: flags.contains("--skip-conflicts"),
@@ -24,21 +29,21 @@ fn start(setup: &str, entries: &[&str], flags: &str) -> Database {
     };
     let mut database = Database::new("UTF-8");
     database.execute(&format!("{TICKETS}{setup}")).unwrap();
-    database.cause_accident(entries[0], options).unwrap();
-    for sql in &entries[1..] {
+    database.select(selected.iter().copied(), options);
+    for sql in entries {
         database.execute(sql).unwrap();
     }
     database
 }
 
 #[track_caller]
-fn assert_refused(mut database: Database, text: &str) {
+pub(super) fn assert_refused(mut database: Database, text: &str) {
     let reason = database.plan().err().unwrap_or_default();
     assert!(reason.contains(text), "expected {text:?} in {reason:?}");
 }
 
 #[track_caller]
-fn assert_undone(mut database: Database, query: &str, expected: &[&str]) {
+pub(super) fn assert_undone(mut database: Database, query: &str, expected: &[&str]) {
     let mut plan = database.plan().unwrap();
     database.commit(&mut plan).unwrap();
     assert_eq!(database.query(query), expected);
@@ -82,7 +87,10 @@ fn uncertain_entries_are_refused_whatever_the_flags() {
     check(&["UPDATE t SET low=low"], "changed no rows");
     check(&["DELETE FROM c; INSERT INTO f VALUES('x')"], "add --except f");
     check(&["DELETE FROM c", "ALTER TABLE t ADD x"], "replaced table t");
-    check(&[DELETE, "CREATE INDEX i ON c(t)", "DROP INDEX i"], "replaced table c");
+    check(
+        &[DELETE, "CREATE UNIQUE INDEX i ON c(t)", "DROP INDEX i"],
+        "replaced table c",
+    );
     check(
         &[
             DELETE,
@@ -103,6 +111,7 @@ fn unrelated_schema_changes_do_not_count() {
     let entries = [
         DELETE,
         "ANALYZE",
+        "CREATE INDEX i ON c(t)",
         "CREATE TABLE t_old AS SELECT * FROM t",
         "DROP TABLE t_old",
         "VACUUM",
@@ -231,8 +240,9 @@ fn writes_after_planning_abort_the_script_or_are_reported() {
         database.commit(&mut plan)
     };
     assert_eq!(race(INSERT), Ok(Vec::new()));
+    assert_eq!(race("create /* plain */ index i on c(t)"), Ok(Vec::new()));
     for sql in [DELETE, "ALTER TABLE t ADD x"] {
-        assert!(race(sql).unwrap_err().contains("concurrent write"), "{sql}");
+        assert!(race(sql).unwrap_err().contains("pause writes to t,"), "{sql}");
     }
     let details = race(&format!("{DELETE}; {INSERT}")).unwrap();
     let [UndoDetail::Raced(row)] = &details[..] else {
@@ -321,4 +331,131 @@ fn undo_that_skips_every_row_is_refused() {
         start("", &[DELETE, INSERT], "--skip-conflicts"),
         "every row would be skipped",
     );
+}
+
+#[test]
+fn rows_that_are_edited_after_planning_are_skipped_inside_the_write() {
+    let edits = format!("UPDATE t SET high=7 WHERE id=2; {DELETE}");
+    let mut database = start("", &["UPDATE t SET low=0, high=1"], "--skip-conflicts");
+    let mut plan = database.plan().unwrap();
+    database.execute(&edits).unwrap();
+    let details = database.commit(&mut plan).unwrap();
+    let [UndoDetail::Skipped(edited), UndoDetail::Skipped(deleted)] = &details[..] else {
+        panic!("{details:?}")
+    };
+    assert!(edited.kept_columns.is_empty());
+    assert_eq!(deleted.kind, ConflictKind::DeletedSince);
+    assert_eq!(database.query("SELECT low || high FROM t"), ["59", "07"]);
+    assert_eq!(
+        (plan.report.tables[0].rows_updated, plan.report.conflicts.len()),
+        (1, 2)
+    );
+    assert_eq!(plan.report.warnings, ["the conflicts are skipped"]);
+
+    for (accident, flags, race, table) in [
+        ("UPDATE t SET low=0, high=1", "", edits.as_str(), "t"),
+        (
+            "UPDATE c SET t=1, body=''",
+            "--skip-conflicts",
+            "UPDATE c SET body='x'",
+            "c",
+        ),
+        (INSERT, "--skip-conflicts", "INSERT INTO c VALUES(4, '')", "c"),
+    ] {
+        let mut database = start("", &[accident], flags);
+        let mut plan = database.plan().unwrap();
+        database.execute(race).unwrap();
+        let error = database.commit(&mut plan).unwrap_err();
+        assert!(error.contains(&format!("pause writes to {table},")), "{error}");
+    }
+}
+
+#[test]
+fn orphan_returns_unless_a_row_has_taken_its_key() {
+    let setup = "PRAGMA foreign_keys=OFF; INSERT INTO c VALUES(4, 'orphan')";
+    for accident in ["DELETE FROM c", "UPDATE c SET t=1"] {
+        assert_undone(start(setup, &[accident], ""), "SELECT t FROM c", &["2", "3", "4"]);
+    }
+    let conflict = "1 row in c with a missing or replaced parent";
+    assert_refused(start(setup, &["DELETE FROM c", INSERT], ""), conflict);
+    let entries = ["DELETE FROM c", INSERT, "DELETE FROM t WHERE id=4"];
+    assert_refused(start_selected(setup, &entries, &[0, 2], ""), conflict);
+    // The new ID of ticket 3 is 4.
+    let accident = format!("DELETE FROM c; {DELETE}");
+    assert_refused(start(setup, &[&accident, INSERT], "--new-ids"), conflict);
+    let mut database = start(setup, &["DELETE FROM c"], "");
+    let mut plan = database.plan().unwrap();
+    database.execute(INSERT).unwrap();
+    assert!(database.commit(&mut plan).unwrap_err().contains("concurrent write"));
+}
+
+#[test]
+fn data_migration_remains_recorded() {
+    let record = "CREATE TABLE IF NOT EXISTS quorlite_migrations(name); INSERT INTO quorlite_migrations VALUES(1)";
+    let migration = format!("{record}; UPDATE t SET low=0");
+    let query = "SELECT min(low) FROM t UNION ALL SELECT count(*) FROM quorlite_migrations";
+    for (setup, count) in [("", "1"), (record, "2")] {
+        let report = start(setup, &[&migration], "").plan().unwrap().report;
+        assert!(report.notes[0].contains("quorlite_migrations is left alone"));
+        assert_undone(start(setup, &[&migration], ""), query, &["5", count]);
+    }
+    assert_undone(
+        start(record, &["DELETE FROM quorlite_migrations"], ""),
+        query,
+        &["5", "1"],
+    );
+    assert_refused(
+        start("", &[&format!("{migration}; CREATE TABLE IF NOT EXISTS n(x)")], ""),
+        "DDL",
+    );
+}
+
+#[test]
+fn changed_ids_that_no_foreign_key_follows_are_reported() {
+    let setup = "CREATE TABLE u(id INTEGER PRIMARY KEY, v); INSERT INTO u VALUES(1, 1)";
+    let entries = [
+        "DELETE FROM u; DELETE FROM c",
+        "INSERT INTO u VALUES(1, 2); INSERT INTO c VALUES(1, '')",
+    ];
+    let preview = start(setup, &entries, "--new-ids").plan().unwrap().report;
+    let mut database = start(setup, &entries[..1], "--new-ids");
+    let mut plan = database.plan().unwrap();
+    assert!(plan.report.warnings.is_empty());
+    database.execute(entries[1]).unwrap();
+    database.commit(&mut plan).unwrap();
+    for report in [preview, plan.report] {
+        assert!(report.warnings[0].contains("no foreign key references the IDs of u"));
+        assert!(report.notes.concat().contains("rows in c get new hidden row IDs"));
+    }
+    assert!(
+        start("", &[DELETE, INSERT], "--new-ids")
+            .plan()
+            .unwrap()
+            .report
+            .warnings
+            .is_empty()
+    );
+}
+
+#[test]
+fn copy_is_advised_only_if_it_helps() {
+    for (sql, flags, helps) in [
+        ("DELETE FROM c; ALTER TABLE c ADD x", "", true),
+        ("DELETE FROM c WHERE 0", "", false),
+        (DELETE, "--except typo", false),
+    ] {
+        let reason = start("", &[sql], flags).plan().err().unwrap();
+        assert_eq!(reason.contains("--before 2 --suffix"), helps, "{reason}");
+    }
+}
+
+#[test]
+fn preview_shows_three_rows_with_short_values() {
+    let setup = "INSERT INTO t VALUES(4, 'd', 5, 9)";
+    let report = start(setup, &["UPDATE t SET high=printf('%.99c', 'é')"], "")
+        .plan()
+        .unwrap()
+        .report;
+    let expected = [1, 2, 3].map(|id| format!("update id={id}: high='{}... -> 9", "é".repeat(36)));
+    assert_eq!(report.tables[0].samples, expected);
 }

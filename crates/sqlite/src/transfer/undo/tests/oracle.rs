@@ -1,12 +1,13 @@
 //! Undoes entries in random schemas and histories.
 //!
 //! Each row has a permanent `uid`, which means nothing to the undo. Snapshots are keyed by it, and resolve references to
-//! the parent's `uid`. The result must be the present with the entry's differences reversed, except for reported
-//! conflicts, and no cell that a later entry changed may be overwritten.
+//! the parent's `uid`. The result must be the present with the differences of the selected entries reversed, except for
+//! reported conflicts. No cell that a later entry changed may be overwritten, and a row that another entry changed between
+//! two selected changes must be skipped.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use common::responses::undo::{ConflictRow, UndoDetail};
+use common::responses::undo::{ConflictKind, ConflictRow, UndoDetail};
 use protocol::rows::CellRef;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -35,6 +36,8 @@ const SELECT_TRIGGERS: &str = "SELECT sql FROM sqlite_schema WHERE type='trigger
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Omission {
     LaterWrites,
+    /// The undo does not see the updates between the selected entries, and merges across them.
+    UpdatesInBetween,
     Repointing,
     Suspension,
 }
@@ -44,11 +47,28 @@ enum Outcome {
     Undone,
     UndoneWithNewIds,
     UndoneAfterAnotherUndo,
+    UndoneTogether,
     ConflictsSkipped,
+    ChangeInBetweenSkipped,
+    ReassignedKeySkipped,
+    RaceSkipped,
     RaceReported,
     RaceAborted,
     RefusedForConflicts,
+    RefusedForEntryInBetween,
     RefusedOutright,
+}
+
+/// An entry from the first selected entry to the last.
+#[derive(Clone, Copy, PartialEq)]
+enum Step {
+    Accident,
+    /// A selected entry that changes nothing.
+    EmptyAccident,
+    Traffic,
+    Analysis,
+    /// A statement that prevents the undo if selected changes precede and follow it.
+    Obstacle(&'static str),
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -103,10 +123,19 @@ struct Case {
     last_uid: u64,
     database: Database,
     tables: Vec<Table>,
-    /// The states before the accident, after it, and after each later entry that was not undone.
+    /// The states before the accident, and after each entry that was not undone.
     states: Vec<Snapshot>,
+    /// The positions in `states` that selected entries have produced.
+    selected: BTreeSet<usize>,
+    /// The table of the last large write, which other writes prefer.
+    busy_table: Option<Table>,
     options: UndoOptions,
     enforces_foreign_keys: bool,
+}
+
+/// Returns whether the seed concentrates updates on one table, so that conflicts are the normal case.
+fn is_contended(seed: u64) -> bool {
+    seed % 7 == 6
 }
 
 fn ensure(condition: bool, problem: impl Into<String>) -> Result<(), String> {
@@ -123,6 +152,8 @@ impl Case {
             database: Database::new(if seed % 10 == 9 { "UTF-16be" } else { "UTF-8" }),
             tables: Vec::new(),
             states: Vec::new(),
+            selected: BTreeSet::new(),
+            busy_table: None,
             options: UndoOptions::default(),
             enforces_foreign_keys: true,
         };
@@ -137,12 +168,17 @@ impl Case {
                 case.database.execute(&sql).ok();
             }
         }
+        let Table { number, key, .. } = case.choose_target();
+        if !matches!(key, Key::Shared | Key::Pair) && case.chance(30) {
+            let create_orphans = format!("PRAGMA foreign_keys=OFF; UPDATE t{number} SET p=-1 WHERE uid%3=0");
+            case.database.execute(&create_orphans).unwrap();
+        }
         let sql = case.generate_small_write(&['d']);
         case.write(&sql);
         case.enforces_foreign_keys = case.chance(85);
         case.options = UndoOptions {
             assigns_new_ids: case.chance(70),
-            skips_conflicts: case.chance(50),
+            skips_conflicts: case.chance(50) || is_contended(seed),
             excepted: Vec::from_iter(case.chance(50).then(|| "audit".to_owned())),
         };
         case
@@ -302,6 +338,12 @@ impl Case {
     }
 
     fn generate_statement(&mut self, table: Table, operation: char, condition: &str) -> String {
+        let prefers_updates = is_contended(self.seed) && self.busy_table.is_some();
+        let operation = if prefers_updates && self.chance(70) {
+            'u'
+        } else {
+            operation
+        };
         let name = format!("t{}", table.number);
         let order = if self.chance(50) {
             "-uid".to_owned()
@@ -345,8 +387,42 @@ impl Case {
         }
     }
 
+    fn choose_target(&mut self) -> Table {
+        match self.busy_table.filter(|_| self.chance(40) || is_contended(self.seed)) {
+            Some(table) => table,
+            None => self.choose(&self.tables.clone()),
+        }
+    }
+
+    fn generate_steps(&mut self) -> Vec<Step> {
+        let mut steps = vec![Step::Accident];
+        for _ in 0..self.choose(&[0, 0, 1, 1, 2, 4]) {
+            steps.extend(vec![Step::Traffic; self.choose(&[0, 1, 3, 6])]);
+            match self.draw(40) {
+                0 => steps.push(Step::Obstacle("VACUUM")),
+                1 => steps.push(Step::Obstacle("CREATE TABLE other(x); DROP TABLE other")),
+                2..6 => steps.push(Step::Analysis),
+                6..10 => steps.push(Step::EmptyAccident),
+                _ => {}
+            }
+            steps.push(Step::Accident);
+        }
+        steps
+    }
+
+    fn generate_accident(&mut self) -> String {
+        let mut accident = vec![format!("PRAGMA foreign_keys={}", self.enforces_foreign_keys)];
+        let count = if self.enforces_foreign_keys {
+            self.choose(&[1, 1, 1, 3])
+        } else {
+            1
+        };
+        accident.extend((0..count).map(|_| self.generate_large_write()));
+        accident.join(";")
+    }
+
     fn generate_small_write(&mut self, operations: &[char]) -> String {
-        let table = self.choose(&self.tables.clone());
+        let table = self.choose_target();
         let conditions = [
             format!("uid=(SELECT max(uid) FROM t{})", table.number),
             format!("uid%7={}", self.draw(7)),
@@ -356,7 +432,8 @@ impl Case {
     }
 
     fn generate_large_write(&mut self) -> String {
-        let table = self.choose(&self.tables.clone());
+        let table = self.choose_target();
+        self.busy_table = Some(table);
         let newer_half = format!("uid>=(SELECT avg(uid) FROM t{})", table.number);
         let condition = self.choose(&["1", "uid%2", &newer_half]);
         let operation = self.choose(&['d', 'd', 'd', 'u', 'u', 'i']);
@@ -367,17 +444,9 @@ impl Case {
 /// Runs and checks the undo.
 impl Case {
     fn run(&mut self, omission: Option<Omission>) -> Result<Outcome, String> {
-        let mut accident = vec![format!("PRAGMA foreign_keys={}", self.enforces_foreign_keys)];
-        let count = if self.enforces_foreign_keys {
-            self.choose(&[1, 1, 1, 3])
-        } else {
-            1
-        };
-        accident.extend((0..count).map(|_| self.generate_large_write()));
-        self.database
-            .cause_accident(&accident.join(";"), self.options.clone())
-            .ok();
-        self.states.push(self.take_snapshot(self.states.last()));
+        let steps = self.generate_steps();
+        self.run_steps(&steps, omission)?;
+        let has_obstacle = steps.iter().any(|step| matches!(step, Step::Obstacle(_)));
         let count = self.choose(&[0, 2, 5, 12]);
         self.send_traffic(count, omission);
         let has_other_undo = self.chance(15) && self.undo_another_accident();
@@ -388,6 +457,7 @@ impl Case {
         let outcome = match self.database.plan() {
             Ok(plan) => self.commit(plan, omission)?,
             Err(reason) if reason.contains("because of conflicts") => Outcome::RefusedForConflicts,
+            Err(reason) if has_obstacle && reason.contains("between the selected") => Outcome::RefusedForEntryInBetween,
             Err(reason) => {
                 let expected = [
                     "changed no rows",
@@ -399,7 +469,7 @@ impl Case {
                 Outcome::RefusedOutright
             }
         };
-        if let Outcome::RaceAborted | Outcome::RefusedForConflicts | Outcome::RefusedOutright = outcome {
+        if outcome >= Outcome::RaceAborted {
             ensure(self.is_unchanged(), "a refusal changed rows")?;
         }
         ensure(self.database.query(SELECT_TRIGGERS) == triggers, "the triggers differ")?;
@@ -408,6 +478,52 @@ impl Case {
         } else {
             outcome
         })
+    }
+
+    fn run_steps(&mut self, steps: &[Step], omission: Option<Omission>) -> Result<(), String> {
+        let is_selected = |offset: &usize| matches!(steps[*offset], Step::Accident | Step::EmptyAccident);
+        self.database
+            .select((0..steps.len()).filter(is_selected), self.options.clone());
+        let mut has_changes = false;
+        let mut is_obstructed = false;
+        for step in steps {
+            match step {
+                Step::Accident => {
+                    let position = self.states.len();
+                    self.selected.insert(position);
+                    let sql = self.generate_accident();
+                    self.write(&sql);
+                    if self.states[position] != self.states[position - 1] {
+                        has_changes = true;
+                        ensure(!is_obstructed || self.database.undo.is_err(), "ignored an obstacle")?;
+                    }
+                }
+                Step::EmptyAccident => self.write("CREATE TABLE IF NOT EXISTS t0(x); UPDATE t0 SET c0=c0"),
+                Step::Traffic => {
+                    let sql = self.generate_small_write(&['i', 'i', 'i', 'u', 'u', 'd']);
+                    if omission == Some(Omission::UpdatesInBetween) && sql.starts_with("UPDATE") {
+                        self.write_unobserved(&sql);
+                    } else {
+                        self.write(&sql);
+                    }
+                }
+                Step::Analysis => {
+                    self.database.apply(Entry::Analysis("ANALYZE t0".to_owned()))?;
+                }
+                Step::Obstacle(sql) => {
+                    self.database.execute(sql)?;
+                    is_obstructed = has_changes;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn write_unobserved(&mut self, sql: &str) {
+        let undo = std::mem::replace(&mut self.database.undo, Err(String::new()));
+        self.database.writer.set_change_capture(false);
+        self.write(sql);
+        self.database.undo = undo;
     }
 
     fn write(&mut self, sql: &str) {
@@ -419,10 +535,7 @@ impl Case {
         for _ in 0..count {
             let sql = self.generate_small_write(&['i', 'i', 'i', 'u', 'u', 'd']);
             if omission == Some(Omission::LaterWrites) {
-                let undo = std::mem::replace(&mut self.database.undo, Err(String::new()));
-                self.database.writer.set_change_capture(false);
-                self.write(&sql);
-                self.database.undo = undo;
+                self.write_unobserved(&sql);
             } else {
                 self.write(&sql);
             }
@@ -431,27 +544,32 @@ impl Case {
 
     /// Applies a second accident and its complete undo, neither of which counts as a later write.
     fn undo_another_accident(&mut self) -> bool {
-        let sql = self.generate_large_write();
+        let writes = Vec::from_iter((0..=self.draw(2)).map(|_| self.generate_large_write()));
         let mut copy = self.database.replay();
-        copy.cause_accident(&sql, UndoOptions::default()).ok();
+        copy.select(0..writes.len(), UndoOptions::default());
+        for sql in &writes {
+            copy.execute(sql).ok();
+        }
         let Ok(plan) = copy.plan() else { return false };
-        self.database.execute(&sql).unwrap();
+        for sql in &writes {
+            self.database.execute(sql).ok();
+        }
         self.database.apply(plan.entry).unwrap();
         assert!(
             self.is_unchanged(),
-            "seed {}: the undo of {sql} is incomplete",
+            "seed {}: the undo of {writes:?} is incomplete",
             self.seed
         );
         true
     }
 
     fn commit(&mut self, mut plan: Plan, omission: Option<Omission>) -> Result<Outcome, String> {
-        let count = self.choose(&[0, 0, 3]);
+        let count = self.choose(&[0, 0, 3, 6]);
         self.send_traffic(count, omission);
         match omission {
             Some(Omission::Repointing) => omit_statements(&mut plan, &["p.moved"]),
             Some(Omission::Suspension) => omit_statements(&mut plan, &["DROP TRIGGER", "CREATE TRIGGER"]),
-            Some(Omission::LaterWrites) | None => {}
+            Some(Omission::LaterWrites | Omission::UpdatesInBetween) | None => {}
         }
         let present = self.take_snapshot(None);
         let had_valid_counters = self.has_valid_counters();
@@ -468,37 +586,89 @@ impl Case {
         if details.iter().any(|detail| matches!(detail, UndoDetail::Raced(_))) {
             return Ok(Outcome::RaceReported);
         }
+        let planned_skips = plan.skipped.len();
+        for detail in &details {
+            if let UndoDetail::Skipped(row) = detail {
+                ensure(self.options.skips_conflicts, "skipped a row without the flag")?;
+                plan.skipped.push(row.clone());
+            }
+        }
         self.compare_rows(&self.compute_expected(&plan.skipped)?, &present, &details)?;
         for Table { number, .. } in self.tables.iter().filter(|table| table.has_index) {
             self.database.execute(&format!(
                 "INSERT INTO f{number}(f{number}, rank) VALUES('integrity-check', 1)"
             ))?;
         }
+        self.check_counts(&plan)?;
         if !plan.skipped.is_empty() {
-            return Ok(Outcome::ConflictsSkipped);
+            ensure(!plan.report.warnings.is_empty(), "skipped rows without a warning")?;
+            let has_kind = |kind| plan.skipped.iter().any(|row| row.kind == kind);
+            return Ok(if plan.skipped.len() > planned_skips {
+                Outcome::RaceSkipped
+            } else if has_kind(ConflictKind::ChangedInBetween) {
+                Outcome::ChangeInBetweenSkipped
+            } else if has_kind(ConflictKind::ReassignedKey) {
+                Outcome::ReassignedKeySkipped
+            } else {
+                Outcome::ConflictsSkipped
+            });
         }
         ensure(
             self.has_valid_counters() || !had_valid_counters || !self.enforces_foreign_keys,
             "wrong counter",
         )?;
-        Ok(if details.is_empty() {
+        Ok(if plan.report.list_undone_indexes().len() > 1 {
+            Outcome::UndoneTogether
+        } else if details.is_empty() {
             Outcome::Undone
         } else {
             Outcome::UndoneWithNewIds
         })
     }
 
-    fn compute_expected(&self, skipped: &[ConflictRow]) -> Result<Snapshot, String> {
-        let (before, after, later) = (&self.states[0], &self.states[1], &self.states[2..]);
-        let mut expected = self.states.last().unwrap().clone();
-        for row @ (table, uid) in BTreeSet::from_iter(before.keys().chain(after.keys())) {
-            let conflict = skipped
-                .iter()
-                .find(|conflict| conflict.before.get("uid").or(conflict.after.get("uid")) == Some(uid));
-            let is_skipped = conflict.is_some_and(|conflict| conflict.kept_columns.is_empty());
-            if before.get(row) == after.get(row) || is_skipped || self.options.excepted.contains(table) {
+    fn check_counts(&self, plan: &Plan) -> Result<(), String> {
+        let present = self.states.last().unwrap();
+        let mut updated = self.take_snapshot(Some(present));
+        updated.retain(|row, cells| present.get(row).is_some_and(|old| old != cells));
+        let reported: u64 = plan.report.tables.iter().map(|table| table.rows_updated).sum();
+        ensure(reported == updated.len() as u64, "wrong number of updated rows")
+    }
+
+    /// Returns the positions of the states before the first and after the last selected change of `row`. Fails if another
+    /// entry has changed the row in between. Consecutive changes that cancel out do not count.
+    fn find_span(&self, row: &(String, String)) -> Result<Option<(usize, usize)>, String> {
+        let mut span = None;
+        let mut has_later_change = false;
+        for position in 1..self.states.len() {
+            let cells = self.states[position].get(row);
+            if cells == self.states[position - 1].get(row) {
                 continue;
             }
+            if self.selected.contains(&position) {
+                ensure(!has_later_change, format!("merged across a write to {row:?}"))?;
+                let first = span.map_or(position - 1, |(first, _)| first);
+                span = (self.states[first].get(row) != cells).then_some((first, position));
+            } else {
+                has_later_change = span.is_some();
+            }
+        }
+        Ok(span)
+    }
+
+    fn compute_expected(&self, skipped: &[ConflictRow]) -> Result<Snapshot, String> {
+        let mut expected = self.states.last().unwrap().clone();
+        for row @ (table, uid) in BTreeSet::from_iter(self.states.iter().flat_map(Snapshot::keys)) {
+            let conflict = skipped
+                .iter()
+                .rfind(|conflict| conflict.before.get("uid").or(conflict.after.get("uid")) == Some(uid));
+            let is_skipped = conflict.is_some_and(|conflict| conflict.kept_columns.is_empty());
+            if is_skipped || self.options.excepted.contains(table) {
+                continue;
+            }
+            let Some((first, last)) = self.find_span(row)? else {
+                continue;
+            };
+            let (before, after, later) = (&self.states[first], &self.states[last], &self.states[last + 1..]);
             let Some(cells) = after.get(row) else {
                 expected.insert(row.clone(), before[row].clone());
                 continue;
@@ -532,6 +702,18 @@ impl Case {
     fn compare_rows(&self, expected: &Snapshot, present: &Snapshot, details: &[UndoDetail]) -> Result<(), String> {
         let actual = self.take_snapshot(None);
         ensure(actual.keys().eq(expected.keys()), "wrong rows")?;
+        let mut new_ids = BTreeSet::new();
+        for detail in details {
+            // A shared key is checked as a reference instead.
+            if let UndoDetail::NewId(id) = detail
+                && !self
+                    .tables
+                    .iter()
+                    .any(|table| table.key == Key::Shared && format!("t{}", table.number) == id.table)
+            {
+                new_ids.insert((&id.table, id.old.to_string(), id.new.to_string()));
+            }
+        }
         for (row @ (table, _), cells) in expected {
             for (column, wanted) in cells {
                 let found = &actual[row][column];
@@ -542,14 +724,8 @@ impl Case {
                             || is_orphan && present.get(row).is_some_and(|cells| cells[column] == *found)
                     }
                     (Cell::Value(old), Cell::Value(new)) if *column == "id" && !present.contains_key(row) => {
-                        let reported = details.iter().find_map(|detail| match detail {
-                            UndoDetail::NewId(id) if id.table == *table && id.old.to_string() == *old => Some(id.new),
-                            _ => None,
-                        });
-                        match reported {
-                            Some(id) => self.options.assigns_new_ids && id.to_string() == *new,
-                            None => old == new,
-                        }
+                        let is_reported = new_ids.remove(&(table, old.clone(), new.clone()));
+                        old == new || is_reported && self.options.assigns_new_ids
                     }
                     _ => wanted == found,
                 };
@@ -559,7 +735,7 @@ impl Case {
                 )?;
             }
         }
-        Ok(())
+        ensure(new_ids.is_empty(), "reported an ID that has not changed")
     }
 
     fn is_unchanged(&self) -> bool {
@@ -653,7 +829,7 @@ fn no_undo_is_silently_wrong() {
                 for entry in &case.database.log {
                     match entry {
                         Entry::Sql(sql) | Entry::Analysis(sql) => println!("seed {seed}: {sql}"),
-                        Entry::Undo { undone, .. } => println!("seed {seed}: undo of entry {undone}"),
+                        Entry::Undo { undone, .. } => println!("seed {seed}: undo of entries {undone:?}"),
                     }
                 }
             }
@@ -662,12 +838,29 @@ fn no_undo_is_silently_wrong() {
     println!("{counts:?}");
     assert!(failures.is_empty(), "{failures:#?}");
     let undone: u64 = counts.range(..Outcome::ConflictsSkipped).map(|(_, count)| count).sum();
-    assert!(undone * 5 >= seeds * 2, "too few entries were undone");
+    let ordinary_seeds = (0..seeds).filter(|seed| !is_contended(*seed)).count() as u64;
+    assert!(undone * 5 >= ordinary_seeds * 2, "too few entries were undone");
+    let situations = [
+        Outcome::UndoneTogether,
+        Outcome::ChangeInBetweenSkipped,
+        Outcome::ReassignedKeySkipped,
+        Outcome::RaceSkipped,
+        Outcome::RaceAborted,
+        Outcome::RefusedForEntryInBetween,
+    ];
+    for outcome in situations {
+        assert!(seeds < 400 || counts.contains_key(&outcome), "no seed has {outcome:?}");
+    }
 }
 
 #[test]
 fn oracle_notices_omitted_rules() {
-    for omission in [Omission::LaterWrites, Omission::Repointing, Omission::Suspension] {
+    for omission in [
+        Omission::LaterWrites,
+        Omission::UpdatesInBetween,
+        Omission::Repointing,
+        Omission::Suspension,
+    ] {
         let failure = (0..2000).find_map(|seed| Some((seed, Case::new(seed).run(Some(omission)).err()?)));
         let (seed, problem) = failure.unwrap_or_else(|| panic!("{omission:?} is not needed"));
         println!("without {omission:?}, seed {seed}: {problem}");
