@@ -21,12 +21,14 @@ use crate::transfer::undo::schema::Table;
 use crate::write::writer::DatabaseWriter;
 
 /// `undone` has one [`UndoRow`] per row that the selected entries changed. It has a `key` if the row exists after the last
-/// of them, and a `hash` if they deleted the row. `events` has the [`Event`]s. The transaction is never committed.
+/// of them, and a `hash` if they deleted the row. If they updated it first, `last_hash` covers the updated values.
+/// `events` has the [`Event`]s. The transaction is never committed.
 const CREATE_TABLES: &str = "BEGIN;
-    CREATE TABLE undone(n INTEGER PRIMARY KEY, tbl, key, hash, first_index, has_later_change, conflict, kept,
+    CREATE TABLE undone(n INTEGER PRIMARY KEY, tbl, key, hash, last_hash, first_index, has_later_change, conflict, kept,
                         has_twin DEFAULT 0, is_pinned DEFAULT 0, orphan_bits DEFAULT 0, race, change);
     CREATE INDEX undone_table ON undone(tbl);
     CREATE INDEX undone_key ON undone(tbl, key) WHERE key NOT NULL;
+    CREATE INDEX undone_last_hash ON undone(tbl, last_hash, has_twin) WHERE last_hash NOT NULL;
     CREATE TABLE events(entry, tbl, is_selected, change);
     CREATE INDEX events_table ON events(tbl, entry);
     CREATE TABLE checksums(entry INTEGER PRIMARY KEY, checksum);
@@ -80,9 +82,13 @@ impl Journal {
     /// Adds a change of the selected entry `index`, and merges it with the earlier selected changes to the same row. A row
     /// that is inserted with the key of a deleted row is another row.
     pub fn add_undone_change(&self, index: u64, table: &Table, change: RowChange) -> Result<(), Error> {
+        let mut last_hash = None;
         let row = match self.find_by_key(table, &change.before)? {
             Some(mut row) => {
                 self.execute("DELETE FROM undone WHERE n=?1", [row.number])?;
+                if change.inverse() == Operation::Insert {
+                    last_hash = Some(hash_visible_cells(table, &change.before));
+                }
                 row.add_selected_change(change);
                 row
             }
@@ -100,13 +106,14 @@ impl Journal {
             &table.name,
             encode_key(table, &change.after),
             (change.inverse() == Operation::Insert).then(|| hash_visible_cells(table, &change.before)),
+            last_hash,
             row.first_index as i64,
             row.has_later_change,
             row.conflict.map(|kind| kind as i64),
             encode_change(change),
         );
-        let sql = "INSERT INTO undone(tbl, key, hash, first_index, has_later_change, conflict, change) \
-                   VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7)";
+        let sql = "INSERT INTO undone(tbl, key, hash, last_hash, first_index, has_later_change, conflict, change) \
+                   VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)";
         self.execute(sql, values).map(drop)
     }
 
@@ -153,12 +160,13 @@ impl Journal {
         self.find_row("tbl=?1 AND key=?2", (&table.name, encode_key(table, cells)))
     }
 
-    /// Returns a deleted row that equals `cells`, and that has no twin yet.
+    /// Returns a deleted row whose first or last values equal `cells`, and that has no twin yet.
     fn find_twin(&self, table: &Table, cells: &[Cell]) -> Result<Option<UndoRow>, Error> {
-        self.find_row(
-            "tbl=?1 AND hash=?2 AND has_twin=0",
-            (&table.name, hash_visible_cells(table, cells)),
-        )
+        let values = (&table.name, hash_visible_cells(table, cells));
+        match self.find_row("tbl=?1 AND hash=?2 AND has_twin=0", values)? {
+            None => self.find_row("tbl=?1 AND last_hash=?2 AND has_twin=0", values),
+            twin => Ok(twin),
+        }
     }
 
     /// Returns whether a row that is going to be reverted has a later change in another cell.

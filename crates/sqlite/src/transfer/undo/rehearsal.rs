@@ -51,6 +51,13 @@ impl Rehearsal<'_> {
         for table in schema.sort_parents_first(&self.history.changed) {
             let mut target = self.describe_target(table)?;
             self.check_target(schema, &target)?;
+            if self.options.skips_conflicts
+                && table.key_kind == KeyKind::HiddenRowid
+                && target.operations.contains(&Operation::Update)
+            {
+                let gap = writer.without_authorizer(|connection| find_unused_rowid(connection, table));
+                target.unused_rowid = gap.map_err(to_error)?;
+            }
             rules.classify(writer, &mut target)?;
             targets.push(target);
         }
@@ -63,6 +70,7 @@ impl Rehearsal<'_> {
             operations: BTreeSet::new(),
             updated_columns: ColumnSet::new(),
             rowid_max: 0,
+            unused_rowid: None,
             may_repeat_keys: self.history.undone.len() > 1,
             renumbered_column: None,
             suspended_triggers: Vec::new(),
@@ -217,6 +225,17 @@ impl Rehearsal<'_> {
         }
         Ok(has_new_conflicts)
     }
+}
+
+/// Returns the lowest positive rowid that is unused, unless no row follows it.
+fn find_unused_rowid(connection: &Connection, table: &Table) -> rusqlite::Result<Option<i64>> {
+    let rowid = &table.key[0].sql;
+    let sql = format!(
+        "SELECT min(n) FROM (SELECT {rowid} AS id, row_number() OVER (ORDER BY {rowid}) AS n FROM {} WHERE {rowid}>0) \
+         WHERE id>n",
+        table.sql
+    );
+    connection.query_row(&sql, (), |row| row.get(0))
 }
 
 fn count_rows(connection: &Connection, script: &Script<'_>, table: &Table) -> rusqlite::Result<UndoneTable> {

@@ -22,7 +22,9 @@ use common::responses::undo::ConflictKind;
 use crate::identifier::quote_identifier;
 use crate::transfer::table_restore::schema::quote_string;
 use crate::transfer::undo::row::Operation;
-use crate::transfer::undo::schema::{ColumnSet, ForeignKey, PLAIN_INDEX_PREFIX, Schema, Table, list_definitions};
+use crate::transfer::undo::schema::{
+    ColumnSet, ForeignKey, KeyKind, PLAIN_INDEX_PREFIX, Schema, Table, list_definitions,
+};
 
 const INSERT: u8 = Operation::Insert as u8;
 const UPDATE: u8 = Operation::Update as u8;
@@ -35,6 +37,8 @@ pub(super) struct Target<'a> {
     pub updated_columns: ColumnSet,
     /// The highest rowid in any change. New IDs exceed even those of skipped rows, which orphans may still reference.
     pub rowid_max: i64,
+    /// The first gap in the hidden rowids, if rows are updated. New rows do not fill it, but a VACUUM or a rebuild does.
+    pub unused_rowid: Option<i64>,
     /// Whether two deleted rows can have the same key, because a write between the selected entries has reused it.
     pub may_repeat_keys: bool,
     /// The position of the rowid, if rows whose rowid is in use get a new one.
@@ -186,7 +190,22 @@ impl<'a> Script<'a> {
     /// reference remains, because its parents may be removed or renumbered.
     pub fn skip_edited_rows(&self) -> Vec<String> {
         let mut sql = Vec::new();
-        for Target { table, .. } in self.list_targets(Operation::Update) {
+        for Target {
+            table, unused_rowid, ..
+        } in self.list_targets(Operation::Update)
+        {
+            // After a renumbering, the other rows would be mistaken for their neighbors, so skipping is not enough.
+            if let Some(rowid) = unused_rowid {
+                let guard = format!("temp.{}_gap", name_stage(table));
+                sql.push(format!(
+                    "CREATE TABLE {guard}(n {})",
+                    abort_unless("n=0", [&table.name])
+                ));
+                sql.push(format!(
+                    "INSERT INTO {guard} SELECT count(*) FROM {} WHERE {}={rowid}",
+                    table.sql, table.key[0].sql
+                ));
+            }
             let mut condition = format!("s.op={UPDATE} AND NOT {}", has_same_row(table, "after"));
             for column in table.references.iter().flatten() {
                 condition += &format!(" AND NOT {}", is_staged(*column));
@@ -554,6 +573,9 @@ impl<'a> Script<'a> {
                 &format!("s.op={INSERT} AND {}", is_key_reused(target)),
             ),
         ];
+        if target.may_repeat_keys && table.key_kind == KeyKind::HiddenRowid && !table.primary_key.is_empty() {
+            sql.push(check_repeated_primary_keys(table));
+        }
         for key in self.list_movable_keys().filter(|key| key.parent == table.id) {
             let has_moved = join(&key.parent_columns, " OR ", |column| {
                 format!("{} NOT NULL", self.new_id(table.id, "s", *column))
@@ -701,12 +723,7 @@ impl<'a> Script<'a> {
 fn keep_replacements(table: &Table) -> [String; 2] {
     let stage = name_stage(table);
     let key = table.visible_key();
-    let collate = |column: &usize| {
-        format!(
-            "before{column} COLLATE {}",
-            quote_identifier(&table.columns[*column].collation)
-        )
-    };
+    let collate = |column: &usize| collate_old_cell(table, *column);
     let same_key = join(&key, " AND ", |column| format!("r.{}=s.after{column}", collate(column)));
     [
         format!(
@@ -775,9 +792,31 @@ fn is_key_reused(target: &Target<'_>) -> String {
             quote_identifier(&column.collation)
         )
     });
+    format!("({} OR {exists})", has_successor(table, &key))
+}
+
+/// Marks all but the last deleted row with each primary key. Otherwise, the oldest row would displace the later values.
+fn check_repeated_primary_keys(table: &Table) -> String {
+    let key = join(&table.primary_key, ", ", |column| collate_old_cell(table, *column));
+    let has_key = join(&table.primary_key, " AND ", |column| {
+        format!("s.before{column} NOT NULL")
+    });
+    let condition = format!("s.op={INSERT} AND {has_key} AND {}", has_successor(table, &key));
+    mark(table, ConflictKind::ReusedId, &condition)
+}
+
+/// Returns the condition that a row that was deleted later has the same values in the staging columns `key`.
+fn has_successor(table: &Table, key: &str) -> String {
     format!(
-        "(s.n NOT IN (SELECT max(n) FROM {} WHERE op={INSERT} AND conflict IS NULL GROUP BY {key}) OR {exists})",
+        "s.n NOT IN (SELECT max(n) FROM {} WHERE op={INSERT} AND conflict IS NULL GROUP BY {key})",
         name_stage(table)
+    )
+}
+
+fn collate_old_cell(table: &Table, column: usize) -> String {
+    format!(
+        "before{column} COLLATE {}",
+        quote_identifier(&table.columns[column].collation)
     )
 }
 

@@ -459,3 +459,20 @@ fn preview_shows_three_rows_with_short_values() {
     let expected = [1, 2, 3].map(|id| format!("update id={id}: high='{}... -> 9", "é".repeat(36)));
     assert_eq!(report.tables[0].samples, expected);
 }
+
+#[test]
+fn rows_that_are_renumbered_after_planning_are_not_skipped() {
+    let setup = "CREATE TABLE u(name, v); INSERT INTO u(rowid, name, v) VALUES(2, 'a', 1), (3, 'b', 2), (4, 'c', 3)";
+    let run_race = |sql| {
+        let mut database = start(setup, &["UPDATE u SET v=0"], "--skip-conflicts");
+        let plan = database.plan().unwrap();
+        database.execute(sql).unwrap();
+        let error = database.apply(plan.entry).err().unwrap_or_default();
+        (database.query("SELECT name || v FROM u"), error)
+    };
+    let (rows, error) = run_race("VACUUM");
+    assert_eq!(rows, ["a0", "b0", "c0"]);
+    assert!(error.contains("pause writes to u"), "{error}");
+    let (rows, error) = run_race("DELETE FROM u WHERE name='b'; INSERT INTO u VALUES('d', 0)");
+    assert_eq!(rows, ["a1", "c3", "d0"], "{error}");
+}

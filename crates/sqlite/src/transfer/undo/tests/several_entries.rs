@@ -60,6 +60,21 @@ fn two_deleted_rows_can_have_had_the_same_key() {
 }
 
 #[test]
+fn last_deleted_row_keeps_a_text_key() {
+    let setup = "CREATE TABLE u(k TEXT COLLATE NOCASE PRIMARY KEY, v);
+        INSERT INTO u VALUES('k', 'old'), (NULL, 'x'), (NULL, 'y')";
+    let entries = ["DELETE FROM u", "INSERT INTO u VALUES('K', 'new')", "DELETE FROM u"];
+    let database = start_selected(setup, &entries, &[0, 2], "--skip-conflicts");
+    assert_undone(database, "SELECT v FROM u ORDER BY v", &["new", "x", "y"]);
+}
+
+#[test]
+fn row_that_was_put_back_with_its_last_values_is_not_duplicated() {
+    let entries = ["UPDATE c SET body=''", "DELETE FROM c", "INSERT INTO c VALUES(3, '')"];
+    assert_refused(start_selected("", &entries, &[0, 1], ""), "1 row in c already put back");
+}
+
+#[test]
 fn child_of_a_row_that_does_not_return_conflicts() {
     let entries = [INSERT, "INSERT INTO c VALUES(4, 'of new')", "DELETE FROM t", INSERT];
     assert_refused(
