@@ -186,6 +186,10 @@ impl Undo {
     }
 
     fn add_repair_hint(&self, error: Error) -> Error {
+        let has_seen_all = self.history.selected.last() <= Some(&self.last_index);
+        if has_seen_all && !self.history.may_have_lost_data {
+            return error;
+        }
         match (error, self.history.selected.first()) {
             (Error::UndoRefused(reason), Some(first)) => Error::UndoRefused(advise_manual_repair(&reason, first)),
             (error, _) => error,

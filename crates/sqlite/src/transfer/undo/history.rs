@@ -62,6 +62,8 @@ pub(super) struct History {
     obstacle_index: Option<u64>,
     /// Whether a selected entry has added a row to [`MIGRATIONS_TABLE`], which is left alone from then on.
     pub has_migration: bool,
+    /// Whether a selected entry may have removed or overwritten data, which an earlier copy of a table still has.
+    pub may_have_lost_data: bool,
     /// The tables with rows to revert.
     pub changed: BTreeSet<String>,
     /// Those tables and their parents, whose definitions must not change.
@@ -86,6 +88,7 @@ impl History {
             schema_version: 0,
             obstacle_index: None,
             has_migration: false,
+            may_have_lost_data: false,
             changed: BTreeSet::new(),
             guarded: BTreeSet::new(),
             tracked: BTreeSet::new(),
@@ -119,6 +122,7 @@ impl History {
         writes: BTreeSet<TableWrite>,
         excepted: &[String],
     ) -> Result<SelectedEntry, Error> {
+        self.may_have_lost_data |= matches!(effect, EntryEffect::QueuedBatch | EntryEffect::Replacement);
         if *effect == EntryEffect::QueuedBatch {
             return refuse(format!(
                 "entry {index} contains several queued requests, which can belong to other clients"
@@ -135,14 +139,17 @@ impl History {
             writes,
             inverses: BTreeMap::new(),
         };
+        let mut has_ddl = false;
         writer.take_recorded_changes(|name, change| {
+            self.may_have_lost_data |= self.may_lose_data(name, &change);
+            if has_ddl {
+                return Ok(());
+            }
             if !change.kind().is_row() {
                 // CREATE … IF NOT EXISTS can be without an effect, and an undo only suspends triggers.
                 let has_no_effect = has_same_schema && sql_syntax::begins_with(&change.sql, &["CREATE", "DROP"]);
-                if has_no_effect || matches!(effect, EntryEffect::Undo(_)) {
-                    return Ok(());
-                }
-                return refuse_ddl(index);
+                has_ddl = !has_no_effect && !matches!(effect, EntryEffect::Undo(_));
+                return Ok(());
             }
             // Without its row, the next `quorlite migrate` would repeat the accident.
             if name == MIGRATIONS_TABLE && (self.has_migration || change.kind() == ChangeKind::Insert) {
@@ -157,12 +164,24 @@ impl History {
             }
             Ok(())
         })?;
+        if has_ddl {
+            return refuse_ddl(index);
+        }
         self.last_relevant_index = index;
         if counts.has_changes() {
             self.finish_undone_entry(entry)?;
         }
         self.select_tables(index);
         Ok(counts)
+    }
+
+    fn may_lose_data(&self, name: &str, change: &Change) -> bool {
+        match change.kind() {
+            ChangeKind::Update | ChangeKind::Delete => true,
+            ChangeKind::Schema => sql_syntax::begins_with(&change.sql, &["ALTER", "DROP"]),
+            ChangeKind::Redefined => self.schema.find_table(name).is_some(),
+            ChangeKind::Insert | ChangeKind::Renamed => false,
+        }
     }
 
     /// Adds a row change to the table `name`. Returns the operation that reverts it, or `None` if it is ignored.

@@ -476,3 +476,12 @@ fn rows_that_are_renumbered_after_planning_are_not_skipped() {
     let (rows, error) = run_race("DELETE FROM u WHERE name='b'; INSERT INTO u VALUES('d', 0)");
     assert_eq!(rows, ["a1", "c3", "d0"], "{error}");
 }
+
+#[test]
+fn copy_is_not_advised_for_an_entry_that_only_added_something() {
+    let advises_copy = |entries: &[&str]| start("", entries, "").plan().err().unwrap().contains("--suffix");
+    assert!(!advises_copy(&["CREATE INDEX i ON c(t)"]));
+    assert!(!advises_copy(&[INSERT, "ALTER TABLE t ADD x"]));
+    assert!(advises_copy(&["CREATE INDEX i ON c(t); DELETE FROM c"]));
+    assert!(advises_copy(&["ALTER TABLE c DROP body"]));
+}
