@@ -1,6 +1,6 @@
 //! Tests `quorlite undo` against real nodes. The `sqlite` crate tests the rules for conflicts.
 
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 use std::thread;
 
 use common::responses::undo::{ConflictKind, ConflictRow, NewId, UndoDetail, UndoReport};
@@ -8,6 +8,7 @@ use http_wire::Request;
 use serde_json::{Value, json};
 
 use super::{Fixture, SHOP, list_files, run_with_response};
+use crate::node::{http_get, wait_until};
 
 const TICKETS: &str = "CREATE TABLE tickets(id INTEGER PRIMARY KEY, title TEXT UNIQUE, comments DEFAULT 0);
     CREATE TABLE comments(id INTEGER PRIMARY KEY, ticket INT REFERENCES tickets ON DELETE CASCADE, title);
@@ -127,13 +128,46 @@ fn simultaneous_undos_of_overlapping_sets_apply_once() {
     fixture.write("INSERT INTO customers VALUES(1, 'bob')");
     let mut undos = Vec::new();
     for (node, other) in fixture.nodes.iter().zip(&others) {
-        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_quorlite"));
+        let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
         command.args(["undo", &index, other, "--new-ids", "--yes", "-H", &node.http_address()]);
         undos.push(command.stdout(Stdio::null()).spawn().unwrap());
     }
     let mut codes = Vec::from_iter(undos.iter_mut().map(|undo| undo.wait().unwrap().code()));
     codes.sort();
     assert_eq!(codes, [Some(0), Some(1)]);
+    assert_eq!(fixture.count_rows(), "2 1");
+}
+
+#[test]
+fn overlapping_undos_apply_once_across_a_leader_crash() {
+    let mut fixture = Fixture::start(2, &[]);
+    fixture.write(SHOP);
+    fixture.run("backup now", 0);
+    let others = [1, 2].map(|id| fixture.write(&format!("DELETE FROM orders WHERE id={id}")).to_string());
+    let index = fixture.write("DELETE FROM customers").to_string();
+    let last_write = fixture.write("INSERT INTO customers VALUES(1, 'bob')");
+    let mut commands = Vec::new();
+    for (node, other) in fixture.nodes.iter().zip(&others) {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
+        command.args(["undo", &index, other, "--new-ids", "--yes", "-H", &node.http_address()]);
+        command.stdout(Stdio::null());
+        commands.push(command);
+    }
+    let undos = Vec::from_iter(commands.iter_mut().map(|command| command.spawn().unwrap()));
+    // The crash can precede or follow the commit. The result must be the same.
+    wait_until("an undo reaches the log", || {
+        let index = http_get(fixture.nodes[0].port, "/status?key=store.raft.last_log_index");
+        index.is_some_and(|index| index.trim().parse::<u64>().unwrap() > last_write)
+    });
+    fixture.nodes[0].restart_after(|| ());
+    for mut undo in undos {
+        undo.wait().unwrap();
+    }
+    for command in &mut commands {
+        wait_until("a repeated undo is rejected", || {
+            String::from_utf8_lossy(&command.output().unwrap().stderr).contains("already undone")
+        });
+    }
     assert_eq!(fixture.count_rows(), "2 1");
 }
 
