@@ -16,8 +16,14 @@ import pytest
 pytestmark = pytest.mark.api
 
 
-CREATE = "CREATE TABLE test(id INTEGER PRIMARY KEY, value)"
-RESET = ["DELETE FROM test", "INSERT INTO test VALUES(1, 10), (2, 20)"]
+CREATE = [
+    "CREATE TABLE test(id INTEGER PRIMARY KEY, value)",
+    "CREATE TABLE note(name TEXT PRIMARY KEY)",
+    "CREATE VIRTUAL TABLE search USING fts5(name)",
+    "CREATE TRIGGER copy AFTER INSERT ON note BEGIN INSERT INTO search(rowid, name) VALUES(new.rowid, new.name); END",
+]
+RESET = ["DELETE FROM note", "DELETE FROM search", "DELETE FROM test", "INSERT INTO test VALUES(1, 10), (2, 20)"]
+CONTENT = "SELECT * FROM test UNION ALL SELECT rowid, * FROM note UNION ALL SELECT rowid, * FROM search ORDER BY 1, 2"
 ALL = "SELECT * FROM test ORDER BY id"
 MULTIPLES_OF_3 = "SELECT * FROM test WHERE value % 3 = 0"
 
@@ -29,6 +35,14 @@ def get(row):
 def put(row, value):
     return f"REPLACE INTO test VALUES({row}, {value})"
 
+
+def add(name):
+    return f"INSERT INTO note VALUES('{name}')"
+
+
+# The second transaction takes the hidden row ID that the first has chosen.
+OVERTAKE = [(1, add("b")), (1, "commit")]
+UNREAD_ID = [(0, add("a")), (0, put(1, "last_insert_rowid()")), *OVERTAKE]
 
 # Each step is a transaction's number and its statement. Transactions that are still open afterward commit in order.
 SCHEDULES = {
@@ -45,6 +59,11 @@ SCHEDULES = {
     "G-single, read skew": [(0, get(1)), (1, put(1, 12)), (1, put(2, 18)), (1, "commit"), (0, get(2))],
     "G2-item, write skew": [(0, ALL), (1, ALL), (0, put(1, 11)), (1, put(2, 21))],
     "G2, anti-dependency cycle": [(0, MULTIPLES_OF_3), (1, MULTIPLES_OF_3), (0, put(3, 30)), (1, put(4, 42))],
+    "hidden ID, stored": UNREAD_ID,
+    "hidden ID, returned": [(0, add("a") + " RETURNING rowid"), *OVERTAKE],
+    "hidden ID, read by the function": [(0, add("a")), (0, "SELECT last_insert_rowid()"), *OVERTAKE],
+    "hidden ID, read from FTS5": [(0, add("a")), (0, "SELECT rowid FROM search('a')"), *OVERTAKE],
+    "hidden ID, read from a copy": [(0, add("a")), (0, put(1, "last_insert_rowid()")), (0, get(1)), *OVERTAKE],
 }
 
 
@@ -75,7 +94,9 @@ def run_schedule(nodes, modes, steps):
 def is_valid_order(histories, final_rows):
     plain = sqlite3.connect(":memory:")
     steps = (
-        [(sql, []) for sql in [CREATE, *RESET]] + functools.reduce(operator.iadd, histories, []) + [(ALL, final_rows)]
+        [(sql, []) for sql in [*CREATE, *RESET]]
+        + functools.reduce(operator.iadd, histories, [])
+        + [(CONTENT, final_rows)]
     )
     return all([list(row) for row in plain.execute(sql)] == rows for sql, rows in steps)
 
@@ -85,12 +106,14 @@ def test_schedule_is_serializable(make_cluster, steps):
     # One thread runs all transactions, so a transaction that waits for the write lock must be able to take it over.
     cluster = make_cluster(flags=["-txn-lock-idle-timeout", "20ms"]).start()
     leader = cluster.leader()
-    leader.execute(CREATE)
+    leader.execute(*CREATE)
     count = 1 + max(number for number, _ in steps)
     for modes in itertools.product(["deferred", "write", "concurrent"], repeat=count):
         leader.execute(*RESET)
         committed = run_schedule([leader, *cluster.followers()], modes, steps)
-        final_rows = leader.query(ALL, "linearizable")
+        final_rows = leader.query(CONTENT, "linearizable")
         assert committed, f"{modes}: no transaction committed"
+        if steps is UNREAD_ID and modes[0] == "concurrent":
+            assert len(committed) == 2, f"{modes}: conflict over a hidden row ID"
         is_serializable = any(is_valid_order(order, final_rows) for order in itertools.permutations(committed))
         assert is_serializable, f"{modes}: not serializable: {committed}, {final_rows}"

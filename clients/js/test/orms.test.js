@@ -112,6 +112,37 @@ test('the concurrent mode changes neither batches, other modes nor values', asyn
   assert.deepEqual(bodies.match(/(?<="sql":"BEGIN )\w+/g), ['IMMEDIATE', 'DEFERRED', 'CONCURRENT'])
 })
 
+const INSERT_TAG = 'INSERT INTO tag VALUES (hex(randomblob(16)))'
+
+/** Each returns a function that inserts a row with a text key in a transaction, without retries. */
+const tagWriters = {
+  libSQL(config) {
+    const db = createClient(config)
+    return async () => {
+      const tx = await db.transaction('write')
+      assert.equal((await tx.execute(INSERT_TAG)).lastInsertRowid, undefined)
+      await tx.commit()
+    }
+  },
+  Prisma(config) {
+    const { db } = orms.prisma(config)
+    return () => db.$transaction((tx) => tx.tag.create({ data: {} }))
+  },
+}
+
+for (const [name, connect] of Object.entries(tagWriters)) {
+  test(`eight ${name} clients insert text keys in the concurrent mode without a conflict`, async (t) => {
+    const database = await startDatabase(t)
+    const other = createClient(database.configure())
+    await other.execute('CREATE TABLE tag (id TEXT PRIMARY KEY)')
+    const writers = Array.from({ length: 8 }, () => connect(database.configure({ transactionMode: 'concurrent' })))
+    for (let round = 0; round < 250; round++) {
+      await Promise.all([...writers.map((write) => write()), other.execute(INSERT_TAG)])
+    }
+    assert.equal((await other.execute('SELECT count(*) FROM tag')).rows[0][0], 2250)
+  })
+}
+
 test('Prisma reads 64-bit integers, and keeps the types of other values', async (t) => {
   const { db } = orms.prisma((await startDatabase(t)).configure())
   await db.$executeRaw`CREATE TABLE item (id INTEGER PRIMARY KEY, isSold BOOLEAN)`

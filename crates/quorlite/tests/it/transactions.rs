@@ -326,3 +326,17 @@ fn a_gateway_cannot_decide_the_outcome_of_a_resent_commit() {
         assert!(!error.contains("rolled back"), "{error}");
     }
 }
+
+#[test]
+fn withheld_row_id_is_not_printed() {
+    let node = start_node_with_accounts();
+    node.execute("CREATE TABLE tag(name TEXT PRIMARY KEY)");
+    // Without the savepoint, the shell would send the transaction as one request, which reports every ID.
+    let inserts = "SAVEPOINT s;\nINSERT INTO tag VALUES('a');\nINSERT INTO account VALUES(7, 0);\n";
+    let (code, printed) = run_piped_script(&node, &format!(".changes on\nBEGIN CONCURRENT;\n{inserts}COMMIT;\n"));
+    assert_eq!(code, 0, "{printed}");
+    assert!(
+        printed.contains("1 row affected\n1 row affected\nlast insert ID: 7\n"),
+        "{printed}"
+    );
+}
