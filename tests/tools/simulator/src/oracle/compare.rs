@@ -145,6 +145,17 @@ pub fn describe_difference(reply: &WriteReply, expected: &WriteReply) -> Option<
             (Some(OutcomeKind::Rows(actual)), Some(OutcomeKind::Rows(expected))) => {
                 decode_result(actual) == decode_result(expected) && actual.error == expected.error
             }
+            // The reference database marks every result that may withhold its rowid. A reported rowid must be correct.
+            (Some(OutcomeKind::Changes(actual)), Some(OutcomeKind::Changes(expected)))
+                if expected.is_rowid_withheld =>
+            {
+                let rowid = if actual.is_rowid_withheld {
+                    0
+                } else {
+                    expected.last_insert_id
+                };
+                (actual.last_insert_id, actual.rows_affected) == (rowid, expected.rows_affected)
+            }
             _ => actual_kind == expected_kind,
         };
         if !is_same {

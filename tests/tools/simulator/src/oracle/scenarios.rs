@@ -83,7 +83,14 @@ pub(super) struct Scenario {
     templates: &'static [&'static str],
 }
 
-pub(super) const SCENARIOS: &[Scenario] = &[FOREIGN_KEYS, FOREIGN_KEYS, FTS5, FTS5_WITH_EXTERNAL_CONTENT, FTS4];
+pub(super) const SCENARIOS: &[Scenario] = &[
+    FOREIGN_KEYS,
+    FOREIGN_KEYS,
+    FTS5,
+    FTS5_WITH_EXTERNAL_CONTENT,
+    HIDDEN_ROWIDS,
+    FTS4,
+];
 
 const FOREIGN_KEYS: Scenario = Scenario {
     setup: &[
@@ -135,6 +142,24 @@ const FTS5_WITH_EXTERNAL_CONTENT: Scenario = Scenario {
         "DELETE FROM article WHERE id >= $row",
         "INSERT INTO search(search) VALUES($command)",
         "INSERT INTO search(search, rank) VALUES($option)",
+        "INSERT INTO audit(what, n) SELECT 'matches', sum(rowid) FROM search('red')",
+    ],
+};
+
+const HIDDEN_ROWIDS: Scenario = Scenario {
+    setup: &[
+        "CREATE TABLE article(id TEXT PRIMARY KEY, a)",
+        "CREATE VIRTUAL TABLE search USING fts5(a, content=article$index)",
+        "CREATE TRIGGER article_insert AFTER INSERT ON article BEGIN \
+         INSERT INTO search(rowid, a) VALUES(new.rowid, new.a); END",
+    ],
+    templates: &[
+        "INSERT INTO article VALUES(hex(randomblob(8)), $text)",
+        "INSERT OR FAIL INTO article VALUES(hex(randomblob(8)), $text), ($row, $text)",
+        "INSERT OR IGNORE INTO article VALUES($row, $text)",
+        "INSERT INTO article VALUES($row, $text) ON CONFLICT DO UPDATE SET id = id",
+        "INSERT INTO article VALUES(hex(randomblob(8)), last_insert_rowid())",
+        "INSERT INTO article VALUES(hex(randomblob(8)), $text) RETURNING rowid",
         "INSERT INTO audit(what, n) SELECT 'matches', sum(rowid) FROM search('red')",
     ],
 };

@@ -120,12 +120,14 @@ impl StandaloneReplica {
         let foreign_keys = original.foreign_keys;
         let mut fork = self.forks.open(&ForkOptions {
             foreign_keys,
+            withholds_hidden_rowids: original.withholds_hidden_rowids,
             ..ForkOptions::default()
         })?;
         let mut transaction = TransactionCommit {
             base: fork.content_id(),
             foreign_keys,
             clock_us: original.clock_us,
+            withholds_hidden_rowids: original.withholds_hidden_rowids,
             ..TransactionCommit::default()
         };
         let mut reply = WriteReply::default();

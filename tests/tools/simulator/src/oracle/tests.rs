@@ -53,6 +53,7 @@ fn make_operation(statements: Vec<Statement>, grouping: Grouping, kind: RequestK
     };
     Operation::Transaction(TransactionCommit {
         statements: statements.into_iter().map(make_step).collect(),
+        withholds_hidden_rowids: seed.is_multiple_of(2),
         clock_us,
         ..TransactionCommit::default()
     })

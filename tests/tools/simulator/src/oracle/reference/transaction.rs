@@ -24,7 +24,10 @@ impl ReferenceDatabase {
         for step in &transaction.statements {
             let Some(text) = &step.statement else { continue };
             *self.rng.lock() = ReferenceRng::new(step.seed);
-            let outcome = sqlite::clock::with_sqlite_clock(step.clock_us, || self.run_step(text, step.kind()));
+            let mut outcome = sqlite::clock::with_sqlite_clock(step.clock_us, || self.run_step(text, step.kind()));
+            if let Ok(OutcomeKind::Changes(changes)) = &mut outcome {
+                changes.is_rowid_withheld = transaction.withholds_hidden_rowids;
+            }
             outcomes.push(outcome.unwrap_or_else(error_outcome));
         }
         let committed = self.connection.execute_batch("COMMIT");
