@@ -261,9 +261,15 @@ impl OracleClient {
 
 /// Returns the results of the statements and the index of their entry, if the transaction is known to have committed.
 async fn run_transaction(node: &Node, request: &GeneratedRequest, key: IdempotencyKey) -> Option<WriteReply> {
+    // Without the write lock, other writes can change the transaction's hidden rowids before it commits.
+    let mode = if request.statements.len().is_multiple_of(2) {
+        TransactionMode::Concurrent
+    } else {
+        TransactionMode::Write
+    };
     let begun = node
         .transactions()
-        .begin(TransactionMode::Write, SessionCounters::default(), REQUEST_TIMEOUT)
+        .begin(mode, SessionCounters::default(), REQUEST_TIMEOUT)
         .await;
     let mut transaction = begun.ok()?;
     let outcomes = transaction
