@@ -6,6 +6,7 @@ import { quantile, parseMetrics } from "../src/api/metrics";
 import { type Cell, NumberLiteral, parseRows, ResultReader } from "../src/api/rows";
 import { encodeStatements } from "../src/api/sql";
 import { findClosestRestorableTime } from "../src/backup/listing";
+import { describeLastBackup } from "../src/cluster/backups";
 import { parseDurationSeconds, assessHealth, describeJob, type ClusterState } from "../src/cluster/health";
 import type { Member } from "../src/cluster/state";
 import { formatBytes, formatDuration, formatList, formatLatency } from "../src/format";
@@ -364,4 +365,19 @@ test("a time in a gap moves to the closest bound of a range, with its microsecon
   assert.equal(choose("11:20:00"), "2026-12-01T11:00:00.000456Z");
   assert.equal(choose("11:40:00"), "2026-12-01T12:00:00.000789Z");
   assert.equal(findClosestRestorableTime([], 0), null);
+});
+
+test("the last backup is described by its age, or as missing", () => {
+  const node = { uptime: "1s", current_time: "2026-12-01T12:00:00Z" };
+  const [never, earlier] = ["0001-01-01T00:00:00Z", "2026-12-01T09:00:00Z"];
+  const archive = { recoverable_until: "2026-12-01T11:59:58Z" };
+  for (const [fields, expected] of [
+    [{}, "No backup: automatic backups are not configured"],
+    [{ last_backup_time: earlier }, "Last backup downloaded 3 h ago"],
+    [{ auto_backups: { last_upload_time: never, archive: { recoverable_until: null } } }, "No backup yet"],
+    [{ auto_backups: { last_upload_time: earlier } }, "Last backup 3 h ago"],
+    [{ auto_backups: { last_upload_time: never, archive } }, "No scheduled backup yet, log archived 2 s ago"],
+  ] as const)
+    assert.equal(describeLastBackup({ node, ...fields }, "voter"), expected);
+  assert.match(describeLastBackup({ node }, "replica"), /voter's console/);
 });

@@ -3,8 +3,9 @@
 import { useState } from "preact/hooks";
 import { Chart } from "../ui/chart";
 import { copyToClipboard } from "../ui/copy";
-import { formatCount, formatDuration } from "../format";
+import { formatBytes, formatCount, formatDuration } from "../format";
 import { checkConsistency } from "./actions";
+import { describeLastBackup } from "./backups";
 import { parseDurationSeconds, assessHealth, describeJob, type HealthSummary } from "./health";
 import { consoleUrl, NodeTable } from "./nodes";
 import { type Point, averageStages } from "./points";
@@ -13,6 +14,7 @@ import {
   localId,
   isStatusDenied,
   isLeader,
+  isReplica,
   leader,
   hasPermission,
   members,
@@ -67,6 +69,18 @@ export function OtherProblems({ health }: { health: HealthSummary }) {
   ));
 }
 
+function BackupAndDisk() {
+  if (!status.value) return null;
+  const { disk } = status.value.store;
+  // The values change at every poll, which a screen reader should not announce.
+  return (
+    <p aria-live="off">
+      {describeLastBackup(status.value, isReplica.value ? "replica" : "voter")}
+      {disk && ` · ${formatBytes(disk.free)} of disk space free on ${localId.value}`}
+    </p>
+  );
+}
+
 function Headline() {
   const health = currentHealth();
   const isOpen = status.value?.store.open && !offlineSince.value;
@@ -81,6 +95,7 @@ function Headline() {
           {health.showOtherConsoles && <OtherConsoles />}
         </p>
         <OtherProblems health={health} />
+        {isOpen && <BackupAndDisk />}
         {isOpen && status.value?.store.jobs?.map((job) => <p>{describeJob(job)}</p>)}
         {isSingleNode && (
           <p class="command">

@@ -46,7 +46,7 @@ export interface Job {
 /** The fields of `/status` that the console uses. */
 export interface Status {
   build: { version: string };
-  node: { uptime: string };
+  node: { uptime: string; current_time: string };
   http: { bind_addr: string; auth: string };
   cluster?: { addr: string; api_addr: string };
   store: {
@@ -73,6 +73,7 @@ export interface Status {
       hashing?: ScanProgress | null;
     };
     jobs?: Job[];
+    disk?: { free: number } | null;
     sqlite3?: Record<string, unknown>;
   };
   auto_backups?: Record<string, unknown>;

@@ -7,6 +7,7 @@ export const cluster = {
     const page = await open(nodes[leaderId]);
     await page.getByRole("heading", { name: `${leaderId} is the leader, and all 3 voters are up.` }).waitFor();
     assert.equal(await page.title(), `${leaderId} is the leader · Quorlite`);
+    await page.getByText(new RegExp(`backup.* of disk space free on ${leaderId}`)).waitFor();
     const table = page.getByRole("table", { name: "Nodes" });
     assert.equal(await table.getByRole("row").count(), 4);
     await table.getByRole("row", { name: new RegExp(`^${leaderId}.*this node.*leader.*up to date`) }).waitFor();
