@@ -90,7 +90,7 @@ async fn single_node_rejects_a_file_with_a_corrupt_index() {
         let (status, response) = server.post_bytes(target, build_file_with_corrupt_index()).await;
         assert_eq!(status, expected, "{target}: {response}");
         assert!(
-            response.contains("index t_a") && response.contains("REINDEX"),
+            response.contains("index t_a") && response.contains("REINDEX") && response.contains(".dump"),
             "{response}"
         );
     }

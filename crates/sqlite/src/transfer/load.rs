@@ -98,6 +98,11 @@ const SELECT_RESERVED_NAME: &str = "SELECT name FROM sqlite_schema WHERE type IN
 const REPAIR_HINT: &str = "run `sqlite3 FILE REINDEX` to rebuild corrupt indexes; if that fails, run `sqlite3 FILE .recover | sqlite3 \
      NEW_FILE` to salvage the readable data";
 
+/// Replaces [`REPAIR_HINT`] if only an index is wrong. Versions of SQLite can compute different values for an indexed
+/// expression, e.g. the text of a float, and `REINDEX` with the version that wrote the file then changes nothing.
+const INDEX_REPAIR_HINT: &str = "run `sqlite3 FILE REINDEX` to rebuild the indexes, or load the output of `sqlite3 FILE \
+     .dump`, which also works if another version of SQLite has built them";
+
 /// Internal tables whose rows are carried over into a loaded database. Without the idempotency state in these tables, a
 /// write that is retried after the load would run twice.
 const PRESERVED_TABLES: [&str; 4] = [
@@ -229,7 +234,11 @@ fn check_content(connection: &Connection) -> Result<(), Error> {
         return Err(accounting::scan_memory_error(CHECK_SCAN_NAME));
     }
     if let Some(problem) = checked.corruption.into_iter().next() {
-        return Err(Error::InvalidDatabase(format!("{problem}; {REPAIR_HINT}")));
+        let hint = match integrity::check_integrity(connection, CheckDepth::Pages, 1) {
+            Ok(pages) if pages.corruption.is_empty() => INDEX_REPAIR_HINT,
+            Ok(_) | Err(_) => REPAIR_HINT,
+        };
+        return Err(Error::InvalidDatabase(format!("{problem}; {hint}")));
     }
     for problem in checked.virtual_table_problems {
         tracing::warn!(
