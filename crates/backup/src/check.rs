@@ -8,12 +8,12 @@ use crate::config::AnyConfig;
 use crate::download::{download, read_database_header};
 use crate::error::Error;
 use crate::listing::summarize_plan;
-use crate::repository::Repository;
+use crate::repository::{ORDER_SAMPLE_OBJECTS, Repository};
 use crate::storage::object::Digest;
 use crate::timestamp::now_us;
 
 /// Tests an `-auto-backup` or `-auto-restore` file and returns a one-line summary (`quorlited backup check FILE`). If
-/// backups go to a bucket, the check writes, reads and deletes a small test object.
+/// backups go to a bucket, the check writes, reads, lists and deletes small test objects.
 pub async fn check(path: &Path) -> Result<String, Error> {
     let config = match AnyConfig::read(path)? {
         AnyConfig::Backup(config) => return check_access(&config.repository).await,
@@ -44,10 +44,33 @@ async fn check_access(repository: &Repository) -> Result<String, Error> {
     destination.put_text(&name, &name).await?;
     let digest = destination.hash(&name).await?;
     destination.remove(&name).await?;
-    repository.list_files().await?;
     if digest.to_id() != Digest::of(name.as_bytes()).to_id() {
         let reason = format!("test object read from {location} does not match what was written");
         return Err(Error::Invalid(reason));
     }
+    check_listing_order(repository, &name).await?;
     Ok(format!("backups can be written to {location}, read and removed"))
+}
+
+/// Fails unless the bucket lists objects by name. The names of the test objects start with `prefix`.
+async fn check_listing_order(repository: &Repository, prefix: &str) -> Result<(), Error> {
+    let destination = &repository.destination;
+    let mut names = Vec::from_iter((0..ORDER_SAMPLE_OBJECTS).map(|number| format!("{prefix}-{number}")));
+    // A listing in the order of creation must not pass either.
+    names.rotate_left(1);
+    let listing = async {
+        for name in &names {
+            destination.put_text(name, name).await?;
+        }
+        repository.list_files().await
+    };
+    let listed = listing.await;
+    for name in &names {
+        destination.remove(name).await?;
+    }
+    let listed_names = listed?.into_iter().map(|object| object.name);
+    if !listed_names.filter(|name| names.contains(name)).is_sorted() {
+        return Err(Error::Invalid(repository.describe_unsorted_listings()));
+    }
+    Ok(())
 }

@@ -74,6 +74,7 @@ pub use crate::operations::undo::UndoRequest;
 pub use crate::operations::{Backups, TableRestoreRequest};
 pub use crate::repository::Settings;
 pub use crate::scheduler::Scheduler;
+pub use crate::scheduler::shutdown::UNARCHIVED_WRITES_WARNING;
 pub use crate::storage::encryption::create_key_file;
 pub use crate::target::check_target;
 pub use crate::timestamp::{format_utc, parse_time};

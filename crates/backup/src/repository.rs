@@ -7,7 +7,7 @@
 //! * A timestamped file without a manifest has a claim, unless another program stored it.
 
 use std::io::{self, Read, Write};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
@@ -41,6 +41,9 @@ const FORMAT_VERSION: u32 = 1;
 
 /// Maximum number of concurrent deletions of log segments.
 const CONCURRENT_DELETES_MAX: usize = 16;
+
+/// Number of objects that reveal an unsorted listing. A random order is sorted in 1 of 40,320 cases.
+pub(crate) const ORDER_SAMPLE_OBJECTS: usize = 8;
 
 /// The warning for a restore whose [`Settings::changes`] is unknown.
 pub(crate) const CHANGES_UNKNOWN_WARNING: &str = "the `changes` setting was not restored, because the backup does not \
@@ -97,6 +100,8 @@ pub(crate) struct Repository {
     pub destination: Destination,
     /// Number of segments that have been read into a catalog, which shows that a long listing is making progress.
     pub listed_segments: AtomicU64,
+    /// Whether any listing was not in name order.
+    has_unsorted_listing: AtomicBool,
     /// The last known version of the file with the configured name, and its hash.
     export: Mutex<Option<(ListedObject, u128)>>,
 }
@@ -106,6 +111,7 @@ impl Repository {
         Self {
             destination,
             listed_segments: AtomicU64::new(0),
+            has_unsorted_listing: AtomicBool::new(false),
             export: Mutex::default(),
         }
     }
@@ -116,7 +122,35 @@ impl Repository {
     }
 
     fn list_dir(&self, dir: &str, offset: &str) -> BoxStream<'_, Result<ListedObject, Error>> {
-        self.destination.list(&format_path(self.name(), dir, ""), offset)
+        let mut previous = String::new();
+        let check_order = move |object: &ListedObject| {
+            if object.name < previous {
+                self.has_unsorted_listing.store(true, Ordering::Relaxed);
+            }
+            previous.clone_from(&object.name);
+        };
+        let objects = self.destination.list(&format_path(self.name(), dir, ""), offset);
+        objects.inspect_ok(check_order).boxed()
+    }
+
+    /// Lists the start of the log, so that [`Self::find_order_problem`] takes it into account.
+    pub async fn sample_log_order(&self) -> Result<(), Error> {
+        let objects = self.list_dir(LOG_DIR, "").take(ORDER_SAMPLE_OBJECTS);
+        objects.try_for_each(|_| future::ok(())).await
+    }
+
+    /// Returns a message if a listing has been unsorted. [`Self::list_run`] depends on the order.
+    pub fn find_order_problem(&self) -> Option<String> {
+        let is_unsorted = self.has_unsorted_listing.load(Ordering::Relaxed);
+        is_unsorted.then(|| self.describe_unsorted_listings())
+    }
+
+    pub fn describe_unsorted_listings(&self) -> String {
+        format!(
+            "the listings of {} are not sorted by name, so a log archive cannot be restored from it; use a bucket \
+             that lists objects in lexicographic order",
+            self.destination.describe()
+        )
     }
 
     /// Lists the files next to the repository.

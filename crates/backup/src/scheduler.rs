@@ -15,6 +15,7 @@ mod head_watch;
 mod log;
 mod session;
 mod shared_directory;
+pub(crate) mod shutdown;
 mod upload;
 
 use std::sync::atomic::AtomicU64;
@@ -29,7 +30,7 @@ use store::member::{ClusterMember, Leadership};
 use store::node::backup::BackupReport;
 use store::problems::{Finding, ProblemKind, Reporter};
 use tokio::sync::watch;
-use tracing::info;
+use tracing::{info, warn};
 
 use crate::config::AutoBackup;
 use crate::scheduler::backups::BackupTaker;
@@ -37,6 +38,7 @@ use crate::scheduler::counters::SchedulerMetrics;
 use crate::scheduler::log::LogUploader;
 use crate::scheduler::session::{Notice, Session};
 use crate::scheduler::shared_directory::SharingCheck;
+use crate::scheduler::shutdown::{ArchiveOutlook, UNARCHIVED_WRITES_WARNING, assess_archive};
 use crate::scheduler::upload::LEADER_CHANGED_MESSAGE;
 use crate::status::{AutoBackupState, BackupStatus, report_status};
 
@@ -48,6 +50,9 @@ const LISTING_PROGRESS_MIN: u64 = 500;
 
 /// How long a former leader may take to abort its upload, and to delete the uploaded parts.
 const STEP_DOWN_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How often a stopping node checks whether the leader has begun its timeline.
+const SHUTDOWN_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The task that maintains a node's backup repository.
 pub struct Scheduler {
@@ -105,7 +110,7 @@ impl Scheduler {
     }
 
     /// Runs until the sender of `stop` is dropped. A leader then aborts a backup in progress, and archives the remaining
-    /// entries.
+    /// entries. That can depend on the storage and on other nodes, so the caller needs a timeout.
     pub async fn run(self, stop: watch::Receiver<()>) {
         tokio::select! {
             () = self.lead_or_follow(stop) => {}
@@ -117,17 +122,30 @@ impl Scheduler {
         let destination = self.config.repository.destination.describe();
         let delay = self.config.archive_delay.map(format_duration);
         info!(%destination, interval = format_duration(self.config.interval), delay, "automatic backups enabled");
+        let mut served_term = None;
         loop {
             // Until a leader is current, its database may be older than the stored backups.
             let can_lead = self.node().is_ready() && !self.is_restore_pending().await;
             match self.node().leader_term(Leadership::Current) {
-                Some(term) if can_lead => self.lead(term, stop.clone()).await,
+                Some(term) if can_lead => {
+                    self.lead(term, stop.clone()).await;
+                    served_term = Some(term);
+                }
                 _ => self.follow(),
             }
-            if stop.has_changed().is_err() {
+            if stop.has_changed().is_ok() {
+                tokio::time::timeout(self.tick, stop.changed()).await.ok();
+                continue;
+            }
+            if self.config.archive_delay.is_none() {
                 return;
             }
-            tokio::time::timeout(self.tick, stop.changed()).await.ok();
+            match assess_archive(self.node(), served_term).await {
+                Ok(ArchiveOutlook::Covered) => return,
+                Ok(ArchiveOutlook::AwaitingTimeline) => tokio::time::sleep(SHUTDOWN_POLL_INTERVAL).await,
+                Ok(ArchiveOutlook::Unarchived) => return warn!("{UNARCHIVED_WRITES_WARNING}"),
+                Err(error) => return warn!(%error, "{UNARCHIVED_WRITES_WARNING}"),
+            }
         }
     }
 
@@ -158,7 +176,7 @@ impl Scheduler {
         let backups = BackupTaker::new(&session, &watchdog, self.formed_at, &self.uploaded_content);
         let log = async {
             if let Some(delay) = self.config.archive_delay {
-                LogUploader::new(&session, &log_watchdog).run(delay).await;
+                LogUploader::new(&session, term, &log_watchdog).run(delay).await;
             }
         };
         let watch_role = async {

@@ -58,7 +58,7 @@ pub enum Command {
 /// A subcommand of `quorlited backup`.
 #[derive(Debug, Subcommand)]
 pub enum BackupCommand {
-    /// Test a configuration: write, read and delete a small object for -auto-backup, or check that the backup exists
+    /// Test a configuration: write, read, list and delete small objects for -auto-backup, or check that the backup exists
     /// for -auto-restore.
     Check {
         /// The -auto-backup or -auto-restore configuration file.

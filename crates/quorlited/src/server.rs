@@ -33,7 +33,7 @@ use std::time::Duration;
 use anyhow::{Error, Result, anyhow};
 use auth::{AccessControl, AuditLog};
 use backup::status::BackupStatus;
-use backup::{AutoBackup, AutoRestore, Backups, Restore, Scheduler};
+use backup::{AutoBackup, AutoRestore, Backups, Restore, Scheduler, UNARCHIVED_WRITES_WARNING};
 use cluster::diagnosis::{FormationPhase, LeaderWatch};
 use cluster::join::{self, JoinOptions};
 use cluster::registry::{self, Registry};
@@ -80,6 +80,9 @@ const STORE_CLOSE_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 
 /// The time that a leadership transfer may take even if `-drain-timeout` is very short.
 const TRANSFER_TIMEOUT_MIN: Duration = Duration::from_secs(1);
+
+/// The time that archiving the last writes may take even if draining has used up `-drain-timeout`.
+const ARCHIVE_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 
 /// Timeout for closing the store of an `-ephemeral` node, whose data is about to be deleted.
 const EPHEMERAL_CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
@@ -465,15 +468,13 @@ impl RunningServer {
         }
         // A request that is still running must not queue a write that would be missing from the count below.
         queue.close();
-        // The scheduler uploads the remaining entries if this node is still the leader, so the store must still be open.
-        if let Some(backups) = self.backups
-            && backups.stop().await.is_err()
-        {
-            warn!("timed out stopping automatic backups; the next leader will upload the latest writes");
+        // The scheduler uploads the remaining entries, so the store must still be open.
+        if let Some(backups) = self.backups {
+            stop_backups(backups, &self.service, &budget).await;
         }
         if let Some(cdc) = self.cdc {
             // A timeout is harmless here: undelivered changes remain on disk and are delivered later.
-            cdc.stop().await.ok();
+            cdc.stop(TASK_STOP_TIMEOUT).await.ok();
         }
         self.inter_node.abort();
         close_store(
@@ -557,6 +558,27 @@ impl DrainBudget {
     /// Returns the timeout of the last step, which keeps its reserve even if leaving the cluster was slow.
     fn final_timeout(&self) -> Duration {
         self.remaining().max(self.reserve())
+    }
+
+    /// Returns the time for archiving the last writes. A short `-drain-timeout` does not reduce it.
+    fn archive_timeout(&self) -> Duration {
+        let unused = self
+            .timeout
+            .max(TASK_STOP_TIMEOUT)
+            .saturating_sub(self.started_at.elapsed());
+        unused.clamp(ARCHIVE_TIMEOUT_MIN, TASK_STOP_TIMEOUT)
+    }
+}
+
+/// Stops the backup scheduler, which archives the last writes.
+async fn stop_backups(scheduler: BackgroundTask, service: &Service, budget: &DrainBudget) {
+    // A leader must not acknowledge another node's write after its last upload.
+    service.drain_forwarded(budget.remaining().min(budget.reserve())).await;
+    if scheduler.stop(budget.archive_timeout()).await.is_err() {
+        warn!(
+            error = "timed out stopping automatic backups",
+            "{UNARCHIVED_WRITES_WARNING}"
+        );
     }
 }
 
@@ -1002,9 +1024,9 @@ impl BackgroundTask {
         Self { stop_sender, handle }
     }
 
-    /// Signals the task to stop, and waits up to [`TASK_STOP_TIMEOUT`] for it to finish.
-    async fn stop(self) -> Result<(), Elapsed> {
+    /// Signals the task to stop, and waits up to `timeout` for it to finish.
+    async fn stop(self, timeout: Duration) -> Result<(), Elapsed> {
         drop(self.stop_sender);
-        tokio::time::timeout(TASK_STOP_TIMEOUT, self.handle).await.map(drop)
+        tokio::time::timeout(timeout, self.handle).await.map(drop)
     }
 }

@@ -22,6 +22,10 @@ const FORWARDED_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 impl Service {
     /// Runs an operation that another node has forwarded on behalf of its client. Never forwards it again.
     pub async fn handle_forwarded(&self, forwarded: ForwardedRequest) -> Result<Payload, RouteError> {
+        let Ok(_permit) = self.0.forwarded_permits.try_acquire() else {
+            let other_leader = self.node().leader().filter(|leader| leader.id != self.node().peer().id);
+            return Err(RouteError::NotLeader(other_leader));
+        };
         let context = ForwardContext {
             service: self,
             credentials: forwarded.credentials,

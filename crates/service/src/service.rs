@@ -1,10 +1,12 @@
 //! The [`Service`] handle, and the parts that it combines. Other modules add the operations.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use auth::AccessControl;
 use store::Node;
 use store::member::Leadership;
+use tokio::sync::Semaphore;
 
 use crate::activity::ActivityMonitor;
 use crate::backup_requests::BackupRequests;
@@ -37,7 +39,12 @@ pub(crate) struct ServiceInner {
     directory: NodeDirectory,
     activity: ActivityMonitor,
     backup_requests: BackupRequests,
+    /// Each running request of another node holds one permit.
+    pub forwarded_permits: Semaphore,
 }
+
+/// More than the number of forwarded requests that can run concurrently.
+const FORWARDED_PERMITS: u32 = 1 << 24;
 
 impl Service {
     /// Creates the service of `node`, which reaches the other nodes through `peers`.
@@ -52,6 +59,7 @@ impl Service {
         let reads = Arc::new(Reads::new(options.reads, slow_queries, node.metrics()));
         let access = Arc::clone(&ingress.access);
         Self(Arc::new(ServiceInner {
+            forwarded_permits: Semaphore::new(FORWARDED_PERMITS as usize),
             transactions: Transactions::new(node.clone(), options.transaction_idle_timeout),
             executor: SqlExecutor::new(node.clone(), Arc::clone(&reads)),
             directory: NodeDirectory::new(node.clone(), Arc::clone(&peers), options.api_url.clone()),
@@ -63,6 +71,14 @@ impl Service {
             ingress,
             node,
         }))
+    }
+
+    /// Rejects further requests from other nodes as if this node were not the leader, and waits up to `timeout` for the
+    /// running requests.
+    pub async fn drain_forwarded(&self, timeout: Duration) {
+        let permits = &self.0.forwarded_permits;
+        let _all = tokio::time::timeout(timeout, permits.acquire_many(FORWARDED_PERMITS)).await;
+        permits.close();
     }
 
     /// Returns this node's store.

@@ -213,6 +213,7 @@ impl<'s> BackupTaker<'s> {
         }
         self.check_for_other_histories(&revision).await?;
         let mut view = session.lock(&revision).await?;
+        session.set_notice(Notice::UnsortedListings, session.repository().find_order_problem());
         if view.version != self.reviewed_version {
             self.review_heads(&mut view, &revision).await?;
             self.review_own_history(&view.catalog, &revision);

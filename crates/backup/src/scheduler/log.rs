@@ -6,6 +6,9 @@
 //!
 //! A new cluster accepts writes without waiting for the storage. Its first backup is therefore the empty database at
 //! entry 0, which is rebuilt from the log, so that even the first write can be found and undone.
+//!
+//! The node that began the last timeline uploads the remaining entries when its session ends, even if it is no longer the
+//! leader. A successor needs a quorum to begin its own timeline, and has none if the whole cluster is stopping.
 
 use std::time::{Duration, SystemTime};
 
@@ -24,7 +27,7 @@ use crate::local_database::{create_scratch_dir, database_bytes, database_trust};
 use crate::log::{Access, Log};
 use crate::names::{Backup, BackupKind, Segment, Trust, identify_release};
 use crate::planner::Planner;
-use crate::repository::{Settings, compress};
+use crate::repository::{ORDER_SAMPLE_OBJECTS, Settings, compress};
 use crate::scheduler::session::{Cursor, DELETION_RETRY_DELAY, Notice, Session, View};
 use crate::status::LogArchiveStatus;
 use crate::timestamp::now_us;
@@ -102,6 +105,10 @@ struct SmallSegments {
 
 pub(super) struct LogUploader<'s> {
     session: &'s Session<'s>,
+    /// The Raft term in which the session began.
+    term: u64,
+    /// Number of segments that this session has uploaded.
+    upload_count: usize,
     /// The timeline with which the log began after a restore, as long as the database records it.
     restore: Option<TimelineId>,
     state: ArchiveState,
@@ -117,9 +124,11 @@ pub(super) struct LogUploader<'s> {
 }
 
 impl<'s> LogUploader<'s> {
-    pub fn new(session: &'s Session<'s>, watchdog: &'s Watchdog) -> Self {
+    pub fn new(session: &'s Session<'s>, term: u64, watchdog: &'s Watchdog) -> Self {
         Self {
             session,
+            term,
+            upload_count: 0,
             restore: None,
             state: ArchiveState::Starting,
             assessment: Assessment::default(),
@@ -144,7 +153,7 @@ impl<'s> LogUploader<'s> {
                 () = self.session.wake_log.notified() => false,
                 () = self.session.node.archive().wait_for_upload_request() => false,
             };
-            if self.session.node.is_leader(Leadership::Elected) {
+            if is_last || self.session.node.is_leader(Leadership::Elected) {
                 let error = self.tick().await.err().map(|error| error.to_string());
                 match &error {
                     Some(error) if is_last => warn!(
@@ -193,12 +202,20 @@ impl<'s> LogUploader<'s> {
         loop {
             let now = SystemTime::now();
             let revision = session.fetch_revision(self.watchdog).await?;
+            let owns_timeline = self.owns_timeline(&revision);
+            if !owns_timeline && session.node.leader_term(Leadership::Elected) != Some(self.term) {
+                return Ok(());
+            }
             let mut view = session.lock(&revision).await?;
             if !session.is_used(&revision).await? {
                 return Ok(());
             }
             if !self.state.is_caught_up_with(&view, &revision) {
-                let revision = session.ensure_timeline(&mut view, revision).await?;
+                let revision = if owns_timeline {
+                    revision
+                } else {
+                    session.ensure_timeline(&mut view, revision).await?
+                };
                 let step = self.advance(&mut view, &revision).await?;
                 self.report_wait(&step);
                 self.state = match (step, self.state.cursor()) {
@@ -219,6 +236,12 @@ impl<'s> LogUploader<'s> {
             }
             return self.compact_if_due(0).await;
         }
+    }
+
+    /// Returns whether the last timeline began in this session's term, which may have ended.
+    fn owns_timeline(&self, revision: &Revision) -> bool {
+        let last = revision.lineage.timelines.last();
+        last.is_some_and(|last| last.node == self.session.node.peer().id.0 && last.term == self.term)
     }
 
     /// Updates the status. `checked_at` precedes the moment at which the applied index was read.
@@ -261,6 +284,15 @@ impl<'s> LogUploader<'s> {
             NextSegment::Gap => return Ok(self.skip_gap(view)),
             NextSegment::Segment(segment) => segment,
         };
+        if let (None, Some(end)) = (revision.point(), revision.lineage.head()) {
+            return self
+                .finish_timeline(view, revision, end.into(), clock_us, segment)
+                .await;
+        }
+        // The timeline has ended since `revision` was fetched.
+        if segment.timeline == 0 && self.owns_timeline(revision) {
+            return Ok(Step::Continue);
+        }
         let is_latest = segment.clock_us.is_some();
         // Another timeline has begun, which must be recorded first.
         if Some(TimelineId(segment.timeline)) != revision.point().map(|point| point.timeline) {
@@ -279,11 +311,43 @@ impl<'s> LogUploader<'s> {
         let uploaded = self.upload(view, clock_us, segment).await?;
         archive.record_stored(uploaded);
         self.assess(view, revision);
+        self.check_listing_order().await?;
         Ok(if is_latest && uploaded == last {
             Step::Reached(last)
         } else {
             Step::Continue
         })
+    }
+
+    /// Uploads the entries of `segment` through `end`, where the next term has ended this session's timeline.
+    async fn finish_timeline(
+        &mut self,
+        view: &mut View,
+        revision: &Revision,
+        end: Point,
+        clock_us: i64,
+        mut segment: ArchiveSegment,
+    ) -> Result<Step, Error> {
+        let is_last = segment.range().1 >= end.index;
+        segment.truncate_after(end.index);
+        segment.timeline = end.timeline.0;
+        // An empty segment is idle too.
+        if !self.owns_timeline(revision) || self.assessment.base_index.is_none() || (is_last && segment.is_idle()) {
+            return Ok(Step::Wait);
+        }
+        let uploaded = self.upload(view, clock_us, segment).await?;
+        self.session.node.archive().record_stored(uploaded);
+        Ok(Step::Continue)
+    }
+
+    /// Lists the log after some of the first uploads. An empty bucket does not reveal its order, and the catalog may not
+    /// be read again for an hour.
+    async fn check_listing_order(&self) -> Result<(), Error> {
+        let is_due = (2..=ORDER_SAMPLE_OBJECTS).contains(&self.upload_count) && self.upload_count.is_power_of_two();
+        if is_due && self.session.stop.has_changed().is_ok() {
+            self.session.repository().sample_log_order().await?;
+        }
+        Ok(())
     }
 
     /// Finds the end of the stored log, or starts the log of a new cluster.
@@ -426,6 +490,7 @@ impl<'s> LogUploader<'s> {
         view.catalog.merge_runs();
         view.version += 1;
         view.has_uploaded = true;
+        self.upload_count += 1;
         self.state = ArchiveState::Behind(Cursor::new(last, end_us));
         self.add_small_segment(segment, revision, content_hashes);
         Ok(last)

@@ -91,6 +91,7 @@ impl Cursor {
 pub(super) enum Notice {
     Failure,
     Conflict,
+    UnsortedListings,
     FailedDrill,
     Unrestorable,
     Retention,
@@ -103,7 +104,7 @@ impl Notice {
             // The watchdog reports it.
             Self::Failure => None,
             Self::Conflict => Some(ProblemKind::BackupConflict),
-            Self::FailedDrill | Self::Unrestorable => Some(ProblemKind::BackupUnrestorable),
+            Self::UnsortedListings | Self::FailedDrill | Self::Unrestorable => Some(ProblemKind::BackupUnrestorable),
             Self::Retention | Self::Compaction => Some(ProblemKind::BackupDeletionFailing),
         }
     }

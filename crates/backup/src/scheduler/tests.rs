@@ -1130,3 +1130,18 @@ async fn auto_restore_treats_its_unreadable_location_like_an_unreachable_source(
     fixture.auto_restore(&source.bucket, "").await.unwrap();
     assert_eq!(fixture.content_hash().await, source.content_hash().await);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unsorted_listings_fail_the_check_and_are_a_problem() {
+    let fixture = Fixture::start(CONTINUOUS).await;
+    fixture.bucket.reverse_listings();
+    let error = crate::check(fixture.config.path()).await.unwrap_err().to_string();
+    assert!(error.contains("not sorted by name"), "{error}");
+    assert_eq!(fixture.find_objects(".check-"), [""; 0]);
+    fixture.write_and_archive("CREATE TABLE t(v)").await;
+    fixture.write_and_archive("INSERT INTO t VALUES(1)").await;
+    fixture.wait_until(|| fixture.has_problem("backup_unrestorable")).await;
+    fixture
+        .wait_until(|| fixture.state().error.as_ref() == Some(&error))
+        .await;
+}

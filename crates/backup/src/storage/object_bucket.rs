@@ -5,13 +5,15 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use common::config_file::{ConfigObject, ConfigResult};
+use futures_util::stream::BoxStream;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use object_store::aws::{AmazonS3Builder, Checksum};
 use object_store::azure::MicrosoftAzureBuilder;
 use object_store::buffered::BufWriter;
 use object_store::path::Path as ObjectPath;
-use object_store::{BackoffConfig, ClientOptions, ObjectMeta, ObjectStore, ObjectStoreExt, RetryConfig};
+use object_store::{BackoffConfig, ClientOptions, GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt, RetryConfig};
 use tokio::io::AsyncWriteExt;
 
 use crate::storage::bucket::{
@@ -190,11 +192,61 @@ impl ObjectBucket {
 
     pub async fn get(&self, path: &str) -> io::Result<Chunks<'static>> {
         let path = parse_path(path)?;
-        let found = match (self.store.current().get(&path).await, &self.leading_slash_store) {
-            (Err(object_store::Error::NotFound { .. }), Some(rooted)) => rooted.get(&path).await,
-            (found, _) => found,
+        let mut store = self.store.current();
+        let mut found = store.get(&path).await;
+        if let (Err(object_store::Error::NotFound { .. }), Some(rooted)) = (&found, &self.leading_slash_store) {
+            store = Arc::clone(rooted);
+            found = store.get(&path).await;
+        }
+        let found = found.map_err(client_error)?;
+        let download = Download {
+            store,
+            object: found.meta.clone(),
+            body: found.into_stream(),
+            request_offset: 0,
+            offset: 0,
         };
-        Ok(found.map_err(client_error)?.into_stream().map_err(client_error).boxed())
+        Ok(stream::try_unfold(download, Download::read_chunk).boxed())
+    }
+}
+
+/// A download that continues for as long as it advances. `object_store` resumes a broken response too, but only
+/// [`REQUEST_RETRIES_MAX`] times per request, regardless of the object's size.
+struct Download {
+    store: Arc<dyn ObjectStore>,
+    object: ObjectMeta,
+    body: BoxStream<'static, object_store::Result<Bytes>>,
+    /// Where in the object `body` has started.
+    request_offset: u64,
+    /// Number of bytes that have been received.
+    offset: u64,
+}
+
+impl Download {
+    async fn read_chunk(mut self) -> io::Result<Option<(Bytes, Self)>> {
+        loop {
+            match self.body.try_next().await {
+                Ok(None) => return Ok(None),
+                Ok(Some(chunk)) => {
+                    self.offset += chunk.len() as u64;
+                    return Ok(Some((chunk, self)));
+                }
+                Err(_) if self.offset > self.request_offset && self.object.e_tag.is_some() => self.resume().await?,
+                Err(error) => return Err(client_error(error)),
+            }
+        }
+    }
+
+    async fn resume(&mut self) -> io::Result<()> {
+        let options = GetOptions::new().with_range(Some(self.offset..));
+        let rest = self.store.get_opts(&self.object.location, options).await;
+        let rest = rest.map_err(client_error)?;
+        if rest.meta.e_tag != self.object.e_tag {
+            return Err(io::Error::other("the object was replaced during the download"));
+        }
+        self.body = rest.into_stream();
+        self.request_offset = self.offset;
+        Ok(())
     }
 }
 

@@ -1,11 +1,12 @@
 //! Tests automatic backups, and restoring them into new nodes.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use fake_bucket::{Fault, TestBucket};
+use futures_util::future::join_all;
 use hyper::Method;
-use launcher::{Addresses, TestServer};
-use test_wait::wait_until;
+use launcher::{Addresses, TestResponse, TestServer};
+use test_wait::{Wait, wait_until};
 
 use crate::support::cluster::TestCluster;
 use crate::support::server::{assert_same_content, run_quorlited, temp_data_dir};
@@ -238,4 +239,121 @@ async fn every_node_reports_the_latest_backup_and_whether_the_next_is_overdue() 
         })
         .await;
     }
+}
+
+/// Forms a cluster with one row that only a shutdown or an election will archive. Also returns its configuration file.
+async fn form_cluster_with_unarchived_row(temp_dir: &tempfile::TempDir, bucket: &TestBucket) -> (TestCluster, PathBuf) {
+    let path = write_backup_config(
+        temp_dir,
+        bucket,
+        r#""interval": "24h", "continuous": true, "delay": "1h","#,
+    );
+    let cluster = TestCluster::form_with(&["-auto-backup", path.to_str().unwrap()]).await;
+    let node = &cluster.nodes[0];
+    node.post_text("/db/execute", r#"["CREATE TABLE t(v)"]"#).await;
+    // A new leader archives without the delay.
+    node.post("/leader?wait", "").await;
+    node.wait_for("/status?key=auto_backups", |response| {
+        response.json()["archive"]["recoverable_until"].is_string()
+    })
+    .await;
+    node.post_text("/db/execute", r#"["INSERT INTO t VALUES(1)"]"#).await;
+    (cluster, path)
+}
+
+/// Takes the leader out of `cluster`, without stopping it.
+async fn take_leader(cluster: &mut TestCluster) -> TestServer {
+    let nodes = &mut cluster.nodes;
+    let find = |leader: &TestResponse| {
+        nodes
+            .iter()
+            .position(|node| leader.json()["addr"] == node.raft.as_str())
+    };
+    let leader = nodes[0]
+        .wait_for("/status?key=store.leader", |leader| find(leader).is_some())
+        .await;
+    let position = find(&leader).unwrap();
+    nodes.remove(position)
+}
+
+async fn assert_restored_row_count(config: &Path, count: usize) {
+    let (_temp_dir, dir) = temp_data_dir();
+    let (code, _, error) = run_quorlited(&["restore", "--from", config.to_str().unwrap(), dir.to_str().unwrap()]);
+    assert_eq!(code, Some(0), "{error}");
+    let node = TestServer::start(&dir, &[]).await;
+    let rows = node.post_text("/db/query", r#"["SELECT count(*) FROM t"]"#).await;
+    assert!(rows.contains(&format!("[[{count}]]")), "{rows}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stopping_all_nodes_together_archives_every_write() {
+    let (temp_dir, _) = temp_data_dir();
+    let bucket = TestBucket::start().await;
+    let (mut cluster, config) = form_cluster_with_unarchived_row(&temp_dir, &bucket).await;
+    join_all(cluster.nodes.drain(..).map(TestServer::stop)).await;
+    assert_restored_row_count(&config, 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stopping_one_leader_after_another_archives_every_write() {
+    let (temp_dir, _) = temp_data_dir();
+    let bucket = TestBucket::start().await;
+    let (mut cluster, config) = form_cluster_with_unarchived_row(&temp_dir, &bucket).await;
+    take_leader(&mut cluster).await.stop().await;
+    let second = take_leader(&mut cluster).await;
+    second.post_text("/db/execute", r#"["INSERT INTO t VALUES(2)"]"#).await;
+    second.stop().await;
+    cluster.nodes.remove(0).stop().await;
+    assert_restored_row_count(&config, 2).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn leader_that_cannot_archive_hands_over_and_warns_at_exit() {
+    let (temp_dir, _) = temp_data_dir();
+    let bucket = TestBucket::start().await;
+    let (mut cluster, _) = form_cluster_with_unarchived_row(&temp_dir, &bucket).await;
+    bucket.allow_only("nothing");
+    let mut leader = take_leader(&mut cluster).await;
+    leader.send_signal("TERM");
+    assert!(leader.wait_for_exit().await.success());
+    let log = leader.log();
+    let (_, after_handover) = log.split_once("transferring leadership").unwrap();
+    assert!(after_handover.contains(backup::UNARCHIVED_WRITES_WARNING), "{log}");
+}
+
+/// The successor has no `-auto-backup`, so it uploads as little as a successor that is stopping.
+#[tokio::test(flavor = "multi_thread")]
+async fn former_leader_archives_the_rest_of_its_term() {
+    let (temp_dir, dir) = temp_data_dir();
+    let bucket = TestBucket::start().await;
+    let config = write_backup_config(
+        &temp_dir,
+        &bucket,
+        r#""interval": "24h", "continuous": true, "delay": "1h","#,
+    );
+    let node = TestServer::start(&dir, &["-node-id=n1"]).await;
+    node.post_text("/db/execute", r#"["CREATE TABLE t(v)"]"#).await;
+    node.stop().await;
+    let node = TestServer::start(&dir, &["-node-id=n1", "-auto-backup", config.to_str().unwrap()]).await;
+    node.wait_for("/status?key=auto_backups", |response| {
+        response.json()["archive"]["recoverable_until"].is_string()
+    })
+    .await;
+    let (_successor_temp_dir, successor_dir) = temp_data_dir();
+    let _successor = TestServer::start(&successor_dir, &["-join", &node.raft]).await;
+    let count_segments = || {
+        bucket
+            .object_names()
+            .iter()
+            .filter(|name| name.contains("/log/"))
+            .count()
+    };
+    let count_before = count_segments();
+    node.post_text("/db/execute", r#"["INSERT INTO t VALUES(1)"]"#).await;
+    let wait = Wait::start();
+    while node.post("/leader?wait", "").await.status != 200 {
+        wait.pause("the leadership transfer").await;
+    }
+    wait_until("the last segment", || count_segments() > count_before).await;
+    assert_restored_row_count(&config, 1).await;
 }

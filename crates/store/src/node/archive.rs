@@ -94,6 +94,11 @@ impl Archive {
         self.raft_node.state.archived_index.fetch_max(index, Ordering::Relaxed);
     }
 
+    /// Returns the index through which this node knows the archive to be complete.
+    pub fn stored_index(&self) -> u64 {
+        self.raft_node.state.archived_index.load(Ordering::Relaxed)
+    }
+
     /// Runs `upload`, which stores a segment and may take `pause_max` on a slow link. Until it ends or exceeds that time,
     /// the nodes do not discard unarchived entries to free disk space.
     ///

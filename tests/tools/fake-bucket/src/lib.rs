@@ -108,6 +108,7 @@ struct State {
     /// Number of upcoming responses to truncate halfway.
     truncations: usize,
     denies_deletions: bool,
+    reverses_listings: bool,
     /// If set, all requests for other paths, and all listings, are denied.
     only_allowed: Option<String>,
     /// Whether S3 copy requests work. Otherwise they store their empty body, as some services do.
@@ -131,6 +132,11 @@ struct Request {
 }
 
 impl Request {
+    /// Returns the offset at which this request resumes a download.
+    fn download_offset(&self) -> Option<usize> {
+        self.range.strip_prefix("bytes=")?.split_once('-')?.0.parse().ok()
+    }
+
     /// Returns the ID of the S3 multipart upload that this request refers to.
     fn upload_id(&self) -> Option<usize> {
         self.query.get("uploadId")?.parse().ok()
@@ -218,6 +224,11 @@ impl TestBucket {
     /// Slows down each response so that sending its body takes `time`.
     pub fn slow_down_responses(&self, time: Duration) {
         lock_state(&self.state).pause = time / RESPONSE_CHUNKS_MAX;
+    }
+
+    /// Makes S3 listings return the objects in descending order.
+    pub fn reverse_listings(&self) {
+        lock_state(&self.state).reverses_listings = true;
     }
 
     /// Truncates the next `count` responses halfway.
@@ -421,7 +432,7 @@ impl State {
         };
         match (request.method.as_str(), request.upload_id()) {
             ("GET", None) if request.key.is_empty() => self.handle_list(request),
-            ("GET" | "HEAD", None) => self.handle_get(&request.key),
+            ("GET" | "HEAD", None) => self.handle_get(request),
             ("PUT", None) => {
                 let source = request.copy_source.as_ref().filter(|_| self.can_copy);
                 let copied = source.and_then(|key| self.objects.get(key)).cloned();
@@ -478,11 +489,16 @@ impl State {
         }
     }
 
-    fn handle_get(&self, key: &str) -> Response {
-        let Some(object) = self.objects.get(key) else {
+    fn handle_get(&self, request: &Request) -> Response {
+        let Some(object) = self.objects.get(&request.key) else {
             return Response::new(404, "");
         };
-        let mut response = Response::new(200, object.bytes.clone());
+        let size = object.bytes.len();
+        let mut response = match request.download_offset() {
+            Some(from) => Response::new(206, &object.bytes[from..])
+                .with_header("Content-Range", format!("bytes {from}-{}/{size}", size - 1)),
+            None => Response::new(200, object.bytes.clone()),
+        };
         for (name, value) in &object.metadata {
             response = response.with_header(name, value);
         }
@@ -493,6 +509,9 @@ impl State {
         let mut objects = self.objects_under(request.query.get("prefix").map_or("", String::as_str));
         let after = request.query.get("start-after");
         objects.retain(|(key, _)| after.is_none_or(|after| *key > after));
+        if self.reverses_listings {
+            objects.reverse();
+        }
         let contents = objects.iter().map(|(key, object)| {
             format!(
                 "<Contents><Key>{key}</Key><LastModified>{}</LastModified><ETag>e</ETag><Size>{}</Size></Contents>",
@@ -544,12 +563,7 @@ impl State {
             ("GET", name) => match self.objects.get(name) {
                 None => Response::new(404, ""),
                 Some(object) if request.query.contains_key("alt") => {
-                    let from = request
-                        .range
-                        .strip_prefix("bytes=")
-                        .map(|range| range.trim_end_matches('-'));
-                    let from: Option<usize> =
-                        from.map(|from| from.parse().expect("the Range header should start with a byte offset"));
+                    let from = request.download_offset();
                     let status = if from.is_some() { 206 } else { 200 };
                     Response::new(status, &object.bytes[from.unwrap_or(0)..]).with_header("X-Goog-Generation", 7)
                 }

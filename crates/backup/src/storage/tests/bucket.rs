@@ -296,17 +296,25 @@ async fn ip_address_endpoint_uses_path_style_requests() {
 }
 
 #[tokio::test]
-async fn google_download_resumes_after_a_disconnect() {
+async fn download_resumes_for_as_long_as_it_advances() {
     let server = TestBucket::start().await;
-    let bucket = open_google_destination(&server, TEST_TIMEOUT);
+    let amazon = open_destination("s3", &server.s3_sub_config("db/main.sqlite"));
+    let google = open_google_destination(&server, TEST_TIMEOUT);
     let object = Object {
         bytes: (0..1_000_000_u32).flat_map(u32::to_le_bytes).collect(),
         metadata: Vec::new(),
     };
     server.put("db/main.sqlite", object.clone());
-    server.truncate_responses(3);
-    let chunks: Vec<_> = bucket.get("main.sqlite").await.unwrap().try_collect().await.unwrap();
-    assert!(chunks.concat() == object.bytes);
+    for bucket in [amazon, google] {
+        server.truncate_responses(5);
+        let chunks: Vec<_> = bucket.get("main.sqlite").await.unwrap().try_collect().await.unwrap();
+        assert!(chunks.concat() == object.bytes);
+
+        // Half of one byte is nothing, so this download never advances.
+        bucket.put_text("byte", "x").await.unwrap();
+        server.truncate_responses(usize::MAX);
+        bucket.hash("byte").await.unwrap_err();
+    }
 }
 
 #[tokio::test]
