@@ -1,11 +1,19 @@
 """Builds a .deb package from a staging directory that mirrors the installed layout."""
 
+import re
 import shutil
 
 from harness.cluster import ROOT, output
 from harness.platforms import find_required_glibc
 
 SCRIPTS = ("postinst", "prerm", "postrm")
+
+
+def read_cluster_version():
+    """Returns the newest supported cluster version, from which `quorlite deploy` knows that a package is too old."""
+    source = (ROOT / "crates/protocol/src/version.rs").read_text()
+    (number,) = re.findall(r"const NEWEST: Self = Self::V(\d+);", source)
+    return number
 
 
 def build(release, root, out):
@@ -25,6 +33,7 @@ Depends: adduser, libc6 (>= {find_required_glibc(*(root / "usr/bin").iterdir())}
 Recommends: ca-certificates
 Section: database
 Priority: optional
+Quorlite-Cluster-Version: {read_cluster_version()}
 Description: distributed SQL database built on SQLite and Raft
  quorlited replicates a SQLite database across several machines and serves it
  over HTTP. It is compatible with rqlite clients. quorlite is its shell.

@@ -5,6 +5,7 @@ namespace. The guide installs the .deb that is built from the programs under tes
 on a "workstation", and a real Prometheus uses its scrape configuration. Only Amazon S3 is emulated.
 Two clusters share the machines, and their applications must see no error during any change, up to a package upgrade.
 The test then causes each failure of the runbook, up to the loss of all machines, and repairs it with the runbook's commands.
+A second test loses the setup directory, and rolls back upgrades.
 
 Requires root. Installs mmdebstrap, systemd-container and openssh-client if they are missing. Everything runs in private
 namespaces, and in a cgroup that is removed afterward.
@@ -46,6 +47,7 @@ EXAMPLE_INDEX = "48213"
 # The runbook's placeholder for the unwanted history that `quorlite backup list` has printed.
 EXAMPLE_HISTORY = "5d1c0a7e93b2f648"
 TOKEN_ROTATION = "Rotate a token without downtime"
+REBUILD = "Rebuild a lost setup directory"
 ADMIN = "cluster/clients/admin.env"
 DATA = "/var/lib/quorlite-clusters/shop/data"
 SETTINGS = "/etc/quorlite-clusters/shop"
@@ -244,7 +246,13 @@ def follow_rest_of_guide(directory):
 
 def deploy(*args, status=0):
     """Runs `quorlite deploy`, checks its exit status, and returns its messages."""
-    done = subprocess.run(["quorlite", "deploy", *args], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    done = subprocess.run(
+        ["quorlite", "deploy", *args],
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+    )
     assert done.returncode == status, f"deploy {' '.join(args)} exited with {done.returncode}:\n{done.stdout}"
     return done.stdout
 
@@ -373,7 +381,7 @@ def check_replica(host):
     replicas = [node["id"] for node in status["nodes"] if node["role"] not in ("leader", "follower")]
     assert replicas == [host], f"{host} is not the only read replica: {status}"
     key = re.search(r"AGE-SECRET-KEY-\S+", pathlib.Path("cluster/shared/backup.key").read_text())[0]
-    on_voter, on_replica = (ssh(name, f"sudo sh -c 'cat {SETTINGS}/*'") for name in ("db1.lan", host))
+    on_voter, on_replica = (ssh(name, f"sudo grep -rh '' {SETTINGS}") for name in ("db1.lan", host))
     for secret in (key, *S3_CREDENTIALS.values()):
         assert secret in on_voter, "a voter is missing a backup secret"
         assert secret not in on_replica, "the read replica has a backup secret"
@@ -415,6 +423,7 @@ class FailoverApplication:
 
     def __init__(self, cluster, port):
         self.cluster = cluster
+        self.ca_cert = f"{cluster}/ca.pem"
         self.url = "https://" + ",".join(f"{host}:{port}" for host in FIRST_HOSTS)
         self.token = pathlib.Path(cluster, "clients/app.token").read_text().strip()
         self.write_count = 0
@@ -435,7 +444,7 @@ class FailoverApplication:
     def run(self):
         while not self.stopping.wait(0.2):
             # Each connection reads the current CA bundle.
-            connection = quorlite.connect(self.url, token=self.token, ca_cert=f"{self.cluster}/ca.pem")
+            connection = quorlite.connect(self.url, token=self.token, ca_cert=self.ca_cert)
             with contextlib.closing(connection):
                 connection.execute("INSERT INTO request VALUES(1)")
                 connection.commit()
@@ -540,15 +549,17 @@ def check_invalid_flag():
     """Checks that an invalid flag reaches one node, even in two runs, and that the printed command repairs the node."""
     path = pathlib.Path("wiki/shared/quorlited.conf")
     valid = path.read_text()
-    path.write_text("QUORLITED_FLAGS=-no-such-flag\n")
+    path.write_text("QUORLITED_FLAGS=-extensions-path=no-such-file\n")
     output("quorlited", "setup", "wiki", cwd=".")
     for _ in range(2):
-        deploy("wiki", status=1)
-    search = "sudo grep no-such-flag /etc/quorlite-clusters/wiki/quorlited.conf"
+        assert "fatal: extension path no-such-file" in deploy("wiki", status=1)
+    search = "sudo grep no-such-file /etc/quorlite-clusters/wiki/quorlited.conf"
     reached = [host for host in FIRST_HOSTS if succeeds("ssh", host, search)]
     assert len(reached) == 1, f"the invalid flag has reached {reached}"
     path.write_text(valid)
     output("quorlited", "setup", "wiki", cwd=".")
+    # systemd keeps restarting the node, and would otherwise race with the printed command.
+    ssh(reached[0], "sudo systemctl stop quorlited@wiki")
     output(*re.search(r"to start it, run `(.*)`", deploy("wiki", status=1))[1].split())
     assert "restarting" not in deploy("wiki")
     print("an invalid flag reached one node")
@@ -643,14 +654,14 @@ class Runbook:
         self.system, self.cgroup, self.directory = system, cgroup, directory
         self.page = RUNBOOK.read_text()
         self.preparation = find_section_blocks(self.page, "Before you start")
-        self.followed = {commands for commands, _ in self.preparation}
+        self.followed = {commands for commands, _ in self.preparation + find_section_blocks(self.page, REBUILD)}
         self.voters, self.replica = ["db1.lan", "db2.lan", "db3.lan"], REPLICA
 
     def follow(self, heading):
         self.run(find_section_blocks(self.page, heading))
         print(f"{RUNBOOK.name}: {heading}")
 
-    def run(self, printed_blocks):
+    def run(self, printed_blocks, expects_problem=False):
         """Runs blocks of the page. Like a reader, it fills in the index or ID that it has found, and confirms prompts."""
         blocks = list(self.preparation)
         for commands, expected in printed_blocks:
@@ -664,6 +675,8 @@ class Runbook:
                 commands = f"sed -i /leash/d accident.txt\n{commands}"
             if "needs a decision" in expected:
                 commands = f"{commands.strip()} | tee found || [ $? = 3 ]\n"
+            if expects_problem:
+                commands = f"{commands.strip()} || [ $? = 3 ]\n"
             if "peers.json" in commands:
                 commands = f"{commands.strip()} || [ $? = 1 ]\n"
             if "quorlited recover" in commands:
@@ -805,7 +818,8 @@ class Runbook:
         data = self.cause_last_copy()
         download, list_histories, retire = find_section_blocks(self.page, heading)
         stop, (recover, _), start = find_section_blocks(self.page, "Recover from quorum loss")
-        self.run([download, stop, (recover, "…several histories…"), start])
+        self.run([download, stop, (recover, "…several histories…")])
+        self.run([start], expects_problem=True)
         with contextlib.closing(sqlite3.connect("other.sqlite")) as other:
             items = [item for (item,) in other.execute("SELECT item FROM orders")]
         assert "other_history" in items and "last_copy" not in items, f"the download contains {items}"
@@ -834,15 +848,17 @@ class Runbook:
         run_shell(ADMIN, "backup", "verify")
 
 
-def build_next_package(directory):
+def build_next_package(directory, server=None):
     """Replaces the guide's package with a higher version that has a different server and default flags file.
-    Returns the server's checksum.
+    `server` is a script that replaces the server. Returns the server's checksum.
     """
-    root = directory / "next-package"
+    root = pathlib.Path(tempfile.mkdtemp(dir=directory), "package")
     package = pathlib.Path("quorlite.deb").resolve()
     output("dpkg-deb", "--raw-extract", package, root)
     control = root / "DEBIAN/control"
     control.write_text(re.sub(r"(?m)^Version: .*", "Version: 1000.0", control.read_text()))
+    if server:
+        (root / "usr/bin/quorlited").write_text(server)
     for path in ("usr/bin/quorlited", "etc/quorlite/quorlited.conf"):
         with open(root / path, "ab") as file:
             file.write(b"# The next release\n")
@@ -899,7 +915,105 @@ def operate_clusters(runbook, directory):
         ssh(host, "sudo systemctl disable --now quorlited@wiki")
 
 
-def run_in_namespaces(directory, cgroup, moto):
+def follow_guide_and_runbook(runbook, directory):
+    operate_clusters(runbook, directory)
+    runbook.rehearse()
+
+
+def check_blocked_start():
+    """Checks that a new node's problem names the Raft address that it cannot reach."""
+    output("quorlited", "setup", "cluster", "--name", "shop", *FIRST_HOSTS, cwd=".")
+    printed = deploy("cluster", "db1.lan", "--package", "quorlite.deb", "--timeout", "15s", status=1)
+    assert re.search("still starting.*the node reports: .*db2.lan:4002", printed), printed
+    deploy("cluster", *FIRST_HOSTS, "--package", "quorlite.deb")
+
+
+def check_unwritable_backup_directory():
+    """Checks that the backup check has the service's sandbox, in which even the user's own directory is read-only."""
+    path = pathlib.Path("cluster/shared/backup.json")
+    valid = path.read_text()
+    path.write_text(json.dumps({"type": "file", "interval": "1h", "sub": {"dir": "/var/lib/quorlite", "name": "db"}}))
+    output("quorlited", "setup", "cluster", cwd=".")
+    for _ in range(2):
+        printed = deploy("cluster", status=1)
+        assert "Read-only file system" in printed and "restarting" not in printed, printed
+    path.write_text(valid)
+    output("quorlited", "setup", "cluster", cwd=".")
+    deploy("cluster")
+
+
+def check_rollback(directory):
+    """Upgrades one host and rolls it back, first with a working server, and then with a server that fails."""
+    upgrade_one_host, _ = find_section_blocks(UPGRADES.read_text(), "Rolling upgrade")
+    shutil.copy("quorlite.deb", "old.deb")
+    show_server = "sudo sha256sum /proc/$(pidof quorlited)/exe"
+    old_checksum = ssh("db3.lan", show_server).split()[0]
+    others = snapshot_hosts(["db1.lan", "db2.lan", REPLICA])
+
+    def roll_back():
+        follow_section(UPGRADES, "Downgrade", directory)
+        assert ssh("db3.lan", show_server).startswith(old_checksum), "db3.lan does not run the old server"
+
+    new_checksum = build_next_package(directory)
+    run_blocks([upgrade_one_host], directory)
+    assert ssh("db3.lan", show_server).startswith(new_checksum), "db3.lan does not run the new server"
+    roll_back()
+    build_next_package(directory, server="#!/bin/sh\necho 'fatal: a bug' >&2\nexit 1\n")
+    printed = deploy("cluster", "db3.lan", "--package", "quorlite.deb", status=1)
+    assert "fatal: a bug" in printed, printed
+    roll_back()
+    assert snapshot_hosts(["db1.lan", "db2.lan", REPLICA]) == others, "the rollback has changed another host"
+    shutil.copy("old.deb", "quorlite.deb")
+
+
+def rebuild_lost_directory(shop, directory):
+    """Follows the runbook. The application receives a new CA bundle only when the CA rotation says so."""
+    shutil.rmtree("cluster")
+    fetch, (overwrite, _) = find_section_blocks(RUNBOOK.read_text(), REBUILD)
+    printed = run_blocks([fetch], directory)
+    assert "issued a new certificate" not in printed, printed
+    assert REBUILD in deploy("cluster", status=1)
+    printed = run_blocks([(f"{overwrite.strip()} --yes\n", "")], directory)
+    changes = set(re.findall(r"(?m): ((?:flags|variables|users): .*|restarting)$", printed))
+    assert changes == {"users: change admin"}, printed
+    shop.wait_for_write()
+    for step in find_section_blocks(TLS.read_text(), "Certificate rotation"):
+        run_blocks([step], directory)
+        shop.wait_for_write()
+        os.replace(shutil.copy("cluster/ca.pem", "next-ca.pem"), shop.ca_cert)
+        shop.wait_for_write()
+    print(f"{RUNBOOK.name}: {REBUILD}")
+
+
+def lose_directory_and_roll_back(_runbook, directory):
+    check_blocked_start()
+    follow_section(GUIDE, "Enable backups", directory)
+    follow_section(REPLICAS, "Add a read replica", directory)
+    revoked_token = read_secret("app.token")
+    follow_section(GUIDE, TOKEN_ROTATION, directory)
+    shop = FailoverApplication("cluster", 4001)
+    shop.ca_cert = shutil.copy("cluster/ca.pem", "application-ca.pem")
+    with shop:
+        check_unwritable_backup_directory()
+        check_rollback(directory)
+        rebuild_lost_directory(shop, directory)
+        follow_section(GUIDE, "Add a host", directory)
+        shop.wait_for_write()
+    for host in NODES:
+        statuses = [fetch_status(f"https://{host}:4001/status", token) for token in (shop.token, revoked_token)]
+        assert statuses == ["200", "401"], f"{host} responds to the current and the revoked token with {statuses}"
+    check_rotation()
+    check_replica(REPLICA)
+    run_shell(ADMIN, "backup", "verify")
+
+
+SCENARIOS = {
+    "guide_runbook_and_upgrade": follow_guide_and_runbook,
+    "lost_directory_and_rollback": lose_directory_and_roll_back,
+}
+
+
+def run_in_namespaces(scenario, directory, cgroup, moto):
     began = time.monotonic()
     for name in [
         name for name in os.environ if name.lower().endswith("_proxy") or name.startswith(("AWS_", "QUORLITE_"))
@@ -918,9 +1032,7 @@ def run_in_namespaces(directory, cgroup, moto):
     wait_for_ssh(MACHINES)
     os.chdir(directory / "home")
     try:
-        runbook = Runbook(system, cgroup, directory)
-        operate_clusters(runbook, directory)
-        runbook.rehearse()
+        scenario(Runbook(system, cgroup, directory), directory)
     except AssertionError:
         for name in MACHINES:
             subprocess.run(["ssh", "-n", name, "sudo journalctl --unit 'quorlite*' --lines 15"])
@@ -973,7 +1085,8 @@ def cgroup(namespaces):
     remove_cgroup(path)
 
 
-def test_guide_runbook_and_upgrade(quorlited, cgroup, tmp_path, monkeypatch):
+@pytest.mark.parametrize("scenario", SCENARIOS)
+def test_production(scenario, quorlited, cgroup, tmp_path, monkeypatch):
     """Only a new process can enter a PID namespace, so this test runs `run_in_namespaces` as a program."""
     download_tools()
     moto = tools.install_python_group("moto") / "moto_server"
@@ -982,9 +1095,9 @@ def test_guide_runbook_and_upgrade(quorlited, cgroup, tmp_path, monkeypatch):
     package.rename(package.with_name("quorlite.deb"))
     monkeypatch.setenv("PATH", str(quorlited.parent), prepend=os.pathsep)
     unshare = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
-    command = [*unshare, sys.executable, "-u", __file__, tmp_path, cgroup, moto]
+    command = [*unshare, sys.executable, "-u", __file__, scenario, tmp_path, cgroup, moto]
     subprocess.run(command, check=True, preexec_fn=die_with_parent)
 
 
 if __name__ == "__main__":
-    run_in_namespaces(*map(pathlib.Path, sys.argv[1:]))
+    run_in_namespaces(SCENARIOS[sys.argv[1]], *map(pathlib.Path, sys.argv[2:]))

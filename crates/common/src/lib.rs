@@ -5,6 +5,7 @@ pub mod certificate_time;
 pub mod cli_docs;
 pub mod config_file;
 pub mod duration;
+pub mod environment_file;
 pub mod pg_dump;
 pub mod responses;
 pub mod restore_point;

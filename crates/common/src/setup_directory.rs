@@ -30,6 +30,9 @@ pub const FLAGS_FILE: &str = "quorlited.conf";
 /// The file in `shared` with additional flags for read replicas. No host receives the file itself.
 pub const REPLICA_FLAGS_FILE: &str = "replica.conf";
 
+/// The remedy for a host that is written as `user@host`.
+pub const SSH_USER_HINT: &str = "name only the host, and set its `User` in your SSH configuration (~/.ssh/config)";
+
 const NAME_BYTES_MAX: usize = 63;
 
 /// Checks that `name` needs no escaping in a unit name, a path, a shell command or an HTTP header.

@@ -12,7 +12,7 @@ use crate::client::ApiClient;
 use crate::output::text::replace_control_chars;
 
 /// Exit code of a command that completed, but found something that needs attention.
-const EXIT_ATTENTION: u8 = 3;
+pub const EXIT_ATTENTION: u8 = 3;
 
 /// Exit code of a restore that may or may not have taken effect.
 const EXIT_OUTCOME_UNKNOWN: u8 = 4;
@@ -98,6 +98,17 @@ pub fn print_lines(mut out: impl io::Write, lines: impl IntoIterator<Item = impl
     match lines.try_for_each(|line| writeln!(out, "{}", replace_control_chars(line.as_ref()))) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
         result => result,
+    }
+}
+
+/// Prompts with `question`, and fails unless the user agrees.
+pub fn prompt_for_confirmation(question: &str) -> anyhow::Result<()> {
+    write!(io::stderr(), "{question} [y/N] ")?;
+    let mut line = String::new();
+    io::stdin().read_line(&mut line)?;
+    match line.trim().to_lowercase().as_str() {
+        "y" | "yes" => Ok(()),
+        _ => anyhow::bail!("not confirmed; nothing was changed"),
     }
 }
 

@@ -108,6 +108,11 @@ pub fn parse<I: IntoIterator<Item = String>>(args: I) -> Result<ParsedArgs, Flag
 }
 
 impl ParsedArgs {
+    /// Resets a flag to its default.
+    pub(crate) fn unset(&mut self, name: &str) {
+        self.values.remove(name);
+    }
+
     /// Returns the flag's value if the flag was set on the command line. A flag set to an empty string counts as not
     /// set.
     pub fn explicit_value(&self, name: &str) -> Option<&FlagValue> {

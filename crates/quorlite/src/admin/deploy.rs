@@ -11,38 +11,44 @@
 //! Invariants:
 //! * Nothing changes if any reachable host, selected or not, shows that the directory is stale.
 //! * Data directories are never written, and a stopped node that has data is never started. An operator may have stopped
-//!   it for a recovery.
+//!   it for a recovery. A failed node is started only with a package that replaces its own, and that another node runs.
+//! * A voter starts with new backup settings only after they have passed a test on its host, which the host records.
 //! * A member receives new settings only while the cluster is healthy, so an invalid flag stops at most one member.
 
+mod diagnosis;
 mod directory;
 mod remote;
+mod settings;
 mod target;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
-use std::io;
+use std::io::{self, IsTerminal as _};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
-use common::setup_directory::REVISION_FILE;
+use common::responses::activity::{Health, HealthReport};
+use common::setup_directory::{REVISION_FILE, SSH_USER_HINT};
 
+use crate::admin::deploy::diagnosis::{USERS_RELOAD_INTERVAL, wait_for_login, watch_start};
 use crate::admin::deploy::directory::{LocalFile, SetupDirectory};
-use crate::admin::deploy::remote::{NodeState, RemoteHost};
+use crate::admin::deploy::remote::{HostFacts, NodeState, RemoteHost};
 use crate::admin::deploy::target::Target;
 use crate::admin::node::wait_until_ready;
 use crate::admin::restart::{RollingRestart, next_to_restart, warn_about_downtime};
 use crate::arguments::{UsageError, parse_duration};
 use crate::client::{ApiClient, Member, OutgoingRequest};
 use crate::doctor::{fetch_health_report, format_health_report};
-use crate::report::print_lines;
+use crate::report::{EXIT_ATTENTION, print_lines, prompt_for_confirmation};
 
-/// A node rereads its users file if a request arrives at least this long after the last read.
-const USERS_RELOAD_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a critical problem may outlast its cause, e.g. the differing backup destinations during a rollout.
+const PROBLEM_SETTLE_TIMEOUT: Duration = Duration::from_secs(10);
+const PROBLEM_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long a running node may keep rejecting the directory's credentials.
-const CREDENTIALS_TIMEOUT: Duration = Duration::from_secs(30);
+/// Accompanies every mention of `--overwrite`.
+const OVERWRITE_WARNING: &str = "clients can lose access, removed users can return, and backups can become unreadable";
 
 /// Maximum number of concurrent SSH connections, each of which may hold a copy of the package in memory.
 const CONNECTIONS_MAX: usize = 16;
@@ -51,10 +57,12 @@ const CONNECTIONS_MAX: usize = 16;
 #[derive(clap::Args)]
 #[command(
     after_help = "Copies users and certificates, starts empty nodes, and then updates and restarts the other nodes one at a time.
-It needs SSH and passwordless sudo on Debian or Ubuntu hosts, never touches a data directory, and is safe to repeat.
+It needs SSH, passwordless sudo and the HTTP port of each Debian or Ubuntu host. It never touches a data directory, and is
+safe to repeat.
 
 Example: quorlite deploy shop --package quorlite.deb
-Exit status: 0 if every selected host is current and running, 1 otherwise, 2 for invalid arguments."
+Exit status: 0 if every selected host is current and running, 1 otherwise, 2 for invalid arguments, 3 if the hosts are
+current but the cluster has a critical problem."
 )]
 pub struct DeployArguments {
     /// A directory from `quorlited setup`.
@@ -63,15 +71,22 @@ pub struct DeployArguments {
     /// Change only these hosts (default: all); an empty node of an existing cluster starts only if you name it.
     #[arg(value_name = "HOST")]
     hosts: Vec<String>,
-    /// Debian package to install.
+    /// Debian package to install; an older package rolls back an unfinished upgrade.
     #[arg(long, value_name = "FILE")]
     package: Option<PathBuf>,
     /// Only show what would change; exits with 0 if the selected hosts pass all checks.
     #[arg(long)]
     dry_run: bool,
-    /// Also replace files that the directory has not generated, and keep them in "replaced" on the host.
+    /// Also replace files that the directory has not generated, and keep them in "replaced" on the host; clients can
+    /// lose access if the users or the CA change.
     #[arg(long)]
     overwrite: bool,
+    /// Do not prompt before turning off backups, or before overwriting users, the CA or a key.
+    #[arg(short, long)]
+    yes: bool,
+    /// Start voters without testing their new backup settings.
+    #[arg(long)]
+    skip_backup_check: bool,
     /// How long to wait for a node to start, and for all nodes to be ready before and after each restart.
     #[arg(short, long, value_name = "DURATION", default_value = "5m", value_parser = parse_duration)]
     timeout: Duration,
@@ -92,6 +107,9 @@ pub fn run_deploy_command(arguments: &DeployArguments) -> Result<ExitCode> {
     let directory = SetupDirectory::read(&arguments.directory)?;
     let names = Vec::from_iter(directory.hosts.iter().map(|host| host.name.as_str()));
     for named in &arguments.hosts {
+        if named.contains('@') {
+            bail!(UsageError(format!("{named} includes a user; {SSH_USER_HINT}")));
+        }
         if !names.iter().any(|name| name.eq_ignore_ascii_case(named)) {
             bail!(UsageError(format!(
                 "{named} is not one of the hosts {}; add it with `quorlited setup`",
@@ -108,17 +126,29 @@ pub fn run_deploy_command(arguments: &DeployArguments) -> Result<ExitCode> {
     }
 
     let mut deployment = Deployment::inspect(arguments, &directory, package.as_ref())?;
+    deployment.confirm_risks(arguments)?;
     if arguments.dry_run {
         deployment.print_plan();
-        return deployment.conclude(|target| target.failure.as_ref().map(|error| format!("{error:#}")));
+        deployment.conclude(|target| target.failure.as_ref().map(|error| format!("{error:#}")))?;
+        return Ok(ExitCode::SUCCESS);
     }
     let result = deployment.apply();
-    deployment.print_problems();
+    let health = deployment.print_problems();
     if let Err(error) = &result {
         print_lines(io::stderr(), [format!("Error: {error:#}")])?;
     }
-    let exit_code = deployment.conclude(Target::find_deficiency)?;
-    Ok(if result.is_ok() { exit_code } else { ExitCode::FAILURE })
+    deployment.conclude(Target::find_deficiency)?;
+    if result.is_err() {
+        return Ok(ExitCode::FAILURE);
+    }
+    if health.context("the hosts are current, but the cluster's health is unknown")? == Health::Critical {
+        print_lines(
+            io::stderr(),
+            ["Error: the hosts are current, but the cluster has a critical problem"],
+        )?;
+        return Ok(ExitCode::from(EXIT_ATTENTION));
+    }
+    Ok(ExitCode::SUCCESS)
 }
 
 fn read_package(path: &Path) -> Result<LocalFile> {
@@ -169,6 +199,8 @@ impl<'d> Deployment<'d> {
                     directory,
                     host,
                     package,
+                    cluster_version: None,
+                    skips_backup_check: arguments.skip_backup_check,
                     remote,
                     facts,
                     failure: None,
@@ -186,7 +218,7 @@ impl<'d> Deployment<'d> {
                     .hosts
                     .iter()
                     .all(|host| host.files.contains_key(REVISION_FILE)),
-                "run `quorlited setup {}` before you use --overwrite",
+                "run `quorlited setup {}` before you use --overwrite, with which {OVERWRITE_WARNING}",
                 directory.path.display()
             );
         } else {
@@ -198,6 +230,7 @@ impl<'d> Deployment<'d> {
             .partition(|target| arguments.selects(&target.host.name));
         for target in &mut targets {
             target.failure = target.check_requirements().err();
+            target.report_changes();
             target.report_warnings();
         }
         Ok(Self {
@@ -210,10 +243,45 @@ impl<'d> Deployment<'d> {
         })
     }
 
+    /// Warns about the changes that can end backups or lock out clients, and fails unless the operator accepts them.
+    fn confirm_risks(&self, arguments: &DeployArguments) -> Result<()> {
+        let mut risks = Vec::new();
+        let mut replaced = BTreeSet::new();
+        let mut unprotected = Vec::new();
+        for target in self.targets.iter().filter(|target| target.failure.is_none()) {
+            replaced.extend(target.list_replaced_secrets());
+            if target.turns_backups_off() {
+                unprotected.push(target.remote.name);
+            }
+        }
+        if !unprotected.is_empty() {
+            risks.push(format!(
+                "removing -auto-backup turns off backups on {}",
+                unprotected.join(", ")
+            ));
+        }
+        if arguments.overwrite && !replaced.is_empty() {
+            let names = Vec::from_iter(replaced).join(", ");
+            risks.push(format!("--overwrite replaces {names}, so {OVERWRITE_WARNING}"));
+        }
+        print_lines(io::stderr(), risks.iter().map(|risk| format!("warning: {risk}")))?;
+        if risks.is_empty() || arguments.dry_run || arguments.yes {
+            return Ok(());
+        }
+        ensure!(
+            io::stdin().is_terminal(),
+            "nothing was changed, because this needs a confirmation; run the command in a terminal, or add --yes"
+        );
+        prompt_for_confirmation("Continue?")
+    }
+
     fn print_plan(&self) {
         for target in self.targets.iter().filter(|target| target.failure.is_none()) {
             let mut work = target.list_pending_work();
             match target.facts.state {
+                NodeState::Failed if target.is_down_with_other_package() && self.is_package_proven() => {
+                    work.push("start the node".to_owned());
+                }
                 NodeState::Empty if self.starts_empty_nodes => work.push("start the node".to_owned()),
                 NodeState::Empty => work = vec!["not start this empty node unless you name it".to_owned()],
                 NodeState::Stopped | NodeState::Failed => work.push("leave the node stopped".to_owned()),
@@ -229,10 +297,19 @@ impl<'d> Deployment<'d> {
 
     fn apply(&mut self) -> Result<()> {
         self.run_step(|_| true, Target::copy_credentials);
+        let timeout = self.timeout;
         self.run_step(
             |state| state == NodeState::Running,
-            |target| wait_for_credentials(target),
+            |target| {
+                // The delay precedes the first request, because the old users may accept the administrator too.
+                std::thread::sleep(USERS_RELOAD_INTERVAL);
+                watch_start(target, |target| wait_for_login(target, timeout))
+            },
         );
+        if self.targets.iter().any(|target| target.package.is_some()) {
+            self.fetch_cluster_version();
+            self.replace_broken_packages();
+        }
         self.start_nodes()?;
         let outdated = self.find_members_to_restart();
         if let Ok(outdated) = &outdated {
@@ -246,6 +323,40 @@ impl<'d> Deployment<'d> {
             }
         }
         outdated.map(drop)
+    }
+
+    /// Stores the highest cluster version that a running node reports, so that no host receives a package that is too old.
+    fn fetch_cluster_version(&mut self) {
+        let directory = self.directory;
+        let mut running = Vec::from_iter(self.targets.iter().chain(&self.unselected));
+        running.retain(|target| matches!(target.facts.state, NodeState::Running | NodeState::Starting));
+        let versions = run_in_parallel(running, |target| -> Result<u32> {
+            let client = directory.connect(&target.host.name)?;
+            Ok(client
+                .fetch(&OutgoingRequest::get("status?key=store.cluster_version"))?
+                .parse()?)
+        });
+        // A node that does not respond must not prevent its own rollback.
+        let highest = versions.into_iter().flatten().max();
+        for target in &mut self.targets {
+            target.cluster_version = highest;
+        }
+    }
+
+    fn is_package_proven(&self) -> bool {
+        self.targets.iter().chain(&self.unselected).any(Target::runs_package)
+    }
+
+    /// Rolls back the nodes that an upgrade has broken. They cannot wait for a healthy cluster, as the members do.
+    fn replace_broken_packages(&mut self) {
+        if !self.is_package_proven() {
+            return;
+        }
+        for target in &mut self.targets {
+            if target.failure.is_none() && target.is_down_with_other_package() {
+                target.failure = repair_node(target, self.timeout).err();
+            }
+        }
     }
 
     /// Runs `step` in parallel on the hosts whose state `is_included`, unless an earlier step has failed there.
@@ -263,7 +374,13 @@ impl<'d> Deployment<'d> {
     fn start_nodes(&mut self) -> Result<()> {
         let timeout = self.timeout;
         if self.starts_empty_nodes {
-            self.run_step(|state| state == NodeState::Empty, Target::install);
+            self.run_step(
+                |state| state == NodeState::Empty,
+                |target| {
+                    target.install()?;
+                    target.check_backups(timeout)
+                },
+            );
             // A new cluster forms only with all of its voters.
             let mut failed = self.targets.iter().filter(|target| target.failure.is_some());
             if let Some(target) = failed.find(|target| target.facts.state == NodeState::Empty) {
@@ -271,14 +388,16 @@ impl<'d> Deployment<'d> {
             }
             self.run_step(
                 |state| state == NodeState::Empty,
-                |target| start_empty_node(target, timeout),
+                |target| start_node(target, timeout, RemoteHost::start_empty_node),
             );
         }
         self.run_step(
             |state| state == NodeState::Starting,
             |target| {
                 target.report("waiting for the node to start");
-                target.update_facts(target.remote.wait_for_node(timeout)?)
+                watch_start(target, |target| {
+                    target.update_facts(target.remote.wait_for_node(timeout)?)
+                })
             },
         );
         Ok(())
@@ -297,7 +416,11 @@ impl<'d> Deployment<'d> {
             .unselected
             .iter()
             .filter(|target| target.facts.state == NodeState::Failed);
-        let mut blockers = Vec::from_iter(failed.map(|target| target.host.name.as_str()));
+        let mut blockers = Vec::new();
+        for target in failed {
+            target.report(&target.describe_exit());
+            blockers.push(target.host.name.as_str());
+        }
         for target in &mut self.targets {
             let host = target.host;
             let member = members.iter().find(|member| member.id == host.name);
@@ -332,6 +455,16 @@ impl<'d> Deployment<'d> {
     fn restart_members(&mut self, mut remaining: BTreeSet<String>) -> Result<()> {
         if remaining.is_empty() {
             return Ok(());
+        }
+        // Settings that have failed the check in an earlier run must not reach another host.
+        for target in &mut self.targets {
+            if remaining.contains(&target.host.name)
+                && target.is_installed()
+                && let Err(error) = target.check_backups(self.timeout)
+            {
+                target.failure = Some(error);
+                bail!("stopped at {}; correct the cause, and deploy again", target.host.name);
+            }
         }
         let cluster = RollingRestart {
             client: &self.connect()?,
@@ -381,19 +514,37 @@ impl<'d> Deployment<'d> {
         fallback
     }
 
-    fn print_problems(&self) {
+    /// Prints the cluster's problems, and returns its health if that is known.
+    fn print_problems(&self) -> Option<Health> {
         for target in self.targets.iter().filter(|target| target.find_deficiency().is_none()) {
             target.report("current");
         }
-        let text = match self.connect().and_then(|client| Ok(fetch_health_report(&client)?)) {
-            Ok(report) => format_health_report(&report),
+        let report = self.fetch_settled_report();
+        let text = match &report {
+            Ok(report) => format_health_report(report),
             Err(error) => format!("could not fetch the cluster's problems: {error}"),
         };
         let _ = print_lines(io::stdout(), text.lines());
+        report.ok().map(|report| report.status)
+    }
+
+    /// Fetches the cluster's problems. If they decide the exit status, gives critical problems some time to end.
+    fn fetch_settled_report(&self) -> Result<HealthReport> {
+        let is_current =
+            self.unreachable.is_empty() && self.targets.iter().all(|target| target.find_deficiency().is_none());
+        let client = self.connect()?;
+        let deadline = Instant::now() + PROBLEM_SETTLE_TIMEOUT.min(self.timeout);
+        loop {
+            let report = fetch_health_report(&client)?;
+            if report.status != Health::Critical || !is_current || Instant::now() >= deadline {
+                return Ok(report);
+            }
+            client.sleep(PROBLEM_POLL_INTERVAL)?;
+        }
     }
 
     /// Fails with the names of the hosts that are unreachable, or for which `find_deficiency` returns a reason.
-    fn conclude(self, find_deficiency: impl Fn(&Target<'d>) -> Option<String>) -> Result<ExitCode> {
+    fn conclude(self, find_deficiency: impl Fn(&Target<'d>) -> Option<String>) -> Result<()> {
         let mut reasons = self.unreachable;
         for target in &self.targets {
             reasons.extend(find_deficiency(target).map(|reason| (target.remote.name, reason)));
@@ -407,7 +558,7 @@ impl<'d> Deployment<'d> {
             "these hosts are not current: {}",
             Vec::from_iter(reasons.into_keys()).join(", ")
         );
-        Ok(ExitCode::SUCCESS)
+        Ok(())
     }
 }
 
@@ -422,8 +573,9 @@ fn reject_unknown_files(directory: &SetupDirectory, hosts: &[Target<'_>]) -> Res
     ensure!(
         findings.is_empty(),
         "nothing was changed, because {} has not generated these files in {}:\n{}\nThe directory is stale or belongs to \
-         another cluster, or the files were edited on the hosts. Use the cluster's latest directory. --overwrite \
-         replaces the files, which can restore a removed user or replace the backup key.",
+         another cluster, or the files were edited on the hosts. Use the cluster's latest directory. If it is lost, \
+         follow \"Rebuild a lost setup directory\" in docs/operations/disaster-recovery.md. --overwrite replaces the \
+         files, but {OVERWRITE_WARNING}.",
         directory.path.display(),
         directory.layout.settings_dir,
         findings.join("\n")
@@ -431,45 +583,40 @@ fn reject_unknown_files(directory: &SetupDirectory, hosts: &[Target<'_>]) -> Res
     Ok(())
 }
 
-/// Waits until the node has loaded its users file, and accepts the directory's CA and administrator.
-fn wait_for_credentials(target: &Target<'_>) -> Result<()> {
-    let client = target.directory.connect(&target.host.name)?;
-    let deadline = Instant::now() + CREDENTIALS_TIMEOUT;
-    let mut has_reported = false;
-    loop {
-        // The delay precedes the first request, because the old users may accept the administrator too.
-        client.sleep(USERS_RELOAD_INTERVAL)?;
-        let Err(error) = client.fetch(&OutgoingRequest::get("status?key=node.start_time")) else {
-            return Ok(());
-        };
-        ensure!(
-            Instant::now() < deadline,
-            "could not log in with clients/admin.password and ca.pem: {error}; if the node's flags are the cause, \
-             correct them, stop the node, and deploy again"
-        );
-        if !std::mem::replace(&mut has_reported, true) {
-            target.report("waiting for the node to accept the directory's credentials");
-        }
-    }
-}
-
-fn start_empty_node(target: &mut Target<'_>, timeout: Duration) -> Result<()> {
+/// Starts a node that is not running with `start`, and waits until it is ready.
+fn start_node<'d>(
+    target: &mut Target<'d>,
+    timeout: Duration,
+    start: fn(RemoteHost<'d>, Duration) -> Result<HostFacts>,
+) -> Result<()> {
     target.report("starting");
-    target.update_facts(target.remote.start_empty_node(timeout)?)?;
-    let name = &target.host.name;
-    wait_until_ready(&target.directory.connect(name)?, Some(name), timeout)?;
+    watch_start(target, |target| {
+        target.update_facts(start(target.remote, timeout)?)?;
+        wait_for_login(target, timeout)?;
+        let name = &target.host.name;
+        wait_until_ready(&target.directory.connect(name)?, Some(name), timeout)
+    })?;
     target.report("started");
     Ok(())
+}
+
+fn repair_node(target: &mut Target<'_>, timeout: Duration) -> Result<()> {
+    target.install()?;
+    target.check_backups(timeout)?;
+    start_node(target, timeout, RemoteHost::restart_broken_node)
 }
 
 /// Installs and restarts one member, and returns the members once the cluster is healthy again.
 fn update_member(target: &mut Target<'_>, cluster: &RollingRestart<'_>) -> Result<Vec<Member>> {
     target.install()?;
+    target.check_backups(cluster.timeout)?;
     // Another node may have failed during the installation.
     let members = cluster.wait_until_healthy(None)?;
     let remote = target.remote;
-    cluster.restart_member(&members, remote.name, |_| {
-        target.update_facts(remote.restart_node(cluster.timeout)?)
+    watch_start(target, |target| {
+        cluster.restart_member(&members, remote.name, |_| {
+            target.update_facts(remote.restart_node(cluster.timeout)?)
+        })
     })
 }
 

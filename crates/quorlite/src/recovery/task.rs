@@ -1,6 +1,6 @@
 //! What the recovery commands share: confirmation prompts, and requests that report progress.
 
-use std::io::{self, BufRead as _, BufReader, IsTerminal as _, Write as _};
+use std::io::{self, BufRead as _, BufReader, IsTerminal as _};
 
 use anyhow::bail;
 use bytesize::ByteSize;
@@ -9,7 +9,7 @@ use common::responses::undo::UndoDetail;
 use serde::de::DeserializeOwned;
 
 use crate::client::{ApiClient, ClientError, Method, OutgoingRequest, StatusCode};
-use crate::report::{OutcomeUnknown, StatusLine};
+use crate::report::{OutcomeUnknown, StatusLine, prompt_for_confirmation};
 
 /// The option that confirms a command in advance.
 #[derive(clap::Args)]
@@ -34,13 +34,7 @@ impl ConfirmationArguments {
         if !self.is_needed() {
             return Ok(());
         }
-        write!(io::stderr(), "{question} [y/N] ")?;
-        let mut line = String::new();
-        io::stdin().read_line(&mut line)?;
-        match line.trim().to_lowercase().as_str() {
-            "y" | "yes" => Ok(()),
-            _ => bail!("not confirmed; nothing was changed"),
-        }
+        prompt_for_confirmation(question)
     }
 }
 

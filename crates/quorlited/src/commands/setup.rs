@@ -28,6 +28,7 @@
 
 mod backup_key;
 mod credentials;
+mod host_flags;
 mod output;
 mod renewal;
 mod replica;
@@ -47,6 +48,7 @@ use common::setup_directory::{
 use self::backup_key::check_backup_keys;
 pub(super) use self::credentials::USERS_FILE;
 use self::credentials::{ClusterCredentials, create_users};
+use self::host_flags::check_host_flags;
 use self::output::{OutputDirectory, OutputFile, add_revision, compute_checksum, read_checksums, write_checksums};
 use self::renewal::{find_renewal_reason, format_certificate_header, read_authority};
 use self::replica::{GENERATED_HEADER, ReplicaSettings};
@@ -135,6 +137,8 @@ pub(super) fn run(arguments: &SetupArguments) -> Result<String> {
     }
     let _lock = lock_directory(dir)?;
     let mut definition = read_or_define_cluster(arguments)?;
+    // A copy from an archive or a secrets manager may have lost its mode.
+    create_private_directory(dir)?;
     let mut added_hosts = definition.add_hosts(&named_hosts, &named_replicas)?;
     // Once a host may have received the CA and the users, missing files must not be replaced with new ones.
     let is_new = !["hosts", CHECKSUMS_FILE, USERS_FILE]
@@ -241,8 +245,9 @@ fn update_files(
         if definition.role_of(host) == Role::Replica {
             restrict_to_replica(&mut output, dir, &replica_additions)?;
         }
-        if !output.files.iter().any(|file| file.name == FLAGS_FILE) {
-            output.withheld_names.push(FLAGS_FILE.into());
+        match output.files.iter().find(|file| file.name == FLAGS_FILE) {
+            Some(file) => check_flags_file(dir, definition, host, file)?,
+            None => output.withheld_names.push(FLAGS_FILE.into()),
         }
         compare_old_settings(&output, definition, host, &checksums, summary)?;
         record_key_pair(&output.path, &mut checksums)?;
@@ -265,6 +270,20 @@ fn update_files(
     }
     write_checksums(dir, checksums)?;
     write_outputs(dir, definition, &outputs, summary)
+}
+
+/// Fails if the node on `host` would reject `file`, which is its [`FLAGS_FILE`], or would ignore a part of it.
+fn check_flags_file(dir: &Path, definition: &ClusterDefinition, host: &Host, file: &OutputFile) -> Result<()> {
+    let shared_path = dir.join("shared").join(FLAGS_FILE);
+    let sources = match definition.role_of(host) {
+        Role::Voter => shared_path.display().to_string(),
+        Role::Replica => format!("{} or {REPLICA_FLAGS_FILE}", shared_path.display()),
+    };
+    check_host_flags(
+        &definition.format_service_settings(host),
+        &String::from_utf8_lossy(&file.content),
+    )
+    .map_err(|error| anyhow!("invalid settings for {} in {sources}: {error}", host.name()))
 }
 
 /// Writes the outputs in such a way that `quorlite deploy` rejects the result of an interrupted run.
@@ -417,8 +436,9 @@ fn write_definition(dir: &Path, definition: &ClusterDefinition) -> Result<()> {
 
 /// Creates the CA and the users of a new cluster. Keeps the files that an interrupted run has already created.
 fn create_sources(dir: &Path, definition: &ClusterDefinition) -> Result<()> {
-    create_private_directory(dir)?;
     write_definition(dir, definition)?;
+    let ignore_rules = b"# This directory contains secrets.\n*\n";
+    write_atomically(&dir.join(".gitignore"), ignore_rules, SECRET_MODE)?;
     CertificateAuthority::load_or_create(dir)?;
     create_users(dir)
 }

@@ -47,6 +47,14 @@ impl LocalFile {
         let checksum = hex::encode(digest(&SHA256, &content));
         Ok(Self { content, checksum })
     }
+
+    /// Returns whether the file contains a private key in PEM format, or a backup key.
+    pub fn contains_key(&self) -> bool {
+        let is_key = |line: &str| {
+            line.starts_with("AGE-SECRET-KEY-") || line.starts_with("age1") || line.ends_with("PRIVATE KEY-----")
+        };
+        String::from_utf8_lossy(&self.content).lines().any(is_key)
+    }
 }
 
 /// The content of `hosts/HOST`.

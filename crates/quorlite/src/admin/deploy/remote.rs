@@ -49,6 +49,12 @@ pub struct HostFacts {
     pub package: Option<String>,
     /// The files in the settings directory by name.
     pub files: BTreeMap<String, RemoteFile>,
+    /// The contents of the environment files and the users file by name. They contain secrets.
+    pub contents: BTreeMap<String, Vec<u8>>,
+    /// The digest of the last backup settings that have passed `quorlited backup check`.
+    pub checked_backup_digest: Option<String>,
+    /// The error with which the process has exited, unless it has been started or stopped since.
+    pub fatal_line: Option<String>,
     pub neighbors: Vec<Neighbor>,
 }
 
@@ -82,6 +88,9 @@ impl HostFacts {
             program_changed_at_ms: None,
             package: None,
             files: BTreeMap::new(),
+            contents: BTreeMap::new(),
+            checked_backup_digest: None,
+            fatal_line: None,
             neighbors: Vec::new(),
         };
         for line in lines {
@@ -89,6 +98,14 @@ impl HostFacts {
                 ["started", time] => facts.started_at_ms = Some(time.parse()?),
                 ["program", time] => facts.program_changed_at_ms = Some(time.parse()?),
                 ["package", checksum] => facts.package = Some(checksum.to_owned()),
+                ["checked", digest] => facts.checked_backup_digest = Some(digest.to_owned()),
+                ["fatal", encoded] => {
+                    let line = BASE64_STANDARD.decode(encoded)?;
+                    facts.fatal_line = Some(String::from_utf8_lossy(&line).trim().to_owned());
+                }
+                ["content", name, encoded, ..] => {
+                    facts.contents.insert(name.to_owned(), BASE64_STANDARD.decode(encoded)?);
+                }
                 ["file", checksum, time, name] => {
                     let file = RemoteFile {
                         checksum: checksum.to_owned(),
@@ -132,8 +149,10 @@ impl RemoteHost<'_> {
         self.run("").context("could not inspect the host")
     }
 
-    pub fn install_package(self, package: &LocalFile) -> Result<HostFacts> {
-        let command = format_upload("install_package", &package.checksum, package);
+    /// Fails without a change if the package is known to be too old, e.g. for `cluster_version`.
+    pub fn install_package(self, package: &LocalFile, cluster_version: Option<u32>) -> Result<HostFacts> {
+        let function = format!("install_package {}", cluster_version.unwrap_or(0));
+        let command = format_upload(&function, &package.checksum, package);
         self.run(&command).context("could not install the package")
     }
 
@@ -152,6 +171,17 @@ impl RemoteHost<'_> {
         }
         commands += "commit_files";
         self.run(&commands).context("could not copy the files")
+    }
+
+    /// Runs `quorlited backup check` for the file `config`, and records `digest` if it passes.
+    pub fn check_backups(self, config: &str, digest: &str, timeout: Duration) -> Result<HostFacts> {
+        let seconds = timeout.as_secs().max(1);
+        self.run(&format!("check_backups {seconds} {} {digest}", quote(config)))
+    }
+
+    /// Restarts a node that has failed or is still starting, unless it has been stopped in the meantime.
+    pub fn restart_broken_node(self, timeout: Duration) -> Result<HostFacts> {
+        self.run_until_started("restart_broken_node", timeout)
     }
 
     pub fn start_empty_node(self, timeout: Duration) -> Result<HostFacts> {
@@ -199,7 +229,10 @@ impl RemoteHost<'_> {
         let messages = Vec::from_iter(String::from_utf8_lossy(&output.stderr).split_whitespace()).join(" ");
         match output.status.code() {
             Some(0) => HostFacts::parse(&String::from_utf8_lossy(&output.stdout)).context("invalid output from ssh"),
-            Some(EXIT_SSH_FAILED) => bail!("{messages}; check that `ssh {}` works without a prompt", self.name),
+            Some(EXIT_SSH_FAILED) => bail!(
+                "{messages}; check that `ssh {}` works without a prompt, e.g. with a `User` in ~/.ssh/config",
+                self.name
+            ),
             _ if messages.is_empty() => bail!("ssh failed ({})", output.status),
             _ => bail!(messages),
         }

@@ -1,10 +1,11 @@
 # The functions that `quorlite deploy` calls on a host, as root. The caller sets $unit, $settings and $data.
-# No function may write to $data, or print the content of a file.
+# No function may write to $data, or put the content of a file in an error message.
 set -eu
 export LC_ALL=C
 
 program=/usr/bin/quorlited
 package_record=/var/cache/quorlite-package
+backup_record=$settings/.backup-checked
 
 fail() {
   echo "$*" >&2
@@ -47,11 +48,26 @@ print_node_state() {
   fi
 }
 
+# Prints the error with which the node's last process has exited, or else its exit status.
+print_fatal_line() {
+  journalctl --sync || true
+  journalctl --boot --unit "$unit" --identifier quorlited --lines 10 --output cat --all |
+    grep -E '^(fatal: |flag |invalid |.*error while loading|.*GLIBC)|panicked' | tail -n 1 | grep . ||
+    echo "$(show_property Result), status $(show_property ExecMainStatus)"
+}
+
 # Prints the lines that `HostFacts::parse` reads.
 inspect() {
   load_state=$(show_property LoadState)
   node_state=$(print_node_state)
   echo "fact state $node_state"
+  case $(show_property SubState) in
+    failed | auto-restart*) echo "fact fatal $(print_fatal_line 2>/dev/null | base64 -w 0)" ;;
+  esac
+  if [ -s "$backup_record" ]; then echo "fact checked $(cat "$backup_record")"; fi
+  for name in cluster.conf quorlited.conf users.json; do
+    if [ -s "$settings/$name" ]; then echo "fact content $name $(base64 -w 0 "$settings/$name")"; fi
+  done
   started=$(started_at_ms)
   if [ -n "$started" ]; then echo "fact started $started"; fi
   if [ "$load_state" != not-found ] && [ -e $program ]; then
@@ -76,18 +92,31 @@ inspect() {
   done
 }
 
-# install_package CHECKSUM: installs the package that is on standard input, in Base64.
+# reject_old_package FILE CLUSTER_VERSION: fails if the package is known not to support that cluster version.
+reject_old_package() {
+  release=$(dpkg-deb --field "$1" Version)
+  supported=$(dpkg-deb --field "$1" Quorlite-Cluster-Version)
+  case $supported in
+    # The releases before 0.3.0 do not have the field, and cannot open the data of any later release.
+    '' | *[!0-9]*) case $release in 0.[012].*) ;; *) return 0 ;; esac ;;
+    *) if [ "$supported" -ge "$2" ]; then return 0; fi ;;
+  esac
+  fail "release $release is too old for the cluster's data; to go back to it, load a backup into a new cluster"
+}
+
+# install_package CLUSTER_VERSION CHECKSUM: installs the package that is on standard input, in Base64.
 install_package() {
   scratch=$(mktemp -d)
   trap 'rm -rf "$scratch"' EXIT
   base64 -d >"$scratch/quorlite.deb"
   chmod -R a+rX "$scratch"
   [ "$(dpkg-deb --field "$scratch/quorlite.deb" Package)" = quorlite ] || fail "the file is not Quorlite's package"
+  reject_old_package "$scratch/quorlite.deb" "$1"
   # The output goes to a file, so that a lost connection cannot interrupt dpkg. needrestart would restart the nodes.
-  DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 apt-get install --yes --reinstall --no-remove \
+  DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 apt-get install --yes --reinstall --allow-downgrades --no-remove \
     -o DPkg::Lock::Timeout=300 -o Dpkg::Options::=--force-confold "$scratch/quorlite.deb" \
     </dev/null >"$scratch/log" 2>&1 || fail "$(tail -n 5 "$scratch/log")"
-  echo "$1" >$package_record
+  echo "$2" >$package_record
 }
 
 # begin_files CHECKSUM: locks the settings, and fails unless their revision still has this checksum.
@@ -132,6 +161,27 @@ commit_files() {
   sync .
 }
 
+# check_backups SECONDS FILE DIGEST: tests the backup configuration FILE as the service would use it, including the
+# unit's drop-ins and its view of the file system. Records DIGEST if the test passes.
+check_backups() {
+  config=$2 digest=$3
+  scratch=$(mktemp -d)
+  trap 'rm -rf "$scratch"' EXIT
+  set -- "--property=TimeoutStartSec=$1" "--property=StandardOutput=append:$scratch/log"
+  for property in User Group SupplementaryGroups WorkingDirectory Environment UMask StateDirectory StateDirectoryMode \
+    ProtectSystem ProtectHome PrivateTmp ReadWritePaths; do
+    value=$(show_property $property)
+    if [ -n "$value" ]; then set -- "$@" "--property=$property=$value"; fi
+  done
+  show_property EnvironmentFiles >"$scratch/files"
+  while read -r file; do set -- "$@" "--property=EnvironmentFile=-${file% (*}"; done <"$scratch/files"
+  # Unlike --wait, a oneshot service does not need D-Bus.
+  systemd-run --quiet --collect --service-type=oneshot "$@" $program backup check -- "$config" 2>"$scratch/errors" ||
+    fail "$(grep -s '^failed: ' "$scratch/log" || cat "$scratch/errors")"
+  (umask 077 && echo "$digest" >"$backup_record")
+  chown quorlite:quorlite "$backup_record"
+}
+
 # control_node SECONDS VERB
 control_node() {
   timeout "$1" systemctl --quiet "$2" "$unit" 2>/dev/null || case $? in
@@ -147,6 +197,10 @@ start_empty_node() {
 }
 
 restart_node() { control_node "$1" try-restart; }
+
+restart_broken_node() {
+  if [ "$(print_node_state)" != stopped ]; then control_node "$1" restart; fi
+}
 
 wait_for_node() {
   deadline=$(($(date +%s) + $1))

@@ -2,22 +2,37 @@
 
 use std::collections::BTreeSet;
 use std::io;
+use std::time::Duration;
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, anyhow, bail, ensure};
+use common::environment_file::SyntaxError;
 use common::setup_directory::{FLAGS_FILE, REVISION_FILE, SERVICE_SETTINGS_FILE};
+use ring::digest::{SHA256, digest};
 
 use crate::admin::deploy::directory::{HostDirectory, LocalFile, SetupDirectory};
 use crate::admin::deploy::remote::{FileChange, HostFacts, NodeState, RemoteHost};
+use crate::admin::deploy::settings::{NodeSettings, describe_differences, parse_users};
 use crate::report::print_lines;
 
 /// The files that take effect without a restart.
 const CREDENTIAL_FILES: [&str; 5] = [REVISION_FILE, "users.json", "ca.pem", "node.key", "node.pem"];
+
+/// The unit's environment files, in the order in which systemd reads them.
+const ENVIRONMENT_FILES: [&str; 2] = [SERVICE_SETTINGS_FILE, FLAGS_FILE];
+
+/// Shows progress. A closed standard output must not interrupt the deployment.
+pub fn report_progress(host: &str, text: &str) {
+    let _ = print_lines(io::stdout(), [format!("{host}: {text}")]);
+}
 
 /// A host, with what it has and what it should have.
 pub struct Target<'d> {
     pub directory: &'d SetupDirectory,
     pub host: &'d HostDirectory,
     pub package: Option<&'d LocalFile>,
+    /// The cluster version that `package` must support, if a running node has reported it.
+    pub cluster_version: Option<u32>,
+    pub skips_backup_check: bool,
     pub remote: RemoteHost<'d>,
     pub facts: HostFacts,
     /// The error after which this run makes no more changes to the host.
@@ -25,9 +40,8 @@ pub struct Target<'d> {
 }
 
 impl<'d> Target<'d> {
-    /// Shows progress. A closed standard output must not interrupt the deployment.
     pub fn report(&self, text: &str) {
-        let _ = print_lines(io::stdout(), [format!("{}: {text}", self.host.name)]);
+        report_progress(&self.host.name, text);
     }
 
     /// Returns the files that a deployment would replace, although the setup directory has never generated them.
@@ -56,6 +70,120 @@ impl<'d> Target<'d> {
             }
         }
         changes
+    }
+
+    fn old_content(&self, name: &str) -> &[u8] {
+        self.facts.contents.get(name).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns what one of the files in [`HostFacts::contents`] will contain after [`Self::install`].
+    fn new_content(&self, name: &str) -> &[u8] {
+        match self.list_changes().iter().find(|change| change.name == name) {
+            Some(change) => change.new.map_or(&[], |file| file.content.as_slice()),
+            None => self.old_content(name),
+        }
+    }
+
+    fn parse_old_settings(&self) -> Result<NodeSettings, SyntaxError> {
+        NodeSettings::parse(ENVIRONMENT_FILES.map(|name| self.old_content(name)))
+    }
+
+    fn parse_new_settings(&self) -> Result<NodeSettings, SyntaxError> {
+        NodeSettings::parse(ENVIRONMENT_FILES.map(|name| self.new_content(name)))
+    }
+
+    /// Prints the names of the flags, variables and users that will change, unless the host has not been set up yet.
+    pub fn report_changes(&self) {
+        if self.facts.contents.is_empty() {
+            return;
+        }
+        let mut lines = Vec::new();
+        match (self.parse_old_settings(), self.parse_new_settings()) {
+            (Ok(old), Ok(new)) => {
+                lines.extend(describe_differences("flags", &old.flags, &new.flags));
+                lines.extend(describe_differences("variables", &old.variables, &new.variables));
+            }
+            (Err(error), _) | (_, Err(error)) => lines.push(format!("could not compare the host's flags: {error}")),
+        }
+        match [self.old_content("users.json"), self.new_content("users.json")].map(parse_users) {
+            [Some(old), Some(new)] => lines.extend(describe_differences("users", &old, &new)),
+            _ => lines.push("could not compare the host's users: users.json is missing or invalid".to_owned()),
+        }
+        for line in lines {
+            self.report(&line);
+        }
+    }
+
+    /// Returns whether a voter loses `-auto-backup`. Unreadable settings may have had that flag.
+    pub fn turns_backups_off(&self) -> bool {
+        let is_off = |settings: NodeSettings| settings.backup_config().is_none();
+        self.host.is_voter
+            && !self.parse_old_settings().is_ok_and(is_off)
+            && self.parse_new_settings().is_ok_and(is_off)
+    }
+
+    /// Lists the users file, the CA and the keys, as far as the host has them with another content.
+    pub fn list_replaced_secrets(&self) -> Vec<&'d str> {
+        let mut names = Vec::new();
+        for FileChange { name, new, .. } in self.list_changes() {
+            let is_key = name.ends_with(".key") || new.is_some_and(LocalFile::contains_key);
+            if (is_key || matches!(name, "users.json" | "ca.pem")) && self.facts.files.contains_key(name) {
+                names.push(name);
+            }
+        }
+        names
+    }
+
+    /// Tests a voter's installed backup settings on the host, unless the same settings have passed there before.
+    pub fn check_backups(&mut self, timeout: Duration) -> Result<()> {
+        debug_assert!(self.is_installed(), "the check would test outdated files");
+        if self.skips_backup_check || !self.host.is_voter {
+            return Ok(());
+        }
+        let settings = self
+            .parse_new_settings()
+            .map_err(|error| anyhow!("could not parse {FLAGS_FILE}: {error}"))?;
+        let Some(config) = settings.backup_config() else {
+            return Ok(());
+        };
+        // The configuration can refer to any variable, and to any of the operator's files.
+        let mut files = Vec::from_iter(
+            self.facts
+                .files
+                .iter()
+                .map(|(name, file)| (name.as_str(), &file.checksum)),
+        );
+        files.retain(|(name, _)| !CREDENTIAL_FILES.contains(name) && !ENVIRONMENT_FILES.contains(name));
+        let inputs = serde_json::to_vec(&(config, &settings.variables, files))?;
+        let digest = hex::encode(digest(&SHA256, &inputs));
+        if self.facts.checked_backup_digest.as_ref() == Some(&digest) {
+            return Ok(());
+        }
+        self.report("checking the backup settings");
+        match self.remote.check_backups(config, &digest, timeout) {
+            Ok(facts) => self.update_facts(facts),
+            Err(error) => bail!(
+                "`quorlited backup check` did not pass ({error:#}); the settings are installed, so correct them before \
+                 the node next starts, or deploy with --skip-backup-check"
+            ),
+        }
+    }
+
+    /// Returns whether [`Self::install`] has nothing to do.
+    pub fn is_installed(&self) -> bool {
+        self.find_missing_package().is_none() && self.list_changes().is_empty()
+    }
+
+    /// Returns whether the node's process comes from the package that is being deployed.
+    pub fn runs_package(&self) -> bool {
+        self.facts.state == NodeState::Running
+            && self.find_missing_package().is_none()
+            && self.facts.program_changed_at_ms <= self.facts.started_at_ms
+    }
+
+    /// Returns whether the node has failed or is still starting, with another package than the deployed package.
+    pub fn is_down_with_other_package(&self) -> bool {
+        matches!(self.facts.state, NodeState::Failed | NodeState::Starting) && self.find_missing_package().is_some()
     }
 
     fn find_missing_package(&self) -> Option<&'d LocalFile> {
@@ -127,7 +255,7 @@ impl<'d> Target<'d> {
         if self.find_missing_package().is_some() && !self.facts.neighbors.is_empty() {
             let units = Vec::from_iter(self.facts.neighbors.iter().map(|neighbor| neighbor.unit.as_str()));
             self.report(&format!(
-                "warning: the package also upgrades {} at the next restart; deploy those clusters next",
+                "warning: the package also applies to {} at the next restart; deploy those clusters next",
                 units.join(", ")
             ));
         }
@@ -155,7 +283,7 @@ impl<'d> Target<'d> {
     pub fn install(&mut self) -> Result<()> {
         if let Some(package) = self.find_missing_package() {
             self.report("installing the package");
-            self.update_facts(self.remote.install_package(package)?)?;
+            self.update_facts(self.remote.install_package(package, self.cluster_version)?)?;
             ensure!(
                 self.facts.program_changed_at_ms.is_some(),
                 "the package did not install quorlited and its systemd unit; pass Quorlite's current package"
@@ -190,6 +318,14 @@ impl<'d> Target<'d> {
         Ok(())
     }
 
+    /// Describes the failure of a node that has exited.
+    pub fn describe_exit(&self) -> String {
+        match &self.facts.fatal_line {
+            Some(line) => format!("the node has failed ({line})"),
+            None => "the node has failed".to_owned(),
+        }
+    }
+
     /// Returns why the host is not current, with the remedy, or `None` if it is current.
     pub fn find_deficiency(&self) -> Option<String> {
         if let Some(error) = &self.failure {
@@ -198,14 +334,16 @@ impl<'d> Target<'d> {
         let name = &self.host.name;
         let unit = &self.directory.layout.unit;
         let start = format!("to start it, run `ssh {name} sudo systemctl enable --now {unit}`");
+        let failure = self.describe_exit();
         let work = self.list_pending_work();
         match self.facts.state {
             NodeState::Empty => Some(format!(
                 "the node has no data, and was not started; to start it, repeat the command with {name} after the directory"
             )),
+            NodeState::Failed if !work.is_empty() => Some(format!("{failure}; still to do: {}", work.join(", "))),
             _ if !work.is_empty() => Some(format!("still to do: {}", work.join(", "))),
             NodeState::Stopped => Some(format!("the node is stopped; {start}")),
-            NodeState::Failed => Some(format!("the node has failed; see `journalctl -u {unit}`; {start}")),
+            NodeState::Failed => Some(format!("{failure}; see `journalctl -u {unit}`; {start}")),
             NodeState::Starting => Some(format!("the node is still starting; see `journalctl -u {unit}`")),
             NodeState::Running => None,
         }

@@ -6,6 +6,7 @@
 use std::net::IpAddr;
 
 use anyhow::{Result, ensure};
+use common::setup_directory::SSH_USER_HINT;
 
 /// The longest DNS name and the longest label, in bytes (RFC 1035, §2.3.4).
 const DNS_NAME_BYTES_MAX: usize = 253;
@@ -23,6 +24,7 @@ impl Host {
     fn parse(text: &str) -> Result<Self> {
         let mut host = Self { names: Vec::new() };
         for name in text.split(',') {
+            ensure!(!name.contains('@'), "{name:?} includes a user; {SSH_USER_HINT}");
             let is_valid = match name.parse::<IpAddr>() {
                 Ok(address) => !address.is_unspecified(),
                 Err(_) => is_dns_name(name),

@@ -6,10 +6,9 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use common::setup_directory::{HostLayout, validate_cluster_name};
 use serde_json::{Value, json};
 
+use super::host_flags::check_host_flags;
 use crate::commands::cert::host::{Host, parse_hosts};
 use crate::commands::users_file::SecretKind;
-use crate::config::Config;
-use crate::flags;
 
 const PORT_DEFAULT: u16 = 4001;
 
@@ -196,11 +195,8 @@ impl ClusterDefinition {
         if let Some(other) = others.find(|other| other.has_name(name)) {
             bail!("{name} is also a name of host {}; list each machine once", other.name());
         }
-        let command_line = format!("{} data", self.format_flags(host));
-        let parsed = flags::parse(command_line.split_whitespace().map(str::to_owned))
-            .map_err(|error| anyhow!("generated invalid flags for host {name}: {error:?}"))?;
-        Config::from_args(&parsed).map_err(|error| anyhow!("a node could not start on host {name}: {error}"))?;
-        Ok(())
+        check_host_flags(&self.format_service_settings(host), "")
+            .map_err(|error| anyhow!("a node could not start on host {name}: {error}"))
     }
 
     /// Returns the flags of the node on `host`.

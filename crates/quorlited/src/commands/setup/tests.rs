@@ -468,7 +468,7 @@ fn replica_keeps_its_role_and_receives_no_backup_secrets() {
     fixture.assert_rejected("--replica db1", "has no hosts that vote");
     for (flags, message) in [
         ("\"-fk\nKEY=SECRET", "closing quote"),
-        ("-auto-bakup=backup.json", "unknown flag"),
+        ("-auto-bakup=backup.json", "not defined: -auto-bakup"),
     ] {
         fixture.write("shared/quorlited.conf", &format!("QUORLITED_FLAGS={flags}"));
         fixture.assert_rejected("", message);
@@ -672,6 +672,7 @@ fn repeating_an_interrupted_run_completes_it() {
     // The order in which the first run creates these files.
     let order = [
         "cluster.json",
+        ".gitignore",
         "ca.key",
         "ca.pem",
         "clients/admin.password",
@@ -744,7 +745,10 @@ fn replica_flags_reach_only_replicas() {
         "\n  -default-read-level=weak\n  -default-read-level=none\n"
     );
     for (text, message) in [
-        ("-default-read-level=none", "must set only QUORLITED_FLAGS"),
+        ("-default-read-level=none", "put all flags in QUORLITED_FLAGS"),
+        ("KEY=1", "must set only QUORLITED_FLAGS"),
+        ("QUORLITED_FLAGS=-fk\nQUORLITED_FLAGS=-fk", "set more than once"),
+        ("QUORLITED_FLAGS=-default-read-level=stale", "invalid settings for db9"),
         (
             "QUORLITED_FLAGS=-auto-backup=backup.json",
             "cannot be set for read replicas",
@@ -765,4 +769,45 @@ fn removing_a_replica_or_a_file_changes_the_revision() {
     fixture.remove("shared/notes.txt");
     fixture.remove("hosts/db1/notes.txt");
     fixture.assert_repaired("(updated revision)");
+}
+
+#[test]
+fn flags_are_checked_without_the_files_of_the_hosts() {
+    let fixture = Fixture::with_hosts("db1");
+    for (text, message) in [
+        ("QUORLITED_FLAGS=-memroy-limit=1GB", "Did you mean -memory-limit?"),
+        ("QUORLITED_FLAGS=-memory-limit=1000", "at least 67108864"),
+        ("QUORLITED_FLAGS=-auto-backup", "needs an argument"),
+        ("QUORLITED_FLAGS=-raft-non-voter", "-bootstrap-expect cannot be used"),
+        ("QUORLITED_FLAGS=-fk SECRET", "not a flag"),
+        ("QUORLITED_FLAGS=-join=https://ada:SECRET@db1", "not URLs"),
+        ("QUORLITED_FLAGS=-version", "do not start a node"),
+        (
+            "QUORLITED_FLAGS=-fk\nQUORLITED_FLAGS=",
+            "QUORLITED_FLAGS is set more than once",
+        ),
+        ("KEY=SECRET\n KEY = SECRET", "KEY is set more than once"),
+        ("export KEY=SECRET", "remove any `export`"),
+    ] {
+        fixture.write("shared/quorlited.conf", text);
+        fixture.assert_rejected("", message);
+        assert!(!fixture.run("").unwrap_err().contains("SECRET"), "{text}");
+    }
+    let flags = "QUORLITED_FLAGS=-fk=false -extensions-path=/on/host.so -auto-backup=/on/host.json";
+    fixture.write("shared/quorlited.conf", &format!("#{flags}\n{flags}"));
+    fixture.run("").unwrap();
+}
+
+#[test]
+fn directory_is_hidden_from_git_and_from_other_users() {
+    let fixture = Fixture::with_hosts("db1");
+    assert!(fixture.read(".gitignore").ends_with("\n*\n"));
+    fs::set_permissions(&fixture.dir, fs::Permissions::from_mode(0o755)).unwrap();
+    fixture.run("").unwrap();
+    assert_eq!(fs::metadata(&fixture.dir).unwrap().permissions().mode() & 0o777, 0o700);
+}
+
+#[test]
+fn host_with_a_user_gets_a_hint() {
+    Fixture::with_hosts("db1").assert_rejected("ada@db2", "~/.ssh/config");
 }

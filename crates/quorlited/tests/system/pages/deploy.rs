@@ -9,7 +9,7 @@ const HELPERS: &str = r#"
 
 # fails_with TEXT ARG…: checks that `quorlite deploy ARG…` fails with TEXT.
 fails_with() {
-  if quorlite deploy "${@:2}" 2>errors; then exit 1; fi
+  if quorlite deploy "${@:2}" </dev/null 2>errors; then exit 1; fi
   cat errors
   grep -qF -- "$1" errors
 }
@@ -56,6 +56,28 @@ fn only_outdated_members_are_restarted() {
         fails_with 'db3.lan: the node is not a member' cluster | tee output
         grep 'not current: db3.lan$' output
         [ "$(grep restarting output)" = 'db2.lan: restarting' ]
+        "#,
+    );
+}
+
+#[test]
+fn turning_backups_off_needs_a_confirmation() {
+    run_script(include_str!("deploy_confirmation.sh"));
+}
+
+#[test]
+fn failed_backup_check_stops_every_run() {
+    run_script(include_str!("deploy_backups.sh"));
+}
+
+#[test]
+fn unreachable_port_is_distinguished_from_rejected_credentials() {
+    run_script(
+        r#"
+        if unshare --net quorlite deploy cluster db1.lan --timeout 1s 2>errors; then exit 1; fi
+        grep 'db1.lan:4001 is unreachable.*needs the HTTP port' errors
+        echo wrong >cluster/clients/admin.password
+        fails_with 'rejected the credentials in clients/admin.password' cluster db1.lan --timeout 1s
         "#,
     );
 }

@@ -13,12 +13,15 @@ for file in cluster.json ca.pem shared/{users.json,quorlited.conf,replica.conf} 
 done
 quorlited setup other --name shop db1.lan db2.lan db3.lan
 fails_with 'belongs to another cluster' other
+grep 'Rebuild a lost setup directory.*clients can lose access' errors
+fails_with 'replaces ca.pem, node.key, users.json, so clients can lose access' other --overwrite
+fails_with '~/.ssh/config' cluster ada@db1.lan
 fails_with 'db4.lan is not one of the hosts' cluster db4.lan
 
 quorlited user add cluster leaver --perms query --token >leaver.token
 quorlite deploy cluster --dry-run | grep 'db3.lan: would copy revision, copy users.json$'
 [ "$(snapshot)" = "$before" ]
-quorlite deploy cluster
+quorlite deploy cluster | grep 'db3.lan: users: add leaver$'
 quorlite --token-file leaver.token -e 'SELECT 1'
 
 # The removal needs neither private keys nor a quorum.
@@ -33,12 +36,16 @@ rm "$PAGE/machines/db3.lan/down"
 
 # The copy knows the current users file, so only the revision on the unselected hosts reveals that it is stale.
 fails_with 'db1.lan: revision' stale db3.lan
+fails_with 'add --yes' stale --overwrite
 fails_with 'ssh db3.lan sudo systemctl enable --now quorlited@shop' cluster
 [ -z "$(hosts_with leaver users.json)" ]
 [ ! -e "$PAGE/machines/db3.lan/pid" ]
 
 echo edited >>"$PAGE/machines/db1.lan/etc/quorlite-clusters/shop/users.json"
 fails_with 'db1.lan: users.json' cluster db1.lan
-quorlite deploy cluster db1.lan --overwrite
+until (quorlite doctor || true) | grep no_leader; do sleep 0.5; done
+status=0
+quorlite deploy cluster db1.lan --overwrite --yes --timeout 2s || status=$?
+[ $status = 3 ]
 [ -z "$(hosts_with edited users.json)" ]
 [ "$(hosts_with edited replaced/users.json)" = db1.lan ]

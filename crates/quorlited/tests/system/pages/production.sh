@@ -1,6 +1,6 @@
 # Starts the cluster of docs/operations/production.md, with TLS and authentication, and loads the administrator's
 # settings. A page sources this file in a hidden block. Each machine is a directory, on which stand-ins for ssh, sudo,
-# apt-get and systemctl operate. tests/deployment/test_production.py uses real machines instead.
+# apt-get and systemd operate. tests/deployment/test_production.py uses real machines instead.
 
 # A machine is unreachable while it contains the file `down`.
 cat >"$PAGE/bin/ssh" <<'END'
@@ -25,8 +25,26 @@ exec "$@"
 END
 
 echo '!<arch>' >quorlite.deb
-printf '#!/bin/sh\necho quorlite\n' >"$PAGE/bin/dpkg-deb"
+cat >"$PAGE/bin/dpkg-deb" <<'END'
+#!/bin/sh
+if [ "$3" = Package ]; then echo quorlite; else sed -n "s/^$3: //p" "$2"; fi
+END
+printf '#!/bin/sh\n[ "$1" = --sync ] || tail "$MACHINE/log"\n' >"$PAGE/bin/journalctl"
 printf '#!/bin/sh\ntouch "$MACHINE/usr/bin/quorlited"\n' >"$PAGE/bin/apt-get"
+
+cat >"$PAGE/bin/systemd-run" <<'END'
+#!/bin/bash
+set -ae
+while [[ $1 = -* ]]; do
+  case ${1#--property=} in
+    WorkingDirectory=*) cd "${1#*=*=}" ;;
+    EnvironmentFile=*) . "${1#*=*=-}" ;;
+    StandardOutput=*) exec >>"${1#*:}" 2>&1 ;;
+  esac
+  shift
+done
+exec "${1##*/}" "${@:2}"
+END
 
 # Runs the command of the packaged unit. Like systemd, it returns when the node is ready.
 cat >"$PAGE/bin/systemctl" <<'END'
@@ -42,6 +60,9 @@ case ${words% quorlited@shop} in
   'show --property LoadState --value') echo loaded && exit ;;
   'show --property MainPID --value') echo "$pid" && exit ;;
   'show --property SubState --value') echo "$state" && exit ;;
+  'show --property WorkingDirectory --value') echo "$MACHINE/etc/quorlite-clusters/shop" && exit ;;
+  'show --property EnvironmentFiles --value') ls "$MACHINE"/etc/quorlite-clusters/shop/*.conf && exit ;;
+  'show --property '*) exit ;;
   enable) exit ;;
   stop | 'disable --now' | restart | try-restart)
     if [ $state = running ]; then
@@ -55,6 +76,7 @@ case ${words% quorlited@shop} in
   *) echo "production.sh does not support: systemctl $*" >&2 && exit 1 ;;
 esac
 cd "$MACHINE/etc/quorlite-clusters/shop"
+set -a
 for file in *.conf; do . "./$file"; done
 # All machines share one network stack, so each listens only on its own address.
 QUORLITED_CLUSTER_FLAGS="${QUORLITED_CLUSTER_FLAGS//0.0.0.0/$HOST} -join-interval=100ms -stop-delay=0s"
@@ -67,7 +89,7 @@ until curl --fail --cacert ca.pem "https://$HOST:4001/readyz" >/dev/null 2>&1; d
   sleep 0.1
 done
 END
-chmod +x "$PAGE"/bin/{ssh,sudo,systemctl,dpkg-deb,apt-get}
+chmod +x "$PAGE"/bin/{ssh,sudo,systemctl,systemd-run,journalctl,dpkg-deb,apt-get}
 
 quorlited setup cluster --name shop db1.lan db2.lan db3.lan
 quorlite deploy cluster --package quorlite.deb

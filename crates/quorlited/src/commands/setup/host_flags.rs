@@ -1,0 +1,37 @@
+//! Checks a host's flags with the server's parser, so that a mistake is found before it stops a node.
+
+use anyhow::{Result, anyhow, bail, ensure};
+use common::environment_file::{FLAGS_VARIABLE, take_arguments, validate_variables};
+
+use crate::config::{Config, ConfigError};
+use crate::flags::{self, FlagError};
+use crate::process::redact_message;
+
+/// Fails unless the server accepts the flags in a host's `cluster.conf` and `quorlited.conf`, whose contents are given.
+/// The files that the flags name are not checked, because they may exist only on the host.
+pub(super) fn check_host_flags(service_settings: &str, operator_settings: &str) -> Result<()> {
+    let mut variables = validate_variables(service_settings)?;
+    variables.extend(validate_variables(operator_settings)?);
+    let arguments = take_arguments(&mut variables)?;
+    check_arguments(&arguments).map_err(|error| anyhow!(redact_message(&error.to_string(), &arguments)))
+}
+
+fn check_arguments(arguments: &[String]) -> Result<()> {
+    let mut parsed = match flags::parse(arguments.to_vec()) {
+        Ok(parsed) if !parsed.bool("version") => parsed,
+        Err(FlagError::Usage(message)) => bail!(message),
+        Ok(_) | Err(FlagError::Help | FlagError::ShortHelp) => bail!("-help and -version do not start a node"),
+    };
+    ensure!(
+        parsed.positional.is_empty(),
+        "{FLAGS_VARIABLE} contains a word that is not a flag; write each flag as -name=value"
+    );
+    parsed.positional.push("data".to_owned());
+    // This is the only flag whose validation accesses files.
+    parsed.unset("extensions-path");
+    match Config::from_args(&parsed) {
+        Ok(_) => Ok(()),
+        Err(ConfigError::Invalid(reason)) => bail!(reason),
+        Err(error) => Err(error.into()),
+    }
+}

@@ -1,0 +1,17 @@
+# Checks that `quorlite deploy` turns off backups only after a confirmation.
+
+echo '{"type": "file", "interval": "24h", "sub": {"dir": "'$PWD'/backups", "name": "db.gz"}}' >cluster/shared/backup.json
+echo QUORLITED_FLAGS=-auto-backup=backup.json >cluster/shared/quorlited.conf
+quorlited setup cluster
+[ "$(quorlite deploy cluster db1.lan --skip-backup-check | grep -oE 'checking the backup|restarted')" = restarted ]
+
+echo 'QUORLITED_FLAGS=-memory-limit=1GB' >cluster/shared/quorlited.conf
+quorlited setup cluster
+before=$(snapshot)
+fails_with 'turns off backups on db1.lan' cluster
+in_terminal() { script --quiet --return --command "quorlite deploy $*" /dev/null; }
+echo n | in_terminal cluster --dry-run | grep 'flags: remove -auto-backup, add -memory-limit'
+if echo n | in_terminal cluster; then exit 1; fi
+[ "$(snapshot)" = "$before" ]
+echo y | in_terminal cluster db1.lan
+[ -z "$(hosts_with auto-backup quorlited.conf)" ]
