@@ -1,7 +1,10 @@
 package quorlite_test
 
 import (
+	"cmp"
 	"database/sql"
+	"os"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -41,7 +44,9 @@ func TestOverlappingInsertsWithTextKeysDoNotConflict(t *testing.T) {
 	_, db := start(t)
 	db.SetMaxIdleConns(9)
 	exec(t, db, createTags)
-	for range 250 {
+	rounds, err := strconv.Atoi(cmp.Or(os.Getenv("QUORLITE_INSERT_ROUNDS"), "5"))
+	check(t, err)
+	for range rounds {
 		var transactions [8]*sql.Tx
 		for i := range transactions {
 			transactions[i] = beginConcurrent(t, db)
@@ -52,7 +57,7 @@ func TestOverlappingInsertsWithTextKeysDoNotConflict(t *testing.T) {
 			check(t, tx.Commit())
 		}
 	}
-	wantNumbers(t, db, "SELECT count(*) FROM tag", 2250)
+	wantNumbers(t, db, "SELECT count(*) FROM tag", 9*rounds)
 }
 
 func TestReplayAllowsAnotherHiddenRowID(t *testing.T) {

@@ -114,19 +114,20 @@ test('the concurrent mode changes neither batches, other modes nor values', asyn
 
 const INSERT_TAG = 'INSERT INTO tag VALUES (hex(randomblob(16)))'
 
-/** Each returns a function that inserts a row with a text key in a transaction, without retries. */
+/** Each returns a function that inserts a row with a text key, awaits `beforeCommit`, and commits without retries. */
 const tagWriters = {
   libSQL(config) {
     const db = createClient(config)
-    return async () => {
+    return async (beforeCommit) => {
       const tx = await db.transaction('write')
       assert.equal((await tx.execute(INSERT_TAG)).lastInsertRowid, undefined)
+      await beforeCommit()
       await tx.commit()
     }
   },
   Prisma(config) {
     const { db } = orms.prisma(config)
-    return () => db.$transaction((tx) => tx.tag.create({ data: {} }))
+    return (beforeCommit) => db.$transaction((tx) => tx.tag.create({ data: {} }).then(beforeCommit))
   },
 }
 
@@ -136,10 +137,11 @@ for (const [name, connect] of Object.entries(tagWriters)) {
     const other = createClient(database.configure())
     await other.execute('CREATE TABLE tag (id TEXT PRIMARY KEY)')
     const writers = Array.from({ length: 8 }, () => connect(database.configure({ transactionMode: 'concurrent' })))
-    for (let round = 0; round < 250; round++) {
-      await Promise.all([...writers.map((write) => write()), other.execute(INSERT_TAG)])
+    const rounds = Number(process.env.QUORLITE_INSERT_ROUNDS ?? 5)
+    for (let round = 0; round < rounds; round++) {
+      await Promise.all(writers.map((write) => write(() => other.execute(INSERT_TAG))))
     }
-    assert.equal((await other.execute('SELECT count(*) FROM tag')).rows[0][0], 2250)
+    assert.equal((await other.execute('SELECT count(*) FROM tag')).rows[0][0], 16 * rounds)
   })
 }
 

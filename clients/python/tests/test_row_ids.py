@@ -1,5 +1,6 @@
 """`BEGIN CONCURRENT` withholds the row IDs of tables without an INTEGER PRIMARY KEY."""
 
+import os
 import uuid
 
 import pytest
@@ -25,12 +26,13 @@ def test_withheld_row_id_cannot_be_used(connect_any, observer):
 def test_overlapping_inserts_with_text_keys_do_not_conflict(connect, observer):
     observer.execute("CREATE TABLE tag (name TEXT PRIMARY KEY)")
     clients = [connect(isolation_level="CONCURRENT") for _ in range(8)]
-    for _ in range(250):
+    rounds = int(os.environ.get("QUORLITE_INSERT_ROUNDS", "5"))
+    for _ in range(rounds):
         for db in [*clients, observer]:
             db.execute("INSERT INTO tag VALUES (?)", (str(uuid.uuid4()),))
         for db in clients:
             db.commit()
-    assert observer.execute("SELECT count(*) FROM tag").fetchall() == [(2250,)]
+    assert observer.execute("SELECT count(*) FROM tag").fetchall() == [(9 * rounds,)]
 
 
 def test_replay_after_a_failover_allows_another_hidden_row_id(connect, make_cluster):

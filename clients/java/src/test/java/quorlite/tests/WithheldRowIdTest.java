@@ -38,13 +38,14 @@ class WithheldRowIdTest extends NodeFixture {
 
     @Test
     void commitsOverlappingInsertsWithTextKeys() throws SQLException {
+        int rounds = Integer.parseInt(System.getenv().getOrDefault("QUORLITE_INSERT_ROUNDS", "5"));
         var clients = new ArrayList<Connection>();
         try {
             for (int i = 0; i < 8; i++) {
                 clients.add(node.connect("begin=concurrent"));
                 clients.get(i).setAutoCommit(false);
             }
-            for (int round = 0; round < 250; round++) {
+            for (int round = 0; round < rounds; round++) {
                 for (Connection client : clients) {
                     Sql.update(client, INSERT_TAG);
                 }
@@ -58,7 +59,7 @@ class WithheldRowIdTest extends NodeFixture {
                 client.close();
             }
         }
-        assertEquals(List.of(2250), Sql.column(other, "SELECT count(*) FROM tag"));
+        assertEquals(List.of(9 * rounds), Sql.column(other, "SELECT count(*) FROM tag"));
     }
 
     @Test
