@@ -48,9 +48,15 @@ async fn measure_failover(cluster: &Cluster) -> Duration {
     let started = Instant::now();
     partition(cluster, &[&old]);
     let is_successor = |node: &&Node| node.is_leader(Leadership::Active) && node.peer() != old.peer();
-    let new = wait_for("a new leader", || cluster.nodes.iter().find(is_successor)).await;
-    execute_ok(new, &["INSERT INTO t DEFAULT VALUES"]).await;
-    started.elapsed()
+    // The backoff of `wait_for` would add up to 250 ms to the measurement.
+    while started.elapsed() < TIMEOUT {
+        if let Some(new) = cluster.nodes.iter().find(is_successor) {
+            execute_ok(new, &["INSERT INTO t DEFAULT VALUES"]).await;
+            return started.elapsed();
+        }
+        sleep(Duration::from_millis(5)).await;
+    }
+    panic!("no new leader within {TIMEOUT:?}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -7,6 +7,7 @@
 //!
 //! Use [`wait_for`] or [`wait_until`] in asynchronous tests, and [`poll_until`] in blocking tests. If checking the
 //! condition is itself asynchronous, write a loop with a [`Wait`]. Asynchronous waits also work in virtual time.
+//! A wait can end an eighth later than its condition became true, so do not use it to measure a duration.
 
 use std::fmt::Display;
 use std::io;
