@@ -480,6 +480,8 @@ impl DumpWriter<'_> {
         match cell {
             CellRef::Null => self.push(b"NULL"),
             CellRef::Integer(value) => self.push(value.to_string().as_bytes()),
+            // `quote()` omits the sign.
+            CellRef::Real(value) if value == 0.0 && value.is_sign_negative() => self.push(b"-0.0"),
             CellRef::Real(_) => {
                 let mut execution = quote.begin();
                 execution.bind(1, cell)?;

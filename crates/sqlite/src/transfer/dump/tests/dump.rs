@@ -302,6 +302,15 @@ fn unusual_schemas_and_values_round_trip() {
 }
 
 #[test]
+fn negative_zero_round_trips() {
+    let fixture =
+        Fixture::new("CREATE TABLE t(i INTEGER, r REAL, a); INSERT INTO t VALUES(-0.0, -0.0, -0.0), (0, 0, 0.0)");
+    // `atan2` distinguishes -0.0 from 0.0.
+    let sql = "SELECT typeof(i), atan2(i, -1), atan2(r, -1), atan2(a, -1) FROM t";
+    assert_same_rows(&fixture, &fixture.dump_and_restore(), sql);
+}
+
+#[test]
 fn virtual_tables_round_trip() {
     let fixture = Fixture::new(
         "CREATE VIRTUAL TABLE f5 USING fts5(a, b); INSERT INTO f5 VALUES('the ''cat''', 'sat'), ('on', 'the mat');
