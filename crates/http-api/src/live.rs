@@ -35,7 +35,6 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::json::changes::{CellFormat, FeedMessage};
-use crate::json::results::VISIBLE_INDEX_QUERY;
 use crate::json::writer::JsonWriter;
 
 #[cfg(test)]
@@ -483,7 +482,7 @@ impl LiveQueryRunner {
         if self.tables.is_none() {
             self.tables = self.find_tables().await;
         }
-        let statements = vec![self.statement.clone(), Statement::new(VISIBLE_INDEX_QUERY)];
+        let statements = vec![self.statement.clone(), Statement::visible_index_query()];
         let result = match self.query(&self.caller, statements, self.format).await {
             Err(None) => return false,
             Err(Some(error)) => Err(error),
@@ -495,8 +494,8 @@ impl LiveQueryRunner {
             let index = index.and_then(|index| parse_integer_row(index.ok()?.rows.first()?).first().copied());
             let mut result = results.pop().unwrap_or_else(|| Ok(ResultSet::default()))?;
             result.check_key_columns(&self.key)?;
-            // `VISIBLE_INDEX_QUERY` fails if the user may not read Quorlite's system table. In that case, use the
-            // applied index from before the run; the result reflects at least that index.
+            // The second statement can fail, e.g. with a timeout. In that case, use the applied index from before the
+            // run; the result reflects at least that index.
             result.index = index.unwrap_or(applied);
             Ok(result)
         });

@@ -229,9 +229,15 @@ pub struct Statement {
     /// Whether a query reports the source table of each result column. The rows of a RETURNING clause never do.
     #[prost(bool, tag = "5")]
     pub qualifies_columns: bool,
+    /// Whether this is [`Self::visible_index_query`], which a node has added to the client's statements.
+    #[prost(bool, tag = "6")]
+    pub is_visible_index_query: bool,
 }
 
 impl Statement {
+    /// The SQL of [`Self::visible_index_query`].
+    pub const VISIBLE_INDEX_SQL: &str = "SELECT idx FROM sqlite_quorlite";
+
     /// Bytes counted against request size limits for each statement, in addition to its encoded size. The actual memory
     /// overhead of a statement and its result is about twice this value.
     pub const OVERHEAD_BYTES: usize = 128;
@@ -239,6 +245,15 @@ impl Statement {
     /// Bytes counted against request size limits for each parameter, in addition to its encoded size. The actual memory
     /// overhead of a parameter is about twice this value.
     pub const PARAMETER_OVERHEAD_BYTES: usize = 32;
+
+    /// Creates a query that returns the index of the last log entry that is visible in the database snapshot of a
+    /// read. Unlike the same SQL from a client, it also works for a user who is restricted to other tables.
+    pub fn visible_index_query() -> Self {
+        Self {
+            is_visible_index_query: true,
+            ..Self::new(Self::VISIBLE_INDEX_SQL)
+        }
+    }
 
     /// Returns how many bytes are counted against request size limits for this statement and its parameters, in
     /// addition to their encoded size.

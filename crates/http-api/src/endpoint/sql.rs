@@ -26,9 +26,7 @@ use crate::endpoint::RouteHandler::Open;
 use crate::endpoint::{ApiRoute, GET_POST, HandlerResult, POST, json_route, transaction, with_served_by};
 use crate::failure;
 use crate::json::reader::{self, ParseError};
-use crate::json::results::{
-    ElementShape, JsonRowEncoder, ResponseStyle, ResponseTail, ResultsWriter, VISIBLE_INDEX_QUERY,
-};
+use crate::json::results::{ElementShape, JsonRowEncoder, ResponseStyle, ResponseTail, ResultsWriter};
 use crate::json::writer::{JsonWriter, Pretty};
 use crate::next_step::NextStep;
 use crate::request::{ApiRequest, parse_idempotency_key, start_keyed_request, to_nonzero_micros};
@@ -115,15 +113,10 @@ async fn run_in_session(
     };
     let wants_visible_index =
         kind == RequestKind::Query && !is_in_transaction && request.params.has_flag("visible_index");
-    if wants_visible_index && request.caller.identity.tables().is_some() {
-        let text = "the visible_index parameter is not available to users who are restricted to specific tables; run the \
-             query with level=strong and use the raft_index of that read instead";
-        return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, text).into());
-    }
     if wants_visible_index {
         // Read the last visible log index in the same transaction as the client's statements, so that the index
         // describes the same database snapshot as their results.
-        sql.statements.insert(0, Statement::new(VISIBLE_INDEX_QUERY));
+        sql.statements.insert(0, Statement::visible_index_query());
         sql.atomic = true;
     }
     let style = request.params.style();

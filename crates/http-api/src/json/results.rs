@@ -38,9 +38,6 @@ use crate::json::writer::{self, JsonWriter, Mark, Pretty, push_string};
 #[cfg(test)]
 mod tests;
 
-/// A query that returns the index of the last log entry that is visible in the database snapshot of a read.
-pub const VISIBLE_INDEX_QUERY: &str = "SELECT idx FROM sqlite_quorlite";
-
 /// Response formatting options from the query string.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ResponseStyle {
@@ -116,7 +113,7 @@ pub struct ResultsWriter {
 pub struct JsonRowEncoder {
     results: ResultsWriter,
     began: Instant,
-    /// Whether the result of [`VISIBLE_INDEX_QUERY`], which precedes the client's results, is still pending.
+    /// Whether the result of the visible index query, which precedes the client's results, is still pending.
     is_visible_index_pending: bool,
     visible_index: Option<u64>,
 }
@@ -529,7 +526,7 @@ impl JsonRowEncoder {
         }
     }
 
-    /// Makes the encoder treat the first result as the result of [`VISIBLE_INDEX_QUERY`]. That result is omitted from
+    /// Makes the encoder treat the first result as the result of the visible index query. That result is omitted from
     /// `results`, and its value is reported as `raft_index`.
     #[must_use]
     pub fn with_visible_index(mut self) -> Self {

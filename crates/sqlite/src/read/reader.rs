@@ -29,7 +29,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use protocol::fault;
 use protocol::request::{self, SessionContext, SessionCounters, StatementDescription};
-use protocol::rows::{Columns, ResultEnd, RowSink};
+use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use rusqlite::config::DbConfig;
 use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, ffi};
@@ -454,6 +454,9 @@ impl Reader {
     ) -> Result<(), StopReason> {
         let mut bindings = Bindings::new(&statement.parameters, ReportedCount::Remaining)?;
         let _transaction = self.begin_read()?;
+        if statement.is_visible_index_query && options.tables.is_some() {
+            return self.report_visible_index(sink);
+        }
         // Taking the snapshot may have revealed a schema change to this reader. Another reader may also have discarded
         // the statement's cost profile.
         if self.monitor.is_inline() && !(self.has_schema() && self.statement_profiles.is_short(&statement.sql)) {
@@ -482,6 +485,22 @@ impl Reader {
         self.measure(last, |ready, row_count| {
             self.stream_rows(ready, row_count, &mut bindings, statement, sink)
         })
+    }
+
+    /// Runs [`request::Statement::visible_index_query`] despite a table restriction.
+    ///
+    /// The SQL in the request is ignored, because a user with access to the Raft port could choose it. The statement is
+    /// not cached, because the client's next statement could then reuse it without being authorized.
+    fn report_visible_index(&self, sink: &mut dyn RowSink) -> Result<(), StopReason> {
+        let sql = request::Statement::VISIBLE_INDEX_SQL;
+        let read_index = || self.connection().query_row(sql, [], |row| row.get(0));
+        let index = self.authorizer.bypass(read_index).map_err(to_sql_error)?;
+        stop_if_sink_closed(sink.columns(&Columns {
+            names: vec!["idx".to_owned()],
+            types: vec!["integer".to_owned()],
+            tables: Vec::new(),
+        }))?;
+        stop_if_sink_closed(sink.row(&[CellRef::Integer(index)]))
     }
 
     /// Calls `run`, which executes a statement and counts its rows, and records the execution for the statement

@@ -292,3 +292,30 @@ fn listed_virtual_tables_can_be_searched() {
     }
     assert_eq!(query("PRAGMA data_version", listed), ["! disallowed pragma"]);
 }
+
+#[test]
+fn visible_index_query_grants_no_access_to_any_table() {
+    let fixture = create_database("(1)");
+    let setup = "PRAGMA writable_schema=ON; CREATE TABLE sqlite_quorlite(idx); PRAGMA writable_schema=OFF;
+         INSERT INTO sqlite_quorlite VALUES(42)";
+    fixture.writer.execute_batch(setup).unwrap();
+    let options = QueryOptions {
+        transaction: true,
+        tables: Some(Arc::from(["pet".to_owned()])),
+        ..QueryOptions::default()
+    };
+    let statements = [
+        Statement::visible_index_query(),
+        Statement {
+            sql: "SELECT v FROM staff".to_owned(),
+            ..Statement::visible_index_query()
+        },
+        Statement::new(Statement::VISIBLE_INDEX_SQL),
+    ];
+    let lines = run_query(&mut fixture.open_reader(), &statements, &options);
+    assert_eq!([&lines[1], &lines[4]], ["42", "42"], "{lines:?}");
+    assert!(
+        matches!(&lines[6..], [error] if error.contains("sqlite_quorlite")),
+        "{lines:?}"
+    );
+}
