@@ -138,3 +138,13 @@ async fn conflict_over_a_generated_id_names_its_cause() {
         assert!(response.to_string().contains(cause), "{sql}: {response}");
     }
 }
+
+#[tokio::test]
+async fn vacuum_reports_the_rowid_of_its_session() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let node = TestServer::start(&dir, &[]).await;
+    node.post("/db/execute", SCHEMA).await;
+    let mut session = Session("new".to_owned());
+    session.run_ok(&node, "INSERT INTO keyed VALUES(5, 0)").await;
+    assert_eq!(session.run_ok(&node, "VACUUM").await["last_insert_id"], 5);
+}

@@ -575,10 +575,9 @@ impl DatabaseWriter {
         let mut effect_hash = EffectHash::new(self.state.effect);
         let mut outcomes = Vec::new();
         for text in request.statements.iter().filter(|text| !text.sql.is_empty()) {
-            let mut counters = self.state.counters();
-            if let Some(session) = request.session {
-                counters.rowid_state = session.counters.rowid_state;
-            }
+            let counters = request
+                .session
+                .map_or_else(|| self.state.counters(), |session| session.counters);
             let changes = WriteCounters::from(counters);
             let result = match request
                 .session
