@@ -3,7 +3,7 @@ package sqlite3
 // Version returns the oldest SQLite version in any Quorlite release, because the program contains no SQLite. For the
 // version of your cluster, run SELECT sqlite_version().
 func Version() (libVersion string, libVersionNumber int, sourceID string) {
-	return "3.54.1", 3_054_001, "2026-10-16 14:45:20 555e07ef33f69a0957d24d8e555b702464a131d6f1607f4c3c1e4551e8e6ca76"
+	return "3.55.0", 3_055_000, "2026-12-07 14:18:39 c63252be05c68d554991a6c822b67595ea358916c16f2c27d1c611000e56a985"
 }
 
 // SQLiteTimestampFormats are layouts for parsing stored times. The stand-in writes the first by default. Changing the

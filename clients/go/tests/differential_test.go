@@ -29,7 +29,7 @@ var timeTypes = []string{"DATE", "datetime", "TIMESTAMP"}
 
 var arguments = []any{
 	nil, true, false, 0, 1, -1, 2, uint8(7), 2e11, int64(2e11), int64(1e12 + 1), int64(-1e12 - 1),
-	0.0, math.Copysign(0, -1), 1.5, float32(0.1), math.NaN(), math.Inf(1), math.Inf(-1), "007",
+	0.0, 1.5, float32(0.1), math.NaN(), math.Inf(1), math.Inf(-1), "007",
 	[]byte(nil), []byte{}, []byte{0}, []byte{0xff, 0xfe}, []byte("2024-02-29"), (*string)(nil), sql.NullInt64{},
 	"2024-02-29", "2024-02-29Z", "2024-02-29 13:14", "2024-02-29T13:14",
 	"2024-02-29 13:14:15", "2024-02-29T13:14:15.5", "2024-02-29T13:14:15Z", "2024-02-29 13:14:15.123456789+00:00",
@@ -171,12 +171,13 @@ func compareColumns(t *testing.T, declaredTypes []string, arguments []any) {
 	p.query("SELECT * FROM t WHERE false")
 }
 
-// These values are not stored in time columns, because go-sqlite3 overflows on timestamps after the year 2262.
+// These values are not stored in time columns, because go-sqlite3 overflows on timestamps after the year 2262. Its
+// SQLite also predates 3.55, and drops the sign of negative zero in a numeric column.
 func TestExtremeValues(t *testing.T) {
 	p := newPair(t)
 	for _, arg := range []any{
 		1<<53 + 1, math.MaxInt64, math.MinInt64, uint64(math.MaxUint64),
-		math.MaxFloat64, math.SmallestNonzeroFloat64, struct{}{},
+		math.MaxFloat64, math.SmallestNonzeroFloat64, math.Copysign(0, -1), struct{}{},
 	} {
 		p.query("SELECT ? AS value", arg)
 	}

@@ -295,7 +295,7 @@ fn available_tables_hint(tables: &[String]) -> String {
 pub fn sqlite_message(error: &rusqlite::Error) -> String {
     match error {
         rusqlite::Error::SqliteFailure(_, Some(message)) => message.clone(),
-        rusqlite::Error::SqliteFailure(code, None) => ffi::code_to_str(code.extended_code).to_owned(),
+        rusqlite::Error::SqliteFailure(code, None) => ffi::code_to_str(code.extended_code.get()).to_owned(),
         rusqlite::Error::SqlInputError { msg, .. } => msg.clone(),
         other => other.to_string(),
     }

@@ -89,7 +89,7 @@ pub(crate) fn may_be_named_in(sql: &str) -> bool {
     sql.contains("_data") || sql.contains("_idx")
 }
 
-/// Returns whether `action` reads a layout table, or the rowid of an `fts5vocab` table, which also reveals the layout.
+/// Returns whether `action` reads a layout table.
 pub(crate) fn is_layout_read(action: &AuthAction<'_>) -> bool {
     matches!(action, AuthAction::Unknown { code, .. } if *code == LAYOUT_READ_ACTION_CODE)
 }

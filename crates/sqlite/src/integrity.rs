@@ -150,7 +150,7 @@ fn list_ignored_message_suffixes(connection: &Connection) -> rusqlite::Result<Ve
 /// Returns any other `error` unchanged.
 fn attribute_to_schema(error: rusqlite::Error) -> rusqlite::Result<String> {
     match error.sqlite_error() {
-        Some(known) if error::is_caused_by_sql(known.extended_code) => Ok(error::sqlite_message(&error)),
+        Some(known) if error::is_caused_by_sql(known.extended_code.get()) => Ok(error::sqlite_message(&error)),
         Some(_) | None => Err(error),
     }
 }

@@ -107,7 +107,7 @@ pub use crate::write::script::ScriptOutcome;
 pub use crate::write::transaction::ForkStatementResult;
 pub use crate::write::writer::{DatabaseWriter, PendingCommit};
 
-/// Returns the version of the bundled SQLite, such as `3.54.0`.
+/// Returns the version of the bundled SQLite, such as `3.55.0`.
 pub fn version() -> &'static str {
     rusqlite::version()
 }

@@ -134,7 +134,13 @@ fn deepest_statements_fit_in_half_the_stack() {
             );
             connection.execute_batch(&tables).unwrap();
         }
-        connection.execute_batch("INSERT INTO q989 VALUES(1)").unwrap();
+        let error = connection.execute_batch("INSERT INTO q989 VALUES(1)").unwrap_err();
+        assert_eq!(error.to_string(), "VIEWs and/or subqueries nested too deep");
+        // The deepest of these views within SQLite's limit of 1,000 subqueries.
+        let sql = "DROP TRIGGER g0;
+             CREATE TRIGGER g0 AFTER INSERT ON q0 BEGIN INSERT INTO t(a) SELECT a FROM nested11; END;
+             INSERT INTO q989 VALUES(1)";
+        connection.execute_batch(sql).unwrap();
     };
     let thread = thread::Builder::new().stack_size(STACK_BYTES / 2).spawn(run).unwrap();
     thread.join().unwrap();

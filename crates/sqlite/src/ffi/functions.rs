@@ -78,7 +78,7 @@ pub(crate) fn install_build_functions(connection: &Connection, context: &Arc<Cal
                 Ok(value) => value,
                 // The function's extension is not enabled.
                 Err(rusqlite::Error::SqlInputError { error, .. } | rusqlite::Error::SqliteFailure(error, _))
-                    if error.extended_code == ffi::SQLITE_ERROR =>
+                    if error.extended_code.get() == ffi::SQLITE_ERROR =>
                 {
                     continue;
                 }
@@ -382,16 +382,17 @@ unsafe extern "C" fn call_logarithm(call: Call, _: c_int, values: *mut Value) {
     }
 }
 
-/// Implements `log(B, X)`, the base-B logarithm of X. As in SQLite's version, B must be numeric, while X is converted
-/// from any type.
+/// Implements `log(B, X)`, the base-B logarithm of X. As in SQLite's version, both arguments must be numeric.
 unsafe extern "C" fn logarithm_to_base(call: Call, _: c_int, values: *mut Value) {
     // SAFETY: this callback is registered as a two-argument function, so `values` has two elements.
     unsafe {
         let Some(base) = numeric_value(*values).filter(|base| *base > 0.0).map(libm::log) else {
             return;
         };
-        let x = ffi::sqlite3_value_double(*values.add(1));
-        if base > 0.0 && x > 0.0 {
+        if let Some(x) = numeric_value(*values.add(1))
+            && base != 0.0
+            && x > 0.0
+        {
             ffi::sqlite3_result_double(call, libm::log(x) / base);
         }
     }

@@ -671,7 +671,7 @@ const MESSAGE_BYTES_MAX: usize = 16 * 1024;
 pub(crate) fn to_sql_error(error: rusqlite::Error) -> SqlError {
     let code = error
         .sqlite_error()
-        .map_or(ffi::SQLITE_ERROR, |known| known.extended_code);
+        .map_or(ffi::SQLITE_ERROR, |known| known.extended_code.get());
     SqlError::with_code(code, error::sqlite_message(&error))
 }
 

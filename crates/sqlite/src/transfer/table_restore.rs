@@ -272,10 +272,7 @@ impl<'c> Comparison<'c> {
     fn open(connection: &'c Connection, past: &Path) -> rusqlite::Result<Self> {
         connection.set_limit(Limit::SQLITE_LIMIT_ATTACHED, 1)?;
         let path = past.as_os_str().as_encoded_bytes();
-        connection.execute(
-            &format!("ATTACH ?1 AS {PAST}"),
-            [rusqlite::types::ToSqlOutput::Borrowed(ValueRef::Text(path))],
-        )?;
+        connection.execute(&format!("ATTACH ?1 AS {PAST}"), [ValueRef::Text(path)])?;
         let list_tables = |schema| -> rusqlite::Result<Vec<Table>> {
             let rows = query_rows(connection, SELECT_TABLES, [schema])?.into_iter();
             let tables = rows.map(|[name, kind]| Table {

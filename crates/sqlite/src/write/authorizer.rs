@@ -33,7 +33,7 @@ const RESERVED_SAVEPOINT_MESSAGE: &str = "savepoint names that begin with quorli
 const NODE_LOCAL_TABLE_MESSAGE: &str = "this table describes one node's physical storage and cannot be used in a write";
 const ROOT_PAGE_MESSAGE: &str = "sqlite_schema.rootpage differs between nodes, so it cannot be used in a write request or a transaction; select \
      only the other columns, or send the query on its own";
-const LAYOUT_READ_MESSAGE: &str = "the layout of an FTS5 index differs between nodes, so its _data and _idx tables and the rowid of fts5vocab cannot \
+const LAYOUT_READ_MESSAGE: &str = "the layout of an FTS5 index differs between nodes, so its _data and _idx tables cannot \
      be used in a write; send the query on its own, or in a read-only transaction";
 const LAYOUT_INDEX_MESSAGE: &str =
     "the layout of an FTS5 index differs between nodes, so its _data and _idx tables cannot be indexed";

@@ -223,8 +223,8 @@ fn run_statement(connection: &Connection, statement: &Statement) -> rusqlite::Re
 
 fn observe_error(error: &rusqlite::Error) -> ObservedResult {
     let (code, message) = match error {
-        rusqlite::Error::SqliteFailure(error, Some(message)) => (error.extended_code, message),
-        rusqlite::Error::SqlInputError { error, msg, .. } => (error.extended_code, msg),
+        rusqlite::Error::SqliteFailure(error, Some(message)) => (error.extended_code.get(), message),
+        rusqlite::Error::SqlInputError { error, msg, .. } => (error.extended_code.get(), msg),
         other => panic!("{other:?}"),
     };
     let name = match code {

@@ -58,7 +58,7 @@ fn list_argument_combinations(count: u32) -> Vec<String> {
 fn check_query(connection: &Connection, sql: &str) {
     let mut statement = connection.prepare(sql).expect(sql);
     if let Err(error) = statement.query_row([], |_| Ok(())) {
-        let code = error.sqlite_error().expect(sql).extended_code;
+        let code = error.sqlite_error().expect(sql).extended_code.get();
         let is_ordinary = matches!(code, rusqlite::ffi::SQLITE_ERROR | rusqlite::ffi::SQLITE_TOOBIG);
         assert!(is_ordinary && !error.to_string().contains("panic"), "{sql}: {error:?}");
     }

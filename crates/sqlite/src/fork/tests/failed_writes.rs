@@ -5,7 +5,8 @@ use super::TestDatabase;
 #[test]
 fn failed_cascade_is_rolled_back() {
     for child in [
-        "CREATE TABLE item(cart REFERENCES cart ON DELETE CASCADE)",
+        "CREATE TABLE item(cart REFERENCES cart ON DELETE SET NULL);
+         CREATE TRIGGER keep BEFORE UPDATE ON item BEGIN SELECT RAISE(IGNORE); END",
         "CREATE TABLE item(cart INT REFERENCES cart ON DELETE CASCADE);
          CREATE TRIGGER keep BEFORE DELETE ON item BEGIN SELECT RAISE(IGNORE); END",
     ] {

@@ -481,7 +481,9 @@ fn error_message(error: rusqlite::Error) -> String {
 }
 
 fn to_sql_error(error: rusqlite::Error) -> SqlError {
-    let code = error.sqlite_error().map_or(SQLITE_ERROR, |error| error.extended_code);
+    let code = error
+        .sqlite_error()
+        .map_or(SQLITE_ERROR, |error| error.extended_code.get());
     SqlError::with_code(code, error_message(error))
 }
 

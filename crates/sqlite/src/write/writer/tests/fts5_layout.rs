@@ -66,8 +66,6 @@ fn write_cannot_read_or_constrain_the_layout() {
         "CREATE TRIGGER r AFTER DELETE ON t BEGIN SELECT 1 FROM f_data; END; DELETE FROM t",
         "CREATE VIRTUAL TABLE g USING fts5(block, content=f_data); INSERT INTO g(g) VALUES('rebuild')",
         "CREATE VIRTUAL TABLE g USING fts4(block, content=f_data); INSERT INTO t(block) SELECT * FROM g",
-        "INSERT INTO t(id) SELECT oid FROM terms",
-        "CREATE VIRTUAL TABLE g USING fts5(term, content=terms); INSERT INTO t(id) SELECT rowid FROM g",
         "CREATE UNIQUE INDEX i ON f_data(id > 1)",
         "CREATE TABLE c(a REFERENCES F_Data)",
         "CREATE TABLE c(a REFERENCES f_data); DROP TABLE c",
@@ -78,12 +76,17 @@ fn write_cannot_read_or_constrain_the_layout() {
         "CREATE TEMP TABLE f(a); CREATE TRIGGER r AFTER INSERT ON f_data BEGIN SELECT 1; END",
     ] {
         let result = db.request(sql);
-        assert!(
-            result.contains("layout of an FTS5 index") || result.contains("shadow table"),
-            "{sql}: {result}"
-        );
+        let reasons = ["layout of an FTS5 index", "shadow table", "may not be indexed"];
+        assert!(reasons.iter().any(|reason| result.contains(reason)), "{sql}: {result}");
         assert_eq!(db.request("SELECT sql FROM sqlite_schema"), schema, "{sql}");
     }
+}
+
+/// Before SQLite 3.55, `fts5vocab` had a row ID, which depended on the layout.
+#[test]
+fn vocabulary_has_no_row_id() {
+    let result = create_database().request("INSERT INTO t(id) SELECT oid FROM terms");
+    assert!(result.contains("no such column"), "{result}");
 }
 
 #[test]

@@ -419,8 +419,9 @@ fn deeply_nested_views_are_rejected() {
     );
     assert_eq!(
         db.execute(&format!("INSERT INTO t SELECT a FROM z{}", rejected - 1)),
-        "1/1"
+        "!VIEWs and/or subqueries nested too deep"
     );
+    assert_eq!(db.execute("INSERT INTO t SELECT a FROM z12"), "1/1");
 }
 
 #[test]

@@ -332,7 +332,8 @@ fn foreign_keys_enabled_by_a_request_do_not_apply_to_system_tables() {
 #[test]
 fn foreign_key_error_leaves_no_changes() {
     for child in [
-        "CREATE TABLE item(cart REFERENCES cart ON DELETE CASCADE)",
+        "CREATE TABLE item(cart REFERENCES cart ON DELETE SET NULL);
+         CREATE TRIGGER keep BEFORE UPDATE ON item BEGIN SELECT RAISE(IGNORE); END",
         "CREATE TABLE item(cart INT REFERENCES cart ON DELETE CASCADE);
          CREATE TRIGGER keep BEFORE DELETE ON item BEGIN SELECT RAISE(IGNORE); END",
     ] {
