@@ -6,7 +6,7 @@
 #
 # On a single host, this protects only against a node crash. To survive a host failure, run each node on its own host.
 x-node: &node
-  image: quorlite:0.2.0
+  image: quorlite:0.3.0
   command: ["-bootstrap-expect=3", "-join=n1:4002,n2:4002,n3:4002"]
   restart: unless-stopped
   stop_grace_period: 30s

@@ -6,7 +6,7 @@
 # The database is stored in the `data` volume. `docker compose down` keeps the volume, and `down --volumes` deletes it.
 services:
   quorlite:
-    image: quorlite:0.2.0
+    image: quorlite:0.3.0
     # The node's ID and addresses are derived from the hostname, so it must not change.
     hostname: quorlite
     ports: ["127.0.0.1:4001:4001"]

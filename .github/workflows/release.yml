@@ -1,6 +1,6 @@
 name: Release
 
-# Pushing a tag such as v0.2.0 creates a draft release. A maintainer reviews the draft and publishes it, which pushes the
+# Pushing a tag such as v0.3.0 creates a draft release. A maintainer reviews the draft and publishes it, which pushes the
 # multi-architecture image to the GitHub Container Registry.
 #
 # The tests run third-party code, such as client libraries, so they never share a job with a build. Any job can replace the
