@@ -1,8 +1,8 @@
 """Checks that the README and the tutorial work exactly as printed.
 
-Runs the commands of each page in a clone of the current commit, with the real Cargo and npm, and compares their output
+Runs the commands of each page in a clone of the current commit, with the real Cargo, and compares their output
 with the page. Before each page, the clone is cleaned of everything except the build. `cargo test -p quorlited --test
-system` runs the same pages with prebuilt programs and without npm. Only the README's `cargo test` is skipped, because CI
+system` runs the same pages with prebuilt programs. Only the README's `cargo test` is skipped, because CI
 runs it separately.
 
 Each page runs in its own network and PID namespaces, so its ports are free and no process outlives it. Dependencies are
@@ -10,17 +10,14 @@ therefore downloaded first. The clone shares this checkout's target/.
 """
 
 import os
-import re
 import shlex
 import subprocess
-import tempfile
 import time
 
 import pytest
 
 from harness.cluster import ROOT
 from harness.pages import BLOCK, matches
-from harness.tools import install_debian_packages
 
 pytestmark = pytest.mark.docs
 
@@ -50,14 +47,6 @@ def read_blocks(page):
     return [block for block in BLOCK.findall(page.read_text()) if not block[0].startswith("cargo test")]
 
 
-def download_dependencies(clone, blocks, directory):
-    """Fills the caches of Cargo and npm, so that the page's commands work without a network."""
-    subprocess.run(["cargo", "fetch", "--locked", "--quiet"], cwd=clone, check=True)
-    for commands, _ in blocks:
-        for install in re.findall(r"^npm install .*", commands, re.MULTILINE):
-            subprocess.run(install, shell=True, cwd=tempfile.mkdtemp(dir=directory), check=True)
-
-
 def build_script(blocks, directory):
     """Returns a Bash script that runs the blocks and writes the output of each to a numbered file."""
     script = "set -eu\nip link set lo up\n"
@@ -72,7 +61,6 @@ def clone(tmp_path_factory):
     probe = subprocess.run([*UNSHARE, "true"], capture_output=True, text=True)
     if probe.returncode != 0:
         pytest.skip(f"requires user namespaces: {probe.stderr.strip()}")
-    install_debian_packages({"npm": "npm"})
     path = tmp_path_factory.mktemp("clone")
     subprocess.run(["git", "clone", "--quiet", ROOT, path], check=True)
     (ROOT / "target").mkdir(exist_ok=True)
@@ -85,9 +73,9 @@ def test_page(page, clone, tmp_path):
     # Keep only the build of the previous page. In a new clone, Cargo would compile the workspace again.
     subprocess.run(["git", "clean", "-qfdx", "--exclude=/target"], cwd=clone, check=True)
     blocks = read_blocks(clone / page)
-    download_dependencies(clone, blocks, tmp_path)
+    subprocess.run(["cargo", "fetch", "--locked", "--quiet"], cwd=clone, check=True)
 
-    env = {**os.environ, "CARGO_NET_OFFLINE": "true", "npm_config_offline": "true"}
+    env = {**os.environ, "CARGO_NET_OFFLINE": "true"}
     # The pages expect the programs in target/debug.
     env.pop("CARGO_TARGET_DIR", None)
     began = time.monotonic()
