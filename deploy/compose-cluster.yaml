@@ -7,6 +7,8 @@
 # On a single host, this protects only against a node crash. To survive a host failure, run each node on its own host.
 x-node: &node
   image: quorlite:0.3.0
+  # If the image is missing, n1 builds it instead of searching Docker Hub for that name.
+  pull_policy: never
   command: ["-bootstrap-expect=3", "-join=n1:4002,n2:4002,n3:4002"]
   restart: unless-stopped
   stop_grace_period: 30s
@@ -14,6 +16,7 @@ x-node: &node
 services:
   n1:
     <<: *node
+    build: {context: .., dockerfile: deploy/image/Dockerfile}
     hostname: n1
     ports: ["127.0.0.1:4001:4001"]
     volumes: ["n1:/rqlite/file"]

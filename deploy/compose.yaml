@@ -7,6 +7,9 @@
 services:
   quorlite:
     image: quorlite:0.3.0
+    # If the image is missing, build it instead of searching Docker Hub for that name.
+    pull_policy: never
+    build: {context: .., dockerfile: deploy/image/Dockerfile}
     # The node's ID and addresses are derived from the hostname, so it must not change.
     hostname: quorlite
     ports: ["127.0.0.1:4001:4001"]

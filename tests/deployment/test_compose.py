@@ -120,6 +120,20 @@ def check_cluster(file):
     print(f"{file.name}: the cluster survived the loss of a node, and stopped in {seconds:.1f} s")
 
 
+def check_build(clone, name):
+    """Compose builds a missing image. The real Dockerfile needs Docker Hub, so this one extends the loaded image."""
+    shutil.copytree(ROOT / "deploy", clone / "deploy", dirs_exist_ok=True)
+    shutil.copy(ROOT / "Cargo.toml", clone)
+    (clone / "deploy/image/Dockerfile").write_text("FROM quorlite:latest\nCOPY Cargo.toml /\n")
+    project = Project(clone / "deploy" / name)
+    output("docker", "image", "remove", *set(project.run("config", "--images").split()))
+    with project:
+        fetch("localhost:4001/readyz")
+        for service in project.run("config", "--services").split():
+            project.run_script(service, "test -f /Cargo.toml")
+    print(f"{name}: built the image")
+
+
 def check_deployments(sandbox):
     start_docker(sandbox)
     minimal = sandbox.scratch / "minimal.yaml"
@@ -127,6 +141,8 @@ def check_deployments(sandbox):
     check_single_node(ROOT / "deploy/compose.yaml")
     check_single_node(minimal)
     check_cluster(ROOT / "deploy/compose-cluster.yaml")
+    for name in ("compose.yaml", "compose-cluster.yaml"):
+        check_build(sandbox.scratch / "clone", name)
 
 
 @pytest.mark.usefixtures("namespaces")
