@@ -4,14 +4,15 @@
 //! plan, renaming that field would silently restore a state that the user has not confirmed. An `Option`
 //! whose `null` decides what the shell reports must also be present, which `deserialize_with` enforces.
 //!
-//! A shell also works with the previous and the next release. It therefore ignores unknown fields, and a new field needs
-//! `#[serde(default)]`. The samples in `tests/fixtures/json` pin every field.
+//! A shell also works with the previous and the next release. It therefore accepts unknown fields and enumeration
+//! values, and a new field needs `#[serde(default)]`. The samples in `tests/fixtures/json` pin every field.
 //!
-//! The responses that rqlite defines, such as `/status` and query results, have no types here.
+//! Query results and most of `/status`, which rqlite defines, have no types here.
 
 pub mod activity;
 pub mod cluster;
 pub mod recovery;
+pub mod status;
 pub mod task;
 pub mod undo;
 

@@ -13,6 +13,7 @@ use common::responses::activity::{Health, HealthReport, Problem};
 use crate::arguments::ConnectionArguments;
 use crate::client::{ApiClient, ClientError, Member, OutgoingRequest, StatusCode};
 use crate::output::text::replace_control_chars;
+use crate::report::Received;
 
 #[cfg(test)]
 mod tests;
@@ -48,7 +49,7 @@ fn fetch_and_print_report(arguments: &DoctorArguments) -> anyhow::Result<Health>
     let report = match fetch_health_report(&client) {
         // The node cannot report this problem itself, because no connection to it succeeds.
         Err(ClientError::Connect(reason)) if is_expired_certificate_error(&reason) => {
-            HealthReport::from_problems(vec![describe_expired_certificate(client.host(), reason)])
+            HealthReport::from_problems(vec![describe_expired_certificate(client.host(), reason)]).into()
         }
         Err(ClientError::Connect(reason) | ClientError::ConnectionLost(reason)) if is_tls_error(&reason) => {
             anyhow::bail!("TLS handshake failed: {reason}")
@@ -61,11 +62,12 @@ fn fetch_and_print_report(arguments: &DoctorArguments) -> anyhow::Result<Health>
         ) => HealthReport::from_problems(vec![Problem {
             severity: Health::Critical,
             ..describe_unreachable_node(client.host(), error.to_string())
-        }]),
+        }])
+        .into(),
         fetched => fetched?,
     };
     let text = if arguments.json {
-        serde_json::to_string_pretty(&report)?
+        serde_json::to_string_pretty(&report.json)?
     } else {
         format_health_report(&report)
     };
@@ -74,11 +76,11 @@ fn fetch_and_print_report(arguments: &DoctorArguments) -> anyhow::Result<Health>
 }
 
 /// Fetches the problems of all members through the connected node.
-pub fn fetch_health_report(client: &ApiClient) -> Result<HealthReport, ClientError> {
+pub fn fetch_health_report(client: &ApiClient) -> Result<Received<HealthReport>, ClientError> {
     let response = client.send(&OutgoingRequest::get("quorlite/problems"))?;
     if response.status() == StatusCode::NOT_FOUND {
         drop(response);
-        return Ok(diagnose_members(&client.fetch_members()?));
+        return Ok(diagnose_members(&client.fetch_members()?).into());
     }
     response.error_for_status()?.parse()
 }

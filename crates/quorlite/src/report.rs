@@ -1,10 +1,13 @@
 //! What the administration and recovery commands share: `--json`, output, progress messages and exit codes.
 
 use std::io::{self, IsTerminal as _, Write as _};
+use std::ops::Deref;
 use std::process::ExitCode;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
+use serde::de::{DeserializeOwned, Error as _};
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
 
 use crate::arguments::ConnectionArguments;
@@ -53,6 +56,38 @@ impl Report {
             lines,
             needs_attention: false,
         }
+    }
+}
+
+/// A parsed response with its original JSON, so that `--json` also prints what only a later release knows.
+#[derive(Default)]
+pub struct Received<T> {
+    /// The fields that this release knows.
+    pub parsed: T,
+    /// The response as the server sent it.
+    pub json: Value,
+}
+
+impl<'de, T: DeserializeOwned> Deserialize<'de> for Received<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let json = Value::deserialize(deserializer)?;
+        let parsed = T::deserialize(&json).map_err(D::Error::custom)?;
+        Ok(Self { parsed, json })
+    }
+}
+
+impl<T: Serialize> From<T> for Received<T> {
+    fn from(parsed: T) -> Self {
+        let json = json!(parsed);
+        Self { parsed, json }
+    }
+}
+
+impl<T> Deref for Received<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.parsed
     }
 }
 

@@ -151,7 +151,8 @@ pub enum Health {
     Healthy = 0,
     /// The problem needs attention soon.
     Warning = 1,
-    /// The problem needs attention now.
+    /// The problem needs attention now. A severity that only a later release knows also counts as critical.
+    #[serde(other)]
     Critical = 2,
 }
 

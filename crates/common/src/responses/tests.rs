@@ -9,6 +9,7 @@ use super::recovery::{
     DrillReport, Listing, PlanSummary, RestoreReport, RetiredHistory, SearchGapKind, SearchReport, TableRestoreReport,
     TakenBackup,
 };
+use super::status::AutoBackupSection;
 use super::task::TaskLine;
 use super::undo::{UndoDetail, UndoReport};
 
@@ -22,6 +23,7 @@ fn frozen_format_of_responses() {
     check_json::<Collected<HealthReport>>("problems");
     check_json::<CurrentSettings>("settings");
     check_json::<StartedVerification>("verification");
+    check_json::<AutoBackupSection>("auto-backups");
     check_json::<TaskLine>("task-line");
     check_json::<TakenBackup>("taken-backup");
     check_json::<RetiredHistory>("retired-history");

@@ -124,6 +124,9 @@ pub enum ConflictKind {
     ChangedInBetween,
     /// The row has or would reference a key that passed from one row to another between the selected entries.
     ReassignedKey,
+    /// A reason that only a later release knows.
+    #[serde(other)]
+    Unknown,
 }
 
 impl fmt::Display for ConflictKind {
@@ -140,6 +143,7 @@ impl fmt::Display for ConflictKind {
             Self::NewChildren => "with new children",
             Self::ChangedInBetween => "changed by another write in between",
             Self::ReassignedKey => "with a key or parent key that passed to another row",
+            Self::Unknown => "with a conflict",
         })
     }
 }

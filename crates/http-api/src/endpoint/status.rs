@@ -11,6 +11,7 @@ use apply::state_hash::{INTACT, StateHash};
 use backup::status::AutoBackupState;
 use cluster::search_status::{DiscoverySource, DiscoveryStatus};
 use common::duration;
+use common::responses::status::{ArchiveSection, AutoBackupSection};
 use memory::{ProcessMemory, Share};
 use protocol::Position;
 use protocol::request::Statement;
@@ -91,7 +92,7 @@ fn collect_status(state: &ApiState, backend: Option<&Backend>) -> Value {
     tree.insert("network".to_owned(), network_section());
     tree.insert("extensions".to_owned(), extensions_section(&status));
     if let Some(backups) = backend.backups.status().current_state() {
-        tree.insert("auto_backups".to_owned(), auto_backups_section(&backups));
+        tree.insert("auto_backups".to_owned(), json!(auto_backups_section(backups)));
     }
     if let Some(section) = cdc_section(state, backend) {
         tree.insert("cdc".to_owned(), section);
@@ -158,33 +159,24 @@ fn extensions_section(status: &NodeStatus) -> Value {
     section
 }
 
-fn auto_backups_section(backups: &AutoBackupState) -> Value {
+fn auto_backups_section(backups: AutoBackupState) -> AutoBackupSection {
     let last = backups.last;
-    let mut section = json!({
-        "upload_destination": backups.status_destination,
-        "upload_interval": duration::format_duration(backups.interval),
-        "last_upload_time": last.map_or(writer::ZERO_TIME.to_owned(), |last| writer::format_time(last.time)),
-        "last_upload_duration": duration::format_duration(last.map_or(Duration::ZERO, |last| last.duration)),
-        "last_index": last.map_or(0, |last| last.index).to_string(),
-    });
-    if backups.is_overdue(SystemTime::now()) {
-        section["overdue"] = json!(true);
+    AutoBackupSection {
+        overdue: backups.is_overdue(SystemTime::now()),
+        upload_destination: backups.status_destination,
+        upload_interval: duration::format_duration(backups.interval),
+        last_upload_time: last.map_or(writer::ZERO_TIME.to_owned(), |last| writer::format_time(last.time)),
+        last_upload_duration: duration::format_duration(last.map_or(Duration::ZERO, |last| last.duration)),
+        last_index: last.map_or(0, |last| last.index).to_string(),
+        uploaded_bytes: backups.uploaded_bytes,
+        last_error: backups.error,
+        archive: backups.archive.map(|archive| ArchiveSection {
+            recoverable_until: archive.restorable_until.map(writer::format_time),
+            history: archive.history.map(|id| format!("{id:016x}")),
+            last_index: archive.index.to_string(),
+            last_error: archive.error,
+        }),
     }
-    if let Some(bytes) = backups.uploaded_bytes {
-        section["uploaded_bytes"] = json!(bytes);
-    }
-    if let Some(error) = &backups.error {
-        section["last_error"] = json!(error);
-    }
-    if let Some(archive) = &backups.archive {
-        section["archive"] = json!({
-            "recoverable_until": archive.restorable_until.map(writer::format_time),
-            "history": archive.history.map(|id| format!("{id:016x}")),
-            "last_index": archive.index.to_string(),
-            "last_error": archive.error,
-        });
-    }
-    section
 }
 
 fn build_section() -> Value {

@@ -537,7 +537,7 @@ impl<'d> Deployment<'d> {
         loop {
             let report = fetch_health_report(&client)?;
             if report.status != Health::Critical || !is_current || Instant::now() >= deadline {
-                return Ok(report);
+                return Ok(report.parsed);
             }
             client.sleep(PROBLEM_POLL_INTERVAL)?;
         }

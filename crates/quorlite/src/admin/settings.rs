@@ -9,7 +9,7 @@ use serde_json::json;
 
 use crate::client::{ApiClient, OutgoingRequest, Upload};
 use crate::output::text::format_on_off;
-use crate::report::{CommonArguments, Report};
+use crate::report::{CommonArguments, Received, Report};
 
 /// Show or change the cluster settings.
 #[derive(clap::Args)]
@@ -44,13 +44,13 @@ pub fn run_settings_command(arguments: &SettingsArguments) -> anyhow::Result<Exi
 }
 
 fn show_settings(client: &ApiClient) -> anyhow::Result<Report> {
-    let current: CurrentSettings = client.fetch(&OutgoingRequest::get("quorlite/settings"))?.parse()?;
+    let current: Received<CurrentSettings> = client.fetch(&OutgoingRequest::get("quorlite/settings"))?.parse()?;
     let lines = vec![
         format!("foreign_keys={}", format_on_off(current.foreign_keys)),
         format!("auto_backups={}", format_on_off(current.auto_backups)),
         format!("changes={}", format_on_off(current.changes)),
     ];
-    Ok(Report::from_lines(json!(current), lines))
+    Ok(Report::from_lines(current.json, lines))
 }
 
 fn change_setting(client: &ApiClient, (name, on): (&str, bool)) -> anyhow::Result<Report> {

@@ -4,8 +4,9 @@ use std::process::ExitCode;
 
 use anyhow::anyhow;
 use bytesize::ByteSize;
+use common::responses::status::AutoBackupSection;
 use common::terminal::format_columns;
-use serde::Serialize;
+use serde::{Deserialize as _, Serialize};
 use serde_json::{Value, json};
 
 use crate::admin::members::fetch_member_status;
@@ -176,20 +177,27 @@ enum LastBackup {
 
 impl LastBackup {
     fn from_status(status: &Value) -> Self {
-        let backups = &status["auto_backups"];
-        match backups["last_upload_time"].as_str().map(format_time) {
-            None => Self::NotConfigured,
-            Some(time) if time.starts_with(ZERO_DATE) => match backups["archive"]["recoverable_until"].as_str() {
-                // Backups may exist anyway. The status omits extra and suspect backups, and is empty until a new leader
-                // has listed the storage.
-                None => Self::Unknown {
-                    reason: "there may be none; run `quorlite backup list`".to_owned(),
-                },
-                Some(time) => Self::Archived {
-                    time: format_time(time),
-                },
+        let backups = match status.get("auto_backups").map(AutoBackupSection::deserialize) {
+            None => return Self::NotConfigured,
+            Some(Err(error)) => {
+                let reason = format!("invalid response from the server: {error}");
+                return Self::Unknown { reason };
+            }
+            Some(Ok(backups)) => backups,
+        };
+        if !backups.last_upload_time.starts_with(ZERO_DATE) {
+            let time = format_time(&backups.last_upload_time);
+            return Self::Stored { time };
+        }
+        match backups.archive.and_then(|archive| archive.recoverable_until) {
+            // Backups may exist anyway. The status omits extra and suspect backups, and is empty until a new leader has
+            // listed the storage.
+            None => Self::Unknown {
+                reason: "there may be none; run `quorlite backup list`".to_owned(),
             },
-            Some(time) => Self::Stored { time },
+            Some(time) => Self::Archived {
+                time: format_time(&time),
+            },
         }
     }
 

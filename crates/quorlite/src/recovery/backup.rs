@@ -14,7 +14,7 @@ use crate::client::files::download_to_file;
 use crate::client::{ApiClient, Method, OutgoingRequest, RequestTimeout};
 use crate::recovery::search::{SearchArguments, run_search_command};
 use crate::recovery::task::{ConfirmationArguments, TaskKind, build_path, run_task};
-use crate::report::{CommonArguments, Report, StatusLine, format_time};
+use crate::report::{CommonArguments, Received, Report, StatusLine, format_time};
 
 /// Download a backup, or take, list, search, verify or retire automatic backups.
 #[derive(clap::Args)]
@@ -140,12 +140,12 @@ fn download_backup(client: &ApiClient, arguments: &DownloadArguments) -> anyhow:
 }
 
 fn take_backup(client: &ApiClient) -> anyhow::Result<Report> {
-    let taken: TakenBackup = run_task(client, TaskKind::Maintenance, "quorlite/backups")?;
+    let taken: Received<TakenBackup> = run_task(client, TaskKind::Maintenance, "quorlite/backups")?;
     let line = match taken.index {
         Some(index) => format!("stored a backup of the database at entry {index}"),
         None => "nothing to back up, because the database has never been written to".to_owned(),
     };
-    Ok(Report::new(json!(taken), line))
+    Ok(Report::new(taken.json, line))
 }
 
 /// Sends a request for which the node reads the catalog, which may include downloading a file to identify it.
@@ -160,11 +160,11 @@ pub fn fetch_from_catalog<T: DeserializeOwned>(client: &ApiClient, method: Metho
 }
 
 fn list_backups(client: &ApiClient, path: &str) -> anyhow::Result<Report> {
-    let listing: Listing = fetch_from_catalog(client, Method::GET, path)?;
+    let listing: Received<Listing> = fetch_from_catalog(client, Method::GET, path)?;
     Ok(Report {
-        json: json!(listing),
-        needs_attention: listing.default.is_none(),
-        lines: listing.summary,
+        json: listing.json,
+        needs_attention: listing.parsed.default.is_none(),
+        lines: listing.parsed.summary,
     })
 }
 
@@ -173,15 +173,15 @@ fn retire_history(client: &ApiClient, id: &str, confirmation: &ConfirmationArgum
         "Retire history {id}? Its backups may be deleted after a week."
     ))?;
     let path = build_path("quorlite/backups/retire", &[("history", Some(id))]);
-    let retired: RetiredHistory = fetch_from_catalog(client, Method::POST, &path)?;
+    let retired: Received<RetiredHistory> = fetch_from_catalog(client, Method::POST, &path)?;
     let line = format!("retired history {id}; for at least a week, you can still restore it with --history {id}");
-    Ok(Report::new(json!(retired), line))
+    Ok(Report::new(retired.json, line))
 }
 
 fn verify_backup(client: &ApiClient, name: Option<&str>, history: Option<&str>) -> anyhow::Result<Report> {
     let path = build_path("quorlite/backups/verify", &[("name", name), ("history", history)]);
-    let drill: DrillReport = run_task(client, TaskKind::Maintenance, &path)?;
-    let outcome = match &drill {
+    let drill: Received<DrillReport> = run_task(client, TaskKind::Maintenance, &path)?;
+    let outcome = match &drill.parsed {
         DrillReport {
             problem: Some(problem), ..
         } => format!("the restore drill failed: {problem}"),
@@ -200,7 +200,7 @@ fn verify_backup(client: &ApiClient, name: Option<&str>, history: Option<&str>) 
     Ok(Report {
         lines: vec![outcome, format!("took {:.1} s", drill.seconds)],
         needs_attention: !drill.is_valid,
-        json: json!(drill),
+        json: drill.json,
     })
 }
 

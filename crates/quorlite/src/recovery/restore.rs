@@ -14,7 +14,7 @@ use crate::output::text::format_row_count;
 use crate::recovery::backup::{describe_restore_point, fetch_from_catalog};
 use crate::recovery::file::RestoreFile;
 use crate::recovery::task::{ConfirmationArguments, TaskKind, build_path, run_task};
-use crate::report::{CommonArguments, Report, format_time, print_lines};
+use crate::report::{CommonArguments, Received, Report, format_time, print_lines};
 
 /// Restore a file, an automatic backup, or tables to a point in time.
 #[derive(clap::Args)]
@@ -151,10 +151,10 @@ fn restore_backup(client: &ApiClient, arguments: &BackupArguments) -> anyhow::Re
     let mut path = build_request(at.as_deref(), None);
     let confirmation = &arguments.options.confirmation;
     if arguments.dry_run || confirmation.is_needed() {
-        let plan: PlanSummary = fetch_from_catalog(client, Method::GET, &path)?;
-        let description = &plan.description;
+        let plan: Received<PlanSummary> = fetch_from_catalog(client, Method::GET, &path)?;
+        let description = &plan.parsed.description;
         if arguments.dry_run {
-            return Ok(Report::new(json!(plan), format!("would restore {description}")));
+            return Ok(Report::new(plan.json, format!("would restore {description}")));
         }
         confirmation.confirm(&format!(
             "Replace the entire database at {} with {description}?",
@@ -165,7 +165,7 @@ fn restore_backup(client: &ApiClient, arguments: &BackupArguments) -> anyhow::Re
         path = build_request(confirmed.filter(|_| at.is_some()), confirmed);
     }
     client.catch_interrupts();
-    let restored: RestoreReport = run_task(client, TaskKind::Restore, &path)?;
+    let restored: Received<RestoreReport> = run_task(client, TaskKind::Restore, &path)?;
     let mut lines = Vec::from_iter(restored.warnings.iter().map(|warning| format!("warning: {warning}")));
     let state = describe_restore_point(&restored.restore_point, &restored.history);
     lines.push(format!("restored {state}"));
@@ -174,7 +174,7 @@ fn restore_backup(client: &ApiClient, arguments: &BackupArguments) -> anyhow::Re
             "to undo this restore within a week, run: quorlite restore backup {name}"
         ));
     }
-    Ok(Report::from_lines(json!(restored), lines))
+    Ok(Report::from_lines(restored.json, lines))
 }
 
 fn restore_tables(client: &ApiClient, arguments: &TablesArguments) -> anyhow::Result<Report> {
@@ -209,7 +209,7 @@ fn restore_tables(client: &ApiClient, arguments: &TablesArguments) -> anyhow::Re
     } else {
         TaskKind::Restore
     };
-    let report: TableRestoreReport = run_task(client, kind, &path)?;
+    let report: Received<TableRestoreReport> = run_task(client, kind, &path)?;
     let mut lines = format_plan(&report);
     // Repeat the plan only if writes have changed it since the prompt.
     if lines == confirmed {
@@ -224,7 +224,7 @@ fn restore_tables(client: &ApiClient, arguments: &TablesArguments) -> anyhow::Re
     });
     Ok(Report {
         needs_attention: !report.plan.foreign_key_violations.is_empty() || !report.plan.warnings.is_empty(),
-        json: json!(report),
+        json: report.json,
         lines,
     })
 }

@@ -5,11 +5,10 @@ use std::process::ExitCode;
 
 use common::responses::recovery::{FoundEntry, SearchGap, SearchGapKind, SearchReport};
 use common::restore_point::parse_previous_index;
-use serde_json::json;
 
 use crate::client::ApiClient;
 use crate::recovery::task::{TaskKind, build_path, run_task};
-use crate::report::{CommonArguments, Report, format_time, print_lines};
+use crate::report::{CommonArguments, Received, Report, format_time, print_lines};
 
 /// Search the archived writes, e.g. for an accidental DELETE.
 #[derive(clap::Args)]
@@ -50,7 +49,7 @@ fn search_archive(client: &ApiClient, arguments: &SearchArguments) -> anyhow::Re
         ("progress", Some("")),
     ];
     let path = build_path("quorlite/archive", &parameters);
-    let found: SearchReport = run_task(client, TaskKind::Preview, &path)?;
+    let found: Received<SearchReport> = run_task(client, TaskKind::Preview, &path)?;
     let entries = &found.entries;
     let note = match entries.first() {
         None if arguments.since.is_some() => Some("no write matches".to_owned()),
@@ -71,7 +70,7 @@ fn search_archive(client: &ApiClient, arguments: &SearchArguments) -> anyhow::Re
     Ok(Report {
         lines: entries.iter().map(format_entry).collect(),
         needs_attention: entries.is_empty() || gaps.iter().any(is_incomplete),
-        json: json!(found),
+        json: found.json,
     })
 }
 

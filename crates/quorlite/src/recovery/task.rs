@@ -5,8 +5,7 @@ use std::io::{self, BufRead as _, BufReader, IsTerminal as _};
 use anyhow::bail;
 use bytesize::ByteSize;
 use common::responses::task::{Stage, TaskLine};
-use common::responses::undo::UndoDetail;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 
 use crate::client::{ApiClient, ClientError, Method, OutgoingRequest, StatusCode};
 use crate::report::{OutcomeUnknown, StatusLine, prompt_for_confirmation};
@@ -75,15 +74,15 @@ impl TaskKind {
 
 /// Runs a task whose response is a stream of JSON lines. Shows its progress on stderr, and returns its result.
 pub fn run_task<T: DeserializeOwned>(client: &ApiClient, kind: TaskKind, path: &str) -> anyhow::Result<T> {
-    run_task_with_details(client, kind, path, |_| Ok(()))
+    run_task_with_details(client, kind, path, |IgnoredAny| Ok(()))
 }
 
 /// Like [`run_task`], and passes each detail that precedes the result to `on_detail`.
-pub fn run_task_with_details<T: DeserializeOwned>(
+pub fn run_task_with_details<T: DeserializeOwned, D: DeserializeOwned>(
     client: &ApiClient,
     kind: TaskKind,
     path: &str,
-    mut on_detail: impl FnMut(UndoDetail) -> anyhow::Result<()>,
+    mut on_detail: impl FnMut(D) -> anyhow::Result<()>,
 ) -> anyhow::Result<T> {
     let request = OutgoingRequest {
         method: if kind == TaskKind::Preview {

@@ -8,16 +8,17 @@ use std::process::ExitCode;
 
 use anyhow::{anyhow, bail};
 use common::responses::undo::{
-    ConflictRow, NewId, SelectedEntry, UNDO_ENTRIES_MAX, UndoDetail, UndoReport, describe_unchecked, name_entries,
+    ConflictRow, NewId, SelectedEntry, UNDO_ENTRIES_MAX, UndoReport, describe_unchecked, name_entries,
 };
 use common::restore_point::parse_previous_index;
-use serde::Serialize;
+use serde::Deserialize;
+use serde_json::Value;
 
 use crate::client::ApiClient;
 use crate::output::text::format_row_count;
 use crate::recovery::restore::parse_table_name;
 use crate::recovery::task::{ConfirmationArguments, TaskKind, build_path, run_task, run_task_with_details};
-use crate::report::{CommonArguments, OutcomeUnknown, Report, format_time, print_lines};
+use crate::report::{CommonArguments, OutcomeUnknown, Received, Report, format_time, print_lines};
 
 /// Revert writes, e.g. an accidental DELETE, and keep all other writes.
 #[derive(clap::Args)]
@@ -49,13 +50,35 @@ pub struct UndoArguments {
     common: CommonArguments,
 }
 
-/// The output with `--json`.
-#[derive(Default, Serialize)]
+/// An [`UndoDetail`](common::responses::undo::UndoDetail). No field is set if only a later release knows its kind.
+#[derive(Deserialize)]
+struct ReceivedDetail {
+    skipped: Option<Received<ConflictRow>>,
+    applied: Option<Received<UndoReport>>,
+    new_id: Option<Received<NewId>>,
+    raced: Option<Received<ConflictRow>>,
+}
+
+/// What the server has reported about an undo.
+#[derive(Default)]
 struct UndoOutput {
-    #[serde(flatten)]
-    report: UndoReport,
-    new_ids: Vec<NewId>,
-    raced_rows: Vec<ConflictRow>,
+    report: Received<UndoReport>,
+    new_ids: Vec<Received<NewId>>,
+    raced_rows: Vec<Received<ConflictRow>>,
+}
+
+impl UndoOutput {
+    fn add_warning(&mut self, warning: String) {
+        self.report.parsed.warnings.push(warning);
+    }
+
+    fn into_json(self) -> Value {
+        let mut json = self.report.json;
+        json["warnings"] = self.report.parsed.warnings.into();
+        json["new_ids"] = self.new_ids.into_iter().map(|new_id| new_id.json).collect();
+        json["raced_rows"] = self.raced_rows.into_iter().map(|row| row.json).collect();
+        json
+    }
 }
 
 fn parse_entry(entry: &str) -> Result<String, &'static str> {
@@ -89,7 +112,7 @@ fn undo_entries(client: &ApiClient, arguments: &UndoArguments) -> anyhow::Result
     let path = build_path("quorlite/undo", &parameters);
     let mut confirmed = Vec::new();
     if arguments.dry_run || arguments.confirmation.is_needed() {
-        let mut preview: UndoReport = run_task(client, TaskKind::Preview, &path)?;
+        let mut preview: Received<UndoReport> = run_task(client, TaskKind::Preview, &path)?;
         confirmed = format_plan(&preview);
         if let Some(refusal) = preview.describe_refusal() {
             print_lines(io::stderr(), &confirmed)?;
@@ -99,7 +122,7 @@ fn undo_entries(client: &ApiClient, arguments: &UndoArguments) -> anyhow::Result
             confirmed.push("dry run: nothing was changed".to_owned());
             return Ok(Report {
                 needs_attention: !preview.warnings.is_empty(),
-                json: serde_json::to_value(preview)?,
+                json: preview.json,
                 lines: confirmed,
             });
         }
@@ -113,7 +136,7 @@ fn undo_entries(client: &ApiClient, arguments: &UndoArguments) -> anyhow::Result
             .confirmation
             .confirm(&format!("Undo {writes} at {}?", client.url()))?;
         // The result has no samples.
-        for table in &mut preview.tables {
+        for table in &mut preview.parsed.tables {
             table.samples.clear();
         }
         confirmed = format_plan(&preview);
@@ -125,7 +148,8 @@ fn undo_entries(client: &ApiClient, arguments: &UndoArguments) -> anyhow::Result
     if lines == confirmed {
         lines.clear();
     }
-    for NewId { table, old, new } in &output.new_ids {
+    for new_id in &output.new_ids {
+        let NewId { table, old, new } = &new_id.parsed;
         lines.push(format!("new ID in {table}: {old} -> {new}"));
     }
     for row in &output.raced_rows {
@@ -145,7 +169,7 @@ fn undo_entries(client: &ApiClient, arguments: &UndoArguments) -> anyhow::Result
     }
     Ok(Report {
         needs_attention: !output.report.warnings.is_empty(),
-        json: serde_json::to_value(output)?,
+        json: output.into_json(),
         lines,
     })
 }
@@ -153,19 +177,21 @@ fn undo_entries(client: &ApiClient, arguments: &UndoArguments) -> anyhow::Result
 fn commit_undo(client: &ApiClient, path: &str, skipped_path: Option<&Path>) -> anyhow::Result<UndoOutput> {
     let mut skipped_file = skipped_path.map(create_skipped_file).transpose()?;
     let mut output = UndoOutput::default();
-    let mut add_detail = |detail: UndoDetail| -> io::Result<()> {
-        match detail {
-            UndoDetail::Skipped(row) => {
-                if let Some(file) = &mut skipped_file {
-                    file.write_all((serde_json::to_string(&row)? + "\n").as_bytes())?;
-                }
+    let mut has_unknown_details = false;
+    let mut add_detail = |detail: ReceivedDetail| -> io::Result<()> {
+        if let Some(row) = detail.skipped {
+            if let Some(file) = &mut skipped_file {
+                file.write_all(format!("{}\n", row.json).as_bytes())?;
             }
-            UndoDetail::Applied(report) => {
-                output.report = report;
-                skipped_file.as_ref().map_or(Ok(()), File::sync_all)?;
-            }
-            UndoDetail::NewId(new_id) => output.new_ids.push(new_id),
-            UndoDetail::Raced(row) => output.raced_rows.push(row),
+        } else if let Some(report) = detail.applied {
+            output.report = report;
+            skipped_file.as_ref().map_or(Ok(()), File::sync_all)?;
+        } else if let Some(new_id) = detail.new_id {
+            output.new_ids.push(new_id);
+        } else if let Some(row) = detail.raced {
+            output.raced_rows.push(row);
+        } else {
+            has_unknown_details = true;
         }
         Ok(())
     };
@@ -178,7 +204,7 @@ fn commit_undo(client: &ApiClient, path: &str, skipped_path: Option<&Path>) -> a
             let cause = error
                 .downcast()
                 .map_or_else(|error| error.to_string(), |OutcomeUnknown(cause)| cause);
-            output.report.warnings.push(describe_unchecked(cause));
+            output.add_warning(describe_unchecked(cause));
         }
         Err(error) => {
             if let Some(path) = skipped_path.filter(|_| !error.is::<OutcomeUnknown>()) {
@@ -190,10 +216,10 @@ fn commit_undo(client: &ApiClient, path: &str, skipped_path: Option<&Path>) -> a
     }
     // The rows that were skipped inside the write arrive after the commit.
     if let Some(Err(error)) = skipped_file.as_ref().map(File::sync_all) {
-        output
-            .report
-            .warnings
-            .push(format!("could not save the skipped rows: {error}"));
+        output.add_warning(format!("could not save the skipped rows: {error}"));
+    }
+    if has_unknown_details {
+        output.add_warning("the server reported more details than this shell can show; upgrade the shell".to_owned());
     }
     Ok(output)
 }

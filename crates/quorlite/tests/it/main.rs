@@ -8,6 +8,7 @@ mod command;
 mod dialogues;
 mod files;
 mod imports;
+mod later_release;
 mod migrate;
 #[allow(dead_code, reason = "each test program uses only some of the helpers")]
 #[path = "../support/node.rs"]

@@ -93,7 +93,7 @@ fn fetch_own_problem(directory: &SetupDirectory, name: &str) -> Option<String> {
     // A problem can be more specific than the readiness check, but is raised only after a delay.
     for problem in fetch_health_report(&client)
         .into_iter()
-        .flat_map(|report| report.problems)
+        .flat_map(|report| report.parsed.problems)
     {
         let is_own = problem.reported_by.iter().any(|reporter| reporter == name);
         if is_own && !reasons.iter().any(|reason| reason.contains(&problem.description)) {
