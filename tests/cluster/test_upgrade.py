@@ -6,15 +6,22 @@ target/upgrade-baseline, unless --upgrade-from=PATH names a server that is alrea
 Writes and interactive transactions run on every node throughout. While the builds differ, each build leads once, sends
 its database to a node of the other build, and takes part in a verification. No acknowledged write may be lost, and no
 node may be quarantined. One node is downgraded again before the last voter is upgraded. A read replica is offline when
-that happens, and returns with the earlier build, which is rejected if the cluster version has been raised. Finally, the
-current build restores points before and after the upgrade from the encrypted log archive.
+that happens, and returns with the earlier build, which is rejected if the cluster version has been raised. An empty
+node then joins. Finally, the current build restores points before, during and after the upgrade from the encrypted log
+archive, whose only base backups are from the earlier build.
+
+The transactions also update and delete in FTS5 tables. Two releases of SQLite store those indexes differently, which
+must affect neither the hashes nor the change feed.
 """
 
 import collections
+import contextlib
+import dataclasses
 import http.client
 import io
 import json
 import pathlib
+import random
 import shutil
 import subprocess
 import tarfile
@@ -22,9 +29,10 @@ import threading
 
 import pytest
 
+from harness import full_text
 from harness.binaries import TARGET
 from harness.cluster import NO_STATISTICS, ROOT, Cluster, Node, free_ports, output, wait_for
-from harness.load import RETRY_DELAY_S, TABLE, Load
+from harness.load import RETRY_DELAY_S, TABLE, Load, WriteHistory
 from harness.operations import (
     TIMEOUT_S,
     Session,
@@ -42,6 +50,8 @@ BASELINE_FILE = pathlib.Path(__file__).resolve().with_name("upgrade-baseline")
 OLD_CLUSTER_VERSION = 4
 NEW_CLUSTER_VERSION = 4
 RAISES_VERSION = NEW_CLUSTER_VERSION > OLD_CLUSTER_VERSION
+# Whether the two builds are known to store different bytes for the same FTS5 index, as SQLite 3.54 and 3.55 do.
+CHANGES_FTS5_LAYOUT = True
 WRITERS = 6
 # Every writer must complete this many writes or transactions after each step.
 WRITES_PER_STEP = 10
@@ -50,6 +60,7 @@ SCHEMA = [
     "CREATE TABLE counter(value INTEGER NOT NULL)",
     "INSERT INTO counter VALUES(0)",
     "CREATE TABLE increments(k TEXT NOT NULL, value INTEGER NOT NULL, noise BLOB NOT NULL, at TEXT NOT NULL)",
+    *full_text.SCHEMA,
 ]
 
 
@@ -108,6 +119,8 @@ class Incrementer(threading.Thread):
         value = self.session.send("SELECT value FROM counter")["values"][0][0] + 1
         self.session.send(["UPDATE counter SET value = ?", value])
         self.session.send(["INSERT INTO increments VALUES(?, ?, randomblob(8), datetime('subsec'))", key, value])
+        for statement in full_text.make_changes(f"document-{random.randrange(30)}"):
+            self.session.send(statement)
         self.session.send("COMMIT")
 
 
@@ -153,6 +166,7 @@ def check_content(nodes, writes, transactions):
         assert not wrong, f"{node.name}: {len(wrong)} transactions are missing or duplicated, such as {wrong[:3]}"
         counter = node.query("SELECT value FROM counter")[0][0]
         assert [value for _, value in rows] == list(range(1, counter + 1)), f"{node.name}: an increment was lost"
+        full_text.check_indexes(node)
 
 
 def restart(node, binary):
@@ -196,14 +210,73 @@ def has_installed_snapshot(node):
     return any(line.startswith("quorlite_snapshots_installed_total ") and float(line.split()[1]) > 0 for line in lines)
 
 
-def check_restore(binary, config, content_hash, writes, transactions, *options):
-    """Restores the archive in `config` with the server `binary`, and checks the resulting node."""
+@dataclasses.dataclass
+class State:
+    """The state of an idle cluster, with everything that it has acknowledged."""
+
+    index: int
+    content_hash: str
+    writes: WriteHistory
+    transactions: set[str]
+
+
+def finish_workload(cluster, workload, earlier=None):
+    writes, transactions = workload.finish()
+    if earlier:
+        writes.add(earlier.writes)
+        transactions |= earlier.transactions
+    wait_until_archived(cluster)
+    print(f"{len(writes.acknowledged)} writes and {len(transactions)} transactions; {cluster.check_equal()}")
+    return State(*cluster.leader().content_hash(), writes, transactions)
+
+
+def check_restore(binary, config, state, *options):
+    """Restores the archive in `config` with the server `binary`. The result must be `state`."""
     with Cluster(1, binary, [NO_STATISTICS]) as restored:
         (node,) = restored.nodes
         output(binary, "restore", "--from", config, *options, node.data)
         restored.start(TIMEOUT_S)
-        assert node.content_hash()[1] == content_hash, f"the restore from {config.name} has another content hash"
-        check_content([node], writes, transactions)
+        assert node.content_hash()[1] == state.content_hash, f"entry {state.index} has another content hash"
+        check_content([node], state.writes, state.transactions)
+
+
+def read_changes(node, after, last):
+    """Returns the change feed's messages for the entries that follow `after` and precede the schema change `last`."""
+    with contextlib.closing(node.connection()) as connection:
+        connection.http.request("GET", f"/db/changes?stored_values&from={after}")
+        messages = []
+        for message in map(json.loads, connection.http.getresponse()):
+            assert not message.keys() & {"gap", "reset", "error"}, f"{node.name}: {message}"
+            if message.get("sql") == last:
+                return messages
+            if "through" not in message:
+                messages.append(message)
+    raise AssertionError(f"the change feed of {node.name} ended early")
+
+
+def check_mixed_full_text(cluster, first_index):
+    """Checks that the layout of the FTS5 indexes is the only difference between the builds. The cluster is idle."""
+    leader = cluster.leader()
+    layouts_differ = False
+    # Merges occur after 16 writes, and later merges can make the layouts equal again.
+    for number in range(40):
+        leader.execute(*full_text.make_changes(f"document-{number % 3}"))
+        cluster.wait_converged()
+        layouts = {str(node.query("SELECT id, hex(block) FROM ordinary_data")) for node in cluster.nodes}
+        if len(layouts) > 1 and not layouts_differ:
+            layouts_differ = True
+            cluster.check_equal()
+            verify(cluster)
+    assert layouts_differ or not CHANGES_FTS5_LAYOUT, "the test did not produce different layouts"
+
+    # The `origin` of a new contentless row depends on whether a merge has dropped the last segment.
+    leader.execute("DELETE FROM document")
+    leader.execute(*(f"INSERT INTO {index}({index}, rank) VALUES('merge', -500)" for index in full_text.INDEXES))
+    last = "CREATE TABLE end_of_feed(unused)"
+    leader.execute("INSERT INTO document(name, text) VALUES('first', 'w1 w2')", last)
+    feeds = [read_changes(node, first_index, last) for node in cluster.nodes]
+    assert feeds[0] and all(feed == feeds[0] for feed in feeds), "the change feeds differ"
+    verify(cluster)
 
 
 def check_commands(shell, cluster):
@@ -229,9 +302,9 @@ def check_commands(shell, cluster):
     assert cluster.leader() is follower
 
 
-def start_replica(cluster, binary):
+def start_replica(cluster, binary, name):
     flags = ["-raft-non-voter", "-join", ",".join(node.raft_addr for node in cluster.nodes)]
-    replica = Node("replica", cluster.directory / "replica", binary, free_ports(2), flags)
+    replica = Node(name, cluster.directory / name, binary, free_ports(2), flags)
     replica.start().wait_ready(TIMEOUT_S)
     return replica
 
@@ -310,6 +383,12 @@ def upgrade_two_nodes(cluster, baseline, current, workload):
     verify(cluster)
 
 
+def list_backups(cluster):
+    manifests = set(cluster.directory.glob("storage/*.archive/backups/*"))
+    assert manifests
+    return manifests
+
+
 def test_rolling_upgrade(make_cluster, baseline, quorlited, shell, request):
     cluster = make_cluster(binary=baseline)
     key = cluster.directory / "backup.key"
@@ -319,39 +398,44 @@ def test_rolling_upgrade(make_cluster, baseline, quorlited, shell, request):
         node.flags += ["-auto-backup", config, NO_STATISTICS]
     cluster.start(TIMEOUT_S)
     cluster.leader().execute(*SCHEMA)
+    assert cluster.leader().request("POST", "/quorlite/settings", {"changes": True}).status == 200
 
     with Workload(cluster) as workload:
         workload.wait_for_progress("the baseline runs on all nodes")
         verify(cluster)
         check_commands(shell, cluster)
-    old_writes, old_transactions = workload.finish()
-    wait_until_archived(cluster)
-    old_index, old_hash = cluster.leader().content_hash()
+    before = finish_workload(cluster, workload)
+    old_backups = list_backups(cluster)
     old_storage = shutil.copytree(cluster.directory / "storage", cluster.directory / "old-storage")
     old_config = write_backup_config(cluster.directory / "old-backup.json", old_storage, key)
 
-    replica = start_replica(cluster, baseline)
+    replica = start_replica(cluster, baseline, "replica")
     request.addfinalizer(replica.kill)
     with Workload(cluster) as workload:
         upgrade_two_nodes(cluster, baseline, quorlited, workload)
+    during = finish_workload(cluster, workload, before)
+    check_mixed_full_text(cluster, before.index)
+
+    with Workload(cluster) as workload:
         finish_upgrade(cluster, replica, quorlited, shell)
         new_index = cluster.leader().applied()
         workload.wait_for_progress("upgraded all voters")
         verify(cluster)
         check_outdated_replica(cluster, replica, quorlited, new_index)
         workload.wait_for_progress(f"upgraded {replica.name}")
-    cluster.nodes.append(replica)
-    writes, transactions = workload.finish()
-    writes.add(old_writes)
-    transactions |= old_transactions
-    compared = cluster.check_equal()
-    check_content(cluster.nodes, writes, transactions)
+        newcomer = start_replica(cluster, quorlited, "newcomer")
+        request.addfinalizer(newcomer.kill)
+    cluster.nodes += [replica, newcomer]
+    after = finish_workload(cluster, workload, during)
+    check_content(cluster.nodes, after.writes, after.transactions)
     for node in cluster.nodes:
         check_not_quarantined(node)
-    print(f"{len(writes.acknowledged)} writes and {len(transactions)} transactions on every node; {compared}")
 
-    check_restore(quorlited, old_config, old_hash, old_writes, old_transactions)
-    wait_until_archived(cluster)
-    check_restore(quorlited, config, old_hash, old_writes, old_transactions, "--at", str(old_index))
-    check_restore(quorlited, config, cluster.leader().content_hash()[1], writes, transactions)
-    print("restored the archive from before and from after the upgrade")
+    check_restore(quorlited, old_config, before)
+    cluster.kill_all()
+    # A new release takes a base backup of its own. Without it, each restore replays the entries of both builds.
+    for manifest in list_backups(cluster) - old_backups:
+        manifest.unlink()
+    for state in (before, during, after):
+        check_restore(quorlited, config, state, "--at", state.index)
+    print("restored points before, during and after the upgrade")

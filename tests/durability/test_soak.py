@@ -3,7 +3,8 @@
 Clients on every node send single writes, both kinds of transaction, and reads. The writes have BLOB parameters, and
 the followers forward the reads, so small values arrive in large network buffers. Meanwhile the leader takes encrypted
 backups and archives its log, and the test repeats a cycle: verify the replicas, download a backup, and restart a node
-with SIGTERM or SIGKILL. The first node is never restarted, because a restart would hide a leak.
+with SIGTERM or SIGKILL. The first node is never restarted, because a restart would hide a leak. The transactions
+also insert rows with text keys, and update full-text indexes, which the readers search.
 
 Fails if an acknowledged write is lost or applied twice, a node exits or is quarantined, or the log archive does not
 restore the final state. Also fails if the first node's memory, file descriptors or disk usage grow beyond `GROWTH_MAX`
@@ -21,9 +22,11 @@ import sqlite3
 import statistics
 import threading
 import time
+import uuid
 
 import pytest
 
+from harness import full_text
 from harness.cluster import NO_STATISTICS, Cluster, output, wait_for
 from harness.operations import (
     TIMEOUT_S,
@@ -40,12 +43,14 @@ pytestmark = [pytest.mark.soak, pytest.mark.timeout(35 * 60)]
 
 ACCOUNTS = 20_000
 NOTES = 5_000
+DOCUMENTS = 500
+RECEIPTS_PER_CLIENT = 100
 READ_PARAMETER_BYTES_MAX = 30_000
 SAMPLE_INTERVAL_S = 2.0
 # Each client pauses between operations, so that the test can run in the background.
 PAUSE_S = 0.05
 # These limits make the page caches and the idempotency keys reach their full size during the warmup.
-FLAGS = ["-memory-limit=128MB", "-idempotency-bytes-max=262144", NO_STATISTICS]
+FLAGS = ["-memory-limit=128MB", "-idempotency-bytes-max=262144"]
 # How much the median of each resource may grow.
 GROWTH_MAX = {"memory MB": 10, "descriptors": 12, "other files MB": 5}
 # The retained log takes hours to reach its full size, and the WAL grows during each backup, so both have fixed limits.
@@ -62,6 +67,9 @@ SCHEMA = [
          INSERT INTO note(data) VALUES(randomblob(500));
          DELETE FROM note WHERE id = (SELECT min(id) FROM note);
        END""",
+    *full_text.SCHEMA,
+    # Concurrent inserts into this table have hidden row IDs.
+    "CREATE TABLE receipt(id TEXT PRIMARY KEY, client TEXT NOT NULL, value INTEGER NOT NULL, UNIQUE(client, value))",
 ]
 INCREMENT = "UPDATE counter SET value = value + 1, token = ? WHERE client = ? RETURNING value"
 TOTALS = "SELECT (SELECT sum(balance) FROM account), (SELECT count(*) FROM note)"
@@ -101,6 +109,7 @@ class Reader(Client):
             self.session.send(["SELECT *, length(?) FROM account WHERE id = ?", padding, random.randint(1, ACCOUNTS)])
         else:
             check_totals(self.name, self.session.send(TOTALS)["values"])
+            full_text.check_search(self.name, lambda sql: self.session.send(sql)["values"])
 
 
 class Writer(Client):
@@ -128,11 +137,21 @@ class Writer(Client):
                     ]
                 )
             value = self.increment()
+            self.add_receipt(value)
+            for statement in full_text.make_changes(f"document-{random.randrange(DOCUMENTS)}"):
+                self.session.send(statement)
             self.unresolved += 1
             self.session.send("COMMIT")
         self.check_value(value, self.value + 1)
         self.value = value
         self.unresolved = 0
+
+    def add_receipt(self, value):
+        """Inserts a row with a text key. The oldest row must still exist when it is deleted."""
+        self.session.send(["INSERT INTO receipt VALUES(?, ?, ?)", str(uuid.uuid4()), self.name, value])
+        if (oldest := value - RECEIPTS_PER_CLIENT) > 0:
+            deleted = self.session.send(["DELETE FROM receipt WHERE client = ? AND value = ?", self.name, oldest])
+            assert deleted.get("rows_affected") == 1, f"receipt {oldest} of {self.name} is missing"
 
     def increment(self):
         return self.session.send([INCREMENT, list(os.urandom(16)), self.name])["values"][0][0]
@@ -151,6 +170,7 @@ def check_counters(node, writers):
     for writer in writers:
         writer.check_value(values[writer.name], writer.value)
     check_totals(node.name, node.query(TOTALS))
+    full_text.check_indexes(node)
 
 
 def check_backup(cluster, writers):
@@ -251,12 +271,14 @@ def print_log_summary(nodes):
 
 
 def check_restore(cluster, config, writers):
+    # Automatic statistics can still change the database, so compare at a fixed index.
+    index, content_hash = cluster.leader().content_hash()
     wait_until_archived(cluster)
     with Cluster(1, cluster.binary, [NO_STATISTICS]) as restored:
         (node,) = restored.nodes
-        output(cluster.binary, "restore", "--from", config, node.data)
+        output(cluster.binary, "restore", "--from", config, "--at", index, node.data)
         restored.start(TIMEOUT_S)
-        assert node.content_hash()[1] == cluster.leader().content_hash()[1], "the restore has another content hash"
+        assert node.content_hash()[1] == content_hash, "the restore has another content hash"
         check_counters(node, writers)
 
 
