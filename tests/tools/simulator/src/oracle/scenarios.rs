@@ -53,8 +53,13 @@ const PLACEHOLDERS: &[Placeholder] = &[
     },
     Placeholder {
         name: "$index",
-        // With `detail=none`, SQLite's `secure-delete` can corrupt the index.
-        alternatives: &["", ", prefix='1 2'", ", detail=column", ", tokenize=trigram"],
+        alternatives: &[
+            "",
+            ", prefix='1 2'",
+            ", detail=column",
+            ", detail=none",
+            ", tokenize=trigram",
+        ],
     },
     Placeholder {
         name: "$command",
