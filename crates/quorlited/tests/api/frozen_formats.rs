@@ -108,6 +108,25 @@ async fn frozen_format_of_an_encrypted_log_archive() {
     }
 }
 
+/// Never regenerate this fixture. If an upgrade of SQLite fails this test, it would also make replicas diverge; see the
+/// procedure in `patched_sqlite`.
+#[tokio::test]
+async fn frozen_format_of_sqlite_results() {
+    let fixture = fixtures::directory().join("sqlite-results");
+    if fixtures::should_write(&fixture.join("storage.tar.gz")) {
+        archive_statements(&fixture).await;
+    }
+    let expected = read_expected(&fixture);
+    let dir = unpack(&fixture.join("storage.tar.gz"));
+    let config = write_config(dir.path(), json!({"interval": "1h", "continuous": true}));
+    let data = dir.path().join("data");
+    let (code, output, error) = run_quorlited(&["restore", "--from", &config, data.to_str().unwrap()]);
+    assert_eq!(code, Some(0), "{output}{error}");
+    let node = TestServer::start(&data, &["-extensions=vec"]).await;
+    assert_eq!(node.get("/quorlite/hash").await.json()["hash"], expected["hash"]);
+    assert_eq!(verify(&node).await, expected["verified_hash"]);
+}
+
 #[test]
 fn older_data_directory_is_refused_unchanged() {
     let dir = unpack(&unsupported_fixture().join("data.tar.gz"));
@@ -337,6 +356,32 @@ async fn write_fixture(fixture: &Path) {
     for entry in fs::read_dir(output.path()).unwrap().map(Result::unwrap) {
         fs::copy(entry.path(), fixture.join(entry.file_name())).unwrap();
     }
+}
+
+/// Writes a log archive in which each line of the fixture's `statements.sql` is an entry that follows the base backup.
+async fn archive_statements(fixture: &Path) {
+    let storage = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    let key = storage.path().join("backup.key");
+    assert_eq!(run_quorlited(&["backup", "key", key.to_str().unwrap()]).0, Some(0));
+    let config = write_config(storage.path(), json!({"interval": "1h", "continuous": true}));
+    let node = TestServer::start(dir.path(), &["-fk", "-extensions=vec", "-auto-backup", &config]).await;
+    post(&node, "/db/execute", &[], r#"["PRAGMA user_version = 1"]"#).await;
+    wait_until_archived(&node).await;
+
+    let script = fs::read_to_string(fixture.join("statements.sql")).unwrap();
+    for sql in script.lines().filter(|line| line.ends_with(';')) {
+        post(&node, "/db/execute", &[], &json!([sql]).to_string()).await;
+    }
+    let expected = json!({
+        "sqlite": rusqlite::version(),
+        "verified_hash": verify(&node).await,
+        "hash": node.get("/quorlite/hash").await.json()["hash"],
+    });
+    wait_until_archived(&node).await;
+    fs::remove_file(config).unwrap();
+    pack(storage.path(), &fixture.join("storage.tar.gz"));
+    fs::write(fixture.join("expected.json"), format!("{expected:#}\n")).unwrap();
 }
 
 /// Returns a request that inserts rows whose values depend on the entry's seed and timestamp.
