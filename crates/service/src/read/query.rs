@@ -71,7 +71,7 @@ pub(crate) fn run_query(
         .map_or(Duration::MAX, |deadline| deadline.saturating_duration_since(now()));
     node.reader()
         .pool()
-        .check_out(wait)?
+        .check_out_for_tables(options.tables.as_deref(), wait)?
         .query(statements, options, sink, cancel)
 }
 

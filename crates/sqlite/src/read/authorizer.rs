@@ -233,11 +233,15 @@ impl ReadAuthorizer {
         Ok(authorizer)
     }
 
-    /// Permanently restricts the connection to reading `tables`, and marks it as not reusable. Statements that are
-    /// already prepared are not checked again.
+    /// Permanently restricts the connection to reading `tables`. Statements that are already prepared are not checked
+    /// again.
     pub(crate) fn restrict_to_tables(&self, tables: &Arc<[String]>) {
-        self.state.lock().is_tainted = true;
         self.tables.get_or_init(|| Arc::clone(tables));
+    }
+
+    /// Returns the tables to which the connection has been restricted, if any.
+    pub(crate) fn restriction(&self) -> Option<&[String]> {
+        self.tables.get().map(Arc::as_ref)
     }
 
     /// Prepares the first statement of `sql`.
@@ -360,8 +364,7 @@ impl ReadAuthorizer {
         self.state.lock().is_tainted = true;
     }
 
-    /// Returns whether a changed setting or a table restriction would affect the next query, so that the connection
-    /// must not be reused.
+    /// Returns whether a changed setting would affect the next query, so that the connection must not be reused.
     pub(crate) fn is_tainted(&self) -> bool {
         self.state.lock().is_tainted
     }

@@ -18,6 +18,7 @@
 //!
 //! * A lease that is acquired after [`ReaderPool::switch`] has returned reads the new database (invariant D8).
 //! * A reader with modified settings or an open transaction is closed instead of being reused.
+//! * A reader with a table restriction is reused only for queries with the same restriction.
 
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
@@ -104,7 +105,10 @@ struct PoolState {
 
 impl PoolState {
     fn can_keep_inline(&self, reader: &Reader) -> bool {
-        !self.is_retired && reader.is_reusable() && !reader.cached_connection.should_close()
+        !self.is_retired
+            && reader.is_reusable()
+            && reader.restriction().is_none()
+            && !reader.cached_connection.should_close()
     }
 }
 
@@ -145,8 +149,13 @@ impl ReaderPool {
     /// Returns [`Error::Busy`] on timeout or if there is not enough memory for another reader, and [`Error::Sqlite`] if
     /// a connection cannot be opened.
     pub fn check_out(&self, wait: Duration) -> Result<ReaderLease, Error> {
+        self.check_out_for_tables(None, wait)
+    }
+
+    /// Like [`Self::check_out`], for a query whose [`QueryOptions::tables`] are `tables`.
+    pub fn check_out_for_tables(&self, tables: Option<&[String]>, wait: Duration) -> Result<ReaderLease, Error> {
         let pool = self.current_pool();
-        if let Some(reader) = pool.take_idle(wait.min(self.options.wait_max))? {
+        if let Some(reader) = pool.take_idle(tables, wait.min(self.options.wait_max))? {
             return Ok(ReaderLease::new(reader, pool));
         }
         // Each connection keeps its own parsed copy of the schema, so with a very large schema, the memory budget for
@@ -318,12 +327,11 @@ impl GenerationPool {
         })
     }
 
-    /// Takes the most recently used idle reader, waiting for up to `wait` if the connection limit has been reached.
-    /// `Ok(None)` means that the caller should open a new reader, which has already been counted toward the limit.
-    fn take_idle(&self, wait: Duration) -> Result<Option<Reader>, Error> {
-        let is_full = |state: &mut PoolState| {
-            state.idle.is_empty() && self.options.connections_max != 0 && state.open >= self.options.connections_max
-        };
+    /// Takes the most recently used idle reader whose restriction is `tables`, waiting for up to `wait` if the connection
+    /// limit has been reached. `Ok(None)` means that the caller should open a new reader, which has already been counted
+    /// toward the limit.
+    fn take_idle(&self, tables: Option<&[String]>, wait: Duration) -> Result<Option<Reader>, Error> {
+        let is_full = |state: &mut PoolState| state.idle.is_empty() && !self.has_room(state);
         let mut state = self.state.lock();
         if self
             .reader_available
@@ -332,11 +340,28 @@ impl GenerationPool {
         {
             return Err(Error::Busy);
         }
-        let reader = state.idle.pop();
-        if reader.is_none() {
-            state.open += 1;
+        if let Some(position) = state.idle.iter().rposition(|reader| reader.restriction() == tables) {
+            return Ok(Some(state.idle.remove(position)));
         }
-        Ok(reader)
+        // The idle readers have other restrictions, and must not use up the memory or the limits.
+        let evicted_count = if accounting::are_caches_full() {
+            state.idle.len()
+        } else if !self.has_room(&state) || state.idle.len() >= self.options.idle_max {
+            state.idle.len().min(1)
+        } else {
+            0
+        };
+        let evicted = Vec::from_iter(state.idle.drain(..evicted_count));
+        state.open = state.open + 1 - evicted_count;
+        drop(state);
+        // Close the readers outside the lock, because closing may access the disk.
+        drop(evicted);
+        Ok(None)
+    }
+
+    /// Returns whether the connection limit allows another reader.
+    fn has_room(&self, state: &PoolState) -> bool {
+        self.options.connections_max == 0 || state.open < self.options.connections_max
     }
 
     /// Takes a reader for an inline query, or requests one for later queries. The pool ends up with about as many of
@@ -384,8 +409,7 @@ impl GenerationPool {
             state.idle_inline.push(reader);
             return;
         }
-        let has_room = self.options.connections_max == 0 || state.open < self.options.connections_max;
-        if !reader.has_schema() && has_room && reader.release_snapshot().is_ok() {
+        if !reader.has_schema() && self.has_room(&state) && reader.release_snapshot().is_ok() {
             // The query is rerun on the most recently returned reader, which then loads the schema and moves back.
             state.needs_inline_reader = true;
             state.open += 1;

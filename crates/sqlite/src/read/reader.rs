@@ -117,7 +117,7 @@ pub struct QueryOptions {
     pub deadline: Option<Instant>,
     /// If true, only the first statement of each SQL string runs, and the rest of the string is ignored.
     pub first_only: bool,
-    /// The tables and views that may be read, or `None` for all. If set, the connection is not reused afterward.
+    /// The tables and views that may be read, or `None` for all. A reader keeps its restriction permanently.
     pub tables: Option<Arc<[String]>>,
     /// Whether the node runs the query for itself, e.g. for `/status`. The statement statistics then omit it.
     pub is_internal: bool,
@@ -221,12 +221,19 @@ impl Reader {
         let permit = self.scheduler.as_ref().map(QueryScheduler::acquire);
         self.release_snapshot()?;
         self.set_busy_timeout(READER_BUSY_TIMEOUT)?;
-        if let Some(tables) = &options.tables {
+        if let Some(tables) = &options.tables
+            && self.restriction().is_none()
+        {
             // Cached statements were authorized without this restriction, because SQLite calls the authorizer only when
             // it prepares a statement. Force a schema reload, which clears the statement cache.
             self.schema_version.set(None);
             self.authorizer.restrict_to_tables(tables);
         }
+        debug_assert_eq!(
+            self.restriction(),
+            options.tables.as_deref(),
+            "the reader belongs to other users"
+        );
         let result = self.query_with_limits(statements, options, sink, cancel);
         self.finish_recording(options);
         self.monitor.clear_limits();
@@ -283,6 +290,11 @@ impl Reader {
     pub(crate) fn is_reusable(&self) -> bool {
         fault!(OldTransaction, return true);
         !self.authorizer.is_tainted() && (self.connection().is_autocommit() || self.open_snapshot.is_open)
+    }
+
+    /// Returns the [`QueryOptions::tables`] of an earlier query, which all later queries must have too.
+    pub(super) fn restriction(&self) -> Option<&[String]> {
+        self.authorizer.restriction()
     }
 
     /// Returns whether the reader has loaded a schema, and has not yet found it to be outdated.

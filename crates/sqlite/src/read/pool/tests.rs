@@ -410,3 +410,39 @@ fn wal_restarts_despite_continuous_inline_queries() {
     assert!(inline_count.into_inner() > 0, "no query ran inline");
     assert!(restarts > 0, "the WAL never restarted");
 }
+
+#[test]
+fn restricted_reader_is_reused_only_for_the_same_tables() {
+    let dir = tempfile::tempdir().unwrap();
+    let generations = GenerationStore::open(dir.path()).unwrap();
+    let writer = create_database_with_value(&generations.current().database(), 7);
+    writer.execute_batch("CREATE TABLE u AS SELECT a FROM t").unwrap();
+    let readers = new_pool(generations.current(), 2, 2);
+    // The third restriction evicts the least recently used reader.
+    for (table, is_reused) in [
+        (Some("t"), false),
+        (Some("t"), true),
+        (None, false),
+        (Some("t"), true),
+        (None, true),
+        (Some("u"), false),
+        (None, true),
+        (Some("t"), false),
+    ] {
+        let options = QueryOptions {
+            tables: table.map(|table| Arc::from([table.to_owned()])),
+            ..QueryOptions::default()
+        };
+        let mut reader = readers
+            .check_out_for_tables(options.tables.as_deref(), NO_WAIT)
+            .unwrap();
+        assert_eq!(reader.has_schema(), is_reused, "{table:?}");
+        let statement = Statement::new(format!("SELECT a FROM {}", table.unwrap_or("t JOIN u USING(a)")));
+        let mut last = LastValueSink(None);
+        reader
+            .query(&[statement], &options, &mut last, &QueryCancelToken::new())
+            .unwrap();
+        assert_eq!(last.0, Some(7));
+        assert!(readers.open_count() <= 2);
+    }
+}

@@ -638,5 +638,5 @@ fn restricted_query_can_read_only_listed_tables() {
         assert_eq!(query(sql), [format!("! not authorized to read table {table}")], "{sql}");
     }
     assert_eq!(query("PRAGMA table_info(secret)"), ["! disallowed pragma"]);
-    assert!(!reader.is_reusable());
+    assert_eq!(reader.restriction(), options.tables.as_deref());
 }
