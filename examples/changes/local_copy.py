@@ -6,6 +6,7 @@ KEY names the columns of the table's primary key. For a private CA, set SSL_CERT
 
 Readers of FILE always see a state that the cluster has committed, also while this program is offline or reloads the
 tables. The local tables have the cluster's columns and values, but not its column types, collations or indexes.
+Invalid UTF-8 in text is replaced with U+FFFD.
 """
 
 import http.client
@@ -57,7 +58,8 @@ class Cluster:
 
     def query(self, statements):
         """Runs the statements on one snapshot. Returns their results, and the log index of that snapshot."""
-        target = "/db/query?level=linearizable&visible_index&stored_values"
+        # `lossy_text` replaces invalid UTF-8, as the change feed does. Otherwise, one such value fails every reload.
+        target = "/db/query?level=linearizable&visible_index&stored_values&lossy_text"
         with self.send(target, json.dumps(statements).encode()) as response:
             body = json.load(response)
         for result in (body, *body.get("results", ())):
@@ -67,6 +69,10 @@ class Cluster:
 
     def check_tables(self, tables):
         """Fails for a view, a virtual table or a table that the user may not read. The feed omits their changes."""
+        for table in tables:
+            # The feed splits its list of tables at commas, and trims each name.
+            if "," in table or table != table.strip() or table.lower() == "_position":
+                raise UnsupportedTableError(f"the table name {table!r} is not supported; rename the table")
         plans, _ = self.query([f"EXPLAIN QUERY PLAN SELECT * FROM {quote(table)} AS copied" for table in tables])
         for table, plan in zip(tables, plans, strict=True):
             first_step = plan["values"][0][-1]
@@ -117,7 +123,7 @@ class LocalCopy:
         self.db.commit()
 
     def replace_tables(self, results):
-        # Python begins a transaction by itself only before a statement that changes rows.
+        # Python begins a transaction automatically only before a statement that changes rows.
         self.db.execute("BEGIN")
         for (table, key), result in zip(self.keys.items(), results, strict=True):
             columns = result["columns"]
@@ -136,7 +142,8 @@ class LocalCopy:
             raise UnsupportedTableError(f"the key of {table} must be unique and not NULL: {error}") from error
 
     def apply(self, event):
-        table = next(name for name in self.keys if name.lower() == event["table"].lower())
+        # Like SQLite, `bytes.lower` ignores the case of ASCII letters only.
+        table = next(name for name in self.keys if name.encode().lower() == event["table"].encode().lower())
         before, after = event.get("before"), event.get("after")
         columns = [column[0] for column in self.db.execute(f"SELECT * FROM {quote(table)} LIMIT 0").description]
         for column in columns:
@@ -192,7 +199,7 @@ def keep_current(cluster, copy):
 
 
 def main():
-    selections = [argument.split(":") for argument in sys.argv[3:]]
+    selections = [argument.rsplit(":", 1) for argument in sys.argv[3:]]
     if not selections or any(len(selection) != 2 for selection in selections):
         sys.exit(__doc__)
     url, path = sys.argv[1:3]

@@ -231,6 +231,17 @@ def test_copy_follows_migrations_and_restores_until_it_is_revoked(make_device, q
     device.check_state()
 
 
+def test_invalid_text_is_replaced(make_device):
+    device = make_device(1)
+    device.start()
+    device.wait_until_exact()
+    device.kill()
+    device.cluster.leader().execute("UPDATE bank SET writes = CAST(x'61ff' AS TEXT)")
+    # Selecting other tables forces a reload.
+    device.start({"bank": "id"})
+    wait_for(lambda: read_file(device.path, "SELECT writes FROM bank") == [[("a\ufffd",)]], "the reload", TIMEOUT_S)
+
+
 def test_unsupported_tables_are_errors(make_device):
     device = make_device(1)
     device.start({"square": "id"})
@@ -244,6 +255,9 @@ def test_unsupported_tables_are_errors(make_device):
         ({"search": "text"}, "is a view or a virtual table"),
         ({"Account": "balance"}, "must be unique"),
         ({"Account": "name"}, "must be among its columns"),
+        ({" bank": "id"}, "is not supported"),
+        ({"bank,card": "id"}, "is not supported"),
+        ({"_position": "id"}, "is not supported"),
     ]:
         device.start(keys)
         assert device.process.wait(TIMEOUT_S) == 1
