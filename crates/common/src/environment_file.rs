@@ -27,7 +27,7 @@ pub enum SyntaxError {
     /// The named variable has several assignments.
     #[error("{0} is set more than once, and only the last value would apply; combine the values in one assignment")]
     RepeatedVariable(String),
-    /// The text before an equals sign is not the name of a variable.
+    /// A line does not start with the name of a variable and an equals sign.
     #[error(
         "systemd would ignore a line that is not NAME=VALUE; remove any `export`, and put all flags in {FLAGS_VARIABLE}"
     )]
@@ -41,20 +41,22 @@ pub enum SyntaxError {
 /// Fails if a quote is not closed.
 pub fn parse_variables(text: &str) -> Result<Variables, SyntaxError> {
     let assignments = read_assignments(text)?.into_iter();
-    Ok(assignments.filter(|(name, _)| is_variable_name(name)).collect())
+    let named = assignments.filter(|(name, _)| is_variable_name(name));
+    Ok(named.filter_map(|(name, value)| Some((name, value?))).collect())
 }
 
 /// Like [`parse_variables`], for a file that has yet to be deployed.
 ///
 /// # Errors
 ///
-/// Also fails if an assignment would have no effect.
+/// Also fails if a line would have no effect.
 pub fn validate_variables(text: &str) -> Result<Variables, SyntaxError> {
     let mut variables = Variables::new();
     for (name, value) in read_assignments(text)? {
         if !is_variable_name(&name) {
             return Err(SyntaxError::InvalidName);
         }
+        let value = value.ok_or(SyntaxError::InvalidName)?;
         if variables.insert(name.clone(), value).is_some() {
             return Err(SyntaxError::RepeatedVariable(name));
         }
@@ -80,19 +82,24 @@ fn is_variable_name(name: &str) -> bool {
         && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
 
-fn read_assignments(text: &str) -> Result<Vec<(String, String)>, SyntaxError> {
+/// Returns the name and the value of each line that is not blank or a comment. Without an equals sign, it has no value.
+fn read_assignments(text: &str) -> Result<Vec<(String, Option<String>)>, SyntaxError> {
     let mut assignments = Vec::new();
-    let mut name = String::new();
     let mut input = text.chars().peekable();
-    while let Some(character) = input.next() {
-        match character {
-            '\n' => name.clear(),
-            '=' if !name.trim_start().starts_with(['#', ';']) => {
-                assignments.push((name.trim().to_owned(), read_value(&mut input)?));
-                name.clear();
-            }
-            _ => name.push(character),
+    while let Some(first) = input.find(|character| !character.is_whitespace()) {
+        if matches!(first, '#' | ';') {
+            while input.next_if(|character| *character != '\n').is_some() {}
+            continue;
         }
+        let mut name = String::from(first);
+        while let Some(character) = input.next_if(|character| !matches!(character, '=' | '\n')) {
+            name.push(character);
+        }
+        let value = match input.next() {
+            Some('=') => Some(read_value(&mut input)?),
+            _ => None,
+        };
+        assignments.push((name.trim_end().to_owned(), value));
     }
     Ok(assignments)
 }

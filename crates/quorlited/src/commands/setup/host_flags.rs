@@ -13,6 +13,10 @@ pub(super) fn check_host_flags(service_settings: &str, operator_settings: &str) 
     let mut variables = validate_variables(service_settings)?;
     variables.extend(validate_variables(operator_settings)?);
     let arguments = take_arguments(&mut variables)?;
+    let is_misspelled = |name: &str| name.starts_with("QUORLITE") && name.contains("FLAG");
+    if let Some(name) = variables.keys().find(|name| is_misspelled(name)) {
+        bail!("the node would ignore {name}; put all flags in {FLAGS_VARIABLE}");
+    }
     check_arguments(&arguments).map_err(|error| anyhow!(redact_message(&error.to_string(), &arguments)))
 }
 

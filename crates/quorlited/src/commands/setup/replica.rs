@@ -49,12 +49,8 @@ impl ReplicaSettings {
     pub(super) fn parse_additions(text: &str) -> Result<Self> {
         let mut variables = validate_variables(text)?;
         let flags = variables.remove(FLAGS_VARIABLE);
-        let is_blank = text
-            .lines()
-            .map(str::trim)
-            .all(|line| line.is_empty() || line.starts_with(['#', ';']));
         ensure!(
-            variables.is_empty() && (flags.is_some() || is_blank),
+            variables.is_empty(),
             "the file must set only {FLAGS_VARIABLE}, e.g. {FLAGS_VARIABLE}=\"-default-read-level=none\""
         );
         let settings = Self::parse(&flags.unwrap_or_default())?;

@@ -422,9 +422,9 @@ fn invalid_or_missing_sources_change_nothing() {
 fn ca_key_is_needed_only_to_issue_certificates() {
     let fixture = Fixture::with_hosts("db1");
     fixture.remove("ca.key");
-    fixture.write("shared/quorlited.conf", "flags");
+    fixture.write("shared/quorlited.conf", "KEY=1");
     fixture.assert_repaired("ca.key is missing");
-    assert_eq!(fixture.read("hosts/db1/quorlited.conf"), "flags");
+    assert_eq!(fixture.read("hosts/db1/quorlited.conf"), "KEY=1");
     assert!(!fixture.dir.join("ca.key").exists());
 
     fixture.remove("hosts/db1/node.pem");
@@ -788,6 +788,9 @@ fn flags_are_checked_without_the_files_of_the_hosts() {
         ),
         ("KEY=SECRET\n KEY = SECRET", "KEY is set more than once"),
         ("export KEY=SECRET", "remove any `export`"),
+        ("QUORLITED_FLAGS=-fk\n  -auto-backup SECRET\n", "not NAME=VALUE"),
+        ("KEY=\nSECRET", "not NAME=VALUE"),
+        ("QUORLITE_FLAGS=-auto-backup=SECRET", "would ignore QUORLITE_FLAGS"),
     ] {
         fixture.write("shared/quorlited.conf", text);
         fixture.assert_rejected("", message);
