@@ -932,7 +932,8 @@ def check_unwritable_backup_directory():
     """Checks that the backup check has the service's sandbox, in which even the user's own directory is read-only."""
     path = pathlib.Path("cluster/shared/backup.json")
     valid = path.read_text()
-    path.write_text(json.dumps({"type": "file", "interval": "1h", "sub": {"dir": "/var/lib/quorlite", "name": "db"}}))
+    location = {"type": "file", "sub": {"dir": "/var/lib/quorlite", "name": "db"}}
+    path.write_text(json.dumps(json.loads(valid) | location))
     output("quorlited", "setup", "cluster", cwd=".")
     for _ in range(2):
         printed = deploy("cluster", status=1)

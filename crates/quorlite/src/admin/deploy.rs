@@ -248,16 +248,25 @@ impl<'d> Deployment<'d> {
         let mut risks = Vec::new();
         let mut replaced = BTreeSet::new();
         let mut unprotected = Vec::new();
+        let mut unarchived = Vec::new();
         for target in self.targets.iter().filter(|target| target.failure.is_none()) {
             replaced.extend(target.list_replaced_secrets());
             if target.turns_backups_off() {
                 unprotected.push(target.remote.name);
+            } else if target.turns_log_archive_off() {
+                unarchived.push(target.remote.name);
             }
         }
         if !unprotected.is_empty() {
             risks.push(format!(
                 "removing -auto-backup turns off backups on {}",
                 unprotected.join(", ")
+            ));
+        }
+        if !unarchived.is_empty() {
+            risks.push(format!(
+                "removing `continuous` turns off the log archive on {}, so a restore loses the writes after the last backup",
+                unarchived.join(", ")
             ));
         }
         if arguments.overwrite && !replaced.is_empty() {

@@ -49,7 +49,7 @@ pub struct HostFacts {
     pub package: Option<String>,
     /// The files in the settings directory by name.
     pub files: BTreeMap<String, RemoteFile>,
-    /// The contents of the environment files and the users file by name. They contain secrets.
+    /// The contents of the environment files, the users file and the backup configurations by name. They contain secrets.
     pub contents: BTreeMap<String, Vec<u8>>,
     /// The digest of the last backup settings that have passed `quorlited backup check`.
     pub checked_backup_digest: Option<String>,
@@ -103,8 +103,8 @@ impl HostFacts {
                     let line = BASE64_STANDARD.decode(encoded)?;
                     facts.fatal_line = Some(String::from_utf8_lossy(&line).trim().to_owned());
                 }
-                ["content", name, encoded, ..] => {
-                    facts.contents.insert(name.to_owned(), BASE64_STANDARD.decode(encoded)?);
+                ["content", encoded, ref name @ ..] => {
+                    facts.contents.insert(name.join(" "), BASE64_STANDARD.decode(encoded)?);
                 }
                 ["file", checksum, time, name] => {
                     let file = RemoteFile {

@@ -66,7 +66,7 @@ inspect() {
   esac
   if [ -s "$backup_record" ]; then echo "fact checked $(cat "$backup_record")"; fi
   for name in cluster.conf quorlited.conf users.json; do
-    if [ -s "$settings/$name" ]; then echo "fact content $name $(base64 -w 0 "$settings/$name")"; fi
+    if [ -s "$settings/$name" ]; then echo "fact content $(base64 -w 0 "$settings/$name") $name"; fi
   done
   started=$(started_at_ms)
   if [ -n "$started" ]; then echo "fact started $started"; fi
@@ -79,6 +79,8 @@ inspect() {
   for file in "$settings"/*; do
     if [ -f "$file" ]; then
       echo "fact file $(checksum "$file") $(changed_at_ms "$file") ${file##*/}"
+      # Every backup configuration has the field "sub".
+      if grep -qI '"sub"' "$file"; then echo "fact content $(base64 -w 0 "$file") ${file##*/}"; fi
     fi
   done
   for other in /etc/quorlite /etc/quorlite-clusters/*; do

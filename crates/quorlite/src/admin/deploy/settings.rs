@@ -53,6 +53,14 @@ fn parse_flag_name(word: &str) -> Option<&str> {
     is_name.then_some(name)
 }
 
+/// The fields of a backup configuration by name.
+pub type BackupFields = BTreeMap<String, Value>;
+
+/// Returns whether a backup configuration enables the log archive.
+pub fn archives_log(fields: &BackupFields) -> bool {
+    fields.get("continuous") == Some(&Value::Bool(true))
+}
+
 /// Returns the entries of each user in a users file, or `None` if the file is invalid.
 pub fn parse_users(content: &[u8]) -> Option<BTreeMap<String, Vec<Value>>> {
     let mut users = BTreeMap::<String, Vec<Value>>::new();

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail, ensure};
@@ -11,7 +12,7 @@ use ring::digest::{SHA256, digest};
 
 use crate::admin::deploy::directory::{HostDirectory, LocalFile, SetupDirectory};
 use crate::admin::deploy::remote::{FileChange, HostFacts, NodeState, RemoteHost};
-use crate::admin::deploy::settings::{NodeSettings, describe_differences, parse_users};
+use crate::admin::deploy::settings::{BackupFields, NodeSettings, archives_log, describe_differences, parse_users};
 use crate::report::print_lines;
 
 /// The files that take effect without a restart.
@@ -92,7 +93,24 @@ impl<'d> Target<'d> {
         NodeSettings::parse(ENVIRONMENT_FILES.map(|name| self.new_content(name)))
     }
 
-    /// Prints the names of the flags, variables and users that will change, unless the host has not been set up yet.
+    /// Returns the name of the `-auto-backup` file, if that file is in the settings directory.
+    fn find_backup_file(&self, settings: &NodeSettings) -> Option<String> {
+        let settings_dir = Path::new(&self.directory.layout.settings_dir);
+        let path = settings_dir.join(settings.backup_config()?);
+        let name = path.file_name()?.to_str()?;
+        (path == settings_dir.join(name)).then(|| name.to_owned())
+    }
+
+    /// Returns the old and the new backup configuration, if both are JSON files in the settings directory.
+    fn parse_backup_configs(&self) -> Option<[BackupFields; 2]> {
+        let old_name = self.find_backup_file(&self.parse_old_settings().ok()?)?;
+        let new_name = self.find_backup_file(&self.parse_new_settings().ok()?)?;
+        let old: BackupFields = serde_json::from_slice(self.old_content(&old_name)).ok()?;
+        let new: BackupFields = serde_json::from_slice(self.new_content(&new_name)).ok()?;
+        Some([old, new])
+    }
+
+    /// Prints the names of the settings and users that will change, unless the host has not been set up yet.
     pub fn report_changes(&self) {
         if self.facts.contents.is_empty() {
             return;
@@ -104,6 +122,9 @@ impl<'d> Target<'d> {
                 lines.extend(describe_differences("variables", &old.variables, &new.variables));
             }
             (Err(error), _) | (_, Err(error)) => lines.push(format!("could not compare the host's flags: {error}")),
+        }
+        if let Some([old, new]) = self.parse_backup_configs() {
+            lines.extend(describe_differences("backup settings", &old, &new));
         }
         match [self.old_content("users.json"), self.new_content("users.json")].map(parse_users) {
             [Some(old), Some(new)] => lines.extend(describe_differences("users", &old, &new)),
@@ -120,6 +141,12 @@ impl<'d> Target<'d> {
         self.host.is_voter
             && !self.parse_old_settings().is_ok_and(is_off)
             && self.parse_new_settings().is_ok_and(is_off)
+    }
+
+    /// Returns whether the backups continue, but without `continuous`.
+    pub fn turns_log_archive_off(&self) -> bool {
+        self.parse_backup_configs()
+            .is_some_and(|[old, new]| archives_log(&old) && !archives_log(&new))
     }
 
     /// Lists the users file, the CA and the keys, as far as the host has them with another content.

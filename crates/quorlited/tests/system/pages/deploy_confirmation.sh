@@ -1,9 +1,15 @@
 # Checks that `quorlite deploy` turns off backups only after a confirmation.
 
-echo '{"type": "file", "interval": "24h", "sub": {"dir": "'$PWD'/backups", "name": "db.gz"}}' >cluster/shared/backup.json
+echo '{"type": "file", "interval": "24h", "continuous": true, "sub": {"dir": "'$PWD'/backups", "name": "db.gz"}}' \
+  >cluster/shared/backup.json
 echo QUORLITED_FLAGS=-auto-backup=backup.json >cluster/shared/quorlited.conf
 quorlited setup cluster
 [ "$(quorlite deploy cluster db1.lan --skip-backup-check | grep -oE 'checking the backup|restarted')" = restarted ]
+
+sed -i s/continuous/archive/ cluster/shared/backup.json
+quorlited setup cluster
+fails_with 'turns off the log archive on db1.lan' cluster >output
+grep 'db1.lan: backup settings: add archive, remove continuous$' output
 
 echo 'QUORLITED_FLAGS=-memory-limit=1GB' >cluster/shared/quorlited.conf
 quorlited setup cluster
