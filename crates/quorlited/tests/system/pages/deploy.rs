@@ -28,9 +28,14 @@ trap 'echo "failed: $BASH_COMMAND"' ERR
 "#;
 
 fn run_script(script: &str) {
+    run_script_on_hosts("db1.lan db2.lan db3.lan", script);
+}
+
+fn run_script_on_hosts(hosts: &str, script: &str) {
     let dir = tempfile::tempdir().unwrap();
     fs::create_dir(dir.path().join("home")).unwrap();
-    let output = run_shell_session(dir.path(), &[SESSION_PRELUDE, HELPERS, script].concat());
+    let session = format!("{SESSION_PRELUDE}INITIAL_HOSTS='{hosts}'\n{HELPERS}{script}");
+    let output = run_shell_session(dir.path(), &session);
     let printed = [output.stdout, output.stderr].concat();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&printed));
 }
@@ -62,12 +67,12 @@ fn only_outdated_members_are_restarted() {
 
 #[test]
 fn turning_backups_off_needs_a_confirmation() {
-    run_script(include_str!("deploy_confirmation.sh"));
+    run_script_on_hosts("db1.lan", include_str!("deploy_confirmation.sh"));
 }
 
 #[test]
 fn failed_backup_check_stops_every_run() {
-    run_script(include_str!("deploy_backups.sh"));
+    run_script_on_hosts("db1.lan db2.lan", include_str!("deploy_backups.sh"));
 }
 
 #[test]

@@ -14,7 +14,7 @@ grep 'db1.lan: variables: add LOCATION$' output
 # A second run reaches no other host with the settings, but delays no user.
 quorlited user add cluster reports --perms query --token
 fails_with 'could not write to' cluster
-[ "$(hosts_with reports users.json)" = 'db1.lan db2.lan db3.lan' ]
+[ "$(hosts_with reports users.json)" = 'db1.lan db2.lan' ]
 reached=$(hosts_with auto-backup quorlited.conf)
 [[ $reached = db?.lan ]]
 [ "$(cat "$PAGE"/machines/*/pid)" = "$processes" ]

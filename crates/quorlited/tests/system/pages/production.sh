@@ -91,6 +91,6 @@ done
 END
 chmod +x "$PAGE"/bin/{ssh,sudo,systemctl,systemd-run,journalctl,dpkg-deb,apt-get}
 
-quorlited setup cluster --name shop db1.lan db2.lan db3.lan
+quorlited setup cluster --name shop ${INITIAL_HOSTS:-db1.lan db2.lan db3.lan}
 quorlite deploy cluster --package quorlite.deb
 . cluster/clients/admin.env
