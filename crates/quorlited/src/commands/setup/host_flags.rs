@@ -1,7 +1,7 @@
 //! Checks a host's flags with the server's parser, so that a mistake is found before it stops a node.
 
 use anyhow::{Result, anyhow, bail, ensure};
-use common::environment_file::{FLAGS_VARIABLE, take_arguments, validate_variables};
+use common::environment_file::{CLUSTER_FLAGS_VARIABLE, FLAGS_VARIABLE, take_arguments, validate_variables};
 
 use crate::config::{Config, ConfigError};
 use crate::flags::{self, FlagError};
@@ -11,7 +11,12 @@ use crate::process::redact_message;
 /// The files that the flags name are not checked, because they may exist only on the host.
 pub(super) fn check_host_flags(service_settings: &str, operator_settings: &str) -> Result<()> {
     let mut variables = validate_variables(service_settings)?;
-    variables.extend(validate_variables(operator_settings)?);
+    let operator_variables = validate_variables(operator_settings)?;
+    ensure!(
+        !operator_variables.contains_key(CLUSTER_FLAGS_VARIABLE),
+        "{CLUSTER_FLAGS_VARIABLE} would replace the flags for TLS and authentication; use {FLAGS_VARIABLE}"
+    );
+    variables.extend(operator_variables);
     let arguments = take_arguments(&mut variables)?;
     let is_misspelled = |name: &str| name.starts_with("QUORLITE") && name.contains("FLAG");
     if let Some(name) = variables.keys().find(|name| is_misspelled(name)) {

@@ -789,6 +789,7 @@ fn flags_are_checked_without_the_files_of_the_hosts() {
         ("KEY=SECRET\n KEY = SECRET", "KEY is set more than once"),
         ("export KEY=SECRET", "remove any `export`"),
         ("QUORLITED_FLAGS=-fk\n  -auto-backup SECRET\n", "not NAME=VALUE"),
+        ("QUORLITED_CLUSTER_FLAGS=-fk", "would replace the flags"),
         ("KEY=\nSECRET", "not NAME=VALUE"),
         ("QUORLITE_FLAGS=-auto-backup=SECRET", "would ignore QUORLITE_FLAGS"),
     ] {
