@@ -1,6 +1,7 @@
 package tests
 
 import (
+	"database/sql"
 	"errors"
 	"slices"
 	"testing"
@@ -176,4 +177,29 @@ func TestGORMListsNoSystemTables(t *testing.T) {
 	if !slices.Equal(tables, []string{"authors", "books", "sqlite_sequence"}) {
 		t.Errorf("got the tables %v", tables)
 	}
+}
+
+type Tag struct {
+	ID string
+}
+
+func TestGORMConcurrentInsertsWithStringKeys(t *testing.T) {
+	_, db := startLibrary(t)
+	check(t, db.AutoMigrate(&Tag{}))
+	var transactions []*gorm.DB
+	for _, id := range []string{"first", "second"} {
+		tx := db.Begin(&sql.TxOptions{Isolation: sql.LevelSnapshot})
+		tag := Tag{ID: id}
+		check(t, tx.Create(&tag).Error)
+		if tag.ID != id {
+			t.Errorf("got the key %q, want %q", tag.ID, id)
+		}
+		// Without a model, GORM calls LastInsertId, and ignores its error.
+		check(t, tx.Table("tags").Create(map[string]any{"id": id + " map"}).Error)
+		transactions = append(transactions, tx)
+	}
+	for _, tx := range transactions {
+		check(t, tx.Commit().Error)
+	}
+	wantRows(t, db, "tags", 4)
 }
