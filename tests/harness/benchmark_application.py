@@ -1,7 +1,7 @@
 """The Django application that the benchmark runs against Quorlite and PostgreSQL, with the real drivers.
 
 usage: benchmark_application.py DATABASE_JSON create
-       benchmark_application.py DATABASE_JSON {page,order,pgbench,pgbench-uuid} CLIENTS SECONDS
+       benchmark_application.py DATABASE_JSON WORKLOAD CLIENTS SECONDS
 
 `create` adds the tables of `application_schema.py` and pgbench to the tables of `loadgen.py`. A workload runs in one
 process per client, and prints a report like the load generator's. It uses no templates or middleware, whose cost would
@@ -94,6 +94,14 @@ class Entry(Model):
         db_table = "bench_write"
 
 
+class UuidEntry(Model):
+    k = models.UUIDField(primary_key=True, default=uuid.uuid4)
+    v = models.TextField()
+
+    class Meta(Model.Meta):
+        db_table = "bench_uuid_write"
+
+
 def create_application_tables():
     statements = list(define_all_tables(connection.vendor))
     # One request avoids hundreds of delayed round trips.
@@ -109,6 +117,7 @@ def create_entries():
     with connection.schema_editor() as editor:
         editor.delete_model(Entry)
         editor.create_model(Entry)
+        editor.create_model(UuidEntry)
     Entry.objects.create(v="first").delete()
 
 
@@ -120,7 +129,9 @@ def create_pgbench_tables():
     generated_key, options = ("BIGSERIAL", "") if connection.vendor == "postgresql" else ("INTEGER", "WITHOUT ROWID")
     columns = "tid INTEGER, bid INTEGER, aid INTEGER, delta INTEGER, mtime TIMESTAMP DEFAULT CURRENT_TIMESTAMP"
     cursor.execute(f"CREATE TABLE pgbench_history (id {generated_key} PRIMARY KEY, {columns})")
-    cursor.execute(f"CREATE TABLE pgbench_uuid_history (id TEXT PRIMARY KEY, {columns}) {options}")
+    cursor.execute(f"CREATE TABLE pgbench_keyless_history ({columns})")
+    cursor.execute(f"CREATE TABLE pgbench_uuid_history (id TEXT PRIMARY KEY, {columns})")
+    cursor.execute(f"CREATE TABLE pgbench_clustered_history (id TEXT PRIMARY KEY, {columns}) {options}")
 
 
 def create_tables():
@@ -150,12 +161,12 @@ def serve_page(number):
     return int(is_writing)
 
 
-def place_order(_number):
+def place_order(model, _number):
     """Runs a transaction of two inserts and two updates. Returns the number of inserted rows."""
 
     def write():
         for text in ("order", "item"):
-            Entry.objects.create(v=text)
+            model.objects.create(v=text)
         # Update the accounts in a fixed order, so that transactions cannot deadlock on PostgreSQL.
         for account, amount in zip(sorted(random.sample(range(1, ACCOUNTS + 1), 2)), (-1, 1)):
             Account.objects.filter(id=account).update(balance=models.F("balance") + amount)
@@ -164,16 +175,16 @@ def place_order(_number):
     return 2
 
 
-def insert_history(cursor, values):
-    cursor.execute("INSERT INTO pgbench_history (tid, bid, aid, delta) VALUES (%s, %s, %s, %s)", values)
+def insert_history(table, cursor, values):
+    cursor.execute(f"INSERT INTO {table} (tid, bid, aid, delta) VALUES (%s, %s, %s, %s)", values)
 
 
-def insert_uuid_history(cursor, values):
-    sql = "INSERT INTO pgbench_uuid_history (id, tid, bid, aid, delta) VALUES (%s, %s, %s, %s, %s)"
+def insert_uuid_history(table, cursor, values):
+    sql = f"INSERT INTO {table} (id, tid, bid, aid, delta) VALUES (%s, %s, %s, %s, %s)"
     cursor.execute(sql, (uuid.uuid4().hex, *values))
 
 
-def run_pgbench(insert, _number):
+def run_pgbench(insert, table, _number):
     """Repeats pgbench's TPC-B transaction until it commits. Returns the number of inserted rows."""
     account, teller, branch = (random.randint(1, rows) for rows in (ACCOUNTS, TELLERS, BRANCHES))
     delta = random.randint(-5000, 5000)
@@ -185,7 +196,7 @@ def run_pgbench(insert, _number):
                 cursor.fetchall()
                 cursor.execute("UPDATE pgbench_tellers SET balance = balance + %s WHERE id = %s", (delta, teller))
                 cursor.execute("UPDATE pgbench_branches SET balance = balance + %s WHERE id = %s", (delta, branch))
-                insert(cursor, (teller, branch, account, delta))
+                insert(table, cursor, (teller, branch, account, delta))
         except OperationalError as error:
             cause = error.__cause__
             if not isinstance(cause, RetryTransactionError) and getattr(cause, "sqlstate", "") != SERIALIZATION_FAILURE:
@@ -197,9 +208,12 @@ def run_pgbench(insert, _number):
 # Each workload's operation, and the number of operations after which it repeats.
 WORKLOADS = {
     "page": (serve_page, PAGES_PER_WRITE),
-    "order": (place_order, 1),
-    "pgbench": (functools.partial(run_pgbench, insert_history), 1),
-    "pgbench-uuid": (functools.partial(run_pgbench, insert_uuid_history), 1),
+    "order": (functools.partial(place_order, Entry), 1),
+    "order-uuid": (functools.partial(place_order, UuidEntry), 1),
+    "pgbench": (functools.partial(run_pgbench, insert_history, "pgbench_history"), 1),
+    "pgbench-keyless": (functools.partial(run_pgbench, insert_history, "pgbench_keyless_history"), 1),
+    "pgbench-uuid": (functools.partial(run_pgbench, insert_uuid_history, "pgbench_uuid_history"), 1),
+    "pgbench-clustered": (functools.partial(run_pgbench, insert_uuid_history, "pgbench_clustered_history"), 1),
 }
 
 

@@ -56,8 +56,14 @@ class PublishedWorkload:
 
 APPLICATION_WORKLOADS = [
     PublishedWorkload("pages", "A follower in the URL", "Django pages", (1,), (1,)),
-    PublishedWorkload("orm", "`BEGIN IMMEDIATE`", "Django transactions", (8,), (8,)),
-    PublishedWorkload("orm", "`BEGIN CONCURRENT`", "Django transactions, `BEGIN CONCURRENT`", (8,), (8,)),
+    *(
+        PublishedWorkload("orm", title, f"Django transactions, {title}", (8,), (8,))
+        for title in (
+            "`BEGIN IMMEDIATE`, automatic keys",
+            "`BEGIN CONCURRENT`, automatic keys",
+            "`BEGIN CONCURRENT`, UUID keys",
+        )
+    ),
 ]
 SERVER_WORKLOADS = [
     PublishedWorkload("writes", "3 nodes", "Durable writes", (1, 8, 64, 256), (1, 64)),
@@ -70,9 +76,11 @@ SERVER_WORKLOADS = [
 PGBENCH_WORKLOADS = [
     PublishedWorkload("pgbench", title, title, (8,))
     for title in (
-        "`BEGIN IMMEDIATE`, generated keys",
-        "`BEGIN CONCURRENT`, generated keys",
-        "`BEGIN CONCURRENT`, `WITHOUT ROWID`",
+        "`BEGIN IMMEDIATE`, automatic keys",
+        "`BEGIN CONCURRENT`, automatic keys",
+        "`BEGIN CONCURRENT`, no key",
+        "`BEGIN CONCURRENT`, UUID keys",
+        "`BEGIN CONCURRENT`, UUID keys, `WITHOUT ROWID`",
     )
 ]
 PUBLISHED_WORKLOADS = APPLICATION_WORKLOADS + PGBENCH_WORKLOADS + SERVER_WORKLOADS
@@ -317,8 +325,8 @@ def format_rate_and_tail(runs, name):
 
 def format_pgbench(results):
     caption = (
-        "The Django transactions use automatic keys. The next table shows pgbench's transaction, which inserts one row "
-        "with raw SQL. PostgreSQL's default isolation level is `READ COMMITTED`, and Quorlite is always serializable."
+        "The next table shows pgbench's transaction, which inserts one row with raw SQL. Its original table has no key. "
+        "PostgreSQL's default isolation level is `READ COMMITTED`, and Quorlite is always serializable."
     )
     table = format_by_system(select_page_cases(results, PGBENCH_WORKLOADS), format_plain_rate, "Round trip")
     return f"{textwrap.fill(caption, 120)}\n\n{table}"
@@ -334,8 +342,7 @@ def format_summary(results):
         cases += select_cases(results, workload, workload.readme_clients)
     caption = (
         f"Operations per second, with three nodes and the clients sharing {results['environment']['CPU cores']} CPU "
-        "cores. PostgreSQL runs as a primary with one synchronous standby. Compare numbers only within a row. "
-        "The Django transactions use automatic keys."
+        "cores. PostgreSQL runs as a primary with one synchronous standby. Compare numbers only within a row."
     )
     ratios = RQLITE_RATIOS["Durable writes"].values()
     rqlite = (

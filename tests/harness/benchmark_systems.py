@@ -18,6 +18,7 @@ from harness.cluster import LIBC, Cluster, Violation, check, die_with_parent, fr
 from harness.loadgen import ACCOUNTS, BALANCE, ROWS_PER_OPERATION, LoadRun, create_tables
 
 APPLICATION = pathlib.Path(__file__).with_name("benchmark_application.py")
+HISTORY_TABLES = ("pgbench_history", "pgbench_keyless_history", "pgbench_uuid_history", "pgbench_clustered_history")
 PR_SET_TIMERSLACK = 29
 
 
@@ -97,7 +98,9 @@ class System(contextlib.ExitStack):
     def verify(self):
         rows = self.query_integer("SELECT count(*) FROM bench_write")
         if self.has_application:
-            history = "(SELECT delta FROM pgbench_history UNION ALL SELECT delta FROM pgbench_uuid_history) AS history"
+            rows += self.query_integer("SELECT count(*) FROM bench_uuid_write")
+            deltas = " UNION ALL ".join(f"SELECT delta FROM {table}" for table in HISTORY_TABLES)
+            history = f"({deltas}) AS history"
             rows += self.query_integer(f"SELECT count(*) FROM {history}")
             expected = self.query_integer(f"SELECT coalesce(sum(delta), 0) FROM {history}")
             for table in ("branches", "tellers", "accounts"):

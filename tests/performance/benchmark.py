@@ -3,8 +3,8 @@
 Sections (all by default, which takes about 25 minutes):
 
   pages         a Django page of ten queries, with network delay for the nodes and the client
-  orm           Django transactions of two inserts and two updates from eight delayed clients, in both modes
-  pgbench       pgbench's transaction from eight delayed clients, with both kinds of keys and both isolation levels
+  orm           Django transactions of two inserts and two updates from eight delayed clients, by mode and kind of key
+  pgbench       pgbench's transaction from eight delayed clients, with each kind of key and both isolation levels
   raw           fsync and plain SQLite, without a server
   latency       the tail latency of a single writer on one node
   writes        durable writes on three nodes and on one node
@@ -78,15 +78,21 @@ SECTIONS = {
         make_application_case("The leader in the URL", "page", 1),
     ],
     "orm": [
-        make_application_case(f"`BEGIN {mode}`", "order", 8, transaction_mode=mode)
-        for mode in ("IMMEDIATE", "CONCURRENT")
+        make_application_case(f"`BEGIN {mode}`, {keys}", workload, 8, transaction_mode=mode)
+        for mode, keys, workload in (
+            ("IMMEDIATE", "automatic keys", "order"),
+            ("CONCURRENT", "automatic keys", "order"),
+            ("CONCURRENT", "UUID keys", "order-uuid"),
+        )
     ],
     "pgbench": [
         make_application_case(f"`BEGIN {mode}`, {keys}", workload, 8, PGBENCH_SYSTEMS, transaction_mode=mode)
         for mode, keys, workload in (
-            ("IMMEDIATE", "generated keys", "pgbench"),
-            ("CONCURRENT", "generated keys", "pgbench"),
-            ("CONCURRENT", "`WITHOUT ROWID`", "pgbench-uuid"),
+            ("IMMEDIATE", "automatic keys", "pgbench"),
+            ("CONCURRENT", "automatic keys", "pgbench"),
+            ("CONCURRENT", "no key", "pgbench-keyless"),
+            ("CONCURRENT", "UUID keys", "pgbench-uuid"),
+            ("CONCURRENT", "UUID keys, `WITHOUT ROWID`", "pgbench-clustered"),
         )
     ],
     "raw": [],
