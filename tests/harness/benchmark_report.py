@@ -87,11 +87,13 @@ PUBLISHED_WORKLOADS = APPLICATION_WORKLOADS + PGBENCH_WORKLOADS + SERVER_WORKLOA
 
 # Quorlite's throughput divided by rqlite's, by the number of clients. These ratios come from a separate run with
 # --rqlited, so every document that shows them names the commit of Quorlite that was measured.
-RQLITE_RATIOS_COMMIT = "798e69ae"
+RQLITE_RATIOS_COMMIT = "02b00a63"
 RQLITE_RATIOS = {
-    "Durable writes": {1: 1.8, 8: 3.0, 64: 3.6, 256: 4.2},
-    "Durable writes, 20 ms round trip": {8: 1.7, 64: 1.4, 256: 1.9},
-    "Linearizable reads": {1: 1.6, 64: 2.5},
+    "Durable writes": {1: 1.7, 8: 2.7, 64: 2.1, 256: 4.2},
+    "Durable writes, 20 ms round trip": {8: 1.6, 64: 1.4, 256: 1.9},
+    "Bulk inserts, one node": {1: 3.7},
+    "Point reads, one node": {1: 2.0, 64: 2.5},
+    "Linearizable reads": {1: 1.2, 64: 2.5},
 }
 
 
@@ -333,7 +335,7 @@ def format_pgbench(results):
 
 
 def format_summary(results):
-    """Returns the README's comparison with PostgreSQL and rqlite."""
+    """Returns the README's comparison with rqlite and PostgreSQL."""
     cases = []
     for workload in APPLICATION_WORKLOADS:
         nearest = min(select_cases(results, workload, workload.readme_clients), key=lambda case: case["round_trip_ms"])
@@ -344,12 +346,9 @@ def format_summary(results):
         f"Operations per second, with three nodes and the clients sharing {results['environment']['CPU cores']} CPU "
         "cores. PostgreSQL runs as a primary with one synchronous standby. Compare numbers only within a row."
     )
-    ratios = RQLITE_RATIOS["Durable writes"].values()
-    rqlite = (
-        f"In a separate measurement on commit `{RQLITE_RATIOS_COMMIT}`, Quorlite wrote {min(ratios)} to {max(ratios)} "
-        "times as fast as rqlite."
+    return "\n\n".join(
+        [format_rqlite_ratios(), textwrap.fill(caption, 120), format_by_system(cases, format_plain_rate)]
     )
-    return "\n\n".join([textwrap.fill(caption, 120), format_by_system(cases, format_plain_rate), rqlite])
 
 
 def format_rqlite_ratios():
@@ -358,8 +357,9 @@ def format_rqlite_ratios():
     rows = [
         [title, *(ratios.get(clients, "–") for clients in client_counts)] for title, ratios in RQLITE_RATIOS.items()
     ]
-    caption = f"Quorlite's throughput divided by rqlite's, measured separately on commit `{RQLITE_RATIOS_COMMIT}`:"
-    return f"{caption}\n\n{format_table(header, rows)}"
+    caption = f"Quorlite's throughput divided by rqlite v10's, measured on commit `{RQLITE_RATIOS_COMMIT}`:"
+    loss = "With 200 tables, that commit's point reads reached only 0.3. The cause is fixed, but we have not compared again."
+    return f"{caption}\n\n{format_table(header, rows)}\n\n{loss}"
 
 
 def format_environment(results):
