@@ -171,7 +171,8 @@ def place_order(model, _number):
         for account, amount in zip(sorted(random.sample(range(1, ACCOUNTS + 1), 2)), (-1, 1)):
             Account.objects.filter(id=account).update(balance=models.F("balance") + amount)
 
-    run_transaction(write)
+    # With automatic keys, a concurrent transaction can conflict more often than the default allows.
+    run_transaction(write, attempts=sys.maxsize)
     return 2
 
 
