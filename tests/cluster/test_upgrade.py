@@ -186,6 +186,8 @@ def transfer_database(cluster, sender, receiver):
     check_not_quarantined(receiver)
     receiver.kill()
     compact_log(sender, third.status("store.raft.last_log_index"))
+    # The sender cannot archive what it has discarded, so it would start again from a new base backup.
+    wait_until_archived(cluster, sender.applied())
     make_leader(cluster, sender)
     term = sender.status("store.raft.term")
     receiver.start().wait_ready(TIMEOUT_S)
@@ -193,6 +195,7 @@ def transfer_database(cluster, sender, receiver):
     assert sender.status("store.raft.term") == term, (
         f"{sender.name} did not remain the leader, so it may not have sent the snapshot"
     )
+    wait_until_archived(cluster, receiver.applied())
 
 
 def compact_log(node, index):

@@ -82,9 +82,9 @@ def write_backup_config(path, storage, key, **options):
     return path
 
 
-def wait_until_archived(cluster):
-    """Waits until the log archive contains every entry that the nodes have applied."""
-    index = cluster.wait_converged()
+def wait_until_archived(cluster, index=None):
+    """Waits until the log archive contains the entry `index`, or by default every entry that the nodes have applied."""
+    index = index or cluster.wait_converged()
 
     def is_archived():
         # A new leader has no archive status until it has read the archive.
