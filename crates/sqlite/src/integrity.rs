@@ -124,10 +124,10 @@ pub(crate) fn check_tables(connection: &Connection, tables: &[String]) -> rusqli
 
 /// Returns the suffixes that identify integrity check messages about an index with an unknown collation. SQLite cannot
 /// search such an index, so these messages do not indicate corruption.
-fn list_ignored_message_suffixes(connection: &Connection) -> rusqlite::Result<Vec<String>> {
+fn list_ignored_message_suffixes(connection: &Connection, pragma: &str) -> rusqlite::Result<Vec<String>> {
     // Preparing the check resolves every collation, which registers a placeholder for each unknown collation. An error
     // can be ignored here, because the check itself will then fail too.
-    drop(connection.prepare("PRAGMA integrity_check"));
+    drop(connection.prepare(&format!("PRAGMA {pragma}")));
     let mut suffixes = Vec::new();
     for collation in connection::placeholder_collations(connection)? {
         let mut statement = connection.prepare(SELECT_INDEXES_WITH_COLLATION)?;
@@ -167,14 +167,14 @@ struct IntegrityCheck<'c> {
 
 impl<'c> IntegrityCheck<'c> {
     fn new(connection: &'c Connection, depth: CheckDepth, corruption_max: usize) -> rusqlite::Result<Self> {
-        let (pragma, ignored_suffixes) = match depth {
-            CheckDepth::Indexes => ("integrity_check", list_ignored_message_suffixes(connection)?),
-            CheckDepth::Pages => ("quick_check", Vec::new()),
+        let pragma = match depth {
+            CheckDepth::Indexes => "integrity_check",
+            CheckDepth::Pages => "quick_check",
         };
         Ok(Self {
             connection,
             pragma,
-            ignored_suffixes,
+            ignored_suffixes: list_ignored_message_suffixes(connection, pragma)?,
             corruption_max,
         })
     }

@@ -33,8 +33,8 @@ fn create_foreign_database(connection: &Connection) {
         "CREATE TABLE people(id INTEGER PRIMARY KEY, name TEXT COLLATE localized);
          CREATE INDEX by_name ON people(name);
          INSERT INTO people(name) VALUES('Zoë'), ('Ana'), ('Émile');
-         CREATE TABLE words(word TEXT COLLATE unicase PRIMARY KEY, n) WITHOUT ROWID;
-         INSERT INTO words VALUES('b', 1), ('a', 2);
+         CREATE TABLE words(word TEXT COLLATE nocase PRIMARY KEY, n) WITHOUT ROWID;
+         INSERT INTO words VALUES('B', 1), ('a', 2);
          CREATE VIRTUAL TABLE mails USING fts4(body, tokenize=simple);
          INSERT INTO mails VALUES('some words');
          CREATE TABLE late(id INTEGER PRIMARY KEY, a);
@@ -46,6 +46,7 @@ fn create_foreign_database(connection: &Connection) {
         .set_db_config(DbConfig::SQLITE_DBCONFIG_WRITABLE_SCHEMA, true)
         .unwrap();
     let change = "UPDATE sqlite_schema SET sql=replace(sql, 'tokenize=simple', 'tokenize=icu') WHERE name='mails';
+                  UPDATE sqlite_schema SET sql=replace(sql, 'nocase', 'unicase') WHERE name='words';
                   UPDATE sqlite_schema SET sql=replace(sql, 'a)', 'a NOT NULL)') WHERE name='late'";
     connection.execute_batch(change).unwrap();
 }
