@@ -14,8 +14,9 @@
 //! 2. Delete each patch whose test passes without it, and remove its name from `sqlite::patches`.
 //! 3. Review new calls of `sqlite3_randomness`. The unpatched calls produce only WAL salts, journal checksums,
 //!    temporary names, and `random()` in reads.
-//! 4. Review changes to the order of WAL writes, to the errors that roll back a transaction, and to the functions that
-//!    `sqlite::ffi::functions` replaces.
+//! 4. Read the diff between the releases. Look for changes to the order of WAL writes, the errors that roll back a
+//!    transaction or fail its commit, read-only connections, the integrity checks, the authorizer, and the functions
+//!    that `sqlite::ffi::functions` replaces.
 //! 5. Run `cargo test frozen_format`, which replays the log archive in `tests/fixtures/sqlite-results`. **Never
 //!    regenerate that archive.** If the new release changes the result of a write, add a cluster version, and a patch
 //!    that keeps the old result below that version.

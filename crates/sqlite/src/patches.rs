@@ -9,16 +9,19 @@ use crate::ffi::connection;
 mod tests;
 
 const REQUIRED_PATCHES: &[&str] = &[
+    "sqlite/add-column-authorizer",
     "sqlite/column-suffix",
     "sqlite/fts5-layout",
     "sqlite/fts5-locale",
     "sqlite/fts5-pending-rows",
+    "sqlite/fts5-tokenizer-error",
     "sqlite/geopoly-nan",
     "sqlite/hide-system-tables",
     "sqlite/length-limit",
     "sqlite/list-patches",
     "sqlite/preupdate-allocation",
     "sqlite/random-rowid",
+    "sqlite/reader-triggers",
     "sqlite/vtab-constraints",
     "sqlite/withheld-rowid",
     "sqlite/word-size",

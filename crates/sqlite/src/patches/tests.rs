@@ -1,4 +1,8 @@
-//! Tests the detection of missing patches.
+//! Tests the detection of missing patches, and the patches that no request can exercise reliably.
+
+use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
+use rusqlite::limits::Limit;
+use rusqlite::{Connection, ErrorCode};
 
 use super::{REQUIRED_PATCHES, check_compile_options, check_patches, list_applied_patches};
 use crate::ffi::connection::compile_options;
@@ -18,4 +22,23 @@ fn missing_patches_are_named() {
         "the linked SQLite lacks required patches: sqlite/geopoly-nan, sqlite-vec/canonical-nan; build Quorlite from \
          its unmodified source"
     );
+}
+
+#[test]
+fn failed_type_check_keeps_the_authorizer() {
+    let mut connection = Connection::open_in_memory().unwrap();
+    connection.execute_batch("CREATE TABLE s(a INT) STRICT").unwrap();
+    let deny_attach = |context: AuthContext<'_>| match context.action {
+        AuthAction::Attach { .. } => Authorization::Deny,
+        _ => Authorization::Allow,
+    };
+    connection.authorizer(Some(deny_attach)).unwrap();
+    let run_failing = |sql: &str| connection.execute_batch(sql).unwrap_err().sqlite_error_code();
+
+    // The check's query doubles each quote and exceeds the limit, which SQLite treats as a failed allocation.
+    connection.set_limit(Limit::SQLITE_LIMIT_LENGTH, 10_000).unwrap();
+    let alter = format!("ALTER TABLE s ADD [{}] INT DEFAULT 1", "\"".repeat(6_000));
+    assert_eq!(run_failing(&alter), Some(ErrorCode::OutOfMemory));
+    let denied = Some(ErrorCode::AuthorizationForStatementDenied);
+    assert_eq!(run_failing("ATTACH '' AS other"), denied);
 }

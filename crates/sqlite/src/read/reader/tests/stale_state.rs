@@ -26,6 +26,18 @@ fn description_classification_and_pragmas_use_the_current_schema() {
 }
 
 #[test]
+fn description_and_classification_use_triggers() {
+    let fixture = Fixture::new();
+    let reader = fixture.open_reader();
+    let schema = "CREATE VIEW v AS SELECT nick FROM pet;
+                  CREATE TRIGGER add_pet INSTEAD OF INSERT ON v BEGIN INSERT INTO pet(nick) VALUES(new.nick); END";
+    fixture.writer.execute_batch(schema).unwrap();
+    let class = reader.classify("SELECT 1; DROP TRIGGER IF EXISTS add_pet");
+    assert_eq!(class, SqlClass::Write);
+    reader.describe("INSERT INTO v VALUES(?)").unwrap();
+}
+
+#[test]
 fn integrity_check_passes_after_a_write_to_a_full_text_table() {
     let fixture = Fixture::new();
     let mut reader = fixture.open_reader();

@@ -1,8 +1,12 @@
 //! Tests that no result depends on what the connection ran earlier, or on the build of SQLite.
 
-use super::Fixture;
+use protocol::request::RequestKind;
+use rusqlite::Connection;
+
+use super::{Fixture, format_reply, make_write_request};
 use crate::extensions::{BuiltIn, Extensions, LocalExtension};
 use crate::open::DatabaseOptions;
+use crate::write::writer::DatabaseWriter;
 
 fn create_database() -> Fixture {
     let mut db = Fixture::with_options(DatabaseOptions {
@@ -71,6 +75,35 @@ fn view_with_an_unknown_collation_fails_every_time() {
     for earlier in [insert, "PRAGMA table_list"] {
         assert_independent_of_restarts(&["CREATE VIEW v AS SELECT a COLLATE unknown FROM t", earlier, insert]);
     }
+}
+
+#[test]
+fn unknown_tokenizer_fails_only_its_statement() {
+    let Fixture { writer, dir, options } = Fixture::new();
+    drop(writer);
+    let path = dir.path().join("db.sqlite");
+    let schema = "CREATE TABLE t(a); CREATE TABLE post(a); CREATE VIRTUAL TABLE f USING fts5(a, tokenize=porter);
+                  INSERT INTO f VALUES('old');
+                  CREATE TRIGGER index_post AFTER INSERT ON post BEGIN INSERT INTO f VALUES(new.a); END;
+                  PRAGMA writable_schema=ON; UPDATE sqlite_schema SET sql=replace(sql, 'porter', 'custom')";
+    Connection::open(&path).unwrap().execute_batch(schema).unwrap();
+    let writer = DatabaseWriter::open(&path, &options).unwrap();
+    let mut db = Fixture { writer, dir, options };
+
+    let read_index = "SELECT (SELECT count(*) FROM post), * FROM f_content";
+    let before = db.request(read_index);
+    for failing in [
+        "INSERT INTO f VALUES('new')",
+        "INSERT OR FAIL INTO f VALUES('new')",
+        "INSERT INTO post VALUES('new')",
+        "DELETE FROM f WHERE rowid = 1",
+    ] {
+        let statements = ["INSERT INTO t VALUES(1)", failing, "INSERT INTO t VALUES(2)"];
+        let reply = format_reply(&db.apply(&make_write_request(RequestKind::Execute, false, &statements)));
+        assert!(reply.contains("no such tokenizer"), "{failing}: {reply}");
+        assert_eq!(db.request(read_index), before, "{failing}");
+    }
+    assert_eq!(db.execute("DELETE FROM t"), "8/8");
 }
 
 #[test]
