@@ -290,10 +290,21 @@ def check_rejoin_times():
     assert max(times) < kubernetes_node.DNS_CACHE_S / 2, "a restarted pod took too long to rejoin"
 
 
+def delete_pods(*names, flags=()):
+    """Deletes pods and waits until they are gone. kubectl's own wait can hang if a new pod takes the name quickly."""
+
+    def list_uids():
+        return {pod["metadata"]["uid"] for name, pod in list_pods().items() if name in names}
+
+    deleted = list_uids()
+    kubectl("delete", "pod", "--wait=false", *flags, *names)
+    wait_for(lambda: deleted.isdisjoint(list_uids()), f"the deletion of {', '.join(names)}", TIMEOUT_S, poll_s=0.5)
+
+
 def delete_volumes(*pods):
     """Deletes pods together with their volumes."""
     kubectl("delete", "pvc", "--wait=false", *(f"data-{pod}" for pod in pods))
-    kubectl("delete", "pod", *pods)
+    delete_pods(*pods)
 
 
 def operations(deployment):
@@ -387,7 +398,7 @@ def scale_down(deployment):
     assert "no pod was deleted" in steps and "quorum" in steps, f"the hook printed {steps}"
     assert sum(map(is_ready, list_pods().values())) == 2, "the refused scale-down stopped a pod"
     with deployment.step("repair the broken pod", 3):
-        kubectl("delete", "pod", "quorlite-0")
+        delete_pods("quorlite-0")
 
     with deployment.step("restart the voters that a failed upgrade has removed", 3):
         # Helm runs the hook and updates the ConfigMap, but the size of a StatefulSet's volumes is immutable.
@@ -396,7 +407,7 @@ def scale_down(deployment):
         assert kubectl("get", "configmap", "quorlite", "--output=jsonpath={.data.voters}") == "1", (
             f"Helm failed early: {failed.stderr}"
         )
-        kubectl("delete", "pod", "quorlite-1", "quorlite-2")
+        delete_pods("quorlite-1", "quorlite-2")
     deployment.scale_chart(1)
     deployment.scale_chart(3)
     with deployment.scaling_step(1):
@@ -415,14 +426,14 @@ def failures(deployment):
 
     with deployment.step("each pod takes the address of another", 3):
         for name, pod in list_pods().items():
-            kubectl("delete", "pod", name)
+            delete_pods(name)
             deployment.wait_ready(3)
             kubernetes_node.set_next_pod_address(pod["status"]["podIP"])
     check_rejoin_times()
     with deployment.step("all pods crash and move", 3):
         # Stop the processes first, so that none of them shuts down gracefully. Only the sandbox's processes are visible.
         output("bash", "-c", "kill -STOP $(pidof quorlited)")
-        kubectl("delete", "pods", "--all", "--grace-period=1")
+        delete_pods(*list_pods(), flags=["--grace-period=1"])
 
     delete_volumes("quorlite-0", "quorlite-2")
     for name in ("quorlite-0", "quorlite-2"):
@@ -459,7 +470,7 @@ def single_node(deployment):
     deployment.helm("install", {}, "--values", CHART / "ci/single-values.yaml")
     deployment.initialize(1)
     with deployment.step("restart", 1):
-        kubectl("delete", "pod", "quorlite-0")
+        delete_pods("quorlite-0")
     check_rejoin_times()
 
 
@@ -478,7 +489,7 @@ def all_features(deployment):
     )
     deployment.initialize(3, replicas=1)
     with deployment.step("restart the read replica", 3, replicas=1):
-        kubectl("delete", "pod", "quorlite-replica-0")
+        delete_pods("quorlite-replica-0")
     with deployment.step("remove the read replica", 3):
         deployment.helm("upgrade", {"readReplicaCount": 0}, "--reuse-values")
 
