@@ -167,8 +167,9 @@ export const accessibility = {
       for (const [hash, show] of Object.entries(PAGES)) {
         await page.goto(`${url}/console/#${hash}`);
         await show(page);
-        found.push(...(await findViolations(page)).map((violation) => `${hash}, ${name}: ${violation}`));
+        // axe can block the page until it misses a poll, which leaves a gap in the charts.
         if (process.env.SCREENSHOT_MINUTES && !screen.viewport) await takeScreenshot(page, `${hash}-${name}`);
+        found.push(...(await findViolations(page)).map((violation) => `${hash}, ${name}: ${violation}`));
       }
       page.check();
     }
