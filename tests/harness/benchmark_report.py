@@ -56,7 +56,14 @@ class PublishedWorkload:
 
 APPLICATION_WORKLOADS = [
     PublishedWorkload("pages", "A follower in the URL", "Django pages", (1,), (1,)),
-    PublishedWorkload("orm", "`BEGIN IMMEDIATE`, automatic keys", "Django transactions, automatic keys", (8,), (8,)),
+    *(
+        PublishedWorkload("orm", title, f"Django transactions, {title}", (8,), (8,))
+        for title in (
+            "`BEGIN IMMEDIATE`, automatic keys",
+            "`BEGIN CONCURRENT`, automatic keys",
+            "`BEGIN CONCURRENT`, UUID keys",
+        )
+    ),
 ]
 SERVER_WORKLOADS = [
     PublishedWorkload("writes", "3 nodes", "Durable writes", (1, 8, 64, 256), (1, 64)),
@@ -71,6 +78,8 @@ PGBENCH_WORKLOADS = [
     for title in (
         "`BEGIN IMMEDIATE`, automatic keys",
         "`BEGIN CONCURRENT`, automatic keys",
+        "`BEGIN CONCURRENT`, no key",
+        "`BEGIN CONCURRENT`, UUID keys",
         "`BEGIN CONCURRENT`, UUID keys, `WITHOUT ROWID`",
     )
 ]
@@ -318,7 +327,7 @@ def format_rate_and_tail(runs, name):
 
 def format_pgbench(results):
     caption = (
-        "The next table shows pgbench's transaction, which inserts one row with raw SQL. "
+        "The next table shows pgbench's transaction, which inserts one row with raw SQL. Its original table has no key. "
         "PostgreSQL's default isolation level is `READ COMMITTED`, and Quorlite is always serializable."
     )
     table = format_by_system(select_page_cases(results, PGBENCH_WORKLOADS), format_plain_rate, "Round trip")

@@ -1,6 +1,6 @@
 """Compares Quorlite with PostgreSQL, and prints the results as Markdown.
 
-Sections (all by default, which takes about 25 minutes):
+Sections (all by default, which takes about 35 minutes):
 
   pages         a Django page of ten queries, with network delay for the nodes and the client
   orm           Django transactions of two inserts and two updates from eight delayed clients, by mode and kind of key
@@ -17,7 +17,7 @@ The systems' runs alternate, and the results are medians. Fails if a request fai
 transfers change the total balance. Use release builds on an idle machine. docs/internals/benchmarks.md describes the
 method.
 
---write runs only the cases that the documentation shows, which takes about 15 minutes, and replaces all of its results.
+--write runs only the cases that the documentation shows, which takes about 25 minutes, and replaces all of its results.
 """
 
 import argparse
