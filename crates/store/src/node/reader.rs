@@ -29,6 +29,9 @@ use crate::raft::read_index::ReadIndexes;
 /// How long a read replica delays the response to a write until it has applied the write itself.
 const OWN_WRITE_WAIT_MAX: Duration = Duration::from_secs(1);
 
+/// How often a read that cannot be forwarded checks whether an election has produced a leader.
+const ELECTION_CHECK_INTERVAL: Duration = Duration::from_millis(10);
+
 /// Confirms reads, and provides the connections on which they run.
 #[derive(Clone)]
 pub struct Reader {
@@ -68,6 +71,37 @@ impl Reader {
             let confirmed = self.confirm_unless_quarantined(&read).await;
             self.metrics.record(read.level, started.elapsed());
             confirmed
+        })
+    }
+
+    /// Like [`Self::confirm_read`], for a read that cannot be forwarded, e.g. because it opens the fork of a transaction.
+    /// Uses a stronger level if necessary, and waits for an election to finish, as a forwarded read does.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::NotLeader`] only if no leader can be expected, or none was elected within the timeout.
+    pub fn confirm_read_on_any_node(&self, read: ReadRequest) -> BoxFuture<'_, Result<ReadConfirmation, Error>> {
+        Box::pin(async move {
+            let started = Instant::now();
+            loop {
+                let attempt = ReadRequest {
+                    level: self.choose_local_level(read.level),
+                    timeout: read.timeout.saturating_sub(started.elapsed()),
+                    ..read
+                };
+                let confirmed = self.confirm_unless_quarantined(&attempt).await;
+                // After a lost quorum, the client finds the new leader sooner on the other side of the partition.
+                let should_retry = matches!(confirmed, Err(Error::NotLeader { .. }))
+                    && started.elapsed() < read.timeout
+                    && self.raft_node.expects_leader()
+                    && !self.raft_node.has_lost_quorum();
+                if !should_retry {
+                    self.metrics.record(attempt.level, started.elapsed());
+                    return confirmed;
+                }
+                self.health.check_quarantine()?;
+                tokio::time::sleep(ELECTION_CHECK_INTERVAL).await;
+            }
         })
     }
 

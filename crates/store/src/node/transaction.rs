@@ -253,7 +253,7 @@ impl Transactions {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::NotLeader`] if the mode requires the leader and this node is not the leader, and
+    /// Returns [`Error::NotLeader`] if the mode requires the leader and this node is not an active leader, and
     /// [`Error::TransactionBusy`] if waiting for the write lock times out.
     pub fn begin(
         self: &Arc<Self>,
@@ -264,7 +264,8 @@ impl Transactions {
         Box::pin(async move {
             self.health.check_quarantine()?;
             if matches!(mode, TransactionMode::Write | TransactionMode::Deferred) {
-                self.raft_node.require_leadership(Leadership::Elected)?;
+                // Followers forward to a new leader before it is active, but only an active leader grants the write lock.
+                self.raft_node.require_leadership(Leadership::Active)?;
             }
             let mut transaction = InteractiveTransaction {
                 transactions: self.clone(),
@@ -709,11 +710,10 @@ impl InteractiveTransaction {
                 unconfirmed_term = None;
                 let remaining = || deadline.saturating_duration_since(Instant::now());
                 let request = ReadRequest {
-                    level: transactions.reader.choose_local_level(self.consistency.level),
                     timeout: remaining(),
                     ..self.consistency
                 };
-                transactions.reader.confirm_read(request).await?;
+                transactions.reader.confirm_read_on_any_node(request).await?;
                 // The holder of the write lock is not paused. The transactions that the pause waits for may need the
                 // lock, and the holder's own snapshot is released before the next write is executed.
                 if options.starts_at_head {

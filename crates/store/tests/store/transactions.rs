@@ -8,12 +8,14 @@ use protocol::entry::ConflictCause;
 use protocol::request::{
     ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, ReadLevel, RequestKind, SessionCounters, Statement,
 };
+use store::error::WriteOutcome;
 use store::member::Leadership;
 use store::node::proposal_queue::WriteOptions;
 use store::node::transaction::{CommitOutcome, InteractiveTransaction, TransactionMode};
 use store::{Error, Node};
+use tokio::time::Instant;
 
-use crate::support::{Cluster, TIMEOUT, execute, execute_ok, query, wait_for};
+use crate::support::{Cluster, TIMEOUT, execute, execute_ok, query, transfer_leadership_ok, wait_for};
 
 /// Returns an idempotency key for a COMMIT.
 pub fn make_commit_key(name: &str) -> IdempotencyKey {
@@ -305,4 +307,72 @@ async fn pragma_write_lock_reacquires_a_lock_that_was_revoked() {
     let committed = transaction.commit(make_commit_key("locked"), TIMEOUT).await;
     assert!(matches!(committed, Ok(CommitOutcome::Committed(_))), "{committed:?}");
     assert_eq!(read_stock(&leader).await, ["7"]);
+}
+
+/// Forms a cluster and transfers its leadership. Returns the successor when it has won its election, but no follower has
+/// acknowledged it yet.
+async fn form_cluster_with_inactive_leader() -> (Cluster, Node) {
+    let (cluster, leader) = create_stock_table(Cluster::form_inline(&["a", "b", "c"]).await).await;
+    let successor = cluster.follower().await;
+    cluster.network.conditions.lock().round_trip = Duration::from_millis(200);
+    tokio::select! {
+        () = transfer_leadership_ok(&leader, &successor) => {}
+        _ = wait_for("the election", || successor.leader_term(Leadership::Elected)) => {}
+    }
+    assert!(successor.is_leader(Leadership::Elected) && !successor.is_leader(Leadership::Active));
+    (cluster, successor)
+}
+
+#[tokio::test(start_paused = true)]
+async fn new_leader_rejects_begin_until_it_can_grant_the_write_lock() {
+    let (_cluster, successor) = form_cluster_with_inactive_leader().await;
+    for mode in [TransactionMode::Write, TransactionMode::Deferred] {
+        let begun = successor
+            .transactions()
+            .begin(mode, SessionCounters::default(), TIMEOUT)
+            .await;
+        assert!(matches!(begun, Err(Error::NotLeader { leader: None })), "{mode:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn first_statement_waits_for_an_election() {
+    for mode in [TransactionMode::Read, TransactionMode::Concurrent] {
+        let (_cluster, successor) = form_cluster_with_inactive_leader().await;
+        let mut transaction = begin_transaction(&successor, mode).await;
+        run_ok(&mut transaction, "SELECT n FROM stock").await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn first_write_on_a_former_leader_waits_for_its_successor() {
+    let (cluster, leader) = create_stock_table(Cluster::form_inline(&["a", "b", "c"]).await).await;
+    let successor = cluster.follower().await;
+    let mut transaction = begin_transaction(&leader, TransactionMode::Deferred).await;
+    run_ok(&mut transaction, "SELECT n FROM stock").await;
+    cluster.network.conditions.lock().round_trip = Duration::from_millis(200);
+    let write = async {
+        wait_for("the election", || leader.leader().is_none().then_some(())).await;
+        run_ok(&mut transaction, "UPDATE stock SET n = n - 1").await;
+    };
+    tokio::join!(transfer_leadership_ok(&leader, &successor), write);
+}
+
+#[tokio::test(start_paused = true)]
+async fn first_statement_stops_waiting_if_no_election_can_succeed() {
+    let (cluster, leader) = create_stock_table(Cluster::form_inline(&["a", "b", "c"]).await).await;
+    for node in [cluster.follower().await, leader] {
+        let mut transaction = begin_transaction(&node, TransactionMode::Concurrent).await;
+        cluster.network.conditions.lock().partitioned = [node.peer().name.clone()].into();
+        let started_at = Instant::now();
+        let failed = transaction
+            .run(vec![Statement::new("SELECT 1")], RequestKind::Request, TIMEOUT)
+            .await;
+        assert_eq!(failed.map_err(|error| error.outcome()), Err(WriteOutcome::NotAppended));
+        assert!(started_at.elapsed() < Duration::from_secs(5));
+
+        cluster.network.conditions.lock().partitioned.clear();
+        wait_for("a leader", || node.leader()).await;
+        run_ok(&mut transaction, "SELECT 1").await;
+    }
 }
