@@ -219,7 +219,8 @@ impl Backups {
     async fn catch_up(&self) -> Option<i64> {
         let time_us = now_us();
         let read = ReadRequest::new(ReadLevel::Linearizable, LEADER_WAIT_MAX);
-        let confirmed = tokio::time::timeout(LEADER_WAIT_MAX, self.service.node().reader().confirm_read(read)).await;
+        let confirmation = self.service.node().reader().confirm_read_on_any_node(read);
+        let confirmed = tokio::time::timeout(LEADER_WAIT_MAX, confirmation).await;
         matches!(confirmed, Ok(Ok(_))).then_some(time_us)
     }
 
@@ -629,7 +630,7 @@ impl Backups {
         let (point, source) = (past.point.clone(), past.description.clone());
         progress.set(Stage::Comparing);
         let read = ReadRequest::new(ReadLevel::Linearizable, caller.timeout);
-        let confirmed = node.reader().confirm_read(read).await;
+        let confirmed = node.reader().confirm_read_on_any_node(read).await;
         confirmed.map_err(Error::from).map_err(fail)?;
         let resources = reserve_backup_resources()?;
         let cancel = CancelOnDrop(QueryCancelToken::new());

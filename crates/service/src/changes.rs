@@ -117,7 +117,8 @@ pub async fn open_change_reader(
         // This node may only be lagging, possibly even behind the recovery that changed the cluster ID. Catch up
         // with the leader and check again.
         let linearizable_read = ReadRequest::new(ReadLevel::Linearizable, caller.timeout);
-        node.reader().confirm_read(linearizable_read).await.map_err(|error| {
+        let confirmed = node.reader().confirm_read_on_any_node(linearizable_read).await;
+        confirmed.map_err(|error| {
             Error::new(
                 FailureKind::Busy,
                 format!("could not catch up with the leader: {error}; try again later"),

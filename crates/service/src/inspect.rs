@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use auth::Permission;
-use protocol::request::{ReadLevel, Statement, StatementDescription};
+use protocol::request::{Statement, StatementDescription};
 use protocol::rows::RowSink;
 use sqlite::{QueryCancelToken, QueryOptions, SqlClass};
 use store::Node;
@@ -65,13 +65,8 @@ impl Service {
     ) -> Result<StatementDescription, Error> {
         authorize(caller, Permission::Query)?;
         let node = self.node().clone();
-        let mut read = make_read_request(caller, consistency);
-        read.level = node.reader().choose_local_level(read.level);
-        if read.level == ReadLevel::Linearizable {
-            // Any leader can confirm the read, so ignore whether it is this node.
-            self.wait_and_check_leadership(caller).await?;
-        }
-        node.reader().confirm_read(read).await?;
+        let read = make_read_request(caller, consistency);
+        node.reader().confirm_read_on_any_node(read).await?;
         let sql = sql.to_owned();
         let described = node.storage().runner().run_blocking(move || {
             let reader = node.reader().pool().check_out(Duration::MAX).map_err(read_error)?;

@@ -357,7 +357,7 @@ impl Service {
     /// Fails with [`FailureKind::NoLeader`] if the level requires a leader and none can confirm the read.
     pub async fn confirm_local_read(&self, caller: &Caller, sql: &SqlRequest) -> Result<(), Error> {
         let request = make_read_request(caller, sql.read.unwrap_or_default());
-        self.node().reader().confirm_read(request).await?;
+        self.node().reader().confirm_read_on_any_node(request).await?;
         Ok(())
     }
 }

@@ -219,7 +219,7 @@ impl Backups {
     async fn fetch_present_index(&self, caller: &Caller) -> Result<u64, Error> {
         let node = self.service.node();
         let read = ReadRequest::new(ReadLevel::Linearizable, caller.timeout);
-        node.reader().confirm_read(read).await?;
+        node.reader().confirm_read_on_any_node(read).await?;
         Ok(node.backups().fetch_revision().await?.index)
     }
 
