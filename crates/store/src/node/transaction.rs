@@ -324,6 +324,12 @@ impl Transactions {
         self.limits.open_max
     }
 
+    /// Returns the index at which this node's log ends. Raft's metrics cannot report it, because openraft can append and
+    /// commit an entry between two updates of its metrics.
+    fn last_log_index(&self) -> u64 {
+        self.log.status().last.map_or(0, |last| last.index)
+    }
+
     async fn open_fork(&self, options: ForkOptions) -> Result<Fork, Error> {
         let forks = self.databases.forks();
         let opened = match forks.open_inline(&options) {
@@ -692,9 +698,8 @@ impl InteractiveTransaction {
                 .unwrap_or_else(|| transactions.enforces_foreign_keys()),
             counters,
         };
-        // Followers may already show any entry in the log. Raft's metrics cannot report the end of the log, because
-        // openraft can append and commit an entry between two updates of its metrics.
-        let log_end = transactions.log.status().last.map_or(0, |last| last.index);
+        // Followers may already show any entry in the log.
+        let log_end = transactions.last_log_index();
         let mut unconfirmed_term = if options.starts_at_head {
             transactions.raft_node.leader_term(Leadership::Current)
         } else {
@@ -717,6 +722,8 @@ impl InteractiveTransaction {
                 // The holder of the write lock is not paused. The transactions that the pause waits for may need the
                 // lock, and the holder's own snapshot is released before the next write is executed.
                 if options.starts_at_head {
+                    // A new leader may have truncated the log during the confirmation.
+                    let log_end = log_end.min(transactions.last_log_index());
                     transactions.raft_node.wait_applied(log_end, remaining()).await?;
                 } else {
                     transactions

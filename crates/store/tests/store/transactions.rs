@@ -15,7 +15,7 @@ use store::node::transaction::{CommitOutcome, InteractiveTransaction, Transactio
 use store::{Error, Node};
 use tokio::time::Instant;
 
-use crate::support::{Cluster, TIMEOUT, execute, execute_ok, query, transfer_leadership_ok, wait_for};
+use crate::support::{Cluster, Fault, TIMEOUT, execute, execute_ok, query, transfer_leadership_ok, wait_for};
 
 /// Returns an idempotency key for a COMMIT.
 pub fn make_commit_key(name: &str) -> IdempotencyKey {
@@ -375,4 +375,27 @@ async fn first_statement_stops_waiting_if_no_election_can_succeed() {
         wait_for("a leader", || node.leader()).await;
         run_ok(&mut transaction, "SELECT 1").await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn lock_holder_does_not_wait_for_entries_that_a_new_leader_has_truncated() {
+    let (cluster, leader) = create_stock_table(Cluster::form_inline(&["a", "b", "c"]).await).await;
+    let follower = cluster.follower().await;
+    cluster.network.conditions.lock().partitioned = [leader.peer().name.clone()].into();
+    for _ in 0..6 {
+        let write = execute(&leader, &["UPDATE stock SET n = n + 1"]);
+        assert!(tokio::time::timeout(Duration::from_millis(50), write).await.is_err());
+    }
+    let mut transaction = begin_transaction(&leader, TransactionMode::Write).await;
+    let find_successor = |node: &Node| node.leader().filter(|peer| peer != leader.peer());
+    wait_for("an election", || find_successor(&follower)).await;
+
+    // Let the former leader learn of its successor before it receives any entries.
+    let address = &leader.peer().address;
+    cluster.network.set_fault(address, Some(Fault::RejectsAppends));
+    cluster.network.conditions.lock().partitioned.clear();
+    wait_for("contact with the successor", || find_successor(&leader)).await;
+    cluster.network.set_fault(address, None);
+    assert!(leader.status().last_log.index > follower.status().last_log.index);
+    run_ok(&mut transaction, "SELECT n FROM stock").await;
 }
