@@ -19,6 +19,7 @@ const REQUIRED_PATCHES: &[&str] = &[
     "sqlite/hide-system-tables",
     "sqlite/length-limit",
     "sqlite/list-patches",
+    "sqlite/planner-estimates",
     "sqlite/preupdate-allocation",
     "sqlite/random-rowid",
     "sqlite/reader-triggers",

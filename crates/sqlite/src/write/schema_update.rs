@@ -162,7 +162,7 @@ impl Engine<'_> {
         if matches!(kind, "table" | "view") && self.may_hide_function(name)? {
             return Ok(true);
         }
-        if point == ReloadPoint::EndOfDump || !matches!(kind, "table" | "index") {
+        if point == ReloadPoint::EndOfDump || !matches!(kind, "table" | "index" | "view") {
             return Ok(false);
         }
         // SQLite estimates the selectivity of an index while parsing it, and again after loading the statistics. In
@@ -208,7 +208,7 @@ impl Engine<'_> {
     }
 
     /// Returns whether a new connection may load statistics for the object `name` or for its `table`. Statistics can be
-    /// older than their object, because users can insert them.
+    /// older than their object, because users can insert them, and because RENAME leaves them under the former name.
     fn may_have_statistics(&self, name: &str, table: &str) -> bool {
         // The names have been converted lossily, so they cannot be compared if they were not valid UTF-8.
         let is_comparable = ![name, table].concat().contains(char::REPLACEMENT_CHARACTER);
