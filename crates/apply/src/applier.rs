@@ -17,6 +17,7 @@ mod batch;
 mod entry;
 pub(crate) mod load;
 pub(crate) mod pipeline;
+mod result_check;
 
 use std::sync::Arc;
 
@@ -30,7 +31,7 @@ use crate::changes::ChangeWriter;
 use crate::changes::capture::ChangeCapture;
 use crate::checkpoint::{CheckpointOptions, Checkpoints, WalBudget};
 use crate::entry::as_load;
-use crate::hooks::{BatchGuard, ClockObserver, UnreproducedCommitRecorder};
+use crate::hooks::{BatchGuard, ClockObserver, Mismatch, MismatchRecorder};
 use crate::publisher::{ExecutedEntries, Publication, Publisher};
 use crate::recovery_hints::RecoveryHints;
 use crate::replica::{LastApplied, ReplicaDatabase};
@@ -58,7 +59,10 @@ pub struct Applier {
     mispredicted_batches: Counter,
     recovery_hints: Option<RecoveryHints>,
     crash_guard: Option<Arc<dyn BatchGuard>>,
-    unreproduced_commits: Option<Arc<dyn UnreproducedCommitRecorder>>,
+    uncommitted_mismatches: Vec<Mismatch>,
+    /// See [`Mismatch::last_matched_index`].
+    last_matched_index: u64,
+    mismatch_recorder: Option<Arc<dyn MismatchRecorder>>,
 }
 
 /// What connects an [`Applier`] to the rest of a node. The default is a standalone applier, which only changes its
@@ -81,8 +85,8 @@ pub struct ApplierParts {
     pub recovery_hints: Option<RecoveryHints>,
     /// Records which entries are being applied, and blocks entries that crash the process.
     pub crash_guard: Option<Arc<dyn BatchGuard>>,
-    /// Records dropped transactions. Without it, the caller must poll [`ApplyStatus::take_unreproduced_index`].
-    pub unreproduced_commits: Option<Arc<dyn UnreproducedCommitRecorder>>,
+    /// Records the entries that had another result than on the leader.
+    pub mismatch_recorder: Option<Arc<dyn MismatchRecorder>>,
     /// Counts how often pending commits are discarded.
     pub mispredicted_batches: Counter,
 }
@@ -125,7 +129,9 @@ impl Applier {
             mispredicted_batches: parts.mispredicted_batches,
             recovery_hints: parts.recovery_hints,
             crash_guard: parts.crash_guard,
-            unreproduced_commits: parts.unreproduced_commits,
+            uncommitted_mismatches: Vec::new(),
+            last_matched_index: 0,
+            mismatch_recorder: parts.mismatch_recorder,
         };
         // A crash may have interrupted the installation of a snapshot.
         applier.changes.import_received(&applier.database.writer);
@@ -182,6 +188,7 @@ impl Applier {
             Finality::Committed => State::Applying,
             Finality::Tentative => State::ExecutingAhead(ExecutedEntries::default()),
         };
+        self.uncommitted_mismatches.clear();
         self.changes.begin(&self.database.writer);
         self.database.writer.begin()
     }
@@ -206,6 +213,7 @@ impl Applier {
             Ok(publication) => publication,
             Err(error) => return Ok(SqliteCommitResult::Failed(error)),
         };
+        self.report_mismatches()?;
         self.publisher.publish(&publication)?;
         self.status.report_applied(&self.database);
         Ok(SqliteCommitResult::Committed)
@@ -214,7 +222,7 @@ impl Applier {
     /// Commits the transaction without publishing it. After either error, the caller must undo the transaction.
     fn commit_pending(&mut self) -> Result<Result<Publication, SqlError>, Error> {
         let ReplicaDatabase { writer, keys } = &mut self.database;
-        self.hashes.record(writer.state());
+        self.hashes.record_if_due(writer.state());
         keys.write_windows(writer)?;
         let previous_clock_us = writer.committed().clock_us;
         let commit = match writer.commit_pending(|writer| self.changes.prepare_commit(writer))? {

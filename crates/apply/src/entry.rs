@@ -28,6 +28,15 @@ pub enum EntryBody {
     Command(Arc<Command>),
 }
 
+/// The hashes that summarize what an entry has done on one node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct EntryResult {
+    /// See [`Command::effect_hash`].
+    pub effect_hash: u64,
+    /// See [`Command::row_hash`]. `None` if the rows were not hashed.
+    pub row_hash: Option<u64>,
+}
+
 /// The outcome of applying an entry within a transaction.
 pub(crate) enum EntryOutcome {
     /// The entry's effects are part of the transaction.
@@ -35,6 +44,8 @@ pub(crate) enum EntryOutcome {
     /// Like `Applied`, for an interactive transaction that this node has validated. The leader must add the verdict to
     /// the entry before it proposes the entry.
     Decided(WriteReply, TransactionVerdict),
+    /// Like `Applied`, for a committed transaction that this node could not apply as the leader did.
+    Dropped(WriteReply),
     /// The transaction must be rolled back, and the entry retried with this savepoint policy and retry state.
     Retry(SavepointPolicy, RetryState),
 }
@@ -54,6 +65,17 @@ impl Entry {
             EntryBody::Blank | EntryBody::Membership(_) => None,
             EntryBody::Command(command) => command.verdict.as_deref(),
         }
+    }
+
+    /// Returns the leader's result, if the entry records one.
+    pub(crate) fn leader_result(&self) -> Option<EntryResult> {
+        let EntryBody::Command(command) = &self.body else {
+            return None;
+        };
+        Some(EntryResult {
+            effect_hash: command.effect_hash?,
+            row_hash: command.row_hash,
+        })
     }
 
     /// Returns whether the entry operates on user data, and may therefore need the cluster's extensions.

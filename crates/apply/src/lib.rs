@@ -47,8 +47,8 @@ pub use crate::applier::pipeline::{BatchStep, Batching};
 pub use crate::applier::{Applier, ApplierParts};
 #[cfg(all(debug_assertions, feature = "mutations"))]
 pub use crate::batch_listener::set_batch_listener;
-pub use crate::entry::{Entry, EntryBody};
-pub use crate::hooks::{BatchGuard, ClockObserver, UnreproducedCommitRecorder};
+pub use crate::entry::{Entry, EntryBody, EntryResult};
+pub use crate::hooks::{BatchGuard, ClockObserver, Mismatch, MismatchCause, MismatchList, MismatchRecorder};
 pub use crate::idempotency::{DEFAULT_KEYS_BYTES_MAX, KnownKeys};
 pub use crate::replica::{LastApplied, ReplicaDatabase};
 pub use crate::staging::{GenerationSwitch, Generations};

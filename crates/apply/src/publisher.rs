@@ -23,7 +23,7 @@ use protocol::request::WriteReply;
 use sqlite::{Error, PendingCommit};
 
 use crate::changes::PendingChanges;
-use crate::entry::{Entry, EntryBody};
+use crate::entry::{Entry, EntryBody, EntryResult};
 use crate::hooks::ClockObserver;
 use crate::idempotency::KnownKeys;
 use crate::state_hash::PendingHashes;
@@ -65,6 +65,8 @@ pub(crate) struct ExecutedEntries {
     pub replies: Vec<WriteReply>,
     pub reply_bytes: usize,
     pub command_bytes: usize,
+    /// The result of the last entry, if it runs client SQL.
+    pub last_result: Option<EntryResult>,
 }
 
 /// How the committed entries that follow the published ones must be handled.

@@ -35,7 +35,8 @@ pub struct StateHash {
 /// entries make every node check one range of its database after another, each at the same index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum HashKind {
-    /// The effects of all entries so far. Recorded at every multiple of the configured interval.
+    /// The effects of all entries so far. Recorded at every multiple of the configured interval, and at every `Verify`
+    /// entry.
     Effect,
     /// The rows in the range that a `Verify` entry names.
     Range,
@@ -47,12 +48,18 @@ pub enum HashKind {
     /// The result of SQLite's integrity checks in a pass. [`INTACT`] is recorded only at the last range. [`CORRUPT`] is
     /// recorded at the range that finds corruption, and at every later range of the pass.
     IntegrityCheck,
+    /// The names of the FTS5 tables whose indexes have failed their checks in a pass so far, or [`NO_CORRUPT_INDEX`].
+    /// Recorded at every range. This is separate from `IntegrityCheck`, because SQL can corrupt such an index on every
+    /// replica, which must not keep the replicas from repairing each other's pages.
+    FullTextCheck,
 }
 
 /// Value of [`HashKind::IntegrityCheck`] if SQLite's integrity check passed.
 pub const INTACT: u64 = 1;
 /// Value of [`HashKind::IntegrityCheck`] if SQLite found corrupt pages, or an index that does not match its table.
 pub const CORRUPT: u64 = 0;
+/// Value of [`HashKind::FullTextCheck`] if every FTS5 index so far is intact.
+pub const NO_CORRUPT_INDEX: u64 = 0;
 
 /// Number of effect hashes to keep. If a node lags so far behind that it shares no hashed index with the other nodes,
 /// the node cannot be compared with them until it catches up.
@@ -131,7 +138,7 @@ impl State {
         ring.push_back((index, hash));
         let capacity = match kind {
             HashKind::Effect => EFFECT_HASHES_MAX,
-            HashKind::Range | HashKind::IntegrityCheck => RANGES_MAX,
+            HashKind::Range | HashKind::IntegrityCheck | HashKind::FullTextCheck => RANGES_MAX,
             HashKind::Content | HashKind::InternalState => VERIFICATIONS_MAX,
         };
         if ring.len() > capacity {
@@ -174,15 +181,20 @@ impl EffectHashes {
     }
 
     /// Records the effect hash of `state` if its applied index is a multiple of the interval.
-    pub(crate) fn record(&mut self, state: &ReplicaState) {
+    pub(crate) fn record_if_due(&mut self, state: &ReplicaState) {
         let index = state.applied.map_or(0, |at| at.index);
         if index > 0 && index.is_multiple_of(self.interval) {
-            self.uncommitted.push(StateHash {
-                kind: HashKind::Effect,
-                index,
-                hash: state.effect,
-            });
+            self.record(state);
         }
+    }
+
+    /// Records the effect hash of `state`.
+    pub(crate) fn record(&mut self, state: &ReplicaState) {
+        self.uncommitted.push(StateHash {
+            kind: HashKind::Effect,
+            index: state.applied.map_or(0, |at| at.index),
+            hash: state.effect,
+        });
     }
 
     /// Returns the hashes of the transaction that has just committed.

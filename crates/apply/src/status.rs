@@ -16,7 +16,6 @@ use crate::replica::ReplicaDatabase;
 #[derive(Default)]
 pub struct ApplyStatus {
     cluster_version: Mutex<Option<ClusterVersion>>,
-    unreproduced_index: Mutex<Option<u64>>,
     known_keys: Mutex<KnownKeys>,
     enforces_foreign_keys: AtomicBool,
     captures_changes: AtomicBool,
@@ -37,11 +36,6 @@ impl ApplyStatus {
     /// Returns the version whose rules apply to the next entry, or the oldest version until a database is open.
     pub fn cluster_version(&self) -> ClusterVersion {
         self.cluster_version.lock().unwrap_or(ClusterVersion::OLDEST)
-    }
-
-    /// Returns the index of the first transaction since the last call that this node could not apply as the leader had.
-    pub fn take_unreproduced_index(&self) -> Option<u64> {
-        self.unreproduced_index.lock().take()
     }
 
     /// Returns the range of client idempotency keys that are still stored.
@@ -172,10 +166,6 @@ impl ApplyStatus {
         *self.known_keys.lock() = known_keys;
         let enforces = commit.enforces_foreign_keys();
         self.enforces_foreign_keys.store(enforces, Ordering::Relaxed);
-    }
-
-    pub(crate) fn report_unreproduced(&self, index: u64) {
-        self.unreproduced_index.lock().get_or_insert(index);
     }
 
     pub(crate) fn report_schema_change(&self, index: u64) {

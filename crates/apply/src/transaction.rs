@@ -22,7 +22,6 @@ use sqlite::{Error, ExecutedEntry, ReplayOutcome, RetryState, SavepointPolicy, V
 use crate::entry::{Entry, EntryOutcome, with_entry_index};
 use crate::idempotency::KeyLookup;
 use crate::replica::ReplicaDatabase;
-use crate::status::ApplyStatus;
 
 const ABORTED_MESSAGE: &str = "the transaction was aborted before its COMMIT and had no effect";
 
@@ -51,13 +50,12 @@ impl ReplicaDatabase {
         }
     }
 
-    /// Applies an interactive transaction as the leader has decided, or reports to `status` that it could not.
+    /// Applies an interactive transaction as the leader has decided.
     pub(crate) fn follow_verdict(
         &mut self,
         entry: &Entry,
         transaction: &TransactionCommit,
         retry_state: RetryState,
-        status: &ApplyStatus,
     ) -> Result<EntryOutcome, Error> {
         // The leader records a verdict exactly if the key is new. Otherwise, the two nodes store different keys.
         let outcome = match (self.lookup_key(entry, transaction.key.as_ref())?, entry.verdict()) {
@@ -66,25 +64,18 @@ impl ReplicaDatabase {
                 self.writer.apply_verdict(transaction, verdict, retry_state)?
             }
             (KeyLookup::New, None) => ReplayOutcome::NotReproduced(self.writer.make_unreproduced_result()),
-            (KeyLookup::Resolved(reply), verdict) => {
-                if verdict.is_some() {
-                    status.report_unreproduced(entry.position.index);
-                }
-                return Ok(EntryOutcome::Applied(reply));
-            }
+            (KeyLookup::Resolved(reply), Some(_)) => return Ok(EntryOutcome::Dropped(reply)),
+            (KeyLookup::Resolved(reply), None) => return Ok(EntryOutcome::Applied(reply)),
         };
-        let executed = match outcome {
-            ReplayOutcome::Reproduced(executed) => executed,
+        Ok(match outcome {
+            ReplayOutcome::Reproduced(executed) => {
+                EntryOutcome::Applied(self.finish_transaction(entry, transaction, executed)?)
+            }
             ReplayOutcome::NotReproduced(executed) => {
-                status.report_unreproduced(entry.position.index);
-                executed
+                EntryOutcome::Dropped(self.finish_transaction(entry, transaction, executed)?)
             }
-            ReplayOutcome::RolledBack(retry_state) => {
-                return Ok(EntryOutcome::Retry(SavepointPolicy::Always, retry_state));
-            }
-        };
-        self.finish_transaction(entry, transaction, executed)
-            .map(EntryOutcome::Applied)
+            ReplayOutcome::RolledBack(retry_state) => EntryOutcome::Retry(SavepointPolicy::Always, retry_state),
+        })
     }
 
     /// Records the effect hash and the outcome of a transaction, and returns the stored reply.

@@ -18,7 +18,7 @@ use sqlite::transfer::load;
 use sqlite::{DatabaseOptions, QueryCancelToken};
 use store::environment::{Runner, THREADS_MAX};
 use store::history::{Origin, Point, RestoreRecord, TimelineId};
-use store::node::archive::{ArchiveReplay, ArchiveSegment, RecoveryTarget, ReplayStop};
+use store::node::archive::{ArchiveReplay, ArchiveSegment, RecoveryTarget, ReplayChecks, ReplayStop};
 use store::node::backup::Revision;
 use store::{BuiltIn, LocalExtension};
 use tracing::warn;
@@ -298,7 +298,12 @@ impl<'r> Reader<'r> {
         mut replay: ArchiveReplay,
         progress: &Progress,
     ) -> Result<ArchiveReplay, Error> {
-        replay.is_forced = self.is_forced;
+        let (usual_checks, suspect_checks) = if self.is_forced {
+            (ReplayChecks::None, ReplayChecks::None)
+        } else {
+            (ReplayChecks::All, ReplayChecks::DroppedTransactions)
+        };
+        replay.checks = usual_checks;
         for run in runs {
             let last = run.last().min(last_index);
             if last <= replay.index() {
@@ -310,12 +315,13 @@ impl<'r> Reader<'r> {
             while let Some(mut segment) = segments.try_next().await? {
                 let (timeline, index) = (TimelineId(segment.timeline), segment.range().1);
                 segment.truncate_after(last);
-                if self.is_forced || self.catalog.tree.is_suspect(Point { timeline, index }) {
-                    segment.discard_hashes();
+                if self.catalog.tree.is_suspect(Point { timeline, index }) {
+                    replay.checks = suspect_checks;
                 }
                 let applied = run_blocking(move || Ok((replay.apply(&segment, until), replay)));
                 let stop;
                 (stop, replay) = applied.await.map_err(Error::file("replay the log"))?;
+                replay.checks = usual_checks;
                 progress.set(Stage::Replaying { index: replay.index() });
                 if stop.map_err(|error| explain_replay_error(&error, &replay))? == ReplayStop::TargetReached {
                     return Ok(replay);
@@ -374,7 +380,7 @@ impl RebuiltDatabase {
         let cancel = CancelOnDrop(QueryCancelToken::new());
         let (path, token) = (self.backup_path(), cancel.0.clone());
         let should_continue = move || !token.is_cancelled();
-        let validated = run_blocking(move || Ok(load::validate(&path, &options, should_continue)));
+        let validated = run_blocking(move || Ok(load::validate(&path, &options, should_continue).map(drop)));
         validated.await.map_err(Error::file("check the downloaded backup"))
     }
 

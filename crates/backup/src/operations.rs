@@ -442,11 +442,12 @@ impl Backups {
         let cancel = CancelOnDrop(QueryCancelToken::new());
         let loader = self.service.node().loader();
         let validated = loader.validate_database_file(path, cancel.0.clone()).await;
-        validated.map_err(error::Error::from)?;
+        let validated = validated.map_err(error::Error::from)?;
         report.backup = Some(restored.backup);
         report.restore_point = Some(restored.point);
         report.matched_hashes = restored.matched_hashes;
-        restored.warnings.first().map_or(Ok(()), |warning| Err(reject(warning)))
+        let problem = validated.full_text_corruption.as_ref().or(restored.warnings.first());
+        problem.map_or(Ok(()), |problem| Err(reject(problem)))
     }
 
     /// Plans a restore of the whole database.

@@ -35,6 +35,13 @@ pub struct Command {
     /// has determined the outcome.
     #[prost(message, optional, boxed, tag = "14")]
     pub verdict: Option<Box<TransactionVerdict>>,
+    /// The leader's running effect hash after this command, which replicas and restores compare with their own. `None`
+    /// if the leader did not execute the command in advance. It has no effect on how the command is applied.
+    #[prost(fixed64, optional, tag = "15")]
+    pub effect_hash: Option<u64>,
+    /// Like [`Self::effect_hash`], for the rows that this command has changed. See docs/internals/formats.md#row-hash.
+    #[prost(fixed64, optional, tag = "16")]
+    pub row_hash: Option<u64>,
 }
 
 impl Command {
@@ -46,7 +53,15 @@ impl Command {
             executed_at: None,
             has_error: false,
             verdict: None,
+            effect_hash: None,
+            row_hash: None,
         }
+    }
+
+    /// Removes the leader's hashes, so that replicas do not compare them.
+    pub fn discard_hashes(&mut self) {
+        self.effect_hash = None;
+        self.row_hash = None;
     }
 
     /// Returns the version whose rules apply to this command. [`Self::from_bytes`] has rejected an unsupported version.

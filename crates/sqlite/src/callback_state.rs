@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use rusqlite::ffi;
 
 use crate::row_changes::RowChanges;
+use crate::row_hash::RowHash;
 
 /// The current log entry's random number generator, counters and row changes.
 ///
@@ -32,6 +33,7 @@ pub(crate) struct CallbackState {
     pub(crate) dropped_table: DroppedTable,
     /// Row changes captured from the current entry.
     pub(crate) row_changes: RowChanges,
+    pub(crate) row_hash: Mutex<RowHash>,
 }
 
 impl CallbackState {
@@ -46,6 +48,7 @@ impl CallbackState {
             is_writing: AtomicBool::new(false),
             dropped_table: DroppedTable::default(),
             row_changes: RowChanges::default(),
+            row_hash: Mutex::default(),
         }
     }
 

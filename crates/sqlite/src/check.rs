@@ -15,7 +15,9 @@ use crate::disk;
 use crate::error::{self, Error};
 use crate::ffi::{connection, vfs};
 use crate::generations::GenerationStore;
-use crate::integrity::{CheckDepth, STEPS_PER_PROGRESS_CALLBACK, check_integrity};
+use crate::integrity::{
+    CheckDepth, FULL_TEXT_REPAIR_HINT, STEPS_PER_PROGRESS_CALLBACK, check_integrity, is_fts5_corruption,
+};
 use crate::open;
 use crate::system_tables::{self, SystemTableStatus};
 use crate::transfer::staging::{self, StoredLoad};
@@ -258,7 +260,14 @@ fn find_problems(connection: &Connection, page_bytes: u64) -> Result<Vec<Integri
             // One message can describe several problems, one per line.
             let found = report.corruption.iter().chain(&report.virtual_table_problems);
             let lines = found.flat_map(|found| found.lines());
-            Ok(lines.map(|line| parse_problem(line, page_bytes)).collect())
+            let to_problem = |line| {
+                let mut problem = parse_problem(line, page_bytes);
+                if is_fts5_corruption(line) {
+                    problem.message = format!("{}; {FULL_TEXT_REPAIR_HINT}", problem.message);
+                }
+                problem
+            };
+            Ok(lines.map(to_problem).collect())
         }
     }
 }

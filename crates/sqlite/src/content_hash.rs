@@ -40,7 +40,7 @@ use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
 use crate::read_ahead::{ScanProgress, ScanScope};
 use crate::system_tables::INITIAL_SCHEMA_VERSION;
 
-mod fts5;
+pub(crate) mod fts5;
 pub(crate) mod range;
 #[cfg(test)]
 mod tests;
@@ -215,8 +215,8 @@ impl ContentSnapshot {
                 row_hasher.add_table(&table);
                 self.for_each_row(&table.select_sql(""), None, |cells| row_hasher.add_row(b'R', cells))?;
             }
-            if let Some(hash) = self.hash_fts5_indexes(&fts5_tables.into_names())? {
-                row_hasher.add_number(hash);
+            if let Some(postings) = self.hash_fts5_indexes(&fts5_tables.into_names())? {
+                row_hasher.add_number(postings.hash);
             }
             Ok(row_hasher.hasher.digest())
         })?;

@@ -18,7 +18,6 @@ pub(crate) mod linux;
 pub(crate) mod macos;
 #[cfg(all(test, sanitizers))]
 mod planted_bugs;
-pub(crate) mod savepoints;
 pub(crate) mod scalar;
 pub(crate) mod statement;
 pub(crate) mod vfs;

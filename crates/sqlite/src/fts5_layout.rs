@@ -49,10 +49,9 @@ impl Fts5Tables {
         Ok(tables)
     }
 
-    /// Adds the table `name` if its `definition` uses FTS5. SQLite has no interface that reports a table's module.
+    /// Adds the table `name` if its `definition` uses FTS5.
     pub(crate) fn add_if_fts5(&mut self, name: &str, definition: &str) {
-        let mut words = sql_syntax::tokenize(definition).skip_while(|word| !word.eq_ignore_ascii_case("USING"));
-        if sql_syntax::unquoted(words.nth(1).unwrap_or_default()).eq_ignore_ascii_case("fts5") {
+        if find_module_name(definition).eq_ignore_ascii_case("fts5") {
             self.0.insert(name.to_ascii_lowercase());
         }
     }
@@ -82,6 +81,12 @@ impl Fts5Tables {
     pub(crate) fn is_layout_table(&self, table: &str) -> bool {
         self.classify(table).is_some()
     }
+}
+
+/// Returns the module in the `definition` of a virtual table. SQLite has no interface that reports a table's module.
+pub(crate) fn find_module_name(definition: &str) -> &str {
+    let mut words = sql_syntax::tokenize(definition).skip_while(|word| !word.eq_ignore_ascii_case("USING"));
+    sql_syntax::unquoted(words.nth(1).unwrap_or_default())
 }
 
 /// Returns whether the lowercase `sql` may name a layout table. No form of quoting can split the suffix of the name.

@@ -8,10 +8,15 @@ use rusqlite::Connection;
 use crate::accounting;
 use crate::error;
 use crate::ffi::connection;
+use crate::fts5_layout::Fts5Tables;
 use crate::read_ahead::ScanScope;
 
 /// Number of VM steps, or of checked pages, between two calls of the progress handler during an integrity check.
 pub(crate) const STEPS_PER_PROGRESS_CALLBACK: i32 = 100_000;
+
+/// The advice for a corrupt full-text index.
+pub(crate) const FULL_TEXT_REPAIR_HINT: &str =
+    "to repair a full-text index, run INSERT INTO t(t) VALUES('rebuild'), where t is the name of the table";
 
 /// Query for the tables that are checked one at a time if the whole database cannot be checked.
 const SELECT_TABLE_NAMES: &str = "SELECT name FROM sqlite_schema WHERE type='table' AND rootpage>0 ORDER BY name";
@@ -99,6 +104,13 @@ pub(crate) fn check_integrity(
         let checked = check.check_table(&table)?;
         report.corruption.extend(checked.corruption);
         report.is_out_of_memory |= checked.is_out_of_memory;
+    }
+    for table in Fts5Tables::read(connection)?.into_names() {
+        for problem in check.check_table(&table)?.virtual_table_problems {
+            if is_fts5_corruption(&problem) && !report.virtual_table_problems.contains(&problem) {
+                report.virtual_table_problems.push(problem);
+            }
+        }
     }
     report.corruption.truncate(corruption_max);
     Ok(report)
@@ -264,6 +276,11 @@ fn is_virtual_table_problem(problem: &str) -> bool {
         "In RTree ",
     ];
     prefixes.iter().any(|prefix| problem.starts_with(prefix))
+}
+
+/// Returns whether `problem` reports a corrupt FTS5 index.
+pub(crate) fn is_fts5_corruption(problem: &str) -> bool {
+    problem.starts_with("fts5: ") || problem.starts_with("malformed inverted index for FTS5")
 }
 
 /// Returns whether `problem` is about a value rather than about corruption. Either the value violates its column's

@@ -23,6 +23,7 @@ const REQUIRED_PATCHES: &[&str] = &[
     "sqlite/preupdate-allocation",
     "sqlite/random-rowid",
     "sqlite/reader-triggers",
+    "sqlite/row-hooks",
     "sqlite/vtab-constraints",
     "sqlite/withheld-rowid",
     "sqlite/word-size",

@@ -9,15 +9,15 @@
 //!
 //! The hook does not report rollbacks. For example, `INSERT INTO t VALUES(2), (3), (1)` reports two rows before it
 //! fails on a duplicate 1, and keeps those rows only with `OR FAIL`. SQLite reports its savepoints separately
-//! ([`crate::ffi::savepoints`]). This module records the buffer length at each savepoint, and truncates the buffer to
+//! ([`crate::ffi::hooks`]). This module records the buffer length at each savepoint, and truncates the buffer to
 //! that length when SQLite rolls back to the savepoint.
 //!
 //! A virtual table appears as the shadow tables in which it stores its data, except for the
 //! [layout tables](crate::fts5_layout) of FTS5. TEMP tables are not captured.
 //!
-//! For apply to be deterministic (invariant D3), capture must be enabled on all replicas or on none. With a preupdate
-//! hook installed, SQLite deletes rows one by one instead of truncating a table, which can leave a different page
-//! layout.
+//! For apply to be deterministic (invariant D3), capture must be enabled on all replicas or on none. With capture,
+//! SQLite deletes rows one by one instead of truncating a table, which changes the [row hash](crate::row_hash) and can
+//! leave a different page layout.
 
 use std::collections::{BTreeSet, HashMap};
 use std::io::{self, Read};
@@ -206,6 +206,9 @@ impl RowChanges {
 
     /// Records that SQLite has opened a savepoint. `depth` is the number of savepoints that enclose it.
     pub(crate) fn open_savepoint(&self, depth: usize) {
+        if !self.is_enabled() {
+            return;
+        }
         let mut captured = self.captured.lock();
         let length = captured.spool.len();
         captured.savepoints.truncate(depth);

@@ -17,6 +17,7 @@
 //!
 //! * Only hashes of the same kind at the same index of the same history are compared. A majority of all voters decides
 //!   which hash is correct. Without a majority, the nodes only report a problem.
+//! * A mismatch with the result that the leader has recorded in an entry quarantines no node. It starts a verification.
 //! * A quarantined node still votes and acknowledges entries, because its log is unaffected. It does not serve reads,
 //!   send its database to other nodes or apply entries. If it is the leader, it transfers leadership.
 //! * Corruption quarantines a node only if another copy is intact. Otherwise the node reports it and keeps serving.
@@ -30,7 +31,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use apply::state_hash::{HashKind, StateHash, StateHashes};
-use apply::{ApplyStatus, UnreproducedCommitRecorder};
+use apply::{ApplyStatus, Mismatch};
 use parking_lot::Mutex;
 use sqlite::Generation;
 use tokio::sync::watch;
@@ -45,7 +46,7 @@ use crate::health::former_database::FormerDatabase;
 use crate::health::origin::{DatabaseOrigin, OriginStatus};
 use crate::health::quarantine::Quarantine;
 use crate::health::report::{BackupReport, Fitness, HealthReport, PeerReports};
-use crate::health::unreproduced::UnreproducedCommit;
+use crate::health::unreproduced::{OwnMembership, UnreproducedCommit};
 use crate::health::verification::scan::{HashRequests, ScanResults};
 use crate::health::verification::{ProgressEstimate, VerificationStatus, Verifier};
 use crate::member::NodeId;
@@ -96,7 +97,7 @@ pub(crate) const REQUESTED_RESYNC_REASON: &str = "an operator requested a resync
 /// The beginning of the reason for a quarantine that only skips a blocked entry.
 pub(crate) const BLOCKED_ENTRY_REASON: &str = "this node cannot apply entry";
 
-const UNREPRODUCED_REASON: &str = "a committed transaction could not be reproduced";
+const UNREPRODUCED_REASON: &str = "a committed entry had another result than on the leader";
 
 /// The version of Quorlite that this node reports to its peers.
 pub(crate) const RELEASE: &str = env!("CARGO_PKG_VERSION");
@@ -126,6 +127,8 @@ pub(crate) struct ReplicaHealth {
     /// See [`HealthReport::cluster_version_max`].
     cluster_version_max: u32,
     origin: Mutex<Option<DatabaseOrigin>>,
+    /// The entry of this node's own term for which a majority has computed another result; see [`Self::is_outvoted`].
+    outvoted_index: Mutex<Option<u64>>,
     /// See [`HealthReport::users_digest`].
     pub users_digest: Mutex<Option<u64>>,
     /// The fitness that this node reports to its peers.
@@ -223,6 +226,7 @@ impl ReplicaHealth {
             state_hashes: self.state_hashes.all().into_iter().map(Into::into).collect(),
             quarantine: self.quarantine.reason(),
             is_suspect: self.verifier.is_pass_requested(),
+            mismatch: self.unreproduced_commit.report(),
             pass: self.verifier.report(),
             source: origin.as_ref().map(|origin| origin.source.0),
             root: origin.as_ref().map(|origin| origin.root.0),
@@ -303,15 +307,18 @@ impl ReplicaHealth {
             // A received database shares one vote with its source until it is verified. A new or lagging node waits for
             // the next scheduled pass, because every node has to read its whole database. After a quarantine, another
             // fault is more likely, and could be repaired automatically only with an independent vote.
+            let awaits_confirmation = self.unreproduced_commit.find_index_before_join().is_some();
             self.verifier
                 .is_suspect
-                .store(self.quarantine.is_active(), Ordering::Relaxed);
+                .store(self.quarantine.is_active() || awaits_confirmation, Ordering::Relaxed);
         }
+        self.unreproduced_commit.clear_report();
+        *self.outvoted_index.lock() = None;
         // A node that is not in quarantine had no intact copy to compare with, and may have received the same corruption.
         if self.quarantine.is_active() {
             self.corruption.clear();
         }
-        // A snapshot that only skips entries is not a repair, and may lack the dropped transaction too.
+        // A snapshot that only skips entries is not a repair, and may lack the leader's result too.
         let is_repair = |reason: String| !reason.starts_with(BLOCKED_ENTRY_REASON);
         if self.quarantine.reason().is_some_and(is_repair) {
             self.unreproduced_commit.clear();
@@ -337,26 +344,47 @@ impl ReplicaHealth {
         self.quarantine.leave()
     }
 
-    /// Records that peers have confirmed this node's hashes, so that a received database counts as an independent vote
-    /// in consistency checks from now on. `epoch` identifies the database from which the hashes were computed. Does
-    /// nothing if that database has since been replaced.
-    pub(crate) fn mark_confirmed(&self, epoch: u64) {
+    /// Records that peers have confirmed this node's hashes in the pass that ended at `index`, so that a received database
+    /// counts as an independent vote in consistency checks from now on. `epoch` identifies the database from which the
+    /// hashes were computed. Does nothing if that database has since been replaced.
+    pub(crate) fn mark_confirmed(&self, epoch: u64, index: u64) {
         let mut origin = self.origin.lock();
-        if self.state_hashes.epoch() == epoch
-            && let Some(origin) = origin.take()
-        {
+        if self.state_hashes.epoch() != epoch {
+            return;
+        }
+        if let Some(origin) = origin.take() {
             origin.remove();
         }
+        drop(origin);
+        let pass = self.verifier.report();
+        if pass.finished_index == index {
+            self.unreproduced_commit.confirm(pass.pass_index);
+        }
     }
-}
 
-impl UnreproducedCommitRecorder for ReplicaHealth {
-    /// Also requests a verification. The node does not enter quarantine, because the leader may be the node that has
-    /// diverged.
-    fn record_unreproduced(&self, index: u64) -> Result<(), sqlite::Error> {
-        self.unreproduced_commit.record(index)?;
-        self.verifier.request_pass(UNREPRODUCED_REASON);
+    /// Records that this node could not reproduce the leader's result, and requests a verification. The node does not
+    /// enter quarantine, because the leader may be the node that has diverged.
+    pub(crate) fn record_mismatch(&self, mismatch: &Mismatch, membership: OwnMembership) -> Result<(), sqlite::Error> {
+        if self.unreproduced_commit.record(mismatch, membership)? {
+            self.verifier.request_pass(UNREPRODUCED_REASON);
+        }
         Ok(())
+    }
+
+    /// Records that a majority of the voters agree with each other against this leader's result of the entry at `index`.
+    pub(crate) fn mark_outvoted(&self, index: u64) {
+        *self.outvoted_index.lock() = Some(index);
+    }
+
+    /// Returns whether this node has been [outvoted](Self::mark_outvoted), and the verification that decides which nodes
+    /// have diverged has not ended yet. Writes that it acknowledged as the leader would probably be lost.
+    pub(crate) fn is_outvoted(&self) -> bool {
+        let mut outvoted_index = self.outvoted_index.lock();
+        outvoted_index.take_if(|index| {
+            let pass = self.verifier.report();
+            pass.pass_index > *index && !pass.wants_range && pass.reads.is_none()
+        });
+        outvoted_index.is_some()
     }
 }
 
@@ -374,6 +402,6 @@ pub(crate) fn describe_hash_kind(kind: HashKind) -> &'static str {
         HashKind::Effect => "the effect hash",
         HashKind::Range | HashKind::Content => "the content hash",
         HashKind::InternalState => "the metadata hash (idempotency keys and loads)",
-        HashKind::IntegrityCheck => "SQLite's integrity check",
+        HashKind::IntegrityCheck | HashKind::FullTextCheck => "SQLite's integrity check",
     }
 }

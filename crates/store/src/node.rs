@@ -26,6 +26,7 @@ pub mod integrity;
 pub mod load;
 mod log_space;
 pub mod membership;
+mod mismatches;
 mod open;
 pub mod proposal_queue;
 mod read_metrics;

@@ -23,6 +23,7 @@ use tokio::time::Instant;
 
 use crate::applier::{Applier, REPLIES_BYTES_MAX, SqliteCommitResult, State};
 use crate::entry::{Entry, EntryOutcome, as_load, as_write, runs_outside_transaction, with_entry_index};
+use crate::hooks::MismatchCause;
 use crate::idempotency::KeyLookup;
 use crate::replica::ReplicaDatabase;
 
@@ -165,9 +166,9 @@ impl Applier {
         self.record_in_crash_guard(entries);
         self.begin_transaction(Finality::Committed)?;
         for (earlier_count, entry) in entries.iter().enumerate() {
-            match self.apply_entry(entry, SavepointPolicy::AsNeeded, RetryState::default())? {
-                EntryOutcome::Applied(reply) | EntryOutcome::Decided(reply, _) => {
-                    self.hashes.record(self.database.writer.state());
+            match self.apply_committed_entry(entry, SavepointPolicy::AsNeeded, RetryState::default())? {
+                EntryOutcome::Applied(reply) | EntryOutcome::Decided(reply, _) | EntryOutcome::Dropped(reply) => {
+                    self.hashes.record_if_due(self.database.writer.state());
                     bytes += reply_bytes(&reply);
                     replies.push(reply);
                 }
@@ -249,8 +250,8 @@ impl Applier {
         self.record_in_crash_guard(slice::from_ref(entry));
         self.begin_transaction(Finality::Committed)?;
         loop {
-            match self.apply_entry(entry, savepoint_policy, retry_state)? {
-                EntryOutcome::Applied(reply) | EntryOutcome::Decided(reply, _) => {
+            match self.apply_committed_entry(entry, savepoint_policy, retry_state)? {
+                EntryOutcome::Applied(reply) | EntryOutcome::Decided(reply, _) | EntryOutcome::Dropped(reply) => {
                     return self.commit_entry(entry, reply);
                 }
                 EntryOutcome::Retry(next, next_state) => {
@@ -265,18 +266,19 @@ impl Applier {
     /// Marks an entry as applied after its transaction failed to commit. The entry has no effect.
     fn apply_as_failed(&mut self, entry: &Entry, error: SqlError) -> Result<WriteReply, Error> {
         self.restart_transaction()?;
+        self.begin_result(entry);
         self.set_applied(entry);
         let reply = match entry.action() {
             // The leader proposes a verdict only if its own commit has succeeded.
             Some(CommandAction::Transaction(transaction)) if entry.verdict().is_some() => {
-                self.status.report_unreproduced(entry.position.index);
-                self.persist_unreproduced()?;
+                self.add_mismatch(entry, MismatchCause::DroppedTransaction);
                 self.database.writer.state_mut().advance_clock(transaction.clock_us);
                 let executed = self.database.writer.make_unreproduced_result();
                 self.database.finish_transaction(entry, transaction, executed)?
             }
             _ => with_entry_index(WriteReply::from(error), entry),
         };
+        self.check_result(entry);
         match self.commit()? {
             SqliteCommitResult::Committed => Ok(reply),
             SqliteCommitResult::Failed(error) => Err(Error::NodeFailure {

@@ -8,9 +8,30 @@ use sqlite::{AttemptOutcome, Error, RetryState, SavepointPolicy};
 
 use crate::applier::{Applier, State};
 use crate::entry::{Entry, EntryBody, EntryOutcome, with_entry_index};
+use crate::hooks::MismatchCause;
 use crate::idempotency::KeyLookup;
 
 impl Applier {
+    /// Applies an entry that Raft has committed within the current transaction, and compares its result with the
+    /// leader's.
+    pub(super) fn apply_committed_entry(
+        &mut self,
+        entry: &Entry,
+        savepoint_policy: SavepointPolicy,
+        retry_state: RetryState,
+    ) -> Result<EntryOutcome, Error> {
+        self.status.report_applying(entry.position.index);
+        self.begin_result(entry);
+        let outcome = self.apply_entry(entry, savepoint_policy, retry_state)?;
+        if matches!(outcome, EntryOutcome::Dropped(_)) {
+            self.add_mismatch(entry, MismatchCause::DroppedTransaction);
+        }
+        if !matches!(outcome, EntryOutcome::Retry(..)) {
+            self.check_result(entry);
+        }
+        Ok(outcome)
+    }
+
     /// Applies one entry within the current transaction.
     pub(super) fn apply_entry(
         &mut self,
@@ -18,9 +39,6 @@ impl Applier {
         savepoint_policy: SavepointPolicy,
         retry_state: RetryState,
     ) -> Result<EntryOutcome, Error> {
-        if matches!(self.state, State::Applying) {
-            self.status.report_applying(entry.position.index);
-        }
         self.set_applied(entry);
         let reply = match &entry.body {
             EntryBody::Blank => {
@@ -35,7 +53,11 @@ impl Applier {
                 WriteReply::default()
             }
             EntryBody::Command(command) => match &command.action {
-                None | Some(CommandAction::Verify(_) | CommandAction::RaiseVersion(_)) => WriteReply::default(),
+                None | Some(CommandAction::RaiseVersion(_)) => WriteReply::default(),
+                Some(CommandAction::Verify(_)) => {
+                    self.hashes.record(self.database.writer.state());
+                    WriteReply::default()
+                }
                 Some(CommandAction::Write(write)) => {
                     return self.apply_write(entry, write, savepoint_policy, retry_state);
                 }
@@ -72,21 +94,7 @@ impl Applier {
         if is_leader {
             return self.database.validate_transaction(entry, transaction, retry_state);
         }
-        let outcome = self
-            .database
-            .follow_verdict(entry, transaction, retry_state, &self.status);
-        self.persist_unreproduced()?;
-        outcome
-    }
-
-    /// Passes a transaction that has just been dropped to the node's recorder.
-    pub(super) fn persist_unreproduced(&self) -> Result<(), Error> {
-        if let Some(recorder) = &self.unreproduced_commits
-            && let Some(index) = self.status.take_unreproduced_index()
-        {
-            recorder.record_unreproduced(index)?;
-        }
-        Ok(())
+        self.database.follow_verdict(entry, transaction, retry_state)
     }
 
     fn apply_write(

@@ -58,9 +58,13 @@ impl Applier {
     /// Applies the final entry of a load in its own transaction, which no other entry shares.
     pub(super) fn apply_load(&mut self, entry: &Entry, load: &LoadEntry) -> Result<WriteReply, Error> {
         self.begin_transaction(Finality::Committed)?;
+        self.begin_result(entry);
         match self.run_load(entry, load)? {
             LoadOutcome::Replaced(reply) => Ok(reply),
-            LoadOutcome::InTransaction(reply) => self.commit_entry(entry, reply),
+            LoadOutcome::InTransaction(reply) => {
+                self.check_result(entry);
+                self.commit_entry(entry, reply)
+            }
         }
     }
 
@@ -196,7 +200,7 @@ impl Applier {
             let previous_index = self.last_executed().map_or(0, |at| at.index);
             self.replace_database(|| generations.switch(pending))?;
             self.changes.publish_reset(&self.database.writer, previous_index);
-            self.hashes.record(self.database.writer.state());
+            self.hashes.record_if_due(self.database.writer.state());
             self.hashes.commit().publish();
             self.loads.remove_file(load.load_id).map_err(Error::into_fatal)?;
             Ok(LoadOutcome::Replaced(reply))

@@ -177,8 +177,10 @@ impl Applier {
         };
         writer.set_memory_limit(committed_limit.min(budget_bytes));
         writer.set_finality(Finality::Tentative);
+        writer.start_row_hash();
         let started_at = Instant::now();
         let reply = self.execute_with_retries(&mut entry);
+        let result = self.finish_result();
         self.status.report_apply_time(started_at);
         let writer = &mut self.database.writer;
         writer.set_finality(Finality::Committed);
@@ -186,7 +188,7 @@ impl Applier {
         let Some(reply) = reply? else {
             return Ok(BatchStep::NeedsEmptyBatch);
         };
-        self.hashes.record(self.database.writer.state());
+        self.hashes.record_if_due(self.database.writer.state());
         let is_last = self.database.writer.needs_own_transaction();
         let State::ExecutingAhead(executed) = &mut self.state else {
             unreachable!("an entry that has succeeded leaves its transaction open")
@@ -195,6 +197,7 @@ impl Applier {
         if let EntryBody::Command(command) = &entry.body {
             executed.command_bytes += command.encoded_len() + command.overhead_bytes();
         }
+        executed.last_result = entry.runs_client_sql().then_some(result);
         executed.entries.push(entry);
         executed.replies.push(reply);
         Ok(if is_last || executed.reply_bytes >= REPLIES_BYTES_MAX {
@@ -204,23 +207,36 @@ impl Applier {
         })
     }
 
-    /// Sets [`Command::has_error`] in the last entry of the open transaction if that entry returned an error. Returns the
-    /// entry's command, which may also have gained a verdict or [`RecordedFailure`]s. The caller must propose it instead
-    /// of the original, so that the commit matches the log.
-    pub fn mark_last_entry_if_failed(&mut self) -> Option<Arc<Command>> {
+    /// Returns the command of the last entry in the open transaction.
+    pub fn last_command(&self) -> Option<&Arc<Command>> {
+        let State::ExecutingAhead(executed) = &self.state else {
+            return None;
+        };
+        match &executed.entries.last()?.body {
+            EntryBody::Command(command) => Some(command),
+            EntryBody::Blank | EntryBody::Membership(_) => None,
+        }
+    }
+
+    /// Adds the hashes of its result and [`Command::has_error`] to the [last command](Self::last_command), and returns
+    /// that command, which may also have gained a verdict or [`RecordedFailure`]s. The caller must propose it instead of
+    /// the original, so that the commit matches the log.
+    ///
+    /// The command is copied unless the caller has dropped its references to it.
+    pub fn complete_last_command(&mut self) -> Option<Arc<Command>> {
         let State::ExecutingAhead(executed) = &mut self.state else {
             return None;
         };
         let entry = executed.entries.last_mut()?;
         let reply = executed.replies.last()?;
-        let EntryBody::Command(command) = &mut entry.body else {
+        let EntryBody::Command(shared) = &mut entry.body else {
             return None;
         };
-        let has_error = reply.error.is_some() || reply.outcomes.iter().any(|outcome| outcome.error().is_some());
-        if has_error {
-            Arc::make_mut(command).has_error = true;
-        }
-        Some(Arc::clone(command))
+        let command = Arc::make_mut(shared);
+        command.has_error = reply.error.is_some() || reply.outcomes.iter().any(|outcome| outcome.error().is_some());
+        command.effect_hash = executed.last_result.map(|result| result.effect_hash);
+        command.row_hash = executed.last_result.and_then(|result| result.row_hash);
+        Some(Arc::clone(shared))
     }
 
     /// Executes `entry`, rolling back and retrying as needed, and returns its reply. Returns `None` if the rollback
@@ -235,7 +251,7 @@ impl Applier {
         let mut attempt = (SavepointPolicy::AsNeeded, RetryState::default());
         loop {
             attempt = match self.apply_entry(entry, attempt.0, attempt.1)? {
-                EntryOutcome::Applied(reply) => return Ok(Some(reply)),
+                EntryOutcome::Applied(reply) | EntryOutcome::Dropped(reply) => return Ok(Some(reply)),
                 EntryOutcome::Decided(reply, verdict) => {
                     if let EntryBody::Command(command) = &mut entry.body {
                         Arc::make_mut(command).verdict = Some(Box::new(verdict));
@@ -255,7 +271,8 @@ impl Applier {
     /// Commits the open transaction, if there is one, and leaves the commit pending.
     ///
     /// Returns false if SQLite has rejected the commit, e.g. because of a virtual table. The transaction has then been
-    /// rolled back, but its entries can still be proposed. Every node finds the responsible entry when it applies them.
+    /// rolled back, but its entries can still be proposed [without their hashes](Command::discard_hashes). Every node
+    /// finds the responsible entry when it applies them.
     ///
     /// # Errors
     ///

@@ -12,6 +12,7 @@ use sqlite::{ContentSnapshot, DatabaseOptions, GenerationStore, QueryCancelToken
 use super::{Applier, ApplierParts, Position, ReplicaDatabase};
 use crate::checkpoint::CheckpointOptions;
 use crate::entry::{Entry, EntryBody};
+use crate::hooks::MismatchList;
 
 mod changes;
 mod checkpoints;
@@ -79,6 +80,16 @@ impl Fixture {
             checkpoints,
             ..ApplierParts::default()
         });
+    }
+
+    /// Restarts the applier, and returns the list to which it adds its mismatches.
+    fn record_mismatches(&mut self) -> Arc<MismatchList> {
+        let mismatches = Arc::new(MismatchList::default());
+        self.reopen_with(|_| ApplierParts {
+            mismatch_recorder: Some(mismatches.clone()),
+            ..ApplierParts::default()
+        });
+        mismatches
     }
 
     fn wal_bytes(&mut self) -> u64 {

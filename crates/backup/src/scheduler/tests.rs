@@ -415,6 +415,19 @@ async fn failed_drill_is_a_problem_until_an_extra_backup_is_stored() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn drill_fails_if_a_full_text_index_is_corrupt() {
+    let fixture = Fixture::start(&format!(r#"{CONTINUOUS} "timestamp": true, "no_compress": true,"#)).await;
+    // Only the index stores the word in lowercase.
+    let schema = "CREATE VIRTUAL TABLE notes USING fts5(body); INSERT INTO notes VALUES('INTACT')";
+    fixture.write_and_archive(schema).await;
+    fixture.back_up().await;
+    assert_eq!(fixture.find_drill_problem().await, None);
+    fixture.corrupt_before_backup(b"intact");
+    let problem = fixture.find_drill_problem().await.unwrap();
+    assert!(problem.contains("'rebuild'"), "{problem}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn corrupt_backup_is_bypassed_only_for_the_same_state() {
     for (fields, has_log) in [(CONTINUOUS, true), (HOURLY, false)] {
         let fixture = Fixture::start(&format!(r#"{fields} "timestamp": true,"#)).await;

@@ -695,7 +695,7 @@ fn divergence_section(health: &DatabaseHealth) -> Value {
         "sqlite_versions": health.sqlite_versions,
         "effect": hash(health.effect),
         "content": hash(health.content),
-        "intact": integrity_check.map(|check| check.hash == INTACT),
+        "intact": integrity_check.map(|check| check.hash == INTACT && health.corruption.is_none()),
         "verification": {
             "running": verification.running.map(describe_progress),
             "error": verification.error.as_deref().unwrap_or_default(),

@@ -3,10 +3,11 @@
 
 use std::path::Path;
 
-use launcher::{Addresses, TestServer};
+use launcher::{Addresses, MISMATCH_MESSAGE, TestServer};
 use serde_json::json;
 
 use crate::support::cluster::TestCluster;
+use crate::support::extension::compile_extension;
 use crate::support::server::{assert_same_content, temp_data_dir};
 
 /// A byte string that occurs exactly once in the database, so that the test can find a page to corrupt.
@@ -132,4 +133,55 @@ async fn stale_index_fails_a_statement_and_can_be_repaired_online() {
     assert_eq!(deleted["results"][0]["rows_affected"], 1);
     node.wait_for(status, |response| response.json()["corruption"] == "")
         .await;
+}
+
+/// The virtual table `late` counts the rows of table `t` during COMMIT. It rejects the commit after an insert of NULL.
+const LATE_EXTENSION_SOURCE: &str = r#"
+#include <sqlite3ext.h>
+SQLITE_EXTENSION_INIT1
+typedef struct { sqlite3_vtab base; sqlite3 *db; int rejects; } Late;
+static int create(sqlite3 *db, void *data, int count, const char *const *args, sqlite3_vtab **out, char **error) {
+  Late *table = sqlite3_malloc(sizeof(Late));
+  if (!table) return SQLITE_NOMEM;
+  *table = (Late){.db = db};
+  *out = &table->base;
+  return sqlite3_declare_vtab(db, "CREATE TABLE x(a)");
+}
+static int destroy(sqlite3_vtab *table) { sqlite3_free(table); return SQLITE_OK; }
+static int begin(sqlite3_vtab *table) { ((Late *)table)->rejects = 0; return SQLITE_OK; }
+static int update(sqlite3_vtab *table, int count, sqlite3_value **values, sqlite3_int64 *rowid) {
+  ((Late *)table)->rejects |= sqlite3_value_type(values[2]) == SQLITE_NULL;
+  *rowid = 1;
+  return SQLITE_OK;
+}
+static int flush(sqlite3_vtab *table) {
+  if (((Late *)table)->rejects) return SQLITE_CONSTRAINT;
+  return sqlite3_exec(((Late *)table)->db, "UPDATE total SET n = (SELECT count(*) FROM t)", 0, 0, 0);
+}
+static int plan(sqlite3_vtab *table, sqlite3_index_info *info) { return SQLITE_ERROR; }
+static sqlite3_module module = {.xCreate = create, .xConnect = create, .xDisconnect = destroy, .xDestroy = destroy,
+  .xBestIndex = plan, .xBegin = begin, .xUpdate = update, .xSync = flush};
+int sqlite3_extension_init(sqlite3 *db, char **error, const sqlite3_api_routines *api) {
+  SQLITE_EXTENSION_INIT2(api);
+  return sqlite3_create_module(db, "late", &module, 0);
+}"#;
+
+#[tokio::test]
+async fn virtual_table_that_writes_or_fails_during_the_commit_causes_no_mismatch() {
+    let libraries = tempfile::tempdir().unwrap();
+    let library = compile_extension(libraries.path(), "late", LATE_EXTENSION_SOURCE);
+    let cluster = TestCluster::form_with(&["-extensions-path", library.to_str().unwrap()]).await;
+    let node = &cluster.nodes[0];
+    let schema = r#"["CREATE TABLE t(a); CREATE TABLE total AS SELECT 0 AS n", "CREATE VIRTUAL TABLE v USING late"]"#;
+    node.post_text("/db/execute", schema).await;
+    for (value, is_rejected) in [("1", false), ("NULL", true), ("2", false)] {
+        let write = format!(r#"["INSERT INTO t VALUES({value}); INSERT INTO v VALUES({value})"]"#);
+        let response = node.post_text("/db/execute", &write).await;
+        assert_eq!(response.contains("error"), is_rejected, "{response}");
+    }
+    for node in &cluster.nodes {
+        let total = node.get("/db/query?level=linearizable&q=SELECT+n+FROM+total").await;
+        assert_eq!(total.json()["results"][0]["values"], json!([[2]]));
+        assert!(!node.log().contains(MISMATCH_MESSAGE));
+    }
 }

@@ -15,8 +15,26 @@ use crate::error;
 use crate::ffi::statement::SqlError;
 use crate::fts5_layout::LayoutTable;
 use crate::identifier::quote_identifier;
+use crate::integrity::FULL_TEXT_REPAIR_HINT;
 
 const CORRUPT_INDEX_HASH: u64 = 0;
+
+/// The result of checking and hashing FTS5 indexes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HashedPostings {
+    /// The combined hash of the indexes.
+    pub hash: u64,
+    /// The tables whose indexes are corrupt.
+    pub corrupt_tables: Vec<String>,
+}
+
+impl HashedPostings {
+    /// Describes the corruption and its repair, or returns `None` if all indexes are intact.
+    pub fn describe_corruption(&self) -> Option<String> {
+        let tables = self.corrupt_tables.join(", ");
+        (!tables.is_empty()).then(|| format!("the FTS5 index of {tables} is corrupt; {FULL_TEXT_REPAIR_HINT}"))
+    }
+}
 
 impl ContentSnapshot {
     /// Hashes the part of a layout table that is the same on every replica.
@@ -34,8 +52,8 @@ impl ContentSnapshot {
         self.for_each_row(&sql, None, |cells| row_hasher.add_row(b'R', cells))
     }
 
-    /// Returns the combined hash of the indexes of the FTS5 `tables`, or `None` if there are no tables.
-    pub(super) fn hash_fts5_indexes(&self, tables: &[String]) -> Result<Option<u64>, SqlError> {
+    /// Checks and hashes the indexes of the FTS5 `tables`, or returns `None` if there are no tables.
+    pub(super) fn hash_fts5_indexes(&self, tables: &[String]) -> Result<Option<HashedPostings>, SqlError> {
         if tables.is_empty() {
             return Ok(None);
         }
@@ -45,16 +63,19 @@ impl ContentSnapshot {
         let created = tables.iter().try_for_each(|table| self.create_postings_table(table));
         self.for_each_row("PRAGMA query_only=ON", None, |_| {}).and(created)?;
         let mut row_hasher = RowHasher::default();
+        let mut corrupt_tables = Vec::new();
         for table in tables {
             let hash = match self.hash_fts5_index(table) {
-                Err(error) if error::is_corruption_code(error.code) || error::is_caused_by_sql(error.code) => {
-                    CORRUPT_INDEX_HASH
-                }
+                Err(error) if error::is_corruption_code(error.code) || error::is_caused_by_sql(error.code) => None,
                 result => result?,
             };
-            row_hasher.add_number(hash);
+            if hash.is_none() {
+                corrupt_tables.push(table.clone());
+            }
+            row_hasher.add_number(hash.unwrap_or(CORRUPT_INDEX_HASH));
         }
-        Ok(Some(row_hasher.hasher.digest()))
+        let hash = row_hasher.hasher.digest();
+        Ok(Some(HashedPostings { hash, corrupt_tables }))
     }
 
     fn create_postings_table(&self, table: &str) -> Result<(), SqlError> {
@@ -66,7 +87,8 @@ impl ContentSnapshot {
         self.for_each_row(&sql, None, |_| {})
     }
 
-    fn hash_fts5_index(&self, table: &str) -> Result<u64, SqlError> {
+    /// Returns `None` if the index fails its integrity check.
+    fn hash_fts5_index(&self, table: &str) -> Result<Option<u64>, SqlError> {
         let mut is_corrupt = false;
         let check = format!("PRAGMA main.integrity_check({})", quote_identifier(table));
         match self.for_each_row(&check, None, |cells| is_corrupt |= cells != [CellRef::Text(b"ok")]) {
@@ -75,13 +97,13 @@ impl ContentSnapshot {
             result => result?,
         }
         if is_corrupt {
-            return Ok(CORRUPT_INDEX_HASH);
+            return Ok(None);
         }
         // The scan is in index order. ORDER BY would sort all postings again, in temporary files.
         let sql = format!("SELECT term, doc, col, offset FROM {}", name_postings_table(table));
         let mut row_hasher = RowHasher::default();
         self.for_each_row(&sql, None, |cells| row_hasher.add_row(b'F', cells))?;
-        Ok(row_hasher.hasher.digest())
+        Ok(Some(row_hasher.hasher.digest()))
     }
 }
 

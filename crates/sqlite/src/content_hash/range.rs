@@ -19,6 +19,7 @@ use protocol::entry::RangeStart;
 use protocol::rows::CellRef;
 use rusqlite::ffi;
 
+use super::fts5::HashedPostings;
 use super::{ContentSnapshot, HASH_FORMAT_VERSION, KeyColumn, RowHasher, RowOrderKey, Table};
 use crate::error::Error;
 use crate::ffi::statement::{SqlError, StepStatus, to_sql_error};
@@ -139,8 +140,12 @@ impl ContentSnapshot {
     ///
     /// # Errors
     ///
-    /// The errors of [`Self::hash_range`]. A corrupt index is not an error, but has a fixed hash.
-    pub fn hash_postings(&self, range: &HashedRange, progress: &Arc<ScanProgress>) -> Result<Option<u64>, Error> {
+    /// The errors of [`Self::hash_range`]. A corrupt index is not an error, but is part of the result.
+    pub fn hash_postings(
+        &self,
+        range: &HashedRange,
+        progress: &Arc<ScanProgress>,
+    ) -> Result<Option<HashedPostings>, Error> {
         self.run_hash_scan(progress, || self.hash_fts5_indexes(&range.fts5_tables))
     }
 

@@ -75,7 +75,7 @@ impl Fixture {
         let range = snapshot.hash_range(None, u64::MAX, &progress).unwrap();
         VerificationResult {
             content_hash: range.hash,
-            postings_hash: snapshot.hash_postings(&range, &progress).unwrap(),
+            postings: snapshot.hash_postings(&range, &progress).unwrap(),
             system_tables_hash: snapshot.hash_system_tables(&progress).unwrap(),
             integrity: snapshot.check_range(&range, &progress).unwrap(),
         }
@@ -85,7 +85,7 @@ impl Fixture {
 #[derive(Debug, PartialEq)]
 struct VerificationResult {
     content_hash: u64,
-    postings_hash: Option<u64>,
+    postings: Option<crate::HashedPostings>,
     system_tables_hash: u64,
     integrity: IntegrityStatus,
 }

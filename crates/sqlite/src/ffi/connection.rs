@@ -11,6 +11,7 @@
 #![allow(unsafe_code)]
 
 use std::cmp::Ordering;
+use std::collections::BTreeSet;
 use std::ffi::{CStr, CString, c_char, c_int, c_void};
 use std::mem::MaybeUninit;
 use std::ops::Range;
@@ -180,6 +181,29 @@ pub(crate) fn swap_rowid_kind(connection: &Connection, kind: RowidKind) -> Rowid
         2 => RowidKind::Visible,
         3 => RowidKind::Hidden,
         _ => RowidKind::Unchanged,
+    }
+}
+
+/// Returns one line for each table, view and index in the schema that `connection` has loaded, with the estimates that
+/// the query planner uses. The format is only meant for comparing connections in tests.
+pub fn describe_estimates(connection: &Connection) -> BTreeSet<String> {
+    unsafe extern "C" {
+        fn quorlite_describe_estimates(db: *mut ffi::sqlite3) -> *mut c_char;
+    }
+    // SAFETY: the handle is alive, and only this thread uses it. The result is null or a NUL-terminated string, which is
+    // freed after it has been copied.
+    unsafe {
+        let text = quorlite_describe_estimates(connection.handle());
+        if text.is_null() {
+            return BTreeSet::new();
+        }
+        let lines = CStr::from_ptr(text)
+            .to_string_lossy()
+            .lines()
+            .map(str::to_owned)
+            .collect();
+        ffi::sqlite3_free(text.cast());
+        lines
     }
 }
 

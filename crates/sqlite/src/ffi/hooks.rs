@@ -1,4 +1,4 @@
-//! SQLite's commit, update and preupdate hooks, which report commits and row changes on a write connection.
+//! SQLite's hooks, which report commits, row changes and savepoints on a write connection.
 
 use std::ffi::{CStr, c_char, c_int, c_void};
 use std::sync::Arc;
@@ -12,6 +12,7 @@ use rusqlite::{Connection, ffi};
 use crate::callback_state::CallbackState;
 use crate::ffi::connection::has_autoincrement;
 use crate::row_changes::{RowChanges, is_captured_table};
+use crate::row_hash::{RowDigest, RowHash};
 
 /// Installs the update hook. It reports the following to `context`: writes that use the largest possible rowid, and the
 /// rows modified in a table that is being dropped.
@@ -53,16 +54,39 @@ unsafe extern "C" fn on_update(
     }
 }
 
-/// Installs the preupdate hook if `context` captures changes, and removes it otherwise.
-pub(crate) fn install_preupdate_hook(connection: &Connection, context: &CallbackState) {
-    let hook = context
-        .row_changes
-        .is_enabled()
-        .then_some(on_preupdate as PreupdateHook);
+// `row-hooks.patch` adds these functions.
+unsafe extern "C" {
+    fn quorlite_savepoint_hook(db: *mut ffi::sqlite3, hook: SavepointHook, data: *mut c_void);
+    fn quorlite_allow_truncation(db: *mut ffi::sqlite3, is_allowed: c_int);
+}
+
+type SavepointHook = unsafe extern "C" fn(*mut c_void, c_int, c_int);
+
+/// Installs the hooks that report row changes and their rollbacks to `context`. Must be called again after capture has
+/// been turned on or off, because SQLite may truncate a table without reporting its rows only while capture is off.
+pub(crate) fn install_row_hooks(connection: &Connection, context: &CallbackState) {
     let data = ptr::from_ref(context).cast_mut().cast::<c_void>();
     // SAFETY: the handle is alive. The context outlives the connection, because the connection's SQL functions hold
     // references to the context.
-    unsafe { ffi::sqlite3_preupdate_hook(connection.handle(), hook, data) };
+    unsafe {
+        let db = connection.handle();
+        ffi::sqlite3_preupdate_hook(db, Some(on_preupdate), data);
+        quorlite_savepoint_hook(db, on_savepoint, data);
+        quorlite_allow_truncation(db, c_int::from(!context.row_changes.is_enabled()));
+    }
+}
+
+unsafe extern "C" fn on_savepoint(data: *mut c_void, is_rollback: c_int, depth: c_int) {
+    // SAFETY: `data` is the context that `install_row_hooks` was given.
+    let context = unsafe { &*data.cast::<CallbackState>() };
+    let Ok(depth) = usize::try_from(depth) else { return };
+    if is_rollback == 0 {
+        context.row_hash.lock().open_savepoint(depth);
+        context.row_changes.open_savepoint(depth);
+    } else {
+        context.row_hash.lock().roll_back_to(depth);
+        context.row_changes.roll_back_to(depth);
+    }
 }
 
 /// Calls `commit`, which runs COMMIT on `connection`. SQLite calls `hook` after the virtual tables have made their
@@ -89,10 +113,6 @@ pub(crate) fn with_commit_hook<H: FnOnce(), T>(connection: &Connection, hook: H,
     commit()
 }
 
-/// Signature of a preupdate hook.
-type PreupdateHook =
-    unsafe extern "C" fn(*mut c_void, *mut ffi::sqlite3, c_int, *const c_char, *const c_char, i64, i64);
-
 /// Signature of `sqlite3_preupdate_old` and `sqlite3_preupdate_new`.
 type PreupdateAccessor = unsafe extern "C" fn(*mut ffi::sqlite3, c_int, *mut *mut ffi::sqlite3_value) -> c_int;
 
@@ -105,21 +125,59 @@ unsafe extern "C" fn on_preupdate(
     old_row_id: i64,
     new_row_id: i64,
 ) {
-    // SAFETY: `data` is the context passed to `install_preupdate_hook`, the preupdate calls are valid inside this hook,
-    // and both names are NUL-terminated.
+    // SAFETY: `data` is the context passed to `install_row_hooks`, the preupdate calls are valid inside this hook, and
+    // both names are NUL-terminated.
     unsafe {
         let context = &*data.cast::<CallbackState>();
-        // Two kinds of row change are not captured. With foreign keys enabled, DROP TABLE first deletes the table's
-        // rows, but the statement must be captured only as a schema change. In-place BLOB writes, which sqlite-vec
-        // uses in its shadow tables, are skipped because SQLite reports them as a DELETE.
-        let is_captured = context.row_changes.is_enabled()
+        let table = CStr::from_ptr(table).to_bytes();
+        // Two kinds of row change are ignored. With foreign keys enabled, DROP TABLE first deletes the table's rows, but
+        // the statement must be captured only as a schema change. In-place BLOB writes, which sqlite-vec uses in its
+        // shadow tables, are skipped because SQLite reports them as a DELETE.
+        let is_relevant = is_captured_table(table)
             && !context.dropped_table.is_counting()
             && CStr::from_ptr(database) == c"main"
             && ffi::sqlite3_preupdate_blobwrite(db) < 0;
-        let table = CStr::from_ptr(table).to_bytes();
-        if is_captured && is_captured_table(table) {
+        if !is_relevant {
+            return;
+        }
+        // Hash the row first, because capture converts its text to UTF-8.
+        let mut row_hash = context.row_hash.lock();
+        if row_hash.covers(table) {
+            hash_row(db, &mut row_hash, operation, table, old_row_id, new_row_id);
+        }
+        if context.row_changes.is_enabled() {
             capture_row(db, &context.row_changes, operation, table, old_row_id, new_row_id);
         }
+    }
+}
+
+/// Adds the current row change to `row_hash`.
+///
+/// # Safety
+///
+/// Must be called inside a preupdate hook of `db`, with the hook's operation and rowids.
+unsafe fn hash_row(
+    db: *mut ffi::sqlite3,
+    row_hash: &mut RowHash,
+    operation: c_int,
+    table: &[u8],
+    old_row_id: i64,
+    new_row_id: i64,
+) {
+    let hash_version = |row_id, values: PreupdateAccessor| {
+        let mut digest = RowDigest::new(table, row_id);
+        // SAFETY: guaranteed by the caller. The accessors below are valid for their operations.
+        unsafe { for_each_cell(db, values, borrow_stored_value, |cell| digest = digest.add_value(cell)) };
+        digest
+    };
+    // SQLite reports the rowid 0 for a WITHOUT ROWID table, where only the values identify a row.
+    if operation == ffi::SQLITE_DELETE && old_row_id != 0 {
+        row_hash.remove_row(RowDigest::new(table, old_row_id));
+    } else if operation != ffi::SQLITE_INSERT {
+        row_hash.remove_row(hash_version(old_row_id, ffi::sqlite3_preupdate_old));
+    }
+    if operation != ffi::SQLITE_DELETE {
+        row_hash.add_row(hash_version(new_row_id, ffi::sqlite3_preupdate_new));
     }
 }
 
@@ -178,21 +236,37 @@ unsafe fn row_cells<'hook>(
     values: PreupdateAccessor,
     borrow: unsafe fn(*mut ffi::sqlite3_value) -> CellRef<'hook>,
 ) -> Vec<CellRef<'hook>> {
+    // SAFETY: guaranteed by the caller.
+    unsafe {
+        let mut cells = Vec::with_capacity(usize::try_from(ffi::sqlite3_preupdate_count(db)).unwrap_or(0));
+        for_each_cell(db, values, borrow, |cell| cells.push(cell));
+        cells
+    }
+}
+
+/// Calls `on_cell` with each stored value of the row being changed.
+///
+/// # Safety
+///
+/// See [`row_cells`].
+unsafe fn for_each_cell<'hook>(
+    db: *mut ffi::sqlite3,
+    values: PreupdateAccessor,
+    borrow: unsafe fn(*mut ffi::sqlite3_value) -> CellRef<'hook>,
+    mut on_cell: impl FnMut(CellRef<'hook>),
+) {
     // SAFETY: guaranteed by the caller. SQLite keeps a separate value for each column until the hook returns
     // (sqlite.org/c3ref/preupdate_blobwrite.html).
     unsafe {
-        let count = ffi::sqlite3_preupdate_count(db);
-        let mut cells = Vec::with_capacity(usize::try_from(count).unwrap_or(0));
-        for column in 0..count {
+        for column in 0..ffi::sqlite3_preupdate_count(db) {
             let mut value = ptr::null_mut();
             match values(db, column, &raw mut value) {
                 // `SQLITE_RANGE` indicates a virtual generated column, which has no stored value.
                 ffi::SQLITE_RANGE => {}
-                ffi::SQLITE_OK if !value.is_null() => cells.push(borrow(value)),
-                _ => cells.push(CellRef::Null),
+                ffi::SQLITE_OK if !value.is_null() => on_cell(borrow(value)),
+                _ => on_cell(CellRef::Null),
             }
         }
-        cells
     }
 }
 
@@ -232,26 +306,21 @@ unsafe extern "C" fn on_missing_collation(data: *mut c_void, _: *mut ffi::sqlite
     context.has_missed_collation.store(true, Relaxed);
 }
 
-// rusqlite's bindings omit the UTF-16 functions.
-unsafe extern "C" {
-    fn sqlite3_value_bytes16(value: *mut ffi::sqlite3_value) -> c_int;
-}
-
-/// Like [`borrow_value`], but does not convert UTF-16 text to UTF-8, which cannot represent every stored string.
+/// Like [`borrow_value`], but neither copies text nor converts it from UTF-16 to UTF-8, which cannot represent every
+/// stored string.
 ///
 /// # Safety
 ///
 /// See [`borrow_value`].
 unsafe fn borrow_stored_value<'v>(value: *mut ffi::sqlite3_value) -> CellRef<'v> {
-    // SAFETY: guaranteed by the caller. For UTF-16 text, `sqlite3_value_blob` and `sqlite3_value_bytes16` return the
-    // existing buffer and its length, whatever the byte order.
+    // SAFETY: guaranteed by the caller. For text, `sqlite3_value_blob` returns the existing buffer, and
+    // `sqlite3_value_bytes` then returns the length of that buffer, whatever the encoding.
     unsafe {
-        if ffi::sqlite3_value_type(value) != ffi::SQLITE_TEXT || ffi::sqlite3_value_encoding(value) == ffi::SQLITE_UTF8
-        {
+        if ffi::sqlite3_value_type(value) != ffi::SQLITE_TEXT {
             return borrow_value(value);
         }
         let start = ffi::sqlite3_value_blob(value).cast::<u8>();
-        CellRef::Text(match usize::try_from(sqlite3_value_bytes16(value)) {
+        CellRef::Text(match usize::try_from(ffi::sqlite3_value_bytes(value)) {
             Ok(length) if !start.is_null() => slice::from_raw_parts(start, length),
             _ => &[],
         })

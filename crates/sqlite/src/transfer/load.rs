@@ -36,7 +36,7 @@ use crate::ffi::connection;
 use crate::fts5_layout;
 use crate::generations::PendingGeneration;
 use crate::identifier::quote_identifier;
-use crate::integrity::{self, CheckDepth, STEPS_PER_PROGRESS_CALLBACK};
+use crate::integrity::{self, CheckDepth, FULL_TEXT_REPAIR_HINT, STEPS_PER_PROGRESS_CALLBACK};
 use crate::open::{self, DatabaseOptions};
 use crate::system_tables::{self, ReplicaState};
 use crate::transfer::stream::{FORMAT_VERSIONS_OFFSET, JournalMode};
@@ -201,7 +201,7 @@ pub fn validate(
     path: &Path,
     options: &DatabaseOptions,
     mut should_continue: impl FnMut() -> bool + Send + 'static,
-) -> Result<(), Error> {
+) -> Result<ValidatedFile, Error> {
     check_header(path)?;
     set_journal_mode(path, JournalMode::Rollback)?;
     let mut connection = open_for_validation(path, options)?;
@@ -217,11 +217,18 @@ pub fn validate(
     })
 }
 
+/// What [`validate`] has found in a file that can be loaded.
+#[derive(Debug)]
+pub struct ValidatedFile {
+    /// Describes a corrupt FTS5 index and its repair. Such a file is loaded anyway, because SQL can repair the index.
+    pub full_text_corruption: Option<String>,
+}
+
 /// Names the checks of [`validate`] in the error message if they run out of memory.
 const CHECK_SCAN_NAME: &str = "checking the file";
 
 /// Runs the checks of [`validate`] that read the file's pages.
-fn check_content(connection: &Connection) -> Result<(), Error> {
+fn check_content(connection: &Connection) -> Result<ValidatedFile, Error> {
     let checked = integrity::check_integrity(connection, CheckDepth::Indexes, 1).map_err(|error| {
         match error.sqlite_error_code() {
             Some(ErrorCode::DatabaseCorrupt) => {
@@ -240,12 +247,15 @@ fn check_content(connection: &Connection) -> Result<(), Error> {
         };
         return Err(Error::InvalidDatabase(format!("{problem}; {hint}")));
     }
+    let mut full_text_corruption = None;
     for problem in checked.virtual_table_problems {
         tracing::warn!(
             problem,
-            "a virtual table in the loaded database is inconsistent; to repair a full-text index, run INSERT INTO \
-             t(t) VALUES('rebuild'), where t is the name of the table"
+            "a virtual table in the loaded database is inconsistent; {FULL_TEXT_REPAIR_HINT}"
         );
+        if integrity::is_fts5_corruption(&problem) {
+            full_text_corruption = Some(format!("{problem}; {FULL_TEXT_REPAIR_HINT}"));
+        }
     }
     check_schema_rows(connection)?;
     if checked.skip_reason.is_some()
@@ -283,7 +293,7 @@ fn check_content(connection: &Connection) -> Result<(), Error> {
             )));
         }
     }
-    Ok(())
+    Ok(ValidatedFile { full_text_corruption })
 }
 
 /// Rejects the rows of `sqlite_schema` that pass SQLite's integrity check but would stop a replica.

@@ -1,5 +1,6 @@
 //! Captures what SQLite's preupdate hook does not report: schema changes, column names, and the rows of a table that
-//! `CREATE TABLE … AS` creates. They are added to the buffer in [`crate::row_changes`].
+//! `CREATE TABLE … AS` creates. They are added to the buffer in [`crate::row_changes`], and the rows also to the
+//! [row hash](crate::row_hash).
 
 use protocol::changes::{ChangeKind, ChangeRef};
 use protocol::rows::CellRef;
@@ -7,6 +8,7 @@ use protocol::rows::CellRef;
 use crate::error::Error;
 use crate::fts5_layout::Fts5Tables;
 use crate::row_changes::is_captured_table;
+use crate::row_hash::RowDigest;
 use crate::write::context::StatementFlags;
 use crate::write::engine::{Engine, TableDefinitions};
 use crate::write::execute::StatementProperties;
@@ -69,7 +71,7 @@ impl Engine<'_> {
     /// it precedes any rows that it writes, e.g. to the shadow tables of a new virtual table.
     ///
     /// Returns the saved state if the statement's effect on the schema must be inspected afterward, because the
-    /// statement is captured or is an ALTER TABLE. Returns `None` otherwise.
+    /// statement is captured, creates rows that are hashed, or is an ALTER TABLE. Returns `None` otherwise.
     pub(super) fn begin_schema_change(
         &self,
         info: StatementProperties,
@@ -77,18 +79,20 @@ impl Engine<'_> {
     ) -> Result<Option<SchemaChange>, Error> {
         let row_changes = &self.context.callbacks.row_changes;
         let flags = info.flags;
+        if !flags.has(StatementFlags::SCHEMA) || info.is_explain {
+            return Ok(None);
+        }
         let is_captured = row_changes.is_enabled() && !flags.has(StatementFlags::TEMP);
-        if !flags.has(StatementFlags::SCHEMA)
-            || info.is_explain
-            || !(is_captured || flags.has(StatementFlags::ALTER_TABLE))
-        {
+        let is_create_table_as = !flags.has(StatementFlags::TEMP) && is_create_table_as(sql);
+        let is_hashed = is_create_table_as && self.context.callbacks.row_hash.lock().is_started();
+        if !is_captured && !is_hashed && !flags.has(StatementFlags::ALTER_TABLE) {
             return Ok(None);
         }
         let mut change = SchemaChange {
             flags,
             tables_before: TableDefinitions::new(),
             is_captured,
-            is_create_table_as: is_create_table_as(sql),
+            is_create_table_as,
             spool_bytes: row_changes.buffered_bytes(),
         };
         change.tables_before = change.read_tables(self)?;
@@ -105,6 +109,10 @@ impl Engine<'_> {
 
     /// Records how a successful statement affected each table. `tables` contains the definitions after the statement.
     pub(super) fn capture_schema_change(&self, change: &SchemaChange, tables: &TableDefinitions) -> Result<(), Error> {
+        if change.is_create_table_as {
+            let mut new_tables = change.new_tables(tables);
+            return new_tables.try_for_each(|(table, definition)| self.record_new_table(table, definition));
+        }
         if !change.is_captured {
             return Ok(());
         }
@@ -130,11 +138,9 @@ impl Engine<'_> {
                 mark(table, ChangeKind::Redefined);
             }
         }
-        for (table, definition) in change.new_tables(tables) {
-            if change.flags.has(StatementFlags::ALTER_TABLE) {
+        if change.flags.has(StatementFlags::ALTER_TABLE) {
+            for (table, _) in change.new_tables(tables) {
                 mark(table, ChangeKind::Renamed);
-            } else if change.is_create_table_as {
-                self.capture_new_table(table, definition)?;
             }
         }
         Ok(())
@@ -144,7 +150,7 @@ impl Engine<'_> {
     ///
     /// The rows are read from the new table, because the preupdate hook does not report them. Recording only the SQL
     /// would not be enough: a change feed consumer that reran the query could get different rows.
-    fn capture_new_table(&self, table: &str, definition: &str) -> Result<(), Error> {
+    fn record_new_table(&self, table: &str, definition: &str) -> Result<(), Error> {
         let row_changes = &self.context.callbacks.row_changes;
         row_changes.add_schema_change(definition);
         let rows = format!("SELECT * FROM main.\"{}\"", table.replace('"', "\"\""));
@@ -154,6 +160,12 @@ impl Engine<'_> {
         self.run_internal_operation("read the table created by CREATE TABLE AS", |cached_connection| {
             cached_connection.for_each_row(&rows, &[], |row| {
                 new_row_id += 1;
+                let digest = RowDigest::new(table.as_bytes(), new_row_id);
+                let digest = row.iter().fold(digest, |digest, value| digest.add_value(*value));
+                self.context.callbacks.row_hash.lock().add_row(digest);
+                if !row_changes.is_enabled() {
+                    return;
+                }
                 let change = ChangeRef {
                     kind: ChangeKind::Insert,
                     new_row_id,

@@ -14,10 +14,11 @@ use sql_syntax::Setting;
 use crate::allowlist::AllowedOn;
 use crate::callback_state::CallbackState;
 use crate::disk::ReadDiskBudget;
-use crate::fts5_layout::Fts5Tables;
+use crate::fts5_layout::{Fts5Tables, find_module_name};
 use crate::interrupt::Interrupt;
 use crate::open::DatabaseOptions;
 use crate::opened_tables::TableNames;
+use crate::row_hash::is_unhashed_shadow_table;
 use crate::statistics::recorder::StatementRecorder;
 use crate::write::schema_summary::SchemaSummary;
 
@@ -83,6 +84,21 @@ impl VirtualTables {
     pub(super) fn may_be_shadow_table(&self, table: &str) -> bool {
         let mut prefixes = table.match_indices('_').map(|(end, _)| &table[..end]);
         prefixes.any(|name| self.definitions.contains_key(name))
+    }
+
+    /// Returns the names of the tables that the row hash leaves out.
+    pub(super) fn list_unhashed_tables(&self) -> BTreeSet<Vec<u8>> {
+        let is_unhashed = |table: &str| {
+            table.match_indices('_').any(|(end, _)| {
+                let definition = self.definitions.get(&table[..end]);
+                definition.is_some_and(|sql| is_unhashed_shadow_table(find_module_name(sql), &table[end + 1..]))
+            })
+        };
+        let candidates = self.shadow_candidates.iter();
+        candidates
+            .filter(|table| is_unhashed(&table.to_ascii_lowercase()))
+            .map(|table| table.clone().into_bytes())
+            .collect()
     }
 
     /// Returns whether `other` has the same virtual tables and shadow table candidates. If so, its shadow tables are

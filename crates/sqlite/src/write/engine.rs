@@ -505,6 +505,7 @@ impl<'a> Engine<'a> {
                 })
             })?;
         }
+        self.context.callbacks.row_hash.lock().unhashed_tables = found.list_unhashed_tables();
         *self.context.virtual_tables.lock() = found;
         Ok(())
     }

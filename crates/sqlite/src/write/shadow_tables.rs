@@ -10,6 +10,7 @@ use rusqlite::Connection;
 
 use crate::error::Error;
 use crate::ffi::statement::SqlError;
+use crate::fts5_layout::find_module_name;
 use crate::identifier::quote_identifier;
 use crate::open::{self, DatabaseOptions};
 use crate::write::context::StatementFlags;
@@ -53,8 +54,7 @@ impl Engine<'_> {
 /// Returns the shadow tables of the virtual table `name`, or `None` if they are unknown, e.g. because the table needs an
 /// extension that has not been enabled yet.
 fn list_required_tables(name: &str, definition: &str, options: &DatabaseOptions) -> Result<Option<Vec<String>>, Error> {
-    let mut words = sql_syntax::tokenize(definition).skip_while(|word| !word.eq_ignore_ascii_case("USING"));
-    let module = sql_syntax::unquoted(words.nth(1).unwrap_or_default()).to_ascii_lowercase();
+    let module = find_module_name(definition).to_ascii_lowercase();
     // Such a table would work only on a connection that has already used the function.
     if is_lazy_module(&module) {
         return Err(unusable_table_error(

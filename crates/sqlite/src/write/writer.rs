@@ -23,6 +23,7 @@
 //! * The log position that is reported as durable is read before the fsync starts, so the fsync always covers that
 //!   position.
 
+use std::collections::BTreeSet;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -44,7 +45,7 @@ use crate::ffi::connection;
 use crate::ffi::database_lock::DatabaseLock;
 use crate::ffi::head::{CheckpointGauge, Commit, Head, WalPosition};
 use crate::ffi::statement::{CachedConnection, SqlError, StepStatus, to_sql_error};
-use crate::ffi::{functions, hooks, savepoints, vfs};
+use crate::ffi::{functions, hooks, vfs};
 use crate::integrity::{self, CheckDepth};
 use crate::interrupt::{Interrupt, STEPS_PER_POLL};
 use crate::limits::SqlLimits;
@@ -281,8 +282,7 @@ impl DatabaseWriter {
 
     /// Enables or disables change capture for subsequent entries. Must be called between transactions.
     ///
-    /// Clears the statement cache, because SQLite compiles some statements differently when a preupdate hook is
-    /// installed.
+    /// Clears the statement cache, because SQLite compiles some statements differently while changes are captured.
     pub fn set_change_capture(&mut self, is_on: bool) {
         debug_assert!(
             self.engine().is_rolled_back(),
@@ -294,7 +294,7 @@ impl DatabaseWriter {
         }
         row_changes.set_enabled(is_on, self.path.parent().unwrap_or(Path::new("")));
         self.cached_connection.clear_cache();
-        hooks::install_preupdate_hook(self.cached_connection.connection(), &self.context.callbacks);
+        hooks::install_row_hooks(self.cached_connection.connection(), &self.context.callbacks);
     }
 
     /// Returns whether row changes are captured.
@@ -319,6 +319,28 @@ impl DatabaseWriter {
         }
     }
 
+    /// Starts the row hash of an entry, which summarizes the rows that the entry changes. A rollback restarts it.
+    ///
+    /// Does nothing while an undo records the changes, because a `DELETE` that has truncated its table on the leader then
+    /// deletes row by row.
+    pub fn start_row_hash(&mut self) {
+        let callbacks = &self.context.callbacks;
+        if !callbacks.row_changes.is_recording() {
+            callbacks.row_hash.lock().start();
+        }
+    }
+
+    /// Returns the row hash of the entry that has just run, or `None` if it was not [started](Self::start_row_hash). See
+    /// docs/internals/formats.md#row-hash.
+    pub fn finish_row_hash(&mut self) -> Option<u64> {
+        self.context.callbacks.row_hash.lock().finish()
+    }
+
+    /// Returns the [estimates](connection::describe_estimates) of the write connection.
+    pub fn describe_estimates(&self) -> BTreeSet<String> {
+        connection::describe_estimates(self.cached_connection.connection())
+    }
+
     /// Begins a transaction, after discarding any TEMP tables of the previous transaction.
     pub fn begin(&mut self) -> Result<(), Error> {
         disk::clear_failure();
@@ -336,11 +358,7 @@ impl DatabaseWriter {
         self.context.has_enforced_foreign_keys.store(false, Relaxed);
         // Restoring the settings after the previous entry may have failed because the disk was full.
         self.restore_settings()?;
-        engine.run_internal("BEGIN IMMEDIATE")?;
-        if self.captures_changes() {
-            engine.run_internal(savepoints::JOIN_TRANSACTION_SQL)?;
-        }
-        Ok(())
+        engine.run_internal("BEGIN IMMEDIATE")
     }
 
     /// Sets the maximum memory that each subsequent write may use, in bytes.
@@ -690,6 +708,7 @@ impl DatabaseWriter {
     /// Rolls back the open transaction, or else marks the connection for replacement.
     fn end_transaction(&mut self) -> Result<(), Error> {
         self.context.callbacks.row_changes.clear();
+        self.context.callbacks.row_hash.lock().roll_back();
         // A failure may have interrupted a direct change of `sqlite_schema`.
         self.engine().set_schema_writable(false)?;
         self.needs_reopen |= !self.engine().try_rollback()?;
@@ -1028,7 +1047,7 @@ fn open_write_connection(
         open::set_pragma(&connection, "journal_size_limit", &bytes.to_string())?;
     }
     install_callbacks(&mut connection, options, context)?;
-    hooks::install_preupdate_hook(&connection, &context.callbacks);
+    hooks::install_row_hooks(&connection, &context.callbacks);
     context.set_settings(EnabledSettings::default().with(Setting::ForeignKeys, options.foreign_keys));
     Ok(CachedConnection::new(connection, CACHED_STATEMENTS_MAX))
 }
@@ -1047,7 +1066,6 @@ pub(crate) fn install_callbacks(
     functions::install_build_functions(connection, &context.callbacks)
         .map_err(|error| disk::take_exhaustion_error_or("register the SQL functions", error))?;
     hooks::install_update_hook(connection, &context.callbacks);
-    savepoints::install(connection, &context.callbacks)?;
     allowlist::remove_forbidden_modules(connection, context.mode().role());
     let shared = Arc::clone(context);
     connection

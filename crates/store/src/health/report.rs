@@ -7,8 +7,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use apply::state_hash::{HashKind, INTACT, StateHash};
+use apply::state_hash::{HashKind, INTACT, NO_CORRUPT_INDEX, StateHash};
 use prost::Message;
+use protocol::Position;
 use protocol::entry::ExtensionSet;
 use protocol::version::ClusterVersion;
 use tokio::time::Instant;
@@ -36,6 +37,9 @@ pub(crate) struct HealthReport {
     /// True if the node requests that all nodes verify their databases, e.g. because it has read corrupt pages.
     #[prost(bool, tag = "3")]
     pub is_suspect: bool,
+    /// An entry for which the node has computed another result than the leader, unless a verification has settled it.
+    #[prost(message, optional, tag = "90")]
+    pub mismatch: Option<MismatchReport>,
     #[prost(message, required, tag = "13")]
     pub pass: PassReport,
     /// The identity of the peer from which the node received its database. `None` if the database was built locally or
@@ -107,6 +111,21 @@ pub(crate) struct HealthReport {
     pub backup: BackupReport,
 }
 
+/// A node's own result of an entry, which differs from the leader's. Nodes with equal reports agree with each other.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub(crate) struct MismatchReport {
+    #[prost(message, required, tag = "1")]
+    pub position: Position,
+    /// `None` if the node has dropped a transaction whose entry has no hashes.
+    #[prost(fixed64, optional, tag = "2")]
+    pub effect_hash: Option<u64>,
+    #[prost(fixed64, optional, tag = "3")]
+    pub row_hash: Option<u64>,
+    /// True if the entry was committed before the node became a member.
+    #[prost(bool, tag = "4")]
+    pub predates_join: bool,
+}
+
 /// What a node reports about its automatic backups.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct BackupReport {
@@ -146,15 +165,15 @@ impl HealthReport {
         self.applied == index && !is_waiting && self.pass.reads.is_none() && self.upload_attempt.is_none()
     }
 
-    /// Returns whether the node's latest integrity check found its database intact.
+    /// Returns whether the node's latest integrity check found its database intact, including its FTS5 indexes.
     pub(crate) fn is_known_intact(&self) -> bool {
-        let checks = self
-            .hashes()
-            .into_iter()
-            .filter(|hash| hash.kind == HashKind::IntegrityCheck);
-        checks
-            .max_by_key(|hash| hash.index)
-            .is_some_and(|hash| hash.hash == INTACT)
+        let hashes = self.hashes();
+        let find_latest = |kind| {
+            let checks = hashes.iter().filter(|hash| hash.kind == kind);
+            checks.max_by_key(|check| check.index).map(|check| check.hash)
+        };
+        find_latest(HashKind::IntegrityCheck) == Some(INTACT)
+            && find_latest(HashKind::FullTextCheck).is_none_or(|hash| hash == NO_CORRUPT_INDEX)
     }
 
     /// Returns whether the node has applied the entry at `index` and is not in quarantine.
@@ -190,6 +209,9 @@ pub(crate) struct Fitness {
     /// votes, even if it replicates normally.
     #[prost(bool, tag = "8")]
     pub reaches_quorum: bool,
+    /// See [`super::ReplicaHealth::is_outvoted`].
+    #[prost(bool, tag = "9")]
+    pub is_outvoted: bool,
 }
 
 /// A hash of the database's state at one index, to be compared between nodes.
@@ -215,6 +237,7 @@ pub(crate) enum StateHashKind {
     InternalState = 3,
     Check = 4,
     Range = 5,
+    FullTextCheck = 6,
 }
 
 impl From<StateHash> for StateHashMessage {
@@ -225,6 +248,7 @@ impl From<StateHash> for StateHashMessage {
             HashKind::Content => StateHashKind::Content,
             HashKind::InternalState => StateHashKind::InternalState,
             HashKind::IntegrityCheck => StateHashKind::Check,
+            HashKind::FullTextCheck => StateHashKind::FullTextCheck,
         };
         let kind = kind.into();
         Self { kind, index, hash }
@@ -240,6 +264,7 @@ impl StateHashMessage {
             StateHashKind::Content => HashKind::Content,
             StateHashKind::InternalState => HashKind::InternalState,
             StateHashKind::Check => HashKind::IntegrityCheck,
+            StateHashKind::FullTextCheck => HashKind::FullTextCheck,
         };
         let Self { index, hash, .. } = self;
         Some(StateHash { kind, index, hash })

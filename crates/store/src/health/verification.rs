@@ -33,7 +33,7 @@ use common::state_file::StateFileFormat;
 use parking_lot::Mutex;
 use prost::Message;
 use protocol::entry::{RangeStart, VerifyEntry};
-use sqlite::{IntegrityStatus, QueryCancelToken, ScanProgress};
+use sqlite::{HashedPostings, IntegrityStatus, QueryCancelToken, ScanProgress};
 use tokio::time::Instant;
 use tracing::{info, warn};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -192,6 +192,9 @@ struct ChainLink {
     /// The [`hash_range_start`] of the position at which the range ended.
     #[prost(fixed64, tag = "6")]
     next_hash: u64,
+    /// The value of `HashKind::FullTextCheck`.
+    #[prost(fixed64, tag = "7")]
+    corrupt_indexes_hash: u64,
 }
 
 fn hash_range_start(start: Option<&RangeStart>) -> u64 {
@@ -243,8 +246,8 @@ struct RangeJob {
 #[derive(Debug)]
 struct RangeResult {
     hash: u64,
-    /// The hash of the FTS5 indexes in the range, if any. It enters only the chain, because `hash` is also archived.
-    postings_hash: Option<u64>,
+    /// The FTS5 indexes in the range, if any. Their hash enters only the chain, because `hash` is also archived.
+    postings: Option<HashedPostings>,
     next: Option<RangeStart>,
     /// `None` if the node takes no part in the pass.
     integrity: Option<IntegrityStatus>,
@@ -400,8 +403,12 @@ impl Verifier {
         }
         let previous = job.previous?;
         let mut hash = xxh3_64_with_seed(&result.hash.to_le_bytes(), previous.hash);
-        if let Some(postings_hash) = result.postings_hash {
-            hash = xxh3_64_with_seed(&postings_hash.to_le_bytes(), hash);
+        let mut corrupt_indexes_hash = previous.corrupt_indexes_hash;
+        if let Some(postings) = &result.postings {
+            hash = xxh3_64_with_seed(&postings.hash.to_le_bytes(), hash);
+            for table in &postings.corrupt_tables {
+                corrupt_indexes_hash = xxh3_64_with_seed(table.as_bytes(), corrupt_indexes_hash);
+            }
         }
         let link = ChainLink {
             index: job.index,
@@ -411,6 +418,7 @@ impl Verifier {
                 || matches!(result.integrity, Some(IntegrityStatus::Unknown(_))),
             read_bytes: previous.read_bytes + job.progress.bytes(),
             next_hash: hash_range_start(result.next.as_ref()),
+            corrupt_indexes_hash,
         };
         let pass = state.record.pass.as_mut()?;
         pass.ranges.push(link);

@@ -30,7 +30,7 @@ use std::time::Duration;
 
 use apply::staging::Loads;
 use apply::state_hash::HashKind;
-use apply::{Applier, ApplierParts, Entry, EntryBody, ReplicaDatabase};
+use apply::{Applier, ApplierParts, Entry, EntryBody, MismatchCause, MismatchList, ReplicaDatabase};
 use bytes::Bytes;
 use net::BoxFuture;
 use prost::Message;
@@ -547,10 +547,11 @@ pub fn release_versions() -> String {
 ///
 /// * Entries are applied as on a running node: in log order and exactly once.
 /// * The replay stops if it diverges from the cluster. It compares the [`Revision`] after each segment that records
-///   one, the hash of the range that each `Verify` entry names, and the effects of each committed transaction.
+///   one, the hash of the range that each `Verify` entry names, and the result that the leader has recorded in each entry.
 pub struct ArchiveReplay {
     databases: Arc<Databases>,
     applier: Applier,
+    mismatches: Arc<MismatchList>,
     undo: Option<Box<UndoObserver>>,
     /// The ranges that the replay has hashed, by log index. Each is kept until a segment provides the cluster's hash for
     /// the same index or a later one.
@@ -563,8 +564,20 @@ pub struct ArchiveReplay {
     last_verified_index: u64,
     /// Number of the cluster's hashes that the replay has matched.
     matched_hashes: u64,
-    /// Whether the replay continues without a committed transaction that it cannot reproduce.
-    pub is_forced: bool,
+    /// Which differences from the cluster stop the next calls of [`Self::apply`].
+    pub checks: ReplayChecks,
+}
+
+/// Which differences from the cluster stop an [`ArchiveReplay`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReplayChecks {
+    /// Every difference.
+    All,
+    /// Only a committed transaction that the replay has to drop. This is for the entries of a leader that was repaired
+    /// later, whose hashes may be wrong.
+    DroppedTransactions,
+    /// None, because the operator has forced the restore.
+    None,
 }
 
 impl ArchiveReplay {
@@ -623,8 +636,10 @@ impl ArchiveReplay {
 
     fn open(config: &Config, runner: Runner) -> Result<Self, Error> {
         let databases = Arc::new(Databases::open(config, runner)?);
+        let mismatches = Arc::new(MismatchList::default());
         let parts = ApplierParts {
             loads: Loads::new(databases.clone()),
+            mismatch_recorder: Some(mismatches.clone()),
             ..ApplierParts::default()
         };
         let applier = Applier::new(ReplicaDatabase::open(&databases.path(), databases.options())?, parts);
@@ -632,13 +647,14 @@ impl ArchiveReplay {
         Ok(Self {
             databases,
             applier,
+            mismatches,
             undo: None,
             hashed_ranges: BTreeMap::new(),
             matched_ranges: BTreeSet::new(),
             last_valid_index: index,
             last_verified_index: index,
             matched_hashes: 0,
-            is_forced: false,
+            checks: ReplayChecks::All,
         })
     }
 
@@ -688,7 +704,9 @@ impl ArchiveReplay {
             }
         }
         self.apply_batch(&mut batch)?;
-        self.check_divergence(segment)?;
+        if self.checks == ReplayChecks::All {
+            self.check_divergence(segment)?;
+        }
         Ok(ReplayStop::EndOfSegment)
     }
 
@@ -708,10 +726,16 @@ impl ArchiveReplay {
             self.applier.apply_prefix(batch, &mut replies)?;
             batch.drain(..replies.len());
         }
-        match self.applier.status().take_unreproduced_index() {
-            Some(index) if !self.is_forced => Err(Error::ArchiveMismatch(index)),
-            Some(_) | None => Ok(()),
+        let mismatch = self.mismatches.take().into_iter().find(|mismatch| match self.checks {
+            ReplayChecks::All => true,
+            ReplayChecks::DroppedTransactions => mismatch.cause == MismatchCause::DroppedTransaction,
+            ReplayChecks::None => false,
+        });
+        let Some(mismatch) = mismatch else { return Ok(()) };
+        if self.checks == ReplayChecks::All {
+            self.last_valid_index = self.last_valid_index.max(mismatch.last_matched_index);
         }
+        Err(Error::ArchiveMismatch(mismatch.position.index))
     }
 
     /// Compares the cluster's hash of a range with the replay's.

@@ -176,7 +176,7 @@ impl Loader {
             load::validate(&path, databases.options(), progress_callback)
         });
         match checked.await? {
-            Ok(()) => Ok(None),
+            Ok(_) => Ok(None),
             // A concurrent request finished this load first and removed the file.
             Err(_) if !self.is_fully_staged(request).await? => Ok(None),
             Err(invalid @ sqlite::Error::InvalidDatabase(_)) => Ok(Some(invalid.to_string())),
@@ -255,7 +255,11 @@ impl Loader {
     /// # Errors
     ///
     /// Returns [`sqlite::Error::InvalidDatabase`] if a load would reject the file.
-    pub fn validate_database_file(&self, path: PathBuf, cancel: QueryCancelToken) -> BoxFuture<'_, Result<(), Error>> {
+    pub fn validate_database_file(
+        &self,
+        path: PathBuf,
+        cancel: QueryCancelToken,
+    ) -> BoxFuture<'_, Result<load::ValidatedFile, Error>> {
         Box::pin(async move {
             let databases = self.databases.clone();
             let validate = move || load::validate(&path, databases.options(), move || !cancel.is_cancelled());

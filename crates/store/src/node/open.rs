@@ -38,6 +38,7 @@ use crate::node::admission::Admission;
 use crate::node::components::Components;
 use crate::node::disk_space::{DiskSpace, choose_log_segment_bytes};
 use crate::node::load;
+use crate::node::mismatches::NodeMismatchRecorder;
 use crate::node::proposal_queue::ProposalQueue;
 use crate::node::storage::Resources;
 use crate::node::write_lock::WriteLock;
@@ -86,6 +87,7 @@ pub(super) async fn open_node(mut config: Config, environment: Environment) -> R
     let identity = claim_identity_unless_recovering(identity, &log, &applied, &config, &environment).await?;
 
     let (changes, change_writer) = open_change_log(&applied, &config);
+    let mismatch_recorder = Arc::new(NodeMismatchRecorder::new(health.clone()));
     let parts = ApplierParts {
         checkpoints: checkpoint_options(&config, &databases, environment.runner),
         changes: Some(change_writer),
@@ -100,12 +102,13 @@ pub(super) async fn open_node(mut config: Config, environment: Environment) -> R
         clock_observer: Some(state.clocks.clone()),
         recovery_hints: Some(recovery_hints),
         crash_guard: Some(environment.crash_guard.clone()),
-        unreproduced_commits: Some(health.clone()),
+        mismatch_recorder: Some(mismatch_recorder.clone()),
     };
     let executor = start_executor(Applier::new(database, parts), &config, &environment, &state)?;
     recovery::reconcile(&config.dir, identity.id(), &log, &executor, &applied).await?;
     let identity = recover_cluster(identity, &database_recovery, &applied, &config, &environment).await?;
     check_last_copy(&identity, &database_recovery, &applied, &config)?;
+    mismatch_recorder.set_id(identity.id());
     let committed_at_start = log.status().committed.map_or(0, |at| at.index);
     let consensus = Consensus::start(RaftParts {
         config: &config,

@@ -120,10 +120,11 @@ problem_kinds! {
         "check the volume of the data directory and the kernel log",
     }
     CommitNotReproduced("commit_not_reproduced", Critical, 0) {
-        "node could not reproduce a committed transaction",
+        "node computed another result for a write than the leader",
         "if this node has diverged, its automatic resync ends the problem; if the former leader was repaired instead, \
-         the transaction exists only in the copy that it kept in db/corrupt-N: move that copy to another disk, reapply \
-         the missing writes, and delete the file `unreproduced` in this node's data directory",
+         the writes that it acknowledged from that entry on exist only in the copy that it kept in db/corrupt-N: move \
+         that copy to another disk, reapply the missing writes, and delete the file `unreproduced` in this node's data \
+         directory",
     }
     ReplicaDiverged("replica_diverged", Critical, 0) {
         "replicas have diverged",
@@ -139,7 +140,8 @@ problem_kinds! {
     DatabaseCorrupt("database_corrupt", Critical, 0) {
         "database is corrupt",
         "the node resyncs automatically if a voter has an intact copy; otherwise download a backup, then run \
-         REINDEX or DROP INDEX if an index is affected",
+         REINDEX or DROP INDEX if an index is affected, or INSERT INTO t(t) VALUES('rebuild') and `quorlite verify` \
+         for a full-text table t",
     }
     BackupFailing("backup_failing", Critical, 20) {
         "automatic backups are failing",
@@ -253,8 +255,9 @@ problem_kinds! {
     }
     ReplicaRepaired("replica_repaired", Warning, 0) {
         "node has replaced a corrupt or diverged database",
-        "check the machine's disk and memory; if the former database was kept, move its directory to another disk, and \
-         compare it with the cluster's data",
+        "if the former database was kept, move its directory to another disk, and compare it with the cluster's data; \
+         the cause can be the machine's disk or memory, a nondeterministic extension, mixed SQLite versions, or a bug \
+         in Quorlite, which you should report",
     }
     VerificationOverdue("verification_overdue", Warning, 25) {
         "verification is overdue",

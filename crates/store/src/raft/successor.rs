@@ -32,6 +32,8 @@ const APPLY_LAG_MAX: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Problem {
     Quarantined,
+    /// A majority of the voters agree with each other against a result that the node has computed as the leader.
+    Outvoted,
     /// The node is blocked on an entry, e.g. because the entry crashed it.
     Blocked,
     DiskStalled,
@@ -72,6 +74,7 @@ impl TransferReason {
             Self::Shutdown => "this node is shutting down",
             Self::Removed => "this node was removed from the cluster",
             Self::Problem(Problem::Quarantined) => "this node is in quarantine",
+            Self::Problem(Problem::Outvoted) => "a majority of the voters computed another result for a write",
             Self::Problem(Problem::Blocked) => "this node is blocked on a log entry",
             Self::Problem(Problem::DiskStalled) => "an fsync on this node does not return",
             Self::Problem(Problem::ApplyPaused) => "this node cannot apply log entries",
@@ -94,6 +97,8 @@ struct Candidate {
     is_blocked: bool,
     /// True if the voter's database passed its latest integrity check.
     is_known_intact: bool,
+    /// True if the voter has computed another result for an entry than its leader.
+    has_mismatch: bool,
     /// True if the committed entries are in the voter's log.
     has_committed_entries: bool,
     progress: ApplyProgress,
@@ -118,6 +123,10 @@ fn is_eligible(reason: TransferReason, candidate: &Candidate) -> bool {
         TransferReason::Manual | TransferReason::Shutdown | TransferReason::Removed => true,
         // Such a leader cannot serve any write, so even a voter with a lesser problem is an improvement.
         TransferReason::Problem(Problem::Quarantined) => candidate.is_reachable,
+        // Leadership must not bounce if every leader differs from its followers.
+        TransferReason::Problem(Problem::Outvoted) => {
+            candidate.is_reachable && !candidate.is_blocked && !fitness.is_outvoted
+        }
         TransferReason::Problem(Problem::Blocked) => {
             candidate.is_reachable && !candidate.is_blocked && fitness != Fitness::default()
         }
@@ -140,14 +149,19 @@ fn choose_successor(reason: TransferReason, candidates: &[Candidate]) -> Option<
     let eligible = candidates.iter().filter(|candidate| is_eligible(reason, candidate));
     eligible.max_by_key(|candidate| {
         // A quarantined leader resyncs from its successor, whose copy may have the same corruption.
-        let can_repair = reason == TransferReason::Problem(Problem::Quarantined) && candidate.is_known_intact;
+        // An outvoted leader may share its result with some voters.
+        let has_better_data = match reason {
+            TransferReason::Problem(Problem::Quarantined) => candidate.is_known_intact,
+            TransferReason::Problem(Problem::Outvoted) => candidate.has_mismatch,
+            _ => false,
+        };
         let progress = match candidate.progress {
             ApplyProgress::Unmeasured | ApplyProgress::UpToDate => (true, u64::MAX),
             ApplyProgress::Behind { applied } => (candidate.has_committed_entries, applied),
         };
         (
             candidate.is_reachable,
-            can_repair,
+            has_better_data,
             !candidate.is_blocked,
             candidate.fitness.is_healthy,
             candidate.fitness.reaches_quorum,
@@ -189,6 +203,7 @@ fn list_candidates(node: &RaftNode) -> Vec<Candidate> {
         is_reachable: node.links.is_reachable(peer.id.0),
         is_quarantined: peers.is_quarantined(peer.id),
         is_known_intact: peers.get(peer.id).is_some_and(HealthReport::is_known_intact),
+        has_mismatch: peers.get(peer.id).is_some_and(|report| report.mismatch.is_some()),
         is_blocked: peers.is_blocked(peer.id),
         has_committed_entries: status.match_index(peer.id.0) >= status.committed,
         progress: ApplyProgress::Unmeasured,

@@ -7,7 +7,7 @@ use protocol::entry::LoadFormat;
 use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, RequestKind, SessionCounters, Statement};
 use sqlite::QueryCancelToken;
 use store::environment::Runner;
-use store::node::archive::{ArchiveReplay, ArchiveSegment, NextSegment, RecoveryTarget, ReplayStop};
+use store::node::archive::{ArchiveReplay, ArchiveSegment, NextSegment, RecoveryTarget, ReplayChecks, ReplayStop};
 use store::node::backup;
 use store::node::transaction::TransactionMode;
 use store::{Error, Node};
@@ -205,18 +205,45 @@ async fn replay_fails_at_a_commit_that_it_cannot_reproduce() {
         .await
         .unwrap();
     transaction.commit(make_commit_key("a"), TIMEOUT).await.unwrap();
-    let mut segment = read_segments_after(&node, base_index).await.remove(0);
-    segment.discard_hashes();
+    let segment = read_segments_after(&node, base_index).await.remove(0);
 
     let (_dir, mut replay) = begin_replay(&bytes);
+    replay.checks = ReplayChecks::DroppedTransactions;
     let failed = replay.apply(&segment, RecoveryTarget::End);
     assert!(
         matches!(failed, Err(Error::ArchiveMismatch(index)) if index == base_index + 1),
         "{failed:?}"
     );
     let (_dir, mut replay) = begin_replay(&bytes);
-    replay.is_forced = true;
+    replay.checks = ReplayChecks::None;
     replay.apply(&segment, RecoveryTarget::End).expect("forced");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replay_fails_at_the_first_entry_that_stores_other_values() {
+    let cluster = Cluster::form(&["a"]).await;
+    let node = cluster.leader().await;
+    execute_ok(&node, &["CREATE TABLE t(v)", "INSERT INTO t VALUES('intact')"]).await;
+    let (base_index, mut bytes) = take_base_backup(&node).expect("a copy");
+    let offset = bytes.windows(6).position(|text| text == b"intact").expect("the row");
+    bytes[offset] ^= 1;
+    execute_ok(&node, &["INSERT INTO t VALUES('unaffected')"]).await;
+    let copy_index = execute_ok(&node, &["INSERT INTO t SELECT v FROM t"]).await.index;
+    execute_ok(&node, &["INSERT INTO t VALUES('later')"]).await;
+    let segment = read_segments_after(&node, base_index).await.remove(0);
+
+    let (_dir, mut replay) = begin_replay(&bytes);
+    let failed = replay.apply(&segment, RecoveryTarget::Index(copy_index));
+    assert!(
+        matches!(failed, Err(Error::ArchiveMismatch(index)) if index == copy_index),
+        "{failed:?}"
+    );
+    assert_eq!(replay.last_valid_index(), copy_index - 1);
+    for checks in [ReplayChecks::DroppedTransactions, ReplayChecks::None] {
+        let (_dir, mut replay) = begin_replay(&bytes);
+        replay.checks = checks;
+        replay.apply(&segment, RecoveryTarget::End).expect("not compared");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -23,6 +23,7 @@ mod linearizable_reads;
 mod load;
 mod log_space;
 mod membership;
+mod mismatches;
 mod network;
 mod old_copies;
 mod partitions;

@@ -281,7 +281,7 @@ async fn diverge_from_majority(expected: Expected) {
 /// show the first statement.
 async fn commit_on_diverged_leader(expected: Expected) {
     let (mut cluster, first_index) = drop_two_commits_on(&["b", "c"]).await;
-    let text = format!("entry {first_index} had another effect");
+    let text = format!("entry {first_index} had another result");
     let leader = cluster.nodes[0].clone();
     // The record must not depend on a periodic task, so restart at once.
     let restarted = restart_last_node(&mut cluster, |_| {}).await;
@@ -299,7 +299,7 @@ async fn commit_on_diverged_leader(expected: Expected) {
     let file = cluster.dirs[2].path().join("unreproduced");
     std::fs::write(&file, "corrupt").unwrap();
     let restarted = restart_last_node(&mut cluster, |_| {}).await;
-    expected.assert_appears(&restarted, "entry is unknown").await;
+    expected.assert_appears(&restarted, "its index is unknown").await;
     std::fs::remove_file(file).unwrap();
     expected.assert_disappears(&restarted).await;
 }
@@ -307,7 +307,7 @@ async fn commit_on_diverged_leader(expected: Expected) {
 async fn commit_with_diverged_follower(expected: Expected) {
     let (cluster, _) = drop_two_commits_on(&["c"]).await;
     let follower = &cluster.nodes[2];
-    expected.assert_appears(follower, "rolled it back").await;
+    expected.assert_appears(follower, "had another result").await;
     expected.assert_disappears(follower).await;
     assert!(!cluster.dirs[2].path().join("unreproduced").exists());
     assert_eq!(read_ids(follower).await.len(), 4);

@@ -16,7 +16,7 @@ use crate::support::{
 /// The number of ranges in a pass over the database of [`form_cluster`].
 const RANGES: u64 = 11;
 
-fn configure_small_ranges(config: &mut Config) {
+pub fn configure_small_ranges(config: &mut Config) {
     config.verify_range_bytes = 10_000;
 }
 

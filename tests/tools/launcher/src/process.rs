@@ -16,6 +16,9 @@ use crate::watcher::Watcher;
 
 const LOG_TAIL_LINES: usize = 5;
 
+/// What a server logs when it has computed another result for a write than the leader.
+pub const MISMATCH_MESSAGE: &str = "a committed entry had another result than on the leader";
+
 /// A server process, which is killed when dropped.
 pub struct ServerProcess {
     command: Command,
@@ -24,6 +27,7 @@ pub struct ServerProcess {
     watcher: Option<Watcher>,
     log: File,
     prints_log: bool,
+    expects_mismatch: bool,
 }
 
 impl ServerProcess {
@@ -62,9 +66,15 @@ impl ServerProcess {
             watcher: None,
             log,
             prints_log: false,
+            expects_mismatch: false,
         };
         process.watcher = Some(Watcher::start(&process.child)?);
         Ok(process)
+    }
+
+    /// Allows the server to log [`MISMATCH_MESSAGE`], which otherwise fails the test when the process is dropped.
+    pub fn expect_mismatch(&mut self) {
+        self.expects_mismatch = true;
     }
 
     /// Returns the process ID.
@@ -159,7 +169,13 @@ impl Drop for ServerProcess {
     fn drop(&mut self) {
         let _ = self.kill();
         if self.prints_log {
-            eprintln!("---- log of process {} ----\n{}", self.id(), self.log());
+            let log = self.log();
+            eprintln!("---- log of process {} ----\n{log}", self.id());
+            // Replicas repair each other, so the test itself might not notice.
+            assert!(
+                self.expects_mismatch || std::thread::panicking() || !log.contains(MISMATCH_MESSAGE),
+                "{MISMATCH_MESSAGE}"
+            );
         }
     }
 }

@@ -83,6 +83,8 @@ pub enum Mutation {
     IgnoreVerdict,
     /// Row changes of rolled-back statements remain in the change feed (invariant D4).
     KeepRolledBackChanges,
+    /// The row hash keeps the rows of rolled-back statements, which only the leader may have executed (invariant D3).
+    KeepRolledBackRowHash,
     /// The leader publishes its SQLite commits before Raft has committed their entries (invariant D1).
     PublishBeforeQuorum,
     /// A pending commit has a valid checksum in the WAL, so crash recovery keeps entries that Raft did not commit
@@ -165,6 +167,7 @@ pub const MUTATION_NAMES: &[(&str, Mutation)] = &[
     ("ignore-verdict", Mutation::IgnoreVerdict),
     ("no-final-confirmation", Mutation::NoFinalConfirmation),
     ("keep-rolled-back-changes", Mutation::KeepRolledBackChanges),
+    ("keep-rolled-back-row-hash", Mutation::KeepRolledBackRowHash),
     ("publish-before-quorum", Mutation::PublishBeforeQuorum),
     ("no-withheld-checksum", Mutation::NoWithheldChecksum),
     ("keep-pending-commits", Mutation::KeepPendingCommits),

@@ -18,7 +18,7 @@ use sqlite::QueryCancelToken;
 use store::environment::Runner;
 use store::history::{Point, TimelineId, TimelineTree};
 use store::node::archive::{
-    ArchiveReplay, ArchiveSegment, ArchivedEntry, MonotonicRange, NextSegment, RecoveryTarget, ReplayStop,
+    ArchiveReplay, ArchiveSegment, ArchivedEntry, MonotonicRange, NextSegment, RecoveryTarget, ReplayChecks, ReplayStop,
 };
 use store::node::backup::BackupKind;
 use tokio::task::JoinHandle;
@@ -363,11 +363,12 @@ impl Archive {
         })?;
         let mut replay = ArchiveReplay::begin(&dir, Vec::new(), Runner::Inline, &file)?;
         for upload in &self.segments {
-            let mut segment = upload.content.clone();
-            if !self.is_trusted(world, upload, distrust) {
-                segment.discard_hashes();
-            }
-            if replay.apply(&segment, until)? == ReplayStop::TargetReached {
+            replay.checks = if self.is_trusted(world, upload, distrust) {
+                ReplayChecks::All
+            } else {
+                ReplayChecks::DroppedTransactions
+            };
+            if replay.apply(&upload.content, until)? == ReplayStop::TargetReached {
                 break;
             }
         }

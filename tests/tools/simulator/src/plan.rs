@@ -589,6 +589,7 @@ fn fault_that_exposes(mutation: Mutation) -> Option<SimFault> {
         | Mutation::ElectBeforeIdentityCheck
         | Mutation::IgnoreJoinPosition
         | Mutation::KeepRolledBackChanges
+        | Mutation::KeepRolledBackRowHash
         | Mutation::SkipTermCheck
         | Mutation::CountReadReplica
         | Mutation::CountEarlierKeepalive

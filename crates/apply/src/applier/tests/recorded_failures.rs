@@ -13,7 +13,7 @@ use super::{EntryBody, Fixture, make_write_entry, make_write_request};
 fn replicate(leader: &mut Fixture, follower: &mut Fixture, write: WriteRequest) -> WriteReply {
     let mut entry = make_write_entry(leader.next_index(), write);
     leader.applier().execute_ahead(entry.clone(), i64::MAX).unwrap();
-    let command = leader.applier().mark_last_entry_if_failed().unwrap();
+    let command = leader.applier().complete_last_command().unwrap();
     leader.applier().commit_ahead().unwrap();
     let decoded = protocol::entry::Command::from_bytes(command.to_bytes()).unwrap();
     assert!(matches!(decoded.action, Some(CommandAction::Write(_))));

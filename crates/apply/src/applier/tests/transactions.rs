@@ -8,6 +8,7 @@ use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, ReplyOutcome, Requ
 use sqlite::{Fork, ForkOptions, ForkPool, ReaderPool, ReaderPoolOptions};
 
 use super::{Entry, EntryBody, Fixture, command_entry, make_execute_request, publish_or_apply};
+use crate::hooks::{MismatchCause, MismatchList};
 
 const CLOCK_US: i64 = 1_700_000_000_000_000;
 
@@ -88,13 +89,17 @@ const BALANCES: &str = "SELECT group_concat(balance) FROM account";
 struct Replicas {
     leader: Fixture,
     follower: Fixture,
+    /// The mismatches of the follower.
+    mismatches: Arc<MismatchList>,
 }
 
 impl Replicas {
     fn new() -> Self {
+        let mut follower = Fixture::new();
         let mut replicas = Self {
             leader: Fixture::new(),
-            follower: Fixture::new(),
+            mismatches: follower.record_mismatches(),
+            follower,
         };
         replicas.execute(ACCOUNTS);
         replicas
@@ -105,7 +110,7 @@ impl Replicas {
         let mut entry = command_entry(self.leader.next_index(), action);
         let applier = self.leader.applier();
         applier.execute_ahead(entry.clone(), i64::MAX).unwrap();
-        let command = applier.mark_last_entry_if_failed().unwrap();
+        let command = applier.complete_last_command().unwrap();
         assert!(applier.commit_ahead().unwrap());
         entry.body = EntryBody::Command(Arc::new(Command::from_bytes(command.to_bytes()).unwrap()));
         let reply = publish_or_apply(applier, std::slice::from_ref(&entry)).remove(0);
@@ -123,7 +128,7 @@ impl Replicas {
     fn follow(&mut self, entries: &[Entry], replies: &[WriteReply]) {
         let follower = self.follower.applier();
         assert_eq!(error_codes(&follower.apply(entries).unwrap()), error_codes(replies));
-        assert_eq!(follower.status().take_unreproduced_index(), None);
+        assert_eq!(self.mismatches.take(), []);
         assert_eq!(
             follower.database.writer.state(),
             self.leader.applier().database.writer.state()
@@ -334,8 +339,40 @@ fn follower_that_cannot_reproduce_a_commit_rolls_all_of_it_back() {
         for reply in follower.apply(&[commit, retry]).unwrap() {
             assert_eq!(reply.outcome(), ReplyOutcome::Evicted, "{write}");
         }
-        assert_eq!(follower.status().take_unreproduced_index(), Some(3));
+        let first = replicas.mismatches.take().remove(0);
+        assert_eq!(
+            (first.position.index, first.cause),
+            (3, MismatchCause::DroppedTransaction)
+        );
         assert_ne!(follower.applied().effect, replicas.leader.applier().applied().effect);
         assert_eq!(replicas.follower.query_value(BALANCES), "100,100,7");
     }
+}
+
+#[test]
+fn rows_of_a_failed_statement_that_only_the_leader_runs_are_not_compared() {
+    let mut replicas = Replicas::new();
+    let client = replicas
+        .begin_withdrawal("a")
+        .run("INSERT INTO account VALUES(3, 0), (1, 0)");
+    replicas.replicate([client.commit()]);
+}
+
+#[test]
+fn write_that_stores_other_values_is_applied_and_reported() {
+    let mut replicas = Replicas::new();
+    replicas.leader.execute("UPDATE account SET balance = 7 WHERE id = 2");
+    replicas.follower.execute("UPDATE account SET balance = 8 WHERE id = 2");
+    let entries = [1, 2, 1].map(|id| {
+        let sql = format!("INSERT INTO account(balance) SELECT balance FROM account WHERE id = {id}");
+        replicas.propose(CommandAction::Write(make_execute_request(&[&sql]))).0
+    });
+
+    replicas.follower.applier().apply(&entries).unwrap();
+    let mismatches = replicas.mismatches.take();
+    let indexes = mismatches
+        .iter()
+        .map(|mismatch| (mismatch.position.index, mismatch.last_matched_index));
+    assert_eq!(Vec::from_iter(indexes), [(4, 3)]);
+    assert_eq!(replicas.follower.query_value(BALANCES), "100,8,100,8,100");
 }

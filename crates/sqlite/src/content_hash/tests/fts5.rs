@@ -34,8 +34,8 @@ fn hash_small_ranges(fixture: &Fixture) -> Vec<(HashedRange, Option<u64>)> {
     while ranges.is_empty() || start.is_some() {
         let range = snapshot.hash_range(start.as_ref(), 200, &Arc::default()).unwrap();
         start = range.next.clone();
-        let postings_hash = snapshot.hash_postings(&range, &Arc::default()).unwrap();
-        ranges.push((range, postings_hash));
+        let postings = snapshot.hash_postings(&range, &Arc::default()).unwrap();
+        ranges.push((range, postings.map(|postings| postings.hash)));
     }
     ranges
 }
@@ -67,7 +67,7 @@ fn postings_are_hashed_separately_from_the_range() {
         ))
     });
     assert_eq!(one.verify().content_hash, other.verify().content_hash);
-    assert_ne!(one.verify().postings_hash, other.verify().postings_hash);
+    assert_ne!(one.verify().postings, other.verify().postings);
     assert_ne!(one.hash(), other.hash());
 }
 
@@ -82,10 +82,14 @@ fn all_corrupt_indexes_have_the_same_hash() {
     .map(|sql| {
         let fixture = create_index("");
         modify_shadow_table(&fixture, sql);
-        fixture.verify().postings_hash
+        let postings = fixture.verify().postings.unwrap();
+        assert_eq!(postings.corrupt_tables, ["Notes"], "{sql}");
+        postings.hash
     });
     assert_eq!(hashes, [hashes[0]; 4]);
-    assert_ne!(hashes[0], create_index("").verify().postings_hash);
+    let intact = create_index("").verify().postings.unwrap();
+    assert_ne!(hashes[0], intact.hash);
+    assert_eq!(intact.describe_corruption(), None);
 }
 
 #[test]
@@ -114,7 +118,7 @@ fn frozen_format_of_full_text_hashes() {
     let hashes = [
         ("content", fixture.hash()),
         ("range", verified.content_hash),
-        ("postings", verified.postings_hash.unwrap()),
+        ("postings", verified.postings.unwrap().hash),
     ];
     let encodings = hashes.map(|(name, hash)| (name.to_owned(), hash.to_be_bytes().to_vec()));
     fixtures::check_encodings("fts5-hashes", encodings.to_vec());

@@ -20,6 +20,7 @@ mod interrupts;
 mod pending_commits;
 mod replies;
 mod restrictions;
+mod row_hashes;
 mod schema_updates;
 mod settings;
 mod temp_tables;

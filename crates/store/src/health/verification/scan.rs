@@ -19,12 +19,14 @@ use std::sync::{Arc, Weak};
 use std::thread;
 use std::time::Duration;
 
-use apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash, StateHashes};
+use apply::state_hash::{CORRUPT, HashKind, INTACT, NO_CORRUPT_INDEX, StateHash, StateHashes};
 use parking_lot::Mutex;
 use protocol::entry::VerifyEntry;
 use sqlite::limits::STACK_BYTES;
 use sqlite::read::scheduler::{BackgroundWork, lower_thread_priority};
-use sqlite::{ContentSnapshot, IntegrityStatus, QueryCancelToken, ScanProgress, SnapshotHash, SnapshotLimits};
+use sqlite::{
+    ContentSnapshot, HashedPostings, IntegrityStatus, QueryCancelToken, ScanProgress, SnapshotHash, SnapshotLimits,
+};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 use tracing::{debug, info, warn};
@@ -111,13 +113,13 @@ impl RangeJob {
         let range = snapshot.hash_range(self.entry.start.as_ref(), self.entry.bytes_max, &self.progress)?;
         let is_in_pass = self.previous.is_some();
         let is_last = is_in_pass && range.next.is_none();
-        let postings_hash = if is_in_pass {
+        let postings = if is_in_pass {
             snapshot.hash_postings(&range, &self.progress)?
         } else {
             None
         };
         Ok(RangeResult {
-            postings_hash,
+            postings,
             system_tables_hash: is_last
                 .then(|| snapshot.hash_system_tables(&self.progress))
                 .transpose()?,
@@ -215,6 +217,10 @@ impl RangeScan {
 
     fn record_result(&self, result: &RangeResult) {
         let index = self.job.index;
+        if let Some(problem) = result.postings.as_ref().and_then(HashedPostings::describe_corruption) {
+            warn!(index, problem, "a full-text index failed SQLite's integrity check");
+            self.results.corruption.record(problem);
+        }
         match &result.integrity {
             Some(IntegrityStatus::Corrupt(problem)) => {
                 warn!(index, problem, "database failed SQLite's integrity check");
@@ -240,7 +246,7 @@ impl RangeScan {
         if let (Some(link), Some(system_tables_hash)) = (link, result.system_tables_hash) {
             self.record_hash(HashKind::InternalState, system_tables_hash);
             self.record_hash(HashKind::Content, link.hash);
-            let intact = !link.is_corrupt && !link.has_unchecked_table;
+            let intact = !link.is_corrupt && !link.has_unchecked_table && link.corrupt_indexes_hash == NO_CORRUPT_INDEX;
             info!(
                 index,
                 content = format!("{:016x}", link.hash),
@@ -260,6 +266,7 @@ impl RangeScan {
 
     /// Records [`CORRUPT`] if a table has failed the integrity check so far, or [`INTACT`] once all tables have passed.
     fn record_integrity(&self, link: &ChainLink, result: &RangeResult) {
+        self.record_hash(HashKind::FullTextCheck, link.corrupt_indexes_hash);
         if link.is_corrupt {
             self.results.verifier.mark_corrupt(&self.job);
             return self.record_hash(HashKind::IntegrityCheck, CORRUPT);
@@ -267,7 +274,9 @@ impl RangeScan {
         // Only a check of every table shows that other nodes can be repaired from this database, or that known
         // corruption has been repaired.
         if result.next.is_none() && !link.has_unchecked_table {
-            self.results.corruption.clear();
+            if link.corrupt_indexes_hash == NO_CORRUPT_INDEX {
+                self.results.corruption.clear();
+            }
             self.record_hash(HashKind::IntegrityCheck, INTACT);
         }
     }

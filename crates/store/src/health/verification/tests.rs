@@ -19,7 +19,7 @@ fn make_entry(previous_index: u64) -> VerifyEntry {
 
 fn make_result(hash: u64, next: Option<RangeStart>) -> RangeResult {
     RangeResult {
-        postings_hash: None,
+        postings: None,
         hash,
         next,
         integrity: Some(IntegrityStatus::Intact),

@@ -357,16 +357,36 @@ impl BatchBuilder {
             body: EntryBody::Command(item.command.clone()),
         };
         let step = applier.execute_ahead(entry, self.queue.quorum_memory_bytes.load(Ordering::Relaxed))?;
-        if step != BatchStep::NeedsEmptyBatch
-            && let Some(command) = applier.mark_last_entry_if_failed()
-        {
-            item.command = command;
+        if step != BatchStep::NeedsEmptyBatch {
+            self.complete_command(applier, item);
         }
         applier.interrupt_handle().poll();
         Ok(match batching {
             Batching::Shared => step,
             Batching::Alone | Batching::Unexecuted => BatchStep::EndsBatch,
         })
+    }
+
+    /// Replaces the command of `item`, which has just been executed, with the command that includes its result.
+    fn complete_command(&self, applier: &mut Applier, item: &mut BatchItem) {
+        let mut state = self.queue.state.lock();
+        // Copying a large command is expensive, so the queue lends its reference, unless the applier has made a copy
+        // already. Unlike a verdict or a recorded failure, the result is replaced if the request runs again.
+        let mut lender = state.requests.get_mut(&item.ticket).filter(|request| {
+            let executed = applier.last_command();
+            executed.is_some_and(|executed| Arc::ptr_eq(executed, &request.command))
+        });
+        item.command = Arc::default();
+        if let Some(request) = &mut lender {
+            request.command = item.command.clone();
+        }
+        let Some(completed) = applier.complete_last_command() else {
+            unreachable!("an executed command is the last entry of the open transaction")
+        };
+        if let Some(request) = lender {
+            request.command = completed.clone();
+        }
+        item.command = completed;
     }
 
     /// Returns whether `command` is a VACUUM that would not fit even if the log were compacted.
@@ -418,7 +438,12 @@ impl BatchBuilder {
 
 /// Commits the open transaction, if there is one.
 fn commit(applier: &mut Applier, batch: &mut Batch) -> Result<(), sqlite::Error> {
-    batch.allows_pipelining &= applier.commit_ahead()?;
+    if !applier.commit_ahead()? {
+        batch.allows_pipelining = false;
+        for item in &mut batch.items[batch.committed_count..] {
+            Arc::make_mut(&mut item.command).discard_hashes();
+        }
+    }
     batch.committed_count = batch.items.len();
     applier.publish_statistics();
     Ok(())

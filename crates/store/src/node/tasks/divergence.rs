@@ -13,6 +13,9 @@
 //! A read replica fetches only the voters' hashes, because only voters decide which hash is correct. A peer whose
 //! log may belong to [another history](PeerReports::filter_by_history) is treated as if it had not responded.
 //!
+//! A verification of a large database can take hours. A leader therefore gives way as soon as a majority of the voters
+//! report the same result for one of its entries, and that result is not its own.
+//!
 //! A node that is blocked on an entry steps down and resyncs in the same way, but keeps serving reads. A node that
 //! takes far longer than the other voters to apply an entry has probably diverged, and also enters quarantine.
 
@@ -27,15 +30,17 @@ use crate::database::Databases;
 use crate::health::former_database::DisputedEntries;
 use crate::health::report::{HealthReport, PeerReports};
 use crate::health::{ReplicaHealth, describe_hash_kind};
-use crate::member::NodeId;
+use crate::member::{Leadership, NodeId};
 use crate::node::components::Components;
-use crate::node::tasks::divergence::hashes::{HashPoint, QuorumView, compare_hashes, find_last_match};
+use crate::node::tasks::divergence::hashes::{
+    HashPoint, QuorumView, compare_hashes, find_agreed_mismatch, find_last_match,
+};
 use crate::node::tasks::divergence::repair::Repair;
 use crate::node::tasks::divergence::verification::VerificationScheduler;
 use crate::node::tasks::reports::Subscriber;
 use crate::node::writer::Writer;
 use crate::problems::{Finding, ProblemKind, Reporter};
-use crate::raft::evidence::Evidence;
+use crate::raft::RaftNode;
 use crate::state::NodeState;
 
 mod coordinator;
@@ -59,7 +64,7 @@ pub(super) struct DivergenceMonitor {
     state: Arc<NodeState>,
     health: Arc<ReplicaHealth>,
     databases: Arc<Databases>,
-    evidence: Arc<Evidence>,
+    raft_node: Arc<RaftNode>,
     reporter: Reporter,
     slow_apply_time_min: Duration,
     repair: Repair,
@@ -73,6 +78,7 @@ impl Subscriber for DivergenceMonitor {
         self.verification.check_for_corruption();
         self.health.unreproduced_commit.check_for_deletion();
         self.reporter.report(self.compare_reports(round));
+        self.check_own_results(round);
         self.quarantine_if_too_slow(round);
         self.health.interrupt_if_quarantined(&self.state.applier);
         self.repair.resync_if_needed();
@@ -88,7 +94,7 @@ impl DivergenceMonitor {
             state: components.state.clone(),
             health: components.health.clone(),
             databases: components.databases.clone(),
-            evidence: components.consensus.node.evidence.clone(),
+            raft_node: components.consensus.node.clone(),
             reporter: components.problems.add_reporter(),
             slow_apply_time_min: components.config.slow_apply_time_min,
             repair: Repair::new(components),
@@ -98,7 +104,7 @@ impl DivergenceMonitor {
 
     /// Returns the reports of the peers that have the same entries as this node.
     fn select_comparable<'r>(&self, round: &'r PeerReports) -> BTreeMap<NodeId, &'r HealthReport> {
-        round.filter_by_history(self.evidence.identify_log_leadership())
+        round.filter_by_history(self.raft_node.evidence.identify_log_leadership())
     }
 
     /// Compares the reports of all nodes, and quarantines this node if it has diverged. Returns the
@@ -142,14 +148,14 @@ impl DivergenceMonitor {
             let description = describe_tie(round, point, &state_hashes, &copies);
             findings.push(Finding::new(ProblemKind::ReplicaDiverged, description).with_subject("tie"));
         }
-        if result.confirmed.contains_key(&self.id) {
-            health.mark_confirmed(epoch);
+        if let Some(index) = result.confirmed.get(&self.id) {
+            health.mark_confirmed(epoch, *index);
         }
         if let Some((point, majority)) = result.minority.get(&self.id) {
             let first_index = find_last_match(&state_hashes, self.id, majority, *point) + 1;
             health.former_database.record_dispute(DisputedEntries {
                 first_index,
-                may_have_led: self.evidence.may_have_led_since(self.id.0, first_index),
+                may_have_led: self.raft_node.evidence.may_have_led_since(self.id.0, first_index),
             });
             let reason = format!(
                 "{} differs from the majority ({})",
@@ -159,6 +165,22 @@ impl DivergenceMonitor {
             health.quarantine.enter(self.databases.current().number(), &reason);
         }
         findings
+    }
+
+    /// Makes this node give way if it is the leader, and a majority agrees against one of its results.
+    fn check_own_results(&self, round: &PeerReports) {
+        let Some(term) = self.raft_node.leader_term(Leadership::Elected) else {
+            return;
+        };
+        let comparable = self.select_comparable(round);
+        let find_mismatch = |id| {
+            let report = comparable.get(&id).filter(|report| report.quarantine.is_none());
+            report?.mismatch
+        };
+        let mismatches: Vec<_> = round.voters().map(find_mismatch).collect();
+        if let Some(index) = find_agreed_mismatch(&mismatches, term) {
+            self.health.mark_outvoted(index);
+        }
     }
 
     /// Quarantines this node if it is still applying an entry that other voters have finished in a fraction of the

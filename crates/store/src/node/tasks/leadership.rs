@@ -175,6 +175,7 @@ impl LeadershipRule {
             has_disk_headroom: self.disk_space.headroom_bytes() >= SUCCESSOR_HEADROOM_BYTES,
             is_replication_stalled: condition.is_replication_stalled,
             reaches_quorum,
+            is_outvoted: problem == Some(Problem::Outvoted),
         };
         self.elections
             .set_election_delay(self.election_delay(status, is_healthy));
@@ -213,7 +214,7 @@ impl LeadershipRule {
         };
         let may_give_way = match self.problem {
             None => self.failed_takeovers.is_due() && !self.transfers.follows_manual_transfer(),
-            Some((Problem::Quarantined | Problem::Blocked, _)) => true,
+            Some((Problem::Quarantined | Problem::Outvoted | Problem::Blocked, _)) => true,
             Some((Problem::DiskFull | Problem::ApplyPaused, since)) => since.elapsed() >= FULL_DISK_DELAY,
             // Without a quorum that can fsync its votes, the cluster would be left without any leader.
             Some((Problem::DiskStalled | Problem::Unreachable, _)) => status.membership.is_quorum(can_vote),
@@ -250,6 +251,7 @@ impl LeadershipRule {
         let unreachable_for = self.unreachable_since.map_or(Duration::ZERO, |at| at.elapsed());
         let problems = [
             (Problem::Quarantined, self.health.is_quarantined()),
+            (Problem::Outvoted, self.health.is_outvoted()),
             (Problem::Blocked, self.state.apply_wait.blocked_index().is_some()),
             (Problem::DiskStalled, condition.is_disk_stalled),
             (Problem::ApplyPaused, self.state.apply_wait.reason().is_some()),

@@ -24,6 +24,7 @@ fn healthy_voter(name: &str, priority: i64) -> Candidate {
         is_quarantined: false,
         is_blocked: false,
         is_known_intact: true,
+        has_mismatch: false,
         has_committed_entries: true,
         progress: ApplyProgress::UpToDate,
     }

@@ -95,6 +95,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     FTS5_WITH_EXTERNAL_CONTENT,
     HIDDEN_ROWIDS,
     FTS4,
+    PLANNER_ESTIMATES,
 ];
 
 const FOREIGN_KEYS: Scenario = Scenario {
@@ -178,6 +179,31 @@ const FTS4: Scenario = Scenario {
         "INSERT INTO phrases(phrases) VALUES('automerge=$row')",
         "INSERT INTO phrases(phrases) VALUES('merge=$row,2')",
         "INSERT INTO audit(id) SELECT max(id) FROM audit",
+    ],
+};
+
+/// Statements that SQLite compiles without running them, views, and renames that leave statistics under a former name.
+const PLANNER_ESTIMATES: Scenario = Scenario {
+    setup: &[
+        "DROP VIEW IF EXISTS shelf_kinds",
+        "DROP VIEW IF EXISTS shelf",
+        "DROP TABLE IF EXISTS shelf",
+        "DROP TABLE IF EXISTS rack",
+        "CREATE TABLE shelf(id INTEGER PRIMARY KEY, kind $type)",
+        "CREATE INDEX shelf_by_kind ON shelf(kind)",
+        "CREATE VIEW shelf_kinds AS SELECT DISTINCT kind FROM shelf",
+        "INSERT INTO shelf(kind) VALUES($key), ($key), ($key)",
+        "ANALYZE shelf",
+    ],
+    templates: &[
+        "CREATE INDEX shelf_by_id ON shelf(id) INCLUDE (kind)",
+        "CREATE UNIQUE INDEX rack_by_id ON rack(id) WHERE kind = $key NULLS NOT DISTINCT",
+        "CREATE VIEW shelf_ids AS SELECT id FROM shelf WITH CHECK OPTION",
+        "SELECT count(*) FROM shelf LEFT JOIN shelf_kinds USING(kind)",
+        "INSERT INTO audit(what, n) SELECT 'kinds', count(*) FROM shelf_kinds",
+        "ALTER TABLE shelf RENAME TO rack",
+        "CREATE VIEW shelf AS SELECT * FROM rack",
+        "ALTER TABLE shelf RENAME TO rack; CREATE VIEW shelf AS SELECT * FROM rack",
     ],
 };
 

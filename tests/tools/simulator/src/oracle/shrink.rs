@@ -184,6 +184,7 @@ pub fn check_batch_independence(writes: &[Operation], foreign_keys: bool) -> Opt
 }
 
 /// Runs `writes` one by one, applies the resulting log to another replica in `mode`, and describes how the two differ.
+/// Also compares the result of each entry, and the leader's planner estimates with the estimates of a new connection.
 fn compare_with_follower(
     writes: &[Operation],
     foreign_keys: bool,
@@ -193,12 +194,15 @@ fn compare_with_follower(
     let mut follower = StandaloneReplica::create(foreign_keys)?;
     let mut done = 0;
     for writes in writes.chunks(mode.batch_size.max(COMPARISON_INTERVAL)) {
-        for write in writes.chunks(1) {
+        for write in writes.iter().chain([&make_automatic_analysis()]) {
             // A stale index fails a write here if the cluster had other settings, and so did not record that failure.
-            match leader.run(write) {
+            match leader.run_as_leader(write) {
                 Err(error) if error.downcast_ref().is_some_and(sqlite::Error::is_corruption) => return Ok(None),
                 result => result?,
             };
+            if mode.restarts {
+                leader.check_estimates()?;
+            }
         }
         for entries in leader.log[follower.log.len()..].chunks(mode.batch_size) {
             if mode.restarts {
@@ -217,6 +221,16 @@ fn compare_with_follower(
         }
     }
     Ok(None)
+}
+
+/// Returns an entry like those with which a leader updates the planner statistics. The oracle's tables are too small for
+/// the leader to do so.
+fn make_automatic_analysis() -> Operation {
+    Operation::Request(WriteRequest {
+        statements: vec![Statement::new("ANALYZE")],
+        analysis_limit: 100,
+        ..WriteRequest::default()
+    })
 }
 
 /// Returns the result of [`APPLY_STATE_SQL`] and the content hash.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
-use apply::{Applier, ApplierParts, Entry, EntryBody, ReplicaDatabase};
+use apply::{Applier, ApplierParts, Batching, Entry, EntryBody, MismatchList, ReplicaDatabase};
 use protocol::Position;
 use protocol::entry::{Command, CommandAction, TransactionCommit, TransactionStatement};
 use protocol::request::WriteReply;
@@ -23,6 +23,7 @@ const RESTART_WAL_BYTES_MAX: u64 = 64 * 1024;
 /// A database in a scratch directory.
 pub struct StandaloneReplica {
     applier: Applier,
+    mismatches: Arc<MismatchList>,
     forks: ForkPool,
     generation: Generation,
     options: DatabaseOptions,
@@ -47,8 +48,10 @@ impl StandaloneReplica {
             ReaderPoolOptions::default(),
             clock.clone(),
         );
+        let mismatches = Arc::default();
         Ok(Self {
-            applier: open_applier(&generation, &options)?,
+            applier: open_applier(&generation, &options, &mismatches)?,
+            mismatches,
             forks: ForkPool::new(Arc::new(readers), options.clone(), 1, clock),
             generation,
             options,
@@ -66,7 +69,7 @@ impl StandaloneReplica {
         }
         drop(self.applier);
         Ok(Self {
-            applier: open_applier(&self.generation, &self.options)?,
+            applier: open_applier(&self.generation, &self.options, &self.mismatches)?,
             ..self
         })
     }
@@ -86,10 +89,40 @@ impl StandaloneReplica {
         Ok(snapshot.hash(&Arc::default())?.hash)
     }
 
-    /// Applies `entries` in one batch, as a follower does.
+    /// Checks that the write connection has the same planner estimates as a new connection.
+    pub fn check_estimates(&self) -> Result<()> {
+        let reader = self.open_reader()?;
+        reader.prepare("SELECT * FROM sqlite_schema")?;
+        let loaded = sqlite::describe_estimates(&reader);
+        let kept = self.applier.database().writer().describe_estimates();
+        ensure!(
+            kept == loaded,
+            "the write connection estimates {:?}, but a new connection estimates {:?}",
+            kept.difference(&loaded).collect::<Vec<_>>(),
+            loaded.difference(&kept).collect::<Vec<_>>()
+        );
+        Ok(())
+    }
+
+    /// Applies `entries` in one batch, as a follower does. Fails if one of them has another result than on its leader.
     pub fn apply(&mut self, entries: &[Entry]) -> Result<Vec<WriteReply>> {
         self.log.extend_from_slice(entries);
-        Ok(self.applier.apply(entries)?)
+        let replies = self.applier.apply(entries)?;
+        if let Some(mismatch) = self.mismatches.take().first() {
+            bail!(
+                "entry {} had another result than on the leader",
+                mismatch.position.index
+            );
+        }
+        Ok(replies)
+    }
+
+    /// Runs `operation` as a leader does, so that its entry records the result.
+    pub fn run_as_leader(&mut self, operation: &Operation) -> Result<()> {
+        match operation {
+            Operation::Request(write) => self.propose(CommandAction::Write(write.clone())).map(drop),
+            Operation::Transaction(transaction) => self.run_transaction(transaction).map(drop),
+        }
     }
 
     /// Runs `operations`, with consecutive requests in one batch. Returns their replies, or `None` for a transaction that
@@ -150,28 +183,44 @@ impl StandaloneReplica {
             return Ok(None);
         }
         drop(fork);
-        self.commit_as_leader(transaction)?;
+        if let Some(error) = self.propose(CommandAction::Transaction(transaction))?.error {
+            bail!("a transaction failed without a concurrent write: {}", error.message);
+        }
         Ok(Some(reply))
     }
 
-    fn commit_as_leader(&mut self, transaction: TransactionCommit) -> Result<()> {
-        let mut entry = make_entry(self.log.len() + 1, CommandAction::Transaction(transaction));
-        self.applier.execute_ahead(entry.clone(), i64::MAX)?;
-        let command = self.applier.mark_last_entry_if_failed();
-        entry.body = EntryBody::Command(command.context("the transaction was not executed")?);
-        ensure!(self.applier.commit_ahead()?, "SQLite rejected the commit");
-        let (replies, _) = self.applier.publisher().publish_committed(std::slice::from_ref(&entry));
-        if let Some(error) = &replies.first().context("the commit was not published")?.error {
-            bail!("a transaction failed without a concurrent write: {}", error.message);
+    /// Appends an entry for `action`, which is executed in advance if a leader would do so, and returns its reply.
+    fn propose(&mut self, action: CommandAction) -> Result<WriteReply> {
+        let mut entry = make_entry(self.log.len() + 1, action);
+        if matches!(&entry.body, EntryBody::Command(command) if Batching::for_command(command) == Batching::Shared) {
+            self.applier.execute_ahead(entry.clone(), i64::MAX)?;
+            let mut command = self
+                .applier
+                .complete_last_command()
+                .context("the entry was not executed")?;
+            if !self.applier.commit_ahead()? {
+                Arc::make_mut(&mut command).discard_hashes();
+            }
+            entry.body = EntryBody::Command(command);
         }
-        self.log.push(entry);
-        Ok(())
+        let entries = [entry];
+        let (mut replies, _) = self.applier.publisher().publish_committed(&entries);
+        if replies.is_empty() {
+            replies = self.apply(&entries)?;
+        } else {
+            self.log.extend(entries);
+        }
+        replies.pop().context("the entry has no reply")
     }
 }
 
-fn open_applier(generation: &Generation, options: &DatabaseOptions) -> Result<Applier> {
+fn open_applier(generation: &Generation, options: &DatabaseOptions, mismatches: &Arc<MismatchList>) -> Result<Applier> {
     let database = ReplicaDatabase::open(&generation.database(), options)?;
-    Ok(Applier::new(database, ApplierParts::default()))
+    let parts = ApplierParts {
+        mismatch_recorder: Some(mismatches.clone()),
+        ..ApplierParts::default()
+    };
+    Ok(Applier::new(database, parts))
 }
 
 fn make_entry(index: usize, action: CommandAction) -> Entry {

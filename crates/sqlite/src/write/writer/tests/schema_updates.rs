@@ -44,6 +44,19 @@ const SCENARIOS: &[&[&str]] = &[
         "INSERT INTO sqlite_stat1 VALUES('other', 'tb', '9000 3000')",
         "CREATE INDEX tb ON t(b)",
     ],
+    &[
+        "CREATE TABLE t(a, b); INSERT INTO t VALUES(1, 2); ANALYZE",
+        "CREATE INDEX tb ON t(b) INCLUDE (a)",
+    ],
+    &[
+        "CREATE TABLE t(a, b); CREATE VIEW v AS SELECT DISTINCT a FROM t LIMIT 5",
+        "SELECT * FROM t LEFT JOIN v USING(a)",
+    ],
+    &[
+        "CREATE TABLE v(a, b); CREATE INDEX tb ON v(b); INSERT INTO v VALUES(1, 2), (3, 2); ANALYZE",
+        "ALTER TABLE v RENAME TO t",
+        "CREATE VIEW v AS SELECT * FROM t",
+    ],
     &["CREATE VIEW v AS SELECT * FROM json_each", "CREATE TABLE json_each(x)"],
     &[
         "CREATE VIEW v AS SELECT * FROM fts3tokenize",
@@ -59,7 +72,9 @@ const SCENARIOS: &[&[&str]] = &[
 
 impl Fixture {
     fn probe_schema(&mut self) -> Vec<String> {
-        PROBES.iter().map(|sql| self.request(sql)).collect()
+        let estimates = format!("{:?}", self.writer.describe_estimates());
+        let results = PROBES.iter().map(|sql| self.request(sql));
+        [estimates].into_iter().chain(results).collect()
     }
 
     fn reload_count(&self) -> u32 {

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
+use apply::state_hash::{CORRUPT, HashKind, INTACT, NO_CORRUPT_INDEX, StateHash};
 
+use crate::health::report::MismatchReport;
 use crate::member::NodeId;
 
 /// The result of comparing the replicas' hashes.
@@ -38,6 +39,7 @@ pub(super) type HashPoint = (HashKind, u64);
 /// * If SQLite's integrity check passes on a voter and fails on other nodes at the same index, the corrupt nodes count
 ///   as diverged regardless of their number, and their content hashes at that index are ignored. Otherwise nodes that
 ///   received a corrupt database could outvote the intact nodes and spread the corruption to them.
+/// * The same applies to a corrupt FTS5 index, unless it is corrupt on all nodes.
 pub(super) fn compare_hashes(quorum_view: &QuorumView, reports: &BTreeMap<NodeId, Vec<StateHash>>) -> HashComparison {
     let mut points: BTreeMap<HashPoint, NodesByHash> = BTreeMap::new();
     for (node, state_hashes) in reports {
@@ -47,6 +49,7 @@ pub(super) fn compare_hashes(quorum_view: &QuorumView, reports: &BTreeMap<NodeId
         }
     }
     let mut result = HashComparison::default();
+    fail_nodes_with_corrupt_indexes(&mut points);
     let corrupt = exclude_corrupt_nodes(&quorum_view.voters, &mut points, &mut result.tie);
     let confirmed = confirmed_nodes(quorum_view, &points);
     let is_superseded = |node: &NodeId, (_, index): HashPoint| confirmed.get(node).is_some_and(|last| *last > index);
@@ -75,6 +78,20 @@ pub(super) fn compare_hashes(quorum_view: &QuorumView, reports: &BTreeMap<NodeId
     result
 }
 
+/// Returns the index of an entry of `term` for which a majority of the voters have the same result, which is not the
+/// leader's. `mismatches` has one element for each voter. A voter that has merely replayed old entries does not count.
+pub(super) fn find_agreed_mismatch(mismatches: &[Option<MismatchReport>], term: u64) -> Option<u64> {
+    let reported = mismatches.iter().flatten();
+    let has_majority =
+        |one: &MismatchReport| 2 * reported.clone().filter(|other| *other == one).count() > mismatches.len();
+    let mut candidates = reported
+        .clone()
+        .filter(|mismatch| mismatch.position.term == term && !mismatch.predates_join);
+    candidates
+        .find(|mismatch| has_majority(mismatch))
+        .map(|mismatch| mismatch.position.index)
+}
+
 /// Returns the last index before `mismatch` at which `node` had the same hash as a node of the `majority`, or 0 if none is
 /// known. Matching effect hashes do not count if a verification has found the mismatch, because they have missed it.
 pub(super) fn find_last_match(
@@ -86,7 +103,7 @@ pub(super) fn find_last_match(
     let (mismatch_kind, mismatch_index) = mismatch;
     let kind = match mismatch_kind {
         HashKind::Effect | HashKind::InternalState => mismatch_kind,
-        HashKind::Range | HashKind::Content | HashKind::IntegrityCheck => HashKind::Content,
+        HashKind::Range | HashKind::Content | HashKind::IntegrityCheck | HashKind::FullTextCheck => HashKind::Content,
     };
     let is_shared = |own: &&StateHash| {
         majority
@@ -110,6 +127,27 @@ fn confirmed_nodes(quorum_view: &QuorumView, points: &BTreeMap<HashPoint, NodesB
         Some(content.intersection(internal_state).map(|node| (*node, *index)))
     });
     per_verification.flatten().collect()
+}
+
+/// Removes the full-text checks from `points`. Wherever their results differ, the nodes with a corrupt FTS5 index count
+/// as having failed the integrity check. They lose their vote on the content even if no voter is intact, because each
+/// node may have the last intact copy of another index.
+fn fail_nodes_with_corrupt_indexes(points: &mut BTreeMap<HashPoint, NodesByHash>) {
+    let checks: Vec<_> = points
+        .extract_if(.., |(kind, _), _| *kind == HashKind::FullTextCheck)
+        .collect();
+    for ((_, index), mut results) in checks {
+        if results.len() == 1 {
+            continue;
+        }
+        results.remove(&NO_CORRUPT_INDEX);
+        let failed: BTreeSet<NodeId> = results.into_values().flatten().collect();
+        for kind in [HashKind::IntegrityCheck, HashKind::Content] {
+            remove_hashes_of_nodes(points, (kind, index), &failed);
+        }
+        let integrity_checks = points.entry((HashKind::IntegrityCheck, index)).or_default();
+        integrity_checks.entry(CORRUPT).or_default().extend(failed);
+    }
 }
 
 /// Returns the nodes that failed SQLite's integrity check at an index where a voter passed the check. Removes those

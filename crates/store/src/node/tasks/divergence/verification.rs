@@ -1,5 +1,6 @@
 //! Decides on the leader when a [verification](crate::health::verification) pass begins, and proposes its ranges.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use apply::ApplyStatus;
@@ -12,7 +13,7 @@ use crate::database::Databases;
 use crate::environment::Clock;
 use crate::health::ReplicaHealth;
 use crate::health::report::{HealthReport, PeerReports};
-use crate::member::Leadership;
+use crate::member::{Leadership, NodeId};
 use crate::node::components::Components;
 use crate::node::tasks::divergence::coordinator::{Participant, PassAction, PassCoordinator};
 use crate::node::tasks::divergence::corruption::{CorruptionMonitor, REQUESTED_VERIFICATION_INTERVAL_MIN};
@@ -33,6 +34,8 @@ pub(super) struct VerificationScheduler {
     corruption: CorruptionMonitor,
     /// When this node last granted a node's request for a verification.
     granted_at: Option<Instant>,
+    /// The index of each node's mismatch, as of the last time that this node chose a range.
+    known_mismatches: BTreeMap<NodeId, u64>,
 }
 
 impl VerificationScheduler {
@@ -51,6 +54,7 @@ impl VerificationScheduler {
             coordinator: PassCoordinator::default(),
             corruption: CorruptionMonitor::default(),
             granted_at: None,
+            known_mismatches: BTreeMap::new(),
         }
     }
 
@@ -90,8 +94,9 @@ impl VerificationScheduler {
         };
         let all = [(&id, &own_report)].into_iter().chain(&round.reports);
         let is_requested = all.clone().any(|(_, report)| report.is_suspect);
-        let nodes: Vec<Participant<'_>> = all
-            .filter(|(_, report)| report.quarantine.is_none())
+        let serving = all.filter(|(_, report)| report.quarantine.is_none());
+        let mismatch_index = self.find_new_mismatch(serving.clone());
+        let nodes: Vec<Participant<'_>> = serving
             .map(|(id, report)| Participant {
                 id: *id,
                 is_voter: round.voters().any(|voter| voter == *id),
@@ -100,14 +105,37 @@ impl VerificationScheduler {
             })
             .collect();
         let bytes_max = self.config.verify_range_bytes;
-        match self.coordinator.decide(&nodes, bytes_max, Instant::now()) {
+        let first_range = VerifyEntry {
+            bytes_max,
+            ..VerifyEntry::default()
+        };
+        let action = self.coordinator.decide(&nodes, bytes_max, Instant::now());
+        // A running pass that began before the entry may already have compared the affected rows, so it is replaced.
+        let is_covered = |index| action != PassAction::Idle && nodes.iter().any(|node| node.report.pass_index > index);
+        if mismatch_index.is_some_and(|index| !is_covered(index)) {
+            return Some(first_range);
+        }
+        match action {
             PassAction::Propose(entry) => Some(entry),
-            PassAction::Idle if (is_requested && self.grant_request()) || self.is_pass_due() => Some(VerifyEntry {
-                bytes_max,
-                ..VerifyEntry::default()
-            }),
+            PassAction::Idle if (is_requested && self.grant_request()) || self.is_pass_due() => Some(first_range),
             PassAction::Idle | PassAction::Wait => None,
         }
+    }
+
+    /// Returns the highest index among the mismatches in `reports` that no earlier call has seen.
+    fn find_new_mismatch<'r>(&mut self, reports: impl Iterator<Item = (&'r NodeId, &'r HealthReport)>) -> Option<u64> {
+        let mut new_index = None;
+        for (id, report) in reports {
+            let Some(mismatch) = report.mismatch else {
+                self.known_mismatches.remove(id);
+                continue;
+            };
+            let index = mismatch.position.index;
+            if self.known_mismatches.insert(*id, index) != Some(index) {
+                new_index = new_index.max(Some(index));
+            }
+        }
+        new_index
     }
 
     /// Returns whether a node's request for a verification is granted now, and if so, starts the delay for the next

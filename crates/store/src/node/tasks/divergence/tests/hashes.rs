@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
+use protocol::Position;
 
+use crate::health::report::MismatchReport;
 use crate::member::NodeId;
 use crate::node::tasks::divergence::hashes::{self, HashComparison, QuorumView};
 
@@ -347,4 +349,64 @@ fn copy_of_a_removed_copy_shares_its_vote_with_the_root() {
     let comparison = hashes::compare_hashes(&quorum_view, &reports);
     assert!(minority_ids(&comparison).is_empty());
     assert_eq!(comparison.tie, Some((HashKind::Content, 100)));
+}
+
+/// Builds the reports at the end of a pass from `(node, hash of its corrupt FTS5 tables)` pairs. Corruption also changes
+/// the other hashes.
+fn make_full_text_reports(nodes: &[(u64, u64)]) -> BTreeMap<NodeId, Vec<StateHash>> {
+    let make_report = |&(node, corrupt_tables): &(u64, u64)| {
+        let kinds = [HashKind::FullTextCheck, HashKind::Content];
+        let mut hashes = kinds.map(|kind| state_hash(kind, 100, corrupt_tables)).to_vec();
+        hashes.push(state_hash(HashKind::IntegrityCheck, 100, INTACT));
+        (NodeId(node), hashes)
+    };
+    nodes.iter().map(make_report).collect()
+}
+
+#[test]
+fn corrupt_full_text_index_is_replaced_only_by_an_intact_database() {
+    for (nodes, expected) in [
+        ([(1, 0), (2, 7), (3, 7)], vec![2, 3]),
+        ([(1, 0), (2, 0), (3, 7)], vec![3]),
+        ([(1, 7), (2, 7), (3, 7)], vec![]),
+        ([(1, 8), (2, 7), (3, 7)], vec![]),
+    ] {
+        let comparison = compare_independent_nodes(&node_ids(&[1, 2, 3]), &make_full_text_reports(&nodes));
+        assert_eq!(
+            (minority_ids(&comparison), comparison.tie),
+            (expected, None),
+            "{nodes:?}"
+        );
+    }
+}
+
+#[test]
+fn only_a_majority_of_members_with_the_same_result_outvotes_the_leader() {
+    let agreed = MismatchReport {
+        position: Position { term: 3, index: 40 },
+        effect_hash: Some(1),
+        row_hash: Some(2),
+        predates_join: false,
+    };
+    let find = |one, other| hashes::find_agreed_mismatch(&[None, Some(one), other], 3);
+    assert_eq!(find(agreed, Some(agreed)), Some(40));
+    assert_eq!(find(agreed, None), None);
+    let other_rows = MismatchReport {
+        row_hash: Some(9),
+        ..agreed
+    };
+    assert_eq!(find(agreed, Some(other_rows)), None);
+    let replayed = MismatchReport {
+        predates_join: true,
+        ..agreed
+    };
+    assert_eq!(find(replayed, Some(replayed)), None);
+    assert_eq!(
+        hashes::find_agreed_mismatch(&[None, Some(agreed), Some(agreed)], 4),
+        None
+    );
+    assert_eq!(
+        hashes::find_agreed_mismatch(&[None, None, Some(agreed), Some(agreed)], 3),
+        None
+    );
 }
