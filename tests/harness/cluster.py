@@ -44,6 +44,7 @@ USER = ("ada", "s3cret")
 # A bearer token with all permissions.
 TOKEN = "5f1c0de5"
 LIBC = ctypes.CDLL(None, use_errno=True)
+MISMATCH_MESSAGE = b"a committed entry had another result than on the leader"
 
 
 class Failed(AssertionError):
@@ -380,6 +381,8 @@ class Cluster:
         self.directory = pathlib.Path(directory or tempfile.mkdtemp(prefix="quorlite-test-", dir=Cluster.scratch_dir))
         self.binary = pathlib.Path(binary).resolve()
         check(self.binary.exists(), f"{self.binary} does not exist")
+        # Set by a test that tampers with the data of a node.
+        self.expects_mismatch = False
         ports = free_ports(2 * size)
         names = [f"n{i + 1}" for i in range(size)]
         pairs = [(ports[2 * i], ports[2 * i + 1]) for i in range(size)]
@@ -447,6 +450,8 @@ class Cluster:
 
     def __exit__(self, kind, error, trace):
         self.kill_all()
+        if kind is None:
+            self.check_no_mismatch()
         if kind is None or not Cluster.scratch_dir:
             shutil.rmtree(self.directory, ignore_errors=True)
         return False
@@ -466,6 +471,12 @@ class Cluster:
                 node.process.send_signal(signal.SIGKILL)
         for node in self.nodes:
             node.kill()
+
+    def check_no_mismatch(self):
+        """Fails if a node has computed another result for a write than the leader, even if it has been repaired."""
+        for node in self.nodes:
+            has_mismatch = node.log.exists() and MISMATCH_MESSAGE in node.log.read_bytes()
+            check(self.expects_mismatch or not has_mismatch, f"{node.name} reported commit_not_reproduced", Violation)
 
     def running(self):
         return [node for node in self.nodes if node.is_running()]

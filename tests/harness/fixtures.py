@@ -68,6 +68,8 @@ def make_cluster(quorlited, tmp_path):
     yield make
     for cluster in clusters:
         cluster.kill_all()
+    for cluster in clusters:
+        cluster.check_no_mismatch()
 
 
 @pytest.fixture

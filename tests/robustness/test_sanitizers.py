@@ -53,6 +53,8 @@ C_FLAGS = [
     # lifetimes from the sanitizer.
     "-DSQLITE_DEFAULT_LOOKASIDE=0,0",
     "-DSQLITE_DEFAULT_PCACHE_INITSZ=0",
+    # SQLite's assertions also check our patches, our VFS and our use of its API.
+    "-DSQLITE_DEBUG",
 ]
 
 

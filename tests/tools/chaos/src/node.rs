@@ -450,6 +450,12 @@ impl NodeProcess {
         let lines: Vec<&str> = text.lines().collect();
         lines[lines.len().saturating_sub(3)..].join(" | ")
     }
+
+    /// Returns whether the node has ever computed another result for a write than the leader.
+    pub fn has_logged_mismatch(&self) -> bool {
+        let bytes = std::fs::read(&self.log).unwrap_or_default();
+        String::from_utf8_lossy(&bytes).contains(launcher::MISMATCH_MESSAGE)
+    }
 }
 
 impl Drop for NodeProcess {

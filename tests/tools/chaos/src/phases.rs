@@ -32,6 +32,9 @@ impl Round {
         if !self.suite.has_failed() {
             self.verify(consumer)?;
         }
+        for node in self.suite.nodes.iter().filter(|node| node.has_logged_mismatch()) {
+            self.suite.fail(format!("{} reported commit_not_reproduced", node.name));
+        }
         Ok(())
     }
 

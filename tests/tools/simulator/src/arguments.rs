@@ -37,6 +37,9 @@ pub struct SimArguments {
     /// Disable a safeguard, to confirm that the checkers detect the resulting bug.
     #[arg(long = "mutate", value_name = "NAME", value_parser = parse_mutation)]
     pub mutation: Option<Mutation>,
+    /// Use the plan of the mutation, but keep its safeguard. A seed that detects the mutation must then pass.
+    #[arg(long = "control", requires = "mutation", conflicts_with = "seeds")]
+    pub is_control: bool,
     /// Store the run's files in this existing, empty directory, and keep them afterward.
     #[arg(long, value_name = "DIR")]
     pub scratch: Option<PathBuf>,

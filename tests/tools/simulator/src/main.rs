@@ -79,6 +79,7 @@ fn run_command() -> Result<ExitCode> {
         prints_trace,
         log,
         mutation,
+        is_control,
         scratch,
         stops_on_failure,
         runs_twice,
@@ -96,7 +97,8 @@ fn run_command() -> Result<ExitCode> {
         (Some(seed), None) => {
             explore::limit_cpu_time()?;
             let plan = SimPlan::new(seed, workload, mutation);
-            run::run(plan, mutation, OutputOptions { prints_trace, log }, scratch)
+            let active_mutation = if is_control { None } else { mutation };
+            run::run(plan, active_mutation, OutputOptions { prints_trace, log }, scratch)
         }
         (None, Some(seeds)) => explore::run_seeds(
             seeds,

@@ -2,6 +2,7 @@
 //! `cargo test` omits them. Run them with `pytest -m mutations`, which also runs the mutations of linearizable reads in
 //! the tests of `store`.
 
+use std::ops::Range;
 use std::process::{Command, Output};
 
 #[expect(clippy::unwrap_used, reason = "the test should fail if the simulator cannot start")]
@@ -16,28 +17,46 @@ fn stdout_text(output: &Output) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
-/// Asserts that one of `seeds` fails under `mutation`, with a message that contains one of `fragments`.
-fn assert_detected(mutation: &str, seeds: &str, fragments: &[&str]) {
-    let output = run_simulator(&["--seeds", seeds, "--mutate", mutation, "--first", "--jobs", "2"]);
-    let text = stdout_text(&output);
-    assert_eq!(output.status.code(), Some(1), "{text}");
-    let failure = text.lines().find(|line| line.contains(" FAILED: ")).unwrap_or_default();
-    // A seed can reach the wall-clock timeout on a busy machine without any checker having detected the mutation.
-    assert!(!failure.contains("the simulation did not finish within"), "{failure}");
-    assert!(fragments.iter().any(|word| failure.contains(word)), "{failure}");
+/// Asserts that one of `seeds` fails under `mutation`, with a message that contains one of `fragments`, and that the same
+/// seed and plan pass without the mutation.
+fn assert_detected(mutation: &str, seeds: Range<u64>, fragments: &[&str]) {
+    assert_detected_with(&["--mutate", mutation], seeds, fragments);
+}
+
+/// Like [`assert_detected`], with the oracle's workload.
+fn assert_detected_by_oracle(mutation: &str, seeds: Range<u64>, fragments: &[&str]) {
+    assert_detected_with(&["--oracle", "--mutate", mutation], seeds, fragments);
+}
+
+fn assert_detected_with(flags: &[&str], seeds: Range<u64>, fragments: &[&str]) {
+    let mut other_failures = Vec::new();
+    for seed in seeds {
+        let seed = seed.to_string();
+        let args = [flags, &["--seed", &seed]].concat();
+        let text = stdout_text(&run_simulator(&args));
+        // A seed that exceeds its CPU time prints no such line, because no checker has detected the mutation.
+        let Some(failure) = text.lines().find(|line| line.contains(" FAILED: ")) else {
+            continue;
+        };
+        let has_expected_message = fragments.iter().any(|word| failure.contains(word));
+        if has_expected_message && run_simulator(&[&args[..], &["--control"]].concat()).status.success() {
+            return;
+        }
+        other_failures.push(failure.to_owned());
+    }
+    panic!("no seed fails only with {flags:?}, and as expected; other failures: {other_failures:#?}");
 }
 
 #[test]
 fn detects_a_missing_log_fsync() {
-    assert_detected("no-log-flush", "1..30", &["does not start", "lost"]);
+    assert_detected("no-log-flush", 1..30, &["does not start", "lost"]);
 }
 
 #[test]
 fn detects_an_acknowledgment_before_quorum() {
-    // In seed 2, the final hashes differ before the history is checked.
     assert_detected(
         "ack-before-majority",
-        "3..30",
+        1..30,
         &[
             "lost",
             "missed",
@@ -51,7 +70,7 @@ fn detects_an_acknowledgment_before_quorum() {
 fn detects_a_commit_that_is_published_before_quorum() {
     assert_detected(
         "publish-before-quorum",
-        "1..30",
+        1..30,
         &[
             "stopped by itself",
             "panic",
@@ -64,10 +83,9 @@ fn detects_a_commit_that_is_published_before_quorum() {
 
 #[test]
 fn detects_a_leader_that_keeps_changes_of_uncommitted_entries() {
-    // In seed 4, an assertion of the applier stops the node before a checker can see the kept changes.
     assert_detected(
         "keep-pending-commits",
-        "5..30",
+        1..30,
         &["differ at index", "times", "saw write", "quarantine"],
     );
 }
@@ -76,7 +94,7 @@ fn detects_a_leader_that_keeps_changes_of_uncommitted_entries() {
 fn detects_the_recovery_of_a_pending_commit() {
     assert_detected(
         "no-withheld-checksum",
-        "1..30",
+        1..30,
         &[
             "stopped by itself",
             "panic",
@@ -89,79 +107,77 @@ fn detects_the_recovery_of_a_pending_commit() {
 
 #[test]
 fn detects_a_transaction_that_read_a_lost_write() {
-    assert_detected("no-page-gate", "1..30", &["did not commit, but saw", "was rejected"]);
+    assert_detected("no-page-gate", 1..30, &["did not commit, but saw", "was rejected"]);
 }
 
 #[test]
 fn detects_a_proposal_that_was_not_executed() {
-    assert_detected("propose-without-executing", "1..30", &["exceeded its timeout"]);
+    assert_detected("propose-without-executing", 1..30, &["exceeded its timeout"]);
 }
 
 #[test]
 fn detects_a_stale_read_in_a_transaction_on_a_deposed_leader() {
-    assert_detected("no-final-confirmation", "1..30", &["not strictly serializable"]);
+    assert_detected("no-final-confirmation", 1..30, &["not strictly serializable"]);
 }
 
 #[test]
 fn detects_a_weak_read_on_a_leader_that_is_not_current() {
-    // Seed 1 needs a resync after an interrupted `/boot`, but mutation runs disable the task that starts resyncs.
-    assert_detected("read-before-current", "2..30", &["a weak read on"]);
+    assert_detected("read-before-current", 1..30, &["a weak read on"]);
 }
 
 #[test]
 fn detects_a_backup_that_omits_acknowledged_writes() {
-    // Seed 36 is the first in which the check after a leadership transfer detects the mutation.
-    assert_detected("backup-without-confirmation", "36..60", &["a backup on"]);
+    assert_detected("backup-without-confirmation", 1..60, &["a backup on"]);
 }
 
 #[test]
 fn detects_a_quorum_that_includes_an_old_copy() {
-    assert_detected("no-floor-check", "1..30", &["although a voter had the evidence"]);
+    assert_detected("no-floor-check", 1..30, &["although a voter had the evidence"]);
 }
 
 #[test]
 fn detects_a_snapshot_that_replaces_the_last_copy_of_a_write() {
-    assert_detected("no-snapshot-check", "3..30", &["no node has the acknowledged rows"]);
+    assert_detected("no-snapshot-check", 1..30, &["no node has the acknowledged rows"]);
 }
 
 #[test]
 fn detects_a_leader_that_stays_although_it_accepts_no_connections() {
     assert_detected(
         "keep-unreachable-leader",
-        "1..30",
+        1..30,
         &["could not replace the unreachable leader"],
     );
 }
 
 #[test]
 fn detects_a_clone_that_stops_the_read_replicas() {
-    assert_detected("elect-before-identity-check", "1..30", &["stopped by itself"]);
+    assert_detected("elect-before-identity-check", 1..30, &["stopped by itself"]);
 }
 
 #[test]
 fn detects_an_old_copy_that_admits_an_intact_voter() {
     assert_detected(
         "ignore-join-position",
-        "1..30",
+        1..30,
         &["an old copy admitted", "stopped by itself"],
     );
 }
 
 #[test]
 fn detects_a_purge_before_sqlite_is_durable() {
-    assert_detected("purge-before-durable", "1..30", &["a log that starts after entry"]);
+    assert_detected("purge-before-durable", 1..30, &["a log that starts after entry"]);
 }
 
 #[test]
 fn detects_an_entry_applied_twice() {
-    assert_detected("apply-twice", "1..30", &["2 times", "differ"]);
+    assert_detected("apply-twice", 1..30, &["2 times", "differ"]);
 }
 
 #[test]
 fn detects_a_lost_vote() {
     assert_detected(
         "lose-vote",
-        "1..150",
+        1..150,
         &["lost", "differ", "stopped by itself", "does not start"],
     );
 }
@@ -170,7 +186,7 @@ fn detects_a_lost_vote() {
 fn detects_stale_pages_from_a_truncated_wal() {
     assert_detected(
         "no-wal-floor",
-        "1..40",
+        1..40,
         &[
             "differ",
             "missed",
@@ -188,7 +204,7 @@ fn detects_stale_pages_from_a_truncated_wal() {
 fn detects_rolled_back_changes_in_the_feed() {
     assert_detected(
         "keep-rolled-back-changes",
-        "1..30",
+        1..30,
         &["the row changes of", "the mirror built from the change feed"],
     );
 }
@@ -210,35 +226,32 @@ fn detects_the_remaining_mutations() {
         "age-by-clock",
         "no-result-comparison",
         "ignore-verdict",
+        "ignore-forward-key",
     ];
     for mutation in others {
-        assert_detected(mutation, "1..60", &[""]);
+        assert_detected(mutation, 1..60, &[""]);
     }
-    // These ranges start later, because the earlier seeds do not detect these mutations.
-    assert_detected("ignore-forward-key", "7..60", &[""]);
-    assert_detected("no-load-flush", "107..150", &[""]);
+    assert_detected("no-load-flush", 1..150, &[""]);
 }
 
 #[test]
 fn oracle_detects_mutations() {
     for mutation in ["local-random", "local-clock", "no-savepoint", "deferred-foreign-key"] {
-        let output = run_simulator(&["--oracle", "--seeds", "2..20", "--mutate", mutation, "--first"]);
-        let text = stdout_text(&output);
-        assert_eq!(output.status.code(), Some(1), "{mutation}: {text}");
-        assert!(text.contains("differs from plain SQLite"), "{mutation}: {text}");
+        assert_detected_by_oracle(mutation, 1..20, &["differs from plain SQLite"]);
     }
 }
 
 #[test]
+fn oracle_detects_rolled_back_changes_in_the_row_hash() {
+    assert_detected_by_oracle(
+        "keep-rolled-back-row-hash",
+        1..20,
+        &["another result than on the leader"],
+    );
+}
+
+#[test]
 fn oracle_detects_schema_changes_that_corrupt_or_quarantine_every_node() {
-    for (mutation, seeds, fragment) in [
-        // In seed 3, a table's content differs before a page is malformed.
-        ("no-structure-check", "4..20", "malformed"),
-        ("quarantine-on-statement-corruption", "16..40", "is in quarantine"),
-    ] {
-        let output = run_simulator(&["--oracle", "--seeds", seeds, "--mutate", mutation, "--first"]);
-        let text = stdout_text(&output);
-        let failure = text.lines().find(|line| line.contains(" FAILED: ")).unwrap_or_default();
-        assert!(failure.contains(fragment), "{mutation}: {text}");
-    }
+    assert_detected_by_oracle("no-structure-check", 1..20, &["malformed"]);
+    assert_detected_by_oracle("quarantine-on-statement-corruption", 1..40, &["is in quarantine"]);
 }
