@@ -11,6 +11,8 @@
 //! An estimate can be far off, e.g. after a large DELETE. [`StatisticsSurvey::confirm`] therefore counts the entries of
 //! an index before it is analyzed, so that an unchanged index is never analyzed twice. That also reads the index into
 //! the operating system's cache while no write is waiting.
+//!
+//! A manual ANALYZE reads every entry, so its result is better than a sample, and is kept for longer.
 
 mod btree;
 mod update;
@@ -24,7 +26,9 @@ use crate::error::Error;
 use crate::ffi::statement::SqlError;
 use crate::identifier::quote_identifier;
 use crate::planner_statistics::btree::{TreeSize, count_tree, estimate_tree};
-use crate::planner_statistics::update::{Index, LARGE_TABLE_ROWS_MIN, RECORDED_ROWS_MIN, UpdateAction};
+use crate::planner_statistics::update::{
+    Index, LARGE_TABLE_ROWS_MIN, RECORDED_ROWS_MIN, ROWS_PER_KEY_MAX, UpdateAction,
+};
 use crate::read::pool::ReaderPool;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
 
@@ -43,6 +47,8 @@ const COUNTED_BYTES_MAX: u64 = 64 << 20;
 const ESTIMATED_CHANGE_FACTOR: u64 = 8;
 /// The factor by which the exact size must differ. It is lower, so that an index is rarely counted in vain.
 const COUNTED_CHANGE_FACTOR: u64 = 5;
+/// The factor by which an index of any size must change before the result of a manual ANALYZE is replaced.
+const MANUAL_CHANGE_FACTOR: u64 = 5;
 
 /// A row of `sqlite_stat1`.
 struct Record {
@@ -76,6 +82,8 @@ pub struct StatisticsSurvey {
     /// The rows of `sqlite_stat1` by lowercase table name, newest first. SQLite loads them in rowid order, so the
     /// newest row wins.
     records: BTreeMap<String, Vec<Record>>,
+    /// The lowercase names of the indexes that have rows in `sqlite_stat4`.
+    manually_analyzed: BTreeSet<String>,
 }
 
 impl StatisticsSurvey {
@@ -90,23 +98,30 @@ impl StatisticsSurvey {
         } else {
             BTreeMap::new()
         };
+        let manually_analyzed = if tables.contains_key("sqlite_stat4") {
+            read_manually_analyzed(&snapshot)?
+        } else {
+            BTreeSet::new()
+        };
         Ok(Self {
             snapshot,
             tables,
             indexes,
             records,
+            manually_analyzed,
         })
+    }
+
+    /// Returns whether `sqlite_stat1` has any rows.
+    pub fn has_statistics(&self) -> bool {
+        !self.records.is_empty()
     }
 
     /// Returns the updates that appear to be needed. Reads a few dozen pages of each table whose size has not changed.
     pub fn find_updates(&self) -> Result<Vec<StatisticsUpdate>, Error> {
-        let shadow_tables = self.list_shadow_tables()?;
         let mut updates = self.find_records_without_table();
         let mut needs_statistics = !updates.is_empty();
-        for (table, root_page) in &self.tables {
-            if *root_page == 0 || table.starts_with("sqlite_") || shadow_tables.contains(table) {
-                continue;
-            }
+        for (table, _) in self.list_ordinary_tables()? {
             let check = self.check_table(table)?;
             needs_statistics |= check.rows >= LARGE_TABLE_ROWS_MIN || !self.records_of(table).is_empty();
             updates.extend(check.updates);
@@ -114,8 +129,53 @@ impl StatisticsSurvey {
         Ok(if needs_statistics { updates } else { Vec::new() })
     }
 
+    /// Returns only the updates that give a size to the tables without one. Reads no pages of the other tables.
+    pub fn find_missing_sizes(&self) -> Result<Vec<StatisticsUpdate>, Error> {
+        let mut updates = Vec::new();
+        let mut needs_statistics = self.has_statistics();
+        for (table, root_page) in self.list_ordinary_tables()? {
+            if self
+                .find_size_source(table, &self.list_indexes(table, root_page)?)
+                .is_none()
+            {
+                let check = self.check_table(table)?;
+                needs_statistics |= check.rows >= LARGE_TABLE_ROWS_MIN;
+                updates.extend(check.updates.into_iter().filter(|update| !update.is_analysis()));
+            }
+        }
+        Ok(if needs_statistics { updates } else { Vec::new() })
+    }
+
     /// Returns the updates that an earlier survey has `found` and that are indeed needed. Reads each whole index.
     pub fn confirm(&self, found: &[StatisticsUpdate]) -> Result<Vec<StatisticsUpdate>, Error> {
+        let mut confirmed = Vec::new();
+        for mut update in self.find_again(found)? {
+            if let UpdateAction::Analyze { index, .. } = &mut update.action {
+                let size = count_tree(&self.snapshot, index.root_page)?;
+                if !is_index_stale(index, size.entries, COUNTED_CHANGE_FACTOR) {
+                    continue;
+                }
+                index.has_many_nulls = size.leading_nulls > ROWS_PER_KEY_MAX;
+            }
+            confirmed.push(update);
+        }
+        Ok(confirmed)
+    }
+
+    /// Returns the updates that an earlier survey has `confirmed`, except for those that a schema change or a manual
+    /// ANALYZE has since made unnecessary. Unlike [`Self::confirm`], this reads no large index.
+    pub fn discard_obsolete(&self, mut confirmed: Vec<StatisticsUpdate>) -> Result<Vec<StatisticsUpdate>, Error> {
+        let needed: BTreeSet<String> = self
+            .find_again(&confirmed)?
+            .iter()
+            .map(StatisticsUpdate::subject)
+            .collect();
+        confirmed.retain(|update| needed.contains(&update.subject()));
+        Ok(confirmed)
+    }
+
+    /// Returns the current version of each update in `found` that still appears to be needed.
+    fn find_again(&self, found: &[StatisticsUpdate]) -> Result<Vec<StatisticsUpdate>, Error> {
         let subjects: BTreeSet<String> = found.iter().map(StatisticsUpdate::subject).collect();
         let tables: BTreeSet<&str> = found.iter().map(|update| update.table.as_str()).collect();
         let mut candidates = self.find_records_without_table();
@@ -123,17 +183,7 @@ impl StatisticsSurvey {
             candidates.extend(self.check_table(table)?.updates);
         }
         candidates.retain(|update| subjects.contains(&update.subject()));
-        let mut confirmed = Vec::new();
-        for update in candidates {
-            if let UpdateAction::Analyze { index, .. } = &update.action {
-                let size = count_tree(&self.snapshot, index.root_page)?;
-                if !is_stale(index.recorded_entries, size.entries, COUNTED_CHANGE_FACTOR) {
-                    continue;
-                }
-            }
-            confirmed.push(update);
-        }
-        Ok(confirmed)
+        Ok(candidates)
     }
 
     fn records_of(&self, table: &str) -> &[Record] {
@@ -153,6 +203,18 @@ impl StatisticsSurvey {
             }
         }
         updates
+    }
+
+    /// Returns the name and the root page of each table that should have statistics.
+    fn list_ordinary_tables(&self) -> Result<Vec<(&str, u32)>, Error> {
+        let shadow_tables = self.list_shadow_tables()?;
+        let mut tables = Vec::new();
+        for (table, root_page) in &self.tables {
+            if *root_page != 0 && !table.starts_with("sqlite_") && !shadow_tables.contains(table) {
+                tables.push((table.as_str(), *root_page));
+            }
+        }
+        Ok(tables)
     }
 
     fn list_shadow_tables(&self) -> Result<BTreeSet<String>, Error> {
@@ -178,7 +240,7 @@ impl StatisticsSurvey {
     fn list_indexes(&self, table: &str, table_root: u32) -> Result<Vec<Index>, Error> {
         let sql = format!("PRAGMA main.index_list({})", quote_identifier(table));
         collect_rows(&self.snapshot, &sql, |row| {
-            let [_, name, _, _, CellRef::Integer(partial)] = row else {
+            let [_, name, CellRef::Integer(unique), _, CellRef::Integer(partial)] = row else {
                 return None;
             };
             let name = to_name(name)?;
@@ -187,15 +249,25 @@ impl StatisticsSurvey {
                 None => (table_root, table.to_owned()),
             };
             let mut index = Index {
+                is_analyzed_manually: self.manually_analyzed.contains(&recorded_name.to_ascii_lowercase()),
                 name,
                 recorded_name,
                 root_page,
                 is_partial: *partial != 0,
+                is_unique: *unique != 0,
                 recorded_entries: None,
+                has_many_nulls: false,
             };
             let record = self.records_of(table).iter().find(|record| record.describes(&index));
             index.recorded_entries = record.map(|record| record.entries);
             Some(index)
+        })
+    }
+
+    /// Returns the row from which SQLite takes the size of `table`: the newest size row or row of a complete index.
+    fn find_size_source(&self, table: &str, indexes: &[Index]) -> Option<&Record> {
+        self.records_of(table).iter().find(|record| {
+            record.index.is_none() || indexes.iter().any(|index| !index.is_partial && record.describes(index))
         })
     }
 
@@ -207,18 +279,14 @@ impl StatisticsSurvey {
         let mut updates = Vec::new();
         let mut add_update = |action| updates.push(StatisticsUpdate::new(table, action));
 
-        // SQLite takes the table's size from the newest row that does not describe a partial index.
-        let mut size_source = None;
         for record in self.records_of(table) {
-            match indexes.iter().find(|index| record.describes(index)) {
-                Some(index) if index.is_partial => {}
-                // The index belongs to a table that had this name before a RENAME.
-                None if record.index.is_some() => add_update(UpdateAction::Delete {
-                    index: record.index.clone(),
-                }),
-                Some(_) | None => size_source = size_source.or(Some(record)),
+            // Such an index belongs to a table that had this name before a RENAME.
+            if record.index.is_some() && !indexes.iter().any(|index| record.describes(index)) {
+                let index = record.index.clone();
+                add_update(UpdateAction::Delete { index });
             }
         }
+        let size_source = self.find_size_source(table, &indexes);
         let recorded_rows = size_source.map(|record| record.entries);
         // A complete index has as many entries as its table, usually on far fewer pages.
         let complete_index = indexes.iter().find(|index| !index.is_partial);
@@ -242,7 +310,7 @@ impl StatisticsSurvey {
             } else {
                 rows
             };
-            if is_stale(index.recorded_entries, entries, ESTIMATED_CHANGE_FACTOR) {
+            if is_index_stale(&index, entries, ESTIMATED_CHANGE_FACTOR) {
                 add_update(UpdateAction::Analyze {
                     bytes: estimate_tree(&self.snapshot, index.root_page)?.bytes,
                     index,
@@ -277,8 +345,29 @@ fn is_stale(recorded_entries: Option<u64>, entries: u64, factor: u64) -> bool {
     if entries <= COUNTED_ROWS_MAX {
         entries.max(RECORDED_ROWS_MIN).abs_diff(recorded) >= recorded.div_ceil(4)
     } else {
-        recorded.max(entries) / recorded.min(entries).max(1) >= factor
+        compute_change_factor(recorded, entries) >= factor
     }
+}
+
+/// Like [`is_stale`], but keeps the result of a manual ANALYZE for longer.
+fn is_index_stale(index: &Index, entries: u64, factor: u64) -> bool {
+    match index.recorded_entries {
+        Some(recorded) if index.is_analyzed_manually => {
+            compute_change_factor(recorded, entries) >= MANUAL_CHANGE_FACTOR
+        }
+        recorded => is_stale(recorded, entries, factor),
+    }
+}
+
+/// Returns the factor by which a size has grown or shrunk, rounded down.
+fn compute_change_factor(before: u64, after: u64) -> u64 {
+    before.max(after) / before.min(after).max(1)
+}
+
+fn read_manually_analyzed(snapshot: &SnapshotGuard) -> Result<BTreeSet<String>, Error> {
+    collect_rows(snapshot, "SELECT idx FROM sqlite_stat4", |row| {
+        Some(to_name(row.first()?)?.to_ascii_lowercase())
+    })
 }
 
 fn read_records(snapshot: &SnapshotGuard) -> Result<BTreeMap<String, Vec<Record>>, Error> {

@@ -3,6 +3,9 @@
 //! For example, if the root has 80 children and a sample of them has 200 children on average, the third level has about
 //! 16,000 pages. Unlike `max(rowid)`, this works for any key, and after rows have been deleted.
 //!
+//! It also counts the NULLs in the first column of an index. A query could not do that without the SQL of the index's
+//! expression and WHERE clause.
+//!
 //! Source: <https://sqlite.org/fileformat2.html#b_tree_pages>
 
 use std::collections::BTreeSet;
@@ -24,6 +27,11 @@ const LEAF_TABLE_PAGE: u8 = 13;
 const CELL_COUNT_OFFSET: usize = 3;
 const RIGHT_CHILD_OFFSET: usize = 8;
 const INTERIOR_HEADER_BYTES: usize = 12;
+const LEAF_HEADER_BYTES: usize = 8;
+const CHILD_POINTER_BYTES: usize = 4;
+
+/// The serial type of NULL in the header of a record.
+const NULL_TYPE: u8 = 0;
 
 #[derive(Default)]
 pub(super) struct TreeSize {
@@ -32,6 +40,8 @@ pub(super) struct TreeSize {
     pub bytes: u64,
     /// Whether some pages were skipped, so that the numbers are estimates.
     pub is_sampled: bool,
+    /// The number of index entries whose first column is NULL, on the pages that were read.
+    pub leading_nulls: u64,
 }
 
 pub(super) fn estimate_tree(snapshot: &SnapshotGuard, root_page: u32) -> Result<TreeSize, Error> {
@@ -65,6 +75,7 @@ fn measure_tree(snapshot: &SnapshotGuard, root_page: u32, sampled_max: usize) ->
             let read = read_page(snapshot.cached_connection(), number.into(), &mut page);
             read.map_err(|error| snapshot.convert_error(error))?;
             entries += parse_page(&page, &mut known_pages).ok_or_else(corrupt)?;
+            size.leading_nulls += count_leading_nulls(&page).ok_or_else(corrupt)?;
         }
         size.entries += level_pages * entries / sampled;
         size.bytes += level_pages * page.len() as u64;
@@ -78,9 +89,8 @@ fn measure_tree(snapshot: &SnapshotGuard, root_page: u32, sampled_max: usize) ->
 
 /// Adds the children of `page` to `children`, and returns its number of entries. Returns `None` if it is malformed.
 fn parse_page(page: &[u8], children: &mut BTreeSet<u32>) -> Option<u64> {
-    let read_u16 = |offset: usize| Some(u16::from_be_bytes(*page.get(offset..)?.first_chunk()?));
     let read_u32 = |offset: usize| Some(u32::from_be_bytes(*page.get(offset..)?.first_chunk()?));
-    let cells = read_u16(CELL_COUNT_OFFSET)?;
+    let cells = read_u16(page, CELL_COUNT_OFFSET)?;
     let entries = match page[0] {
         LEAF_INDEX_PAGE | LEAF_TABLE_PAGE => return Some(cells.into()),
         INTERIOR_INDEX_PAGE => cells.into(),
@@ -88,9 +98,39 @@ fn parse_page(page: &[u8], children: &mut BTreeSet<u32>) -> Option<u64> {
         _ => return None,
     };
     for cell in 0..usize::from(cells) {
-        let offset = read_u16(INTERIOR_HEADER_BYTES + 2 * cell)?;
+        let offset = read_u16(page, INTERIOR_HEADER_BYTES + 2 * cell)?;
         children.insert(read_u32(offset.into())?);
     }
     children.insert(read_u32(RIGHT_CHILD_OFFSET)?);
     Some(entries)
+}
+
+/// Returns the number of index entries on `page` whose first column is NULL. Returns `None` if the page is malformed.
+fn count_leading_nulls(page: &[u8]) -> Option<u64> {
+    let (header_bytes, pointer_bytes) = match page[0] {
+        LEAF_INDEX_PAGE => (LEAF_HEADER_BYTES, 0),
+        INTERIOR_INDEX_PAGE => (INTERIOR_HEADER_BYTES, CHILD_POINTER_BYTES),
+        _ => return Some(0),
+    };
+    let begins_with_null = |cell: usize| {
+        let offset = usize::from(read_u16(page, header_bytes + 2 * cell)?) + pointer_bytes;
+        // The sizes of the record and of its header precede the type of the first column.
+        let record = skip_varint(page.get(offset..)?)?;
+        Some(*skip_varint(record)?.first()? == NULL_TYPE)
+    };
+    let cells = usize::from(read_u16(page, CELL_COUNT_OFFSET)?);
+    // NULLs sort first, or last in a descending index, so most pages need no further look.
+    if cells == 0 || !begins_with_null(0)? && !begins_with_null(cells - 1)? {
+        return Some(0);
+    }
+    (0..cells).map(|cell| begins_with_null(cell).map(u64::from)).sum()
+}
+
+fn skip_varint(bytes: &[u8]) -> Option<&[u8]> {
+    let last = bytes.iter().position(|byte| byte & 0x80 == 0)?;
+    bytes.get(last + 1..)
+}
+
+fn read_u16(page: &[u8], offset: usize) -> Option<u16> {
+    Some(u16::from_be_bytes(*page.get(offset..)?.first_chunk()?))
 }

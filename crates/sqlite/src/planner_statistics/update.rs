@@ -2,8 +2,12 @@
 //!
 //! The first entry records the sizes of all tables that lack statistics, so that the planner never compares an analyzed
 //! table with a table of unknown size. The second entry analyzes all small tables, because every entry makes all
-//! connections reload the schema. Each remaining table or index has its own entry, so that other writes can run in
+//! connections reload the schema. The remaining indexes share entries of a limited size, so that other writes can run in
 //! between.
+//!
+//! ANALYZE samples only the first entries of an index, and skips ahead if they all have the same key. For example, an index
+//! on `deleted_at` looks almost unique although 99% of its entries are NULL. Each entry therefore limits what the sample
+//! can claim; see [`make_sample_correction`].
 
 use protocol::request::{SessionContext, Statement, WriteRequest};
 
@@ -18,7 +22,11 @@ pub(super) const LARGE_TABLE_ROWS_MIN: u64 = 1000;
 /// The smallest size that is recorded. SQLite would scan a smaller table in inner loops, which is slow once it grows.
 pub(super) const RECORDED_ROWS_MIN: u64 = 30;
 
-/// The indexes of a large table share an entry up to this total size, which takes a few milliseconds to analyze.
+/// The largest number of rows per key that is recorded. A larger number would make SQLite avoid the index even for its
+/// rare keys.
+pub(super) const ROWS_PER_KEY_MAX: u64 = 100;
+
+/// The indexes of large tables share an entry up to this total size, which takes milliseconds to analyze.
 const SHARED_ENTRY_BYTES_MAX: u64 = 4 << 20;
 
 /// Limits the duration of an entry with thousands of small tables, because each ANALYZE reads all of `sqlite_stat1`.
@@ -31,7 +39,12 @@ pub(super) struct Index {
     pub recorded_name: String,
     pub root_page: u32,
     pub is_partial: bool,
+    pub is_unique: bool,
     pub recorded_entries: Option<u64>,
+    /// Whether the index has rows in `sqlite_stat4`, which only a manual ANALYZE writes.
+    pub is_analyzed_manually: bool,
+    /// Whether the first column has more than [`ROWS_PER_KEY_MAX`] NULLs. Set when the entries are counted.
+    pub has_many_nulls: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -87,6 +100,11 @@ impl StatisticsUpdate {
         }
     }
 
+    /// Returns whether the update analyzes an index. All other updates take almost no time.
+    pub fn is_analysis(&self) -> bool {
+        matches!(self.action, UpdateAction::Analyze { .. })
+    }
+
     fn index_name(&self) -> Option<&str> {
         match &self.action {
             UpdateAction::Delete { index } => index.as_deref(),
@@ -122,7 +140,7 @@ pub fn group_into_entries(updates: Vec<StatisticsUpdate>) -> Vec<Vec<StatisticsU
 
 fn can_share_entry(entry: &[StatisticsUpdate], update: &StatisticsUpdate) -> bool {
     let bytes: u64 = entry.iter().map(StatisticsUpdate::bytes).sum();
-    entry.iter().all(|other| other.table == update.table) && bytes + update.bytes() <= SHARED_ENTRY_BYTES_MAX
+    entry.len() < ANALYSES_PER_ENTRY_MAX && bytes + update.bytes() <= SHARED_ENTRY_BYTES_MAX
 }
 
 /// Returns the write that carries out `updates` atomically.
@@ -154,11 +172,7 @@ pub fn make_request(updates: &[StatisticsUpdate]) -> WriteRequest {
         statements.push(format!("INSERT INTO main.sqlite_stat1 VALUES {}", size_rows.join(", ")));
     }
     if !analyzed.is_empty() {
-        statements.push(format!(
-            "UPDATE main.sqlite_stat1 SET stat='{RECORDED_ROWS_MIN}' || ltrim(stat, '0123456789') \
-             WHERE CAST(stat AS INTEGER)<{RECORDED_ROWS_MIN} AND idx IN ({})",
-            list_recorded_names(&analyzed)
-        ));
+        statements.push(make_sample_correction(&analyzed));
         // The row of a complete index replaces the size row. There is no such row if the table has just become empty.
         analyzed.retain(|index| !index.is_partial);
         let names = list_recorded_names(&analyzed);
@@ -173,6 +187,30 @@ pub fn make_request(updates: &[StatisticsUpdate]) -> WriteRequest {
         session: Some(SessionContext::default()),
         ..WriteRequest::default()
     }
+}
+
+/// Returns SQL that rewrites the statistics that ANALYZE has just recorded for `indexes`, one number at a time.
+///
+/// | Sample | Result | Reason |
+/// | --- | --- | --- |
+/// | `2 1` | `30 1 noskipscan` | [`RECORDED_ROWS_MIN`] |
+/// | `9000 2001 7` | `9000 100 7 noskipscan` | [`ROWS_PER_KEY_MAX`] |
+/// | `9000 2` | `9000 100 noskipscan` | `IS NULL` must not look selective if the column has many NULLs. |
+///
+/// A skip-scan is fast only if the first column has few values, which the sample cannot show.
+fn make_sample_correction(indexes: &[&Index]) -> String {
+    let mut with_nulls = indexes.to_vec();
+    with_nulls.retain(|index| index.has_many_nulls && !index.is_unique);
+    format!(
+        "UPDATE main.sqlite_stat1 SET stat=(WITH RECURSIVE step(done, rest, minimum) AS (\
+         SELECT max(CAST(stat AS INTEGER), {RECORDED_ROWS_MIN}), substr(stat || ' ', instr(stat, ' ') + 1), \
+         iif(idx IN ({}), {ROWS_PER_KEY_MAX}, 0) \
+         UNION ALL SELECT done || ' ' || max(minimum, min(CAST(rest AS INTEGER), {ROWS_PER_KEY_MAX})), \
+         substr(rest, instr(rest, ' ') + 1), 0 FROM step WHERE instr(rest, ' ')>0) \
+         SELECT done || ' noskipscan' FROM step WHERE instr(rest, ' ')=0) WHERE idx IN ({})",
+        list_recorded_names(&with_nulls),
+        list_recorded_names(indexes)
+    )
 }
 
 fn make_deletes(table: &str, index: Option<&str>) -> [String; 2] {

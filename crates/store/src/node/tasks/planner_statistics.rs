@@ -5,6 +5,9 @@
 //! ([`sqlite::planner_statistics`]), and updates them in several entries, so that other writes wait for at most one large
 //! index. All of this work shares a [`TimeBudget`]. The statistics themselves are the only durable state, so a new leader
 //! simply continues.
+//!
+//! SQLite assumes that a table without a size is huge, e.g. after a migration has rebuilt it. Such a table cannot wait
+//! for the budget, so [`PlannerStatistics::record_missing_sizes`] runs whenever the task would otherwise wait.
 
 mod budget;
 
@@ -17,7 +20,7 @@ use protocol::entry::{Command, CommandAction};
 use sqlite::planner_statistics::{StatisticsSurvey, StatisticsUpdate, group_into_entries, make_request};
 use sqlite::{QueryCancelToken, SnapshotLimits, read_thread_cpu_time};
 use tokio::time::{Instant, sleep};
-use tracing::info;
+use tracing::{info, warn};
 
 use self::budget::TimeBudget;
 use crate::config::Config;
@@ -54,9 +57,6 @@ const CHANGED_ROWS_MIN: u64 = 1000;
 const MIGRATION_PAUSE: Duration = Duration::from_millis(500);
 const MIGRATION_PAUSES_MAX: u32 = 10;
 
-/// The assumed cost of logging and committing an entry.
-const COMMIT_TIME: Duration = Duration::from_millis(5);
-
 /// The assumed number of inline readers and idle fork connections, which also reload the schema after an entry.
 const UNCOUNTED_CONNECTIONS: usize = 4;
 
@@ -72,6 +72,13 @@ pub(super) struct PlannerStatistics {
     reporter: Reporter,
     /// `None` if a check is due.
     last_check: Option<LastCheck>,
+    /// The last check after which no size remained to be recorded, or `None` if sizes may be missing.
+    last_size_check: Option<LastCheck>,
+    /// Whether the last check found any statistics. Until then, even a write without a schema change can make sizes
+    /// necessary.
+    has_statistics: bool,
+    /// The schema index, unless a client has changed the schema since the last check. It follows this task's entries.
+    expected_schema_index: u64,
     /// The latest count of `PRAGMA optimize` from each member.
     request_counts: BTreeMap<NodeId, u64>,
     /// The updates that have failed, by [`StatisticsUpdate::subject`].
@@ -88,6 +95,15 @@ struct LastCheck {
     /// The index of the last schema change, load or ANALYZE before the check.
     schema_index: u64,
     changed_rows: u64,
+}
+
+/// What happens to the remaining updates of a check if the schema changes while they wait for the budget.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum SchemaChangePolicy {
+    /// They continue. This applies until the first analysis, so that frequent changes cannot prevent every analysis.
+    Continue,
+    /// A new check replaces them, so that the indexes of a small, new table do not wait for all large tables.
+    Abandon,
 }
 
 struct FailedAnalysis {
@@ -119,6 +135,7 @@ impl Task for PlannerStatistics {
             match self.raft_node.leader_term(Leadership::Current) {
                 None => self.reporter.report(None),
                 Some(term) if !is_restoring && self.is_due(term) => self.check_and_report(term).await,
+                Some(term) if !is_restoring => self.record_missing_sizes(term).await,
                 Some(_) => {}
             }
         }
@@ -138,6 +155,9 @@ impl PlannerStatistics {
             runner: components.environment.runner,
             reporter: components.problems.add_reporter(),
             last_check: None,
+            last_size_check: None,
+            has_statistics: false,
+            expected_schema_index: 0,
             request_counts: BTreeMap::new(),
             failures: BTreeMap::new(),
             budget: TimeBudget::new(Instant::now()),
@@ -174,32 +194,38 @@ impl PlannerStatistics {
             return true;
         };
         // On a busy database, checks that find nothing must not use up the time for updates.
-        let has_many_changes = self.changed_rows().wrapping_sub(last.changed_rows) >= CHANGED_ROWS_MIN;
         last.term != term
             || last.at.elapsed() >= self.config.analyze_interval
             || last.schema_index != self.schema_index()
-            || has_many_changes && can_afford(budget::CAPACITY / 3)
+            || self.has_many_changes_since(last) && can_afford(budget::CAPACITY / 3)
+    }
+
+    fn has_many_changes_since(&self, check: LastCheck) -> bool {
+        self.changed_rows().wrapping_sub(check.changed_rows) >= CHANGED_ROWS_MIN
+    }
+
+    fn may_lack_sizes(&self, term: u64) -> bool {
+        self.last_size_check.is_none_or(|last| {
+            last.term != term
+                || last.schema_index != self.schema_index()
+                || !self.has_statistics && self.has_many_changes_since(last)
+        })
     }
 
     /// Returns the cost of an entry apart from its execution, which is mostly that all connections reload the schema.
     fn estimate_entry_overhead(&self) -> Duration {
         let open = self.databases.readers().open_count() + self.databases.forks().open_count();
-        COMMIT_TIME + self.schema_load_time * (open + UNCOUNTED_CONNECTIONS) as u32
+        self.config.analyze_commit_time + self.schema_load_time * (open + UNCOUNTED_CONNECTIONS) as u32
     }
 
     async fn check_and_report(&mut self, term: u64) {
         self.wait_for_migration().await;
-        // Rows are counted before they are committed, so the survey sees them only after the wait.
-        let changed_rows = self.changed_rows();
-        self.wait_for_earlier_writes().await;
-        self.last_check = Some(LastCheck {
-            term,
-            at: Instant::now(),
-            schema_index: self.schema_index(),
-            changed_rows,
-        });
-        let findings = match self.survey(StatisticsSurvey::find_updates).await {
+        let check = self.begin_check(term).await;
+        self.last_check = Some(check);
+        self.expected_schema_index = check.schema_index;
+        let findings = match self.find_updates(StatisticsSurvey::find_updates).await {
             Ok(updates) => {
+                self.last_size_check = updates.iter().all(StatisticsUpdate::is_analysis).then_some(check);
                 self.update_all(term, updates).await;
                 self.list_failures()
             }
@@ -209,6 +235,53 @@ impl PlannerStatistics {
             }
         };
         self.reporter.report(findings);
+    }
+
+    /// Gives a size to each table that has none, regardless of the budget. Does nothing if no size can be missing, or if
+    /// it has run recently.
+    async fn record_missing_sizes(&mut self, term: u64) {
+        if self.health.is_quarantined() || !self.may_lack_sizes(term) || !self.budget.take_exception(Instant::now()) {
+            return;
+        }
+        let budget = self.budget;
+        self.last_size_check = Some(self.begin_check(term).await);
+        let result = match self.find_updates(StatisticsSurvey::find_missing_sizes).await {
+            Ok(updates) => self.propose(&updates).await,
+            Err(error) => Err(error.into()),
+        };
+        // If this work were charged, a series of migrations could postpone all analyses for an unlimited time.
+        self.budget = budget;
+        match result {
+            Ok(()) => {}
+            Err(UpdateError::Abandoned) => self.last_size_check = None,
+            // The next complete check tries again, and reports a problem if it fails too.
+            Err(UpdateError::Failed(reason)) => warn!(reason, "could not record the sizes of new tables"),
+        }
+    }
+
+    /// Waits until a survey would see all earlier writes, and returns the state that it covers.
+    async fn begin_check(&self, term: u64) -> LastCheck {
+        // Rows are counted before they are committed, so the survey sees them only after the wait.
+        let changed_rows = self.changed_rows();
+        self.wait_for_earlier_writes().await;
+        LastCheck {
+            term,
+            at: Instant::now(),
+            schema_index: self.schema_index(),
+            changed_rows,
+        }
+    }
+
+    /// Runs the survey `find`, and records whether the database has statistics.
+    async fn find_updates(
+        &mut self,
+        find: fn(&StatisticsSurvey) -> Result<Vec<StatisticsUpdate>, sqlite::Error>,
+    ) -> Result<Vec<StatisticsUpdate>, Error> {
+        let (updates, has_statistics) = self
+            .survey(move |survey| Ok((find(survey)?, survey.has_statistics())))
+            .await?;
+        self.has_statistics = has_statistics;
+        Ok(updates)
     }
 
     /// Waits briefly for a series of schema changes to end. They would make the check obsolete, and an entry can
@@ -281,9 +354,13 @@ impl PlannerStatistics {
             failure.is_none_or(|failure| failure.at.elapsed() >= failure.retry_delay)
         });
         let mut entries = VecDeque::from(group_into_entries(updates));
+        let mut policy = SchemaChangePolicy::Continue;
         while let Some(mut entry) = entries.pop_front() {
-            match self.update(term, &entry).await {
+            match self.update(term, &entry, policy).await {
                 Ok(()) => {
+                    if entry.iter().any(StatisticsUpdate::is_analysis) {
+                        policy = SchemaChangePolicy::Abandon;
+                    }
                     for update in &entry {
                         self.failures.remove(&update.subject());
                     }
@@ -336,26 +413,65 @@ impl PlannerStatistics {
     }
 
     /// Waits for the budget, and then proposes one entry with the updates in `found` that are still needed.
-    async fn update(&mut self, term: u64, found: &[StatisticsUpdate]) -> Result<(), UpdateError> {
+    async fn update(
+        &mut self,
+        term: u64,
+        found: &[StatisticsUpdate],
+        policy: SchemaChangePolicy,
+    ) -> Result<(), UpdateError> {
         let expected_time = Duration::from_micros(sum_bytes(found) / ANALYZED_BYTES_PER_US);
         if expected_time > self.blocking_time_max() {
             return Err(UpdateError::too_large(found));
         }
         // The confirmation reads the same pages as the analysis.
         let expected_cost = 2 * expected_time + self.estimate_entry_overhead();
-        sleep(self.budget.delay_for(expected_cost, Instant::now())).await;
-        if self.raft_node.leader_term(Leadership::Current) != Some(term) || self.health.is_quarantined() {
-            return Err(UpdateError::Abandoned);
-        }
+        self.wait_for_budget(term, expected_cost, policy).await?;
         let found = found.to_vec();
-        let updates = self.survey(move |survey| survey.confirm(&found)).await?;
-        if updates.is_empty() {
-            return Ok(());
+        let schema_index = self.schema_index();
+        let mut updates = self.survey(move |survey| survey.confirm(&found)).await?;
+        // The entry would otherwise queue up behind a manual ANALYZE that is in progress, and replace its result.
+        self.wait_for_earlier_writes().await;
+        if self.schema_index() != schema_index {
+            updates = self.survey(move |survey| survey.discard_obsolete(updates)).await?;
         }
-        self.propose(&updates).await
+        let is_schema_expected = self.schema_index() == self.expected_schema_index;
+        self.propose(&updates).await?;
+        if is_schema_expected {
+            self.expected_schema_index = self.schema_index();
+        }
+        Ok(())
+    }
+
+    /// Waits until `cost` is available, and records missing sizes in the meantime.
+    async fn wait_for_budget(
+        &mut self,
+        term: u64,
+        cost: Duration,
+        policy: SchemaChangePolicy,
+    ) -> Result<(), UpdateError> {
+        loop {
+            if self.raft_node.leader_term(Leadership::Current) != Some(term)
+                || self.health.is_quarantined()
+                || self.writer.check_not_restoring().is_err()
+            {
+                return Err(UpdateError::Abandoned);
+            }
+            let delay = self.budget.delay_for(cost, Instant::now());
+            if delay.is_zero() {
+                return Ok(());
+            }
+            if policy == SchemaChangePolicy::Abandon && self.schema_index() != self.expected_schema_index {
+                return Err(UpdateError::Abandoned);
+            }
+            self.record_missing_sizes(term).await;
+            sleep(delay.min(POLL_INTERVAL)).await;
+        }
     }
 
     async fn propose(&mut self, updates: &[StatisticsUpdate]) -> Result<(), UpdateError> {
+        if updates.is_empty() {
+            return Ok(());
+        }
         let command = Arc::new(Command::new(Some(CommandAction::Write(make_request(updates)))));
         let time_max = self.blocking_time_max();
         let options = WriteOptions {
@@ -399,7 +515,7 @@ impl PlannerStatistics {
 
 /// Why an entry has not updated the statistics.
 enum UpdateError {
-    /// This node cannot continue. The next check, on this node or on the next leader, finds the updates again.
+    /// This node cannot continue, or the schema has changed. The next check, on this node or on the next leader, finds the updates again.
     Abandoned,
     /// Contains the reason, for the operator.
     Failed(String),

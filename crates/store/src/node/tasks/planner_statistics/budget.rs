@@ -17,13 +17,30 @@ pub(super) const CAPACITY: Duration = Duration::from_millis(1500);
 /// Spent time is available again after this many times as long.
 const REFILL_FACTOR: u32 = 250;
 
+/// Tables without a size may exceed the budget once in this interval.
+const EXCEPTION_INTERVAL: Duration = Duration::from_secs(15);
+
+#[derive(Clone, Copy)]
 pub(super) struct TimeBudget {
     full_at: Instant,
+    next_exception_at: Instant,
 }
 
 impl TimeBudget {
     pub(super) fn new(now: Instant) -> Self {
-        Self { full_at: now }
+        Self {
+            full_at: now,
+            next_exception_at: now,
+        }
+    }
+
+    /// Returns whether work may exceed the budget now. If so, the next exception is possible only after an interval.
+    pub(super) fn take_exception(&mut self, now: Instant) -> bool {
+        let is_allowed = now >= self.next_exception_at;
+        if is_allowed {
+            self.next_exception_at = now + EXCEPTION_INTERVAL;
+        }
+        is_allowed
     }
 
     pub(super) fn spend(&mut self, cost: Duration, now: Instant) {
