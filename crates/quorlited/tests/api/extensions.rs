@@ -13,6 +13,8 @@ use crate::support::cluster::{QUICK_JOIN_FLAGS, TestCluster};
 use crate::support::extension::compile_extension;
 use crate::support::server::{assert_same_content, run_quorlited, temp_data_dir};
 
+mod nested_sql;
+
 const EXTENSION_FLAGS: [&str; 2] = ["-extensions", "vec,regexp,uuid,percentile"];
 
 /// A query that finds the three nearest neighbors of a vector, nearest first.

@@ -79,11 +79,15 @@ impl<'a> EntryExecutor<'a> {
     /// `flags` ran. A later rollback then reloads it too. FTS5 would otherwise keep e.g. `secure-delete` enabled, but only
     /// until the next restart. The inner error is the statement's.
     pub(super) fn reload_after_hidden_change(&self, flags: StatementFlags) -> Result<Result<(), SqlError>, Error> {
-        let is_hidden = !flags.has(StatementFlags::SCHEMA) && self.engine.context.has_flags(StatementFlags::SCHEMA);
-        if !is_hidden {
+        if !self.has_hidden_schema_change(flags) {
             return Ok(Ok(()));
         }
         self.flush_and_reload()
+    }
+
+    /// Returns whether a function or a virtual table may have changed the schema while the statement with `flags` ran.
+    pub(super) fn has_hidden_schema_change(&self, flags: StatementFlags) -> bool {
+        !flags.has(StatementFlags::SCHEMA) && self.engine.context.has_flags(StatementFlags::SCHEMA)
     }
 
     /// Reloads the schema if an earlier statement has needed an unknown collation. A view with such a collation fails only

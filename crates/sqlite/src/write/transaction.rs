@@ -38,7 +38,7 @@ use crate::ffi::statement::SqlError;
 use crate::ffi::vfs::ClockGuard;
 use crate::limits::SqlLimits;
 use crate::system_tables::ReplicaState;
-use crate::write::context::StatementFlags;
+use crate::write::context::{StatementFlags, WriterMode};
 use crate::write::engine::Engine;
 use crate::write::execute::{
     EntryExecutor, FOREIGN_KEY_FAILED_MESSAGE, SavepointPolicy, StatementFailure, StatementOutcome,
@@ -349,14 +349,19 @@ impl StatementScope for ExecutionSummary {
         info: StatementProperties,
         outcome: StatementOutcome,
     ) -> Result<StatementOutcome, Error> {
-        // Even a SELECT can write, through a function or a virtual table.
-        let has_changed = executor.engine.total_changes() != self.total_changes_before;
+        // Even a SELECT can change rows or the schema, through a function or a virtual table.
+        let has_changed = executor.engine.total_changes() != self.total_changes_before
+            || info.is_read && executor.has_hidden_schema_change(info.flags);
         self.must_replay |= has_changed;
         self.has_written |= has_changed;
         if executor.engine.is_rolled_back() {
             return Ok(outcome);
         }
         let violation = match &outcome {
+            // The commit would discard the changes.
+            _ if has_changed && executor.engine.context.mode() == WriterMode::ReadOnlyTransaction => {
+                Some(read_only_error())
+            }
             Ok(_) => executor.validate_success(info.flags, true)?,
             Err(_) => executor.validate_partial_write(true),
         };
