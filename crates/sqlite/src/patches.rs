@@ -35,6 +35,7 @@ const REQUIRED_PATCHES: &[&str] = &[
     "sqlite-vec/search-order",
     "sqlite-vec/typed-columns",
     "sqlite-vec/updates",
+    "sqlite-vec/whole-numbers",
     "sqlite-vec/word-size",
 ];
 

@@ -163,3 +163,40 @@ fn table_is_usable_after_a_failed_drop() {
     assert!(dropped.is_err());
     assert_eq!(list_rows(&connection), "1ax,2by,3cz");
 }
+
+#[test]
+fn whole_floats_are_stored_as_integers() {
+    for key in ["rowid", "id"] {
+        let connection = open_connection();
+        let key_column = if key == "id" { "id integer primary key," } else { "" };
+        let columns = format!("{key}, shard, year, is_new, pages");
+        let sql = format!(
+            "CREATE VIRTUAL TABLE v USING vec0(
+                 {key_column} shard integer partition key, e float[1], year integer, is_new boolean, +pages integer);
+             INSERT INTO v(e, {columns}) VALUES('[1]', 1.0, 2.0, 2020.0, 1.0, -1e15), ('[2]', 7, 2, 2021, 0, 5);
+             UPDATE v SET year = 1999.0, is_new = 1.0 WHERE {key} = 7.0"
+        );
+        connection.execute_batch(&sql).unwrap();
+        for values in [
+            "3.5, 2, 3, 0, 5",
+            "1e19, 2, 3, 0, 5",
+            "3, 2.5, 3, 0, 5",
+            "3, 2, 3.5, 0, 5",
+            "3, 2, 9e999, 0, 5",
+            "3, 2, 3, 0.5, 5",
+            "3, 2, 3, 2.0, 5",
+            "3, 2, 3, 0, 5.5",
+        ] {
+            let sql = format!("INSERT INTO v(e, {columns}) VALUES('[3]', {values})");
+            assert!(connection.execute_batch(&sql).is_err(), "{sql}");
+        }
+        let sql = format!(
+            "SELECT group_concat(json_array({columns}), '') FROM v WHERE e MATCH '[0]' AND k = 3.0 AND shard = 2.0"
+        );
+        assert_eq!(
+            query_as_text(&connection, &sql),
+            "[1,2,2020,1,-1000000000000000][7,2,1999,1,5]"
+        );
+        assert_eq!(query_as_text(&connection, "SELECT count(*) FROM v_chunks"), "1");
+    }
+}
