@@ -9,9 +9,15 @@ RUN cargo build --locked --profile dist --package quorlited --package quorlite \
  && cp target/dist/quorlited target/dist/quorlite /built
 
 FROM debian:bookworm-slim
+# The commands of the packaged image (scripts/lib/image.py). BusyBox provides those that Debian's slim image lacks.
+ARG BUSYBOX_COMMANDS="awk base64 cat chmod chown clear cp cut date dd df diff dirname du echo env expr false find free \
+    grep gunzip gzip head hexdump hostname id ip kill less ln ls mkdir mktemp more mv nc netstat nslookup pgrep pidof \
+    ping printf ps pwd rm rmdir sed sh sleep sort stat sync tail tar tee test time timeout top touch tr true tty uname \
+    uniq vi watch wc wget which whoami xargs"
 RUN apt-get update \
  && apt-get install --yes --no-install-recommends busybox ca-certificates \
  && rm -rf /var/lib/apt/lists/* \
+ && for name in $BUSYBOX_COMMANDS; do [ -e "/usr/bin/$name" ] || ln -s /bin/busybox "/usr/bin/$name"; done \
  && useradd --uid 1000 --home-dir /tmp --shell /bin/sh quorlite \
  && install --directory --owner quorlite --group quorlite /rqlite /rqlite/file /rqlite/file/data \
  && chmod 0750 /rqlite/file/data

@@ -35,6 +35,22 @@ fn run_entrypoint_for_lines(environment: &[(&str, &str)], args: &[&str]) -> Vec<
     text.lines().map(str::to_owned).collect()
 }
 
+#[test]
+fn dockerfile_provides_the_commands_of_the_packaged_image() {
+    let list_commands = |text: &'static str, start| {
+        let (_, rest) = text.split_once(start).unwrap();
+        let (list, _) = rest.split_once('"').unwrap();
+        Vec::from_iter(list.split_whitespace().filter(|word| *word != "\\"))
+    };
+    let built = list_commands(
+        include_str!("../../../../deploy/image/Dockerfile"),
+        "BUSYBOX_COMMANDS=\"",
+    );
+    let packaged = list_commands(include_str!("../../../../scripts/lib/image.py"), "COMMANDS = \"\"\"");
+    assert_eq!(built, packaged);
+    assert!(built.contains(&"wget"), "rqlite's health checks use wget");
+}
+
 const DEFAULT_FLAGS: [&str; 5] = [
     "-node-id=db1",
     "-http-addr=0.0.0.0:4001",
