@@ -17,6 +17,7 @@ mod tests;
 /// | --- | --- | --- |
 /// | both | [`LINEAR_FUNCTIONS`], `OTHER_FUNCTIONS`, extension functions | `fts3`, `fts4`, `fts5`, `rtree` and similar, extension tables |
 /// | readers or neither | [`RESTRICTED_FUNCTIONS`] | [`RESTRICTED_TABLES`] |
+/// | neither | [`FILE_FUNCTIONS`] | [`FILE_MODULES`] |
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AllowedOn {
     /// Readers and the writer.
@@ -30,15 +31,9 @@ pub(crate) enum AllowedOn {
 const RESTRICTED_FUNCTIONS: &[(&str, AllowedOn)] = &[
     // Leaks a memory address, and makes SQLite call a function pointer taken from its arguments.
     ("fts3_tokenizer", AllowedOn::Neither),
-    // These functions modify local files and start programs. They exist only if an operator has loaded SQLite's
-    // `fileio` or `edit` extension.
-    ("edit", AllowedOn::Neither),
-    ("writefile", AllowedOn::Neither),
     // Executes a local file as code. `AllowedOn::Neither` is not needed here, because SQLite itself rejects this
     // function on all connections. Operators use `-extensions-path` to load a library on all nodes.
     ("load_extension", AllowedOn::Readers),
-    // Returns the content of a local file.
-    ("readfile", AllowedOn::Readers),
     // Returns a row's offset in the local database file.
     ("sqlite_offset", AllowedOn::Readers),
 ];
@@ -55,6 +50,33 @@ const RESTRICTED_TABLES: &[(&str, AllowedOn)] = &[
     // Contains only the replica state, such as the applied index and counters, so readers may query it.
     // `table_allowed_on` blocks all other system tables, because some of them contain replies to other clients.
     ("sqlite_quorlite", AllowedOn::Readers),
+];
+
+/// sqlean uses this prefix for the functions and tables that access files.
+const FILE_ACCESS_PREFIX: &str = "fileio_";
+
+/// The other functions of known libraries that access the server's files, fetch URLs or start programs.
+#[rustfmt::skip]
+const FILE_FUNCTIONS: &[&str] = &[
+    // SQLite's `fileio` and `edit`, and sqlean.
+    "edit", "mkdir", "readfile", "realpath", "symlink", "writefile",
+    // SpatiaLite. Most of these functions exist only with `SPATIALITE_SECURITY=relaxed`.
+    "BlobFromFile", "BlobToFile", "ExportDBF", "ExportDXF", "ExportGeoJSON", "ExportGeoJSON2", "ExportKML", "ExportSHP",
+    "ImportDBF", "ImportDXF", "ImportDXFfromDir", "ImportGeoJSON", "ImportSHP", "ImportWFS", "ImportXLS", "ImportZipDBF",
+    "ImportZipSHP", "PROJ_GuessSridFromSHP", "PROJ_GuessSridFromZipSHP", "PROJ_SetDatabasePath", "SqlProc_FromFile",
+    "SqlProc_SetLogfile", "XB_LoadXML", "XB_StoreXML", "Zipfile_DbfN", "Zipfile_NumDBF", "Zipfile_NumSHP", "Zipfile_ShpN",
+];
+
+/// The other virtual table modules of known libraries that access the server's files. Unlike [`RESTRICTED_TABLES`], these
+/// names remain available for ordinary tables.
+#[rustfmt::skip]
+const FILE_MODULES: &[&str] = &[
+    // SQLite's `fileio`, `csv`, `unionvtab` and `zipfile`.
+    "csv", "fsdir", "swarmvtab", "zipfile",
+    // sqlean.
+    "lsdir", "scanfile", "vsv",
+    // SpatiaLite.
+    "VirtualDbf", "VirtualGeoJSON", "VirtualShape", "VirtualText", "VirtualXL",
 ];
 
 /// Unrestricted functions whose cost is linear in the size of their arguments, so queries that run inline may use them
@@ -85,7 +107,25 @@ const OTHER_FUNCTIONS: &str = "\
 
 /// Returns the connections on which the function `name` can be used.
 pub(crate) fn function_allowed_on(name: &str) -> AllowedOn {
+    if is_file_function(name) {
+        return AllowedOn::Neither;
+    }
     find_rule(RESTRICTED_FUNCTIONS, name).unwrap_or(AllowedOn::Both)
+}
+
+/// Returns whether the function `name` is known to access the server's files.
+pub(crate) fn is_file_function(name: &str) -> bool {
+    has_file_access_prefix(name) || sql_syntax::is_one_of(name, FILE_FUNCTIONS)
+}
+
+/// Returns whether the virtual table module `name` is known to access the server's files.
+pub(crate) fn is_file_module(name: &str) -> bool {
+    has_file_access_prefix(name) || sql_syntax::is_one_of(name, FILE_MODULES)
+}
+
+fn has_file_access_prefix(name: &str) -> bool {
+    let prefix = name.get(..FILE_ACCESS_PREFIX.len());
+    prefix.is_some_and(|prefix| prefix.eq_ignore_ascii_case(FILE_ACCESS_PREFIX))
 }
 
 /// Returns the connections on which the table, view or module `name` can be used.

@@ -9,7 +9,7 @@
 //!  flags ──► available ──leader compares all nodes──► log entry ──► settings ──► enabled ──► connections
 //! ```
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::env::consts;
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -21,7 +21,7 @@ use parking_lot::{Mutex, RwLock};
 use protocol::entry;
 use protocol::rows::CellRef;
 use rusqlite::Connection;
-use rusqlite::functions::{Context, FunctionFlags};
+use rusqlite::functions::FunctionFlags;
 use tracing::{info, warn};
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -31,6 +31,7 @@ use crate::ffi::connection;
 use crate::ffi::scalar::{self, ScalarFunction};
 use crate::regexp::install_regexp;
 
+mod loading;
 #[cfg(test)]
 mod tests;
 
@@ -119,8 +120,8 @@ impl Extensions {
         let extensions = Self::new(available);
         // Test the extensions on a connection that uses Quorlite's VFS. Registering the VFS also installs the allocator
         // that tracks SQLite's memory usage, which is possible only before the process opens its first connection.
-        let test_connection = clock::open_plain_database()?;
-        extensions.install(&test_connection)?;
+        let mut test_connection = clock::open_plain_database()?;
+        extensions.install(&mut test_connection)?;
         *extensions.0.cached.lock() = Library::list_cached(dir)?;
         Ok(extensions)
     }
@@ -205,7 +206,7 @@ impl Extensions {
 
     /// Loads `REGEXP` and the enabled extensions into a read connection. `REGEXP` is registered first, so that a
     /// library can replace it.
-    pub(crate) fn install(&self, connection: &Connection) -> Result<(), Error> {
+    pub(crate) fn install(&self, connection: &mut Connection) -> Result<(), Error> {
         install_regexp(connection)?;
         self.load_libraries(connection)?;
         self.register_built_in(connection, &(Arc::new(connection::fill_random) as FillRandom))
@@ -214,9 +215,9 @@ impl Extensions {
     /// Like [`Self::install`], but for a connection that applies log entries. Also disables the nondeterministic
     /// scalar functions that shared libraries add (invariant D3). `random` supplies the bytes for `uuid()`, which are
     /// derived from the log entry's seed.
-    pub(crate) fn install_for_writes(&self, connection: &Connection, random: &FillRandom) -> Result<(), Error> {
+    pub(crate) fn install_for_writes(&self, connection: &mut Connection, random: &FillRandom) -> Result<(), Error> {
         install_regexp(connection)?;
-        disable_nondeterministic_functions(connection, || self.load_libraries(connection))?;
+        loading::disable_nondeterministic_functions(connection, |connection| self.load_libraries(connection))?;
         self.register_built_in(connection, random)
     }
 
@@ -232,11 +233,14 @@ impl Extensions {
         }
     }
 
-    fn load_libraries(&self, connection: &Connection) -> Result<(), Error> {
-        self.loaded().iter().try_for_each(|extension| match extension {
-            LocalExtension::BuiltIn(_) => Ok(()),
-            LocalExtension::Library(library) => connection::load_extension(connection, &library.path),
-        })
+    fn load_libraries(&self, connection: &mut Connection) -> Result<(), Error> {
+        let mut paths = Vec::new();
+        for extension in self.loaded() {
+            if let LocalExtension::Library(library) = extension {
+                paths.push(library.path);
+            }
+        }
+        loading::load_libraries(connection, &paths)
     }
 
     /// Registers the built-in extensions. Call this after loading the libraries, so that built-in functions take
@@ -434,42 +438,6 @@ fn hash_library(bytes: &[u8]) -> String {
 /// Returns this node's platform, such as `x86_64-linux`.
 pub fn platform() -> String {
     format!("{}-{}", consts::ARCH, consts::OS)
-}
-
-/// Query for the scalar functions that are not declared deterministic (0x800 is `SQLITE_DETERMINISTIC`).
-const SELECT_NONDETERMINISTIC_FUNCTIONS: &str =
-    "SELECT name, narg FROM pragma_function_list WHERE type = 's' AND flags & 0x800 = 0";
-
-/// Runs `load`, and replaces each nondeterministic scalar function that `load` added to `connection` with a stub that
-/// returns an error. In a write, such a function could return different results on different nodes (invariant D3).
-fn disable_nondeterministic_functions(
-    connection: &Connection,
-    load: impl FnOnce() -> Result<(), Error>,
-) -> Result<(), Error> {
-    let before = list_nondeterministic_functions(connection)?;
-    load()?;
-    let after = list_nondeterministic_functions(connection)?;
-    after.difference(&before).try_for_each(|(name, arguments)| {
-        let message = format!(
-            "{name}() is not deterministic and cannot be used in a write; compute its value in a query and write \
-             the result"
-        );
-        let flags = FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_INNOCUOUS;
-        let reject =
-            move |_: &mut Context<'_>| Err::<bool, _>(rusqlite::Error::UserFunctionError(message.clone().into()));
-        connection
-            .create_scalar_function(name.as_str(), *arguments, flags, reject)
-            .map_err(Error::sqlite("disable an extension function"))
-    })
-}
-
-fn list_nondeterministic_functions(connection: &Connection) -> Result<BTreeSet<(String, i32)>, Error> {
-    let list = || {
-        let mut statement = connection.prepare(SELECT_NONDETERMINISTIC_FUNCTIONS)?;
-        let rows = statement.query_map([], |row| Ok((row.get(0)?, row.get(1)?)))?;
-        rows.collect::<rusqlite::Result<_>>()
-    };
-    list().map_err(Error::sqlite("list extension functions"))
 }
 
 /// Registers `uuid()`, which generates a version 4 UUID from `random`, and the conversions `uuid_str(x)` and

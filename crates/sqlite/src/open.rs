@@ -75,13 +75,13 @@ pub struct DatabaseOptions {
 pub fn open_reader(path: &Path, options: &DatabaseOptions) -> Result<Connection, Error> {
     let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let vfs = vfs::ensure_registered(path, VfsClock::Wall)?;
-    let connection = Connection::open_with_flags_and_vfs(path, flags, vfs.as_c_str())
+    let mut connection = Connection::open_with_flags_and_vfs(path, flags, vfs.as_c_str())
         .map_err(Error::sqlite("open a read connection"))?;
     connection
         .busy_timeout(READER_BUSY_TIMEOUT)
         .map_err(Error::sqlite("set the busy timeout"))?;
     apply_common_settings(&connection, options, PageCacheBudget::for_readers().cache_kib)?;
-    options.extensions.install(&connection)?;
+    options.extensions.install(&mut connection)?;
     set_limits(&connection, limits::reader_limits(&options.limits))?;
     set_pragma(&connection, "query_only", "ON")?;
     Ok(connection)
@@ -190,7 +190,7 @@ fn immutable_uri(path: &Path) -> OsString {
 
 fn open_exclusive(path: &Path, options: &DatabaseOptions, vfs: &CStr) -> Result<Connection, Error> {
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
-    let connection = Connection::open_with_flags_and_vfs(path, flags, vfs)
+    let mut connection = Connection::open_with_flags_and_vfs(path, flags, vfs)
         .map_err(Error::sqlite("open a database in exclusive locking mode"))?;
     // Set the locking mode before anything reads the database. In exclusive mode, SQLite needs no shared memory for the
     // WAL.
@@ -203,7 +203,7 @@ fn open_exclusive(path: &Path, options: &DatabaseOptions, vfs: &CStr) -> Result<
         sql_bytes_max: options.limits.sql_length_max,
     };
     set_length_limits(&connection, limits)?;
-    options.extensions.install(&connection)?;
+    options.extensions.install(&mut connection)?;
     set_pragma(&connection, "synchronous", "OFF")?;
     Ok(connection)
 }

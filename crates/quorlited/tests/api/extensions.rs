@@ -13,6 +13,8 @@ use crate::support::cluster::{QUICK_JOIN_FLAGS, TestCluster};
 use crate::support::extension::compile_extension;
 use crate::support::server::{assert_same_content, run_quorlited, temp_data_dir};
 
+mod file_access;
+mod loading;
 mod nested_sql;
 
 const EXTENSION_FLAGS: [&str; 2] = ["-extensions", "vec,regexp,uuid,percentile"];

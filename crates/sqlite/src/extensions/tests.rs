@@ -16,11 +16,11 @@ fn all_built_in_extensions() -> Extensions {
 
 /// Opens a connection with all built-in extensions and a random number generator that has a fixed seed.
 fn open_connection() -> Connection {
-    let connection = Connection::open_in_memory().unwrap();
+    let mut connection = Connection::open_in_memory().unwrap();
     let random = parking_lot::Mutex::new(ChaCha8Rng::seed_from_u64(1));
     let fill: FillRandom = Arc::new(move |bytes| random.lock().fill_bytes(bytes));
     all_built_in_extensions()
-        .install_for_writes(&connection, &fill)
+        .install_for_writes(&mut connection, &fill)
         .unwrap();
     connection
 }
@@ -139,8 +139,8 @@ fn only_enabled_extensions_are_loaded() {
     assert!(extensions.revision() > revision);
     assert_eq!(extensions.enabled(), wanted);
     assert_eq!(extensions.available().len(), 2);
-    let connection = Connection::open_in_memory().unwrap();
-    extensions.install(&connection).unwrap();
+    let mut connection = Connection::open_in_memory().unwrap();
+    extensions.install(&mut connection).unwrap();
     assert_eq!(query_as_text(&connection, "SELECT length(uuid())"), "36");
     assert_eq!(
         query_as_text(&connection, "SELECT vec_version()"),

@@ -486,6 +486,41 @@ unsafe extern "C" fn compare_bytes(
     }
 }
 
+/// Something that a patch can hide from the statements of a connection.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Hideable {
+    /// All tables and views, except for the schema tables; see `library-loading.patch`.
+    Tables,
+    /// The paths and TEMP, in a `PRAGMA database_list` that another statement runs; see `hide-database-paths.patch`.
+    DatabasePaths,
+}
+
+impl Hideable {
+    /// Returns the name of the client data that the patch looks up.
+    fn key(self) -> &'static CStr {
+        match self {
+            Self::Tables => c"quorlite_hide_tables",
+            Self::DatabasePaths => c"quorlite_hide_database_paths",
+        }
+    }
+}
+
+/// Hides `subject` from the statements that `connection` compiles from now on. Fails only if memory runs out.
+pub(crate) fn hide(connection: &Connection, subject: Hideable) -> rusqlite::Result<()> {
+    let key = subject.key().as_ptr();
+    // SAFETY: the handle is alive, and the key ends with NUL. The data only has to be non-null, and is never read.
+    match unsafe { ffi::sqlite3_set_clientdata(connection.handle(), key, key.cast_mut().cast(), None) } {
+        ffi::SQLITE_OK => Ok(()),
+        code => Err(rusqlite::Error::SqliteFailure(ffi::Error::new(code), None)),
+    }
+}
+
+/// Reverts [`hide`].
+pub(crate) fn reveal(connection: &Connection, subject: Hideable) {
+    // SAFETY: the handle is alive, and the key ends with NUL. Removing data allocates nothing, so it cannot fail.
+    unsafe { ffi::sqlite3_set_clientdata(connection.handle(), subject.key().as_ptr(), ptr::null_mut(), None) };
+}
+
 /// Loads the shared library at `path` into `connection`. The SQL function `load_extension()` stays disabled.
 ///
 /// # Errors

@@ -54,6 +54,10 @@ const ALTER_TABLE_PRAGMA: &str = "quick_check";
 /// already denied at prepare time.
 const VIRTUAL_TABLE_PRAGMAS: &[&str] = &["data_version", "page_size"];
 
+/// The pragma with which a function, e.g. of SpatiaLite, looks up the database. While a statement is running, its result is
+/// the same on every node; see `hide-database-paths.patch`.
+const DATABASE_LIST_PRAGMA: &str = "database_list";
+
 /// Pragmas whose results depend on the build of SQLite.
 const BUILD_PRAGMAS: &[&str] = &["collation_list", "function_list", "pragma_list"];
 
@@ -366,7 +370,9 @@ fn authorize_read(context: &WriterContext, table: &str, column: &str) -> Result<
     if let Some(name) = strip_prefix_ignore_case(table, "pragma_")
         && PragmaClass::of(name).is_some()
     {
-        if name.eq_ignore_ascii_case(ALTER_TABLE_PRAGMA) && context.has_flags(StatementFlags::ALTER_TABLE) {
+        if name.eq_ignore_ascii_case(ALTER_TABLE_PRAGMA) && context.has_flags(StatementFlags::ALTER_TABLE)
+            || name.eq_ignore_ascii_case(DATABASE_LIST_PRAGMA) && context.phase() == StatementPhase::Running
+        {
             return Ok(Authorization::Allow);
         }
         if let PragmaDecision::Deny(reason) = decide_pragma_in_mode(context, name, None, PragmaForm::Table) {
@@ -418,7 +424,7 @@ fn authorize_pragma(context: &WriterContext, name: &str, value: Option<&str>) ->
             .iter()
             .any(|known| name.eq_ignore_ascii_case(known))
             && value.is_none();
-        if is_module_read || name.eq_ignore_ascii_case(ALTER_TABLE_PRAGMA) {
+        if is_module_read || sql_syntax::is_one_of(name, &[ALTER_TABLE_PRAGMA, DATABASE_LIST_PRAGMA]) {
             return Ok(Authorization::Allow);
         }
         if context.callbacks.is_writing() && sql_syntax::is_one_of(name, BUILD_PRAGMAS) {

@@ -1067,6 +1067,10 @@ pub(crate) fn install_callbacks(
         .map_err(|error| disk::take_exhaustion_error_or("register the SQL functions", error))?;
     hooks::install_update_hook(connection, &context.callbacks);
     allowlist::remove_forbidden_modules(connection, context.mode().role());
+    if context.mode() != WriterMode::ReadOnlyTransaction {
+        connection::hide(connection, connection::Hideable::DatabasePaths)
+            .map_err(Error::sqlite("configure the writer"))?;
+    }
     let shared = Arc::clone(context);
     connection
         .authorizer(Some(move |action: rusqlite::hooks::AuthContext<'_>| {

@@ -78,3 +78,38 @@ async fn schema_change_of_a_function_is_committed() {
     let result = run_in_transaction(&cluster.nodes[0], "read", json!("SELECT run('CREATE TABLE t(a)')")).await;
     assert_eq!(result["error"], "attempt to write a readonly database");
 }
+
+#[tokio::test]
+async fn function_in_a_write_finds_only_the_main_database_without_a_path() {
+    let (_dir, cluster) = form_cluster().await;
+    let node = &cluster.nodes[0];
+    node.post_text("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
+    let insert = "INSERT INTO t VALUES(run(?)) RETURNING a";
+    for sql in [r#"PRAGMA "main".database_list"#, "SELECT * FROM pragma_database_list"] {
+        let statements = json!(["CREATE TEMP TABLE scratch(a)", ["SELECT run(?)", sql], [insert, sql]]);
+        let response = node.post("/db/request", &statements.to_string()).await.json();
+        for position in [1, 2] {
+            assert_eq!(
+                response["results"][position]["values"],
+                json!([["0|main||"]]),
+                "{response}"
+            );
+        }
+        assert_eq!(
+            run_in_transaction(node, "write", json!([insert, sql])).await["values"],
+            json!([["0|main||"]])
+        );
+    }
+    assert_same_content(&cluster.nodes).await;
+
+    // A client's own statements are not affected.
+    let stored = node
+        .post_text(
+            "/db/execute",
+            r#"["INSERT INTO t SELECT file FROM pragma_database_list"]"#,
+        )
+        .await;
+    assert!(stored.contains("cannot be used in a write"), "{stored}");
+    let result = run_in_transaction(node, "write", json!("PRAGMA database_list")).await;
+    assert_ne!(result["values"][0][2].as_str().unwrap(), "");
+}

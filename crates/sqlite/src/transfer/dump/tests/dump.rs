@@ -520,13 +520,13 @@ proptest! {
 fn vector_table_is_restored_after_one_of_its_chunks_was_deleted() {
     let extensions = Extensions::new(BuiltIn::ALL.iter().copied().map(LocalExtension::BuiltIn).collect());
     let fill: FillRandom = Arc::new(|_| {});
-    let fixture = Fixture::new("");
-    extensions.install_for_writes(&fixture.writer, &fill).unwrap();
+    let mut fixture = Fixture::new("");
+    extensions.install_for_writes(&mut fixture.writer, &fill).unwrap();
     let sql = "CREATE VIRTUAL TABLE v USING vec0(shard integer partition key, e float[1], tag text, chunk_size=8);
         INSERT INTO v(shard, e, tag) VALUES(1, '[1]', 'a'), (2, '[2]', 'b'), (3, '[3]', 'c');
         DELETE FROM v WHERE shard = 1";
     fixture.writer.execute_batch(sql).unwrap();
-    let restored = fixture.dump_and_restore();
-    extensions.install_for_writes(&restored, &fill).unwrap();
+    let mut restored = fixture.dump_and_restore();
+    extensions.install_for_writes(&mut restored, &fill).unwrap();
     assert_same_rows(&fixture, &restored, "SELECT * FROM v WHERE e MATCH '[0]' AND k = 3");
 }
