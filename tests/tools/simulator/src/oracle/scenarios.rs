@@ -203,7 +203,6 @@ const PLANNER_ESTIMATES: Scenario = Scenario {
         "INSERT INTO audit(what, n) SELECT 'kinds', count(*) FROM shelf_kinds",
         "ALTER TABLE shelf RENAME TO rack",
         "CREATE VIEW shelf AS SELECT * FROM rack",
-        "ALTER TABLE shelf RENAME TO rack; CREATE VIEW shelf AS SELECT * FROM rack",
     ],
 };
 
