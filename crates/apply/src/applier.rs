@@ -133,8 +133,7 @@ impl Applier {
             last_matched_index: 0,
             mismatch_recorder: parts.mismatch_recorder,
         };
-        // A crash may have interrupted the installation of a snapshot.
-        applier.changes.import_received(&applier.database.writer);
+        applier.changes.recover(&applier.database.writer);
         applier.announce_database();
         applier
     }
@@ -189,7 +188,7 @@ impl Applier {
             Finality::Tentative => State::ExecutingAhead(ExecutedEntries::default()),
         };
         self.uncommitted_mismatches.clear();
-        self.changes.begin(&self.database.writer);
+        self.changes.begin(&mut self.database.writer)?;
         self.database.writer.begin()
     }
 
@@ -361,9 +360,8 @@ impl Applier {
         if !matches!(self.state, State::Idle) {
             return Ok(());
         }
-        // A checkpoint makes the applied entries durable; see `make_durable`.
         self.checkpoints
-            .advance(&mut self.database.writer, || self.changes.flush())?;
+            .advance(&mut self.database.writer, self.changes.log())?;
         self.status.report_wal_oversized(self.checkpoints.is_wal_held());
         Ok(())
     }
@@ -410,6 +408,12 @@ impl Applier {
     /// Errors from `switch` and [`ReplicaDatabase::open`]. If `switch` runs out of resources, nothing has changed. After
     /// any other error, the node must stop.
     pub fn install_snapshot(&mut self, switch: impl FnOnce() -> Result<GenerationSwitch, Error>) -> Result<(), Error> {
+        // The old database may be corrupt, so it is rolled back only if it remains in use.
+        if !self.publisher.take_pending().is_empty() {
+            self.state = State::Discarding;
+        }
+        // After a crash, the new database's applied index would make unpublished row changes look committed.
+        self.changes.discard_pending();
         self.replace_database(switch)?;
         self.changes.import_received(&self.database.writer);
         Ok(())
@@ -428,15 +432,10 @@ impl Applier {
         hints.update(&self.database.writer.published(), Some(at))
     }
 
-    /// Calls `switch` to make a new database generation current, and then opens it.
+    /// Calls `switch` to make a new database generation current, and then opens it. No commit may be pending.
     fn replace_database(&mut self, switch: impl FnOnce() -> Result<GenerationSwitch, Error>) -> Result<(), Error> {
-        // The old database may be corrupt, so it is rolled back only if it remains in use.
-        if !self.publisher.take_pending().is_empty() {
-            self.state = State::Discarding;
-        }
-        // After a crash, the new database's applied index would make unpublished row changes look committed.
-        self.changes.discard_pending();
-        self.changes.check_sync_failure()?;
+        // The switch is durable, so the entries of the old database are never applied again.
+        self.changes.flush()?;
         let GenerationSwitch { current, previous } = switch()?;
         self.reopen_database(|database| {
             *database = ReplicaDatabase::open(&current.database(), database.writer.options())?;

@@ -19,6 +19,9 @@
 //!
 //! * A batch's changes are written before the batch commits in SQLite, and are fsynced before the database is fsynced.
 //!   At startup, changes after the applied index are truncated, because reapplying those entries captures them again.
+//! * A power loss can also keep a commit and lose its changes. The node then [rewinds](sqlite::rewind_wal) the database
+//!   before it opens the change log. Changes that are still missing become a gap, and are reported as lost.
+//! * A segment's header is fsynced before the segment is used.
 //! * If the disk is full, the oldest segments are deleted. Changes that still cannot be written become a gap between two
 //!   segments, and the write that caused them succeeds.
 //! * A failed fsync stops the node before the database is fsynced (invariant D5). It may have lost changes that readers
@@ -34,22 +37,24 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use prost::Message;
 use protocol::changes::ChangeGroup;
-use sqlite::EncodedGroup;
+use sqlite::{EncodedGroup, disk};
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tracing::{info, warn};
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
+use crate::changes::file::{SegmentFile, SegmentSyncs};
 use crate::changes::frames::FrameReader;
 
 pub(crate) mod capture;
+mod file;
 mod frames;
 pub mod reader;
 pub mod transfer;
@@ -109,6 +114,9 @@ struct Shared {
     /// How often this node fetches the other nodes' CDC delivery index, or `None` if retention does not wait for
     /// delivery.
     delivery_poll_interval: Mutex<Option<Duration>>,
+    syncs: SegmentSyncs,
+    /// See [`ChangeLog::take_loss`].
+    loss: Mutex<Option<String>>,
 }
 
 /// One file of the change log.
@@ -133,6 +141,9 @@ struct Segment {
     /// The value of [`ChangeWriter::import_count`] when this segment was added. Importing another node's segments can
     /// replace a file with a different file of the same name, and readers use this field to detect the replacement.
     import_count: u32,
+    /// Whether this is the first segment only because the earlier changes were lost. The header then states that the
+    /// previous segment ends at index 0.
+    follows_loss: bool,
 }
 
 impl Segment {
@@ -162,9 +173,10 @@ impl Segment {
     fn encode_header(&self, previous: Option<&Self>) -> [u8; HEADER_BYTES] {
         let mut header = [0; HEADER_BYTES];
         header[..8].copy_from_slice(MAGIC);
+        let previous_through = previous.map_or(self.after, |previous| previous.through);
         let numbers = [
             self.after,
-            previous.map_or(self.after, |previous| previous.through),
+            if self.follows_loss { 0 } else { previous_through },
             self.groups_before,
             self.since_us as u64,
         ];
@@ -182,6 +194,11 @@ impl Segment {
         let mut header = [0; HEADER_BYTES];
         let file = File::open(path)?;
         file.read_exact_at(&mut header, 0)?;
+        let bytes = file.metadata()?.len();
+        // A power loss can keep the size of a new file without its content.
+        if bytes == HEADER_BYTES as u64 && header == [0; HEADER_BYTES] {
+            return Err(ErrorKind::UnexpectedEof.into());
+        }
         let number = |i: usize| {
             let mut bytes = [0; 8];
             bytes.copy_from_slice(&header[8 + i * 8..][..8]);
@@ -194,12 +211,13 @@ impl Segment {
         let segment = Self {
             after: number(0),
             through: number(0),
-            bytes: file.metadata()?.len(),
+            bytes,
             groups_before: number(2),
             groups: 0,
             since_us: number(3) as i64,
             found_ahead_at: None,
             import_count: 0,
+            follows_loss: number(1) == 0 && number(0) > 0,
         };
         Ok((segment, number(1)))
     }
@@ -210,6 +228,9 @@ impl ChangeLog {
     ///
     /// Unreadable files are left in place, and their changes appear as a gap.
     pub fn open(dir: PathBuf, limits: ChangeLimits, applied: u64) -> (Self, ChangeWriter) {
+        // If the database has returned to before the oldest segment, retention has deleted the earlier changes.
+        let files = list_segments(&dir).unwrap_or_default();
+        let is_ahead = files.first().is_some_and(|(after, _)| *after > applied);
         let segments = recover_segments(&dir, applied).unwrap_or_else(|error| {
             if error.kind() != ErrorKind::NotFound {
                 warn!(%error, "could not read the existing change log");
@@ -226,6 +247,8 @@ impl ChangeLog {
             delivered: AtomicU64::new(delivered),
             is_capture_requested: AtomicBool::new(false),
             delivery_poll_interval: Mutex::default(),
+            syncs: SegmentSyncs::default(),
+            loss: Mutex::default(),
         }));
         let mut writer = ChangeWriter {
             log: log.clone(),
@@ -238,12 +261,45 @@ impl ChangeLog {
             groups: 0,
             last_group_index: 0,
             has_lost_changes: false,
-            is_dirty: false,
-            sync_failure: OnceLock::new(),
+            capture_start: is_ahead.then_some(applied),
             import_count: 0,
         };
         writer.reopen();
+        if let Some(file) = &writer.file {
+            // The previous process may have been killed before its fsync. A failure is recorded, and stops the node.
+            log.0.syncs.sync_new_file(file).ok();
+        }
         (log, writer)
+    }
+
+    /// Returns the index after which a new consumer begins without a gap. Returns `None` if changes from before the
+    /// oldest segment were lost, or if there is no segment.
+    pub fn first_position(&self) -> Option<u64> {
+        let first = self.0.segments.lock().front().copied()?;
+        (!first.follows_loss).then_some(first.after)
+    }
+
+    /// Returns a description of the latest loss of changes since the previous call.
+    pub fn take_loss(&self) -> Option<String> {
+        self.0.loss.lock().take()
+    }
+
+    fn record_loss(&self, description: String) {
+        *self.0.loss.lock() = Some(description);
+    }
+
+    /// Fsyncs the changes that have been written so far. Any thread can call this.
+    ///
+    /// # Errors
+    ///
+    /// See [`Self::check_sync_failure`].
+    pub(crate) fn flush(&self) -> Result<(), sqlite::Error> {
+        self.0.syncs.flush()
+    }
+
+    /// Returns a fatal error if any fsync of the change log has failed.
+    fn check_sync_failure(&self) -> Result<(), sqlite::Error> {
+        self.0.syncs.check_failure()
     }
 
     /// Returns the index that precedes the oldest retained entry, or 0 if the log is empty.
@@ -396,10 +452,27 @@ impl ChangeLog {
                 "discarding row changes: {reason}"
             );
         }
-        if let Err(error) = fs::remove_file(first.path(&self.0.dir)) {
+        if let Err(error) = disk::remove_file(&first.path(&self.0.dir)) {
             warn!(%error, "could not delete change log segment");
         }
     }
+}
+
+/// Returns whether the change log in `dir` extends to the entry `applied`. Modifies no file.
+pub fn reaches_index(dir: &Path, applied: u64) -> bool {
+    let Some((after, path)) = list_segments(dir).unwrap_or_default().pop() else {
+        return false;
+    };
+    // The earlier segments were fsynced before this one was created.
+    if after >= applied {
+        return true;
+    }
+    let find_end = || {
+        let (mut segment, _) = Segment::read_header(&path)?;
+        recover_segment_end(&mut segment, File::open(&path)?, applied)?;
+        io::Result::Ok(segment.through)
+    };
+    find_end().is_ok_and(|through| through == applied)
 }
 
 /// Recovers the segments in `dir`, and truncates everything after index `applied`.
@@ -410,7 +483,7 @@ fn recover_segments(dir: &Path, applied: u64) -> io::Result<VecDeque<Segment>> {
             Ok(read) => read,
             // A crash can leave a file with an incomplete header.
             Err(error) if error.kind() == ErrorKind::UnexpectedEof => {
-                fs::remove_file(&path)?;
+                disk::remove_file(&path)?;
                 continue;
             }
             Err(error) => {
@@ -419,8 +492,8 @@ fn recover_segments(dir: &Path, applied: u64) -> io::Result<VecDeque<Segment>> {
             }
         };
         if segment.after > applied {
-            fs::remove_file(&path)?;
-            File::open(dir)?.sync_all()?;
+            disk::remove_file(&path)?;
+            disk::sync_dir_entry(&path)?;
             continue;
         }
         // Each header records where the previous segment ended, so only the last segment has to be scanned.
@@ -432,13 +505,13 @@ fn recover_segments(dir: &Path, applied: u64) -> io::Result<VecDeque<Segment>> {
     }
     if let Some(last) = segments.back_mut() {
         let path = last.path(dir);
-        let file = File::options().read(true).write(true).open(&path)?;
         let file_bytes = last.bytes;
-        recover_segment_end(last, file.try_clone()?, applied)?;
+        recover_segment_end(last, File::open(&path)?, applied)?;
         if last.bytes < file_bytes {
             // The removed changes may belong to entries that Raft never committed, so they must not reappear.
-            file.set_len(last.bytes)?;
-            file.sync_data()?;
+            let file = SegmentFile::open(path)?;
+            file.truncate(last.bytes)?;
+            file.sync()?;
         }
     }
     Ok(segments)
@@ -486,7 +559,7 @@ pub struct ChangeWriter {
     log: ChangeLog,
     /// The file of the active segment, i.e. the segment being appended to. `None` before the first segment is created,
     /// and after a write failure.
-    file: Option<File>,
+    file: Option<SegmentFile>,
     /// Frames (encoded groups with their length and hash) of the current transaction that have not been written to the
     /// file yet.
     buffer: Vec<u8>,
@@ -504,10 +577,9 @@ pub struct ChangeWriter {
     last_group_index: u64,
     /// Set when changes of the current transaction could not be written.
     has_lost_changes: bool,
-    /// Set while the file has data that has not been fsynced.
-    is_dirty: bool,
-    /// The error message of the first failed fsync.
-    sync_failure: OnceLock<String>,
+    /// An index at which the first segment can begin although no changes were lost, e.g. because that entry has enabled
+    /// capture.
+    capture_start: Option<u64>,
     /// Number of times that this process has imported segments from another node.
     import_count: u32,
 }
@@ -516,7 +588,7 @@ impl ChangeWriter {
     /// Opens the last segment for appending.
     fn reopen(&mut self) {
         let last = self.log.0.segments.lock().back().copied();
-        self.file = last.and_then(|last| File::options().write(true).open(last.path(&self.log.0.dir)).ok());
+        self.file = last.and_then(|last| SegmentFile::open(last.path(&self.log.0.dir)).ok());
         self.committed = last.map_or((0, 0), |last| (last.through, last.bytes));
         self.written = self.committed.1;
     }
@@ -649,43 +721,12 @@ impl ChangeWriter {
         {
             // Fsync the truncation. A different entry can later commit at the same index, so the rolled-back changes
             // must not reappear after a power loss.
-            if let Err(error) = file.set_len(committed).and_then(|()| self.sync(file, File::sync_data)) {
+            if let Err(error) = file.truncate(committed).and_then(|()| self.log.0.syncs.sync_file(file)) {
                 warn!(%error, "could not truncate the row changes of a rolled-back transaction");
                 self.file = None;
             }
             self.written = committed;
         }
-    }
-
-    /// Fsyncs the active segment if it has unsynced data.
-    ///
-    /// # Errors
-    ///
-    /// See [`Self::check_sync_failure`].
-    fn flush(&mut self) -> Result<(), sqlite::Error> {
-        if std::mem::take(&mut self.is_dirty)
-            && let Some(file) = &self.file
-        {
-            // A failure is recorded, and reported below.
-            self.sync(file, File::sync_data).ok();
-        }
-        self.check_sync_failure()
-    }
-
-    /// Fsyncs `file` by calling `sync`, and records a failure. Fails without calling `sync` after an earlier failure.
-    fn sync(&self, file: &File, sync: fn(&File) -> io::Result<()>) -> io::Result<()> {
-        self.check_sync_failure().map_err(io::Error::other)?;
-        sync(file).inspect_err(|error| _ = self.sync_failure.set(error.to_string()))
-    }
-
-    /// Returns a fatal error if any fsync of the change log has failed.
-    fn check_sync_failure(&self) -> Result<(), sqlite::Error> {
-        self.sync_failure.get().map_or(Ok(()), |message| {
-            Err(sqlite::Error::NodeFailure {
-                what: "sync the change log".to_owned(),
-                message: message.clone(),
-            })
-        })
     }
 
     fn write_buffer(&mut self, before: EntryStamp) {
@@ -710,9 +751,9 @@ impl ChangeWriter {
             self.begin_segment(last, before.index, before.clock_us)?;
         }
         let Some(file) = &self.file else { return Ok(()) };
-        file.write_all_at(&self.buffer, self.written)?;
+        file.write_at(&self.buffer, self.written)?;
         self.written += self.buffer.len() as u64;
-        self.is_dirty = true;
+        self.log.0.syncs.record_write(file);
         Ok(())
     }
 
@@ -724,7 +765,11 @@ impl ChangeWriter {
 
     /// Starts a new segment for the entries after index `applied`.
     fn begin_segment(&mut self, last: Option<Segment>, applied: u64, clock_us: i64) -> io::Result<()> {
-        self.flush().map_err(io::Error::other)?;
+        self.log.flush().map_err(io::Error::other)?;
+        let follows_loss = match last {
+            Some(last) => last.follows_loss && last.after == applied,
+            None => self.capture_start != Some(applied),
+        };
         let segment = Segment {
             after: applied,
             through: applied,
@@ -734,12 +779,13 @@ impl ChangeWriter {
             since_us: clock_us,
             found_ahead_at: None,
             import_count: self.import_count,
+            follows_loss,
         };
         let dir = &self.log.0.dir;
         fs::create_dir_all(dir)?;
-        let file = File::create(segment.path(dir))?;
-        file.write_all_at(&segment.encode_header(last.as_ref()), 0)?;
-        self.sync(&File::open(dir)?, File::sync_all)?;
+        let file = SegmentFile::create(segment.path(dir))?;
+        file.write_at(&segment.encode_header(last.as_ref()), 0)?;
+        self.log.0.syncs.sync_new_file(&file)?;
         self.file = Some(file);
         self.written = segment.bytes;
         self.committed = (applied, segment.bytes);
@@ -756,11 +802,12 @@ impl ChangeWriter {
     /// Discards the changes of the current transaction after an error. The next transaction starts a new segment.
     fn discard_changes(&mut self, error: &io::Error) {
         warn!(%error, "could not write row changes; the change feed will have a gap");
+        self.log.record_loss(format!("could not write row changes: {error}"));
         self.buffer.clear();
         let (_, committed) = self.committed;
         if let Some(file) = self.file.take() {
             // A failure to truncate is harmless, because readers never read past the committed length.
-            file.set_len(committed).ok();
+            file.truncate(committed).ok();
         }
         self.has_lost_changes = true;
     }

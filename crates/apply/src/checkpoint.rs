@@ -38,6 +38,7 @@ use std::thread::{self, JoinHandle};
 use sqlite::{CheckpointProgress, Checkpointer, DatabaseWriter, Error, WalPosition};
 use tracing::warn;
 
+use crate::changes::ChangeLog;
 use crate::checkpoint::limit::{CancelScope, ForcedPauses};
 use crate::checkpoint::pauses::PauseSchedule;
 
@@ -206,16 +207,12 @@ impl Checkpoints {
     }
 
     /// Advances the checkpoint as far as possible without waiting for a background backfill. Must be called between two
-    /// batches. Calls `before_copy` before it copies frames, which also makes those frames durable.
+    /// batches. Copying frames makes them durable, so the checkpoint fsyncs `changes` first.
     ///
     /// If there is no disk space for the database to grow, the frames stay in the WAL until a later attempt.
-    pub(crate) fn advance(
-        &mut self,
-        writer: &mut DatabaseWriter,
-        before_copy: impl FnOnce() -> Result<(), Error>,
-    ) -> Result<(), Error> {
+    pub(crate) fn advance(&mut self, writer: &mut DatabaseWriter, changes: Option<&ChangeLog>) -> Result<(), Error> {
         let advanced = match self.prepare_copy(writer.wal_position()) {
-            Ok(true) => before_copy().and_then(|()| self.copy_frames(writer)),
+            Ok(true) => self.copy_frames(writer, changes),
             other => other.map(drop),
         };
         match advanced {
@@ -362,7 +359,7 @@ impl Checkpoints {
     }
 
     /// Copies frames to the database file, on this thread if few remain, and otherwise with a backfill.
-    fn copy_frames(&mut self, writer: &mut DatabaseWriter) -> Result<(), Error> {
+    fn copy_frames(&mut self, writer: &mut DatabaseWriter, changes: Option<&ChangeLog>) -> Result<(), Error> {
         self.options.close_idle_snapshots();
         let remaining = self.cycle.frames.saturating_sub(self.cycle.backfilled);
         // If writes have added many frames during a backfill, another backfill would not help much. Pause the writer for
@@ -375,15 +372,15 @@ impl Checkpoints {
             FINISH_FRAMES_MAX
         };
         if remaining <= remaining_max || self.needs_backpressure(remaining) {
-            return self.finish_checkpoint(writer);
+            return self.finish_checkpoint(writer, changes);
         }
-        let mut checkpointer = self.take_checkpointer(writer)?;
+        let mut checkpointer = self.take_checkpointer(writer, changes)?;
         let published_index = writer.published_index();
         if self.options.backfill == BackfillMode::Inline {
             let progress = checkpointer.backfill(published_index)?;
             self.worker = Worker::Idle(checkpointer);
             self.record_backfill(progress, remaining);
-            return self.finish_checkpoint(writer);
+            return self.finish_checkpoint(writer, changes);
         }
         let spawned = thread::Builder::new().name("checkpoint".to_owned()).spawn(move || {
             let result = checkpointer.backfill(published_index);
@@ -438,19 +435,27 @@ impl Checkpoints {
     }
 
     /// Takes the idle connection, or opens one. No backfill may be running.
-    fn take_checkpointer(&mut self, writer: &DatabaseWriter) -> Result<Checkpointer, Error> {
-        match mem::take(&mut self.worker) {
-            Worker::Idle(checkpointer) => Ok(checkpointer),
-            Worker::Closed | Worker::Backfilling { .. } => Checkpointer::open(writer.path(), writer.options()),
+    fn take_checkpointer(
+        &mut self,
+        writer: &DatabaseWriter,
+        changes: Option<&ChangeLog>,
+    ) -> Result<Checkpointer, Error> {
+        if let Worker::Idle(checkpointer) = mem::take(&mut self.worker) {
+            return Ok(checkpointer);
         }
+        let checkpointer = writer.open_checkpointer()?;
+        Ok(match changes.cloned() {
+            Some(changes) => checkpointer.with_before_copy(move || changes.flush()),
+            None => checkpointer,
+        })
     }
 
-    fn finish_checkpoint(&mut self, writer: &mut DatabaseWriter) -> Result<(), Error> {
+    fn finish_checkpoint(&mut self, writer: &mut DatabaseWriter, changes: Option<&ChangeLog>) -> Result<(), Error> {
         if writer.pending_frames().is_some() {
             self.cycle.needs_empty_pipeline = true;
             return Ok(());
         }
-        let mut checkpointer = self.take_checkpointer(writer)?;
+        let mut checkpointer = self.take_checkpointer(writer, changes)?;
         let progress = checkpointer.finish(writer.published_index())?;
         self.options.close_idle_snapshots();
         self.cycle.backfilled = progress.map_or(self.cycle.backfilled, |progress| progress.backfilled);

@@ -122,18 +122,24 @@ impl Document {
                 *parts = next_parts;
             }
             ChangeItem::Gap { from, to } => {
-                warn!(
-                    from,
-                    to,
-                    "row changes in this range of log indexes are not available on this node; reporting a gap to \
-                     the CDC endpoint"
-                );
                 write_gap(&mut self.json, *from, *to);
                 self.groups += 1;
             }
         }
         Ok(())
     }
+}
+
+/// Reports that the changes of the entries `from` to `to` will not be delivered.
+fn report_gap(node: &Node, from: u64, to: u64) {
+    warn!(
+        from,
+        to,
+        "row changes in this range of log indexes are not available on this node; reporting a gap to the CDC endpoint"
+    );
+    let description = format!("CDC has reported a gap for log entries {from} to {to}");
+    let finding = Finding::new(ProblemKind::ChangesLost, description);
+    node.monitor().problems().report_incident(finding);
 }
 
 impl CdcSender {
@@ -199,14 +205,12 @@ impl CdcSender {
     /// Delivers changes for as long as this node is the leader.
     async fn run_as_leader(&mut self, stop: &mut watch::Receiver<()>) {
         let changes = self.node.change_capture().log().clone();
-        if changes.delivered() == 0 {
+        if changes.delivered() == 0
+            && let Some(first) = changes.first_position()
+        {
             // Nothing has been delivered yet. Skip the entries that were applied before change capture began, instead
             // of reporting them as a gap.
-            let applied = self.node.applied();
-            changes.set_delivered(match changes.starts_after() {
-                0 => applied,
-                begin => begin,
-            });
+            changes.set_delivered(first);
         }
         let mut reader = changes.read_after(changes.delivered());
         self.parts = PartCounter::default();
@@ -287,7 +291,12 @@ impl CdcSender {
             if document.groups == 0 {
                 document.due = Instant::now() + self.config.batch_delay_max;
             }
-            let add = |item| document.add_changes(&item, &self.view, &mut self.parts);
+            let add = |item| {
+                if let ChangeItem::Gap { from, to } = item {
+                    report_gap(&self.node, from, to);
+                }
+                document.add_changes(&item, &self.view, &mut self.parts)
+            };
             let is_caught_up = reader.encode_next(&self.view, add)?.is_none();
             document.complete_through = reader.position();
             if is_caught_up {

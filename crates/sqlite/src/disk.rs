@@ -12,10 +12,12 @@ pub use self::failure::{FailureCause, LocalFailure};
 pub(crate) use self::failure::{
     MEMORY_LIMIT_OPERATION, check_failure, clear_failure, record_failure, take_exhaustion, take_exhaustion_error_or,
 };
-pub use self::file::{FaultAction, FileFaults, install_faults, remove_faults};
+pub use self::file::{
+    FaultAction, FileFaults, create_file, install_faults, open_file, remove_faults, remove_file, rename_file,
+    sync_dir_entry, sync_with, truncate_file, write_at,
+};
 pub(crate) use self::file::{
-    injector_for, is_poisoned, open_file, poison, remove_if_exists, sidecar_path, sync_file, sync_parent_dir,
-    sync_with, with_faults, write_at,
+    injector_for, is_poisoned, poison, remove_if_exists, sidecar_path, sync_file, sync_parent_dir, with_faults,
 };
 pub use self::incremental_sync::IncrementalSync;
 pub use self::read_budget::{OVER_BUDGET_MESSAGE, ReadDiskBudget, ReadDiskClaim, poll_revocation};

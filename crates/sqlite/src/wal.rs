@@ -106,12 +106,27 @@ pub(crate) fn raise_floor(database: &Path, floor: WalFloor) -> Result<(), Error>
         Some(existing) if existing.salts == floor.salts => existing.frames.max(floor.frames),
         Some(_) | None => floor.frames,
     };
-    let bytes = encode_floor(WalFloor { frames, ..floor });
-    write_floor(&path, &bytes, existing.is_none()).map_err(|error| {
+    write_floor_or_poison(&path, WalFloor { frames, ..floor }, existing)
+}
+
+/// Durably replaces the content of the floor file at `path`, even if it is invalid.
+///
+/// # Errors
+///
+/// See [`raise_floor`].
+pub(crate) fn store_floor(path: &Path, floor: WalFloor) -> Result<(), Error> {
+    if disk::is_poisoned(path) {
+        return Err(Error::Poisoned { path: path.to_owned() });
+    }
+    write_floor_or_poison(path, floor, read_floor(path).unwrap_or(None))
+}
+
+fn write_floor_or_poison(path: &Path, floor: WalFloor, existing: Option<WalFloor>) -> Result<(), Error> {
+    write_floor(path, &encode_floor(floor), existing.is_none()).map_err(|error| {
         if error::is_resource_exhausted(&error) {
             return Error::io(format!("write {}", path.display()))(error);
         }
-        disk::poison(&path);
+        disk::poison(path);
         Error::NodeFailure {
             what: format!("write {}", path.display()),
             message: error.to_string(),

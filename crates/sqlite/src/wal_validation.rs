@@ -86,10 +86,7 @@ fn is_file_behind(path: &Path, applied_index: u64) -> Result<bool, Error> {
     if applied_index == 0 {
         return Ok(false);
     }
-    // The read-only VFS does not track locks, so closing its file would release this process's lock on the database.
-    let vfs = vfs::ensure_registered(path, VfsClock::Wall)?;
-    let status = open::open_immutable(path, &vfs).and_then(|connection| system_tables::read_status(&connection));
-    match status {
+    match read_status_without_wal(path) {
         Ok(SystemTableStatus::Present(state)) => Ok(state.applied.is_none_or(|at| at.index < applied_index)),
         Ok(SystemTableStatus::Empty) => Ok(true),
         // Startup rejects these files, whereas it would replace a file that is reported as corrupt.
@@ -98,4 +95,11 @@ fn is_file_behind(path: &Path, applied_index: u64) -> Result<bool, Error> {
         Err(error) if error.is_corruption() => Ok(true),
         Err(error) => Err(error),
     }
+}
+
+/// Reads the system tables from the file at `path`, ignoring its WAL. Modifies no file.
+pub(crate) fn read_status_without_wal(path: &Path) -> Result<SystemTableStatus, Error> {
+    // The read-only VFS does not track locks, so closing its file would release this process's lock on the database.
+    let vfs = vfs::ensure_registered(path, VfsClock::Wall)?;
+    system_tables::read_status(&open::open_immutable(path, &vfs)?)
 }

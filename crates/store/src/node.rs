@@ -32,6 +32,7 @@ pub mod proposal_queue;
 mod read_metrics;
 mod reader;
 mod readiness;
+mod rewind;
 pub mod snapshots;
 pub mod status;
 mod status_metrics;

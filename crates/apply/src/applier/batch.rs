@@ -298,6 +298,8 @@ impl Applier {
             return self.apply_load(entry, load);
         }
         let Some(write) = as_write(entry) else {
+            // Once capture is off, startup no longer notices that earlier changes are missing.
+            self.changes.flush()?;
             let reply = self.apply_in_own_transaction(entry, SavepointPolicy::AsNeeded, RetryState::default())?;
             self.reconfigure_connection()?;
             return Ok(reply);
@@ -329,7 +331,12 @@ impl Applier {
         let settings = ClusterSettings::decode_stored(&self.database.writer.committed().settings);
         // The next entry must run on a connection that has loaded exactly the enabled extensions.
         let loaded = self.database.writer.options().extensions.enabled();
+        if !self.database.writer.captures_changes() {
+            self.changes.record_start(&self.database.writer);
+        }
         if settings.as_ref().is_some_and(|settings| settings.extensions != loaded) {
+            // Reopening fsyncs the WAL; see `make_durable`.
+            self.changes.flush()?;
             self.reopen_database(ReplicaDatabase::reopen)?;
         }
         let writer = &mut self.database.writer;

@@ -178,6 +178,7 @@ impl Applier {
         self.database.writer.delete_load(load.load_id)?;
         self.database.store_key(entry, load.key.as_ref(), &reply)?;
         self.set_applied(entry);
+        let clock_us = self.database.writer.state().clock_us;
         with_exclusive_access(&path, |is_used| {
             let pending = generations.begin()?;
             load::link_or_copy(&path, &pending, is_used)?;
@@ -197,9 +198,12 @@ impl Applier {
                 }
                 Err(error) => return Err(error),
             }
-            let previous_index = self.last_executed().map_or(0, |at| at.index);
+            self.changes
+                .prepare_reset(&self.database.writer, entry.position.index, clock_us);
             self.replace_database(|| generations.switch(pending))?;
-            self.changes.publish_reset(&self.database.writer, previous_index);
+            if let Some(reset) = self.changes.commit(&self.database.writer) {
+                reset.publish();
+            }
             self.hashes.record_if_due(self.database.writer.state());
             self.hashes.commit().publish();
             self.loads.remove_file(load.load_id).map_err(Error::into_fatal)?;

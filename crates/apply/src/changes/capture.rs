@@ -8,7 +8,7 @@
 use sqlite::{DatabaseWriter, Error};
 use tracing::warn;
 
-use crate::changes::{ChangeWriter, EntryStamp, PendingChanges};
+use crate::changes::{ChangeLog, ChangeWriter, EntryStamp, PendingChanges};
 
 /// The part of the applier that captures row changes. Without a change log, as in point-in-time recovery, the changes
 /// are discarded.
@@ -28,11 +28,22 @@ impl ChangeCapture {
         }
     }
 
-    /// Prepares the change log for a new transaction.
-    pub(crate) fn begin(&mut self, writer: &DatabaseWriter) {
-        if let Some(changes) = self.active_log(writer) {
-            changes.has_pending_commits = writer.pending_frames().is_some();
+    pub(crate) fn log(&self) -> Option<&ChangeLog> {
+        self.0.as_ref().map(|changes| &changes.log)
+    }
+
+    /// Prepares the change log for a new transaction, and makes sure that the transaction can be applied again if a power
+    /// loss keeps its commit but not its changes.
+    pub(crate) fn begin(&mut self, writer: &mut DatabaseWriter) -> Result<(), Error> {
+        let Some(changes) = self.active_log(writer) else {
+            return writer.disable_flush_mark();
+        };
+        changes.has_pending_commits = writer.pending_frames().is_some();
+        if !writer.has_flush_mark() {
+            changes.log.flush()?;
+            writer.enable_flush_mark()?;
         }
+        Ok(())
     }
 
     /// Moves the row changes captured since the last call from the connection to the change log.
@@ -92,13 +103,13 @@ impl ChangeCapture {
     }
 
     /// Fsyncs the change log. Must be called before the database is fsynced.
-    pub(crate) fn flush(&mut self) -> Result<(), Error> {
-        self.0.as_mut().map_or(Ok(()), ChangeWriter::flush)
+    pub(crate) fn flush(&self) -> Result<(), Error> {
+        self.log().map_or(Ok(()), ChangeLog::flush)
     }
 
     /// Returns a fatal error if any fsync of the change log has failed.
     pub(crate) fn check_sync_failure(&self) -> Result<(), Error> {
-        self.0.as_ref().map_or(Ok(()), ChangeWriter::check_sync_failure)
+        self.log().map_or(Ok(()), ChangeLog::check_sync_failure)
     }
 
     /// Returns whether the next transaction would start a new segment, which it cannot do while a commit is pending.
@@ -124,6 +135,13 @@ impl ChangeCapture {
         }
     }
 
+    /// Records that capture was off for the last entry, so that no changes are missing if it begins with the next entry.
+    pub(crate) fn record_start(&mut self, writer: &DatabaseWriter) {
+        if let Some(changes) = &mut self.0 {
+            changes.capture_start = Some(last_committed(writer).index);
+        }
+    }
+
     /// Makes any gap at the end of the change log visible to readers immediately, instead of at the next write.
     pub(crate) fn resume(&mut self, writer: &DatabaseWriter) {
         let last = last_committed(writer);
@@ -134,31 +152,58 @@ impl ChangeCapture {
         }
     }
 
-    /// Publishes a reset marker for the load that has just replaced the database, and that follows entry `after`.
-    pub(crate) fn publish_reset(&mut self, writer: &DatabaseWriter, after: u64) {
+    /// Like [`Self::prepare_commit`], but writes a reset marker for the load `index`, which has the timestamp `clock_us`
+    /// and is about to replace the database.
+    pub(crate) fn prepare_reset(&mut self, writer: &DatabaseWriter, index: u64, clock_us: i64) {
         let Some(changes) = self.active_log(writer) else { return };
-        let load = last_committed(writer);
-        let before = EntryStamp { index: after, ..load };
-        changes.append_reset(before, load.index);
-        changes.finish_batch(before, load.index);
-        changes.commit(load.index).iter().for_each(PendingChanges::publish);
+        let before = EntryStamp {
+            clock_us,
+            ..last_committed(writer)
+        };
+        changes.append_reset(before, index);
+        changes.finish_batch(before, index);
+    }
+
+    /// Resumes capture after a restart, and reports the changes that have been lost.
+    pub(crate) fn recover(&mut self, writer: &DatabaseWriter) {
+        // A crash may have interrupted the installation of a snapshot.
+        self.import_segments(writer);
+        let applied = last_committed(writer).index;
+        if let Some(changes) = self.active_log(writer)
+            && changes.committed.0 < applied
+            && changes.capture_start != Some(applied)
+        {
+            let from = changes.committed.0 + 1;
+            warn!(
+                from,
+                to = applied,
+                "row changes were lost before this restart; the change feed will have a gap"
+            );
+            let description = format!("the row changes of log entries {from} to {applied} were missing at startup");
+            changes.log.record_loss(description);
+        }
+        self.resume(writer);
     }
 
     /// Imports the row changes that arrived with the database, if it came from another node. Must be called after
     /// opening any database that another node may have written.
     pub(crate) fn import_received(&mut self, writer: &DatabaseWriter) {
+        self.import_segments(writer);
+        self.resume(writer);
+    }
+
+    fn import_segments(&mut self, writer: &DatabaseWriter) {
         let Some(changes) = &mut self.0 else { return };
         let Some(dir) = writer.path().parent() else { return };
         // Discard the uncommitted frames of any transaction that was interrupted on the previous database. If an fsync
         // fails, the next call to `advance_checkpoint` stops the node.
-        changes.flush().ok();
+        changes.log.flush().ok();
         changes.rollback();
         if let Err(error) = changes.import_segments(dir, last_committed(writer).index) {
             warn!(%error, "could not import row changes from another node; the change feed will have a gap");
             // Make the next write start a new segment.
             changes.file = None;
         }
-        self.resume(writer);
     }
 }
 

@@ -18,8 +18,10 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use prost::Message;
+use sqlite::disk;
 use tracing::warn;
 
+use crate::changes::file::SegmentFile;
 use crate::changes::{CHANGES_DIR, ChangeWriter, list_segments, recover_segments, segment_path};
 
 /// A chunk of a segment file in a snapshot transfer.
@@ -157,7 +159,7 @@ impl ChangeWriter {
         {
             let mut segments = self.log.0.segments.lock();
             while let Some(local) = segments.pop_back_if(|local| local.after >= begin) {
-                fs::remove_file(local.path(log_dir))?;
+                disk::remove_file(&local.path(log_dir))?;
             }
             if let Some(last) = segments.back_mut().filter(|last| last.through > begin) {
                 last.through = begin;
@@ -170,14 +172,17 @@ impl ChangeWriter {
                 // preceding segment on this node.
                 segment.groups_before = last.map_or(0, |last| last.groups_before + last.groups);
                 segment.import_count = self.import_count;
-                let file = File::options().write(true).open(&path)?;
-                file.write_all_at(&segment.encode_header(last.as_ref()), 0)?;
-                self.sync(&file, File::sync_data)?;
-                fs::rename(path, segment.path(log_dir))?;
+                segment.follows_loss &= last.is_none();
+                let file = SegmentFile::open(path.clone())?;
+                file.write_at(&segment.encode_header(last.as_ref()), 0)?;
+                self.log.0.syncs.sync_file(&file)?;
+                disk::rename_file(&path, &segment.path(log_dir))?;
                 segments.push_back(segment);
             }
         }
         self.reopen();
-        Ok(())
+        // Otherwise a power loss could undo the move, and the next import would replace the newer changes.
+        self.log.0.syncs.sync_directories(&segment_path(dir, begin))?;
+        self.log.0.syncs.sync_directories(&segment_path(&self.log.0.dir, begin))
     }
 }

@@ -55,7 +55,7 @@ pub trait FileFaults: Send + Sync {
     fn on_create_temporary_file(&self, _dir: &Path) -> FaultAction {
         FaultAction::Proceed
     }
-    /// Called after a file has been hard-linked or copied to another path.
+    /// Called after a file has been hard-linked, copied or moved to another path.
     fn after_link(&self, _path: &Path, _to: &Path) {}
 }
 
@@ -159,19 +159,60 @@ pub(crate) fn remove_if_exists(path: &Path) -> Result<(), Error> {
 }
 
 /// Opens a file, subject to fault injection. SQLite must not have the file open.
-pub(crate) fn open_file(path: &Path, options: &OpenOptions) -> io::Result<File> {
+pub fn open_file(path: &Path, options: &OpenOptions) -> io::Result<File> {
     with_faults(injector_for(path).as_deref(), |faults| faults.on_open(path), || Ok(()))?;
     options.open(path)
 }
 
 /// Writes to a file from [`open_file`], subject to fault injection.
-pub(crate) fn write_at(file: &File, path: &Path, offset: u64, data: &[u8]) -> io::Result<()> {
+pub fn write_at(file: &File, path: &Path, offset: u64, data: &[u8]) -> io::Result<()> {
     let write = || file.write_all_at(data, offset);
     with_faults(
         injector_for(path).as_deref(),
         |faults| faults.on_write(path, offset, data),
         write,
     )
+}
+
+/// Creates or empties a file and opens it for writing, subject to fault injection.
+pub fn create_file(path: &Path) -> io::Result<File> {
+    let injector = injector_for(path);
+    with_faults(injector.as_deref(), |faults| faults.on_open(path), || Ok(()))?;
+    with_faults(injector.as_deref(), |faults| faults.on_truncate(path, 0), || Ok(()))?;
+    File::create(path)
+}
+
+/// Truncates a file from [`open_file`] to `bytes` bytes, subject to fault injection.
+pub fn truncate_file(file: &File, path: &Path, bytes: u64) -> io::Result<()> {
+    with_faults(
+        injector_for(path).as_deref(),
+        |faults| faults.on_truncate(path, bytes),
+        || file.set_len(bytes),
+    )
+}
+
+/// Deletes a file if it exists, subject to fault injection.
+pub fn remove_file(path: &Path) -> io::Result<()> {
+    let remove = || match fs::remove_file(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        result => result,
+    };
+    with_faults(injector_for(path).as_deref(), |faults| faults.on_delete(path), remove)
+}
+
+/// Renames a file, and reports its new name to the fault injector.
+pub fn rename_file(path: &Path, to: &Path) -> io::Result<()> {
+    fs::rename(path, to)?;
+    if let Some(injector) = injector_for(path) {
+        injector.after_link(path, to);
+    }
+    Ok(())
+}
+
+/// Makes the creation or deletion of `path` durable, subject to fault injection. A failure must not be retried
+/// (invariant D5).
+pub fn sync_dir_entry(path: &Path) -> io::Result<()> {
+    sync_parent_dir(path, injector_for(path).as_deref())
 }
 
 /// Fsyncs a file that no SQLite connection has open.
@@ -183,8 +224,8 @@ pub(crate) fn sync_file(path: &Path) -> io::Result<()> {
     sync_with(path, || File::open(path)?.sync_all())
 }
 
-/// Like [`sync_file`], but calls `sync` to perform the fsync.
-pub(crate) fn sync_with(path: &Path, sync: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+/// Fsyncs the file at `path` by calling `sync`, subject to fault injection. A failure must not be retried (invariant D5).
+pub fn sync_with(path: &Path, sync: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
     let injector = injector_for(path);
     with_faults(injector.as_deref(), |faults| faults.on_sync(path), sync).inspect_err(|_| poison(path))?;
     if let Some(injector) = injector {

@@ -622,6 +622,13 @@ pub(crate) fn set_floor_applied_index(connection: &Connection, index: u64) {
     unsafe { file::set_floor_applied_index(file, index) }
 }
 
+/// Makes the checkpoints of `connection` call `before_copy`.
+pub(crate) fn set_before_copy(connection: &Connection, before_copy: file::BeforeCopy) {
+    let Some(file) = database_file(connection) else { return };
+    // SAFETY: the file stays open as long as the connection, which no other thread is using.
+    unsafe { file::set_before_copy(file, before_copy) }
+}
+
 /// Makes `connection` the write connection of `head`. Must be called before the connection reads the database.
 pub(crate) fn attach_head(connection: &Connection, head: &Arc<Head>) -> Result<(), Error> {
     // SAFETY: the connection is not `Sync`, so no other thread is using it, and the file stays open as long as the

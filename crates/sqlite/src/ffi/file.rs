@@ -30,10 +30,14 @@ use std::{io, ptr, slice};
 use rusqlite::ffi::{self, sqlite3_file, sqlite3_int64, sqlite3_io_methods};
 
 use crate::disk::{self, FailureCause, FaultAction, FileFaults, LocalFailure};
+use crate::error::Error;
 use crate::ffi::head::{Head, LockRange};
 use crate::read_ahead;
 use crate::wal::index::{IndexRegion, WalState};
 use crate::wal::{self, WalFloor};
+
+/// Runs when a checkpoint has selected its frames, and before it copies them. An error fails the checkpoint.
+pub(crate) type BeforeCopy = Box<dyn Fn() -> Result<(), Error> + Send>;
 
 /// Size of the wrapper, [`File`], which precedes the unix VFS's file in the same allocation.
 pub(super) const WRAPPER_BYTES: c_int = size_of::<File>() as c_int;
@@ -100,6 +104,8 @@ struct FileState {
     maintains_floor: bool,
     /// The applied index that a checkpoint through this file records in the WAL floor.
     floor_applied_index: Cell<u64>,
+    /// Runs before a checkpoint through this file raises the WAL floor.
+    before_copy: OnceCell<BeforeCopy>,
     /// Whether writes are blocked because the WAL floor could not be recorded.
     is_write_blocked: Cell<bool>,
     /// Whether the directory has been fsynced since the file was opened.
@@ -169,6 +175,7 @@ pub(super) unsafe fn wrap_file(file: *mut sqlite3_file, opened: OpenedFile) {
         bytes_until_sync: Cell::new(TEMPORARY_FILE_FIRST_SYNC_BYTES),
         maintains_floor,
         floor_applied_index: Cell::new(0),
+        before_copy: OnceCell::new(),
         is_write_blocked: Cell::new(false),
         is_dir_synced: Cell::new(false),
         index: Cell::new(ptr::null()),
@@ -220,6 +227,20 @@ pub(super) unsafe fn set_floor_applied_index(file: *mut sqlite3_file, index: u64
     unsafe {
         if ptr::eq((*file).pMethods, &raw const IO_METHODS) {
             state(file).floor_applied_index.set(index);
+        }
+    }
+}
+
+/// Makes checkpoints through `file` call `before_copy`. Only the first call has an effect.
+///
+/// # Safety
+///
+/// Same as [`set_floor_applied_index`].
+pub(super) unsafe fn set_before_copy(file: *mut sqlite3_file, before_copy: BeforeCopy) {
+    // SAFETY: guaranteed by the caller. The state is accessed only if the file belongs to this VFS.
+    unsafe {
+        if ptr::eq((*file).pMethods, &raw const IO_METHODS) {
+            state(file).before_copy.get_or_init(|| before_copy);
         }
     }
 }
@@ -593,7 +614,9 @@ unsafe fn raise_floor_before_checkpoint(file: *mut sqlite3_file) {
         };
         let raised = match read_checkpoint_floor(file) {
             Some(floor) => {
-                wal::raise_floor(database, floor).map_err(|error| (FailureCause::from_error(&error), error.to_string()))
+                let prepared = state.before_copy.get().map_or(Ok(()), |before_copy| before_copy());
+                let raised = prepared.and_then(|()| wal::raise_floor(database, floor));
+                raised.map_err(|error| (FailureCause::from_error(&error), error.to_string()))
             }
             None => Err((FailureCause::Permanent, "the WAL index is not mapped".to_owned())),
         };

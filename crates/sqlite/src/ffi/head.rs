@@ -26,6 +26,8 @@
 //! * The head holds SQLite's write lock until it is closed. Otherwise a reader that sees a half-written index header
 //!   would take that lock and run recovery.
 //! * The WAL restarts only when no commit is pending.
+//! * The head holds read mark 0 except during this node's checkpoints. A checkpoint by another program therefore copies
+//!   nothing, because it would not raise the WAL floor.
 //!
 //! The file formats are documented, but the order of SQLite's VFS calls is not. The tests in
 //! `write/writer/tests/pending_commits.rs` verify this module against the bundled SQLite.
@@ -66,6 +68,8 @@ pub(super) struct LockRange {
 const WRITE_LOCK: LockRange = LockRange { offset: 0, count: 1 };
 /// The checkpoint lock, which recovery also takes.
 const CHECKPOINT_LOCK_OFFSET: c_int = 1;
+/// Read mark 0, which a checkpoint must lock exclusively to copy frames.
+const BACKFILL_LOCK: LockRange = LockRange { offset: 3, count: 1 };
 /// Read marks 1 to 4, which SQLite locks together only to restart the WAL.
 const RESTART_LOCK: LockRange = LockRange { offset: 4, count: 4 };
 
@@ -108,6 +112,8 @@ struct State {
     written_page_max: u32,
     /// The size of the database when the WAL last restarted, or of its file when it was opened.
     checkpointed_bytes: u64,
+    /// Number of running calls of [`Head::allow_checkpoint`].
+    own_checkpoints: u32,
 }
 
 /// The end of a commit in the WAL.
@@ -230,6 +236,7 @@ impl Head {
         let mut shared = SharedIndex::lock(anchor)?;
         let map_error = |code| index_error(ffi::code_to_str(code));
         let published = shared.map(0).map_err(map_error)?.header();
+        shared.block_checkpoints();
         let mut private = Vec::new();
         for number in 0..=region_number(published.frames()) {
             let region = PrivateRegion::allocate().map_err(Error::io("allocate the private WAL index"))?;
@@ -252,6 +259,7 @@ impl Head {
                 last_commit_frame: None,
                 written_page_max: 0,
                 checkpointed_bytes: path.metadata().map_or(0, |file| file.len()),
+                own_checkpoints: 0,
             }),
         })
     }
@@ -267,9 +275,29 @@ impl Head {
     pub(crate) fn observe_checkpoints(&self) {
         let mut state = self.state.lock();
         state.written_page_max = 0;
+        // An earlier attempt fails if another program is running a checkpoint at that moment.
+        state.block_outside_checkpoints();
         if let Some(shared) = &state.shared {
             state.private[0].get().set_backfilled(shared.region(0).backfilled());
         }
+    }
+
+    /// Lets checkpoints copy frames while `checkpoint` runs.
+    pub(crate) fn allow_checkpoint<T>(&self, checkpoint: impl FnOnce() -> T) -> T {
+        let mut state = self.state.lock();
+        state.own_checkpoints += 1;
+        if let Some(shared) = &mut state.shared {
+            shared.unblock_checkpoints();
+        }
+        let result = MutexGuard::unlocked(&mut state, checkpoint);
+        state.own_checkpoints -= 1;
+        state.block_outside_checkpoints();
+        result
+    }
+
+    /// Returns the end of the last published commit.
+    pub(crate) fn published_header(&self) -> IndexHeader {
+        self.state.lock().published
     }
 
     /// Adds the transaction that the write connection has just committed to the pending commits. `index` and
@@ -563,6 +591,14 @@ impl Head {
 }
 
 impl State {
+    fn block_outside_checkpoints(&mut self) {
+        if self.own_checkpoints == 0
+            && let Some(shared) = &mut self.shared
+        {
+            shared.block_checkpoints();
+        }
+    }
+
     fn last_recorded(&self) -> IndexHeader {
         self.pending.back().map_or(self.published, |commit| commit.header)
     }
@@ -588,6 +624,7 @@ struct SharedIndex {
     file: NonNull<ffi::sqlite3_file>,
     regions: Vec<NonNull<IndexRegion>>,
     is_locked: bool,
+    has_backfill_lock: bool,
 }
 
 // SAFETY: the pointers belong to the connection, which can move between threads.
@@ -607,6 +644,7 @@ impl SharedIndex {
             file: NonNull::new(file).ok_or_else(|| index_error("the database file is not open"))?,
             regions: Vec::new(),
             is_locked: false,
+            has_backfill_lock: false,
         };
         let deadline = Instant::now() + WRITE_LOCK_TIMEOUT;
         loop {
@@ -623,6 +661,24 @@ impl SharedIndex {
 
     /// Takes or releases exclusive locks. `action` is `SQLITE_SHM_LOCK` or `SQLITE_SHM_UNLOCK`.
     fn change_lock(&self, range: LockRange, action: c_int) -> c_int {
+        self.call_shm_lock(range, action | ffi::SQLITE_SHM_EXCLUSIVE)
+    }
+
+    /// Tries to take a shared lock that keeps checkpoints from copying frames.
+    fn block_checkpoints(&mut self) {
+        if !self.has_backfill_lock {
+            let code = self.call_shm_lock(BACKFILL_LOCK, ffi::SQLITE_SHM_LOCK | ffi::SQLITE_SHM_SHARED);
+            self.has_backfill_lock = code == ffi::SQLITE_OK;
+        }
+    }
+
+    fn unblock_checkpoints(&mut self) {
+        if std::mem::take(&mut self.has_backfill_lock) {
+            self.call_shm_lock(BACKFILL_LOCK, ffi::SQLITE_SHM_UNLOCK | ffi::SQLITE_SHM_SHARED);
+        }
+    }
+
+    fn call_shm_lock(&self, range: LockRange, flags: c_int) -> c_int {
         let LockRange { offset, count } = range;
         let file = self.file.as_ptr();
         // SAFETY: the file stays open as long as the anchor, which runs no statements and so holds no locks itself.
@@ -630,7 +686,7 @@ impl SharedIndex {
             let Some(lock) = (*(*file).pMethods).xShmLock else {
                 return ffi::SQLITE_IOERR_SHMLOCK;
             };
-            lock(file, offset, count, action | ffi::SQLITE_SHM_EXCLUSIVE)
+            lock(file, offset, count, flags)
         }
     }
 
@@ -679,6 +735,7 @@ impl SharedIndex {
 impl Drop for SharedIndex {
     fn drop(&mut self) {
         // Closing the anchor would not release the lock while other connections of this process use the same file.
+        self.unblock_checkpoints();
         if self.is_locked {
             self.change_lock(WRITE_LOCK, ffi::SQLITE_SHM_UNLOCK);
         }

@@ -6,6 +6,7 @@
 use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use rusqlite::Connection;
 
@@ -13,6 +14,7 @@ use crate::disk::{self, FileFaults};
 use crate::error::Error;
 use crate::ffi;
 use crate::ffi::connection::{self, CheckpointProgress};
+use crate::ffi::head::Head;
 use crate::open::{self, DatabaseOptions};
 
 #[cfg(test)]
@@ -35,23 +37,29 @@ mod tests;
 /// log's fsyncs.
 pub struct Checkpointer {
     connection: Connection,
+    head: Arc<Head>,
     wal: WalFile,
 }
 
 impl Checkpointer {
-    /// Opens a connection to the existing database at `path`.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::ResourceExhausted`] if file descriptors or disk space run out, and [`Error::Sqlite`] otherwise.
-    pub fn open(path: &Path, options: &DatabaseOptions) -> Result<Self, Error> {
+    /// Opens a connection to the existing database at `path`, whose write connection commits to `head`.
+    pub(crate) fn open(head: Arc<Head>, path: &Path, options: &DatabaseOptions) -> Result<Self, Error> {
         disk::clear_failure();
         let opened = open::open_writer(path, options);
         Ok(Self {
             connection: opened
                 .map_err(|error| disk::take_exhaustion_error_or("open a checkpoint connection", error))?,
+            head,
             wal: WalFile::for_database(path),
         })
+    }
+
+    /// Makes each checkpoint call `before_copy` after it has selected the commits to copy. An error fails the checkpoint.
+    /// A call before the checkpoint would miss the commits that the writer adds in between.
+    #[must_use]
+    pub fn with_before_copy(self, before_copy: impl Fn() -> Result<(), Error> + Send + 'static) -> Self {
+        connection::set_before_copy(&self.connection, Box::new(before_copy));
+        self
     }
 
     /// Copies as many WAL frames into the database as open read transactions allow, and fsyncs both files. If a reader
@@ -91,7 +99,9 @@ impl Checkpointer {
         disk::clear_failure();
         disk::end_transaction();
         connection::set_floor_applied_index(&self.connection, published_index);
-        let result = connection::checkpoint_passive(&self.connection);
+        let result = self
+            .head
+            .allow_checkpoint(|| connection::checkpoint_passive(&self.connection));
         disk::check_failure("checkpoint")?;
         result.map_err(|code| Error::NodeFailure {
             what: "checkpoint".to_owned(),

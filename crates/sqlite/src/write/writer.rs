@@ -46,6 +46,7 @@ use crate::ffi::database_lock::DatabaseLock;
 use crate::ffi::head::{CheckpointGauge, Commit, Head, WalPosition};
 use crate::ffi::statement::{CachedConnection, SqlError, StepStatus, to_sql_error};
 use crate::ffi::{functions, hooks, vfs};
+use crate::flush_mark::FlushMark;
 use crate::integrity::{self, CheckDepth};
 use crate::interrupt::{Interrupt, STEPS_PER_POLL};
 use crate::limits::SqlLimits;
@@ -53,10 +54,10 @@ use crate::open::{self, DatabaseOptions};
 use crate::row_changes::EncodedGroup;
 use crate::statistics::normalized;
 use crate::system_tables::{self, ReplicaState, SystemTableStatus};
-use crate::wal::{self, FileAccess, LastClosedBy};
+use crate::wal::{self, FileAccess, LastClosedBy, WalFloor};
 use crate::wal_validation;
 use crate::write::authorizer::{self, ATTACH_UNSUPPORTED_MESSAGE};
-use crate::write::checkpoint::WalFile;
+use crate::write::checkpoint::{Checkpointer, WalFile};
 use crate::write::context::{EnabledSettings, Finality, StatementFlags, WriterContext, WriterMode};
 use crate::write::engine::Engine;
 use crate::write::execute::{
@@ -83,6 +84,7 @@ pub struct DatabaseWriter {
     limits: SqlLimits,
     path: PathBuf,
     wal: WalFile,
+    flush_mark: FlushMark,
     /// See [`Self::set_wal_size_limit`].
     wal_bytes_max: Option<u64>,
     page_bytes: u64,
@@ -182,6 +184,7 @@ impl DatabaseWriter {
             limits: options.limits,
             path: path.to_owned(),
             wal: WalFile::for_database(path),
+            flush_mark: FlushMark::for_database(path),
             wal_bytes_max: None,
             page_bytes: page_bytes as u64,
             committed: state.clone(),
@@ -759,10 +762,56 @@ impl DatabaseWriter {
         let applied = self.published.lock().0.applied;
         fault!(PurgeBeforeDurable, return Ok(applied));
         if applied.is_none() || applied > self.durable_position {
-            self.wal.sync()?;
-            self.durable_position = applied;
+            self.sync_wal(applied)?;
         }
         Ok(self.durable_position)
+    }
+
+    /// Fsyncs the WAL, in which the entry at `applied` has been published.
+    fn sync_wal(&mut self, applied: Option<Position>) -> Result<(), Error> {
+        let end = self.head.published_header();
+        self.wal.sync()?;
+        self.flush_mark.update(WalFloor {
+            salts: end.salts(),
+            frames: end.frames(),
+            applied_index: applied.map_or(0, |at| at.index),
+        })?;
+        self.durable_position = applied;
+        Ok(())
+    }
+
+    /// Returns whether [`Self::enable_flush_mark`] is in effect.
+    pub fn has_flush_mark(&self) -> bool {
+        self.flush_mark.is_enabled()
+    }
+
+    /// Fsyncs the WAL, and from now on records the position of each fsync for [`crate::rewind_wal`].
+    ///
+    /// # Errors
+    ///
+    /// See [`Self::make_durable`].
+    pub fn enable_flush_mark(&mut self) -> Result<(), Error> {
+        self.flush_mark.enable();
+        let applied = self.published.lock().0.applied;
+        self.sync_wal(applied)
+    }
+
+    /// Removes the recorded position, so that [`crate::rewind_wal`] drops nothing. Does no I/O if there is none.
+    ///
+    /// # Errors
+    ///
+    /// See [`Self::make_durable`].
+    pub fn disable_flush_mark(&mut self) -> Result<(), Error> {
+        self.flush_mark.disable()
+    }
+
+    /// Opens a connection that checkpoints this database.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::ResourceExhausted`] if file descriptors or disk space run out, and [`Error::Sqlite`] otherwise.
+    pub fn open_checkpointer(&self) -> Result<Checkpointer, Error> {
+        Checkpointer::open(Arc::clone(&self.head), &self.path, &self.options)
     }
 
     /// Returns a gauge for the disk space that the next checkpoint needs.
@@ -805,7 +854,7 @@ impl DatabaseWriter {
     /// Runs a checkpoint between two transactions.
     #[cfg(test)]
     pub(crate) fn checkpoint(&self) -> Result<Option<connection::CheckpointProgress>, Error> {
-        crate::write::checkpoint::Checkpointer::open(&self.path, &self.options)?.finish(self.published_index())
+        self.open_checkpointer()?.finish(self.published_index())
     }
 
     /// Makes SQLite truncate the WAL file to the size of `frames` frames whenever the WAL restarts. This is safe

@@ -6,7 +6,7 @@
 //!
 //! The space that the next checkpoint needs does not count as free.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -17,6 +17,9 @@ use raft_log::LogDisk;
 use crate::config::Config;
 use crate::error::Error;
 
+#[cfg(test)]
+mod tests;
+
 /// Disk space that SQLite may use for a write without checking the free space, with a margin for other files.
 const SMALL_WRITE_BYTES_MAX: u64 = 8 * 1024 * 1024;
 
@@ -24,9 +27,29 @@ const SMALL_WRITE_BYTES_MAX: u64 = 8 * 1024 * 1024;
 const SEGMENTS_PER_VOLUME_MIN: u64 = 32;
 const SMALL_SEGMENT_BYTES_MIN: u64 = 1024 * 1024;
 
+/// A volume below this size would report low disk space most of the time with the usual threshold.
+const SMALL_VOLUME_BYTES: u64 = 512 * 1024 * 1024;
+
+/// Returns the size of the volume that contains `dir`, or 0 if it is unknown.
+fn measure_volume_bytes(dir: &Path) -> u64 {
+    rustix::fs::statvfs(dir).map_or(0, |stat| stat.f_blocks.saturating_mul(stat.f_frsize))
+}
+
+/// Returns whether the volume that contains `dir` has no room even for a small write.
+pub(super) fn is_exhausted(dir: &Path) -> bool {
+    rustix::fs::statvfs(dir)
+        .is_ok_and(|stat| stat.f_blocks > 0 && stat.f_bavail.saturating_mul(stat.f_frsize) < SMALL_WRITE_BYTES_MAX)
+}
+
+/// Returns the free space below which a volume of `volume_bytes` bytes is running low.
+fn choose_low_bytes(watermark: u64, volume_bytes: u64) -> u64 {
+    let is_small = (1..SMALL_VOLUME_BYTES).contains(&volume_bytes);
+    watermark.saturating_mul(if is_small { 2 } else { 4 })
+}
+
 /// Returns the size of new log segments: the configured size, or a smaller power of two on a small volume.
 pub(super) fn choose_log_segment_bytes(config: &Config) -> u64 {
-    let volume_bytes = rustix::fs::statvfs(&config.dir).map_or(0, |stat| stat.f_blocks.saturating_mul(stat.f_frsize));
+    let volume_bytes = measure_volume_bytes(&config.dir);
     // Some file systems report no size.
     if volume_bytes == 0 {
         return config.log.segment_bytes;
@@ -56,6 +79,7 @@ pub(crate) struct DiskSpace {
     log_disk: Arc<dyn LogDisk>,
     applier: Arc<ApplyStatus>,
     watermark: u64,
+    low_bytes: u64,
     /// The log may need a new segment for any write, and the node stops if that fails.
     log_segment_bytes: u64,
     free: AtomicU64,
@@ -68,6 +92,7 @@ impl DiskSpace {
             log_disk,
             applier,
             watermark: config.disk_watermark,
+            low_bytes: choose_low_bytes(config.disk_watermark, measure_volume_bytes(&config.dir)),
             log_segment_bytes: config.log.segment_bytes,
             free: AtomicU64::new(u64::MAX),
         };
@@ -77,6 +102,11 @@ impl DiskSpace {
 
     pub(crate) fn free_bytes(&self) -> u64 {
         self.free.load(Ordering::Relaxed)
+    }
+
+    /// Returns the free space below which the node reports that disk space is running low.
+    pub(crate) fn low_bytes(&self) -> u64 {
+        self.low_bytes
     }
 
     /// Returns whether free space is below the watermark.

@@ -2,7 +2,7 @@
 //!
 //! 1. Lock the directory and read the node's identity.
 //! 2. Open the log, recovering it after a crash.
-//! 3. Open the database, read its applied index and resume unfinished loads.
+//! 3. Open the database, [rewind](super::rewind) it if row changes are missing, and resume unfinished loads.
 //! 4. Compare the cluster settings with this node's flags.
 //! 5. Reconcile the log with the database, and install a new membership if the operator requested one.
 //! 6. Check that the node has not stopped to protect the [last copy](crate::last_copy) of a write.
@@ -37,11 +37,11 @@ use crate::member::{Leadership, Peer};
 use crate::node::admission::Admission;
 use crate::node::components::Components;
 use crate::node::disk_space::{DiskSpace, choose_log_segment_bytes};
-use crate::node::load;
 use crate::node::mismatches::NodeMismatchRecorder;
 use crate::node::proposal_queue::ProposalQueue;
 use crate::node::storage::Resources;
 use crate::node::write_lock::WriteLock;
+use crate::node::{load, rewind};
 use crate::problems::ProblemList;
 use crate::raft::{ClusterMembership, Consensus, RaftParts, log_storage};
 use crate::recovery::identity::{self, NodeIdentity};
@@ -76,6 +76,7 @@ pub(super) async fn open_node(mut config: Config, environment: Environment) -> R
     let database_recovery = DatabaseRecovery::new(identity.id(), &log, &databases, &health);
     let recovery_hints = RecoveryHints::open(&config.dir)?;
     let database = open_database(&database_recovery, &recovery_hints)?;
+    let database = rewind::rewind_if_changes_are_missing(database, &database_recovery, &config)?;
     databases.current().update_link();
     let loads = resume_loads(&database, &database_recovery, &databases)?;
     let flags = FlagSettings::new(&config);

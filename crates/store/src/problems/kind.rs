@@ -276,6 +276,11 @@ problem_kinds! {
         "repair the CDC endpoint and reload its data; to retry for longer, raise or remove transmit_max_retries in \
          -cdc-config",
     }
+    ChangesLost("changes_lost", Warning, 0) {
+        "row changes were lost",
+        "the database is intact; reload the data of each CDC or change feed consumer that receives a gap, and check the \
+         node's log and free disk space",
+    }
     CdcBacklog("cdc_backlog", Warning, 0) {
         "undelivered CDC changes exceed the size limit",
         "repair the CDC endpoint, or set -changes-bytes-max to raise the limit and discard changes beyond it",

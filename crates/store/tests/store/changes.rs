@@ -14,7 +14,7 @@ use crate::support::{
 };
 
 /// Returns the indexes of the row changes that `node` retains beyond the log index `after`, and the ranges of any gaps.
-fn read_retained_changes(node: &Node, after: u64) -> (Vec<u64>, Vec<(u64, u64)>) {
+pub fn read_retained_changes(node: &Node, after: u64) -> (Vec<u64>, Vec<(u64, u64)>) {
     let mut reader = node.change_capture().log().read_after(after);
     let mut indexes = Vec::new();
     let mut gaps = Vec::new();
@@ -27,7 +27,7 @@ fn read_retained_changes(node: &Node, after: u64) -> (Vec<u64>, Vec<(u64, u64)>)
     (indexes, gaps)
 }
 
-async fn set_change_capture(node: &Node, enabled: bool) {
+pub async fn set_change_capture(node: &Node, enabled: bool) {
     let change = SettingsChange {
         captures_changes: Some(enabled),
         ..SettingsChange::default()

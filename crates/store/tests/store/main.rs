@@ -30,6 +30,7 @@ mod partitions;
 mod pipeline;
 mod plain_sqlite;
 mod planner_statistics;
+mod power_loss;
 mod problems;
 mod proposal_queue;
 mod read_replicas;

@@ -58,6 +58,7 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
     (ProblemKind::WriteLockSaturated, |it| saturate_write_lock(it).boxed_local()),
     (ProblemKind::VerificationOverdue, |it| skip_verifications(it).boxed_local()),
     (ProblemKind::StatisticsOutdated, |it| create_huge_index(it).boxed_local()),
+    (ProblemKind::ChangesLost, |it| lose_change_log(it).boxed_local()),
     (ProblemKind::CdcBacklog, |it| withhold_changes(it).boxed_local()),
     (ProblemKind::UsersDiffer, |it| change_users_of_one_node(it).boxed_local()),
     (ProblemKind::ClockSkew, |it| skew_clock(it).boxed_local()),
@@ -556,6 +557,14 @@ async fn withhold_changes(expected: Expected) {
     expected.assert_appears(node, "size limit").await;
     node.change_capture().log().set_delivered(node.applied());
     expected.assert_disappears(node).await;
+}
+
+async fn lose_change_log(expected: Expected) {
+    let (mut cluster, _) = crate::changes::write_changes(|_| {}).await;
+    let node = restart_last_node(&mut cluster, |config| crate::power_loss::remove_change_log(&config.dir)).await;
+    expected.assert_appears(&node, "missing at startup").await;
+    sleep(HOUR / 6).await;
+    expected.assert_disappears(&node).await;
 }
 
 async fn upgrade_one_node(expected: Expected) {

@@ -85,6 +85,8 @@ pub enum Mutation {
     KeepRolledBackChanges,
     /// The row hash keeps the rows of rolled-back statements, which only the leader may have executed (invariant D3).
     KeepRolledBackRowHash,
+    /// A node keeps the commits whose row changes a power loss has destroyed, so those changes are never captured.
+    NoRewind,
     /// The leader publishes its SQLite commits before Raft has committed their entries (invariant D1).
     PublishBeforeQuorum,
     /// A pending commit has a valid checksum in the WAL, so crash recovery keeps entries that Raft did not commit
@@ -168,6 +170,7 @@ pub const MUTATION_NAMES: &[(&str, Mutation)] = &[
     ("no-final-confirmation", Mutation::NoFinalConfirmation),
     ("keep-rolled-back-changes", Mutation::KeepRolledBackChanges),
     ("keep-rolled-back-row-hash", Mutation::KeepRolledBackRowHash),
+    ("no-rewind", Mutation::NoRewind),
     ("publish-before-quorum", Mutation::PublishBeforeQuorum),
     ("no-withheld-checksum", Mutation::NoWithheldChecksum),
     ("keep-pending-commits", Mutation::KeepPendingCommits),

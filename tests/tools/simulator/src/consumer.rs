@@ -99,7 +99,9 @@ impl FeedConsumer {
     pub async fn run(mut self) -> FeedConsumer {
         // In a mutation run, the consumer runs only if the mutation targets the change feed. Other mutations must be
         // detected by the checkers that are responsible for them.
-        let is_enabled = self.world.plan.has_all_safeguards || mutation::is_active(Mutation::KeepRolledBackChanges);
+        let is_enabled = self.world.plan.has_all_safeguards
+            || mutation::is_active(Mutation::KeepRolledBackChanges)
+            || mutation::is_active(Mutation::NoRewind);
         while is_enabled && self.world.plan.workload == SimWorkload::Mixed && self.world.is_fault_phase() {
             let pause = self.rng.millis(50, 700);
             tokio::time::sleep(pause).await;

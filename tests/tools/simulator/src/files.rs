@@ -9,8 +9,9 @@
 //! ```
 //!
 //! The files in which a `/db/load` upload is staged are tracked too, although SQLite opens them only at the end of the
-//! load. Other files that bypass the VFS (the node identity and the pointer to the current database) are synced by
-//! their owner before use, and are copied unchanged.
+//! load. So are the segments of the change log. The unsynced data of each file survives or vanishes independently. Other
+//! files that bypass the VFS (the node identity and the pointer to the current database) are synced by their owner
+//! before use, and are copied unchanged.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -164,6 +165,12 @@ impl MachineFiles {
 fn is_staged_load(path: &Path) -> bool {
     let name = path.file_name().and_then(|name| name.to_str());
     name.and_then(staging::parse_load_id).is_some()
+}
+
+/// Returns whether the disk-full fault affects the file at `path`. It spares the change log and the flush mark, so that
+/// every lost change event is a bug.
+fn can_run_out_of_space(path: &Path) -> bool {
+    !is_staged_load(path) && !path_ends_with(path, b".changes") && !path_ends_with(path, b".flushed")
 }
 
 fn path_ends_with(path: &Path, suffix: &[u8]) -> bool {
@@ -347,7 +354,7 @@ impl FileFaults for ProcessFiles {
     }
 
     fn on_write(&self, path: &Path, offset: u64, data: &[u8]) -> FaultAction {
-        if self.is_full() && self.process.is_alive() && !is_staged_load(path) {
+        if self.is_full() && self.process.is_alive() && can_run_out_of_space(path) {
             self.trace.hash_event("no room", &[offset], &[]);
             return FaultAction::Full;
         }

@@ -38,6 +38,7 @@ use crate::network::MachineId;
 use crate::poison::PoisonTrigger;
 use crate::process::{CrashKind, SimProcess};
 use crate::release::{self, InstalledRelease};
+use crate::retained_changes::RetainedChanges;
 use crate::rng::SeededRng;
 use crate::world::World;
 use crate::write_budget::STARTS_MAX;
@@ -113,6 +114,8 @@ struct State {
     pending_restore: Option<VolumeSnapshot>,
     /// Whether the node may stop to protect the last copy of a write, because the cluster may have lost writes.
     may_have_last_copy: bool,
+    /// The change events that the previous process could serve when it crashed.
+    retained_changes: RetainedChanges,
 }
 
 /// The state that a new process starts with.
@@ -203,6 +206,7 @@ impl Machine {
                 installed: InstalledRelease::default(),
                 pending_restore: None,
                 may_have_last_copy: false,
+                retained_changes: RetainedChanges::default(),
             }),
             clone_request: Mutex::default(),
             recovery: Mutex::default(),
@@ -635,6 +639,10 @@ impl Machine {
         state.boots += u64::from(crash != CrashKind::Kill);
         let last = self.dir.join((state.starts - 1).to_string());
         state.may_have_incomplete_load |= self.files.has_staged_loads();
+        // Disaster recovery keeps the database even if neither the log nor the change log has its last entries.
+        if crash == CrashKind::Wipe || state.pending_restore.is_some() || self.recovery.lock().is_some() {
+            state.retained_changes = RetainedChanges::default();
+        }
         if let Some(snapshot) = state.pending_restore.take() {
             self.files.move_to(&last, dir, CrashKind::Wipe, &mut state.rng)?;
             self.files.copy_to(&snapshot.dir, dir)?;
@@ -738,6 +746,10 @@ impl Machine {
         world.network.listen(self.id, process.clone(), Some(front));
         let line = format!("is serving as node {}", node.peer().id);
         world.trace.record_line(&self.name, line);
+        let retained_changes = std::mem::take(&mut self.state.lock().retained_changes);
+        if !self.has_any_corruption() {
+            retained_changes.check_after_restart(world, &process.name, &node);
+        }
         self.running.send_replace(Some(running));
         tokio::select! {
             biased;
@@ -773,6 +785,10 @@ impl Machine {
     ) -> CrashKind {
         let crash = process.crashed().await;
         self.state.lock().io_crashes += u64::from(process.crashed_during_io());
+        if let Some(node) = &node {
+            // Reading fails if the crash has interrupted the replacement of a segment.
+            self.state.lock().retained_changes = RetainedChanges::read(node).unwrap_or_default();
+        }
         world.network.disconnect(self.id, crash);
         self.running.send_replace(None);
         let dir = self.dir.join(self.state.lock().starts.to_string());

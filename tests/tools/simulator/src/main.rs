@@ -46,6 +46,7 @@ mod recovery;
 mod rejoin;
 mod release;
 mod resume;
+mod retained_changes;
 mod run;
 mod sql;
 mod takeover;

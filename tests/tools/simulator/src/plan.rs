@@ -554,6 +554,7 @@ fn fault_that_exposes(mutation: Mutation) -> Option<SimFault> {
         Mutation::LoseVote => Some(SimFault::DisruptedElection),
         Mutation::ForgetKey => Some(SimFault::Replacement),
         Mutation::NoWalFloor => Some(SimFault::WalLoss),
+        Mutation::NoRewind => Some(SimFault::PowerLoss),
         Mutation::ReuseNodeId => Some(SimFault::DiskLoss),
         Mutation::KeepIdentity => Some(SimFault::ClonedDirectory),
         Mutation::NoComparison => Some(SimFault::Divergence),

@@ -210,6 +210,11 @@ fn detects_rolled_back_changes_in_the_feed() {
 }
 
 #[test]
+fn detects_change_events_that_a_power_loss_has_destroyed() {
+    assert_detected("no-rewind", "1..30", &["lost the change events"]);
+}
+
+#[test]
 fn detects_the_remaining_mutations() {
     let others = [
         "no-sqlite-sync",

@@ -1,16 +1,21 @@
 //! Tests that the change log matches the applied entries across rollbacks, restarts and crashes.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
 
 use protocol::changes::{Change, ChangeGroup, ChangeKind};
 use protocol::entry::{CommandAction, SettingsChange};
 use protocol::request::{Cell, Value};
+use sqlite::disk::{self, FaultAction, FileFaults};
 
 use super::{Entry, Fixture, command_entry, make_execute_request, make_write_entry};
 use crate::applier::ApplierParts;
 use crate::changes::reader::{ChangeItem, ChangeSelection};
 use crate::changes::{ChangeLimits, ChangeLog};
+use crate::checkpoint::CheckpointOptions;
 
 const CHANGE_LIMITS: ChangeLimits = ChangeLimits {
     age_max: Duration::from_secs(3600),
@@ -99,23 +104,111 @@ fn make_insert_entry(index: u64, count: u32) -> Entry {
     make_write_entry(index, make_execute_request(&[&format!("INSERT INTO t VALUES{rows}")]))
 }
 
+/// Makes the change log's fsyncs or writes fail, and records whether it has unsynced data.
+#[derive(Default)]
+struct ChangeLogDisk {
+    fails_syncs: AtomicBool,
+    is_full: AtomicBool,
+    has_unsynced_data: AtomicBool,
+    syncs: AtomicU64,
+}
+
+impl ChangeLogDisk {
+    fn install(fixture: &CaptureFixture) -> Arc<Self> {
+        let faults = Arc::<Self>::default();
+        disk::install_faults(&fixture.dir, faults.clone());
+        faults
+    }
+}
+
+impl FileFaults for ChangeLogDisk {
+    fn on_write(&self, _: &Path, _: u64, _: &[u8]) -> FaultAction {
+        if self.is_full.load(Relaxed) {
+            return FaultAction::Full;
+        }
+        self.has_unsynced_data.store(true, Relaxed);
+        FaultAction::Proceed
+    }
+
+    fn on_sync(&self, _: &Path) -> FaultAction {
+        if self.fails_syncs.load(Relaxed) {
+            return FaultAction::Fail;
+        }
+        self.has_unsynced_data.store(false, Relaxed);
+        self.syncs.fetch_add(1, Relaxed);
+        FaultAction::Proceed
+    }
+}
+
+#[test]
+fn change_log_is_fsynced_only_when_its_entries_cannot_be_applied_again() {
+    let mut fixture = CaptureFixture::new();
+    let faults = ChangeLogDisk::install(&fixture);
+    fixture.apply(&[make_insert_entry(3, 1)]);
+    fixture.apply(&[make_insert_entry(4, 1)]);
+    assert_eq!(faults.syncs.load(Relaxed), 0);
+
+    fixture.reopen();
+    assert!(!faults.has_unsynced_data.load(Relaxed), "at startup");
+    fixture.apply(&[make_insert_entry(5, 1)]);
+    fixture.inner.applier().rotate_change_log_if_old(i64::MAX);
+    assert!(!faults.has_unsynced_data.load(Relaxed), "after a new header");
+
+    fixture.apply(&[make_insert_entry(6, 1)]);
+    let switch = || {
+        assert!(!faults.has_unsynced_data.load(Relaxed), "before a new database");
+        Err(sqlite::Error::Busy)
+    };
+    fixture.inner.applier().install_snapshot(switch).unwrap_err();
+
+    fixture.apply(&[make_insert_entry(7, 1)]);
+    let syncs = faults.syncs.load(Relaxed);
+    fixture.apply(&[command_entry(8, make_capture_setting_action(false))]);
+    assert_eq!(faults.syncs.load(Relaxed), syncs + 1, "before capture ends");
+}
+
+#[test]
+fn checkpoint_fsyncs_the_change_log() {
+    let mut fixture = CaptureFixture::new();
+    let faults = ChangeLogDisk::install(&fixture);
+    let (_, writer) = ChangeLog::open(fixture.dir.clone(), CHANGE_LIMITS, 2);
+    fixture.inner.reopen_with(|_| ApplierParts {
+        changes: Some(writer),
+        checkpoints: CheckpointOptions {
+            threshold_frames: 1,
+            ..CheckpointOptions::default()
+        },
+        ..ApplierParts::default()
+    });
+    fixture.apply(&[make_insert_entry(3, 1)]);
+    assert!(!faults.has_unsynced_data.load(Relaxed));
+}
+
+#[test]
+fn changes_that_do_not_fit_on_the_disk_are_reported_as_lost() {
+    let mut fixture = CaptureFixture::new();
+    let faults = ChangeLogDisk::install(&fixture);
+    assert_eq!(fixture.log.take_loss(), None);
+    faults.is_full.store(true, Relaxed);
+    fixture.apply(&[make_insert_entry(3, 1)]);
+    faults.is_full.store(false, Relaxed);
+    fixture.apply(&[make_insert_entry(4, 1)]);
+    assert_eq!(fixture.items_after(2), ["gap 3-3", "4:1"]);
+    assert!(fixture.log.take_loss().is_some());
+}
+
 #[test]
 fn failed_fsync_of_the_change_log_is_fatal() {
-    let dir = tempfile::tempdir().unwrap();
-    let mut fixture = Fixture::new();
-    reopen_with_change_log(&mut fixture, dir.path());
-    // Writing to /dev/null succeeds, but fsyncing it fails.
-    std::os::unix::fs::symlink("/dev/null", dir.path().join(format!("{:020}.changes", 1))).unwrap();
-    let applier = fixture.applier();
-    let batch = [
-        command_entry(1, make_capture_setting_action(true)),
-        make_write_entry(2, make_execute_request(&["CREATE TABLE t(a)"])),
-        make_insert_entry(3, 1),
-    ];
-    applier.apply(&batch).unwrap();
+    let mut fixture = CaptureFixture::new();
+    let faults = ChangeLogDisk::install(&fixture);
+    fixture.apply(&[make_insert_entry(3, 1)]);
+    faults.fails_syncs.store(true, Relaxed);
+    let applier = fixture.inner.applier();
+    let first_error = applier.make_durable().unwrap_err();
+    faults.fails_syncs.store(false, Relaxed);
 
     let errors = [
-        applier.make_durable().unwrap_err(),
+        first_error,
         applier.make_durable().unwrap_err(),
         applier.advance_checkpoint().unwrap_err(),
     ];

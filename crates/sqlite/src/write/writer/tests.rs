@@ -13,6 +13,7 @@ use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
 mod alter_column;
 mod corruption;
 mod determinism;
+mod flush_mark;
 mod fts5_layout;
 mod hidden_tables;
 mod history;

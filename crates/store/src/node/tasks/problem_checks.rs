@@ -10,6 +10,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use apply::changes::ChangeLog;
 use common::duration::format_duration;
 use raft_log::Log;
 use tokio::time::Instant;
@@ -36,9 +37,6 @@ use crate::state::NodeState;
 mod blocking_writes;
 mod disk_trend;
 mod lock_saturation;
-
-/// Free disk space is low below this multiple of the watermark.
-const LOW_DISK_WATERMARK_MULTIPLE: u64 = 4;
 
 /// Elections are frequent if there are more than this many within [`ELECTION_WINDOW`].
 const ELECTIONS_MAX: usize = 5;
@@ -69,6 +67,7 @@ pub(super) struct ProblemChecks {
     state: Arc<NodeState>,
     health: Arc<ReplicaHealth>,
     log: Log,
+    changes: ChangeLog,
     databases: Arc<Databases>,
     disk_space: Arc<DiskSpace>,
     problems: ProblemList,
@@ -99,6 +98,7 @@ impl ProblemChecks {
             state: components.state.clone(),
             health: components.health.clone(),
             log: components.log.clone(),
+            changes: components.changes.clone(),
             databases: components.databases.clone(),
             disk_space: components.disk_space.clone(),
             problems: components.problems.clone(),
@@ -129,6 +129,10 @@ impl ProblemChecks {
         findings.extend(self.check_database(&health));
         findings.extend(self.check_unreproduced_commit());
         self.report_repair(&health);
+        if let Some(description) = self.changes.take_loss() {
+            self.problems
+                .report_incident(Finding::new(ProblemKind::ChangesLost, description));
+        }
         self.reporter.report(findings);
         self.problems.publish_changes();
     }
@@ -179,12 +183,12 @@ impl ProblemChecks {
         let mut findings = Vec::new();
         let mut add = |kind, description: &str| findings.push(Finding::new(kind, description));
         let headroom_bytes = self.disk_space.headroom_bytes();
-        let watermark = self.config.disk_watermark;
+        let low_bytes = self.disk_space.low_bytes();
         self.disk_trend.observe(Instant::now(), headroom_bytes);
         if condition.is_disk_full {
             add(ProblemKind::DiskFull, DISK_FULL_DESCRIPTION);
-        } else if headroom_bytes < watermark.saturating_mul(LOW_DISK_WATERMARK_MULTIPLE - 1) {
-            let mib = watermark.saturating_mul(LOW_DISK_WATERMARK_MULTIPLE) >> 20;
+        } else if self.disk_space.free_bytes() < low_bytes {
+            let mib = low_bytes >> 20;
             add(
                 ProblemKind::DiskLow,
                 &format!("less than {mib} MiB of disk space are free"),

@@ -10,8 +10,8 @@ use protocol::entry::{Command, CommandAction, TransactionCommit, TransactionStat
 use protocol::request::WriteReply;
 use rusqlite::Connection;
 use sqlite::{
-    Checkpointer, ContentSnapshot, DatabaseOptions, ForkOptions, ForkPool, Generation, GenerationStore,
-    QueryCancelToken, ReaderPool, ReaderPoolOptions, SnapshotLimits,
+    ContentSnapshot, DatabaseOptions, ForkOptions, ForkPool, Generation, GenerationStore, QueryCancelToken, ReaderPool,
+    ReaderPoolOptions, SnapshotLimits,
 };
 
 use crate::oracle::operation::Operation;
@@ -64,7 +64,7 @@ impl StandaloneReplica {
     pub fn restart(mut self) -> Result<Self> {
         let writer = self.applier.writer_mut();
         if writer.wal_bytes() > RESTART_WAL_BYTES_MAX {
-            Checkpointer::open(writer.path(), &self.options)?.finish(writer.published_index())?;
+            writer.open_checkpointer()?.finish(writer.published_index())?;
             writer.restart_wal()?;
         }
         drop(self.applier);

@@ -15,7 +15,6 @@ use crate::error::Error;
 use crate::ffi::vfs;
 use crate::open::DatabaseOptions;
 use crate::system_tables::has_corrupt_definition;
-use crate::write::checkpoint::Checkpointer;
 use crate::write::idempotency::{StoredKey, StoredReply};
 use crate::write::writer::DatabaseWriter;
 
@@ -210,7 +209,7 @@ fn failed_directory_sync_permanently_fails_checkpoints() {
     let fail_point = FailPoint::DirSync;
     let pages = AtomicU64::new(0);
     disk::install_faults(prefix.clone(), Arc::new(CheckpointFault { fail_point, pages }));
-    let mut checkpointer = Checkpointer::open(&fixture.path(), &DatabaseOptions::default()).unwrap();
+    let mut checkpointer = fixture.writer.open_checkpointer().unwrap();
     for _ in 0..2 {
         let error = checkpointer.backfill(ENTRY_COUNT).unwrap_err();
         assert!(matches!(error, Error::NodeFailure { .. }), "{error}");

@@ -18,7 +18,6 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::disk::{self, FaultAction, FileFaults};
 use crate::open::DatabaseOptions;
-use crate::write::checkpoint::Checkpointer;
 use crate::write::writer::{DatabaseWriter, PendingCommit};
 
 const SCHEMA: &str = "CREATE TABLE meta(version, token); INSERT INTO meta VALUES(0, 0);
@@ -313,6 +312,7 @@ fn concurrent_readers_and_checkpoints_see_only_published_commits() {
         }
     };
     let mut frames_max = 0;
+    let mut checkpointer = workload.writer.open_checkpointer().unwrap();
     thread::scope(|scope| {
         scope.spawn(|| repeat(&mut || _ = history.lock().publish_next()));
         scope.spawn(|| {
@@ -323,7 +323,6 @@ fn concurrent_readers_and_checkpoints_see_only_published_commits() {
             });
         });
         scope.spawn(|| {
-            let mut checkpointer = Checkpointer::open(&path, &DatabaseOptions::default()).unwrap();
             repeat(&mut || {
                 _ = may_checkpoint
                     .load(Ordering::Relaxed)

@@ -9,8 +9,6 @@ use parking_lot::Mutex;
 
 use super::Fixture;
 use crate::disk::{self, FaultAction, FileFaults};
-use crate::open::DatabaseOptions;
-use crate::write::checkpoint::Checkpointer;
 
 const PAGE_BYTES: usize = 4096;
 /// Size of the WAL header, which is followed by frames. Each frame is a frame header and a page.
@@ -69,7 +67,7 @@ fn checkpoint_copies_no_frames_above_the_wal_floor() {
     });
     disk::install_faults(fixture.dir.path(), Arc::clone(&validator) as Arc<dyn FileFaults>);
     let mut db = fixture.reopen();
-    let mut checkpointer = Checkpointer::open(&db.path(), &DatabaseOptions::default()).unwrap();
+    let mut checkpointer = db.writer.open_checkpointer().unwrap();
     db.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, x)");
     for round in 0..6 {
         let reader = rusqlite::Connection::open(db.path()).unwrap();

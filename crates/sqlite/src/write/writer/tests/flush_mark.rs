@@ -1,0 +1,198 @@
+//! Tests that rewinding the WAL drops exactly the commits on which nothing depends.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use protocol::Position;
+use rusqlite::Connection;
+use rusqlite::config::DbConfig;
+
+use super::Fixture;
+use crate::disk::{self, FaultAction, FileFaults};
+use crate::error::Error;
+use crate::flush_mark::{RewindLimits, RewindOutcome, rewind_wal};
+use crate::write::writer::DatabaseWriter;
+
+impl Fixture {
+    /// Creates a database whose flush mark is at entry 2.
+    fn with_flush_mark() -> Self {
+        let mut fixture = Self::new();
+        fixture.execute("CREATE TABLE t(a)");
+        fixture.insert_through(2);
+        fixture.writer.enable_flush_mark().unwrap();
+        fixture
+    }
+
+    /// Inserts one row for each entry up to `last_index`.
+    fn insert_through(&mut self, last_index: u64) {
+        for index in self.writer.published_index() + 1..=last_index {
+            self.writer.state_mut().applied = Some(Position { term: 1, index });
+            self.execute("INSERT INTO t VALUES(randomblob(3000))");
+        }
+    }
+
+    /// Closes the database, calls `while_closed`, and rewinds it. Returns the outcome and the new applied index.
+    fn rewind<T>(self, purged_index: u64, while_closed: impl FnOnce(&Path) -> T) -> (RewindOutcome, u64) {
+        let path = self.path();
+        let limits = RewindLimits {
+            purged_index,
+            applied_index: self.writer.published_index(),
+        };
+        drop(self.writer);
+        let _kept = while_closed(&path);
+        let outcome = rewind_wal(&path, limits).unwrap();
+        let index = DatabaseWriter::open(&path, &self.options).unwrap().published_index();
+        let check = "SELECT count(*), (SELECT * FROM pragma_integrity_check) FROM t";
+        let found = open_outside(&path).query_row(check, [], |row| Ok((row.get(0)?, row.get(1)?)));
+        assert_eq!(found.unwrap(), (index as i64, "ok".to_owned()));
+        (outcome, index)
+    }
+}
+
+/// Opens the database as another program would, except that closing it leaves the WAL in place.
+fn open_outside(path: &Path) -> Connection {
+    let connection = Connection::open(path).unwrap();
+    connection
+        .set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)
+        .unwrap();
+    connection.execute_batch("SELECT * FROM t").unwrap();
+    connection
+}
+
+/// Runs a checkpoint as another program would, and returns the number of frames that it has copied.
+fn checkpoint_outside(path: &Path) -> i64 {
+    let copied = open_outside(path).query_row("PRAGMA wal_checkpoint", [], |row| row.get(2));
+    copied.unwrap()
+}
+
+fn assert_skipped((outcome, index): (RewindOutcome, u64), expected_index: u64, reason: &str) {
+    assert!(
+        matches!(outcome, RewindOutcome::Skipped(text) if text.contains(reason)),
+        "{outcome:?}"
+    );
+    assert_eq!(index, expected_index);
+}
+
+#[test]
+fn rewinding_stops_at_the_last_fsync() {
+    let mut fixture = Fixture::with_flush_mark();
+    fixture.insert_through(4);
+    fixture.writer.make_durable().unwrap();
+    fixture.insert_through(7);
+    assert_eq!(fixture.rewind(4, |_| ()), (RewindOutcome::Rewound, 4));
+
+    let mut fixture = Fixture::with_flush_mark();
+    fixture.insert_through(4);
+    fixture.writer.make_durable().unwrap();
+    assert_skipped(fixture.rewind(0, |_| ()), 4, "made durable");
+}
+
+#[test]
+fn rewinding_keeps_the_frames_of_a_partial_checkpoint() {
+    let mut fixture = Fixture::with_flush_mark();
+    fixture.insert_through(5);
+    let reader = open_outside(&fixture.path());
+    reader.execute_batch("BEGIN; SELECT * FROM t").unwrap();
+    fixture.insert_through(8);
+    assert!(fixture.writer.checkpoint().unwrap().unwrap().is_blocked_by_reader());
+    drop(reader);
+    assert_eq!(fixture.rewind(2, |_| ()), (RewindOutcome::Rewound, 5));
+}
+
+#[test]
+fn rewinding_empties_a_wal_that_has_restarted_since_the_last_fsync() {
+    let mut fixture = Fixture::with_flush_mark();
+    fixture.insert_through(5);
+    fixture.writer.checkpoint().unwrap();
+    fixture.insert_through(8);
+    assert_eq!(fixture.writer.wal_position().restarts, 1);
+    assert_eq!(fixture.rewind(2, |_| ()), (RewindOutcome::Rewound, 5));
+}
+
+#[test]
+fn loaded_file_is_rewound_before_its_first_checkpoint() {
+    let Fixture { writer, options, .. } = &Fixture::new();
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("db.sqlite");
+    Connection::open(&path)
+        .unwrap()
+        .execute_batch("CREATE TABLE t(a)")
+        .unwrap();
+    writer.adopt(&path, options).unwrap();
+    let mut fixture = Fixture {
+        writer: DatabaseWriter::open(&path, options).unwrap(),
+        dir,
+        options: options.clone(),
+    };
+    fixture.insert_through(2);
+    fixture.writer.enable_flush_mark().unwrap();
+    fixture.insert_through(5);
+    assert_eq!(fixture.rewind(0, |_| ()), (RewindOutcome::Rewound, 2));
+}
+
+#[test]
+fn nothing_is_dropped_if_that_may_be_unsafe() {
+    let make_fixture = || {
+        let mut fixture = Fixture::with_flush_mark();
+        fixture.insert_through(5);
+        fixture
+    };
+    assert_skipped(make_fixture().rewind(3, |_| ()), 5, "Raft log");
+    assert_skipped(make_fixture().rewind(0, open_outside), 5, "another program");
+    assert_skipped(make_fixture().rewind(0, checkpoint_outside), 5, "checkpointed");
+    let corrupt_mark = |path: &Path| std::fs::write(path.with_extension("flushed"), [1; 48]).unwrap();
+    assert_skipped(make_fixture().rewind(0, corrupt_mark), 5, "unknown");
+
+    // The mark of an earlier process does not cover this fsync.
+    let mut fixture = make_fixture().reopen();
+    fixture.writer.make_durable().unwrap();
+    assert_skipped(fixture.rewind(0, |_| ()), 5, "unknown");
+}
+
+#[test]
+fn checkpoint_of_another_program_copies_nothing_while_the_database_is_open() {
+    let mut fixture = Fixture::with_flush_mark();
+    assert_eq!(checkpoint_outside(&fixture.path()), 0);
+    fixture.writer.checkpoint().unwrap();
+    fixture.insert_through(5);
+    assert_eq!(checkpoint_outside(&fixture.path()), 0);
+    assert_eq!(fixture.rewind(0, |_| ()), (RewindOutcome::Rewound, 2));
+}
+
+struct FullDisk;
+
+impl FileFaults for FullDisk {
+    fn on_write(&self, _: &Path, _: u64, _: &[u8]) -> FaultAction {
+        FaultAction::Full
+    }
+}
+
+#[test]
+fn fsync_on_a_full_disk_succeeds_and_removes_the_mark() {
+    let mut fixture = Fixture::with_flush_mark();
+    fixture.insert_through(5);
+    disk::install_faults(fixture.dir.path(), Arc::new(FullDisk));
+    assert_eq!(fixture.writer.make_durable().unwrap().map(|at| at.index), Some(5));
+    disk::remove_faults(fixture.dir.path());
+    assert_skipped(fixture.rewind(0, |_| ()), 5, "unknown");
+}
+
+#[test]
+fn checkpoint_copies_nothing_if_its_preparation_fails() {
+    let fixture = Fixture::with_flush_mark();
+    let was_called = Arc::new(AtomicBool::new(false));
+    let flag = Arc::clone(&was_called);
+    let mut checkpointer = fixture.writer.open_checkpointer().unwrap().with_before_copy(move || {
+        flag.store(true, Ordering::Relaxed);
+        Err(Error::NodeFailure {
+            what: "sync the change log".to_owned(),
+            message: "injected".to_owned(),
+        })
+    });
+    let file_bytes = || std::fs::metadata(fixture.path()).unwrap().len();
+    let bytes_before = file_bytes();
+    let error = checkpointer.finish(2).unwrap_err();
+    assert!(!error.is_retryable() && was_called.load(Ordering::Relaxed), "{error}");
+    assert_eq!(file_bytes(), bytes_before);
+}
