@@ -1,30 +1,74 @@
 """Simulates simultaneous power loss on all nodes of a real cluster under load.
 
 In each round, all nodes are killed at a random time, and disk.py rewrites each data directory to its state after a
-power loss. Even rounds drop all unsynced data, and odd rounds keep a random part. `quorlited check` must find no
-corruption. After a restart, every row acknowledged in any round must exist exactly once on every node, and all nodes
-must have the same content.
+power loss. The rounds take turns in keeping whole files, dropping all unsynced data, and keeping a random part.
+`quorlited check` must find no corruption. After a restart, every row acknowledged in any round must exist exactly once
+on every node, and all nodes must have the same content. The CDC endpoint is down during the load, and must then receive
+an event for every row.
 """
 
+import http.server
+import json
 import random
 import subprocess
+import threading
 
 import pytest
 
-from harness.cluster import Failed, Violation, check
+from harness.cluster import Failed, Violation, check, wait_for
 from harness.load import TABLE, Load, WriteHistory, wait_for_load
 from harness.powerloss import disk
 
 ROUNDS = 20
 ACKNOWLEDGED_MIN = 50
 READY_S = 60.0
+MODES = ("files", "drop", "mix")
+
+
+class Webhook(http.server.ThreadingHTTPServer):
+    """A CDC endpoint that records the key of each row ID, and all gaps."""
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_POST(self):
+            body = self.rfile.read(int(self.headers["Content-Length"]))
+            is_accepted = self.server.is_online
+            if is_accepted:
+                self.server.record(json.loads(body)["payload"])
+            self.send_response(200 if is_accepted else 503)
+            self.send_header("Content-Length", "0")
+            self.end_headers()
+
+        def log_message(self, *_):
+            pass
+
+    def __init__(self):
+        super().__init__(("127.0.0.1", 0), self.Handler)
+        self.is_online, self.events, self.gaps = False, set(), []
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def record(self, messages):
+        for message in messages:
+            if "gap" in message:
+                self.gaps.append(message["gap"])
+            self.events.update((event["new_row_id"], event["after"]["k"]) for event in message.get("events", []))
+
+    def handle_error(self, *_):
+        """Ignores the requests that a power loss has interrupted."""
+
+
+@pytest.fixture
+def webhook():
+    with Webhook() as server:
+        yield server
+        server.shutdown()
 
 
 class PowerLossCluster:
     """A cluster whose nodes run on disks with simulated power loss."""
 
-    def __init__(self, cluster, seed, *, writers=33, strict=False, ignore_fsync=None):
+    def __init__(self, cluster, webhook, seed, *, writers=33, strict=False, ignore_fsync=None):
         self.cluster, self.writers, self.ignore_fsync = cluster, writers, ignore_fsync
+        self.webhook = webhook
         self.rng = random.Random(seed)
         library = disk.build(cluster.directory)
         self.disks = {}
@@ -33,12 +77,13 @@ class PowerLossCluster:
             self.disks[node.name] = node_disk
             node.data = node_disk.root / "data"
             node.env = node_disk.env
+            node.flags += ["-cdc-config", f"http://127.0.0.1:{webhook.server_port}/"]
         self.record = WriteHistory()
 
     def cut(self, number):
         """Kills all nodes and cuts the power. Returns the mode, the bytes lost and the unsynced bytes kept."""
         self.cluster.kill_all()
-        mode = "mix" if number % 2 else "drop"
+        mode = MODES[number % len(MODES)]
         seeds = [self.rng.randrange(2**32) for _ in self.disks]
         counts = [node_disk.cut(mode, seed) for node_disk, seed in zip(self.disks.values(), seeds)]
         return mode, sum(t["lost"] for t in counts), sum(t["kept"] for t in counts)
@@ -57,8 +102,21 @@ class PowerLossCluster:
         except Failed as error:
             raise Violation(f"a node failed to restart: {error}") from error
 
+    def check_events(self):
+        """Checks that CDC has delivered exactly the stored rows, and that any other leader could have done the same."""
+        rows = {tuple(row) for row in self.cluster.leader().query("SELECT rowid, k FROM writes")}
+        try:
+            wait_for(lambda: self.webhook.gaps or len(self.webhook.events) >= len(rows), "CDC delivery", READY_S)
+        except Failed as error:
+            raise Violation(f"CDC delivered {len(self.webhook.events)} of {len(rows)} rows") from error
+        check(not self.webhook.gaps, f"CDC reported the gaps {self.webhook.gaps}", Violation)
+        check(self.webhook.events == rows, "the CDC events differ from the rows", Violation)
+        for node in self.cluster.nodes:
+            check("will have a gap" not in node.log.read_text(), f"{node.name} has lost row changes", Violation)
+
     def round(self, number):
         """Cuts the power under load once, and verifies the recovered cluster."""
+        self.webhook.is_online = False
         load = Load(self.cluster, self.writers).start()
         try:
             wait_for_load(load, ACKNOWLEDGED_MIN, random_more_s=2.0)
@@ -74,9 +132,11 @@ class PowerLossCluster:
         )
         if not self.ignore_fsync:
             self.check_directories()
+        self.webhook.is_online = True
         self.restart()
         summary = self.cluster.check_equal()
         self.record.check(self.cluster.nodes)
+        self.check_events()
         print(
             f"round {number}: {len(self.record.acknowledged)} rows in total exist exactly once on every node; {summary}"
         )
@@ -96,8 +156,8 @@ class PowerLossCluster:
         pytest.param(1, 1, False, id="single-node"),
     ],
 )
-def test_acknowledged_writes_survive(make_cluster, seed, scale, nodes, writers, strict):
-    PowerLossCluster(make_cluster(nodes), seed, writers=writers, strict=strict).run(scale(ROUNDS, short=2))
+def test_acknowledged_writes_survive(make_cluster, webhook, seed, scale, nodes, writers, strict):
+    PowerLossCluster(make_cluster(nodes), webhook, seed, writers=writers, strict=strict).run(scale(ROUNDS, short=3))
 
 
 @pytest.mark.selftest
@@ -106,10 +166,11 @@ def test_acknowledged_writes_survive(make_cluster, seed, scale, nodes, writers, 
     [
         pytest.param("*.log", [], id="raft-log"),
         pytest.param("*-wal", ["-raft-snap=200", "-raft-snap-int=200ms"], id="wal"),
+        pytest.param("*.changes", ["-raft-snap=200", "-raft-snap-int=200ms"], id="change-log"),
     ],
 )
-def test_missing_fsync_is_detected(make_cluster, seed, files, flags):
+def test_missing_fsync_is_detected(make_cluster, webhook, seed, files, flags):
     """If fsync reports success for some files without doing anything, the test must find a violation."""
     with pytest.raises(Violation) as detected:
-        PowerLossCluster(make_cluster(flags=flags), seed, ignore_fsync=files).run(ROUNDS)
+        PowerLossCluster(make_cluster(flags=flags), webhook, seed, ignore_fsync=files).run(ROUNDS)
     print(detected.value)

@@ -12,9 +12,10 @@ unsynced data.
 
 The mode determines which unsynced data and directory changes survive:
 
-    drop  none
-    mix   a random subset of each file's dirty 4 KiB pages, some torn at a 512-byte sector boundary; either the old or
-          the new file size; and either all directory changes or none, because a journal keeps them in order
+    drop   none
+    files  all unsynced data of a file or none, independently for each file; directory changes as for mix
+    mix    a random subset of each file's dirty 4 KiB pages, some torn at a 512-byte sector boundary; either the old or
+           the new file size; and either all directory changes or none, because a journal keeps them in order
 """
 
 import os
@@ -100,7 +101,7 @@ class Disk:
             return counts
         after = pathlib.Path(tempfile.mkdtemp(dir=self.root.parent))
         newest = {path.stat().st_ino: path for path in list_files(self.root)}
-        keeps_names = mode == "mix" and rng.random() < 0.5
+        keeps_names = mode != "drop" and rng.random() < 0.5
         names = self.root if keeps_names else self.shadow / "tree"
         for path in list_directories(names):
             (after / path.relative_to(names)).mkdir()
@@ -138,9 +139,12 @@ class Disk:
 
 def surviving_bytes(old, new, mode, rng, counts):
     """Returns a file's contents after the power loss, given its synced contents `old` and its latest contents `new`."""
-    if mode == "drop" or old == new:
+    if mode == "drop" or old == new or (mode == "files" and rng.random() < 0.5):
         counts["lost"] += differing_bytes(old, new)
         return old
+    if mode == "files":
+        counts["kept"] += differing_bytes(old, new)
+        return new
     share = rng.choice(KEPT_SHARES)
     size = len(rng.choice((old, new)))
     left = bytearray(old[:size].ljust(size, b"\0"))
