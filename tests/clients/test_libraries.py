@@ -19,7 +19,7 @@ import threading
 import pytest
 
 import installers
-from checklist import IDLE_S, Connection, run_checklist
+from checklist import IDLE_S, ClientError, Connection, run_checklist
 from failover import Client, run_failover_test
 from harness.cluster import TOKEN, USER, check, make_certificates
 
@@ -69,6 +69,17 @@ FAILOVER_CONNECTIONS = {
     "gorqlite": "http",
     "libsql-python": "libsql_autocommit",
 }
+
+# The connection types with which each rqlite client writes to a full disk.
+FULL_DISK_CONNECTIONS = [
+    ("pyrqlite", "pyrqlite"),
+    ("pyrqlite", "executemany"),
+    ("sqlalchemy-rqlite", "sqlalchemy"),
+    ("rqdb", "rqdb"),
+    ("rqlite-js", "http"),
+    ("rqlite-rs", "http"),
+    ("gorqlite", "http"),
+]
 
 # The connection types of libsql-python that wrap each write in a transaction.
 IMPLICIT_TRANSACTIONS = {"libsql", "turso_serverless", "sqlalchemy"}
@@ -204,6 +215,24 @@ def install(request):
 def test_client(name, install, make_cluster):
     """The client's program passes, and so does the checklist on its first connection type."""
     run_client(name, install(name), make_cluster(1), make_cluster(), CONNECTIONS.get(name, [])[:1])
+
+
+@pytest.mark.quick
+@pytest.mark.parametrize(("name", "connection"), FULL_DISK_CONNECTIONS)
+def test_full_disk(name, connection, install, make_cluster):
+    """An rqlite client reports a write that the full disk has prevented, and keeps working."""
+    args, env = install(name)
+    node = make_cluster(1).start().leader()
+    node.execute("CREATE TABLE t(v)")
+    node.terminate()
+    node.start(["-disk-watermark", str(2**60)]).wait_ready()
+    with Connection([*connection_command(name, args, connection), f"http://127.0.0.1:{node.http_port}"], env) as client:
+        with pytest.raises(ClientError) as raised:
+            client.run("INSERT INTO t VALUES(zeroblob(100000))")
+        print(raised.value)
+        # This row fits in an existing page.
+        client.run("INSERT INTO t VALUES(1)")
+        assert client.count("t") == 1
 
 
 @pytest.mark.clients

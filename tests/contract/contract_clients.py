@@ -104,7 +104,7 @@ class HttpThroughProxy:
     def connect(self, ports, retry_timeout_s, _should_replay):
         def execute(sql, timeout_s):
             response = post("/db/request", [sql], timeout_s)
-            if response.status != 200:
+            if not response.has_outcome_in_body:
                 return describe_status(response)
             if response.error:
                 return Reply(OUTCOMES_BY_CODE.get(response.json().get("code"), "error"), message=response.error)

@@ -132,9 +132,14 @@ class Response:
         return json.loads(self.body)
 
     @property
+    def has_outcome_in_body(self):
+        """Whether the body is a regular result, as it also is for a write that lacks disk space or memory."""
+        return self.status == 200 or (self.status == 507 and self.body.startswith(b"{"))
+
+    @property
     def error(self):
         """The first error in a data endpoint's response, or None if the request succeeded."""
-        if self.status != 200:
+        if not self.has_outcome_in_body:
             return f"{self.status} {self.body.decode(errors='replace').strip()}"
         body = self.json()
         if body.get("error"):

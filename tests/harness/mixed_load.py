@@ -36,7 +36,7 @@ def random_size(rng, limit):
 
 def is_served(response):
     """Returns whether the request succeeded, and checks that a failure is one that overload explains."""
-    check(response.status in (200, 409, 413, 503), f"unexpected status {response.status}: {response.body[:200]!r}")
+    check(response.status in (200, 409, 413, 503, 507), f"unexpected status {response.status}: {response.body[:200]!r}")
     text = response.body[:300] + response.body[300:][-500:]
     return (response.status == 200 and b'"error"' not in text) or record_rejection(text)
 

@@ -268,7 +268,7 @@ def test_hostile_statements(known):
     for sql in HOSTILE:
         started = time.monotonic()
         response = known.leader.request("POST", "/db/execute?db_timeout=2s", [sql], timeout_s=HOSTILE_S)
-        assert response.status == 200 and response.error, f"{sql}: {response.status} {response.body[:200]!r}"
+        assert response.has_outcome_in_body and response.error, f"{sql}: {response.status} {response.body[:200]!r}"
         took = time.monotonic() - started
         print(f"   {took:.2f} s {response.error[:60]!r} for {sql[:60]}")
         assert took < BLOCKED_S, f"{sql}: blocked writes for {took:.1f} s"

@@ -4,6 +4,9 @@
 //! (invariant D9). For example, a write that arrives while there is no leader receives 503. If the leader fails after a
 //! write was proposed, the write may have been committed. The client then receives status 200, as in rqlite, with the
 //! error code `outcome_unknown`.
+//!
+//! A write that lacks disk space or memory receives status 507 instead of 200, because some rqlite clients check only the
+//! status, e.g. pyrqlite's `executemany`. The body and the next step are those of any other request-level error.
 
 use std::borrow::Cow;
 
@@ -14,13 +17,16 @@ use service::{AccessDenied, Error, FailureKind, NOT_APPENDED, NonLeaderPolicy, O
 use crate::json::results::ResponseTail;
 use crate::next_step::NextStep;
 use crate::request::{ApiRequest, is_resend};
-use crate::response::{ApiResponse, request_failed, retry_later, without_results};
+use crate::response::{ApiResponse, failed_with_status, request_failed, retry_later};
 
 #[cfg(test)]
 mod tests;
 
 /// The error code for a write that had no effect, and that would probably fail again if it were retried unchanged.
 pub const WRITE_DISCARDED_CODE: &str = "write_discarded";
+
+/// The endpoints that run no writes. They keep status 200 if the node lacks disk space or memory.
+const READ_PATHS: [&str; 4] = ["/db/query", "/db/sql", "/db/changes", "/db/subscribe"];
 
 /// Builds the error response for a failed SQL request.
 pub fn sql_error(request: &ApiRequest, error: &Error) -> ApiResponse {
@@ -56,16 +62,13 @@ pub fn sql_error(request: &ApiRequest, error: &Error) -> ApiResponse {
                 _ if error.is_transaction_over_limit() => WRITE_DISCARDED_CODE,
                 _ => "transaction_aborted",
             };
-            return ApiResponse {
-                status: StatusCode::CONFLICT,
-                ..request_error(request, error, Some(code))
-            };
+            return request_error(StatusCode::CONFLICT, request, error, Some(code));
         }
         // The resend has made sure that no attempt takes effect, which has used up the key.
         FailureKind::DiskFull if is_resend(&request.headers) => {
             return ApiResponse {
                 next_step: NextStep::Done,
-                ..request_error(request, error, Some(NOT_APPENDED))
+                ..request_error(choose_status(request, error), request, error, Some(NOT_APPENDED))
             };
         }
         FailureKind::DiskFull | FailureKind::NotAppended => Some(NOT_APPENDED),
@@ -78,19 +81,29 @@ pub fn sql_error(request: &ApiRequest, error: &Error) -> ApiResponse {
             if error.is_leadership_lost
                 && request.caller.non_leader_policy == NonLeaderPolicy::ForwardWithoutResend =>
         {
-            return ApiResponse {
-                status: StatusCode::GATEWAY_TIMEOUT,
-                ..request_error(request, error, Some(OUTCOME_UNKNOWN))
-            };
+            return request_error(StatusCode::GATEWAY_TIMEOUT, request, error, Some(OUTCOME_UNKNOWN));
         }
         FailureKind::Unknown => Some(OUTCOME_UNKNOWN),
         FailureKind::Rejected | FailureKind::Conflict | FailureKind::NoSuchTable | FailureKind::InvalidDatabase => None,
     };
-    request_error(request, error, code)
+    request_error(choose_status(request, error), request, error, code)
 }
 
-/// Builds a response with status 200 for a request that has failed as a whole.
-fn request_error(request: &ApiRequest, error: &Error, code: Option<&'static str>) -> ApiResponse {
+/// Returns status 507 for a write that lacked disk space or memory, and otherwise 200.
+fn choose_status(request: &ApiRequest, error: &Error) -> StatusCode {
+    let lacks_space = matches!(
+        error.kind(),
+        FailureKind::DiskFull | FailureKind::WriteOutOfResources | FailureKind::WriteExceedsMemoryLimit
+    );
+    if lacks_space && !READ_PATHS.iter().any(|path| request.uri.path().starts_with(path)) {
+        StatusCode::INSUFFICIENT_STORAGE
+    } else {
+        StatusCode::OK
+    }
+}
+
+/// Builds the JSON response for a request that has failed as a whole.
+fn request_error(status: StatusCode, request: &ApiRequest, error: &Error, code: Option<&'static str>) -> ApiResponse {
     let mut style = request.params.style();
     // Only this field distinguishes a full disk from the other causes of the same `code`.
     style.sqlite_code |= error.sqlite_code == SQLITE_FULL;
@@ -100,7 +113,7 @@ fn request_error(request: &ApiRequest, error: &Error, code: Option<&'static str>
         sqlite_code: error.sqlite_code,
         ..ResponseTail::default()
     };
-    without_results(style, &tail)
+    failed_with_status(status, style, &tail)
 }
 
 /// Builds the error response for a failed non-SQL operation, such as a backup or a membership change. The body is one

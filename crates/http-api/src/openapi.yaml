@@ -60,6 +60,7 @@ paths:
         "500": { $ref: "#/components/responses/Text" }
         "503": { $ref: "#/components/responses/RetryLater" }
         "504": { $ref: "#/components/responses/OutcomeUnknown" }
+        "507": { $ref: "#/components/responses/NoSpace" }
   /db/query:
     get:
       tags: [data]
@@ -157,6 +158,7 @@ paths:
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
         "503": { $ref: "#/components/responses/RetryLater" }
+        "507": { $ref: "#/components/responses/NoSpace" }
   /db/transaction/commit:
     post:
       tags: [data]
@@ -174,6 +176,7 @@ paths:
         "405": { $ref: "#/components/responses/NotAllowed" }
         "409": { $ref: "#/components/responses/Undone" }
         "503": { $ref: "#/components/responses/RetryLater" }
+        "507": { $ref: "#/components/responses/NoSpace" }
   /db/transaction/rollback:
     post:
       tags: [data]
@@ -360,6 +363,7 @@ paths:
         "500": { $ref: "#/components/responses/Text" }
         "503": { $ref: "#/components/responses/RetryLater" }
         "504": { $ref: "#/components/responses/OutcomeUnknown" }
+        "507": { $ref: "#/components/responses/NoSpace" }
   /db/sql:
     get:
       tags: [diagnostics]
@@ -825,7 +829,7 @@ paths:
         "413": { $ref: "#/components/responses/Text" }
         "500": { $ref: "#/components/responses/Text" }
         "503": { $ref: "#/components/responses/RetryLater" }
-        "507": { $ref: "#/components/responses/Text" }
+        "507": { $ref: "#/components/responses/NoSpace" }
   /boot:
     post:
       tags: [backup]
@@ -1700,7 +1704,7 @@ components:
           schema: { type: object, required: [error, message, code] }
         text/plain: { schema: { type: string } }
     Results:
-      description: The results or an error. Failed statements also return status 200.
+      description: The results or an error. Failed statements also return status 200. Most errors of the whole request are repeated as the only result.
       headers:
         X-Quorlite-Index: { $ref: "#/components/headers/Index" }
         X-Quorlite-Leader: { $ref: "#/components/headers/Leader" }
@@ -1714,6 +1718,13 @@ components:
     Text:
       description: A plain-text message.
       content:
+        text/plain: { schema: { type: string } }
+    NoSpace:
+      description: The write had no effect, because the disk is full or it exceeded the memory limit. An upload that does not fit is rejected in plain text.
+      headers:
+        X-Quorlite-Next: { $ref: "#/components/headers/Next" }
+      content:
+        application/json: { schema: { $ref: "#/components/schemas/Results" } }
         text/plain: { schema: { type: string } }
     Undone:
       description: The transaction has ended. The error code indicates whether it was rolled back or had already committed.
@@ -1793,13 +1804,13 @@ components:
       type: string
       # docs/reference/error-codes.md is generated from this list. Keep each variant on one line, in JSON syntax.
       oneOf:
-        - {"enum": ["not_appended"], "x-status": 200, "description": "The write was not appended to the Raft log, for example because the leader is unreachable or its disk is full. A full disk also has the `sqlite_code` SQLITE_FULL.", "x-write-applied": "No", "x-retry": "Yes"}
+        - {"enum": ["not_appended"], "x-status": 200, "description": "The write was not appended to the Raft log, for example because the leader is unreachable or its disk is full. A full disk has status 507 and the `sqlite_code` SQLITE_FULL.", "x-write-applied": "No", "x-retry": "Yes"}
         - {"enum": ["outcome_unknown"], "x-status": 200, "description": "The write may have been appended to the Raft log, but its commit was not confirmed, for example because of a timeout or a leader failure.", "x-write-applied": "Unknown", "x-retry": "Only with the same idempotency key. For a transaction, send the commit again."}
         - {"enum": ["key_expired"], "x-status": 200, "description": "The request is older than the retained idempotency keys, so the cluster cannot determine whether an earlier attempt was applied. This attempt was not executed. The status is 412 if a request that is marked as a first attempt needs a newer X-Quorlite-Key-Since.", "x-write-applied": "Unknown", "x-retry": "No. Query the data to determine the outcome."}
         - {"enum": ["reply_not_kept"], "x-status": 200, "description": "The request was executed, but its results are unavailable: they were not stored for a retry, or they exceed the available memory.", "x-write-applied": "Yes, unless a statement failed", "x-retry": "No"}
         - {"enum": ["key_reused"], "x-status": 422, "description": "The idempotency key was already used with a different request body.", "x-write-applied": "No", "x-retry": "Yes, with a new idempotency key"}
         - {"enum": ["condition_failed"], "x-status": 200, "description": "The number of rows that a statement changed did not satisfy its `rows` or `min_rows` condition. The entire request was rolled back.", "x-write-applied": "No", "x-retry": "Yes, after reading the data again"}
-        - {"enum": ["write_discarded"], "x-status": 200, "description": "The leader discarded the write because it was canceled, ran out of memory or disk space, found corruption, or has crashed the server twice. The status is 409 if a limit on disk space, memory or size has ended a transaction.", "x-write-applied": "No", "x-retry": "Only after removing the cause"}
+        - {"enum": ["write_discarded"], "x-status": 200, "description": "The leader discarded the write because it was canceled, ran out of memory or disk space, found corruption, or has crashed the server twice. The status is 507 for memory and disk space, or 409 if a limit has ended a transaction.", "x-write-applied": "No", "x-retry": "Only after removing the cause"}
         - {"enum": ["queued_write_dropped"], "x-status": 200, "description": "The request has the `queue` and `wait` flags, and a write that was in the queue when the request arrived was dropped.", "x-write-applied": "This request was applied; the earlier write was not, or its outcome is unknown.", "x-retry": "No. Check which earlier writes are missing, and resend those."}
         - {"enum": ["load_rejected"], "x-status": 200, "description": "The load was rejected, for example because it was canceled or a part of the upload is missing.", "x-write-applied": "No", "x-retry": "Yes. Upload the entire file again."}
         - {"enum": ["transaction_conflict"], "x-status": 409, "description": "A concurrent write conflicted with the transaction, or the transaction could not acquire the write lock.", "x-write-applied": "No", "x-retry": "Yes. Restart the transaction."}

@@ -25,7 +25,7 @@ use store::Node;
 
 use crate::ApiState;
 use crate::json::reader::count_items;
-use crate::json::results::ResponseStyle;
+use crate::json::results::{ResponseStyle, ResponseTail};
 use crate::next_step::NextStep;
 use crate::response::{self, ApiResponse};
 
@@ -581,10 +581,14 @@ pub fn start_keyed_request(
     // or whether this attempt was delayed and a later one has been applied. In the second case, it ignores the response.
     let is_marked_first = attempt == Attempt::First && headers.contains_key(&ATTEMPT_HEADER);
     if is_marked_first && key.since_index > 0 && key.since_index < node.known_keys().since_index {
+        let tail = ResponseTail {
+            error: Some(STALE_SINCE_MESSAGE.to_owned()),
+            code: Some(KEY_EXPIRED.into()),
+            ..ResponseTail::default()
+        };
         return Err(Box::new(ApiResponse {
-            status: StatusCode::PRECONDITION_FAILED,
             next_step: NextStep::Refresh,
-            ..response::request_failed(request.params.style(), STALE_SINCE_MESSAGE, Some(KEY_EXPIRED))
+            ..response::failed_with_status(StatusCode::PRECONDITION_FAILED, request.params.style(), &tail)
         }));
     }
     Ok(Some(KeyedRequest::new(key, attempt, number)))

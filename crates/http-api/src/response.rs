@@ -14,7 +14,7 @@ use hyper::StatusCode;
 use hyper::body::{Body, Frame, SizeHint};
 use hyper::header::{HeaderMap, HeaderValue};
 use memory::{Exhausted, OutputBuffer, Share};
-use protocol::request::RequestFailure;
+use protocol::request::{KEY_REUSED, REPLY_NOT_KEPT, RequestFailure};
 use serde::Serialize;
 use serde_json::ser::{PrettyFormatter, Serializer};
 use service::TruncatedBody;
@@ -28,6 +28,9 @@ pub const JSON_CONTENT_TYPE: &str = "application/json; charset=utf-8";
 
 /// The content type of plain text.
 pub const TEXT_CONTENT_TYPE: &str = "text/plain; charset=utf-8";
+
+/// The request errors that rqlite's clients recognize at the top level of a response without results.
+const ERRORS_WITHOUT_RESULT: [&str; 2] = ["stale read", "disallowed pragma"];
 
 /// An endpoint's response, before it is converted to HTTP.
 #[derive(Debug)]
@@ -142,10 +145,16 @@ impl ApiResponse {
             StatusCode::SERVICE_UNAVAILABLE => NextStep::Retry,
             StatusCode::GATEWAY_TIMEOUT => NextStep::Resend,
             StatusCode::BAD_GATEWAY => NextStep::ResendHere,
+            _ if self.is_rejected_for_space() => self.next_step,
             // For example, the results of a write that was committed could not be encoded.
             status if status.is_server_error() => NextStep::Unknown,
             _ => self.next_step,
         }
+    }
+
+    /// Returns whether the body has the error code of a write that lacked disk space or memory.
+    fn is_rejected_for_space(&self) -> bool {
+        self.status == StatusCode::INSUFFICIENT_STORAGE && self.content_type == JSON_CONTENT_TYPE
     }
 
     /// Sets the content type to JSON. JSON endpoints use this content type even for a 401 response, which has no body.
@@ -254,9 +263,10 @@ pub fn retry_later(message: impl Display) -> ApiResponse {
     response
 }
 
-/// Builds the response for a request-level error: status 200, an empty result list and the error message.
+/// Builds the response with status 200 for a request-level error; see [`failed_with_status`].
 pub fn request_failed(style: ResponseStyle, message: impl Into<String>, code: Option<&'static str>) -> ApiResponse {
-    without_results(
+    failed_with_status(
+        StatusCode::OK,
         style,
         &ResponseTail {
             error: Some(message.into()),
@@ -269,10 +279,11 @@ pub fn request_failed(style: ResponseStyle, message: impl Into<String>, code: Op
 /// Adjusts the response to a resent request, whose earlier attempt may have had an effect.
 pub fn for_resend(mut response: ApiResponse) -> ApiResponse {
     let status = response.status;
-    // Statuses 409 and 422 report the outcome of a transaction or of an idempotency key, which all attempts share. Any
-    // other rejection, such as status 401, describes only this attempt.
-    let covers_all_attempts =
-        status.is_success() || matches!(status, StatusCode::CONFLICT | StatusCode::UNPROCESSABLE_ENTITY);
+    // Statuses 409, 422 and 507 report the outcome of a transaction or of an idempotency key, which all attempts share.
+    // Any other rejection, such as status 401, describes only this attempt.
+    let covers_all_attempts = status.is_success()
+        || matches!(status, StatusCode::CONFLICT | StatusCode::UNPROCESSABLE_ENTITY)
+        || response.is_rejected_for_space();
     if status == StatusCode::SERVICE_UNAVAILABLE {
         // This status would promise that the request had no effect.
         response.status = StatusCode::GATEWAY_TIMEOUT;
@@ -290,11 +301,29 @@ pub fn rejected_write_response(style: ResponseStyle, failure: &RequestFailure) -
         sqlite_code: failure.sqlite_code,
         ..ResponseTail::default()
     };
-    let mut response = without_results(style, &tail);
-    if failure.code == protocol::request::KEY_REUSED {
-        response.status = StatusCode::UNPROCESSABLE_ENTITY;
+    match failure.code.as_str() {
+        KEY_REUSED => failed_with_status(StatusCode::UNPROCESSABLE_ENTITY, style, &tail),
+        // The write has been applied, so a client must not mistake it for a failed statement.
+        REPLY_NOT_KEPT => without_results(style, &tail),
+        _ => failed_with_status(StatusCode::OK, style, &tail),
     }
-    response
+}
+
+/// Builds the response for the request-level error in `tail`. With status 200, the error is also the only element of the
+/// result list, because many rqlite clients would otherwise report success.
+pub fn failed_with_status(status: StatusCode, style: ResponseStyle, tail: &ResponseTail) -> ApiResponse {
+    let mut results = ResultsWriter::new(style, ElementShape::Mixed);
+    if status == StatusCode::OK
+        && let Some(error) = tail.error.as_deref()
+        && !ERRORS_WITHOUT_RESULT.contains(&error)
+    {
+        results.repeat_request_error(error);
+    }
+    ApiResponse {
+        status,
+        next_step: NextStep::for_error_code(tail.code.as_deref()),
+        ..finish_results(results, tail)
+    }
 }
 
 /// Builds a response with an empty result list.

@@ -20,14 +20,14 @@ use bytes::Bytes;
 use client::{ConnectionTimeouts, NodePool};
 use futures_util::future::try_join_all;
 use reqwest::header::CONTENT_TYPE;
-use reqwest::{Method, RequestBuilder, StatusCode};
+use reqwest::{Method, RequestBuilder};
 use serde::Deserialize;
 
 use crate::arguments::{ConnectionArguments, parse_duration};
 use crate::bench::report::Report;
 use crate::bench::run::LoadPlan;
 use crate::bench::workload::{BuiltInWorkload, SqlRequest, Workload};
-use crate::client::ClientError;
+use crate::client::{ClientError, has_outcome_in_body};
 
 /// Generate load and report throughput and latency.
 #[derive(clap::Args)]
@@ -187,15 +187,17 @@ impl BenchClient {
         }
     }
 
-    /// Returns the body of the response. Fails unless the status is 200.
+    /// Returns the body of the response. Fails unless that body reports the outcome.
     async fn fetch(&self, request: RequestBuilder) -> Result<Bytes, ClientError> {
         let exchange = async {
             let response = self.nodes.send(request).await?;
             let status = response.status();
+            let has_outcome = has_outcome_in_body(status, response.headers());
             let body = response.bytes().await?;
-            match status {
-                StatusCode::OK => Ok(body),
-                _ => Err(ClientError::from_response(status, &body)),
+            if has_outcome {
+                Ok(body)
+            } else {
+                Err(ClientError::from_response(status, &body))
             }
         };
         let timeout = self.nodes.settings().timeout;

@@ -29,7 +29,7 @@ use client::{
     AdaptiveTimeout, AdmissionError, ClientSettings, ConnectionTimeouts, MEMBERS_PATH, NodePool, Scheme,
     add_connection_hint, is_from_node, is_gateway_error, is_tls_error, parse_members,
 };
-use reqwest::header::{CONTENT_TYPE, LOCATION};
+use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderValue, LOCATION};
 use serde::de::DeserializeOwned;
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -451,6 +451,16 @@ impl<'a> OutgoingRequest<'a> {
     }
 }
 
+/// Returns whether the body of a response is a regular result. Besides status 200, that applies to a node's status 507 for
+/// a write, which has the same JSON as any other failed request.
+pub fn has_outcome_in_body(status: StatusCode, headers: &HeaderMap) -> bool {
+    let is_json = |value: &HeaderValue| value.as_bytes().starts_with(b"application/json");
+    match status {
+        StatusCode::INSUFFICIENT_STORAGE => is_from_node(headers) && headers.get(CONTENT_TYPE).is_some_and(is_json),
+        status => status == StatusCode::OK,
+    }
+}
+
 /// A response whose body is streamed through [`Read`] in constant memory. Dropping the response before the whole body
 /// has been received closes the connection.
 pub struct StreamedResponse<'c> {
@@ -494,7 +504,7 @@ impl<'c> StreamedResponse<'c> {
         })
     }
 
-    /// Returns the response if its status is 200.
+    /// Returns the response if its body [reports the outcome](has_outcome_in_body).
     ///
     /// # Errors
     ///
@@ -502,7 +512,7 @@ impl<'c> StreamedResponse<'c> {
     /// the server's error message.
     pub fn error_for_status(self) -> Result<StreamedResponse<'c>, ClientError> {
         match self.status() {
-            StatusCode::OK => Ok(self),
+            status if has_outcome_in_body(status, self.response.headers()) => Ok(self),
             // Like a lost connection, a gateway's error leaves the outcome of a write unknown.
             status if is_gateway_error(status, self.response.headers()) => Err(ClientError::ConnectionLost(format!(
                 "a gateway responded with {status} instead of the server; the request may or may not have taken effect"

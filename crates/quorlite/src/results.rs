@@ -8,7 +8,9 @@
 //!          {"last_insert_id":N,"rows_affected":N,"time":…}                        a write
 //! ```
 //!
-//! If an error occurs after some rows were sent, the server closes the open arrays and appends `error`.
+//! If an error occurs after some rows were sent, the server closes the open arrays and appends `error`. If the whole
+//! request fails, its last result may repeat the top-level `error` for rqlite's clients. The sink does not receive that
+//! result.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -76,6 +78,7 @@ pub fn parse_response(reader: impl Read, sink: &mut dyn ResultSink) -> Result<us
         sink,
         sink_error: None,
         result_count: 0,
+        held_failure: None,
         error: None,
         error_code: None,
     };
@@ -83,6 +86,9 @@ pub fn parse_response(reader: impl Read, sink: &mut dyn ResultSink) -> Result<us
     let result = Seed(ResponseVisitor(&mut state)).deserialize(&mut json);
     if let Some(error) = state.sink_error {
         return Err(error.into());
+    }
+    if let Some(summary) = state.held_failure.filter(|summary| summary.error != state.error) {
+        state.sink.end_result(summary)?;
     }
     match (result, state.error) {
         (Err(error), _) if error.is_io() => Err(io::Error::from(error).into()),
@@ -99,6 +105,8 @@ struct ParserState<'s> {
     /// can carry only a message.
     sink_error: Option<io::Error>,
     result_count: usize,
+    /// The latest result, if it has only an error. It is held back in case the top-level error is the same.
+    held_failure: Option<ResultSummary>,
     error: Option<String>,
     error_code: Option<String>,
 }
@@ -178,6 +186,9 @@ impl<'de> Visitor<'de> for ResultVisitor<'_, '_> {
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
         let state = self.0;
+        if let Some(previous) = state.held_failure.take() {
+            state.call_sink(|sink| sink.end_result(previous))?;
+        }
         let mut summary = ResultSummary::default();
         let mut has_rows = false;
         while let Some(key) = map.next_key::<String>()? {
@@ -204,6 +215,10 @@ impl<'de> Visitor<'de> for ResultVisitor<'_, '_> {
         summary.is_table = has_rows || !summary.columns.is_empty();
         if summary.is_table && !has_rows {
             state.call_sink(|sink| sink.begin_table(&summary))?;
+        }
+        if summary.error.is_some() && !summary.is_table {
+            state.held_failure = Some(summary);
+            return Ok(());
         }
         state.call_sink(|sink| sink.end_result(summary))
     }

@@ -1,4 +1,4 @@
-"""pyrqlite, for failover.py."""
+"""pyrqlite, for failover.py and the test with a full disk."""
 
 import pyrqlite.dbapi2 as dbapi2
 
@@ -12,3 +12,13 @@ class pyrqlite:
 
     def run(self, sql, args):
         return [tuple(row) for row in self.connection.execute(sql, args).fetchall()]
+
+
+class executemany(pyrqlite):
+    """Writes with `executemany`, which ignores the errors in a response with status 200."""
+
+    def run(self, sql, args):
+        if sql.startswith("SELECT"):
+            return super().run(sql, args)
+        self.connection.cursor().executemany(sql, [args])
+        return []

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { quantile, parseMetrics } from "../src/api/metrics";
+import { hasOutcomeInBody } from "../src/api/request";
 import { type Cell, NumberLiteral, parseRows, ResultReader } from "../src/api/rows";
 import { encodeStatements } from "../src/api/sql";
 import { findClosestRestorableTime } from "../src/backup/listing";
@@ -380,4 +381,10 @@ test("the last backup is described by its age, or as missing", () => {
   ] as const)
     assert.equal(describeLastBackup({ node, ...fields }, "voter"), expected);
   assert.match(describeLastBackup({ node }, "replica"), /voter's console/);
+});
+
+test("a write on a full disk has a regular response body, unlike a rejected upload", () => {
+  assert.ok(hasOutcomeInBody(507, "application/json; charset=utf-8"));
+  assert.ok(!hasOutcomeInBody(507, "text/plain; charset=utf-8"));
+  assert.ok(!hasOutcomeInBody(504, "application/json; charset=utf-8"));
 });

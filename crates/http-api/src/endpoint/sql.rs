@@ -465,7 +465,7 @@ fn parse_queued_statements(request: &ApiRequest, body: &Bytes) -> Result<Vec<Sta
     };
     service::sql::check_pragmas(&statements)
         .and_then(|()| service::sql::check_no_row_conditions(&statements, "queued writes share a transaction"))
-        .map_err(|error| Box::new(failure::sql_error(request, &error)))?;
+        .map_err(|error| Box::new(unqueued_write_response(request, error.to_string(), None)))?;
     Ok(statements)
 }
 
@@ -496,12 +496,23 @@ async fn wait_for_queued_write(
         }
         // The task that flushes the queue dropped this write without a result, which happens when the process is
         // exiting.
-        Ok(Err(_)) => response::request_failed(request.params.style(), "node is stopping", Some(OUTCOME_UNKNOWN)),
+        Ok(Err(_)) => unqueued_write_response(request, "node is stopping".to_owned(), Some(OUTCOME_UNKNOWN)),
         Err(_) => ApiResponse {
             next_step: NextStep::Unknown,
             ..ApiResponse::failure(StatusCode::REQUEST_TIMEOUT, WAIT_TIMEOUT_MESSAGE)
         },
     }
+}
+
+/// Builds the response to a queued write that has failed without a sequence number. The responses to queued writes never
+/// have results.
+fn unqueued_write_response(request: &ApiRequest, error: String, code: Option<&'static str>) -> ApiResponse {
+    let tail = ResponseTail {
+        error: Some(error),
+        code: code.map(Cow::Borrowed),
+        ..ResponseTail::default()
+    };
+    response::without_results(request.params.style(), &tail)
 }
 
 fn queued_write_response(request: &ApiRequest, sequence: u64, failed: Option<(String, String)>) -> ApiResponse {

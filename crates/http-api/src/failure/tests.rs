@@ -9,7 +9,7 @@ use service::{Caller, Error, FailureKind};
 use super::{operation_error, sql_error};
 use crate::next_step::NextStep;
 use crate::request::{ATTEMPT_HEADER, ApiRequest, Params};
-use crate::response::ApiResponse;
+use crate::response::{ApiResponse, for_resend};
 use crate::tests::TestServer;
 
 fn make_request(target: &'static str) -> ApiRequest {
@@ -28,6 +28,12 @@ fn make_request(target: &'static str) -> ApiRequest {
     }
 }
 
+fn make_resend() -> ApiRequest {
+    let mut resend = make_request("/db/execute");
+    resend.headers.insert(&ATTEMPT_HEADER, "resend".parse().unwrap());
+    resend
+}
+
 fn status_body_and_retry_after(response: &ApiResponse) -> (u16, String, u32) {
     let service::ResponseBody::Complete(body) = &response.payload.0 else {
         panic!("expected a buffered body")
@@ -39,15 +45,15 @@ fn status_body_and_retry_after(response: &ApiResponse) -> (u16, String, u32) {
 #[tokio::test]
 async fn errors_with_status_200_state_the_next_step() {
     let first = make_request("/db/execute");
-    let mut resend = make_request("/db/execute");
-    resend.headers.insert(&ATTEMPT_HEADER, "resend".parse().unwrap());
+    let resend = make_resend();
+    let query = make_request("/db/query");
     for (request, kind, expected) in [
         (&first, FailureKind::Unknown, NextStep::ResendHere),
         (&first, FailureKind::Unreachable, NextStep::Retry),
         (&first, FailureKind::NotAppended, NextStep::Retry),
         (&first, FailureKind::WriteDiscarded, NextStep::Done),
-        (&first, FailureKind::DiskFull, NextStep::Retry),
-        (&resend, FailureKind::DiskFull, NextStep::Done),
+        (&resend, FailureKind::WriteDiscarded, NextStep::Done),
+        (&query, FailureKind::DiskFull, NextStep::Retry),
     ] {
         let response = sql_error(request, &Error::new(kind, "failed"));
         assert_eq!(
@@ -59,19 +65,37 @@ async fn errors_with_status_200_state_the_next_step() {
 }
 
 #[tokio::test]
+async fn write_without_disk_space_or_memory_has_status_507_and_a_known_outcome() {
+    for (kind, code, first_step) in [
+        (FailureKind::DiskFull, "not_appended", NextStep::Retry),
+        (FailureKind::WriteOutOfResources, "write_discarded", NextStep::Done),
+        (FailureKind::WriteExceedsMemoryLimit, "write_discarded", NextStep::Done),
+    ] {
+        let error = Error::new(kind, "no room");
+        let first = sql_error(&make_request("/db/request"), &error);
+        let resent = for_resend(sql_error(&make_resend(), &error));
+        let body = format!(r#"{{"results":[],"error":"no room","code":"{code}"}}"#);
+        for (response, step) in [(first, first_step), (resent, NextStep::Done)] {
+            assert_eq!(status_body_and_retry_after(&response), (507, body.clone(), 0));
+            assert_eq!(response.effective_next_step(), step, "{kind:?}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn failure_kind_determines_status_body_and_retry_after() {
     let request = make_request("/db/execute");
     for (error, status, body, retry_after_s) in [
         (
             Error::new(FailureKind::Unknown, "lost".to_owned()),
             200,
-            r#"{"results":[],"error":"lost","code":"outcome_unknown"}"#,
+            r#"{"results":[{"error":"lost"}],"error":"lost","code":"outcome_unknown"}"#,
             0,
         ),
         (
             Error::new(FailureKind::NotAppended, "late".to_owned()),
             200,
-            r#"{"results":[],"error":"late","code":"not_appended"}"#,
+            r#"{"results":[{"error":"late"}],"error":"late","code":"not_appended"}"#,
             0,
         ),
         (
@@ -80,7 +104,13 @@ async fn failure_kind_determines_status_body_and_retry_after() {
                 ..Error::new(FailureKind::Unreachable, "Connection refused (os error 111)")
             },
             200,
-            r#"{"results":[],"error":"dial tcp there:4002: connect: connection refused","code":"not_appended"}"#,
+            r#"{"results":[{"error":"dial tcp there:4002: connect: connection refused"}],"error":"dial tcp there:4002: connect: connection refused","code":"not_appended"}"#,
+            0,
+        ),
+        (
+            store::Error::StaleRead.into(),
+            200,
+            r#"{"results":[],"error":"stale read"}"#,
             0,
         ),
         (FailureKind::NotReady.into(), 503, "store not ready\n", 1),

@@ -169,6 +169,11 @@ impl ResultsWriter {
         self.json.out.end_attempt()
     }
 
+    /// Adds an element that repeats the error of the whole request, because many rqlite clients check only the elements.
+    pub fn repeat_request_error(&mut self, message: &str) {
+        let _ = self.end(ResultEnd::Failed(SqlError::with_code(0, message)), Duration::ZERO);
+    }
+
     /// Completes the response and returns the output that `Self::take_output` has not already returned.
     ///
     /// # Errors
@@ -592,7 +597,10 @@ impl ResultEncoder for JsonRowEncoder {
         self.results.take_output()
     }
 
-    fn finish(self, end: ReadEnd) -> Result<Bytes, EncodeError> {
+    fn finish(mut self, end: ReadEnd) -> Result<Bytes, EncodeError> {
+        if let Some(error) = &end.error {
+            self.results.repeat_request_error(error);
+        }
         self.results.finish(&ResponseTail {
             error: end.error,
             elapsed: self.began.elapsed(),

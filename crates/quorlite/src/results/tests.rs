@@ -66,6 +66,16 @@ fn an_error_after_rows_belongs_to_the_same_result() {
 }
 
 #[test]
+fn result_that_repeats_the_request_error_is_not_a_statement_error() {
+    let (calls, result) = parse_and_record(r#"{"results":[{"error":"lost"}],"error":"lost","code":"outcome_unknown"}"#);
+    assert!(calls.is_empty(), "{calls:?}");
+    assert!(matches!(result, Err(ClientError::OutcomeUnknown(text)) if text == "lost"));
+    let (calls, result) = parse_and_record(r#"{"results":[{"error":"first"},{},{"error":"last"}]}"#);
+    assert_eq!(calls, ["error first", "end false 0", "error last"]);
+    assert_eq!(result.unwrap(), 3);
+}
+
+#[test]
 fn request_errors_and_malformed_responses_fail() {
     let failure = |json| parse_and_record(json).1.unwrap_err();
     assert!(

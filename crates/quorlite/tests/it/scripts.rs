@@ -399,3 +399,13 @@ fn commands_accept_the_arguments_of_sqlite3() {
     assert_eq!(stdout.matches("CREATE TABLE").count(), 1, "{stdout}");
     assert!(std::fs::read(backup).unwrap().starts_with(b"SQLite format 3"));
 }
+
+#[test]
+fn write_on_a_full_disk_is_an_ordinary_error() {
+    let node = Node::start_with(&["-disk-watermark=1000000000000000000"]);
+    let create = "CREATE TABLE t AS SELECT zeroblob(1000000);";
+    let (code, _, errors) = run_script(node.shell_command(&[]), create);
+    assert_eq!(code, 1, "{errors}");
+    assert!(errors.contains("disk nearly full"), "{errors}");
+    assert!(!errors.contains("507") && !errors.contains("may"), "{errors}");
+}

@@ -188,8 +188,9 @@ async fn serve_commands(url: &str) -> Outcome {
         if sql.starts_with("SELECT") {
             let value: i64 = client.fetch(sql).await?[0].get_by_index(0)?;
             println!(r#"{{"rows": [[{{"integer": "{value}"}}]]}}"#);
+        } else if let Err(error) = client.exec(sql).await {
+            println!(r#"{{"error": {:?}}}"#, error.to_string());
         } else {
-            client.exec(sql).await?;
             println!(r#"{{"rows": []}}"#);
         }
     }

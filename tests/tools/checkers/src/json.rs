@@ -47,10 +47,15 @@ impl Envelope {
     /// Parses a response body. Returns `None` if the body is not a valid response of the HTTP API.
     pub fn parse(body: &[u8]) -> Option<Envelope> {
         let mut tree: Value = serde_json::from_slice(body).ok()?;
-        let Value::Array(results) = tree.get_mut("results")?.take() else {
+        let Value::Array(mut results) = tree.get_mut("results")?.take() else {
             return None;
         };
         let text = |name: &str| tree.get(name).and_then(Value::as_str).map(str::to_owned);
+        // The last element may only repeat the error of the request.
+        results.pop_if(|last| {
+            tree.get("error")
+                .is_some_and(|error| *last == json!({ "error": error }))
+        });
         Some(Envelope {
             results,
             error: text("error"),

@@ -223,6 +223,8 @@ impl<'a> WriteAttempt<'a> {
             503 if !self.is_resend => return Some(AttemptResult::Rejected),
             504 if self.is_resend => return Some(AttemptResult::Unknown),
             200 => Envelope::parse(body)?,
+            507 => Envelope::parse(body)
+                .filter(|envelope| matches!(envelope.code.as_deref(), Some("not_appended" | "write_discarded")))?,
             // A leader that has lost its quorum reports the unknown outcome of an appended write with this status.
             504 => Envelope::parse(body).filter(|envelope| envelope.code.as_deref() == Some("outcome_unknown"))?,
             _ => return None,

@@ -54,7 +54,14 @@ export function authHeaders(): Record<string, string> {
   return { authorization: `Basic ${btoa(String.fromCharCode(...utf8))}` };
 }
 
-/** Sends a request. Throws `HttpError` for a non-2xx status, and `NetworkError` if there is no response. */
+/**
+ * Whether the body is a regular result. Besides a 2xx status, that applies to status 507 for a write, which has the same
+ * JSON as any other failed request.
+ */
+export const hasOutcomeInBody = (status: number, contentType: string | null): boolean =>
+  (status >= 200 && status <= 299) || (status === 507 && Boolean(contentType?.startsWith("application/json")));
+
+/** Sends a request. Throws `HttpError` unless `hasOutcomeInBody`, and `NetworkError` if there is no response. */
 export async function sendRequest(path: string, request: RequestOptions = {}): Promise<Response> {
   let response: Response;
   try {
@@ -70,7 +77,7 @@ export async function sendRequest(path: string, request: RequestOptions = {}): P
     if (request.signal?.aborted) throw error;
     throw new NetworkError("The node is unreachable.");
   }
-  if (response.ok) return response;
+  if (hasOutcomeInBody(response.status, response.headers.get("content-type"))) return response;
   // A gateway's error says nothing about a write, because the node may have committed it before the connection broke.
   if ([502, 503, 504].includes(response.status) && !response.headers.has("x-rqlite-version")) {
     throw new NetworkError(`The node is unreachable. A gateway returned HTTP ${response.status}.`);

@@ -1,6 +1,6 @@
 // Uploads a file to restore the database from, and reports progress.
 
-import { apiUrl, authHeaders } from "../api/request";
+import { apiUrl, authHeaders, hasOutcomeInBody } from "../api/request";
 
 export type FileKind = "SQLite file" | "SQL text";
 
@@ -66,7 +66,7 @@ export function uploadFile(
     request.onabort = () => reject(new Error("Upload canceled. The database was not changed."));
     request.onload = () => {
       const text = request.responseText.trim();
-      if (request.status < 200 || request.status > 299)
+      if (!hasOutcomeInBody(request.status, request.getResponseHeader("content-type")))
         return reject(new Error(text || `The node returned HTTP ${request.status}.`));
       const error = firstError(text);
       return error ? reject(new Error(error)) : resolve();

@@ -182,7 +182,7 @@ impl HttpTransport {
         let header = open.map(|open| ("X-Quorlite-Transaction", open.token.as_str()));
         let request = Request::post(&target, body).with_headers(header);
         let response = self.connections[node].send(request, RESPONSE_TIMEOUT)?;
-        if !matches!(response.status, 200 | 409 | 503) {
+        if !matches!(response.status, 200 | 409 | 503 | 507) {
             self.fail(format!("n{} responded to {target} with {response}", node + 1));
         }
         Ok(response)

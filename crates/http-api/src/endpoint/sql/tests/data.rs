@@ -202,7 +202,7 @@ async fn plain_text_bodies_are_parsed_as_sql() {
     assert!(response.body.contains("[[7]]"), "{}", response.body);
     assert_eq!(
         server.get("/db/query?q=%ff").await.body,
-        r#"{"results":[],"error":"string field contains invalid UTF-8"}"#
+        r#"{"results":[{"error":"string field contains invalid UTF-8"}],"error":"string field contains invalid UTF-8"}"#
     );
     assert_eq!(
         server.send(Method::POST, "/db/request", plain, "SELECT 7").await.status,

@@ -78,7 +78,7 @@ async fn invalid_bodies_are_rejected_with_specific_errors() {
         assert!(compressed.body.contains("gunzip -c FILE"), "{}", compressed.body);
     }
     let response = server.post_bytes("/db/load", b"SELECT '\xff'").await;
-    let expected = "{\"results\":[],\"error\":\"string field contains invalid UTF-8\"}";
+    let expected = "{\"results\":[{\"error\":\"string field contains invalid UTF-8\"}],\"error\":\"string field contains invalid UTF-8\"}";
     assert_eq!(status_and_body(&response), (200, expected));
     let response = server.post_bytes("/db/load", b"SELECT 1;\n\nSELECT 'Z\xfcrich'").await;
     assert!(response.body.contains("invalid UTF-8 (line 3)"), "{}", response.body);
