@@ -211,7 +211,7 @@ fn detects_rolled_back_changes_in_the_feed() {
 
 #[test]
 fn detects_change_events_that_a_power_loss_has_destroyed() {
-    assert_detected("no-rewind", "1..30", &["lost the change events"]);
+    assert_detected("no-rewind", 1..30, &["lost the change events"]);
 }
 
 #[test]
