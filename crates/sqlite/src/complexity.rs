@@ -176,7 +176,8 @@ fn is_trigger(sql: &str) -> bool {
 /// SQLite separately limits expression depth, parser depth and trigger depth, and uses 3 MiB of stack at those limits.
 /// However, SQLite does not limit the combined depth. A subquery in FROM starts a new expression, and a view is
 /// expanded in full, so a chain of 60 views was enough to overflow a thread's stack. This function estimates stack
-/// usage from the SQL alone. The estimate is conservative and identical on every node.
+/// usage from the SQL alone. The estimate is conservative and identical on every node. The SQL does not show how deep
+/// SQLite substitutes expressions into each other, so `expression-depth.patch` limits that inside SQLite.
 ///
 /// ```text
 ///  half of a thread's stack ─┬─ SQLite's own limits: LIKE, triggers, expressions

@@ -11,6 +11,8 @@ mod tests;
 const REQUIRED_PATCHES: &[&str] = &[
     "sqlite/add-column-authorizer",
     "sqlite/column-suffix",
+    "sqlite/cte-authorizer",
+    "sqlite/expression-depth",
     "sqlite/fts5-layout",
     "sqlite/fts5-locale",
     "sqlite/fts5-pending-rows",

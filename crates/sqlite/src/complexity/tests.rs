@@ -9,6 +9,8 @@ use crate::complexity::{
 };
 use crate::limits::STACK_BYTES;
 
+mod substitution;
+
 /// Wraps `middle` in `times` pairs of `open` and `close`.
 fn nest_sql(open: &str, middle: &str, close: &str, times: usize) -> String {
     format!("{}{middle}{}", open.repeat(times), close.repeat(times))

@@ -319,3 +319,33 @@ fn visible_index_query_grants_no_access_to_any_table() {
         "{lines:?}"
     );
 }
+
+#[test]
+fn restricted_reader_counts_ctes_without_gaining_tables() {
+    let database = create_database("(1)");
+    let views = "CREATE VIEW constants AS SELECT 1 UNION SELECT 2; CREATE VIEW kinds AS SELECT v FROM pet GROUP BY v";
+    database.writer.execute_batch(views).unwrap();
+    let mut reader = database.open_reader();
+    let mut run = |sql: &str| run_query(&mut reader, &[Statement::new(sql)], &restricted_options());
+    let expected = run("SELECT count(*) FROM pet");
+    assert!(!has_error(&expected), "{expected:?}");
+    for sql in [
+        "WITH c AS (SELECT v FROM pet GROUP BY v) SELECT count(*) FROM c",
+        "WITH c AS MATERIALIZED (SELECT v FROM toy) SELECT count(*) FROM c, c d, pet",
+        "WITH staff AS (SELECT v FROM pet GROUP BY v) SELECT count(*) FROM staff",
+        "WITH RECURSIVE c(n) AS (SELECT 1 UNION SELECT 2 FROM c) SELECT count(*) FROM c",
+    ] {
+        assert_eq!(run(sql), expected, "{sql}");
+    }
+    for table in forbidden_tables().chain(["constants", "kinds", "sqlite_schema", "dbstat", "pragma_table_list"]) {
+        for template in [
+            "SELECT count(*) FROM #",
+            "WITH c AS (SELECT 1 FROM # GROUP BY 1) SELECT count(*) FROM c",
+            "WITH # AS (SELECT v FROM pet GROUP BY v) SELECT count(*) FROM #, main.#",
+            "SELECT (WITH # AS (SELECT v FROM pet GROUP BY v) SELECT count(*) FROM #), count(*) FROM #",
+        ] {
+            let sql = template.replace('#', table);
+            assert!(has_error(&run(&sql)), "{sql}");
+        }
+    }
+}
