@@ -80,7 +80,7 @@ const FILE_MODULES: &[&str] = &[
 ];
 
 /// Unrestricted functions whose cost is linear in the size of their arguments, so queries that run inline may use them
-/// (see `read::inline`). `like` and SQLite's built-in `instr` are omitted because they are not linear, and `randomblob`
+/// (see `read::inline`). `like` and `unhex` are omitted because they are not linear, and `randomblob`
 /// is omitted because only the length limit bounds its cost.
 const LINEAR_FUNCTIONS: &str = "\
     -> ->> abs avg ceil ceiling changes char coalesce concat concat_ws count date datetime dense_rank first_value floor \

@@ -222,6 +222,7 @@ fn apply_common_settings(connection: &Connection, options: &DatabaseOptions, cac
             .map_err(Error::sqlite("configure a connection"))?;
     }
     set_pragma(connection, "cache_size", &format!("-{cache_kib}"))?;
+    functions::install_linear_time_functions(connection)?;
     functions::install_math_functions(connection)
 }
 

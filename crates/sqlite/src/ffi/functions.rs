@@ -5,7 +5,7 @@
 //! | `random()`, `randomblob()` | a generator seeded by the log entry | the writer |
 //! | `changes()`, `total_changes()` | the replicated counters | the writer |
 //! | `sqlite_version()`, etc. | the same results, but an error in a write | the writer |
-//! | `instr()`, `replace()` | linear-time implementations with the same results | the writer |
+//! | `instr()`, `replace()`, `trim()`, etc. | linear-time implementations with the same results | all connections |
 //! | `sin()`, `exp()`, `log()`, etc. | the bundled `libm` | all connections |
 //!
 //! `last_insert_rowid()` needs no override, because SQLite provides a setter for it.
@@ -20,11 +20,13 @@ use memchr::memmem;
 use rusqlite::functions::{Context, FunctionFlags};
 use rusqlite::{Connection, ffi};
 
+use self::trim::{CharacterSet, Span, is_continuation_byte};
 use crate::callback_state::CallbackState;
 use crate::error::Error;
 
 #[cfg(test)]
 mod tests;
+mod trim;
 
 /// The context of a function call, as SQLite passes it to the callback.
 type Call = *mut ffi::sqlite3_context;
@@ -36,27 +38,38 @@ type Callback = unsafe extern "C" fn(Call, c_int, *mut Value);
 /// Flags shared by all overrides. `SQLITE_INNOCUOUS` allows defaults, views and triggers to use a function.
 const FUNCTION_FLAGS: c_int = ffi::SQLITE_UTF8 | ffi::SQLITE_INNOCUOUS;
 
-/// The writer's linear-time functions, as name, argument count and callback.
+/// The linear-time functions, as name, argument count and callback.
 ///
-/// Their results are byte-for-byte identical to those of SQLite's built-in versions, which readers still use. The
-/// built-in versions take quadratic time in the worst case. They spend all of that time in a single VM step, so the
-/// timeout cannot stop them.
-static LINEAR_TIME_FUNCTIONS: &[(&CStr, c_int, Callback)] = &[(c"instr", 2, instr), (c"replace", 3, replace)];
+/// Their results are byte-for-byte identical to those of SQLite's built-in versions, which take quadratic time in the
+/// worst case. They spend all of that time in a single VM step, so neither a timeout nor a cancellation can stop them.
+static LINEAR_TIME_FUNCTIONS: &[(&CStr, c_int, Callback)] = &[
+    (c"instr", 2, instr),
+    (c"replace", 3, replace),
+    (c"ltrim", 2, trim_start),
+    (c"rtrim", 2, trim_end),
+    (c"trim", 2, trim_both_ends),
+];
+
+/// The memory that SQLite's `trim()` needs on 64 bits for each character to remove. It fails if the total exceeds the
+/// length limit.
+const TRIM_BYTES_PER_CHARACTER: usize = 12;
+
+/// Installs the functions in [`LINEAR_TIME_FUNCTIONS`].
+pub(crate) fn install_linear_time_functions(connection: &Connection) -> Result<(), Error> {
+    for (name, arguments, callback) in LINEAR_TIME_FUNCTIONS {
+        register_pure_function(connection, name, *arguments, ptr::null(), *callback)?;
+    }
+    Ok(())
+}
 
 /// Installs the writer's versions of `random()`, `randomblob()`, `changes()` and `total_changes()`, which use the state
-/// in `context`, and the functions in [`LINEAR_TIME_FUNCTIONS`].
+/// in `context`.
 pub(crate) fn install_functions(connection: &Connection, context: &Arc<CallbackState>) -> Result<(), Error> {
     // These are not marked deterministic, so SQLite still rejects them in indexes and generated columns.
     register_function(connection, context, c"random", 0, FUNCTION_FLAGS, random)?;
     register_function(connection, context, c"randomblob", 1, FUNCTION_FLAGS, random_blob)?;
     register_function(connection, context, c"changes", 0, FUNCTION_FLAGS, changes)?;
-    register_function(connection, context, c"total_changes", 0, FUNCTION_FLAGS, total_changes)?;
-    LINEAR_TIME_FUNCTIONS
-        .iter()
-        .try_for_each(|(name, arguments, callback)| {
-            let flags = FUNCTION_FLAGS | ffi::SQLITE_DETERMINISTIC;
-            register_function(connection, context, name, *arguments, flags, *callback)
-        })
+    register_function(connection, context, c"total_changes", 0, FUNCTION_FLAGS, total_changes)
 }
 
 /// The functions without arguments that describe the build, and the flags with which they are originally registered.
@@ -290,18 +303,18 @@ static LOGARITHMS: &[(&CStr, UnaryMathFunction)] = &[
 /// numeric text are handled as in SQLite's `math1Func`, `math2Func` and `logFunc`.
 pub(crate) fn install_math_functions(connection: &Connection) -> Result<(), Error> {
     for (name, function) in UNARY_FUNCTIONS {
-        register_math_function(connection, name, 1, ptr::from_ref(function).cast(), call_unary)?;
+        register_pure_function(connection, name, 1, ptr::from_ref(function).cast(), call_unary)?;
     }
     for (name, function) in BINARY_FUNCTIONS {
-        register_math_function(connection, name, 2, ptr::from_ref(function).cast(), call_binary)?;
+        register_pure_function(connection, name, 2, ptr::from_ref(function).cast(), call_binary)?;
     }
     for (name, function) in LOGARITHMS {
-        register_math_function(connection, name, 1, ptr::from_ref(function).cast(), call_logarithm)?;
+        register_pure_function(connection, name, 1, ptr::from_ref(function).cast(), call_logarithm)?;
     }
-    register_math_function(connection, c"log", 2, ptr::null(), logarithm_to_base)
+    register_pure_function(connection, c"log", 2, ptr::null(), logarithm_to_base)
 }
 
-fn register_math_function(
+fn register_pure_function(
     connection: &Connection,
     name: &CStr,
     arguments: c_int,
@@ -327,7 +340,7 @@ fn register_math_function(
     if code == ffi::SQLITE_OK {
         return Ok(());
     }
-    Err(Error::sqlite("register a math function")(
+    Err(Error::sqlite("register a SQL function")(
         rusqlite::Error::SqliteFailure(ffi::Error::new(code), None),
     ))
 }
@@ -561,6 +574,59 @@ unsafe extern "C" fn replace(call: Call, _: c_int, values: *mut Value) {
     }
 }
 
+unsafe extern "C" fn trim_start(call: Call, _: c_int, values: *mut Value) {
+    // SAFETY: this callback is registered as a two-argument function.
+    unsafe { trim_with(call, values, |set, value| set.trim_start(value)) }
+}
+
+unsafe extern "C" fn trim_end(call: Call, _: c_int, values: *mut Value) {
+    // SAFETY: this callback is registered as a two-argument function.
+    unsafe { trim_with(call, values, |set, value| set.trim_end(value)) }
+}
+
+unsafe extern "C" fn trim_both_ends(call: Call, _: c_int, values: *mut Value) {
+    // SAFETY: this callback is registered as a two-argument function.
+    unsafe { trim_with(call, values, |set, value| set.trim_end(set.trim_start(value))) }
+}
+
+/// Sets the result to the first argument, after `remove` has removed the characters of the second argument from it.
+///
+/// # Safety
+///
+/// `call` and `values` must belong to the call of a two-argument SQL function that is currently executing.
+unsafe fn trim_with(call: Call, values: *mut Value, remove: for<'v> fn(&CharacterSet<'_>, &'v [u8]) -> &'v [u8]) {
+    // SAFETY: guaranteed by the caller. `memory` is aligned to 8 bytes and zeroed, which makes valid `Span`s, and is
+    // freed after their last use. SQLite copies the result.
+    unsafe {
+        let Some(value) = value_text(*values) else { return };
+        let Some(characters) = value_text(*values.add(1)) else {
+            return;
+        };
+        // Like SQLite, ignore the characters after a NUL.
+        let characters = &characters[..memchr::memchr(0, characters).unwrap_or(characters.len())];
+        if trim::split_characters(characters).count() > value_length_max(call) / TRIM_BYTES_PER_CHARACTER {
+            return ffi::sqlite3_result_error_toobig(call);
+        }
+        // Allocate through SQLite, so that the memory counts toward the statement's limit.
+        let count = trim::count_sequences(characters);
+        let memory = ffi::sqlite3_malloc64((size_of::<Span>() * count.max(1)) as u64).cast::<Span>();
+        if memory.is_null() {
+            return ffi::sqlite3_result_error_nomem(call);
+        }
+        memory.write_bytes(0, count);
+        let set = CharacterSet::new(characters, slice::from_raw_parts_mut(memory, count));
+        let trimmed = remove(&set, value);
+        ffi::sqlite3_free(memory.cast());
+        ffi::sqlite3_result_text64(
+            call,
+            trimmed.as_ptr().cast(),
+            trimmed.len() as u64,
+            ffi::SQLITE_TRANSIENT(),
+            ffi::SQLITE_UTF8 as u8,
+        );
+    }
+}
+
 /// Returns the 1-based byte position of the first occurrence of `pattern` in `value`, or 0 if there is none.
 ///
 /// `pattern` must not be empty. The same applies to [`char_position`], [`replaced_length`] and [`replace_bytes`].
@@ -607,9 +673,4 @@ fn replace_bytes(value: &[u8], pattern: &[u8], replacement: &[u8], out: &mut [u8
         from = at + pattern.len();
     }
     put(&value[from..]);
-}
-
-/// Returns whether `byte` is a UTF-8 continuation byte.
-fn is_continuation_byte(byte: u8) -> bool {
-    byte & 0xc0 == 0x80
 }

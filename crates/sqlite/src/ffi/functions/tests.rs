@@ -1,14 +1,11 @@
-//! Differential tests: the writer's functions must return the same values, types and errors as SQLite's built-in
+//! Differential tests: Quorlite's functions must return the same values, types and errors as SQLite's built-in
 //! functions.
-
-use std::sync::Arc;
 
 use proptest::prelude::*;
 use rusqlite::limits::Limit;
 use rusqlite::types::Value;
 use rusqlite::{Connection, params_from_iter};
 
-use crate::callback_state::CallbackState;
 use crate::ffi::functions;
 
 /// The connections' length limit for values, in bytes. It is small enough that results often approach it.
@@ -19,7 +16,7 @@ fn open_overridden_and_plain_connections() -> (Connection, Connection) {
     let open = || Connection::open_in_memory().unwrap();
     let overridden = open();
     let built_in = open();
-    functions::install_functions(&overridden, &Arc::new(CallbackState::new())).unwrap();
+    functions::install_linear_time_functions(&overridden).unwrap();
     (overridden, built_in)
 }
 
@@ -103,6 +100,35 @@ proptest! {
     #[test]
     fn replace_matches_sqlite(value in any_argument(), pattern in any_argument(), replacement in any_argument()) {
         assert_matches_sqlite("replace", &[value, pattern, replacement]);
+    }
+
+    #[test]
+    fn trim_matches_sqlite(
+        name in prop::sample::select(vec!["trim", "ltrim", "rtrim"]),
+        value in any_argument(),
+        characters in any_argument(),
+    ) {
+        assert_matches_sqlite(name, &[value, characters]);
+    }
+}
+
+/// The order of the characters matters if one of them is the beginning or the end of another.
+#[test]
+fn trim_matches_sqlite_for_overlapping_characters() {
+    let (overridden, built_in) = open_overridden_and_plain_connections();
+    let sql = "WITH RECURSIVE byte(b) AS (VALUES('a'), (x'c3'), (x'80'), (x'a9')),
+                   text(t, n) AS (SELECT '', 0 UNION ALL SELECT t || b, n + 1 FROM text, byte WHERE n < 4)
+               SELECT hex(v.t) || ' ' || hex(c.t),
+                   hex(trim(v.t, c.t)) || ' ' || hex(ltrim(v.t, c.t)) || ' ' || hex(rtrim(v.t, c.t))
+               FROM text v, text c";
+    let [actual, expected] = [overridden, built_in].map(|connection| {
+        let mut statement = connection.prepare(sql).unwrap();
+        let rows = statement.query_map([], |row| Ok((row.get(0)?, row.get(1)?))).unwrap();
+        rows.collect::<Result<Vec<(String, String)>, _>>().unwrap()
+    });
+    assert_eq!(actual.len(), 341 * 341);
+    for (actual, expected) in actual.iter().zip(&expected) {
+        assert_eq!(actual, expected);
     }
 }
 
