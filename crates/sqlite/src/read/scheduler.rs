@@ -17,7 +17,7 @@
 //! * New queries have priority over resumed queries, except at every fourth start. A short query therefore never waits
 //!   for a long one to finish, and a stream of short queries cannot starve a long one.
 //! * A query cannot yield in the middle of a SQLite step, which may take a long time. If no query has started for
-//!   `STALL_TIMEOUT`, the scheduler starts one beyond the limit.
+//!   `STALL_TIMEOUT`, the running queries lose their slots, so that a few slow `LIKE`s do not delay every later query.
 //!
 //! Source: multilevel feedback queues (Corbató, Merwin-Daggett, Daley: "An experimental time-sharing system", 1962).
 
@@ -25,8 +25,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::io;
 use std::marker::PhantomData;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
@@ -47,7 +46,7 @@ mod tests {
 const TIME_SLICE_DURATION: Duration = Duration::from_millis(10);
 
 /// If no query has started for this long, the running queries are assumed to be stuck in long SQLite steps, and the
-/// scheduler starts one more query.
+/// scheduler gives their slots to other queries.
 const STALL_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Maximum number of new queries that start in a row while a resumed query is waiting.
@@ -64,8 +63,15 @@ pub(crate) struct QueryScheduler {
 /// it frees that slot.
 pub(crate) struct QueryPermit(PhantomData<*const ()>);
 
+/// One of the scheduler's slots. It is no longer counted once [`SchedulerState::stall_count`] has changed.
+#[derive(Clone, Copy)]
+struct Slot {
+    stall_count: u64,
+}
+
 struct SchedulerState {
     running: usize,
+    stall_count: u64,
     new: VecDeque<Arc<WaitingThread>>,
     resumed: VecDeque<Arc<WaitingThread>>,
     /// Number of queries started from the `new` queue since a query was last started from the `resumed` queue.
@@ -77,7 +83,7 @@ struct SchedulerState {
 struct WaitingThread {
     thread: Thread,
     /// Set when the thread may run. At that point, the thread is already counted in `running`.
-    is_started: AtomicBool,
+    slot: OnceLock<Slot>,
 }
 
 #[derive(Clone, Copy)]
@@ -91,6 +97,7 @@ enum Queue {
 /// The time slice of the running query.
 struct TimeSlice {
     scheduler: Arc<QueryScheduler>,
+    slot: Slot,
     expires_at: Instant,
 }
 
@@ -108,6 +115,7 @@ impl QueryScheduler {
             clock,
             state: Mutex::new(SchedulerState {
                 running: 0,
+                stall_count: 0,
                 new: VecDeque::new(),
                 resumed: VecDeque::new(),
                 consecutive_new_starts: 0,
@@ -119,72 +127,74 @@ impl QueryScheduler {
     /// Blocks until the scheduler allows the current thread to run a new query, and then starts the query's first time
     /// slice.
     pub(crate) fn acquire(self: &Arc<Self>) -> QueryPermit {
-        self.wait_for_slot(Queue::New);
-        replace_slice(Some(self.new_slice()));
+        let slot = self.wait_for_slot(Queue::New);
+        replace_slice(Some(self.new_slice(slot)));
         QueryPermit(PhantomData)
     }
 
-    fn new_slice(self: &Arc<Self>) -> TimeSlice {
+    fn new_slice(self: &Arc<Self>, slot: Slot) -> TimeSlice {
         TimeSlice {
             scheduler: Arc::clone(self),
+            slot,
             expires_at: (self.clock)() + TIME_SLICE_DURATION,
         }
     }
 
-    fn wait_for_slot(&self, queue: Queue) {
+    fn wait_for_slot(&self, queue: Queue) -> Slot {
         let mut state = self.state.lock();
         if state.running < self.running_max && !state.has_waiting() {
-            state.running += 1;
-            state.last_start = (self.clock)();
-            return;
+            return state.take_slot((self.clock)());
         }
         let waiting = state.enqueue(queue);
         drop(state);
-        self.park_until_started(&waiting);
+        self.park_until_started(&waiting)
     }
 
-    fn release_slot(&self) {
+    fn release_slot(&self, slot: Slot) {
         let mut state = self.state.lock();
-        state.running -= 1;
-        self.start_if_slot_free(&mut state);
+        state.return_slot(slot);
+        self.fill_free_slots(&mut state);
     }
 
-    /// Yields to a waiting query and blocks until rescheduled. Returns `false` immediately if no query is waiting.
-    fn yield_slot(&self) -> bool {
+    /// Yields `slot` to a waiting query, and blocks until it has a new slot. Returns `None` immediately if no query is
+    /// waiting.
+    fn yield_slot(&self, slot: Slot) -> Option<Slot> {
         let mut state = self.state.lock();
         if !state.has_waiting() {
-            return false;
+            return None;
         }
         let waiting = state.enqueue(Queue::Resumed);
-        state.running -= 1;
-        self.start_if_slot_free(&mut state);
+        state.return_slot(slot);
+        self.fill_free_slots(&mut state);
         drop(state);
-        self.park_until_started(&waiting);
-        true
+        Some(self.park_until_started(&waiting))
     }
 
-    fn start_if_slot_free(&self, state: &mut SchedulerState) {
-        if state.running < self.running_max {
+    fn fill_free_slots(&self, state: &mut SchedulerState) {
+        while state.running < self.running_max && state.has_waiting() {
             state.start_next((self.clock)());
         }
     }
 
-    fn park_until_started(&self, waiting: &WaitingThread) {
-        while !waiting.is_started.load(Ordering::Acquire) {
+    fn park_until_started(&self, waiting: &WaitingThread) -> Slot {
+        loop {
+            if let Some(slot) = waiting.slot.get() {
+                return *slot;
+            }
             thread::park_timeout(STALL_TIMEOUT);
             self.start_if_stalled(waiting);
         }
     }
 
-    /// Starts the next waiting query if the scheduler has stalled, even if that exceeds `running_max`. The scheduler
-    /// has stalled if `waiting` is still waiting and no query has started for [`STALL_TIMEOUT`].
+    /// Gives all slots to waiting queries if the scheduler has stalled. It has stalled if `waiting` is still waiting and
+    /// no query has started for [`STALL_TIMEOUT`].
     fn start_if_stalled(&self, waiting: &WaitingThread) {
         let mut state = self.state.lock();
         let now = (self.clock)();
-        if !waiting.is_started.load(Ordering::Acquire)
-            && now.saturating_duration_since(state.last_start) >= STALL_TIMEOUT
-        {
-            state.start_next(now);
+        if waiting.slot.get().is_none() && now.saturating_duration_since(state.last_start) >= STALL_TIMEOUT {
+            state.stall_count += 1;
+            state.running = 0;
+            self.fill_free_slots(&mut state);
         }
     }
 }
@@ -194,11 +204,25 @@ impl SchedulerState {
         !self.new.is_empty() || !self.resumed.is_empty()
     }
 
+    fn take_slot(&mut self, now: Instant) -> Slot {
+        self.running += 1;
+        self.last_start = now;
+        Slot {
+            stall_count: self.stall_count,
+        }
+    }
+
+    fn return_slot(&mut self, slot: Slot) {
+        if slot.stall_count == self.stall_count {
+            self.running -= 1;
+        }
+    }
+
     /// Appends the current thread to `queue`.
     fn enqueue(&mut self, queue: Queue) -> Arc<WaitingThread> {
         let waiting = Arc::new(WaitingThread {
             thread: thread::current(),
-            is_started: AtomicBool::new(false),
+            slot: OnceLock::new(),
         });
         match queue {
             Queue::New => self.new.push_back(Arc::clone(&waiting)),
@@ -218,9 +242,7 @@ impl SchedulerState {
         };
         let Some(next) = next else { return };
         self.consecutive_new_starts = if is_new { self.consecutive_new_starts + 1 } else { 0 };
-        self.running += 1;
-        self.last_start = now;
-        next.is_started.store(true, Ordering::Release);
+        next.slot.get_or_init(|| self.take_slot(now));
         next.thread.unpark();
     }
 }
@@ -229,7 +251,7 @@ impl Drop for QueryPermit {
     fn drop(&mut self) {
         // The thread has no slice if it panicked inside `wait_without_slot`, which had already freed the slot.
         if let Some(slice) = replace_slice(None) {
-            slice.scheduler.release_slot();
+            slice.scheduler.release_slot(slice.slot);
         }
     }
 }
@@ -246,12 +268,12 @@ pub(crate) fn yield_if_expired() -> bool {
         slice
             .as_ref()
             .filter(|slice| (slice.scheduler.clock)() >= slice.expires_at)
-            .map(|slice| Arc::clone(&slice.scheduler))
+            .map(|slice| (Arc::clone(&slice.scheduler), slice.slot))
     });
-    let Some(scheduler) = expired else { return false };
-    let has_waited = scheduler.yield_slot();
-    replace_slice(Some(scheduler.new_slice()));
-    has_waited
+    let Some((scheduler, slot)) = expired else { return false };
+    let new_slot = scheduler.yield_slot(slot);
+    replace_slice(Some(scheduler.new_slice(new_slot.unwrap_or(slot))));
+    new_slot.is_some()
 }
 
 /// Calls the blocking function `wait`, and lets another query run in place of this thread's query in the meantime.
@@ -262,10 +284,10 @@ pub fn wait_without_slot<R>(wait: impl FnOnce() -> R) -> R {
     let Some(slice) = replace_slice(None) else {
         return wait();
     };
-    slice.scheduler.release_slot();
+    slice.scheduler.release_slot(slice.slot);
     let result = wait();
-    slice.scheduler.wait_for_slot(Queue::Resumed);
-    replace_slice(Some(slice.scheduler.new_slice()));
+    let slot = slice.scheduler.wait_for_slot(Queue::Resumed);
+    replace_slice(Some(slice.scheduler.new_slice(slot)));
     result
 }
 

@@ -114,9 +114,9 @@ fn new_queries_run_first_but_resumed_queries_get_every_fourth_slot() {
             let scheduler = &scheduler;
             let order = &order;
             scope.spawn(move || {
-                scheduler.wait_for_slot(queue);
+                let slot = scheduler.wait_for_slot(queue);
                 order.lock().push(name);
-                scheduler.release_slot();
+                scheduler.release_slot(slot);
             });
         };
         spawn_waiting("long", Queue::Resumed);
@@ -165,7 +165,11 @@ fn query_that_never_yields_does_not_block_others() {
     let permit = scheduler.acquire();
     let other = Arc::clone(&scheduler);
     thread::spawn(move || drop(other.acquire())).join().unwrap();
-    assert_eq!(scheduler.state.lock().running, 1);
+    assert_eq!(
+        scheduler.state.lock().running,
+        0,
+        "later queries should not have to wait"
+    );
     drop(permit);
     assert_eq!(scheduler.state.lock().running, 0);
 }
