@@ -78,6 +78,8 @@ SANITIZERS = {
         "use_after_free",
         r"SUMMARY: AddressSanitizer: heap-use-after-free .* in hexFunc",
         rebuilds_std=False,
+        # These tests fill most of a stack, and AddressSanitizer enlarges every stack frame.
+        skipped_tests=("complexity::tests::substitution::",),
     ),
     # Most tests of `store` end without shutting down their nodes, so the nodes' finished threads are never joined.
     "thread": Sanitizer(
@@ -92,7 +94,8 @@ SANITIZERS = {
             # These tests look for memory errors in SQL functions and vector searches, on a single thread.
             "extensions::tests::arguments::",
             "extensions::tests::vector_",
-            # The runtime of ThreadSanitizer crashes on the thousands of nested calls in this test.
+            # The runtime of ThreadSanitizer crashes on the thousands of nested calls in these tests.
+            "complexity::tests::substitution::",
             "complexity::tests::deepest_statements_fit_in_half_the_stack",
         ),
     ),

@@ -86,10 +86,12 @@ impl ParenthesisGroup {
 
     fn stack_bytes(mut self) -> u64 {
         self.end_part();
-        GROUP_STACK_BYTES
+        let bytes = GROUP_STACK_BYTES
             + self.deepest_part_bytes
             + self.cte_bytes
-            + self.selects.min(COMPOUND_SELECT_TERMS_MAX) * SELECT_STACK_BYTES
+            + self.selects.min(COMPOUND_SELECT_TERMS_MAX) * SELECT_STACK_BYTES;
+        // The estimate doubles with each nested CTE, and must not overflow.
+        bytes.min(u32::MAX.into())
     }
 }
 

@@ -159,4 +159,5 @@ fn only_too_deep_or_too_long_statements_are_rejected() {
     assert_eq!(check_statement_size(&format!("SELECT 1{columns} FROM t")), Ok(()));
     assert!(check_statement_size(&format!("SELECT a IN (1{}) FROM t", ",a".repeat(1_000_000))).is_err());
     assert!(check_statement_size(&build_cte_chain(900)).is_err());
+    assert!(check_statement_size(&nest_sql("WITH c AS (", "SELECT 1", ") SELECT * FROM c", 900)).is_err());
 }

@@ -49,7 +49,7 @@ fn query(connection: &Connection, sql: &str) -> Result<i64, String> {
 }
 
 fn assert_too_deep(connection: &Connection, sql: &str) {
-    let error = query(connection, sql).unwrap_err();
+    let error = connection.execute_batch(sql).unwrap_err().to_string();
     assert!(error.starts_with(TOO_DEEP_MESSAGE), "{error:.200}");
 }
 
@@ -118,6 +118,17 @@ fn deeply_nested_query_runs_at_the_end_of_a_trigger_chain() {
 }
 
 #[test]
+fn deeply_nested_scalar_subqueries_return_their_result() {
+    run_on_small_stack(|| {
+        let connection = open_database();
+        let level = format!("SELECT {}a{} AS a FROM @", "(SELECT ".repeat(38), ")".repeat(38));
+        let source = nest_subqueries(&connection, &level, 160);
+        let value = connection.query_row(&format!("SELECT a FROM {source}"), [], |row| row.get(0));
+        assert_eq!(value, Ok(1));
+    });
+}
+
+#[test]
 fn query_below_the_limit_is_still_flattened() {
     run_on_small_stack(|| {
         let connection = open_database();
@@ -138,10 +149,10 @@ fn long_chain_of_generated_columns_is_rejected() {
         for operator in test_size::sample(3, OPERATORS) {
             let connection = open_database();
             let terms = operator.repeat(900);
-            let define = |number: usize| format!(", g{} AS (g{number}{terms})", number + 1);
+            let define = |number: usize| format!("ALTER TABLE chain ADD g{} AS (g{number}{terms});", number + 1);
             let columns: String = (0..60).map(define).collect();
             let schema = format!(
-                "CREATE TABLE chain(g0{columns}); INSERT INTO chain VALUES(1);
+                "CREATE TABLE chain(g0); INSERT INTO chain VALUES(1); {columns}
                  CREATE VIEW last AS SELECT g60 FROM chain;
                  CREATE TRIGGER copied AFTER INSERT ON copy BEGIN DELETE FROM chain WHERE g60; END"
             );

@@ -70,6 +70,7 @@ fn functions_accept_or_reject_every_type_of_argument() {
     let state = Arc::new(CallbackState::new());
     functions::install_functions(&connection, &state).unwrap();
     functions::install_build_functions(&connection, &state).unwrap();
+    functions::install_linear_time_functions(&connection).unwrap();
     functions::install_math_functions(&connection).unwrap();
 
     let mut statement = connection.prepare(SELECT_ADDED_FUNCTIONS).unwrap();
