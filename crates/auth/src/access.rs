@@ -17,7 +17,7 @@
 //! Repeating a rejected password is not a new guess, so it delays no other request. After a password rotation, a worker
 //! with the old password therefore does not lock out the workers with the new one.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -51,6 +51,12 @@ const LOGIN_LOCK_TIMEOUT: Duration = Duration::from_secs(1);
 /// Minimum interval between reads of the users file. There is no background timer: the file is reread only when the
 /// users are looked up, e.g. to authorize a request.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Number of replaced versions of the users file that are kept for [`AccessControl::authorize_queued`].
+const REPLACED_VERSIONS_MAX: usize = 4;
+
+/// How much later than this node another node may notice a change of the users file, including the network delay.
+const RELOAD_SKEW_MAX: Duration = Duration::from_secs(2);
 
 /// Maximum number of concurrent Argon2id computations. Each uses a CPU core and 19 MiB.
 const CONCURRENT_HASHES_MAX: usize = 1;
@@ -86,6 +92,7 @@ impl AccessControl {
                 path: path.to_owned(),
                 node_user: node_user.to_owned(),
                 loaded: RwLock::new(loaded),
+                replaced: Mutex::default(),
                 opened_at: Instant::now(),
                 last_read_ms: AtomicU64::new(0),
                 key,
@@ -174,48 +181,81 @@ impl AccessControl {
         let Some(file) = &self.file else {
             return Authorization::Decided(Ok(CallerIdentity::trusted(credentials)));
         };
-        let users = file.current_users();
-        let credentials =
-            credentials.filter(|presented| !(presented.username.is_empty() && presented.token.is_empty()));
-        let caller = PendingCaller {
-            public_permissions: users.public_permissions(),
-            permission,
+        file.authorize(
+            file.current_users(),
             credentials,
+            permission,
+            from,
+            self.audit_log.as_ref(),
+        )
+    }
+
+    /// Returns whether a decision that was made at `decided_at` must be repeated with [`Self::reauthorize`]. This check
+    /// is much cheaper than a decision.
+    pub fn is_outdated(&self, decided_at: std::time::Instant) -> bool {
+        self.file.as_ref().is_some_and(|file| {
+            decided_at.elapsed() >= RELOAD_INTERVAL || file.with_loaded(|loaded| loaded.loaded_at > decided_at)
+        })
+    }
+
+    /// Checks that the credentials or the ticket of an authorized caller still grant `permission`, and returns the
+    /// caller's current identity.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`Self::authorize`] or [`Self::authorize_ticket`], without a delay.
+    pub async fn reauthorize(
+        &self,
+        identity: &CallerIdentity,
+        permission: Permission,
+    ) -> Result<CallerIdentity, AccessDenied> {
+        let Some(file) = &self.file else {
+            return Ok(identity.clone());
         };
-        // If anonymous callers have the required permission, the credentials do not need to be checked. `query` is the
-        // exception: a request with that permission can open a libSQL stream or a transaction, whose later statements
-        // may need the user's other permissions, e.g. `execute`.
-        let is_public = caller.public_permissions.allows(permission);
-        let credentials = match &caller.credentials {
-            Some(credentials) if !is_public || permission == Permission::Query => credentials,
-            _ => return Authorization::Decided(caller.authorize(Grant::default())),
+        if let Some(ticket) = identity.details.as_ref().and_then(|details| details.ticket.as_ref()) {
+            return self.authorize_ticket(ticket, SystemTime::now());
+        }
+        // Credentials that were never needed have not passed the login throttle, so check them only as a last resort.
+        let is_needed = identity.name().is_some() || !self.allows_anonymous(permission);
+        let credentials = identity.credentials().filter(|_| is_needed).cloned();
+        // A denial is not a failed login, so it is not audited.
+        file.authorize(file.current_users(), credentials, permission, None, None)
+            .await
+    }
+
+    /// Authorizes a queued write that another node has acknowledged `age` ago. The write must complete even if its
+    /// credentials have been revoked since then, so the versions of the users file from that time count too.
+    ///
+    /// # Errors
+    ///
+    /// Fails if none of those versions grants `permission`.
+    pub async fn authorize_queued(
+        &self,
+        credentials: Option<Credentials>,
+        permission: Permission,
+        age: Duration,
+    ) -> Result<CallerIdentity, AccessDenied> {
+        let current = self.authorize(credentials.clone(), permission, None).await;
+        let (Err(_), Some(file)) = (&current, &self.file) else {
+            return current;
         };
-        let found = match from {
-            Some(from) => users.look_up_throttled(credentials, client_network(from.ip())),
-            None => users.look_up(credentials),
-        };
-        match found {
-            CredentialLookup::Valid(grant) => Authorization::Decided(caller.authorize(grant)),
-            CredentialLookup::Invalid if is_public => Authorization::Decided(caller.authorize_anonymously()),
-            CredentialLookup::Invalid | CredentialLookup::Unverified => {
-                let file = Arc::clone(file);
-                let audit_log = self.audit_log.clone();
-                Authorization::Pending(Box::pin(async move {
-                    let credentials = caller.credentials.clone().unwrap_or_default();
-                    // Log the name only if the user exists, because an unknown name may be a password that was typed in
-                    // the wrong field.
-                    let name = Some(credentials.username.clone()).filter(|name| users.contains(name));
-                    let grant = file.authenticate(users, credentials, from.map(|from| from.ip())).await;
-                    if let (Err(AccessDenied::Unauthorized), Some(audit_log)) = (&grant, audit_log) {
-                        audit_log.log_failed_login(name.as_deref(), from);
-                    }
-                    match grant {
-                        Err(_) if is_public => caller.authorize_anonymously(),
-                        grant => caller.authorize(grant?),
-                    }
-                }))
+        for users in file.list_replaced_within(age.saturating_add(RELOAD_SKEW_MAX)) {
+            let earlier = file.authorize(users, credentials.clone(), permission, None, None);
+            if let Ok(identity) = earlier.await {
+                return Ok(identity);
             }
         }
+        current
+    }
+
+    /// Returns the [`CallerIdentity::restricted_user`] of `credentials`, if they can be verified without a delay.
+    pub fn find_restricted_user(&self, credentials: &Credentials) -> Option<Arc<str>> {
+        let users = self.file.as_ref()?.current_users();
+        let CredentialLookup::Valid(grant) = users.look_up(credentials) else {
+            return None;
+        };
+        let is_restricted = grant.tables.is_some() && !users.public_permissions().allows(Permission::Query);
+        grant.name.filter(|_| is_restricted)
     }
 
     /// Returns a ticket that lets `identity`, an authorized caller, access `scope` (e.g. one live query) until
@@ -256,8 +296,9 @@ impl AccessControl {
             let grant = grant.ok_or(AccessDenied::InvalidTicket)?;
             grant.permissions.require(Permission::Query)?;
             identity.details = Some(Arc::new(IdentityDetails {
-                credentials: None,
+                ticket: Some(Box::new(ticket.clone())),
                 grant,
+                ..IdentityDetails::default()
             }));
         }
         Ok(identity)
@@ -320,7 +361,10 @@ pub struct CallerIdentity {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct IdentityDetails {
     credentials: Option<Credentials>,
+    ticket: Option<Box<Ticket>>,
     grant: Grant,
+    /// See [`CallerIdentity::with_all_tables`].
+    reads_all_tables: bool,
 }
 
 impl CallerIdentity {
@@ -335,7 +379,7 @@ impl CallerIdentity {
         let details = credentials.map(|credentials| {
             Arc::new(IdentityDetails {
                 credentials: Some(credentials),
-                grant: Grant::default(),
+                ..IdentityDetails::default()
             })
         });
         Self {
@@ -361,7 +405,33 @@ impl CallerIdentity {
 
     /// Returns the tables that the caller may query, or `None` for all tables.
     pub fn tables(&self) -> Option<&Arc<[String]>> {
-        self.details.as_ref()?.grant.tables.as_ref()
+        let details = self.details.as_ref()?;
+        details.grant.tables.as_ref().filter(|_| !details.reads_all_tables)
+    }
+
+    /// Returns whether the caller may query each of `tables`, where `None` means all tables.
+    pub fn can_read_all(&self, tables: Option<&[String]>) -> bool {
+        let Some(allowed) = self.tables() else { return true };
+        let is_allowed = |table: &String| allowed.iter().any(|name| name.eq_ignore_ascii_case(table));
+        tables.is_some_and(|tables| *tables == **allowed || tables.iter().all(is_allowed))
+    }
+
+    /// Returns the username if the user is restricted to specific tables. Such a user may use only a part of a node's
+    /// resources.
+    pub fn restricted_user(&self) -> Option<&str> {
+        let grant = &self.details.as_ref()?.grant;
+        grant.tables.as_ref().and(grant.name.as_deref())
+    }
+
+    /// Returns an identity that may query all tables, but still uses the resources of [`Self::restricted_user`]. It is
+    /// for a query that the node runs for the caller, and whose result the caller never receives.
+    #[must_use]
+    pub fn with_all_tables(&self) -> Self {
+        let mut identity = self.clone();
+        if let Some(details) = &mut identity.details {
+            Arc::make_mut(details).reads_all_tables = true;
+        }
+        identity
     }
 
     /// Returns the credentials of this identity, if it has any.
@@ -401,6 +471,7 @@ impl PendingCaller {
             Arc::new(IdentityDetails {
                 credentials: Some(credentials),
                 grant,
+                ..IdentityDetails::default()
             })
         });
         Ok(CallerIdentity { permissions, details })
@@ -433,6 +504,8 @@ struct UsersFile {
     /// The user that this node authenticates as (`-join-as`); may be empty.
     node_user: String,
     loaded: RwLock<LoadedUsers>,
+    /// The previous versions, newest first.
+    replaced: Mutex<VecDeque<ReplacedUsers>>,
     opened_at: Instant,
     /// When the file was last read, in milliseconds since `opened_at`.
     last_read_ms: AtomicU64,
@@ -447,9 +520,15 @@ struct UsersFile {
 /// password.
 type LoginLock = Arc<tokio::sync::Mutex<()>>;
 
+struct ReplacedUsers {
+    users: Arc<Users>,
+    replaced_at: Instant,
+}
+
 /// The last valid version of the users file, and whether the version that is now on disk could be loaded.
 struct LoadedUsers {
     users: Arc<Users>,
+    loaded_at: std::time::Instant,
     node_credentials: Option<Credentials>,
     /// The hash of the file's content at the last read, or of the error message if that read failed. The file is parsed
     /// again only when this hash changes.
@@ -459,6 +538,58 @@ struct LoadedUsers {
 }
 
 impl UsersFile {
+    /// Implements [`AccessControl::authorize`] with the given version of the users.
+    fn authorize(
+        self: &Arc<Self>,
+        users: Arc<Users>,
+        credentials: Option<Credentials>,
+        permission: Permission,
+        from: Option<SocketAddr>,
+        audit_log: Option<&Arc<AuditLog>>,
+    ) -> Authorization {
+        let credentials =
+            credentials.filter(|presented| !(presented.username.is_empty() && presented.token.is_empty()));
+        let caller = PendingCaller {
+            public_permissions: users.public_permissions(),
+            permission,
+            credentials,
+        };
+        // If anonymous callers have the required permission, the credentials do not need to be checked. `query` is the
+        // exception: a request with that permission can open a libSQL stream or a transaction, whose later statements
+        // may need the user's other permissions, e.g. `execute`.
+        let is_public = caller.public_permissions.allows(permission);
+        let credentials = match &caller.credentials {
+            Some(credentials) if !is_public || permission == Permission::Query => credentials,
+            _ => return Authorization::Decided(caller.authorize(Grant::default())),
+        };
+        let found = match from {
+            Some(from) => users.look_up_throttled(credentials, client_network(from.ip())),
+            None => users.look_up(credentials),
+        };
+        match found {
+            CredentialLookup::Valid(grant) => Authorization::Decided(caller.authorize(grant)),
+            CredentialLookup::Invalid if is_public => Authorization::Decided(caller.authorize_anonymously()),
+            CredentialLookup::Invalid | CredentialLookup::Unverified => {
+                let file = Arc::clone(self);
+                let audit_log = audit_log.cloned();
+                Authorization::Pending(Box::pin(async move {
+                    let credentials = caller.credentials.clone().unwrap_or_default();
+                    // Log the name only if the user exists, because an unknown name may be a password that was typed in
+                    // the wrong field.
+                    let name = Some(credentials.username.clone()).filter(|name| users.contains(name));
+                    let grant = file.authenticate(users, credentials, from.map(|from| from.ip())).await;
+                    if let (Err(AccessDenied::Unauthorized), Some(audit_log)) = (&grant, audit_log) {
+                        audit_log.log_failed_login(name.as_deref(), from);
+                    }
+                    match grant {
+                        Err(_) if is_public => caller.authorize_anonymously(),
+                        grant => caller.authorize(grant?),
+                    }
+                }))
+            }
+        }
+    }
+
     /// Checks credentials that [`Users::look_up`] did not accept: an invalid token, or a password that is not cached.
     async fn authenticate(
         self: Arc<Self>,
@@ -471,7 +602,10 @@ impl UsersFile {
         if !credentials.token.is_empty() || users.was_rejected(&credentials, client) {
             // The credentials are already known to be invalid. The login lock exists to limit guessing, but tokens are
             // too long to guess, and a repeated password is not a guess. Delay the rejection without taking the lock.
-            tokio::time::sleep(delay).await;
+            // Even an empty sleep takes a millisecond, and each statement of a revoked request gets here.
+            if !delay.is_zero() {
+                tokio::time::sleep(delay).await;
+            }
             return Err(AccessDenied::Unauthorized);
         }
         let lock = self.login_lock(client).lock_owned();
@@ -533,6 +667,12 @@ impl UsersFile {
         Arc::clone(login_locks.entry(client).or_default())
     }
 
+    fn list_replaced_within(&self, age: Duration) -> Vec<Arc<Users>> {
+        let replaced = self.replaced.lock();
+        let recent = replaced.iter().filter(|version| version.replaced_at.elapsed() <= age);
+        recent.map(|version| Arc::clone(&version.users)).collect()
+    }
+
     fn with_loaded<T>(&self, f: impl FnOnce(&LoadedUsers) -> T) -> T {
         f(&self.loaded.read())
     }
@@ -567,7 +707,12 @@ impl UsersFile {
                 if let Some(users) = Arc::get_mut(&mut read.users) {
                     users.inherit_cached_logins(&loaded.users);
                 }
-                *loaded = read;
+                let mut replaced = self.replaced.lock();
+                replaced.truncate(REPLACED_VERSIONS_MAX - 1);
+                replaced.push_front(ReplacedUsers {
+                    users: std::mem::replace(&mut *loaded, read).users,
+                    replaced_at: Instant::now(),
+                });
             }
             Err(error) => {
                 error!(%error, "could not reload users file; keeping the previous users");
@@ -607,6 +752,7 @@ impl LoadedUsers {
         };
         Ok(Self {
             users: Arc::new(users),
+            loaded_at: std::time::Instant::now(),
             node_credentials: node,
             digest: hash_content_or_error(&Ok(text)),
             error: None,

@@ -11,6 +11,7 @@
 //! The key is derived from the cluster secret. Permissions are looked up in the users file whenever the ticket is
 //! checked, and changing the password or removing the token revokes the ticket.
 
+use std::fmt;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use ring::hmac::{self, Key};
@@ -18,14 +19,20 @@ use ring::hmac::{self, Key};
 use crate::credentials::Credentials;
 use crate::users::{Grant, Users};
 
-/// A ticket as presented by a client. It has no `Debug` implementation, because it is a secret.
-#[derive(Clone)]
+/// A ticket as presented by a client. Its `Debug` output omits the text, which is a secret.
+#[derive(Clone, PartialEq, Eq)]
 pub struct Ticket {
     /// The text that [`crate::AccessControl::issue_ticket`] returned.
     pub text: String,
     /// The resource that the client is requesting, e.g. one live query. It must match the scope for which the ticket
     /// was issued.
     pub scope: String,
+}
+
+impl fmt::Debug for Ticket {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a ticket")
+    }
 }
 
 /// Returns a ticket for the user of `credentials`, which must have been verified, or `None` if there is no such user.

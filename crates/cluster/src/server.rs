@@ -18,7 +18,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use memory::Share;
+use memory::{Exhausted, Reservation, Share};
 use metrics::{Counter, Registry};
 use net::{BoxFuture, Channel, Duplex};
 use parking_lot::Mutex;
@@ -307,13 +307,22 @@ impl PeerServer {
         }
     }
 
+    /// Reserves the memory for a forwarded request, within the quota of its user.
+    fn reserve_request_memory(&self, forwarded: &ForwardedRequest) -> Result<Reservation, Exhausted> {
+        let counted_bytes = forwarded.size().saturating_sub(UNCOUNTED_REQUEST_BYTES);
+        let credentials = forwarded.credentials.as_ref().filter(|_| counted_bytes > 0);
+        let user = credentials.and_then(|credentials| self.service.access().find_restricted_user(credentials));
+        let quota = self.service.ingress().find_request_quota(user.as_deref());
+        let mut memory = Reservation::with_quota(Share::Requests, quota);
+        memory.try_resize(counted_bytes).map(|()| memory)
+    }
+
     /// Executes an operation on behalf of another node's client.
     async fn handle_forwarded(&self, connection: &Connection, id: u64, forwarded: ForwardedRequest) {
         if let Some(operation) = &forwarded.operation {
             self.metrics.count_operation(operation);
         }
-        let counted_bytes = forwarded.size().saturating_sub(UNCOUNTED_REQUEST_BYTES);
-        let _memory = match Share::Requests.reserve(counted_bytes) {
+        let _memory = match self.reserve_request_memory(&forwarded) {
             Ok(memory) => memory,
             Err(denial) => {
                 let kind = if denial.is_too_large {

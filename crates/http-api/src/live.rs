@@ -24,9 +24,9 @@ use prost::Message;
 use protocol::changes::Change;
 use protocol::request::Statement;
 use protocol::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
-use service::changes::enable_change_capture;
+use service::changes::require_change_capture;
 use service::changes::{ChangeItem, ChangeReader, EventId, WithoutValues};
-use service::read::{CHUNK_BYTES, WAL_LIMIT_MESSAGE, run_cpu_bound};
+use service::read::{CHUNK_BYTES, Reads, WAL_LIMIT_MESSAGE, run_cpu_bound};
 use service::{
     Caller, CallerIdentity, EncodeError, Error, FailureKind, ReadConsistency, ReadLevel, ResponseBody, ResultEncoder,
     Service, SqlRequest,
@@ -47,9 +47,6 @@ const RUN_INTERVAL_MIN: Duration = Duration::from_millis(20);
 /// an average of at most 10,000 messages per second. With many subscribers, queries therefore run less often and each
 /// message contains more changes, which leaves CPU time for writes.
 const RATE_LIMIT_TIME_PER_MESSAGE: Duration = Duration::from_micros(100);
-
-/// How often an idle query checks whether it still has subscribers.
-const IDLE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Delay before retrying a query that this node was temporarily unable to run.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
@@ -134,8 +131,34 @@ struct LiveQuery {
     versions: watch::Receiver<Arc<ResultVersion>>,
     /// The log index up to which the latest result is known to be current, or 0 before the query has run.
     current_through: watch::Receiver<u64>,
+    subscribers: Arc<Subscribers>,
     key: Arc<QueryKey>,
     registry: Arc<QueriesByKey>,
+}
+
+/// The table-restricted users who subscribe to a query. Each run counts toward the read connections of one of them.
+#[derive(Default)]
+struct Subscribers(Mutex<Vec<Weak<CallerIdentity>>>);
+
+impl Subscribers {
+    /// Lists `identity` until the result is dropped.
+    fn add(&self, identity: &CallerIdentity) -> Arc<CallerIdentity> {
+        let identity = Arc::new(identity.clone());
+        if identity.restricted_user().is_some() {
+            let mut subscribers = self.0.lock();
+            subscribers.retain(|subscriber| subscriber.strong_count() > 0);
+            subscribers.push(Arc::downgrade(&identity));
+        }
+        identity
+    }
+
+    /// Prefers a user who has a free connection, so that one user's slow reads do not delay the other subscribers.
+    fn choose(&self, reads: &Reads) -> Option<Arc<CallerIdentity>> {
+        let subscribers = self.0.lock();
+        let identities = || subscribers.iter().filter_map(Weak::upgrade);
+        let unblocked = identities().find(|identity| !reads.is_user_at_limit(identity));
+        unblocked.or_else(|| identities().next())
+    }
 }
 
 impl Drop for LiveQuery {
@@ -190,7 +213,7 @@ pub struct Subscription {
     versions: watch::Receiver<Arc<ResultVersion>>,
     /// The version that was last sent to the client.
     last: Option<Arc<ResultVersion>>,
-    tables: Option<Arc<[String]>>,
+    identity: Arc<CallerIdentity>,
 }
 
 impl Subscription {
@@ -222,14 +245,13 @@ impl Subscription {
                 "the key parameter names too many columns; list only the columns that identify a row",
             ));
         }
-        enable_change_capture(service.node(), caller.timeout).await?;
+        require_change_capture(service.node(), caller).await?;
         let required_index = wait_for_read_consistency(service, caller, &read).await?;
-        let tables = caller.identity.tables().cloned();
         let query_key = QueryKey {
             encoded_statement: statement.encode_to_vec(),
             key_columns: key.to_owned(),
             format,
-            tables: tables.clone(),
+            tables: caller.identity.tables().cloned(),
         };
         let live_query = {
             let mut live_queries = queries.by_query_key.lock();
@@ -245,6 +267,7 @@ impl Subscription {
                 }
             }
         };
+        let identity = live_query.subscribers.add(&caller.identity);
         let mut current_through = live_query.current_through.clone();
         // If the query was already running, its result may be older than this client's consistency level allows, so
         // wait for a recent enough result. `current_through` is 0 until the query has run for the first time.
@@ -266,7 +289,7 @@ impl Subscription {
             versions,
             _live_query: live_query,
             last: None,
-            tables,
+            identity,
         })
     }
 }
@@ -298,7 +321,7 @@ impl MessageSource for Subscription {
     }
 
     fn restrict_to(&mut self, identity: &CallerIdentity) -> bool {
-        identity.tables() == self.tables.as_ref()
+        identity.can_read_all(self.identity.tables().map(Arc::as_ref))
     }
 }
 
@@ -364,6 +387,7 @@ fn start_live_query(
     let live_query = Arc::new(LiveQuery {
         versions,
         current_through,
+        subscribers: Arc::default(),
         key: Arc::new(key),
         registry: Arc::clone(&queries.by_query_key),
     });
@@ -375,6 +399,7 @@ fn start_live_query(
             identity: caller.identity.clone(),
             ..Caller::internal(RUN_TIMEOUT)
         },
+        subscribers: Arc::clone(&live_query.subscribers),
         statement: statement.clone(),
         key: live_query.key.key_columns.clone(),
         format: live_query.key.format,
@@ -385,7 +410,7 @@ fn start_live_query(
         rate_limiter: Arc::clone(&queries.rate_limiter),
         next_run: Instant::now(),
     };
-    tokio::spawn(runner.run(Arc::downgrade(&live_query)));
+    tokio::spawn(runner.run());
     Ok(live_query)
 }
 
@@ -393,6 +418,7 @@ fn start_live_query(
 struct LiveQueryRunner {
     service: Service,
     caller: Caller,
+    subscribers: Arc<Subscribers>,
     statement: Statement,
     key: String,
     format: CellFormat,
@@ -411,9 +437,19 @@ struct LiveQueryRunner {
 }
 
 impl LiveQueryRunner {
-    async fn run(mut self, live_query: Weak<LiveQuery>) {
+    /// Reruns the query until its last subscriber has left, which also cancels a run in progress.
+    async fn run(mut self) {
+        let versions = self.versions.clone();
+        tokio::select! {
+            biased;
+            () = versions.closed() => {}
+            () = self.rerun_after_changes() => {}
+        }
+    }
+
+    async fn rerun_after_changes(&mut self) {
         let mut is_changed = true;
-        while live_query.strong_count() > 0 {
+        loop {
             if is_changed && !self.run_once().await {
                 tokio::time::sleep(RETRY_DELAY).await;
                 continue;
@@ -425,8 +461,7 @@ impl LiveQueryRunner {
             if is_changed {
                 tokio::time::sleep_until(self.next_run).await;
             }
-            // The timeout is not an error. It wakes the loop periodically to check whether any subscribers remain.
-            let _ = tokio::time::timeout(IDLE_CHECK_INTERVAL, self.reader.wait_for_changes()).await;
+            self.reader.wait_for_changes().await;
             // Some writes, such as in-place vector updates and `PRAGMA user_version`, produce no row changes. If the
             // query's tables are unknown, every entry therefore triggers a rerun.
             is_changed =
@@ -478,6 +513,9 @@ impl LiveQueryRunner {
     async fn run_once(&mut self) -> bool {
         let applied = self.applied_index();
         self.applied_before_run = applied;
+        if let Some(identity) = self.subscribers.choose(self.service.reads()) {
+            self.caller.identity = Arc::unwrap_or_clone(identity);
+        }
         self.next_run = Instant::now() + RUN_INTERVAL_MIN;
         if self.tables.is_none() {
             self.tables = self.find_tables().await;
@@ -529,8 +567,12 @@ impl LiveQueryRunner {
             ..Statement::default()
         };
         let statements = vec![explained, Statement::new(ROOT_PAGES_QUERY)];
+        let caller = Caller {
+            identity: self.caller.identity.with_all_tables(),
+            ..Caller::internal(RUN_TIMEOUT)
+        };
         let mut results = self
-            .query(&Caller::internal(RUN_TIMEOUT), statements, CellFormat::Base64Blobs)
+            .query(&caller, statements, CellFormat::Base64Blobs)
             .await
             .ok()?
             .into_iter();

@@ -374,6 +374,7 @@ paths:
           in: query
           schema: { type: string, minLength: 1 }
           example: SELECT 1
+        - $ref: "#/components/parameters/db_timeout"
         - $ref: "#/components/parameters/pretty"
         - $ref: "#/components/parameters/timings"
       responses: &analyzed
@@ -394,6 +395,7 @@ paths:
       summary: Check the syntax of several SQL strings
       operationId: analyze
       parameters:
+        - $ref: "#/components/parameters/db_timeout"
         - $ref: "#/components/parameters/pretty"
         - $ref: "#/components/parameters/timings"
       requestBody: { $ref: "#/components/requestBodies/StatementsJson" }
@@ -1742,7 +1744,7 @@ components:
         Retry-After: { schema: { type: integer } }
       content:
         text/plain: { schema: { type: string } }
-    Unauthorized: { description: "The credentials are missing or invalid, or the user does not have the permission that the body names." }
+    Unauthorized: { description: "The credentials are missing, invalid or revoked, or the user does not have the permission that the body names." }
     NotAllowed:
       description: The method is not supported. The body and the Allow header list the supported methods.
       headers: { Allow: { schema: { type: string } } }
@@ -1845,6 +1847,7 @@ components:
               original: { type: string }
               rewritten: { type: string }
               error: { type: string }
+        error: { type: string, description: Set if the check was canceled or timed out. }
         time: { type: number }
     Node:
       type: object

@@ -7,6 +7,7 @@
 //! unlimited size, such as `/db/load`, are streamed through a [`ChunkReader`] instead.
 
 use std::borrow::Cow;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,14 +21,14 @@ use memory::{Exhausted, Reservation, Share};
 use protocol::request::{ClientKey, IdempotencyKey, KEY_EXPIRED, KeyOrigin, Statement};
 use service::read::run_cpu_bound;
 use service::session::{Attempt, KeyedRequest};
-use service::{Caller, ReadConsistency, ReadLevel};
+use service::{AccessControl, Caller, Permission, PermissionWatch, ReadConsistency, ReadLevel};
 use store::Node;
 
 use crate::ApiState;
 use crate::json::reader::count_items;
 use crate::json::results::{ResponseStyle, ResponseTail};
 use crate::next_step::NextStep;
-use crate::response::{self, ApiResponse};
+use crate::response::{self, ApiResponse, revoked_response};
 
 #[cfg(test)]
 mod tests {
@@ -69,6 +70,8 @@ pub struct ApiRequest {
     pub params: Params,
     /// The client's identity, and the request's start time and timeout.
     pub caller: Caller,
+    /// The permission that the request's route requires.
+    pub permission: Permission,
     /// The body, or `None` if it is empty or has been consumed.
     pub body: Option<Box<RequestBody>>,
     /// The memory reserved for the body and its parsed form.
@@ -81,11 +84,17 @@ impl ApiRequest {
         self.uri.path_and_query().map_or("/", |target| target.as_str())
     }
 
+    /// Returns a watch that notices when the client loses the permission for the request's route.
+    pub fn watch_permission(&self) -> PermissionWatch<'_> {
+        PermissionWatch::new(&self.state.ingress.access, &self.caller, self.permission)
+    }
+
     /// Reads the whole body.
     ///
     /// # Errors
     ///
-    /// Returns an error response if the body is too large or incomplete, or if the memory budget is exhausted.
+    /// Returns an error response if the body is too large or incomplete, if the memory budget is exhausted, or if the
+    /// client's permission has been revoked in the meantime.
     pub async fn read_body(&mut self) -> Result<Bytes, ApiResponse> {
         self.read_body_with_limit(self.state.options.body_bytes_max).await
     }
@@ -100,60 +109,17 @@ impl ApiRequest {
         let Some(mut body) = self.body.take() else {
             return Ok(Bytes::new());
         };
-        let memory_bytes_max = Share::Requests.reservation_max() / 2;
-        let received = self.receive_body(&mut body, bytes_max.min(memory_bytes_max)).await;
-        if received.is_err() && self.content_length().is_some_and(|length| length <= bytes_max as u64) {
-            // Read and discard the rest of the rejected body, because most clients read the response only after they
-            // have sent the whole body. If the connection closed now, the client would miss the error and could not
-            // know whether its write was applied.
-            self.memory.resize(0);
-            while let Ok(Some(_)) = body.next().await {}
-        }
-        received
-    }
-
-    async fn receive_body(&mut self, body: &mut RequestBody, bytes_max: usize) -> Result<Bytes, ApiResponse> {
-        let declared_length = usize::try_from(self.content_length().unwrap_or(0)).unwrap_or(usize::MAX);
-        let mut first_frame = Bytes::new();
-        let mut combined: Vec<u8> = Vec::new();
-        while let Some(data) = body.next().await.map_err(body_error)? {
-            let length = first_frame.len() + combined.len() + data.len();
-            if length.max(declared_length) > bytes_max {
-                let text = format!("request body is longer than {bytes_max} bytes");
-                return Err(ApiResponse::failure(StatusCode::PAYLOAD_TOO_LARGE, text));
-            }
-            // The body is in memory twice, as text and in parsed form.
-            self.reserve_memory(2 * length)?;
-            if first_frame.is_empty() && combined.is_empty() {
-                // Most bodies arrive in a single frame, which needs no copy.
-                first_frame = data;
-                continue;
-            }
-            if combined.is_empty() {
-                // Unused capacity occupies only address space, which stalled uploads could exhaust on 32 bits.
-                if cfg!(target_pointer_width = "64") {
-                    combined.reserve(declared_length);
-                }
-                combined.extend_from_slice(&std::mem::take(&mut first_frame));
-            }
-            combined.extend_from_slice(&data);
-        }
-        let body = if combined.is_empty() {
-            first_frame
-        } else {
-            combined.into()
-        };
-        let overhead = estimate_parsing_overhead(&body);
-        self.reserve_memory(overhead.saturating_add(2 * body.len()))?;
-        Ok(body)
-    }
-
-    fn reserve_memory(&mut self, bytes: usize) -> Result<(), Exhausted> {
-        if bytes <= UNRESERVED_BODY_BYTES_MAX {
-            Ok(())
-        } else {
-            self.memory.try_resize(bytes)
-        }
+        let declared_length = self.content_length();
+        let watch = PermissionWatch::new(&self.state.ingress.access, &self.caller, self.permission);
+        let receiving = pin!(receive_or_discard_body(
+            &mut body,
+            declared_length,
+            bytes_max,
+            &mut self.memory
+        ));
+        let received = watch.guard(receiving).await.map_err(revoked_response)??;
+        watch.check().await.map_err(revoked_response)?;
+        Ok(received)
     }
 
     /// Returns the body length that the client declared in `Content-Length`, or `None` if the header is missing or
@@ -171,6 +137,73 @@ impl ApiRequest {
     pub fn is_plain_text(&self) -> bool {
         self.header(CONTENT_TYPE)
             .is_some_and(|kind| kind.starts_with("text/plain"))
+    }
+}
+
+async fn receive_or_discard_body(
+    body: &mut RequestBody,
+    declared_length: Option<u64>,
+    bytes_max: usize,
+    memory: &mut Reservation,
+) -> Result<Bytes, ApiResponse> {
+    let memory_bytes_max = Share::Requests.reservation_max() / 2;
+    let received = receive_body(body, declared_length, bytes_max.min(memory_bytes_max), memory).await;
+    if received.is_err() && declared_length.is_some_and(|length| length <= bytes_max as u64) {
+        // Read and discard the rest of the rejected body, because most clients read the response only after they have
+        // sent the whole body. If the connection closed now, the client would miss the error and could not know whether
+        // its write was applied.
+        memory.resize(0);
+        while let Ok(Some(_)) = body.next().await {}
+    }
+    received
+}
+
+async fn receive_body(
+    body: &mut RequestBody,
+    declared_length: Option<u64>,
+    bytes_max: usize,
+    memory: &mut Reservation,
+) -> Result<Bytes, ApiResponse> {
+    let declared_length = usize::try_from(declared_length.unwrap_or(0)).unwrap_or(usize::MAX);
+    let mut first_frame = Bytes::new();
+    let mut combined: Vec<u8> = Vec::new();
+    while let Some(data) = body.next().await.map_err(body_error)? {
+        let length = first_frame.len() + combined.len() + data.len();
+        if length.max(declared_length) > bytes_max {
+            let text = format!("request body is longer than {bytes_max} bytes");
+            return Err(ApiResponse::failure(StatusCode::PAYLOAD_TOO_LARGE, text));
+        }
+        // The body is in memory twice, as text and in parsed form.
+        reserve_memory(memory, 2 * length)?;
+        if first_frame.is_empty() && combined.is_empty() {
+            // Most bodies arrive in a single frame, which needs no copy.
+            first_frame = data;
+            continue;
+        }
+        if combined.is_empty() {
+            // Unused capacity occupies only address space, which stalled uploads could exhaust on 32 bits.
+            if cfg!(target_pointer_width = "64") {
+                combined.reserve(declared_length);
+            }
+            combined.extend_from_slice(&std::mem::take(&mut first_frame));
+        }
+        combined.extend_from_slice(&data);
+    }
+    let body = if combined.is_empty() {
+        first_frame
+    } else {
+        combined.into()
+    };
+    let overhead = estimate_parsing_overhead(&body);
+    reserve_memory(memory, overhead.saturating_add(2 * body.len()))?;
+    Ok(body)
+}
+
+fn reserve_memory(memory: &mut Reservation, bytes: usize) -> Result<(), Exhausted> {
+    if bytes <= UNRESERVED_BODY_BYTES_MAX {
+        Ok(())
+    } else {
+        memory.try_resize(bytes)
     }
 }
 
@@ -616,20 +649,28 @@ pub const UPLOAD_CHUNK_BYTES: usize = 128 * 1024;
 /// Memory that an upload reserves from [`Share::Requests`], for the read buffer and for the chunk that is being stored.
 const UPLOAD_MEMORY_BYTES: usize = 4 * UPLOAD_CHUNK_BYTES;
 
-/// Reads a request body in fixed-size chunks.
+/// Reads a request body in fixed-size chunks, for as long as the client has the permission for its request.
 pub struct ChunkReader {
     body: Option<Box<RequestBody>>,
     buffer: BytesMut,
     memory: Reservation,
+    access: Arc<AccessControl>,
+    caller: Caller,
+    permission: Permission,
 }
 
 impl ChunkReader {
-    /// Creates a reader for `body`.
-    pub fn new(body: Option<Box<RequestBody>>) -> Self {
+    /// Takes the body of `request`.
+    pub fn new(request: &mut ApiRequest) -> Self {
+        let ingress = &request.state.ingress;
+        let quota = ingress.find_request_quota(request.caller.identity.restricted_user());
         Self {
-            body,
+            body: request.body.take(),
             buffer: BytesMut::new(),
-            memory: Reservation::new(Share::Requests),
+            memory: Reservation::with_quota(Share::Requests, quota),
+            access: Arc::clone(&ingress.access),
+            caller: request.caller.clone(),
+            permission: request.permission,
         }
     }
 
@@ -637,19 +678,26 @@ impl ChunkReader {
     ///
     /// # Errors
     ///
-    /// Returns an error response if the body is incomplete, or if there is not enough memory for another upload.
+    /// Returns an error response if the body is incomplete, if there is not enough memory for another upload, or if
+    /// the client's permission has been revoked.
     pub async fn next(&mut self) -> Result<Option<Bytes>, Box<ApiResponse>> {
         self.memory
             .try_resize(UPLOAD_MEMORY_BYTES)
             .map_err(|denial| Box::new(denial.into()))?;
-        while self.buffer.len() < UPLOAD_CHUNK_BYTES {
-            let Some(body) = &mut self.body else { break };
-            match body.next().await {
-                Ok(Some(data)) => self.buffer.extend_from_slice(&data),
-                Ok(None) => self.body = None,
-                Err(error) => return Err(Box::new(body_error(error))),
+        let watch = PermissionWatch::new(&self.access, &self.caller, self.permission);
+        let filling = async {
+            while self.buffer.len() < UPLOAD_CHUNK_BYTES {
+                let Some(body) = &mut self.body else { break };
+                match body.next().await? {
+                    Some(data) => self.buffer.extend_from_slice(&data),
+                    None => self.body = None,
+                }
             }
-        }
+            Ok(())
+        };
+        let filled = watch.guard(pin!(filling)).await;
+        filled.map_err(revoked_response)?.map_err(body_error)?;
+        watch.check().await.map_err(revoked_response)?;
         let length = self.buffer.len().min(UPLOAD_CHUNK_BYTES);
         Ok((length > 0).then(|| self.buffer.split_to(length).freeze()))
     }
@@ -658,8 +706,13 @@ impl ChunkReader {
     /// still sending, and the client would not receive the response.
     pub async fn drain(&mut self) {
         self.buffer.clear();
-        if let Some(mut body) = self.body.take() {
-            while let Ok(Some(_)) = body.next().await {}
+        let watch = PermissionWatch::new(&self.access, &self.caller, self.permission);
+        if let Some(mut body) = self.body.take()
+            && watch.check().await.is_ok()
+        {
+            let draining = pin!(async { while let Ok(Some(_)) = body.next().await {} });
+            // The response is already known, so a revocation only ends the draining.
+            watch.guard(draining).await.ok();
         }
     }
 }

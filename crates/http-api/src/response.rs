@@ -263,6 +263,11 @@ pub fn retry_later(message: impl Display) -> ApiResponse {
     response
 }
 
+/// Builds the response to a request that a [`service::PermissionWatch`] has ended with `error`.
+pub fn revoked_response(error: service::Error) -> ApiResponse {
+    ApiResponse::failure(StatusCode::UNAUTHORIZED, error)
+}
+
 /// Builds the response with status 200 for a request-level error; see [`failed_with_status`].
 pub fn request_failed(style: ResponseStyle, message: impl Into<String>, code: Option<&'static str>) -> ApiResponse {
     failed_with_status(

@@ -25,7 +25,9 @@ use hyper::http::request::Parts;
 use hyper::{HeaderMap, Method, Request, StatusCode};
 use memory::{Reservation, Share};
 use net::BoxFuture;
-use service::{AccessDenied, Authorization, Caller, CallerIdentity, Credentials, NonLeaderPolicy, Permission};
+use service::{
+    AccessDenied, Authorization, Caller, CallerIdentity, Credentials, NonLeaderPolicy, OnRevocation, Permission,
+};
 
 use crate::endpoint::{
     ApiRoute, HandlerResult, PathMatch, READYZ_PATH, RouteHandler, activity, changes, cluster, console, debug, dry_run,
@@ -33,7 +35,7 @@ use crate::endpoint::{
 };
 use crate::libsql::{self, socket};
 use crate::request::{ApiRequest, Params};
-use crate::response::ApiResponse;
+use crate::response::{ApiResponse, revoked_response};
 use crate::{ApiOptions, ApiState, Backend};
 use crate::{failure, startup};
 
@@ -92,6 +94,17 @@ impl ApiRoute {
             (RouteHandler::Always(_), None) if is_dry_run => Box::pin(async { Ok(dry_run::unsupported_response()) }),
             (_, None) if is_dry_run => Box::pin(startup::reject(request, self.path)),
             (RouteHandler::Always(handler), _) => handler(request),
+            (RouteHandler::Open(handler), Some(backend)) if self.permission == Permission::Backup => {
+                Box::pin(async move {
+                    // These routes change nothing, so a revocation can cancel them at any time.
+                    let caller = request.caller.clone();
+                    let watch = backend.service.watch_permission(&caller, Permission::Backup);
+                    let handled = watch.guard(handler(request, backend)).await;
+                    let mut response = handled.map_err(revoked_response)??;
+                    watch.guard_body(&mut response.payload.0);
+                    Ok(response)
+                })
+            }
             (RouteHandler::Open(handler), Some(backend)) => handler(request, backend),
             (RouteHandler::Open(_), None) => Box::pin(startup::handle(request, self.path)),
         }
@@ -171,6 +184,7 @@ pub async fn dispatch(
         timeout: params.timeout(),
         non_leader_policy: non_leader_policy(&head, &params),
         identity: CallerIdentity::default(),
+        on_revocation: OnRevocation::End,
     };
     // Build the `ApiRequest` before the first `await`. Otherwise the future would have to store both `head` and the
     // `ApiRequest`, which would make the future larger.
@@ -181,17 +195,17 @@ pub async fn dispatch(
         headers: head.headers,
         params,
         caller,
+        permission,
         body,
         memory: Reservation::new(Share::Requests),
     };
-    let authorization = match begin_authorization(&request, permission, admitted) {
+    let authorization = match begin_authorization(&request, admitted) {
         Ok(authorization) => authorization,
         Err(rejection) => return rejection.into(),
     };
     let authorized = authorization.await;
-    match finish_authorization(&request, route, authorized, admitted) {
-        Ok(identity) => request.caller.identity = identity,
-        Err(response) => return *response,
+    if let Err(response) = finish_authorization(&mut request, route, authorized, admitted) {
+        return *response;
     }
     if route.rejects_method(&request.method) {
         return route.method_not_allowed_response(&request.method);
@@ -205,16 +219,16 @@ pub async fn dispatch(
     response
 }
 
-/// Starts to check that the client has `permission`. Fails if the check is slow, and the request is too large to wait.
-fn begin_authorization(
-    request: &ApiRequest,
-    permission: Permission,
-    admitted: &AdmittedRequest,
-) -> Result<Authorization, Rejection> {
+/// Starts to check that the client has its permission. Fails if the check is slow, and the request is too large to wait.
+fn begin_authorization(request: &ApiRequest, admitted: &AdmittedRequest) -> Result<Authorization, Rejection> {
     let access = &request.state.ingress.access;
     let authorization = match changes::parse_ticket(request) {
         Some(ticket) => Authorization::Decided(access.authorize_ticket(&ticket, SystemTime::now())),
-        None => access.authorize(parse_credentials(&request.headers), permission, request.caller.client),
+        None => access.authorize(
+            parse_credentials(&request.headers),
+            request.permission,
+            request.caller.client,
+        ),
     };
     let Authorization::Pending(login) = authorization else {
         return Ok(authorization);
@@ -226,14 +240,14 @@ fn begin_authorization(
     })))
 }
 
-/// Converts a denial to its response. If the client is entitled to use the node's resources, lifts the limits for
-/// anonymous connections.
+/// Stores the client's identity in `request`, or converts a denial to its response. If the client is entitled to use
+/// the node's resources, replaces the limits for anonymous connections with the limits for its user.
 fn finish_authorization(
-    request: &ApiRequest,
+    request: &mut ApiRequest,
     route: &ApiRoute,
     authorized: Result<CallerIdentity, AccessDenied>,
     admitted: &AdmittedRequest,
-) -> Result<CallerIdentity, Box<ApiResponse>> {
+) -> Result<(), Box<ApiResponse>> {
     let access = &request.state.ingress.access;
     if access.is_enabled() {
         let metrics = &request.state.route_metrics;
@@ -249,10 +263,17 @@ fn finish_authorization(
     })?;
     // A route such as `/readyz` is often open to everyone, so being allowed to use it proves nothing.
     if !access.is_enabled() || identity.name().is_some() || can_run_sql_or_modify_state(route.permission) {
+        let quota = request.state.ingress.find_request_quota(identity.restricted_user());
+        let moved = admitted.move_head_to(|| Reservation::with_quota(Share::Requests, quota.clone()));
+        if quota.is_some() {
+            // A trusted connection could keep its head in the small share for headers indefinitely.
+            moved.map_err(ApiResponse::from)?;
+            request.memory.set_quota(quota);
+        }
         admitted.busy().trust();
-        admitted.move_head_to(Share::Requests);
     }
-    Ok(identity)
+    request.caller.identity = identity;
+    Ok(())
 }
 
 /// A longer `Authorization` header counts as malformed, because a password check can outlive its connection.

@@ -70,7 +70,7 @@ pub async fn reject(request: &mut ApiRequest, route_path: &str) -> HandlerResult
         return Ok(libsql::reject_request(&request.read_body().await?, error));
     }
     // Most clients read the response only after they have sent the whole body.
-    ChunkReader::new(request.body.take()).drain().await;
+    ChunkReader::new(request).drain().await;
     let unavailable = |prefix| ApiResponse::failure(StatusCode::SERVICE_UNAVAILABLE, format!("{prefix}: {error}"));
     let response = match route_path {
         // These messages match rqlite's.

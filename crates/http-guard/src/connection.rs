@@ -20,7 +20,7 @@ use std::time::Duration;
 use futures_util::task::AtomicWaker;
 use hyper::header::{CONNECTION, HeaderMap, HeaderValue, UPGRADE};
 use hyper::{Request, StatusCode};
-use memory::{Reservation, Share};
+use memory::{Exhausted, Reservation, Share};
 use parking_lot::Mutex;
 use tracing::debug;
 
@@ -433,14 +433,19 @@ impl AdmittedRequest {
             .map_err(|_| Rejection::NoHeadMemory)
     }
 
-    /// Counts a large head toward `share` from now on, if it fits there. This keeps the long queries of authenticated
-    /// clients from filling the small share for headers.
-    pub fn move_head_to(&self, share: Share) {
-        if let Some(head) = &mut self.busy.0.activity.lock().large_head
-            && let Ok(memory) = share.reserve(head.memory.bytes())
-        {
+    /// Counts a large head toward the empty reservation that `reserve` returns from now on. This keeps the long queries
+    /// of authenticated clients from filling the small share for headers.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the head does not fit there. It then stays in [`Share::Headers`].
+    pub fn move_head_to(&self, reserve: impl FnOnce() -> Reservation) -> Result<(), Exhausted> {
+        if let Some(head) = &mut self.busy.0.activity.lock().large_head {
+            let mut memory = reserve();
+            memory.try_resize(head.memory.bytes())?;
             head.memory = memory;
         }
+        Ok(())
     }
 }
 

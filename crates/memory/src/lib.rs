@@ -26,4 +26,4 @@ mod pool;
 pub use crate::backstop::{release_free_memory, start_backstop};
 pub use crate::buffer::OutputBuffer;
 pub use crate::platform::{ProcessMemory, detect_limit};
-pub use crate::pool::{Exhausted, Reservation, Share, is_under_pressure, limit, set_limit};
+pub use crate::pool::{Exhausted, Quota, Reservation, Share, is_under_pressure, limit, set_limit};

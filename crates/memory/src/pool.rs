@@ -1,6 +1,8 @@
 //! The memory pool, which divides the memory limit into one [`Share`] per purpose and tracks the [`Reservation`]s that
 //! are taken from each share.
 
+use std::fmt;
+use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -24,6 +26,9 @@ const UNLIMITED: usize = usize::MAX / 4;
 /// The size of [`Share::Headers`]. Anonymous clients can fill that share, so it does not grow with the memory limit. It
 /// has room for the largest request head in raw and parsed form.
 const HEADERS_SHARE_BYTES: usize = 4 * 1024 * 1024;
+
+/// A [`Quota`] is this fraction of its share.
+const QUOTA_DIVISOR: usize = 8;
 
 /// A part of the node's memory that is set aside for one purpose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -120,17 +125,42 @@ impl Share {
 
 /// The error for a reservation that was denied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "the request needs more memory than this node has left for {} ({} MB in total); {}",
-    .share.name().replace('_', " "),
-    .share_bytes >> 20,
-    if *.is_too_large { "process less data per request, or give the node more memory" } else { "try again later" }
-)]
 pub struct Exhausted {
     share: Share,
-    share_bytes: usize,
-    /// Whether the reservation would be denied even on an idle node, so that a retry cannot succeed.
+    limit: ExceededLimit,
+    limit_bytes: usize,
+    /// Whether the reservation exceeds the share even on an idle node, so that a retry cannot succeed.
     pub is_too_large: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ExceededLimit {
+    Share,
+    Quota,
+}
+
+impl fmt::Display for Exhausted {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (owner, advice) = match self.limit {
+            ExceededLimit::Quota => ("user", "send smaller requests, or fewer at a time"),
+            ExceededLimit::Share if self.is_too_large => {
+                ("node", "process less data per request, or give the node more memory")
+            }
+            ExceededLimit::Share => ("node", "try again later"),
+        };
+        write!(
+            f,
+            "the request needs more memory than this {owner} has left for {} ({} MB in total); {advice}",
+            self.share.name().replace('_', " "),
+            self.limit_bytes >> 20
+        )
+    }
+}
+
+/// Limits one user's reservations to an eighth of their share in total, so that the user cannot starve other users.
+#[derive(Debug, Default)]
+pub struct Quota {
+    used: AtomicUsize,
 }
 
 /// The memory limit of the process, and the number of bytes that are reserved from each [`Share`].
@@ -200,6 +230,7 @@ pub struct Reservation {
     pool: &'static MemoryPool,
     share: Share,
     bytes: usize,
+    quota: Option<Arc<Quota>>,
 }
 
 impl Reservation {
@@ -209,7 +240,32 @@ impl Reservation {
     }
 
     pub(crate) const fn in_pool(pool: &'static MemoryPool, share: Share) -> Self {
-        Self { pool, share, bytes: 0 }
+        Self {
+            pool,
+            share,
+            bytes: 0,
+            quota: None,
+        }
+    }
+
+    /// Creates an empty reservation that also counts toward `quota`, if there is one.
+    pub fn with_quota(share: Share, quota: Option<Arc<Quota>>) -> Self {
+        Self {
+            pool: &POOL,
+            share,
+            bytes: 0,
+            quota,
+        }
+    }
+
+    /// Moves the reservation to `quota`, even if it does not fit there.
+    pub fn set_quota(&mut self, quota: Option<Arc<Quota>>) {
+        if let Some(new) = &quota {
+            new.used.fetch_add(self.bytes, Relaxed);
+        }
+        if let Some(old) = std::mem::replace(&mut self.quota, quota) {
+            old.used.fetch_sub(self.bytes, Relaxed);
+        }
     }
 
     /// Returns the number of reserved bytes.
@@ -221,7 +277,11 @@ impl Reservation {
     /// be discarded.
     pub fn resize(&mut self, bytes: usize) {
         if bytes != self.bytes {
-            self.pool.used[self.share as usize].fetch_add(bytes.wrapping_sub(self.bytes), Relaxed);
+            let change = bytes.wrapping_sub(self.bytes);
+            self.pool.used[self.share as usize].fetch_add(change, Relaxed);
+            if let Some(quota) = &self.quota {
+                quota.used.fetch_add(change, Relaxed);
+            }
             self.bytes = bytes;
         }
     }
@@ -230,8 +290,8 @@ impl Reservation {
     ///
     /// # Errors
     ///
-    /// Fails if the share has too little memory left, or if the process is under memory pressure and the reservation is
-    /// not small. The reservation is then unchanged.
+    /// Fails if the share or the quota has too little memory left, or if the process is under memory pressure and the
+    /// reservation is not small. The reservation is then unchanged.
     pub fn try_resize(&mut self, bytes: usize) -> Result<(), Exhausted> {
         if bytes <= self.bytes {
             self.resize(bytes);
@@ -247,11 +307,21 @@ impl Reservation {
             usize::MAX => pool.large_reservation_limit(self.share),
             _ => 0,
         };
-        let add = |used: usize| used.checked_add(more).filter(|used| *used <= fill_max);
-        if pool.used[self.share as usize]
-            .try_update(Relaxed, Relaxed, add)
-            .is_err()
+        let quota_bytes = || pool.share_limit(self.share) / QUOTA_DIVISOR;
+        if let Some(quota) = &self.quota
+            && !try_add(&quota.used, more, quota_bytes())
         {
+            return Err(Exhausted {
+                share: self.share,
+                limit: ExceededLimit::Quota,
+                limit_bytes: quota_bytes(),
+                is_too_large: false,
+            });
+        }
+        if !try_add(&pool.used[self.share as usize], more, fill_max) {
+            if let Some(quota) = &self.quota {
+                quota.used.fetch_sub(more, Relaxed);
+            }
             return Err(self.exhausted_error(bytes));
         }
         self.bytes = bytes;
@@ -293,16 +363,24 @@ impl Reservation {
     }
 
     pub(crate) fn take(&mut self) -> Self {
+        debug_assert!(self.quota.is_none(), "the quota would be lost");
         std::mem::replace(self, Self::in_pool(self.pool, self.share))
     }
 
     fn exhausted_error(&self, bytes: usize) -> Exhausted {
         Exhausted {
             share: self.share,
-            share_bytes: self.pool.share_limit(self.share),
+            limit: ExceededLimit::Share,
+            limit_bytes: self.pool.share_limit(self.share),
             is_too_large: bytes > self.pool.large_reservation_limit(self.share),
         }
     }
+}
+
+/// Adds `bytes` to `used`, unless the sum would exceed `limit`. Returns whether it did.
+fn try_add(used: &AtomicUsize, bytes: usize, limit: usize) -> bool {
+    let add = |used: usize| used.checked_add(bytes).filter(|used| *used <= limit);
+    used.try_update(Relaxed, Relaxed, add).is_ok()
 }
 
 impl Drop for Reservation {

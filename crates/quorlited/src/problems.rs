@@ -8,6 +8,7 @@ use backup::status::BackupStatus;
 use common::certificate_time::format_unix_time;
 use common::duration::format_duration;
 use net::{NodeSecrets, TcpTransport, tls};
+use service::read::queries::QueryRegistry;
 use store::Node;
 use store::problems::{Finding, ProblemKind};
 use store::supervisor::{panic_counts, restart_on_panic};
@@ -24,6 +25,7 @@ const BACKUP_OVERDUE_AGE_MIN: Duration = Duration::from_secs(20);
 pub struct ProcessChecks {
     pub node: Node,
     pub access: Arc<AccessControl>,
+    pub queries: Arc<QueryRegistry>,
     pub secrets: NodeSecrets,
     pub backup_status: BackupStatus,
     pub transport: TcpTransport,
@@ -50,6 +52,7 @@ impl ProcessChecks {
             }
             let mut findings = self.check_host_names();
             findings.extend(self.check_backup_age());
+            findings.extend(self.queries.find_stuck_reads());
             if self.access.is_enabled() || !self.tls_ports.is_empty() {
                 let checks = Arc::clone(&self);
                 let checked = tokio::task::spawn_blocking(move || checks.check_files()).await;

@@ -168,6 +168,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     let checks = ProcessChecks {
         node: node.clone(),
         access,
+        queries: Arc::clone(&service.reads().queries),
         secrets,
         backup_status: backend.backups.status().clone(),
         transport,

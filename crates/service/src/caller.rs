@@ -9,7 +9,7 @@ use auth::{AccessControl, CallerIdentity, Permission};
 use crate::error::{Error, FailureKind};
 
 /// The context of a request: its client, start time, timeout and permissions. The permissions are resolved when the
-/// request arrives.
+/// request arrives, and [`crate::PermissionWatch`] notices if they are revoked later.
 #[derive(Clone, Debug)]
 pub struct Caller {
     /// The client's address; `None` for internal operations and for requests forwarded by another node.
@@ -22,6 +22,22 @@ pub struct Caller {
     pub non_leader_policy: NonLeaderPolicy,
     /// The caller's permissions, and the credentials that are forwarded so that the leader can verify them.
     pub identity: CallerIdentity,
+    /// What happens to the operation if the caller loses the permission for it.
+    pub on_revocation: OnRevocation,
+}
+
+/// What happens to an operation whose credentials are revoked after they were accepted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OnRevocation {
+    /// The operation fails, unless it is a write that has been proposed.
+    End,
+    /// The operation continues, e.g. because it only cleans up or because several users share it.
+    Continue,
+    /// The operation is a queued write. It has been acknowledged, so it must complete on the leader too.
+    CompleteQueued {
+        /// How long the write had been in the queue at [`Caller::started_at`].
+        waited_s: u16,
+    },
 }
 
 /// How a node that is not the leader handles an operation that must run on the leader.
@@ -45,6 +61,15 @@ impl Caller {
         hasher.finish()
     }
 
+    /// Returns a caller for a step that only finishes what this caller has begun, and therefore survives a revocation.
+    pub(crate) fn for_cleanup(&self) -> Self {
+        let mut caller = self.clone();
+        if caller.on_revocation == OnRevocation::End {
+            caller.on_revocation = OnRevocation::Continue;
+        }
+        caller
+    }
+
     /// Creates a caller with all permissions and no client address. Used for operations that the node starts itself,
     /// and as the template for requests forwarded by another node.
     pub fn internal(timeout: Duration) -> Self {
@@ -54,6 +79,7 @@ impl Caller {
             timeout,
             non_leader_policy: NonLeaderPolicy::Forward,
             identity: CallerIdentity::TRUSTED,
+            on_revocation: OnRevocation::Continue,
         }
     }
 }

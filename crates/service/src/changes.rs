@@ -95,19 +95,19 @@ impl fmt::Display for EventId {
 /// Returns a reader for the row changes made after `after`, or for future changes only if `after` is `None`. Also
 /// returns the cluster ID for the reader's [`EventId`]s.
 ///
-/// If change capture is disabled, this call enables it for the whole cluster, which can take a few seconds.
+/// If change capture is disabled, this call may enable it; see [`require_change_capture`].
 ///
 /// # Errors
 ///
-/// Returns [`FailureKind::Busy`] if change capture is not enabled within the caller's timeout, and
-/// [`FailureKind::Conflict`] if `after` is not part of this cluster's history.
+/// Fails like [`require_change_capture`], or with [`FailureKind::Conflict`] if `after` is not part of this cluster's
+/// history.
 pub async fn open_change_reader(
     node: &Node,
     caller: &Caller,
     after: Option<EventId>,
 ) -> Result<(ChangeReader, u64), Error> {
     authorize(caller, Permission::Query)?;
-    enable_change_capture(node, caller.timeout).await?;
+    require_change_capture(node, caller).await?;
     let is_known = |id: &EventId| {
         id.cluster
             .is_none_or(|cluster| cluster == node.membership().cluster_id())
@@ -137,6 +137,33 @@ pub async fn open_change_reader(
         node.change_capture().log().read_after(index),
         node.membership().cluster_id(),
     ))
+}
+
+/// Makes sure that change capture is active on this node for a stream of `caller`. Enabling it can take a few seconds.
+///
+/// # Errors
+///
+/// Fails like [`enable_change_capture`]. Returns [`FailureKind::Unauthorized`] if capture is off and the caller is
+/// restricted to specific tables, because capture stores the values of all tables.
+pub async fn require_change_capture(node: &Node, caller: &Caller) -> Result<(), Error> {
+    if caller.identity.restricted_user().is_none() {
+        return enable_change_capture(node, caller.timeout).await;
+    }
+    if !node.change_capture().is_enabled() {
+        // This node may not have applied the administrator's change yet.
+        let read = ReadRequest::new(ReadLevel::Linearizable, caller.timeout);
+        node.reader().confirm_read_on_any_node(read).await.map_err(|error| {
+            let message = format!("could not check the cluster setting \"changes\": {error}; try again later");
+            Error::new(FailureKind::Busy, message)
+        })?;
+    }
+    if node.change_capture().is_enabled() {
+        return Ok(());
+    }
+    let message = "row changes are not captured because the cluster setting \"changes\" is off, and a user who is \
+                   restricted to specific tables cannot turn it on; an administrator must run `quorlite settings set \
+                   changes=on`";
+    Err(Error::new(FailureKind::Unauthorized, message))
 }
 
 /// Enables change capture for the cluster, and waits until it is active on this node.

@@ -3,12 +3,13 @@
 //! Invariant: this node checks the client's credentials against its own users file, even if the forwarding node has
 //! already checked them.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use auth::Credentials;
 use protocol::rows::RowEncoder;
 
-use crate::caller::Caller;
+use crate::caller::{Caller, OnRevocation};
 use crate::error::{Error, FailureKind, RouteError};
 use crate::message::{ForwardedRequest, OperationMessage, SqlRequest};
 use crate::operation::{Operation, Response};
@@ -29,6 +30,12 @@ impl Service {
         let context = ForwardContext {
             service: self,
             credentials: forwarded.credentials,
+            queued_for: match forwarded.operation {
+                Some(OperationMessage::Execute(_) | OperationMessage::Resolve(_)) => {
+                    forwarded.queued_ms.map(Duration::from_millis)
+                }
+                _ => None,
+            },
             timeout: match forwarded.timeout_ms {
                 0 => FORWARDED_TIMEOUT_DEFAULT,
                 ms => Duration::from_millis(ms),
@@ -71,17 +78,26 @@ impl Service {
 struct ForwardContext<'s> {
     service: &'s Service,
     credentials: Option<Credentials>,
+    /// See [`ForwardedRequest::queued_ms`].
+    queued_for: Option<Duration>,
     timeout: Duration,
 }
 
 impl ForwardContext<'_> {
     async fn run(self, mut operation: impl Operation) -> Result<Payload, RouteError> {
         let policy = operation.policy();
-        let authorized = self
-            .service
-            .access()
-            .authorize(self.credentials, policy.permission, None);
-        let Ok(identity) = authorized.await else {
+        let access = self.service.access();
+        let (authorized, on_revocation) = match self.queued_for {
+            Some(age) => {
+                let authorizing = Box::pin(access.authorize_queued(self.credentials, policy.permission, age));
+                (authorizing.await, OnRevocation::Continue)
+            }
+            None => {
+                let authorizing = access.authorize(self.credentials, policy.permission, None);
+                (authorizing.await, OnRevocation::End)
+            }
+        };
+        let Ok(identity) = authorized else {
             // The forwarding node has already accepted these credentials.
             let text = format!(
                 "remote {} not authorized; the nodes' users files may differ",
@@ -91,9 +107,16 @@ impl ForwardContext<'_> {
         };
         let caller = Caller {
             identity,
+            on_revocation,
             ..Caller::internal(self.timeout)
         };
-        let mut response = operation.run(self.service, &caller).await?;
+        let watch = self.service.watch_permission(&caller, policy.permission);
+        let mut response = policy
+            .guard(watch, pin!(operation.run(self.service, &caller)))
+            .await??;
+        if let Some(body) = response.body_mut() {
+            watch.guard_body(body);
+        }
         if !policy.wants_timings {
             response.clear_timings();
         }

@@ -4,6 +4,7 @@ use std::mem;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use auth::{AccessControl, Permission};
 use metrics::{Histogram, Registry};
 use protocol::request::{RequestKind, Statement, WriteReply, WriteRequest};
 use sqlite::QueryOptions;
@@ -15,20 +16,30 @@ use crate::body::ReadResults;
 use crate::caller::Caller;
 use crate::error::{Error, RouteError};
 use crate::message::{ReadConsistency, SqlRequest};
-use crate::read::query::{ConfirmedRead, ExecutionPath, classify_execution_path, now, read_error, thread_exited_error};
-use crate::read::{self, Reads, ResultEncoder, SlowQueryLog};
+use crate::read::query::{ConfirmedRead, ExecutionPath, classify_execution_path, now};
+use crate::read::{self, InspectionDeadlines, Reads, ResultEncoder, SlowQueryLog};
+use crate::revocation::PermissionWatch;
+
+/// How often a write whose permission was revoked is canceled again, because it could not be canceled yet.
+const CANCEL_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Proposes writes to the local store, runs reads on its database, and measures both.
 pub(crate) struct SqlExecutor {
     node: Node,
     reads: Arc<Reads>,
+    access: Arc<AccessControl>,
     durations: RequestDurations,
 }
 
 impl SqlExecutor {
-    pub fn new(node: Node, reads: Arc<Reads>) -> Self {
+    pub fn new(node: Node, reads: Arc<Reads>, access: Arc<AccessControl>) -> Self {
         let durations = RequestDurations::register(node.metrics());
-        Self { node, reads, durations }
+        Self {
+            node,
+            reads,
+            access,
+            durations,
+        }
     }
 
     /// Proposes a write and waits until it is applied. The statements and the idempotency key are moved out of `sql`.
@@ -39,7 +50,9 @@ impl SqlExecutor {
         sql: &mut SqlRequest,
         kind: RequestKind,
     ) -> Result<WriteReply, RouteError> {
+        let watch = PermissionWatch::new(&self.access, caller, Permission::Execute);
         let options = WriteOptions {
+            query_id: watch.is_active().then(|| self.node.proposal_queue().next_query_id()),
             execution_time_max: sql.execution_time_max(&self.node),
             busy_timeout_ms: sql.busy_timeout_ms,
             client_id: sql.client_id,
@@ -53,11 +66,14 @@ impl SqlExecutor {
                 .writer()
                 .stamp(mem::take(&mut sql.statements), kind, sql.atomic)
         };
-        let (result, submitted) = self
-            .node
-            .writer()
-            .write_with_options(write, options, caller.timeout)
-            .await;
+        let mut writing = self.node.writer().write_with_options(write, options, caller.timeout);
+        let ((result, submitted), revocation) = match watch.guard(&mut writing).await {
+            Ok(completion) => (completion, None),
+            Err(error) => (
+                Box::pin(self.cancel_write(options.query_id, writing)).await,
+                Some(error),
+            ),
+        };
         match result {
             Ok(reply) => {
                 let ns = reply.outcomes.iter().map(|outcome| outcome.elapsed_ns).sum();
@@ -71,7 +87,23 @@ impl SqlExecutor {
                 let write = submitted.into_write();
                 sql.statements = write.statements;
                 sql.key = write.key;
-                Err(error.into())
+                match (error, revocation) {
+                    (store::Error::WriteCanceled, Some(revocation)) => Err(revocation.into()),
+                    (error, _) => Err(error.into()),
+                }
+            }
+        }
+    }
+
+    /// Cancels the write `query_id` unless it has been proposed, and waits for its outcome in either case.
+    async fn cancel_write<T>(&self, query_id: Option<u64>, mut writing: impl Future<Output = T> + Unpin) -> T {
+        loop {
+            // The write is not listed while it passes from the write lock to the proposal queue.
+            if let Some(id) = query_id {
+                self.node.proposal_queue().cancel_write(id);
+            }
+            if let Ok(completion) = tokio::time::timeout(CANCEL_RETRY_INTERVAL, &mut writing).await {
+                return completion;
             }
         }
     }
@@ -113,7 +145,7 @@ impl SqlExecutor {
     }
 
     /// Determines whether a request can run on read connections or must go through the log.
-    pub async fn choose_execution_path(&self, sql: &mut SqlRequest) -> Result<ExecutionPath, Error> {
+    pub async fn choose_execution_path(&self, caller: &Caller, sql: &mut SqlRequest) -> Result<ExecutionPath, Error> {
         if is_obvious_write(&sql.statements) {
             return Ok(ExecutionPath::Log);
         }
@@ -121,16 +153,23 @@ impl SqlExecutor {
             return Ok(ExecutionPath::Readers);
         }
         // Classifying prepares each statement, which needs a read connection and may block.
-        let _permit = self.reads.admit(query_deadline(sql)).await?;
-        let node = self.node.clone();
+        let deadlines = InspectionDeadlines {
+            admission: query_deadline(sql),
+            // The statements report an expired `db_timeout` themselves.
+            execution: None,
+        };
         let statements = mem::take(&mut sql.statements);
-        let classified = node
-            .storage()
-            .runner()
-            .run_blocking(move || (classify_execution_path(&node, &statements), statements));
-        let (execution_path, statements) = classified.await.map_err(|_| thread_exited_error())?;
+        let inspecting = read::inspect(
+            &self.reads,
+            &self.node,
+            caller,
+            statements,
+            deadlines,
+            classify_execution_path,
+        );
+        let (statements, execution_path) = Box::pin(inspecting).await?;
         sql.statements = statements;
-        execution_path.map_err(read_error)
+        Ok(execution_path)
     }
 
     /// Records the latency of a request that has ended on this node with `result`, and returns `result`.
@@ -200,7 +239,7 @@ pub(crate) fn make_read_request(caller: &Caller, read: ReadConsistency) -> ReadR
 }
 
 /// Returns the deadline for a read that starts now, or `None` if the request has no `db_timeout`.
-fn query_deadline(sql: &SqlRequest) -> Option<Instant> {
+pub(crate) fn query_deadline(sql: &SqlRequest) -> Option<Instant> {
     match sql.db_timeout_us {
         0 => None,
         us => now().checked_add(Duration::from_micros(us)),

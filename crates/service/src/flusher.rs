@@ -25,9 +25,10 @@ use protocol::request::{IdempotencyKey, OutcomeKind, ReplyOutcome, Statement, Wr
 use store::error::WriteOutcome;
 use store::problems::{Finding, ProblemKind, Watchdog};
 use store::supervisor::stop_on_panic;
+use tokio::time::Instant;
 use tracing::{debug, error, warn};
 
-use crate::caller::Caller;
+use crate::caller::{Caller, OnRevocation};
 use crate::error::{Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN};
 use crate::message::SqlRequest;
 use crate::outcome::Outcome;
@@ -74,25 +75,35 @@ async fn run(service: Weak<ServiceInner>, mut batches: BatchReceiver, watchdog: 
     }
 }
 
+/// Who has queued a batch, and when.
+struct BatchOrigin {
+    identity: CallerIdentity,
+    queued_at: Instant,
+}
+
 /// Proposes a batch, and sends the result to the clients that are waiting for it.
 async fn flush_batch(service: &Service, batch: Batch) {
     let queue = service.queue();
     let count = batch.requests.len();
-    match propose_batch(service, batch.statements, &batch.identity).await {
+    let origin = BatchOrigin {
+        identity: batch.identity,
+        queued_at: batch.queued_at.unwrap_or_else(Instant::now),
+    };
+    match propose_batch(service, batch.statements, &origin).await {
         // The leader has discarded the whole batch, possibly because of a single request. Propose each request
         // separately, so that only the requests that fail again are dropped.
         Err(discarded) if count > 1 => {
             let mut statements = discarded.statements.into_iter();
             for request in batch.requests {
                 let own = statements.by_ref().take(request.statement_count).collect();
-                let attempt = propose_batch(service, own, &batch.identity).await;
-                let result = retry_while_discarded(service, attempt, &batch.identity).await;
+                let attempt = propose_batch(service, own, &origin).await;
+                let result = retry_while_discarded(service, attempt, &origin).await;
                 record_batch_result(service, &result, std::slice::from_ref(&request));
                 queue.finish(request, &result);
             }
         }
         attempt => {
-            let result = retry_while_discarded(service, attempt, &batch.identity).await;
+            let result = retry_while_discarded(service, attempt, &origin).await;
             record_batch_result(service, &result, &batch.requests);
             for request in batch.requests {
                 queue.finish(request, &result);
@@ -116,7 +127,7 @@ struct DiscardedStatements {
 async fn retry_while_discarded(
     service: &Service,
     mut attempt: Result<QueueResult, DiscardedStatements>,
-    identity: &CallerIdentity,
+    origin: &BatchOrigin,
 ) -> QueueResult {
     let mut resource_retries = 0;
     let mut limit_retries = 0;
@@ -138,7 +149,7 @@ async fn retry_while_discarded(
         log_retry(&error);
         tokio::time::sleep(backoff.next_delay()).await;
         *retries += 1;
-        attempt = propose_batch(service, statements, identity).await;
+        attempt = propose_batch(service, statements, origin).await;
     }
 }
 
@@ -164,13 +175,16 @@ fn record_batch_result(service: &Service, result: &QueueResult, requests: &[Batc
 async fn propose_batch(
     service: &Service,
     statements: Vec<Statement>,
-    identity: &CallerIdentity,
+    origin: &BatchOrigin,
 ) -> Result<QueueResult, DiscardedStatements> {
     if statements.is_empty() {
         return Ok(QueueResult::Applied(0));
     }
     let caller = Caller {
-        identity: identity.clone(),
+        identity: origin.identity.clone(),
+        on_revocation: OnRevocation::CompleteQueued {
+            waited_s: u16::try_from(origin.queued_at.elapsed().as_secs()).unwrap_or(u16::MAX),
+        },
         ..Caller::internal(ATTEMPT_TIMEOUT)
     };
     let sql = SqlRequest {

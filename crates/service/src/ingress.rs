@@ -8,8 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use auth::AccessControl;
+use memory::Quota;
 use metrics::Registry;
 
+use crate::per_user::PerUser;
 use crate::queue::{BatchReceiver, QueueOptions, WriteQueue};
 use crate::read::ReadLimits;
 
@@ -41,6 +43,7 @@ pub struct Ingress {
     pub metrics: Registry,
     /// The queued writes.
     pub queue: Arc<WriteQueue>,
+    pub(crate) request_quotas: Arc<PerUser<Quota>>,
 }
 
 impl Ingress {
@@ -53,7 +56,13 @@ impl Ingress {
             access,
             metrics,
             queue,
+            request_quotas: Arc::default(),
         };
         (ingress, batches)
+    }
+
+    /// Returns the quota in [`memory::Share::Requests`] of a [table-restricted user](auth::CallerIdentity::restricted_user).
+    pub fn find_request_quota(&self, restricted_user: Option<&str>) -> Option<Arc<Quota>> {
+        restricted_user.map(|user| self.request_quotas.get_or_create(user, Quota::default))
     }
 }

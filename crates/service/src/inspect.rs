@@ -1,18 +1,20 @@
 //! Inspects the local database and prepares statements against its schema. Nothing here is forwarded to the leader.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use auth::Permission;
 use protocol::request::{Statement, StatementDescription};
 use protocol::rows::RowSink;
-use sqlite::{QueryCancelToken, QueryOptions, SqlClass};
+use sqlite::{QueryCancelToken, QueryOptions, Reader, SqlClass};
 use store::Node;
 
 use crate::caller::{Caller, authorize};
 use crate::error::{Error, FailureKind};
-use crate::executor::make_read_request;
-use crate::message::ReadConsistency;
-use crate::read::query::{now, read_error, run_query, thread_exited_error};
+use crate::executor::{make_read_request, query_deadline};
+use crate::message::{ReadConsistency, SqlRequest};
+use crate::read::query::{now, run_query};
+use crate::read::{InspectionDeadlines, inspect};
 use crate::service::Service;
 
 /// Runs `statements` on the local database without enforcing any consistency level, so it works even if there is no
@@ -37,21 +39,33 @@ pub fn query_local(
     result.map_err(|error| Error::new(FailureKind::Rejected, error.to_string()))
 }
 
-/// Checks the syntax of `statements`. A reference to a table or column that does not exist is not an error. Returns
-/// the statements, and one result for each of them.
-pub async fn check_syntax(
-    node: &Node,
-    statements: Vec<Statement>,
-) -> Result<(Vec<Statement>, Vec<SyntaxCheck>), Error> {
-    let node = node.clone();
-    let checked = node.storage().runner().run_blocking(move || {
-        let syntaxes = check_syntax_of_each(&node, &statements)?;
-        Ok((statements, syntaxes))
-    });
-    checked.await.map_err(|_| thread_exited_error())?.map_err(read_error)
-}
-
 impl Service {
+    /// Checks the syntax of the statements of `sql`. A reference to a table or column that does not exist is not an
+    /// error. Returns the statements, and one result for each of them.
+    ///
+    /// # Errors
+    ///
+    /// Fails like a read that is rejected, is canceled or times out.
+    pub async fn check_syntax(
+        &self,
+        caller: &Caller,
+        sql: SqlRequest,
+    ) -> Result<(Vec<Statement>, Vec<SyntaxCheck>), Error> {
+        authorize(caller, Permission::Query)?;
+        let deadlines = InspectionDeadlines::at(query_deadline(&sql));
+        let checking = inspect(
+            self.reads(),
+            self.node(),
+            caller,
+            sql.statements,
+            deadlines,
+            check_syntax_of_each,
+        );
+        self.watch_permission(caller, Permission::Query)
+            .guard(pin!(checking))
+            .await?
+    }
+
     /// Describes the first statement of `sql` without running it. The schema is as current as `consistency` requires.
     ///
     /// # Errors
@@ -62,17 +76,22 @@ impl Service {
         caller: &Caller,
         sql: &str,
         consistency: ReadConsistency,
+        db_timeout: Option<Duration>,
     ) -> Result<StatementDescription, Error> {
         authorize(caller, Permission::Query)?;
-        let node = self.node().clone();
-        let read = make_read_request(caller, consistency);
-        node.reader().confirm_read_on_any_node(read).await?;
-        let sql = sql.to_owned();
-        let described = node.storage().runner().run_blocking(move || {
-            let reader = node.reader().pool().check_out(Duration::MAX).map_err(read_error)?;
-            reader.describe(&sql).map_err(Error::from)
-        });
-        described.await.map_err(|_| thread_exited_error())?
+        let watch = self.watch_permission(caller, Permission::Query);
+        watch.check().await?;
+        let describing = async {
+            let node = self.node();
+            let read = make_read_request(caller, consistency);
+            node.reader().confirm_read_on_any_node(read).await?;
+            let statements = vec![Statement::new(sql)];
+            let deadlines = InspectionDeadlines::at(db_timeout.and_then(|timeout| now().checked_add(timeout)));
+            let describe = |reader: &Reader, statements: &[Statement]| reader.describe(&statements[0].sql);
+            let (_, described) = inspect(self.reads(), node, caller, statements, deadlines, describe).await?;
+            Ok(described?)
+        };
+        watch.guard(Box::pin(describing)).await?
     }
 }
 
@@ -87,9 +106,7 @@ pub enum SyntaxCheck {
     Invalid(String),
 }
 
-fn check_syntax_of_each(node: &Node, statements: &[Statement]) -> Result<Vec<SyntaxCheck>, sqlite::Error> {
-    let readers = node.reader().pool();
-    let reader = readers.check_out(Duration::MAX)?;
+fn check_syntax_of_each(reader: &Reader, statements: &[Statement]) -> Vec<SyntaxCheck> {
     let syntax = |statement: &Statement| match reader.classify(&statement.sql) {
         SqlClass::Empty => SyntaxCheck::Empty,
         SqlClass::Read | SqlClass::Write | SqlClass::Forbidden(_) => SyntaxCheck::Valid,
@@ -98,7 +115,7 @@ fn check_syntax_of_each(node: &Node, statements: &[Statement]) -> Result<Vec<Syn
         // that does not exist.
         SqlClass::Unprepared(_) => SyntaxCheck::Valid,
     };
-    Ok(statements.iter().map(syntax).collect())
+    statements.iter().map(syntax).collect()
 }
 
 /// Returns whether a SQLite error message reports a syntax error.

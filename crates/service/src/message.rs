@@ -32,6 +32,9 @@ pub struct ForwardedRequest {
     /// The client's credentials, which the leader checks against its own users file. Set by the forwarding node.
     #[prost(message, optional, tag = "14")]
     pub credentials: Option<Credentials>,
+    /// For a batch of queued writes, how long ago the forwarding node acknowledged its first write, in milliseconds.
+    #[prost(uint64, optional, tag = "42")]
+    pub queued_ms: Option<u64>,
 }
 
 impl ForwardedRequest {

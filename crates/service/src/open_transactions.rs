@@ -1,6 +1,7 @@
 //! The interactive transactions that this node owns, and the cached outcomes of ended transactions.
 //!
-//! A transaction that stays idle for `-txn-idle-timeout` is aborted.
+//! A transaction that stays idle for `-txn-idle-timeout` is aborted, and so is a transaction whose credentials are
+//! revoked.
 
 mod attempts;
 pub(crate) mod capacity;
@@ -13,6 +14,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use auth::{AccessControl, CallerIdentity, Permission};
 use common::duration;
 use metrics::Counter;
 use parking_lot::Mutex;
@@ -22,7 +24,8 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::caller::Caller;
 use crate::error::{Error, FailureKind};
-use crate::message::transaction::BeginAttempt;
+use crate::message::transaction::{BeginAttempt, is_read_only};
+use crate::revocation::{REAUTHORIZE_INTERVAL, reauthorize};
 
 /// Maximum number of finished transactions whose outcome is cached for client retries.
 const CACHED_OUTCOMES_MAX: usize = 4096;
@@ -33,9 +36,12 @@ const BUSY_RECHECK_DELAY: Duration = Duration::from_secs(1);
 /// How often a node that is shutting down checks whether its transactions have ended.
 const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
+const REVOKED_REASON: &str = "it was aborted, because its credentials were revoked or restricted";
+
 /// A node's open transactions, and the outcomes of recently finished transactions.
 pub struct Transactions {
     pub(crate) node: Node,
+    access: Arc<AccessControl>,
     pub(crate) idle_timeout: Duration,
     state: Mutex<TransactionTable>,
     /// Held while a transaction is admitted, so that two transactions cannot take the same free slot.
@@ -69,6 +75,8 @@ pub(crate) struct OpenTransaction {
     pub last_used: Mutex<Instant>,
     /// The name of the user who began the transaction; `None` for an anonymous user.
     user: Option<String>,
+    /// The identity of the latest request, so that the user can rotate a token during the transaction.
+    identity: Mutex<CallerIdentity>,
     /// The highest [`crate::transaction::TransactionStatements::number`] of the requests that may have run.
     pub last_number: AtomicU64,
     attempt: Option<BeginAttempt>,
@@ -111,7 +119,7 @@ pub(crate) fn lost_error(reason: &str) -> Error {
 
 impl Transactions {
     /// Creates the empty transaction table of `node`. A transaction is aborted after being idle for `idle_timeout`.
-    pub(crate) fn new(node: Node, idle_timeout: Duration) -> Arc<Self> {
+    pub(crate) fn new(node: Node, access: Arc<AccessControl>, idle_timeout: Duration) -> Arc<Self> {
         let registry = node.metrics().clone();
         let outcomes = registry.counter_family(
             "quorlite_transactions_total",
@@ -119,6 +127,7 @@ impl Transactions {
         );
         let transactions = Arc::new(Self {
             node,
+            access,
             idle_timeout,
             state: Mutex::default(),
             admission: Mutex::default(),
@@ -229,6 +238,7 @@ impl Transactions {
             transaction: tokio::sync::Mutex::new(Some(transaction)),
             last_used: Mutex::new(Instant::now()),
             user: caller.identity.name().map(str::to_owned),
+            identity: Mutex::new(caller.identity.clone()),
             last_number: AtomicU64::new(0),
             attempt,
         };
@@ -261,6 +271,26 @@ impl Transactions {
         });
         next_checks.min()
     }
+
+    /// Aborts the idle transactions whose credentials no longer permit them. A running statement ends by itself, and a
+    /// COMMIT must complete.
+    async fn abort_revoked_transactions(&self) {
+        let open = self.state.lock().open.clone();
+        for (id, open) in open {
+            let identity = open.identity.lock().clone();
+            let permission = if is_read_only(id) {
+                Permission::Query
+            } else {
+                Permission::Request
+            };
+            if reauthorize(&self.access, &identity, permission).await.is_err()
+                && let Ok(mut transaction) = open.transaction.try_lock()
+                && transaction.take().is_some()
+            {
+                self.record_end(id, TransactionEnd::Failed(aborted_error(REVOKED_REASON)));
+            }
+        }
+    }
 }
 
 impl OpenTransaction {
@@ -273,14 +303,24 @@ impl OpenTransaction {
     }
 }
 
-/// Aborts idle transactions periodically. Exits when no transaction is open.
-pub(crate) async fn expire_idle_transactions(transactions: Weak<Transactions>, idle_timeout: Duration) {
+/// Aborts idle and revoked transactions periodically. Exits when no transaction is open.
+pub(crate) async fn expire_transactions(transactions: Weak<Transactions>, idle_timeout: Duration) {
     let mut next_check = Some(idle_timeout);
+    let checks_credentials = transactions.upgrade().is_some_and(|open| open.access.is_enabled());
+    let delay_max = if checks_credentials {
+        REAUTHORIZE_INTERVAL
+    } else {
+        Duration::MAX
+    };
     while let Some(delay) = next_check {
-        sleep(delay).await;
-        next_check = transactions
-            .upgrade()
-            .and_then(|transactions| transactions.abort_idle_transactions(idle_timeout));
+        sleep(delay.min(delay_max)).await;
+        let Some(transactions) = transactions.upgrade() else {
+            return;
+        };
+        if checks_credentials {
+            transactions.abort_revoked_transactions().await;
+        }
+        next_check = transactions.abort_idle_transactions(idle_timeout);
     }
 }
 
@@ -290,6 +330,7 @@ pub(crate) async fn lock_transaction<'s>(
     caller: &Caller,
 ) -> Result<tokio::sync::MutexGuard<'s, Option<InteractiveTransaction>>, Error> {
     open.reset_idle_timer();
+    open.identity.lock().clone_from(&caller.identity);
     let locked = tokio::time::timeout(caller.timeout, open.transaction.lock()).await;
     locked.map_err(|_| {
         Error::new(

@@ -10,6 +10,8 @@
 use std::time::Duration;
 
 use auth::Permission;
+use futures_util::FutureExt;
+use futures_util::future::Either;
 use memory::Share;
 use prost::Message;
 use protocol::request::{IdempotencyKey, RESULTS_EXCEED_MEMORY, WriteReply};
@@ -22,6 +24,7 @@ use crate::error::{Error, RouteError};
 use crate::message::OperationMessage;
 use crate::message::transaction::TransactionReply;
 use crate::peers::Payload;
+use crate::revocation::PermissionWatch;
 use crate::service::Service;
 
 /// A response of up to this size is sent whether or not memory is left for it.
@@ -86,6 +89,8 @@ pub(crate) struct Policy {
     /// Whether the operation cannot modify the database. If such an operation gets no response, it is reported as
     /// failed instead of as having an unknown outcome.
     pub is_read: bool,
+    /// Whether dropping the operation cancels it without leaving an unknown outcome. A revocation then ends it.
+    pub is_cancelable: bool,
     /// Whether the client requested execution times.
     pub wants_timings: bool,
 }
@@ -99,7 +104,21 @@ impl Policy {
             runs_on: RunsOn::Leader,
             resend,
             is_read: false,
+            is_cancelable: false,
             wants_timings: false,
+        }
+    }
+
+    /// Polls `operation`, and ends it after a revocation if it [is cancelable](Self::is_cancelable).
+    pub fn guard<F: Future + Unpin>(
+        self,
+        watch: PermissionWatch<'_>,
+        operation: F,
+    ) -> impl Future<Output = Result<F::Output, Error>> {
+        if self.is_cancelable {
+            Either::Left(watch.guard(operation))
+        } else {
+            Either::Right(operation.map(Ok))
         }
     }
 }
@@ -148,9 +167,18 @@ pub(crate) trait Response: Sized {
 
     /// Removes any execution times.
     fn clear_timings(&mut self) {}
+
+    /// Returns the body of a response that may be streamed.
+    fn body_mut(&mut self) -> Option<&mut ResponseBody> {
+        None
+    }
 }
 
 impl Response for ResponseBody {
+    fn body_mut(&mut self) -> Option<&mut ResponseBody> {
+        Some(self)
+    }
+
     fn into_payload(self) -> Payload {
         Payload::Body { body: self, index: 0 }
     }
@@ -164,6 +192,10 @@ impl Response for ResponseBody {
 }
 
 impl Response for ReadResults {
+    fn body_mut(&mut self) -> Option<&mut ResponseBody> {
+        Some(&mut self.body)
+    }
+
     fn into_payload(self) -> Payload {
         let Self { body, index } = self;
         Payload::Body { body, index }

@@ -80,7 +80,9 @@ impl Service {
     ///
     /// An error describes only the abort entry. The outcome of the write is then still unknown.
     pub(crate) async fn resolve_write(&self, caller: &Caller, key: IdempotencyKey) -> Result<Outcome, Error> {
-        let served = self.run(caller, &mut AbortTransaction { key: Some(key) }).await?;
+        let served = self
+            .run(&caller.for_cleanup(), &mut AbortTransaction { key: Some(key) })
+            .await?;
         self.node().reader().wait_for_own_write(served.response.index).await;
         Ok(served.response.into())
     }

@@ -393,6 +393,8 @@ async fn wait_for_full_batch(queue: &WriteQueue, deadline: Instant) {
 pub(crate) struct Batch {
     /// The identity shared by all requests in the batch.
     pub identity: CallerIdentity,
+    /// When the first request was queued.
+    pub queued_at: Option<Instant>,
     pub statements: Vec<Statement>,
     bytes: usize,
     /// Whether the batch contains a request that needs its own log entry.
@@ -419,6 +421,7 @@ impl Batch {
     fn add(&mut self, item: QueuedRequest) {
         self.needs_own_entry = item.needs_own_entry();
         self.identity = item.identity;
+        self.queued_at.get_or_insert(item.queued_at);
         self.bytes += item.bytes;
         self.requests.push(BatchedRequest {
             sequence: item.sequence,

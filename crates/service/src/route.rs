@@ -23,6 +23,7 @@
 //! * SQL that got no response is resent at most once, because it may be what crashed the leader. Resending after a
 //!   response that guarantees "no effect" is unlimited.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use protocol::request::KeyOrigin;
@@ -32,13 +33,14 @@ use store::member::{Leadership, NodeId, Peer};
 use tokio::time::Instant;
 use tracing::debug;
 
-use crate::caller::{Caller, NonLeaderPolicy, Served, audit, authorize};
+use crate::caller::{Caller, NonLeaderPolicy, OnRevocation, Served, audit, authorize};
 use crate::error::{Error, FailureKind, RouteError};
 use crate::forward_keys::PendingKey;
 use crate::forwarder::Outgoing;
 use crate::message::ForwardedRequest;
 use crate::operation::{Operation, Policy, Resend, Response, RunsOn};
 use crate::peers::{Payload, PeerError};
+use crate::revocation::PermissionWatch;
 use crate::service::Service;
 
 /// Delay between attempts, so that a leader that is shutting down is not flooded with retries.
@@ -83,21 +85,32 @@ impl Service {
         cause: &mut Option<Box<Error>>,
     ) -> Result<Served<O::Response>, Error> {
         let node = self.node();
+        let policy = operation.policy();
+        let watch = self.watch_permission(caller, policy.permission);
+        watch.check().await?;
         // The futures that forward are boxed, so that they do not enlarge this function's future in the common case of
         // an operation that runs locally.
-        let attempt = match operation.policy().runs_on {
+        let attempt = match policy.runs_on {
             RunsOn::Node(id) if id != node.peer().id => {
-                return Box::pin(self.forward_to_owner(caller, operation, id)).await;
+                return guard_forwarding(watch, policy, Box::pin(self.forward_to_owner(caller, operation, id))).await;
             }
             RunsOn::Leader if !node.is_leader(Leadership::Active) => Err(RouteError::NotLeader(None)),
-            RunsOn::AnyNode | RunsOn::Leader | RunsOn::Node(_) => operation.run(self, caller).await,
+            RunsOn::AnyNode | RunsOn::Leader | RunsOn::Node(_) => {
+                policy.guard(watch, pin!(operation.run(self, caller))).await?
+            }
         };
         let route_error = match attempt {
-            Ok(response) => return Ok(Served::locally(response)),
+            Ok(mut response) => {
+                if let Some(body) = response.body_mut() {
+                    watch.guard_body(body);
+                }
+                return Ok(Served::locally(response));
+            }
             Err(RouteError::Failed(error)) => return Err(error),
             Err(route_error) => route_error,
         };
-        Box::pin(self.forward_to_leader(caller, operation, route_error, cause)).await
+        let forwarding = Box::pin(self.forward_to_leader(caller, operation, route_error, cause));
+        guard_forwarding(watch, policy, forwarding).await
     }
 
     /// Forwards an operation to the node `id`, which owns the operation's transaction. Does not retry.
@@ -154,6 +167,11 @@ impl Service {
                 Ok(leader) => leader,
                 Err(error) => break Err(error),
             };
+            // If an earlier attempt may have been proposed, only a retry can report its outcome.
+            if retry.earlier.lost().is_none() {
+                let permission = operation.policy().permission;
+                self.watch_permission(caller, permission).check().await?;
+            }
             let remaining = retry.deadline.saturating_duration_since(Instant::now());
             // This node may have won an election since the previous attempt.
             let attempt = if leader.id == self.node().peer().id {
@@ -220,6 +238,21 @@ impl Service {
     }
 }
 
+/// Waits for a forwarded operation, and withholds its rows after a revocation. The other node watches the permission too,
+/// but its users file may not have been updated yet.
+async fn guard_forwarding<R: Response>(
+    watch: PermissionWatch<'_>,
+    policy: Policy,
+    forwarding: impl Future<Output = Result<Served<R>, Error>> + Unpin,
+) -> Result<Served<R>, Error> {
+    let mut served = policy.guard(watch, forwarding).await??;
+    if let Some(body) = served.response.body_mut() {
+        watch.guard_body(body);
+        watch.check().await?;
+    }
+    Ok(served)
+}
+
 /// Makes a resend fail instead of running again if its client key may have been evicted after `index`, which can happen
 /// at once on a full disk. Does nothing if the client has supplied such an index itself.
 fn date_client_key(operation: &mut impl Operation, index: u64) {
@@ -240,6 +273,13 @@ fn take_outgoing(operation: &mut impl Operation, node: &Node, caller: &Caller, t
             operation: Some(operation.take_message()),
             timeout_ms: u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX).max(1),
             credentials: caller.identity.credentials().cloned(),
+            queued_ms: match caller.on_revocation {
+                OnRevocation::CompleteQueued { waited_s } => {
+                    let age = Duration::from_secs(waited_s.into()) + caller.started_at.elapsed();
+                    Some(u64::try_from(age.as_millis()).unwrap_or(u64::MAX))
+                }
+                OnRevocation::End | OnRevocation::Continue => None,
+            },
         },
     }
 }

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use auth::AccessControl;
+use auth::{AccessControl, Permission};
 use store::Node;
 use store::member::Leadership;
 use tokio::sync::Semaphore;
 
 use crate::activity::ActivityMonitor;
 use crate::backup_requests::BackupRequests;
+use crate::caller::Caller;
 use crate::directory::NodeDirectory;
 use crate::error::RouteError;
 use crate::executor::SqlExecutor;
@@ -20,6 +21,7 @@ use crate::open_transactions::Transactions;
 use crate::peers::Peers;
 use crate::queue::WriteQueue;
 use crate::read::{Reads, SlowQueryLog};
+use crate::revocation::PermissionWatch;
 
 /// The entry point for client operations on a node whose store is open. Cheap to clone.
 #[derive(Clone)]
@@ -56,12 +58,13 @@ impl Service {
         let slow_queries = SlowQueryLog {
             threshold: options.slow_query_threshold,
         };
-        let reads = Arc::new(Reads::new(options.reads, slow_queries, node.metrics()));
+        let quotas = Arc::clone(&ingress.request_quotas);
+        let reads = Arc::new(Reads::new(options.reads, slow_queries, quotas, node.metrics()));
         let access = Arc::clone(&ingress.access);
         Self(Arc::new(ServiceInner {
             forwarded_permits: Semaphore::new(FORWARDED_PERMITS as usize),
-            transactions: Transactions::new(node.clone(), options.transaction_idle_timeout),
-            executor: SqlExecutor::new(node.clone(), Arc::clone(&reads)),
+            transactions: Transactions::new(node.clone(), Arc::clone(&access), options.transaction_idle_timeout),
+            executor: SqlExecutor::new(node.clone(), Arc::clone(&reads), Arc::clone(&access)),
             directory: NodeDirectory::new(node.clone(), Arc::clone(&peers), options.api_url.clone()),
             activity: ActivityMonitor::new(node.clone(), Arc::clone(&peers), Arc::clone(&reads), access),
             forwarder: Forwarder::new(node.clone(), peers, KeyGenerator::new(boot_id)),
@@ -99,6 +102,16 @@ impl Service {
     /// Returns the access control configuration.
     pub fn access(&self) -> &AccessControl {
         &self.0.ingress.access
+    }
+
+    /// Returns the parts of request handling that need no store.
+    pub fn ingress(&self) -> &Ingress {
+        &self.0.ingress
+    }
+
+    /// Returns a watch that notices when `caller` loses `permission`.
+    pub fn watch_permission<'c>(&'c self, caller: &'c Caller, permission: Permission) -> PermissionWatch<'c> {
+        PermissionWatch::new(&self.0.ingress.access, caller, permission)
     }
 
     /// Returns the write queue.

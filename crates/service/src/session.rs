@@ -31,6 +31,7 @@ mod retry;
 mod state;
 
 use std::mem;
+use std::time::Duration;
 
 use protocol::error::{SQLITE_ABORT, SQLITE_MISUSE, SqlError};
 use protocol::request::{
@@ -317,8 +318,9 @@ impl<'r> Session<'r> {
         {
             return Ok(description);
         }
+        let db_timeout = Some(Duration::from_millis(self.state.db_timeout_ms)).filter(|timeout| !timeout.is_zero());
         self.service
-            .describe_statement(self.caller, first, self.consistency)
+            .describe_statement(self.caller, first, self.consistency, db_timeout)
             .await
     }
 

@@ -9,6 +9,7 @@
 //! ```
 
 use std::mem;
+use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use auth::Permission;
@@ -18,7 +19,7 @@ use protocol::request::{
 };
 use store::Node;
 
-use crate::body::ReadResults;
+use crate::body::{ReadResults, ResponseBody};
 use crate::caller::{Caller, Served, authorize};
 use crate::error::{Error, FailureKind, RouteError};
 use crate::executor::make_read_request;
@@ -63,6 +64,13 @@ impl Response for SqlResponse {
     fn clear_timings(&mut self) {
         if let Self::Reply(reply) = self {
             reply.clear_timings();
+        }
+    }
+
+    fn body_mut(&mut self) -> Option<&mut ResponseBody> {
+        match self {
+            Self::Reply(_) => None,
+            Self::Rows(rows) => rows.body_mut(),
         }
     }
 }
@@ -122,6 +130,7 @@ impl<E: ResultEncoder, F: Fn() -> E> Operation for Query<F> {
         Policy {
             runs_on: locate_read(&self.sql),
             is_read: true,
+            is_cancelable: true,
             wants_timings: self.sql.timings,
             ..Policy::new("query", Permission::Query, Resend::Once)
         }
@@ -177,8 +186,13 @@ impl<E: ResultEncoder, F: Fn() -> E> Operation for Request<F> {
     async fn run(&mut self, service: &Service, caller: &Caller) -> Result<SqlResponse, RouteError> {
         let Self { sql, encoder } = self;
         let executor = &service.0.executor;
-        let result = match executor.choose_execution_path(sql).await {
-            Ok(ExecutionPath::Readers) => executor.run_read(caller, sql, &*encoder).await.map(SqlResponse::Rows),
+        let watch = service.watch_permission(caller, Permission::Request);
+        let path = watch.guard(pin!(executor.choose_execution_path(caller, sql))).await;
+        let result = match path.flatten() {
+            Ok(ExecutionPath::Readers) => {
+                let rows = watch.guard(pin!(executor.run_read(caller, sql, &*encoder))).await?;
+                rows.map(SqlResponse::Rows)
+            }
             Ok(ExecutionPath::Log) => executor
                 .run_write(caller, sql, RequestKind::Request)
                 .await

@@ -39,13 +39,13 @@ use store::node::transaction::{CommitOutcome, replay_time_max};
 use tracing::debug;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use crate::body::ReadResults;
+use crate::body::{ReadResults, ResponseBody};
 use crate::caller::{Caller, NonLeaderPolicy, Served, authorize};
 use crate::error::{Error, FailureKind, RouteError};
 use crate::executor::make_read_request;
 use crate::message::OperationMessage;
 use crate::message::transaction::is_read_only;
-use crate::open_transactions::{TransactionEnd, aborted_error, expire_idle_transactions, lock_transaction, lost_error};
+use crate::open_transactions::{TransactionEnd, aborted_error, expire_transactions, lock_transaction, lost_error};
 use crate::operation::{Operation, Policy, Resend, Response, RunsOn};
 use crate::peers::Payload;
 use crate::read::ResultSpool;
@@ -97,6 +97,13 @@ impl Response for StatementsResponse {
     fn clear_timings(&mut self) {
         if let Self::Reply(reply) = self {
             reply.clear_timings();
+        }
+    }
+
+    fn body_mut(&mut self) -> Option<&mut ResponseBody> {
+        match self {
+            Self::Reply(_) => None,
+            Self::Rows(rows) => rows.body_mut(),
         }
     }
 }
@@ -449,7 +456,7 @@ impl Transactions {
             transaction,
             begin.attempt,
         )? {
-            tokio::spawn(expire_idle_transactions(Arc::downgrade(self), self.idle_timeout));
+            tokio::spawn(expire_transactions(Arc::downgrade(self), self.idle_timeout));
         }
         if let Some(attempt) = begin.attempt {
             self.abort_if_replaced(attempt, caller).await?;
@@ -562,6 +569,7 @@ impl Operation for BeginTransaction {
                 TransactionMode::Deferred | TransactionMode::Write => RunsOn::Leader,
             },
             is_read: true,
+            is_cancelable: true,
             // A duplicate BEGIN only leaves an unused transaction that times out.
             ..Policy::new(OPERATION_NAME, self.required_permission(), Resend::Always)
         }
@@ -582,6 +590,7 @@ impl Operation for TransactionStatements {
 
     fn policy(&self) -> Policy {
         Policy {
+            is_cancelable: true,
             wants_timings: self.timings,
             ..owner_policy(self.token)
         }

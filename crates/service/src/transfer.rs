@@ -119,6 +119,7 @@ impl Operation for BackupRequest {
     fn policy(&self) -> Policy {
         Policy {
             is_read: true,
+            is_cancelable: true,
             ..Policy::new("backup", Permission::Backup, Resend::Always)
         }
     }
@@ -602,7 +603,8 @@ impl LoadUpload {
     }
 
     /// Discards the stored chunks. If no leader is reachable, the chunks remain until a later load replaces them.
-    pub async fn cancel(self) {
+    pub async fn cancel(mut self) {
+        self.caller = self.caller.for_cleanup();
         let load_id = self.load_id;
         let timeout = self.caller.timeout;
         if let Err(error) = self.finish(entry::LoadFormat::Cancel, None, timeout).await {
@@ -726,6 +728,8 @@ impl BootUpload {
     ///
     /// Returns [`FailureKind::InvalidDatabase`] if the file is not a database that this node can use.
     pub async fn finish(self) -> Result<(), Error> {
+        let watch = self.service.watch_permission(&self.caller, Permission::Load);
+        watch.check().await?;
         self.job.set_progress(JobPhase::Installing, 0, 0);
         let bytes = self.boot.upload.bytes();
         let booted = self.service.node().loader().boot(self.boot, self.caller.timeout).await;

@@ -6,6 +6,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -18,8 +19,7 @@ use service::changes::{ChangeItem, ChangeReader, EventId};
 use service::changes::{StreamCondition, open_change_reader};
 use service::read::{CHUNK_BYTES, INLINE_BYTES_MAX, run_cpu_bound};
 use service::{
-    AccessDenied, CallerIdentity, Credentials, Error, Permission, ResponseBody, Service, Ticket, TruncatedBody,
-    WriteOutcome,
+    AccessDenied, CallerIdentity, Error, Permission, ResponseBody, Service, Ticket, TruncatedBody, WriteOutcome,
 };
 use store::Node;
 use tokio::time::Instant;
@@ -55,8 +55,9 @@ const FEED_TICKET_PARAMS: &[&str] = &["tables", "values"];
 /// Heartbeat interval of an idle stream. Most proxies close idle connections after 60 seconds, and some after 30.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
 
-/// How often an open stream rechecks the client's permission.
-const PERMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// How often an open stream rechecks the client's permission. Reloading the users file can take another second, and a
+/// revoked stream must end within 5 seconds.
+const PERMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(3);
 
 /// How long a stream waits after a change arrives before it sends messages. The delay batches changes, so that a client
 /// is not woken for every single write.
@@ -84,7 +85,8 @@ async fn handle_changes(request: &mut ApiRequest, service: &Service) -> HandlerR
         return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, error).into());
     }
     let condition = admit_stream(request, service)?;
-    let (reader, cluster) = match open_change_reader(service.node(), &request.caller, after.flatten()).await {
+    let opening = pin!(open_change_reader(service.node(), &request.caller, after.flatten()));
+    let (reader, cluster) = match request.watch_permission().guard(opening).await.flatten() {
         Ok(opened) => opened,
         Err(error) if client_should_reconnect(request, &error) => return Ok(make_reconnect_response()),
         Err(error) => return Err(failure::operation_error(request, "", &error).into()),
@@ -127,16 +129,15 @@ async fn handle_subscribe(request: &mut ApiRequest, service: &Service) -> Handle
     let read = sql::parse_read_request(request).await?;
     let key = request.params.text("key").unwrap_or_default().into_owned();
     let condition = admit_stream(request, service)?;
-    match Subscription::subscribe(
+    let subscribing = pin!(Subscription::subscribe(
         service,
         &request.state.live_queries,
         &request.caller,
         read,
         &key,
         request.params.style().into(),
-    )
-    .await
-    {
+    ));
+    match request.watch_permission().guard(subscribing).await.flatten() {
         Ok(subscription) => Ok(make_streaming_response(
             request,
             service.node(),
@@ -374,9 +375,8 @@ fn make_streaming_response(
         state: Arc::clone(&request.state),
         node: node.clone(),
         condition,
-        credentials: request.caller.identity.credentials().cloned(),
-        ticket: parse_ticket(request),
-        checked_at: Instant::now(),
+        identity: request.caller.identity.clone(),
+        checked_at: request.caller.started_at.into(),
         is_event_stream,
         has_begun: false,
         source,
@@ -408,8 +408,7 @@ struct OpenStream<S> {
     state: Arc<ApiState>,
     node: Node,
     condition: StreamCondition,
-    credentials: Option<Credentials>,
-    ticket: Option<Ticket>,
+    identity: CallerIdentity,
     /// When the permission was last checked.
     checked_at: Instant,
     is_event_stream: bool,
@@ -458,14 +457,7 @@ impl<S: MessageSource> OpenStream<S> {
             return Err("row changes are no longer captured because the cluster setting \"changes\" was disabled");
         }
         let access = &self.state.ingress.access;
-        let admitted = match &self.ticket {
-            Some(ticket) => access.authorize_ticket(ticket, SystemTime::now()),
-            None => {
-                access
-                    .authorize(self.credentials.clone(), Permission::Query, None)
-                    .await
-            }
-        };
+        let admitted = access.reauthorize(&self.identity, Permission::Query).await;
         if admitted == Err(AccessDenied::InvalidTicket) {
             return Err("the ticket has expired or was revoked; get a new one from /db/ticket");
         }

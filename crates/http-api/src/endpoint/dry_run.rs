@@ -3,6 +3,8 @@
 //! The router sends every request with this parameter here, so an endpoint that does not support dry runs cannot
 //! ignore the parameter and make a real change.
 
+use std::pin::pin;
+
 use hyper::StatusCode;
 use protocol::request::RequestKind;
 use service::session::SessionState;
@@ -45,7 +47,8 @@ pub async fn handle(request: &mut ApiRequest, service: &Service, route_path: &st
         RawStatements::Json(body)
     };
     let sql = parse_write_request(request, &source)?;
-    match dry_run(service.node(), &request.caller, kind, sql).await {
+    let running = pin!(dry_run(service.node(), &request.caller, kind, sql));
+    match request.watch_permission().guard(running).await.flatten() {
         Ok(reply) => Ok(make_write_response(
             request.params.style(),
             &reply,

@@ -5,6 +5,7 @@
 //! request's headers determine the session's state, e.g. the interactive transaction that the statements run in.
 
 use std::borrow::Cow;
+use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -436,7 +437,9 @@ pub async fn execute_queued(request: &mut ApiRequest, node: Option<&Node>) -> Ha
     let deadline = tokio::time::Instant::now() + request.params.timeout();
     let queue = &request.state.ingress.queue;
     let push = queue.push(request.caller.identity.clone(), statements, reservation);
-    match tokio::time::timeout_at(deadline, push).await {
+    let push = pin!(tokio::time::timeout_at(deadline, push));
+    let pushed = request.watch_permission().guard(push).await;
+    match pushed.map_err(response::revoked_response)? {
         Ok(Some(queued)) if request.params.has_flag("wait") => {
             let response = wait_for_queued_write(request, queued, deadline).await;
             if let Some(node) = node {
@@ -534,8 +537,12 @@ const NO_STATEMENT_MESSAGE: &str = "EOF";
 /// but never executed. The `rewritten` field of a valid statement repeats the original text, because Quorlite does not
 /// rewrite SQL.
 async fn handle_syntax_check(request: &mut ApiRequest, service: &Service) -> HandlerResult {
-    let statements = read_statements_to_check(request).await?;
-    match service::check_syntax(service.node(), statements).await {
+    let sql = SqlRequest {
+        statements: read_statements_to_check(request).await?,
+        db_timeout_us: request.params.db_timeout().map_or(0, to_nonzero_micros),
+        ..SqlRequest::default()
+    };
+    match service.check_syntax(&request.caller, sql).await {
         Ok((statements, syntaxes)) => Ok(syntax_check_response(request, &statements, &syntaxes)),
         Err(error) => Err(failure::sql_error(request, &error).into()),
     }

@@ -215,7 +215,7 @@ fn check_session_allows_import(session: &SessionState, path: &str) -> Result<(),
 /// Handles `/db/load`, which imports a SQLite file or SQL dump on every node.
 async fn handle_load(request: &mut ApiRequest, service: &Service) -> HandlerResult {
     let session = transaction::parse_session(request)?;
-    let mut chunks = ChunkReader::new(request.body.take());
+    let mut chunks = ChunkReader::new(request);
     let outcome = match check_session_allows_import(&session, "/db/load") {
         Ok(()) => load_from_body(request, service, &mut chunks, &session.pragmas().concat()).await,
         Err(rejection) => Err(rejection),
@@ -362,7 +362,7 @@ fn make_load_error_response(request: &ApiRequest, service: &Service, form: LoadF
 
 /// Replaces the database of a single-node cluster.
 async fn handle_boot(request: &mut ApiRequest, service: &Service) -> HandlerResult {
-    let mut chunks = ChunkReader::new(request.body.take());
+    let mut chunks = ChunkReader::new(request);
     match boot_from_body(request, service, &mut chunks).await {
         Ok(()) => Ok(ApiResponse::empty(StatusCode::OK)),
         Err(response) if response.status == StatusCode::INSUFFICIENT_STORAGE => Err(response),
@@ -416,6 +416,7 @@ fn begin_boot(request: &ApiRequest, service: &Service, first: &[u8]) -> Result<B
 fn boot_error_response(error: &Error) -> ApiResponse {
     match error.kind() {
         FailureKind::NoLeader => unavailable_response("not leader"),
+        FailureKind::Unauthorized => ApiResponse::failure(StatusCode::UNAUTHORIZED, error),
         FailureKind::InvalidDatabase => ApiResponse::failure(StatusCode::BAD_REQUEST, error),
         _ => unavailable_response(error),
     }

@@ -23,6 +23,7 @@ fn make_request(target: &'static str) -> ApiRequest {
         headers: HeaderMap::new(),
         params,
         caller,
+        permission: service::Permission::Public,
         body: None,
         memory: Reservation::new(Share::Requests),
     }

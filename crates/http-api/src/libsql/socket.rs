@@ -30,8 +30,12 @@ use hyper::http::request::Parts;
 use hyper::upgrade::OnUpgrade;
 use hyper::{Method, StatusCode};
 use hyper_util::rt::TokioIo;
-use memory::{OutputBuffer, Reservation, Share};
-use service::{Caller, CallerIdentity, Credentials, NonLeaderPolicy, Permission, ReadConsistency, Service};
+use memory::{OutputBuffer, Quota, Reservation, Share};
+use parking_lot::Mutex;
+use service::{
+    AccessDenied, Caller, CallerIdentity, Credentials, NonLeaderPolicy, OnRevocation, Permission, ReadConsistency,
+    Service,
+};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::MissedTickBehavior;
@@ -45,7 +49,7 @@ use tokio_tungstenite::tungstenite::{Error, Message};
 use crate::ApiState;
 use crate::libsql::message::{SocketMessage, SocketRequest, StreamRequest};
 use crate::libsql::results::HranaError;
-use crate::libsql::stored_sql::StoredSql;
+use crate::libsql::stored_sql::{StoredSql, entry_bytes};
 use crate::libsql::stream::{self, HranaStream as Connected};
 use crate::request::{DEFAULT_TIMEOUT, Params, estimate_parsing_overhead};
 use crate::response::ApiResponse;
@@ -147,6 +151,8 @@ struct SocketMeter {
     is_logged_in: AtomicBool,
     /// Bytes received since the last complete message or, before authentication, since the socket opened.
     bytes: AtomicUsize,
+    /// The quota of the user who has last authenticated, if that user is restricted to specific tables.
+    quota: Mutex<Option<Arc<Quota>>>,
 }
 
 /// A socket wrapper that counts incoming bytes. A read fails if an unauthenticated client has sent more than
@@ -199,6 +205,10 @@ impl<S: AsyncRead + Unpin> AsyncRead for MeteredSocket<S> {
         let bytes = self.meter.bytes.load(Ordering::Relaxed).max(self.frames.declared_bytes);
         let is_allowed = bytes <= LOGIN_BYTES_MAX || self.meter.is_logged_in.load(Ordering::Relaxed);
         let buffer_bytes = bytes.saturating_sub(SMALL_MESSAGE_BYTES_MAX).max(self.memory.bytes());
+        if buffer_bytes > self.memory.bytes() {
+            let quota = self.meter.quota.lock().clone();
+            self.memory.set_quota(quota);
+        }
         if !is_allowed || self.memory.try_resize(buffer_bytes).is_err() {
             return Poll::Ready(Err(io::ErrorKind::OutOfMemory.into()));
         }
@@ -335,6 +345,7 @@ struct QueuedRequest {
     request: StreamRequest,
     /// The client's permissions when the request arrived.
     identity: CallerIdentity,
+    received_at: Instant,
     /// The permits that count this request's size against [`QUEUED_BYTES_MAX`] while the request is queued.
     permit: Option<OwnedSemaphorePermit>,
     memory: Reservation,
@@ -436,7 +447,36 @@ impl Connection {
     async fn authenticate(&mut self, credentials: Option<Credentials>, from: Option<SocketAddr>) {
         let access = self.service.access();
         let authorized = access.authorize(credentials, Permission::Query, from).await;
-        self.identity = authorized.map_err(|denied| HranaError::new("AUTH_JWT_INVALID", denied.to_string()));
+        if let Ok(identity) = &authorized {
+            *self.meter.quota.lock() = self.service.ingress().find_request_quota(identity.restricted_user());
+        }
+        self.identity = authorized.map_err(authentication_error);
+    }
+
+    /// Returns an empty reservation within the quota of the client's user.
+    fn new_reservation(&self) -> Reservation {
+        Reservation::with_quota(Share::Requests, self.meter.quota.lock().clone())
+    }
+
+    fn open_stream(&mut self, stream_id: i32, identity: CallerIdentity) -> Result<(), HranaError> {
+        if self.streams.len() >= STREAMS_MAX {
+            let message = format!("too many streams on this WebSocket (limit {STREAMS_MAX}); close unused streams");
+            return Err(HranaError::new("STREAMS_TOO_MANY", message));
+        }
+        let mut memory = self.new_reservation();
+        memory.try_resize(STREAM_BYTES)?;
+        let (requests, receiver) = mpsc::channel(QUEUED_REQUESTS_MAX);
+        self.streams.insert(stream_id, requests);
+        tokio::spawn(run_stream(
+            self.service.clone(),
+            identity,
+            self.client,
+            self.consistency,
+            receiver,
+            self.responses.clone(),
+            memory,
+        ));
+        Ok(())
     }
 
     /// Handles a request that arrived in a message of `bytes` bytes. Returns the response, or `None` if the request was
@@ -451,32 +491,18 @@ impl Connection {
             Err(error) => return Some(error_response(id, error)),
         };
         let name = match hrana_request {
-            SocketRequest::OpenStream(_) if self.streams.len() >= STREAMS_MAX => {
-                let message = format!("too many streams on this WebSocket (limit {STREAMS_MAX}); close unused streams");
-                return Some(error_response(id, &HranaError::new("STREAMS_TOO_MANY", message)));
-            }
             SocketRequest::OpenStream(target_id) => {
-                let memory = match Share::Requests.reserve(STREAM_BYTES) {
-                    Ok(memory) => memory,
-                    Err(denial) => return Some(error_response(id, &denial.into())),
-                };
-                let (requests, receiver) = mpsc::channel(QUEUED_REQUESTS_MAX);
-                self.streams.insert(target_id, requests);
-                let service = self.service.clone();
-                let responses = self.responses.clone();
-                tokio::spawn(run_stream(
-                    service,
-                    identity,
-                    self.client,
-                    self.consistency,
-                    receiver,
-                    responses,
-                    memory,
-                ));
+                if let Err(error) = self.open_stream(target_id, identity) {
+                    return Some(error_response(id, &error));
+                }
                 "open_stream"
             }
             SocketRequest::StoreSql(target_id, text) => {
-                let reserved = self.stored_sql_memory.try_grow(text.len()).map_err(HranaError::from);
+                self.stored_sql_memory.set_quota(self.meter.quota.lock().clone());
+                let reserved = self
+                    .stored_sql_memory
+                    .try_grow(entry_bytes(&text))
+                    .map_err(HranaError::from);
                 let stored = reserved.and_then(|()| self.stored_sql.insert(target_id, text));
                 self.stored_sql_memory.resize(self.stored_sql.bytes());
                 if let Err(error) = stored {
@@ -494,8 +520,9 @@ impl Connection {
                     id,
                     request: hrana_request,
                     identity,
+                    received_at: Instant::now(),
                     permit: None,
-                    memory: Reservation::new(Share::Requests),
+                    memory: self.new_reservation(),
                 };
                 let sent = self.queue_on_stream(target_id, queued, bytes).await;
                 return sent.err().map(|error| error_response(id, &error));
@@ -519,12 +546,13 @@ impl Connection {
         self.stored_sql
             .expand(queued.request.sql_sources(), &mut queued.memory)?;
         let bytes = bytes + queued.memory.bytes();
-        if bytes <= SMALL_MESSAGE_BYTES_MAX {
+        match (queued.identity.restricted_user(), &queued.request) {
             // Accept a small request even if the memory budget is exhausted. It may be a COMMIT or `close_stream`,
             // which frees more memory than it uses.
-            queued.memory.resize(bytes)
-        } else {
-            queued.memory.try_resize(bytes)?
+            (None, _) if bytes <= SMALL_MESSAGE_BYTES_MAX => queued.memory.resize(bytes),
+            // A restricted user has no transactions, and could exceed the quota with many sockets.
+            (Some(_), StreamRequest::CloseStream) => {}
+            _ => queued.memory.try_resize(bytes)?,
         }
         let share = bytes.min(QUEUED_BYTES_MAX as usize) as u32;
         queued.permit = Arc::clone(&self.queue_capacity).acquire_many_owned(share).await.ok();
@@ -553,30 +581,52 @@ async fn run_stream(
         timeout: DEFAULT_TIMEOUT,
         non_leader_policy: NonLeaderPolicy::Forward,
         identity,
+        on_revocation: OnRevocation::End,
     };
     let mut stream = stream::StreamState::default();
     while let Some(queued) = requests.recv().await {
         drop(queued.permit);
         let id = queued.id;
-        let request = queued.request;
-        let caller = caller(queued.identity);
-        let mut resumed = Connected::resume(&service, &caller, stream, consistency);
-        let prefix = format!("{{\"type\":\"response_ok\",\"request_id\":{id},\"response\":");
-        let mut out = OutputBuffer::from(prefix.as_bytes());
-        let response = match resumed.handle_request(request, &mut out).await {
-            Ok(()) => {
-                out.push(b'}');
-                text_message(out)
+        let mut identity = Ok(queued.identity);
+        // The request may have waited behind many others.
+        if let Ok(earlier) = &identity
+            && service.access().is_outdated(queued.received_at)
+        {
+            identity = service.access().reauthorize(earlier, Permission::Query).await;
+        }
+        let response = match identity {
+            Ok(identity) => {
+                let caller = caller(identity);
+                let mut resumed = Connected::resume(&service, &caller, stream, consistency);
+                let response = respond(&mut resumed, id, queued.request).await;
+                stream = resumed.into_state();
+                response
             }
-            Err(error) => error_response(id, &error),
+            Err(denied) => error_response(id, &authentication_error(denied)),
         };
-        stream = resumed.into_state();
         if responses.send(response).await.is_err() {
             break;
         }
     }
     let caller = caller(identity);
     Connected::resume(&service, &caller, stream, consistency).close().await;
+}
+
+/// Runs the request `id`, and returns its response.
+async fn respond(stream: &mut Connected<'_>, id: i32, request: StreamRequest) -> Message {
+    let prefix = format!("{{\"type\":\"response_ok\",\"request_id\":{id},\"response\":");
+    let mut out = OutputBuffer::from(prefix.as_bytes());
+    match stream.handle_request(request, &mut out).await {
+        Ok(()) => {
+            out.push(b'}');
+            text_message(out)
+        }
+        Err(error) => error_response(id, &error),
+    }
+}
+
+fn authentication_error(denied: AccessDenied) -> HranaError {
+    HranaError::new("AUTH_JWT_INVALID", denied.to_string())
 }
 
 /// Returns the response for a failed request.

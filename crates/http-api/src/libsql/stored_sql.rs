@@ -29,7 +29,8 @@ impl From<BTreeMap<i32, String>> for StoredSql {
     }
 }
 
-fn entry_bytes(text: &str) -> usize {
+/// Returns the memory that `text` uses once it is stored.
+pub fn entry_bytes(text: &str) -> usize {
     size_of::<(i32, String)>() + text.len()
 }
 

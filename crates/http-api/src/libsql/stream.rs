@@ -116,6 +116,7 @@ impl<'r> HranaStream<'r> {
         let mut session = Session::resume(service, caller, state.session);
         session.can_report_autocommit = false;
         session.consistency = consistency;
+        let quota = service.ingress().find_request_quota(caller.identity.restricted_user());
         Self {
             session,
             stored_sql: state.stored_sql,
@@ -123,7 +124,7 @@ impl<'r> HranaStream<'r> {
             encoding: RowEncoding::Standard,
             index: ObservedIndex::default(),
             effects: RequestEffects::None,
-            expanded_sql_memory: Reservation::new(Share::Requests),
+            expanded_sql_memory: Reservation::with_quota(Share::Requests, quota),
             rejection: None,
             is_closed: false,
             is_closed_next: false,

@@ -1,6 +1,8 @@
 //! Tests memory reservations. Each test uses its own pool instead of the process-wide pool.
 
-use super::{HEADERS_SHARE_BYTES, MemoryPool, Reservation, SMALL_RESERVATION_BYTES_MAX, Share};
+use std::sync::Arc;
+
+use super::{HEADERS_SHARE_BYTES, MemoryPool, Quota, Reservation, SMALL_RESERVATION_BYTES_MAX, Share};
 
 const MB: usize = 1 << 20;
 
@@ -62,4 +64,28 @@ fn tiny_result_reservation_succeeds_when_share_is_over_its_limit() {
     let [mut unsent, mut result] = [(); 2].map(|()| Reservation::in_pool(&POOL, Share::Results));
     unsent.resize(80 * MB);
     assert!(result.try_resize(100).is_ok() && result.try_resize(SMALL_RESERVATION_BYTES_MAX).is_err());
+}
+
+#[test]
+fn quota_limits_a_user_to_an_eighth_of_the_share() {
+    static POOL: MemoryPool = MemoryPool::new(100 * MB);
+    let eighth = POOL.share_limit(Share::Requests) / 8;
+    let quota = Arc::<Quota>::default();
+    let [mut first, mut second] = [MB, 0].map(|bytes| {
+        let mut reservation = reserve(&POOL, bytes).unwrap();
+        reservation.set_quota(Some(Arc::clone(&quota)));
+        reservation
+    });
+    second.try_resize(eighth - MB).unwrap();
+    let denial = first.try_grow(1).unwrap_err();
+    assert!(
+        !denial.is_too_large && denial.to_string().contains("this user"),
+        "{denial}"
+    );
+    drop(second);
+    // A reservation that the share denies must not use up the quota.
+    let others = reserve(&POOL, POOL.large_reservation_limit(Share::Requests) - MB).unwrap();
+    assert!(first.try_resize(eighth).unwrap_err().to_string().contains("this node"));
+    drop(others);
+    first.try_resize(eighth).unwrap();
 }

@@ -16,6 +16,7 @@ mod memory_limit;
 mod problems;
 mod recovery;
 mod shutdown;
+mod stolen_tokens;
 
 #[allow(dead_code, reason = "each test program uses only some of the helpers")]
 #[path = "../support"]

@@ -1,20 +1,33 @@
 //! Limits how many reads run or wait at a time, and how large their results may be.
+//!
+//! A table-restricted user's token may be on an untrusted device, and some statements cannot be interrupted. Such a user
+//! therefore gets only a part of the connections and of the places in the queue, and keeps them until each read has
+//! really ended.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use auth::CallerIdentity;
+use memory::Quota;
 use metrics::{Counter, Registry};
+use protocol::request::Statement;
+use sqlite::QueryCancelToken;
 use store::environment::THREADS_MAX;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use crate::body::CancelOnDrop;
 use crate::caller::Caller;
 use crate::error::{Error, FailureKind};
-use crate::read::queries::QueryRegistry;
-use crate::read::query::{now, read_error};
+use crate::per_user::PerUser;
+use crate::read::queries::{ChargeOnDrop, QueryRegistration, QueryRegistry};
+use crate::read::query::{canceled_error, now, read_error};
 use crate::read::slow_log::SlowQueryLog;
 
 /// Maximum time that a read waits for a thread and a connection.
 const ADMISSION_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A table-restricted user gets this fraction of the connections and of [`ReadLimits::count_max`], but at least one.
+const USER_PART_DIVISOR: usize = 4;
 
 /// A node's reads in progress, and their limits.
 #[derive(Debug)]
@@ -28,6 +41,49 @@ pub struct Reads {
     pub(crate) slow_queries: SlowQueryLog,
     /// One permit for each reader thread that may run at the same time.
     threads: Arc<Semaphore>,
+    /// Each restricted user's part of `threads`.
+    user_threads: UserPermits,
+    /// Each restricted user's part of `queries`.
+    user_queries: UserPermits,
+    request_quotas: Arc<PerUser<Quota>>,
+}
+
+/// The same number of permits for each table-restricted user.
+#[derive(Debug)]
+struct UserPermits {
+    count: usize,
+    semaphores: PerUser<Semaphore>,
+}
+
+/// A read that is listed and may use a thread and a connection.
+pub(crate) struct AdmittedRead {
+    pub registration: QueryRegistration,
+    /// Must be kept until the read's thread has finished.
+    pub permit: ReadPermit,
+    pub cancel: CancelOnDrop,
+    /// Set for a restricted user. Must be kept for as long as the request waits for the read.
+    pub charge: Option<ChargeOnDrop>,
+}
+
+/// The right to use a thread and a connection.
+pub(crate) struct ReadPermit {
+    _thread: OwnedSemaphorePermit,
+    _user_thread: Option<OwnedSemaphorePermit>,
+    _user_query: Option<OwnedSemaphorePermit>,
+}
+
+impl UserPermits {
+    fn part_of(total: usize) -> Self {
+        Self {
+            count: (total / USER_PART_DIVISOR).clamp(1, Semaphore::MAX_PERMITS),
+            semaphores: PerUser::default(),
+        }
+    }
+
+    fn find(&self, identity: &CallerIdentity) -> Option<Arc<Semaphore>> {
+        let user = identity.restricted_user()?;
+        Some(self.semaphores.get_or_create(user, || Semaphore::new(self.count)))
+    }
 }
 
 /// Limits on reads.
@@ -46,7 +102,12 @@ pub struct ReadLimits {
 }
 
 impl Reads {
-    pub(crate) fn new(limits: ReadLimits, slow_queries: SlowQueryLog, registry: &Registry) -> Self {
+    pub(crate) fn new(
+        limits: ReadLimits,
+        slow_queries: SlowQueryLog,
+        request_quotas: Arc<PerUser<Quota>>,
+        registry: &Registry,
+    ) -> Self {
         let threads = match limits.readers_max {
             0 => THREADS_MAX.reads,
             limit => limit.min(THREADS_MAX.reads),
@@ -68,22 +129,75 @@ impl Reads {
                 "Total number of reads whose results were spilled to disk for a slow client.",
             ),
             threads: Arc::new(Semaphore::new(threads)),
+            user_threads: UserPermits::part_of(threads),
+            user_queries: UserPermits::part_of(limits.count_max),
+            request_quotas,
         }
     }
 
-    /// Waits until a thread and a connection are available for a read. The read must keep the returned permit until it
-    /// finishes.
-    pub(crate) async fn admit(&self, deadline: Option<Instant>) -> Result<OwnedSemaphorePermit, AdmissionError> {
+    /// Returns whether a read of `identity` would have to wait for the same user's other reads.
+    pub fn is_user_at_limit(&self, identity: &CallerIdentity) -> bool {
+        let threads = self.user_threads.find(identity);
+        threads.is_some_and(|threads| threads.available_permits() == 0)
+    }
+
+    /// Lists a read under `id`, and waits until it may run.
+    pub(crate) async fn admit_read(
+        &self,
+        id: u64,
+        statements: Vec<Statement>,
+        caller: &Caller,
+        deadline: Option<Instant>,
+    ) -> Result<AdmittedRead, Error> {
+        let cancel = CancelOnDrop(QueryCancelToken::new());
+        let user_query = self
+            .user_queries
+            .find(&caller.identity)
+            .map(Semaphore::try_acquire_owned);
+        let user_query = user_query.transpose().map_err(|_| AdmissionError::UserBusy)?;
+        let registration = self.queries.register(id, statements, caller, cancel.0.clone());
+        let registration = registration.ok_or(AdmissionError::Busy)?;
+        let admitting = async {
+            // Wait for the user's own reads first, so that they do not queue in front of other users.
+            let user_thread = match self.user_threads.find(&caller.identity) {
+                Some(threads) => Some(acquire(threads, deadline, caller.timeout, AdmissionError::UserBusy).await?),
+                None => None,
+            };
+            Ok::<_, AdmissionError>(ReadPermit {
+                _thread: self.admit(deadline).await?,
+                _user_thread: user_thread,
+                _user_query: user_query,
+            })
+        };
+        let permit = tokio::select! {
+            biased;
+            permit = admitting => permit?,
+            () = registration.query.wait_until_canceled() => return Err(canceled_error()),
+        };
+        let charge = caller.identity.restricted_user().map(|user| ChargeOnDrop {
+            query: Arc::downgrade(&registration.query),
+            quota: self.request_quotas.get_or_create(user, Quota::default),
+        });
+        Ok(AdmittedRead {
+            charge,
+            registration,
+            permit,
+            cancel,
+        })
+    }
+
+    /// Waits until a thread and a connection are available.
+    pub(super) async fn admit(&self, deadline: Option<Instant>) -> Result<OwnedSemaphorePermit, AdmissionError> {
         if memory::is_under_pressure() {
             return Err(AdmissionError::MemoryPressure);
         }
-        let (until, failure) = match (deadline, now() + ADMISSION_TIMEOUT) {
-            (Some(deadline), longest) if deadline < longest => (deadline, AdmissionError::DeadlineExceeded),
-            (_, longest) => (longest, AdmissionError::Busy),
-        };
-        let permit = tokio::time::timeout_at(until.into(), Arc::clone(&self.threads).acquire_owned()).await;
-        // The semaphore is never closed.
-        permit.ok().and_then(Result::ok).ok_or(failure)
+        acquire(
+            Arc::clone(&self.threads),
+            deadline,
+            ADMISSION_TIMEOUT,
+            AdmissionError::Busy,
+        )
+        .await
     }
 
     /// Returns the result size limit for `caller`, where 0 means no limit. Forwarded reads have no limit here, because
@@ -99,13 +213,31 @@ impl Reads {
     }
 }
 
+/// Waits for a permit until the read's `deadline`, or fails with `timeout_error` after `timeout`.
+async fn acquire(
+    permits: Arc<Semaphore>,
+    deadline: Option<Instant>,
+    timeout: Duration,
+    timeout_error: AdmissionError,
+) -> Result<OwnedSemaphorePermit, AdmissionError> {
+    let (wait, failure) = match deadline.map(|deadline| deadline.saturating_duration_since(now())) {
+        Some(remaining) if remaining < timeout => (remaining, AdmissionError::DeadlineExceeded),
+        Some(_) | None => (timeout, timeout_error),
+    };
+    let permit = tokio::time::timeout(wait, permits.acquire_owned()).await;
+    // The semaphore is never closed.
+    permit.ok().and_then(Result::ok).ok_or(failure)
+}
+
 /// Why a read could not get a thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AdmissionError {
     /// The read's own deadline expired first.
     DeadlineExceeded,
-    /// No thread became available within [`ADMISSION_TIMEOUT`].
+    /// Too many reads are waiting, or no thread became available within [`ADMISSION_TIMEOUT`].
     Busy,
+    /// The same user's other reads have used up the user's part of the node.
+    UserBusy,
     /// The memory use of the process is near its limit.
     MemoryPressure,
 }
@@ -117,6 +249,7 @@ impl From<AdmissionError> for Error {
             AdmissionError::MemoryPressure => {
                 Self::new(FailureKind::Busy, "the node is low on memory; try again later")
             }
+            AdmissionError::UserBusy => Self::new(FailureKind::Busy, "too many reads of this user in progress"),
             AdmissionError::Busy => read_error(sqlite::Error::Busy),
         }
     }

@@ -3,17 +3,24 @@
 //! A read is registered when it starts waiting for a reader thread, and stays registered until just before its
 //! response ends. Short reads that complete on the calling thread, without a reader thread, are never registered.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Instant;
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::{Duration, Instant};
 
+use memory::{Quota, Reservation, Share};
 use parking_lot::Mutex;
+use prost::Message;
 use protocol::request::Statement;
 use sqlite::QueryCancelToken;
+use store::problems::{Finding, ProblemKind};
+use tokio::sync::SetOnce;
 
 use crate::caller::Caller;
+use crate::read::query::now;
+
+/// A read is reported as a problem if it is still running this long after its cancellation.
+const CANCELED_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// A bounded registry of running and waiting reads.
 #[derive(Debug)]
@@ -49,7 +56,10 @@ impl QueryRegistry {
             statements,
             client: caller.client,
             started_at: caller.started_at,
-            is_canceled: AtomicBool::new(false),
+            user: caller.identity.name().map(str::to_owned),
+            canceled_by_operator: SetOnce::new(),
+            canceled_at: OnceLock::new(),
+            memory: OnceLock::new(),
             cancel,
         });
         running.insert(id, Arc::clone(&query));
@@ -64,7 +74,8 @@ impl QueryRegistry {
         let Some(query) = self.running.lock().get(&id).cloned() else {
             return false;
         };
-        query.is_canceled.store(true, Ordering::Release);
+        // This fails only if the read has already been canceled.
+        query.canceled_by_operator.set(()).ok();
         query.cancel.cancel();
         true
     }
@@ -74,6 +85,24 @@ impl QueryRegistry {
         let mut all: Vec<Arc<RunningQuery>> = self.running.lock().values().cloned().collect();
         all.sort_by_key(|query| query.id);
         all
+    }
+
+    /// Returns a finding for each user whose reads do not stop, because SQLite cannot interrupt a function call such as
+    /// `LIKE`. Call this every few seconds, because a cancellation is timed from the first call that notices it.
+    pub fn find_stuck_reads(&self) -> Vec<Finding> {
+        let now = now();
+        let mut counts = BTreeMap::<String, usize>::new();
+        for query in self.all().into_iter().filter(|query| query.is_stuck(now)) {
+            let user = query.user.as_ref();
+            let user = user.map_or_else(|| "an anonymous user".to_owned(), |name| format!("user {name}"));
+            *counts.entry(user).or_default() += 1;
+        }
+        let describe = |(user, count): (String, usize)| {
+            let description =
+                format!("reads of {user} that are still running a minute after their cancellation: {count}");
+            Finding::new(ProblemKind::ReadStuck, description).with_subject(user)
+        };
+        counts.into_iter().map(describe).collect()
     }
 
     /// Returns the number of registered reads.
@@ -93,20 +122,57 @@ pub struct RunningQuery {
     pub client: Option<SocketAddr>,
     /// When the request arrived.
     pub started_at: Instant,
-    is_canceled: AtomicBool,
+    user: Option<String>,
+    canceled_by_operator: SetOnce<()>,
+    /// When [`QueryRegistry::find_stuck_reads`] first noticed a cancellation.
+    canceled_at: OnceLock<Instant>,
+    /// The memory of `statements`, once their request no longer accounts for it.
+    memory: OnceLock<Reservation>,
     cancel: QueryCancelToken,
 }
 
 impl RunningQuery {
     /// Returns whether the read was canceled through [`QueryRegistry::cancel`].
     pub fn is_canceled(&self) -> bool {
-        self.is_canceled.load(Ordering::Acquire)
+        self.canceled_by_operator.initialized()
+    }
+
+    /// Waits until [`Self::is_canceled`].
+    pub(crate) async fn wait_until_canceled(&self) {
+        self.canceled_by_operator.wait().await;
+    }
+
+    /// Returns whether the read has outlived its cancellation or its time limit by [`CANCELED_TIME_MAX`].
+    fn is_stuck(&self, now: Instant) -> bool {
+        let canceled_at = self
+            .cancel
+            .is_cancelled()
+            .then(|| *self.canceled_at.get_or_init(|| now));
+        let mut ends = canceled_at.into_iter().chain(self.cancel.expires_at());
+        ends.any(|end| now.saturating_duration_since(end) >= CANCELED_TIME_MAX)
     }
 
     /// Returns the SQL of all statements, joined with semicolons.
     pub fn sql(&self) -> String {
         let texts: Vec<&str> = self.statements.iter().map(|statement| statement.sql.as_str()).collect();
         texts.join("; ")
+    }
+}
+
+/// Counts the statements of a read toward `quota` from the time that this guard is dropped until the read ends. A request
+/// releases its memory when its response starts or its client disconnects, but the read can continue for hours.
+pub(crate) struct ChargeOnDrop {
+    pub query: Weak<RunningQuery>,
+    pub quota: Arc<Quota>,
+}
+
+impl Drop for ChargeOnDrop {
+    fn drop(&mut self) {
+        let Some(query) = self.query.upgrade() else { return };
+        let statement_bytes = |statement: &Statement| statement.encoded_len() + statement.overhead_bytes();
+        let mut memory = Reservation::with_quota(Share::Requests, Some(Arc::clone(&self.quota)));
+        memory.resize(query.statements.iter().map(statement_bytes).sum());
+        query.memory.get_or_init(|| memory);
     }
 }
 

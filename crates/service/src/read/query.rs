@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use protocol::request::Statement;
 use protocol::rows::RowSink;
-use sqlite::{QueryCancelToken, QueryOptions, SqlClass};
+use sqlite::{QueryCancelToken, QueryOptions, Reader, SqlClass};
 use store::{Node, ReadLength};
 use tracing::error;
 
@@ -40,20 +40,18 @@ pub(crate) enum ExecutionPath {
 
 /// Determines from the local schema whether `statements` can run on read connections or must go through the Raft log.
 /// Blocks the calling thread.
-pub(crate) fn classify_execution_path(node: &Node, statements: &[Statement]) -> Result<ExecutionPath, sqlite::Error> {
-    let readers = node.reader().pool();
-    let reader = readers.check_out(Duration::MAX)?;
+pub(crate) fn classify_execution_path(reader: &Reader, statements: &[Statement]) -> ExecutionPath {
     let is_read = |statement: &Statement| match reader.classify(&statement.sql) {
         // A forbidden statement fails with the same error on a read connection as it would through the log, so treat it
         // as a read.
         SqlClass::Empty | SqlClass::Read | SqlClass::Forbidden(_) => true,
         SqlClass::Write | SqlClass::Unprepared(_) => false,
     };
-    Ok(if statements.iter().all(is_read) {
+    if statements.iter().all(is_read) {
         ExecutionPath::Readers
     } else {
         ExecutionPath::Log
-    })
+    }
 }
 
 /// Runs `statements` on a read connection, and passes their results to `sink`, including the errors of individual
@@ -84,6 +82,11 @@ pub(crate) fn read_error(error: sqlite::Error) -> Error {
             Error::new(FailureKind::Rejected, error.to_string())
         }
     }
+}
+
+/// Returns the error for a read that an operator has canceled.
+pub(crate) fn canceled_error() -> Error {
+    Error::new(FailureKind::Rejected, "query was canceled by an operator")
 }
 
 /// Returns the error for a read whose thread exited without a result.

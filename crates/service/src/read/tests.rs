@@ -1,14 +1,16 @@
 //! Tests read admission, result size limits, cancellation and slow clients.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use futures_util::{StreamExt, stream};
+use auth::{AccessControl, Credentials, Permission};
+use futures_util::{FutureExt, StreamExt, stream};
 use metrics::Registry;
 use protocol::request::Statement;
 use protocol::rows::{RowEncoder, replay};
 use test_wait::wait_until;
 
-use super::admission::AdmissionError;
+use super::admission::{AdmissionError, AdmittedRead};
 use super::{Reads, SlowQueryLog, render};
 use crate::error::{Error, FailureKind};
 use crate::testing::{SingleNode, TEST_TIMEOUT, test_options};
@@ -23,6 +25,7 @@ async fn read_waiting_for_a_connection_fails_at_its_deadline() {
         SlowQueryLog {
             threshold: Duration::ZERO,
         },
+        Arc::default(),
         &Registry::default(),
     );
     let permit = reads.admit(None).await.unwrap();
@@ -41,6 +44,84 @@ async fn read_waiting_for_a_connection_fails_at_its_deadline() {
     );
     drop(permit);
     assert!(reads.admit(deadline).await.is_ok());
+}
+
+/// Returns reads with 8 connections and 16 places, and callers for two restricted users and an unrestricted user.
+async fn create_reads_and_users() -> (Reads, [Caller; 3]) {
+    let users = tempfile::NamedTempFile::new().unwrap();
+    let json = r#"[{"username": "thief", "password": "p", "perms": ["query"], "tables": ["t"]},
+        {"username": "device", "password": "p", "perms": ["query"], "tables": ["t"]},
+        {"username": "app", "password": "p", "perms": ["query"]}]"#;
+    std::fs::write(users.path(), json).unwrap();
+    let access = AccessControl::from_file(users.path(), "").unwrap();
+    let log_in = async |name| {
+        let identity = access.authorize(Some(Credentials::user(name, "p")), Permission::Query, None);
+        Caller {
+            identity: identity.await.unwrap(),
+            ..client_caller()
+        }
+    };
+    let mut limits = test_options().reads;
+    limits.readers_max = 8;
+    let slow_queries = SlowQueryLog {
+        threshold: Duration::ZERO,
+    };
+    let callers = [log_in("thief").await, log_in("device").await, log_in("app").await];
+    (
+        Reads::new(limits, slow_queries, Arc::default(), &Registry::default()),
+        callers,
+    )
+}
+
+async fn admit(reads: &Reads, id: u64, caller: &Caller) -> Result<AdmittedRead, Error> {
+    reads.admit_read(id, Vec::new(), caller, None).await
+}
+
+#[tokio::test(start_paused = true)]
+async fn restricted_user_gets_a_quarter_of_the_connections_and_of_the_queue() {
+    let (reads, [thief, device, app]) = create_reads_and_users().await;
+    let first = admit(&reads, 1, &thief).await.unwrap();
+    let _second = admit(&reads, 2, &thief).await.unwrap();
+    let [mut third, mut fourth] = [3, 4].map(|id| Box::pin(admit(&reads, id, &thief)));
+    assert!((&mut third).now_or_never().is_none() && (&mut fourth).now_or_never().is_none());
+    let rejected = admit(&reads, 5, &thief).now_or_never().unwrap();
+    assert_eq!(rejected.err(), Some(AdmissionError::UserBusy.into()));
+
+    let mut others = Vec::new();
+    for (id, caller) in (6..).zip([&device, &device, &app, &app, &app, &app]) {
+        others.push(admit(&reads, id, caller).now_or_never().unwrap().unwrap());
+    }
+    drop(others);
+
+    // A canceled read counts until its thread has finished.
+    drop((first.cancel, first.registration));
+    assert!((&mut third).now_or_never().is_none());
+    drop(first.permit);
+    let _third = third.await.unwrap();
+    assert!(reads.queries.cancel(4));
+    assert_eq!(
+        fourth.await.err().map(|error| error.kind()),
+        Some(FailureKind::Rejected)
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn read_that_outlives_its_cancellation_is_a_problem_that_names_its_user() {
+    let (reads, [thief, _, app]) = create_reads_and_users().await;
+    let _running = admit(&reads, 1, &app).await.unwrap();
+    let stuck = admit(&reads, 2, &thief).await.unwrap();
+    drop(stuck.cancel);
+    for seconds in [59, 1] {
+        assert!(reads.queries.find_stuck_reads().is_empty());
+        tokio::time::advance(Duration::from_secs(seconds)).await;
+    }
+    let findings = reads.queries.find_stuck_reads();
+    assert!(
+        findings.len() == 1 && format!("{findings:?}").contains("user thief"),
+        "{findings:?}"
+    );
+    drop(stuck.registration);
+    assert!(reads.queries.find_stuck_reads().is_empty());
 }
 
 #[tokio::test]

@@ -28,12 +28,12 @@ use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tracing::error;
 
-use crate::body::{BodyChunk, BodyReceiver, CHUNKS_MAX, CancelOnDrop, ResponseBody, TruncatedBody};
+use crate::body::{BodyChunk, BodyReceiver, CHUNKS_MAX, ResponseBody, TruncatedBody};
 use crate::error::{Error, FailureKind};
-use crate::read::admission::Reads;
+use crate::read::admission::{AdmittedRead, Reads};
 use crate::read::encoder::{MeteredEncoder, ResultEncoder, result_too_large_error};
 use crate::read::queries::{QueryRegistration, RunningQuery};
-use crate::read::query::{ConfirmedRead, read_error, run_query, thread_exited_error};
+use crate::read::query::{ConfirmedRead, canceled_error, read_error, run_query, thread_exited_error};
 use crate::read::slow_log::SlowQueryLog;
 
 /// A read spills its result to a file once its total time waiting for the client exceeds the stall timeout
@@ -65,21 +65,24 @@ pub(super) async fn run<E: ResultEncoder>(
     encoder: E,
 ) -> Result<ResponseBody, Error> {
     query.wait_for_pause(node, ReadLength::Unbounded).await;
-    let cancel = CancelOnDrop(QueryCancelToken::new());
     let id = node.proposal_queue().next_query_id();
-    let registered = reads
-        .queries
-        .register(id, mem::take(&mut query.statements), query.caller, cancel.0.clone());
-    let registered = registered.ok_or_else(|| read_error(sqlite::Error::Busy))?;
-    let running = Arc::clone(&registered.query);
-    let permit = reads.admit(query.options.deadline).await?;
+    let statements = mem::take(&mut query.statements);
+    let AdmittedRead {
+        registration,
+        permit,
+        cancel,
+        charge: _charge,
+    } = reads
+        .admit_read(id, statements, query.caller, query.options.deadline)
+        .await?;
+    let running = Arc::clone(&registration.query);
     // A pause may have begun while this read was waiting for a thread.
     query.wait_for_pause(node, ReadLength::Unbounded).await;
     let (tx, start) = oneshot::channel();
     let sink = ChunkSink {
         metered: MeteredEncoder::new(encoder),
         chunks: BodySender {
-            registration: Some(registered),
+            registration: Some(registration),
             cancel: cancel.0.clone(),
             runtime: Handle::current(),
             bytes_max: reads.result_bytes_max(query.caller),
@@ -128,10 +131,7 @@ fn execute_read<E: ResultEncoder>(
 ) {
     let error = match run_query(node, &registered.statements, options, &mut sink, cancel) {
         Ok(()) => None,
-        Err(sqlite::Error::Interrupted) if registered.is_canceled() => {
-            let message = "query was canceled by an operator".to_owned();
-            return sink.chunks.fail(Error::new(FailureKind::Rejected, message));
-        }
+        Err(sqlite::Error::Interrupted) if registered.is_canceled() => return sink.chunks.fail(canceled_error()),
         Err(sqlite::Error::Interrupted) if cancel.is_cancelled_for_wal() => {
             return sink.chunks.fail(Error::new(FailureKind::Busy, WAL_LIMIT_MESSAGE));
         }

@@ -137,10 +137,20 @@ impl fmt::Display for ForbiddenStatement {
 /// `sqlite3_stmt_readonly` alone is not sufficient. It returns true for BEGIN, ATTACH and `PRAGMA optimize`, and false
 /// for `EXPLAIN INSERT` and for reading `PRAGMA journal_mode`. The classification therefore also uses
 /// `sqlite3_stmt_isexplain` and the authorizer's observations.
-pub(crate) fn classify(cached_connection: &CachedConnection, authorizer: &ReadAuthorizer, sql: &str) -> SqlClass {
+///
+/// `should_stop` is called before each statement.
+pub(crate) fn classify(
+    cached_connection: &CachedConnection,
+    authorizer: &ReadAuthorizer,
+    sql: &str,
+    should_stop: impl Fn() -> bool,
+) -> SqlClass {
     let mut class = SqlClass::Empty;
     let mut rest = sql;
     loop {
+        if should_stop() {
+            return SqlClass::Unprepared(SqlError::with_code(ffi::SQLITE_INTERRUPT, "interrupted"));
+        }
         let prepared = match authorizer.prepare(cached_connection, rest) {
             Ok(prepared) => prepared,
             Err(PrepareError::Denied(DenyReason::Forbidden(ForbiddenStatement::Attach))) => {

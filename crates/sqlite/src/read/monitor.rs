@@ -20,7 +20,13 @@ pub(crate) const STEPS_PER_PROGRESS_CALL: i32 = 500;
 /// Lets another thread cancel a query. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub struct QueryCancelToken {
-    cause: Arc<OnceLock<CancelCause>>,
+    state: Arc<CancelState>,
+}
+
+#[derive(Debug, Default)]
+struct CancelState {
+    cause: OnceLock<CancelCause>,
+    expires_at: Mutex<Option<Instant>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -99,17 +105,26 @@ impl QueryCancelToken {
     /// Cancels the query. A running query stops at its next check of the token, which is usually within tens of
     /// microseconds. If the query is blocked in its sink, it stops after the sink returns.
     pub fn cancel(&self) {
-        self.cause.get_or_init(|| CancelCause::Requested);
+        self.state.cause.get_or_init(|| CancelCause::Requested);
     }
 
     /// Returns whether the query has been canceled, for any reason.
     pub fn is_cancelled(&self) -> bool {
-        self.cause.get().is_some()
+        self.state.cause.get().is_some()
     }
 
     /// Returns whether the query was canceled so that the WAL can restart. It can then be run again.
     pub fn is_cancelled_for_wal(&self) -> bool {
-        self.cause.get() == Some(&CancelCause::WalLimit)
+        self.state.cause.get() == Some(&CancelCause::WalLimit)
+    }
+
+    /// Returns when a time limit cancels the running statement, or `None` if no statement is running.
+    pub fn expires_at(&self) -> Option<Instant> {
+        *self.state.expires_at.lock()
+    }
+
+    pub(crate) fn set_expires_at(&self, expires_at: Option<Instant>) {
+        *self.state.expires_at.lock() = expires_at;
     }
 }
 
@@ -126,7 +141,8 @@ impl RunningQueries {
     pub(crate) fn cancel_older_than(&self, age_min: Duration, now: Instant) -> usize {
         let mut count = 0;
         for (cancel, started_at) in self.0.lock().iter() {
-            if now.saturating_duration_since(*started_at) >= age_min && cancel.cause.set(CancelCause::WalLimit).is_ok()
+            if now.saturating_duration_since(*started_at) >= age_min
+                && cancel.state.cause.set(CancelCause::WalLimit).is_ok()
             {
                 count += 1;
             }
@@ -137,8 +153,9 @@ impl RunningQueries {
 
 impl Drop for ListedQuery {
     fn drop(&mut self) {
+        self.cancel.set_expires_at(None);
         let mut queries = self.queries.0.lock();
-        queries.retain(|(cancel, _)| !Arc::ptr_eq(&cancel.cause, &self.cancel.cause));
+        queries.retain(|(cancel, _)| !Arc::ptr_eq(&cancel.state, &self.cancel.state));
     }
 }
 
@@ -192,6 +209,12 @@ impl QueryMonitor {
             quantum.progress_calls = quantum.progress_calls.saturating_sub(1);
         }
         drop(state);
+        self.check_and_yield()
+    }
+
+    /// Like [`Self::check`], and lets other queries run if the time slice has expired. Call this between statements,
+    /// because SQLite never calls the progress handler for a statement with few steps, however long they take.
+    pub(crate) fn check_and_yield(&self) -> Option<InterruptReason> {
         match self.check() {
             // A limit may have been exceeded while the query was waiting for its next time slice.
             None if scheduler::yield_if_expired() => self.check(),

@@ -256,11 +256,36 @@ impl Reader {
         }
     }
 
+    /// Calls `work`, which classifies or describes statements, with the scheduling and the limits of a query. Blocks on
+    /// SQLite and the query scheduler.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Interrupted`] after a cancellation through `cancel`. The inner error reports a time limit.
+    pub fn inspect<T>(
+        &self,
+        deadline: Option<Instant>,
+        cancel: &QueryCancelToken,
+        work: impl FnOnce(&Self) -> T,
+    ) -> Result<Result<T, SqlError>, Error> {
+        let _listed = self.running_queries.add(cancel, self.monitor.now());
+        let _permit = self.scheduler.as_ref().map(QueryScheduler::acquire);
+        self.begin_monitoring(deadline, cancel);
+        let output = work(self);
+        let reason = self.monitor.check();
+        self.monitor.clear_limits();
+        match reason {
+            Some(reason) => self.interrupt_error(reason).map(Err),
+            None => Ok(Ok(output)),
+        }
+    }
+
     /// Classifies `sql` against the current schema. A later write may change the classification.
     pub fn classify(&self, sql: &str) -> SqlClass {
         let memory_scope = MemoryScope::for_read();
+        let should_stop = || self.monitor.check_and_yield().is_some();
         let class = match self.begin_read() {
-            Ok(_transaction) => authorizer::classify(&self.cached_connection, &self.authorizer, sql),
+            Ok(_transaction) => authorizer::classify(&self.cached_connection, &self.authorizer, sql, should_stop),
             Err(error) => SqlClass::Unprepared(error),
         };
         self.cached_connection.reserve_retained_memory(&memory_scope);
@@ -309,7 +334,7 @@ impl Reader {
         sink: &mut dyn RowSink,
         cancel: &QueryCancelToken,
     ) -> Result<(), Error> {
-        self.begin_monitoring(options, cancel);
+        self.begin_monitoring(options.deadline, cancel);
         let begins = options.transaction;
         fault!(OldTransaction, let begins = begins && self.connection().is_autocommit());
         if begins {
@@ -319,7 +344,7 @@ impl Reader {
             // Without a transaction, each SQL string gets a new snapshot, so restart the timer that limits the
             // snapshot's age.
             if !options.transaction {
-                self.begin_monitoring(options, cancel);
+                self.begin_monitoring(options.deadline, cancel);
             }
             let _disk_scope = self.disk_budget.as_ref().map(ReadDiskScope::begin);
             if self.run_and_report_result(statement, options, sink)?.is_break() {
@@ -330,11 +355,13 @@ impl Reader {
     }
 
     /// Applies the query's limits and starts measuring the snapshot's age.
-    fn begin_monitoring(&self, options: &QueryOptions, cancel: &QueryCancelToken) {
+    fn begin_monitoring(&self, deadline: Option<Instant>, cancel: &QueryCancelToken) {
+        let age_limit = self.monitor.now().checked_add(self.age_max);
+        cancel.set_expires_at(deadline.into_iter().chain(age_limit).min());
         self.monitor.set_limits(QueryLimits {
             cancel: Some(cancel.clone()),
-            deadline: options.deadline,
-            age_limit: self.monitor.now().checked_add(self.age_max),
+            deadline,
+            age_limit,
             quantum: None,
         });
     }
@@ -574,6 +601,9 @@ impl Reader {
             let (next, rest) = self.prepare_next(tail)?;
             let Some(next) = next else { return Ok(current) };
             self.measure(current, |ready, _| run_and_discard_rows(ready, bindings))?;
+            if let Some(reason) = self.monitor.check_and_yield() {
+                return Err(StopReason::Interrupted(reason));
+            }
             current = next;
             tail = rest;
         }

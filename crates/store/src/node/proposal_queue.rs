@@ -70,6 +70,8 @@ pub struct WriteOptions {
     pub client_id: u64,
     /// The client's address, for [`ProposalQueue::active_writes`].
     pub client: Option<SocketAddr>,
+    /// An unused ID from [`ProposalQueue::next_query_id`], if the submitter may call [`ProposalQueue::cancel_write`].
+    pub query_id: Option<u64>,
 }
 
 impl Default for WriteOptions {
@@ -79,6 +81,7 @@ impl Default for WriteOptions {
             busy_timeout_ms: None,
             client_id: 0,
             client: None,
+            query_id: None,
         }
     }
 }
@@ -251,7 +254,7 @@ impl ProposalQueue {
     ) -> Result<QueuedRequest<'_>, Completion> {
         let ticket = Ticket {
             client_id: options.client_id,
-            id: self.next_query_id(),
+            id: options.query_id.unwrap_or_else(|| self.next_query_id()),
         };
         let cancels_on_drop = !has_own_key(&command);
         let (completion, completed) = oneshot::channel();

@@ -518,8 +518,19 @@ impl InteractiveTransaction {
                     return Ok(None);
                 }
             };
-            let describe = move || (state.fork.describe(&statement), state);
-            let (described, state) = self.transactions.runner.run_low_priority(describe).await?;
+            let statements = [Statement::new(statement)];
+            let time_max = self.transactions.writer.execution_time_max(&statements, None);
+            let queue = self.transactions.proposal_queue.clone();
+            let write = ActiveWrite {
+                client: self.client,
+                is_read_only: true,
+                ..queue.make_active_write(statements.iter())
+            };
+            let fork = state.fork.handle();
+            let describe = move || Ok((state.fork.describe(&statements[0].sql), state));
+            let running = self.run_in_fork(fork, time_max, describe);
+            let listed = queue.run_as_active_write(write, running).await;
+            let (described, state) = listed.unwrap_or_else(|_| Err(self.end_with_reason(REQUEST_CANCELED_REASON)))?;
             self.phase = Phase::Open(state);
             Ok(described)
         })

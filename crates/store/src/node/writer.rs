@@ -309,10 +309,12 @@ impl Writer {
         deadline: Instant,
         memory: Option<Reservation>,
     ) -> Completion {
+        let write = self.shared.proposal_queue.make_active_write(command.statements());
         let waiting = ActiveWrite {
+            id: options.query_id.unwrap_or(write.id),
             client: options.client,
             is_running: false,
-            ..self.shared.proposal_queue.make_active_write(command.statements())
+            ..write
         };
         // An expired busy timeout must not look like overload, because a proxy would resend the write and wait again.
         let (lock_deadline, timeout_error) = match busy_deadline(options.busy_timeout_ms, deadline) {

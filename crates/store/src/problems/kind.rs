@@ -229,6 +229,11 @@ problem_kinds! {
         "repair the log archive, and give the node more disk space or memory; the archive may have a gap before its \
          next backup",
     }
+    ReadStuck("read_stuck", Warning, 0) {
+        "a canceled read is still running",
+        "find the statement with `quorlite -e .queries`; it ends when its current function call returns, or when the \
+         node restarts; if you do not trust the user, revoke its credentials",
+    }
     LongWrite("long_write", Warning, 10) {
         "a long write is blocking all other writes",
         "wait for the write, or find it with `quorlite -e .queries` and cancel it; the leader's log shows \

@@ -66,7 +66,9 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
 ];
 
 /// The kinds that have no scenario here or in the server's table.
-const KINDS_WITHOUT_SCENARIO: [ProblemKind; 5] = [
+const KINDS_WITHOUT_SCENARIO: [ProblemKind; 6] = [
+    // This problem takes a minute, so `service/src/read/tests.rs` causes it in virtual time.
+    ProblemKind::ReadStuck,
     // `old_copies.rs` causes this problem.
     ProblemKind::DataDirectoryOutdated,
     // `log_space.rs` causes this problem.

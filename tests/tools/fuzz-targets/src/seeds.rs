@@ -412,6 +412,7 @@ fn sample_peer_requests() -> impl Iterator<Item = PeerRequestKind> {
             credentials: None,
             operation: Some(operation),
             timeout_ms: 30_000,
+            queued_ms: None,
         })
     }))
 }

@@ -15,9 +15,9 @@ fn classify_sql(sql: &str) -> SqlClass {
         .unwrap();
     let authorizer = ReadAuthorizer::install(&mut connection).unwrap();
     let cached_connection = CachedConnection::new(connection, 8);
-    let first = classify(&cached_connection, &authorizer, sql);
+    let first = classify(&cached_connection, &authorizer, sql, || false);
     assert_eq!(
-        classify(&cached_connection, &authorizer, sql),
+        classify(&cached_connection, &authorizer, sql, || false),
         first,
         "{sql}, when it is cached"
     );
