@@ -219,7 +219,7 @@ pub async fn dispatch(
     response
 }
 
-/// Starts to check that the client has its permission. Fails if the check is slow, and the request is too large to wait.
+/// Starts to check the client's permission. Fails if the check is slow, and the request is too large to wait.
 fn begin_authorization(request: &ApiRequest, admitted: &AdmittedRequest) -> Result<Authorization, Rejection> {
     let access = &request.state.ingress.access;
     let authorization = match changes::parse_ticket(request) {

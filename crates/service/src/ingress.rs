@@ -61,7 +61,7 @@ impl Ingress {
         (ingress, batches)
     }
 
-    /// Returns the quota in [`memory::Share::Requests`] of a [table-restricted user](auth::CallerIdentity::restricted_user).
+    /// Returns the quota in [`memory::Share::Requests`] of a [`auth::CallerIdentity::restricted_user`].
     pub fn find_request_quota(&self, restricted_user: Option<&str>) -> Option<Arc<Quota>> {
         restricted_user.map(|user| self.request_quotas.get_or_create(user, Quota::default))
     }

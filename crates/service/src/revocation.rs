@@ -72,7 +72,7 @@ impl<'c> PermissionWatch<'c> {
         })
     }
 
-    /// Polls `work` until it completes or the permission is revoked. Work that never waits needs no timer or allocation.
+    /// Polls `work` until it completes or the permission is revoked. Work that never waits needs no timer.
     ///
     /// # Errors
     ///

@@ -238,8 +238,8 @@ impl Service {
     }
 }
 
-/// Waits for a forwarded operation, and withholds its rows after a revocation. The other node watches the permission too,
-/// but its users file may not have been updated yet.
+/// Waits for a forwarded operation, and withholds its rows after a revocation. The other node watches the permission
+/// too, but its users file may not have been updated yet.
 async fn guard_forwarding<R: Response>(
     watch: PermissionWatch<'_>,
     policy: Policy,

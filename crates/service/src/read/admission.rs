@@ -1,8 +1,8 @@
 //! Limits how many reads run or wait at a time, and how large their results may be.
 //!
-//! A table-restricted user's token may be on an untrusted device, and some statements cannot be interrupted. Such a user
-//! therefore gets only a part of the connections and of the places in the queue, and keeps them until each read has
-//! really ended.
+//! A table-restricted user's token may be on an untrusted device, and some statements cannot be interrupted. Such a
+//! user therefore gets only a part of the connections and of the places in the queue, and keeps them until each read
+//! has really ended.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

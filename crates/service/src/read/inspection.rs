@@ -34,8 +34,8 @@ impl InspectionDeadlines {
     }
 }
 
-/// Calls `work` with a read connection on a reader thread, and returns `statements` with its result. Dropping the future
-/// cancels the inspection.
+/// Calls `work` with a read connection on a reader thread, and returns `statements` with its result. Dropping the
+/// future cancels the inspection.
 pub(crate) async fn inspect<T: Send + 'static>(
     reads: &Reads,
     node: &Node,

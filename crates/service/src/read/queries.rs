@@ -159,8 +159,8 @@ impl RunningQuery {
     }
 }
 
-/// Counts the statements of a read toward `quota` from the time that this guard is dropped until the read ends. A request
-/// releases its memory when its response starts or its client disconnects, but the read can continue for hours.
+/// Counts the statements of a read toward `quota` from the time that this guard is dropped until the read ends. A
+/// request releases its memory when its response starts or its client disconnects, but the read can continue for hours.
 pub(crate) struct ChargeOnDrop {
     pub query: Weak<RunningQuery>,
     pub quota: Arc<Quota>,

@@ -9,7 +9,7 @@ use crate::complexity::{TOO_DEEP_MESSAGE, check_statement_size, find_too_deep_vi
 use crate::limits::STACK_BYTES;
 
 /// Postfix operators that leave the value 1 unchanged. SQLite generates the code for each of them differently.
-const OPERATORS: [&str; 4] = [" AND 1.5", " NOTNULL", " OR 0.0", " IN (1, 2.5)"];
+const OPERATORS: [&str; 4] = [" AND 1.5", " LIKE 1", " OR 0.0", " IN (1, 2.5)"];
 
 /// Ways to read the previous level `@` through the expression `#`. SQLite flattens the first two, and pushes the WHERE
 /// clause down into the others.
