@@ -137,6 +137,24 @@ fn capture_changes_only_the_hash_of_a_truncation() {
 }
 
 #[test]
+fn statements_that_a_virtual_table_keeps_follow_the_capture_setting() {
+    // FTS4 truncates its shadow tables when its last row is deleted.
+    let hash_truncation = |db: &mut Fixture| {
+        db.hash_rows("INSERT INTO old_notes VALUES('red')");
+        db.hash_rows("DELETE FROM old_notes")
+    };
+    for is_on in [true, false] {
+        let mut switched = Fixture::with_schema("UTF-8");
+        switched.writer.set_change_capture(!is_on);
+        hash_truncation(&mut switched);
+        switched.writer.set_change_capture(is_on);
+        let mut new = Fixture::with_schema("UTF-8");
+        new.writer.set_change_capture(is_on);
+        assert_eq!(hash_truncation(&mut switched), hash_truncation(&mut new), "{is_on}");
+    }
+}
+
+#[test]
 fn rows_are_not_hashed_while_an_undo_records_them() {
     let mut db = Fixture::with_schema("UTF-8");
     db.writer.record_changes();
