@@ -42,7 +42,7 @@ const REJOIN_HINT: &str = "check the disk, then move the data directory to a saf
      single-node cluster, start with an empty data directory and load a backup";
 const REBUILD_INDEXES_HINT: &str = "no action is needed if other nodes are intact, because this node resyncs when a write encounters the \
      corruption; for a single-node cluster, run `quorlited check --reindex` to rebuild corrupt indexes (see \
-     docs/operations/disaster-recovery.md)";
+     docs/operations/disaster-recovery.md); a full-text index needs INSERT INTO t(t) VALUES('rebuild') instead";
 const REPLACE_FILE_HINT: &str = "check the disk, then restore this file from a copy, or move the data directory to a safe place and rejoin the \
      node with an empty one";
 const RESTORE_LOG_HINT: &str =
