@@ -184,9 +184,13 @@ class SpatiaLite:
     def check_restrictions(self, node):
         check_refused(node, "/db/execute", "INSERT INTO item VALUES(99, MakePoint(1, 1, 3857))", "Geometry constraint")
         check_refused(node, "/db/execute", "SELECT CreateUUID()", "is not deterministic")
+        for call in ("SetDecimalPrecision(1)", "EnableTinyPoint()", "BufferOptions_SetJoinStyle('MITRE')"):
+            for endpoint in ("/db/query", "/db/execute"):
+                check_refused(node, endpoint, f"SELECT {call}", "not authorized to use function")
         path = node.directory / "written"
         calls = ["BlobFromFile('/etc/passwd')", f"BlobToFile(x'00', '{path}')", "XB_LoadXML('/etc/passwd')"]
         calls += [f"ExportGeoJSON2('item', 'place', '{path}')", f"ImportDBF('{path}', 'leak', 'UTF-8')"]
+        calls += ["XB_Create(CAST('<a/>' AS BLOB), 1, '/etc/passwd')", "XB_SchemaValidate(x'00', '/etc/passwd')"]
         check_no_file_access(node, calls, ["VirtualText", "VirtualShape", "VirtualDbf", "VirtualXL", "VirtualGeoJSON"])
         assert not path.exists()
 

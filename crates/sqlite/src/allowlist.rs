@@ -65,6 +65,8 @@ const FILE_FUNCTIONS: &[&str] = &[
     "ImportDBF", "ImportDXF", "ImportDXFfromDir", "ImportGeoJSON", "ImportSHP", "ImportWFS", "ImportXLS", "ImportZipDBF",
     "ImportZipSHP", "PROJ_GuessSridFromSHP", "PROJ_GuessSridFromZipSHP", "PROJ_SetDatabasePath", "SqlProc_FromFile",
     "SqlProc_SetLogfile", "XB_LoadXML", "XB_StoreXML", "Zipfile_DbfN", "Zipfile_NumDBF", "Zipfile_NumSHP", "Zipfile_ShpN",
+    // These functions of SpatiaLite load an XML schema from a path or a URL, and their error messages quote it.
+    "XB_AddFileId", "XB_AddParentId", "XB_Create", "XB_SchemaValidate", "XB_SetFileId", "XB_SetParentId",
 ];
 
 /// The other virtual table modules of known libraries that access the server's files. Unlike [`RESTRICTED_TABLES`], these

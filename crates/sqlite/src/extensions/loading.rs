@@ -22,6 +22,15 @@ use crate::ffi::connection::{self, Hideable};
 /// other clients. It does so even if it then fails to store the definition.
 const DEFINE_FUNCTION: &str = "define";
 
+/// These functions of SpatiaLite are declared as deterministic, but change a setting of the connection. Later results would
+/// then depend on the connection, and so on the node (invariant D3). After `EnablePause`, a query could stop the process.
+#[rustfmt::skip]
+const SETTING_FUNCTIONS: &[&str] = &[
+    "BufferOptions_SetEndCapStyle", "BufferOptions_SetJoinStyle", "BufferOptions_SetMitreLimit",
+    "BufferOptions_SetQuadrantSegments", "EnableGpkgAmphibiousMode", "EnableGpkgMode", "EnablePause", "EnableTinyPoint",
+    "PostgreSQL_SetLastError", "SetDecimalPrecision",
+];
+
 /// A row of `PRAGMA function_list`.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Function {
@@ -71,12 +80,13 @@ fn authorize_loading(request: AuthContext<'_>) -> Authorization {
     }
 }
 
-/// Disables `define()`, and the known functions that access files. The authorizers reject file functions too, but they do
-/// not see the calls in a DEFAULT or CHECK clause, and a connection that checks a loaded file has no authorizer.
+/// Disables the known functions that change the connection or access files. The authorizers reject file functions too, but
+/// they do not see the calls in a DEFAULT or CHECK clause, and a connection that checks a loaded file has no authorizer.
 fn disable_unsafe_functions(connection: &Connection) -> Result<(), Error> {
     for function in list_functions(connection)? {
         let is_define = function.name == DEFINE_FUNCTION && !function.is_deterministic;
-        if is_define || allowlist::is_file_function(&function.name) {
+        let changes_connection = is_define || sql_syntax::is_one_of(&function.name, SETTING_FUNCTIONS);
+        if changes_connection || allowlist::is_file_function(&function.name) {
             disable_function(
                 connection,
                 &function,
