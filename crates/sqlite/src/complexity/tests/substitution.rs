@@ -9,7 +9,7 @@ use crate::complexity::{TOO_DEEP_MESSAGE, check_statement_size, find_too_deep_vi
 use crate::limits::STACK_BYTES;
 
 /// Postfix operators that leave the value 1 unchanged. SQLite generates the code for each of them differently.
-const OPERATORS: [&str; 4] = [" AND 1.5", " LIKE 1", " OR 0.0", " IN (1, 2.5)"];
+const OPERATORS: [&str; 4] = [" AND 1.5", " LIKE b", " OR 0.0", " IN (1, 2.5)"];
 
 /// Ways to read the previous level `@` through the expression `#`. SQLite flattens the first two, and pushes the WHERE
 /// clause down into the others.
@@ -152,7 +152,7 @@ fn long_chain_of_generated_columns_is_rejected() {
             let define = |number: usize| format!("ALTER TABLE chain ADD g{} AS (g{number}{terms});", number + 1);
             let columns: String = (0..60).map(define).collect();
             let schema = format!(
-                "CREATE TABLE chain(g0); INSERT INTO chain VALUES(1); {columns}
+                "CREATE TABLE chain(g0, b); INSERT INTO chain VALUES(1, 1); {columns}
                  CREATE VIEW last AS SELECT g60 FROM chain;
                  CREATE TRIGGER copied AFTER INSERT ON copy BEGIN DELETE FROM chain WHERE g60; END"
             );
