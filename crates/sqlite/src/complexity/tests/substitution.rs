@@ -214,3 +214,16 @@ fn deep_subqueries_in_clauses_of_function_calls_are_rejected() {
         }
     });
 }
+
+#[test]
+fn wide_condition_that_the_planner_turns_into_a_chain_is_rejected() {
+    run_on_small_stack(|| {
+        let balance = |term: &str, levels| (0..levels).fold(term.to_owned(), |half, _| format!("({half} AND {half})"));
+        let (column, condition) = (balance("u.a", 9), balance("x", 9));
+        for join in ["RIGHT JOIN t u ON 1", "CROSS JOIN t u ON u.b = t.b"] {
+            let sql = format!("SELECT {column} AS x FROM t {join} WHERE {condition}");
+            let error = open_database().execute_batch(&sql).unwrap_err().to_string();
+            assert!(error.starts_with("Expression tree is too large"), "{error:.200}");
+        }
+    });
+}
