@@ -182,6 +182,8 @@ async fn propose_batch(
     }
     let caller = Caller {
         identity: origin.identity.clone(),
+        // Use Tokio's clock, because a forwarded request states its age, and the simulator must be deterministic.
+        started_at: Instant::now().into_std(),
         on_revocation: OnRevocation::CompleteQueued {
             waited_s: u16::try_from(origin.queued_at.elapsed().as_secs()).unwrap_or(u16::MAX),
         },

@@ -275,7 +275,7 @@ fn take_outgoing(operation: &mut impl Operation, node: &Node, caller: &Caller, t
             credentials: caller.identity.credentials().cloned(),
             queued_ms: match caller.on_revocation {
                 OnRevocation::CompleteQueued { waited_s } => {
-                    let age = Duration::from_secs(waited_s.into()) + caller.started_at.elapsed();
+                    let age = Duration::from_secs(waited_s.into()) + Instant::from_std(caller.started_at).elapsed();
                     Some(u64::try_from(age.as_millis()).unwrap_or(u64::MAX))
                 }
                 OnRevocation::End | OnRevocation::Continue => None,
