@@ -15,7 +15,8 @@
 //!
 //! * If the file exists, it covers every commit that has been reported as durable. It is removed if it cannot be updated.
 //! * Its applied index is in a frame that it covers. That is not true of the floor.
-//! * No frame above the floor is in the database file, because the head blocks the checkpoints of other programs.
+//! * No frame above the floor is in the database file, because the head blocks the checkpoints of other programs. The
+//!   file is not written before they are blocked, and an orderly stop removes it.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};

@@ -15,8 +15,7 @@ use crate::read_ahead::ScanScope;
 pub(crate) const STEPS_PER_PROGRESS_CALLBACK: i32 = 100_000;
 
 /// The advice for a corrupt full-text index.
-pub(crate) const FULL_TEXT_REPAIR_HINT: &str =
-    "to repair a full-text index, run INSERT INTO t(t) VALUES('rebuild') for its table t, or recreate a contentless table";
+pub(crate) const FULL_TEXT_REPAIR_HINT: &str = "to repair a full-text index, run INSERT INTO t(t) VALUES('rebuild') for its table t, or recreate a contentless table";
 
 /// Query for the tables that are checked one at a time if the whole database cannot be checked.
 const SELECT_TABLE_NAMES: &str = "SELECT name FROM sqlite_schema WHERE type='table' AND rootpage>0 ORDER BY name";

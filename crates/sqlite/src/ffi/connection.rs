@@ -629,6 +629,13 @@ pub(crate) fn set_before_copy(connection: &Connection, before_copy: file::Before
     unsafe { file::set_before_copy(file, before_copy) }
 }
 
+/// Lets the checkpoints of `connection` copy the frames of `head`, which blocks all other checkpoints.
+pub(crate) fn allow_checkpoints(connection: &Connection, head: Arc<Head>) {
+    let Some(file) = database_file(connection) else { return };
+    // SAFETY: the file stays open as long as the connection, which no other thread is using.
+    unsafe { file::allow_checkpoints(file, head) }
+}
+
 /// Makes `connection` the write connection of `head`. Must be called before the connection reads the database.
 pub(crate) fn attach_head(connection: &Connection, head: &Arc<Head>) -> Result<(), Error> {
     // SAFETY: the connection is not `Sync`, so no other thread is using it, and the file stays open as long as the

@@ -31,7 +31,7 @@ use rusqlite::ffi::{self, sqlite3_file, sqlite3_int64, sqlite3_io_methods};
 
 use crate::disk::{self, FailureCause, FaultAction, FileFaults, LocalFailure};
 use crate::error::Error;
-use crate::ffi::head::{Head, LockRange};
+use crate::ffi::head::{BACKFILL_LOCK, Head, LockRange};
 use crate::read_ahead;
 use crate::wal::index::{IndexRegion, WalState};
 use crate::wal::{self, WalFloor};
@@ -106,6 +106,8 @@ struct FileState {
     floor_applied_index: Cell<u64>,
     /// Runs before a checkpoint through this file raises the WAL floor.
     before_copy: OnceCell<BeforeCopy>,
+    /// Set if the file belongs to a checkpointer, which must get the backfill lock from this head.
+    checkpointed_head: OnceCell<Arc<Head>>,
     /// Whether writes are blocked because the WAL floor could not be recorded.
     is_write_blocked: Cell<bool>,
     /// Whether the directory has been fsynced since the file was opened.
@@ -176,6 +178,7 @@ pub(super) unsafe fn wrap_file(file: *mut sqlite3_file, opened: OpenedFile) {
         maintains_floor,
         floor_applied_index: Cell::new(0),
         before_copy: OnceCell::new(),
+        checkpointed_head: OnceCell::new(),
         is_write_blocked: Cell::new(false),
         is_dir_synced: Cell::new(false),
         index: Cell::new(ptr::null()),
@@ -241,6 +244,20 @@ pub(super) unsafe fn set_before_copy(file: *mut sqlite3_file, before_copy: Befor
     unsafe {
         if ptr::eq((*file).pMethods, &raw const IO_METHODS) {
             state(file).before_copy.get_or_init(|| before_copy);
+        }
+    }
+}
+
+/// Lets checkpoints through `file` copy the frames of `head`. Only the first call has an effect.
+///
+/// # Safety
+///
+/// Same as [`set_floor_applied_index`].
+pub(super) unsafe fn allow_checkpoints(file: *mut sqlite3_file, head: Arc<Head>) {
+    // SAFETY: guaranteed by the caller. The state is accessed only if the file belongs to this VFS.
+    unsafe {
+        if ptr::eq((*file).pMethods, &raw const IO_METHODS) {
+            state(file).checkpointed_head.get_or_init(|| head);
         }
     }
 }
@@ -688,10 +705,16 @@ unsafe extern "C" fn shm_map(
 unsafe extern "C" fn shm_lock(file: *mut sqlite3_file, offset: c_int, count: c_int, flags: c_int) -> c_int {
     // SAFETY: `file` is open.
     unsafe {
+        let range = LockRange { offset, count };
         if let Some(head) = state(file).head.get() {
-            return head.lock_private_index(LockRange { offset, count }, flags);
+            return head.lock_private_index(range, flags);
         }
-        let code = call!(file, xShmLock, ffi::SQLITE_IOERR_SHMLOCK, offset, count, flags);
+        let change_lock = || call!(file, xShmLock, ffi::SQLITE_IOERR_SHMLOCK, offset, count, flags);
+        let is_for_backfill = range == BACKFILL_LOCK && flags & ffi::SQLITE_SHM_EXCLUSIVE != 0;
+        let code = match state(file).checkpointed_head.get() {
+            Some(head) if is_for_backfill => head.hand_over_backfill_lock(flags, change_lock),
+            Some(_) | None => change_lock(),
+        };
         record_if_failed(file, "lock shared memory", code)
     }
 }

@@ -26,8 +26,8 @@
 //! * The head holds SQLite's write lock until it is closed. Otherwise a reader that sees a half-written index header
 //!   would take that lock and run recovery.
 //! * The WAL restarts only when no commit is pending.
-//! * The head holds read mark 0 except during this node's checkpoints. A checkpoint by another program therefore copies
-//!   nothing, because it would not raise the WAL floor.
+//! * The head holds read mark 0, so a checkpoint by another program copies nothing. Such a checkpoint would not raise the
+//!   WAL floor. The head gives up the mark only while a checkpoint of this node holds the checkpoint lock.
 //!
 //! The file formats are documented, but the order of SQLite's VFS calls is not. The tests in
 //! `write/writer/tests/pending_commits.rs` verify this module against the bundled SQLite.
@@ -69,7 +69,7 @@ const WRITE_LOCK: LockRange = LockRange { offset: 0, count: 1 };
 /// The checkpoint lock, which recovery also takes.
 const CHECKPOINT_LOCK_OFFSET: c_int = 1;
 /// Read mark 0, which a checkpoint must lock exclusively to copy frames.
-const BACKFILL_LOCK: LockRange = LockRange { offset: 3, count: 1 };
+pub(super) const BACKFILL_LOCK: LockRange = LockRange { offset: 3, count: 1 };
 /// Read marks 1 to 4, which SQLite locks together only to restart the WAL.
 const RESTART_LOCK: LockRange = LockRange { offset: 4, count: 4 };
 
@@ -112,8 +112,8 @@ struct State {
     written_page_max: u32,
     /// The size of the database when the WAL last restarted, or of its file when it was opened.
     checkpointed_bytes: u64,
-    /// Number of running calls of [`Head::allow_checkpoint`].
-    own_checkpoints: u32,
+    /// Whether a checkpoint of this node holds [`BACKFILL_LOCK`].
+    is_backfilling: bool,
 }
 
 /// The end of a commit in the WAL.
@@ -259,7 +259,7 @@ impl Head {
                 last_commit_frame: None,
                 written_page_max: 0,
                 checkpointed_bytes: path.metadata().map_or(0, |file| file.len()),
-                own_checkpoints: 0,
+                is_backfilling: false,
             }),
         })
     }
@@ -282,17 +282,23 @@ impl Head {
         }
     }
 
-    /// Lets checkpoints copy frames while `checkpoint` runs.
-    pub(crate) fn allow_checkpoint<T>(&self, checkpoint: impl FnOnce() -> T) -> T {
+    /// Tries to keep other programs from copying frames from now on, and returns whether that has succeeded. It fails
+    /// while one of them is copying frames, and otherwise holds until the head is closed.
+    pub(crate) fn block_outside_checkpoints(&self) -> bool {
+        self.state.lock().block_outside_checkpoints()
+    }
+
+    /// Runs `change_lock`, with which a checkpoint of this node locks or unlocks [`BACKFILL_LOCK`]. That checkpoint holds
+    /// the checkpoint lock before and after, so no other program can use the moment in which the head has no lock.
+    pub(super) fn hand_over_backfill_lock(&self, flags: c_int, change_lock: impl FnOnce() -> c_int) -> c_int {
         let mut state = self.state.lock();
-        state.own_checkpoints += 1;
         if let Some(shared) = &mut state.shared {
             shared.unblock_checkpoints();
         }
-        let result = MutexGuard::unlocked(&mut state, checkpoint);
-        state.own_checkpoints -= 1;
+        let code = change_lock();
+        state.is_backfilling = flags & ffi::SQLITE_SHM_LOCK != 0 && code == ffi::SQLITE_OK;
         state.block_outside_checkpoints();
-        result
+        code
     }
 
     /// Returns the end of the last published commit.
@@ -591,12 +597,14 @@ impl Head {
 }
 
 impl State {
-    fn block_outside_checkpoints(&mut self) {
-        if self.own_checkpoints == 0
-            && let Some(shared) = &mut self.shared
-        {
-            shared.block_checkpoints();
+    fn block_outside_checkpoints(&mut self) -> bool {
+        if self.is_backfilling {
+            return true;
         }
+        self.shared.as_mut().is_some_and(|shared| {
+            shared.block_checkpoints();
+            shared.has_backfill_lock
+        })
     }
 
     fn last_recorded(&self) -> IndexHeader {

@@ -37,7 +37,6 @@ mod tests;
 /// log's fsyncs.
 pub struct Checkpointer {
     connection: Connection,
-    head: Arc<Head>,
     wal: WalFile,
 }
 
@@ -46,10 +45,11 @@ impl Checkpointer {
     pub(crate) fn open(head: Arc<Head>, path: &Path, options: &DatabaseOptions) -> Result<Self, Error> {
         disk::clear_failure();
         let opened = open::open_writer(path, options);
+        let connection =
+            opened.map_err(|error| disk::take_exhaustion_error_or("open a checkpoint connection", error))?;
+        connection::allow_checkpoints(&connection, head);
         Ok(Self {
-            connection: opened
-                .map_err(|error| disk::take_exhaustion_error_or("open a checkpoint connection", error))?,
-            head,
+            connection,
             wal: WalFile::for_database(path),
         })
     }
@@ -99,9 +99,7 @@ impl Checkpointer {
         disk::clear_failure();
         disk::end_transaction();
         connection::set_floor_applied_index(&self.connection, published_index);
-        let result = self
-            .head
-            .allow_checkpoint(|| connection::checkpoint_passive(&self.connection));
+        let result = connection::checkpoint_passive(&self.connection);
         disk::check_failure("checkpoint")?;
         result.map_err(|code| Error::NodeFailure {
             what: "checkpoint".to_owned(),

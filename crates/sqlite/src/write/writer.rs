@@ -785,12 +785,16 @@ impl DatabaseWriter {
         self.flush_mark.is_enabled()
     }
 
-    /// Fsyncs the WAL, and from now on records the position of each fsync for [`crate::rewind_wal`].
+    /// Fsyncs the WAL, and from now on records the position of each fsync for [`crate::rewind_wal`]. While another
+    /// program's checkpoint is running, this removes the recorded position instead, and must be called again.
     ///
     /// # Errors
     ///
     /// See [`Self::make_durable`].
     pub fn enable_flush_mark(&mut self) -> Result<(), Error> {
+        if !self.head.block_outside_checkpoints() {
+            return self.flush_mark.disable();
+        }
         self.flush_mark.enable();
         let applied = self.published.lock().0.applied;
         self.sync_wal(applied)
@@ -1021,6 +1025,10 @@ impl Drop for DatabaseWriter {
     fn drop(&mut self) {
         // Release the write lock now, because a `PendingCommit` can keep the head alive.
         self.head.close();
+        // After an orderly stop, there is nothing to rewind. An older release would not maintain the mark.
+        if self.flush_mark.is_enabled() && self.durable_position == self.published.lock().0.applied {
+            self.flush_mark.disable().ok();
+        }
     }
 }
 

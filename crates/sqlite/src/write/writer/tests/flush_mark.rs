@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
 
 use protocol::Position;
 use rusqlite::Connection;
@@ -12,6 +13,7 @@ use super::Fixture;
 use crate::disk::{self, FaultAction, FileFaults};
 use crate::error::Error;
 use crate::flush_mark::{RewindLimits, RewindOutcome, rewind_wal};
+use crate::wal;
 use crate::write::writer::DatabaseWriter;
 
 impl Fixture {
@@ -85,7 +87,17 @@ fn rewinding_stops_at_the_last_fsync() {
     let mut fixture = Fixture::with_flush_mark();
     fixture.insert_through(4);
     fixture.writer.make_durable().unwrap();
-    assert_skipped(fixture.rewind(0, |_| ()), 4, "made durable");
+    let mark = std::fs::read(fixture.path().with_extension("flushed")).unwrap();
+    let keep_mark = |path: &Path| std::fs::write(path.with_extension("flushed"), mark).unwrap();
+    assert_skipped(fixture.rewind(0, keep_mark), 4, "made durable");
+}
+
+#[test]
+fn orderly_stop_removes_the_mark() {
+    let mut fixture = Fixture::with_flush_mark();
+    fixture.insert_through(4);
+    fixture.writer.make_durable().unwrap();
+    assert_skipped(fixture.rewind(0, |_| ()), 4, "unknown");
 }
 
 #[test]
@@ -158,6 +170,35 @@ fn checkpoint_of_another_program_copies_nothing_while_the_database_is_open() {
     fixture.insert_through(5);
     assert_eq!(checkpoint_outside(&fixture.path()), 0);
     assert_eq!(fixture.rewind(0, |_| ()), (RewindOutcome::Rewound, 2));
+}
+
+#[test]
+fn checkpoint_of_another_program_cannot_overtake_a_checkpoint_of_the_node() {
+    let mut fixture = Fixture::with_flush_mark();
+    let path = fixture.path();
+    let is_running = AtomicBool::new(true);
+    thread::scope(|scope| {
+        let outside = open_outside(&path);
+        let is_running = &is_running;
+        scope.spawn(move || {
+            while is_running.load(Ordering::Relaxed) {
+                outside.execute_batch("PRAGMA wal_checkpoint").ok();
+            }
+        });
+        let mut checkpointer = fixture.writer.open_checkpointer().unwrap();
+        let is_overtaken = (3..200).any(|index| {
+            fixture.insert_through(index);
+            let progress = checkpointer.finish(index).unwrap();
+            let floor = wal::read_floor(&wal::floor_path(&path)).unwrap();
+            let salts = fixture.writer.head.published_header().salts();
+            let floor_frames = floor
+                .filter(|floor| floor.salts == salts)
+                .map_or(0, |floor| floor.frames);
+            progress.is_some_and(|progress| progress.backfilled > floor_frames)
+        });
+        is_running.store(false, Ordering::Relaxed);
+        assert!(!is_overtaken);
+    });
 }
 
 struct FullDisk;
