@@ -316,7 +316,7 @@ pub(super) struct StatementOutput {
 /// A statement's error, with any rows that it returned before failing.
 pub(super) struct StatementFailure {
     pub(super) error: SqlError,
-    partial_rows: Option<CollectedRows>,
+    partial_rows: Option<Box<CollectedRows>>,
 }
 
 /// The SQL that opens, rolls back and releases a savepoint.
@@ -898,7 +898,9 @@ impl<'a> EntryExecutor<'a> {
             }),
             Err(error) => Err(StatementFailure {
                 error,
-                partial_rows: rows.filter(|rows| readonly && rows.has_rows() && !self.reply_truncated),
+                partial_rows: rows
+                    .filter(|rows| readonly && rows.has_rows() && !self.reply_truncated)
+                    .map(Box::new),
             }),
         }
     }
