@@ -233,6 +233,9 @@ def test_full_disk(name, connection, install, make_cluster):
         # This row fits in an existing page.
         client.run("INSERT INTO t VALUES(1)")
         assert client.count("t") == 1
+    # pyrqlite would otherwise send the write after the failure twice, but only some of those copies arrive.
+    rejected = node.request("POST", "/db/execute", ["INSERT INTO t VALUES(zeroblob(100000))"])
+    assert (rejected.status, rejected.headers["Connection"]) == (507, "close")
 
 
 @pytest.mark.clients

@@ -321,7 +321,7 @@ fn handle_request(
         Ok(admitted) => admitted,
         Err(rejection) => {
             let mut response = into_http_response(&state, finish_response(rejection.into()), allow_origin);
-            connection_state.prepare_response(response.headers_mut());
+            connection_state.prepare_response(&mut response);
             return Box::pin(async move { Ok(response.map(|payload| ResponseBody::new(payload, None))) });
         }
     };
@@ -358,7 +358,7 @@ fn handle_request(
         if suppress_challenge {
             response.headers_mut().remove(header::WWW_AUTHENTICATE);
         }
-        connection_state.prepare_response(response.headers_mut());
+        connection_state.prepare_response(&mut response);
         Ok(response.map(|payload| ResponseBody::new(payload, Some(admitted.busy().clone()))))
     })
 }

@@ -18,8 +18,8 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures_util::task::AtomicWaker;
-use hyper::header::{CONNECTION, HeaderMap, HeaderValue, UPGRADE};
-use hyper::{Request, StatusCode};
+use hyper::header::{CONNECTION, HeaderValue, UPGRADE};
+use hyper::{Request, Response, StatusCode};
 use memory::{Exhausted, Reservation, Share};
 use parking_lot::Mutex;
 use tracing::debug;
@@ -255,11 +255,15 @@ impl ConnectionState {
         })
     }
 
-    /// Makes the response with `headers` the last one of an HTTP/1.1 connection that has received a large head.
-    pub fn prepare_response(&self, headers: &mut HeaderMap) {
+    /// Makes `response` the last one of an HTTP/1.1 connection if the connection has received a large head, or if the
+    /// status is 507. pyrqlite does not read the body of that response, and would then send its next write twice.
+    pub fn prepare_response<B>(&self, response: &mut Response<B>) {
         let activity = self.activity.lock();
-        if activity.large_head.is_some() && !activity.is_http2 {
-            headers.insert(CONNECTION, HeaderValue::from_static("close"));
+        let is_last = activity.large_head.is_some() || response.status() == StatusCode::INSUFFICIENT_STORAGE;
+        if is_last && !activity.is_http2 {
+            response
+                .headers_mut()
+                .insert(CONNECTION, HeaderValue::from_static("close"));
         }
     }
 

@@ -121,7 +121,7 @@ impl Forwarder {
                 self.stream_to_client(rejection_response(rejection, step_after_rejection(request.headers())))
             }
         };
-        connection.prepare_response(response.headers_mut());
+        connection.prepare_response(&mut response);
         response
     }
 
