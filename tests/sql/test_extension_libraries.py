@@ -185,8 +185,8 @@ class SpatiaLite:
         check_refused(node, "/db/execute", "INSERT INTO item VALUES(99, MakePoint(1, 1, 3857))", "Geometry constraint")
         check_refused(node, "/db/execute", "SELECT CreateUUID()", "is not deterministic")
         for call in ("SetDecimalPrecision(1)", "EnableTinyPoint()", "BufferOptions_SetJoinStyle('MITRE')"):
-            for endpoint in ("/db/query", "/db/execute"):
-                check_refused(node, endpoint, f"SELECT {call}", "not authorized to use function")
+            check_refused(node, "/db/query", f"SELECT {call}", "not authorized to use function")
+            check_refused(node, "/db/execute", f"SELECT {call}", "cannot be used in a write")
         path = node.directory / "written"
         calls = ["BlobFromFile('/etc/passwd')", f"BlobToFile(x'00', '{path}')", "XB_LoadXML('/etc/passwd')"]
         calls += [f"ExportGeoJSON2('item', 'place', '{path}')", f"ImportDBF('{path}', 'leak', 'UTF-8')"]
