@@ -11,6 +11,19 @@ pub struct CurrentSettings {
     pub auto_backups: bool,
     /// Whether row changes are captured.
     pub changes: bool,
+    /// Whether writes are paused, or `None` if the server's release cannot pause them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub writes: Option<WriteMode>,
+}
+
+/// The value of the cluster setting `writes`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum WriteMode {
+    /// The cluster accepts writes.
+    On,
+    /// The cluster rejects writes, and clients retry them.
+    Paused,
 }
 
 /// A verification pass that has been started.

@@ -556,6 +556,7 @@ async fn handle_settings(request: &mut ApiRequest, service: &Service) -> Handler
         foreign_keys: settings.foreign_keys,
         auto_backups: !settings.auto_backups_off,
         changes: settings.captures_changes,
+        writes: None,
     })))
 }
 
