@@ -3,9 +3,9 @@
 //! rusqlite provides only the bindings, so every program that uses rusqlite must link this crate, e.g. with
 //! `use patched_sqlite as _;`. `build.rs` contains the compile options.
 //!
-//! Each patch is a unified diff whose header gives its reason and its test. Most of them keep replicas identical
-//! (invariant D3). Seeding SQLite's random number generator would not be enough for that, because all threads share the
-//! generator, and connections cache what they have computed from it.
+//! Each patch is a unified diff whose header gives its reason, whether it belongs upstream, and its test. Most patches
+//! keep replicas identical (invariant D3). Seeding SQLite's random number generator would not be enough for that,
+//! because all threads share the generator, and connections cache what they have computed from it.
 //!
 //! # Upgrading SQLite or sqlite-vec
 //!
