@@ -63,7 +63,7 @@ mod timestamp;
 #[cfg(test)]
 mod tests;
 
-pub use sqlite::transfer::undo::UndoOptions;
+pub use sqlite::undo::UndoOptions;
 
 pub use crate::auto_restore::Restore;
 pub use crate::check::check;

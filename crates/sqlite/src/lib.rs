@@ -62,6 +62,7 @@ mod row_hash;
 pub mod statistics;
 pub mod system_tables;
 pub mod transfer;
+pub mod undo;
 pub mod values;
 mod vector_chunks;
 mod wal;

@@ -7,4 +7,3 @@ pub mod staging;
 pub(crate) mod stream;
 pub(crate) mod strip;
 pub mod table_restore;
-pub mod undo;

@@ -1,4 +1,4 @@
-//! Undoes log entries on a running cluster. [`sqlite::transfer::undo`] explains the planning.
+//! Undoes log entries on a running cluster. [`sqlite::undo`] explains the planning.
 //!
 //! ```text
 //!  backup ──► log archive ──► Raft log ──► plan ──► load the script ──► Raft log ──► check
@@ -12,7 +12,7 @@ use protocol::entry::{LoadFormat, UndoRecord};
 use protocol::request::ReadLevel;
 use service::transfer::reserve_backup_resources;
 use service::{Caller, Error, FailureKind, Permission, audit, authorize};
-use sqlite::transfer::undo::{UndoOptions, advise_manual_repair};
+use sqlite::undo::{UndoOptions, advise_manual_repair};
 use sqlite::{Interrupt, TemporaryFile};
 use store::node::ReadRequest;
 use store::node::archive::undo::ReplayedUndo;

@@ -19,7 +19,7 @@
 //! The plan compares the two states on one read connection, to which the past state is attached. It is only a report.
 
 mod copy;
-pub(super) mod schema;
+pub(crate) mod schema;
 mod schema_check;
 
 use std::io::Write;

@@ -1,4 +1,4 @@
-//! Records exactly what entries change in a private copy of the database, for an [undo](crate::transfer::undo).
+//! Records exactly what entries change in a private copy of the database, for an [undo](crate::undo).
 //!
 //! Recording differs from the capture for the change feed in three ways: text keeps its stored bytes, the changes remain
 //! available after the commit, and the authorizer notes which tables each statement and trigger writes.

@@ -40,7 +40,7 @@ use raft_log::Log;
 use sql_syntax::StatementKind;
 use sqlite::clock::SKEW_MAX_US;
 use sqlite::transfer::load;
-use sqlite::transfer::undo::UndoOptions;
+use sqlite::undo::UndoOptions;
 use sqlite::{HashedRange, JournalMode, LocalExtension, QueryCancelToken};
 
 use crate::config::Config;

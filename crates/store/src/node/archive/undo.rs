@@ -6,7 +6,7 @@ use std::slice;
 use apply::{Applier, Entry};
 use protocol::entry::{CommandAction, LoadFormat};
 use protocol::request::{WriteReply, WriteRequest};
-use sqlite::transfer::undo::{EntryEffect, Undo, UndoOptions};
+use sqlite::undo::{EntryEffect, Undo, UndoOptions};
 use sqlite::{DatabaseWriter, Error};
 
 /// What lets an operator recognize a selected entry.

@@ -7,13 +7,11 @@ use protocol::rows::CellRef;
 
 use crate::disk::{TemporaryFile, create_unlinked_file};
 use crate::error::Error;
-use crate::transfer::undo::history::History;
-use crate::transfer::undo::journal::Event;
-use crate::transfer::undo::row::{Operation, select_cells};
-use crate::transfer::undo::schema::Table;
-use crate::transfer::undo::script::{
-    CellRole, KeyEvent, KeyTable, Script, list_staged_columns, name_later_children, name_stage,
-};
+use crate::undo::history::History;
+use crate::undo::journal::Event;
+use crate::undo::row::{Operation, select_cells};
+use crate::undo::schema::Table;
+use crate::undo::script::{CellRole, KeyEvent, KeyTable, Script, list_staged_columns, name_later_children, name_stage};
 use crate::write::restore_script::RestoreScriptWriter;
 
 #[derive(Clone, Copy, PartialEq, Eq)]

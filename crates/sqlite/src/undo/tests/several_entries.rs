@@ -2,11 +2,9 @@
 
 use common::responses::undo::ConflictKind;
 
-use crate::transfer::undo::UndoOptions;
-use crate::transfer::undo::tests::Entry;
-use crate::transfer::undo::tests::examples::{
-    DELETE, INSERT, SELECT_COMMENTS, assert_refused, assert_undone, start_selected,
-};
+use crate::undo::UndoOptions;
+use crate::undo::tests::Entry;
+use crate::undo::tests::examples::{DELETE, INSERT, SELECT_COMMENTS, assert_refused, assert_undone, start_selected};
 
 const COMMENTS: &[&str] = &["2b of b", "3c of c"];
 const DECREMENT: &str = "UPDATE t SET low=low-1";

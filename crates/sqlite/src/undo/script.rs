@@ -21,10 +21,8 @@ use common::responses::undo::ConflictKind;
 
 use crate::identifier::quote_identifier;
 use crate::transfer::table_restore::schema::quote_string;
-use crate::transfer::undo::row::Operation;
-use crate::transfer::undo::schema::{
-    ColumnSet, ForeignKey, KeyKind, PLAIN_INDEX_PREFIX, Schema, Table, list_definitions,
-};
+use crate::undo::row::Operation;
+use crate::undo::schema::{ColumnSet, ForeignKey, KeyKind, PLAIN_INDEX_PREFIX, Schema, Table, list_definitions};
 
 const INSERT: u8 = Operation::Insert as u8;
 const UPDATE: u8 = Operation::Update as u8;

@@ -14,10 +14,10 @@ use crate::disk::ScratchDir;
 use crate::error::Error;
 use crate::interrupt::Interrupt;
 use crate::open;
-use crate::transfer::undo::row::{
+use crate::undo::row::{
     Operation, RaceOutcome, RowChange, UndoRow, decode_conflict, encode_cells, hash_visible_cells, read_rowid,
 };
-use crate::transfer::undo::schema::Table;
+use crate::undo::schema::Table;
 use crate::write::writer::DatabaseWriter;
 
 /// `undone` has one [`UndoRow`] per row that the selected entries changed. It has a `key` if the row exists after the last

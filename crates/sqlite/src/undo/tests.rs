@@ -14,7 +14,7 @@ use crate::error::Error;
 use crate::open::{self, DatabaseOptions};
 use crate::system_tables::{self, ReplicaState};
 use crate::transfer::table_restore::schema::query_names;
-use crate::transfer::undo::{EntryEffect, Undo, UndoOptions};
+use crate::undo::{EntryEffect, Undo, UndoOptions};
 use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
 use crate::write::script::ScriptOutcome;
 use crate::write::writer::DatabaseWriter;

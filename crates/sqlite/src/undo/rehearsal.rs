@@ -8,13 +8,13 @@ use protocol::request::StatementResult;
 use rusqlite::Connection;
 
 use crate::error::Error;
-use crate::transfer::undo::history::{History, refuse};
-use crate::transfer::undo::journal::{Event, Period};
-use crate::transfer::undo::row::{Operation, RaceOutcome, decode_conflict, read_rowid};
-use crate::transfer::undo::schema::{ColumnSet, KeyKind, Schema, Table};
-use crate::transfer::undo::script::{Script, Target, name_stage};
-use crate::transfer::undo::staging::{Purpose, write_script};
-use crate::transfer::undo::triggers::TriggerRules;
+use crate::undo::history::{History, refuse};
+use crate::undo::journal::{Event, Period};
+use crate::undo::row::{Operation, RaceOutcome, decode_conflict, read_rowid};
+use crate::undo::schema::{ColumnSet, KeyKind, Schema, Table};
+use crate::undo::script::{Script, Target, name_stage};
+use crate::undo::staging::{Purpose, write_script};
+use crate::undo::triggers::TriggerRules;
 use crate::write::script::ScriptOutcome;
 use crate::write::writer::DatabaseWriter;
 

@@ -11,8 +11,8 @@ use common::responses::undo::{ConflictKind, ConflictRow, UndoDetail};
 use protocol::rows::CellRef;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::transfer::undo::UndoOptions;
-use crate::transfer::undo::tests::{Database, Entry, Plan};
+use crate::undo::UndoOptions;
+use crate::undo::tests::{Database, Entry, Plan};
 use crate::write::restore_script::{RestoreScriptReader, RestoreScriptWriter};
 
 const VALUES: &[&str] = &[

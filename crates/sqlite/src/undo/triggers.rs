@@ -8,10 +8,10 @@ use std::collections::BTreeSet;
 use crate::error::Error;
 use crate::row_changes::TableWrite;
 use crate::transfer::table_restore::schema::{ObjectKind, SchemaObject, contains_name};
-use crate::transfer::undo::history::{UndoneEntry, refuse};
-use crate::transfer::undo::row::Operation;
-use crate::transfer::undo::schema::{Schema, Table};
-use crate::transfer::undo::script::Target;
+use crate::undo::history::{UndoneEntry, refuse};
+use crate::undo::row::Operation;
+use crate::undo::schema::{Schema, Table};
+use crate::undo::script::Target;
 use crate::write::writer::DatabaseWriter;
 
 pub(super) struct TriggerRules<'a> {

@@ -2,8 +2,8 @@
 
 use common::responses::undo::{ConflictKind, UndoDetail};
 
-use crate::transfer::undo::UndoOptions;
-use crate::transfer::undo::tests::{Database, Entry};
+use crate::undo::UndoOptions;
+use crate::undo::tests::{Database, Entry};
 
 const TICKETS: &str = "
     CREATE TABLE t(id INTEGER PRIMARY KEY, name UNIQUE ON CONFLICT REPLACE, low, high, CHECK(low <= high));

@@ -32,15 +32,15 @@ use common::responses::undo::{ConflictGroup, ConflictKind, ConflictRow, Selected
 
 use crate::disk::TemporaryFile;
 use crate::error::Error;
-pub use crate::transfer::undo::history::EntryEffect;
-use crate::transfer::undo::history::{History, MIGRATIONS_TABLE, read_schema, refuse};
-use crate::transfer::undo::rehearsal::Rehearsal;
-pub use crate::transfer::undo::rehearsal::UndoOptions;
-use crate::transfer::undo::row::RaceOutcome;
-use crate::transfer::undo::schema::{KeyKind, Schema};
-use crate::transfer::undo::script::Script;
-use crate::transfer::undo::staging::{Purpose, write_script};
-use crate::transfer::undo::triggers::TriggerRules;
+pub use crate::undo::history::EntryEffect;
+use crate::undo::history::{History, MIGRATIONS_TABLE, read_schema, refuse};
+use crate::undo::rehearsal::Rehearsal;
+pub use crate::undo::rehearsal::UndoOptions;
+use crate::undo::row::RaceOutcome;
+use crate::undo::schema::{KeyKind, Schema};
+use crate::undo::script::Script;
+use crate::undo::staging::{Purpose, write_script};
+use crate::undo::triggers::TriggerRules;
 use crate::write::writer::DatabaseWriter;
 
 #[cfg(test)]

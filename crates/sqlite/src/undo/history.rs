@@ -8,9 +8,9 @@ use protocol::changes::{Change, ChangeKind};
 use crate::error::Error;
 use crate::row_changes::TableWrite;
 use crate::transfer::table_restore::schema::{SchemaObject, contains_name, list_objects};
-use crate::transfer::undo::journal::{Event, Journal, Period};
-use crate::transfer::undo::row::{Operation, RaceOutcome, RowChange, read_rowid};
-use crate::transfer::undo::schema::{KeyKind, Schema, Table, list_definitions};
+use crate::undo::journal::{Event, Journal, Period};
+use crate::undo::row::{Operation, RaceOutcome, RowChange, read_rowid};
+use crate::undo::schema::{KeyKind, Schema, Table, list_definitions};
 use crate::write::writer::DatabaseWriter;
 
 /// The table in which `quorlite migrate` records the applied migrations.

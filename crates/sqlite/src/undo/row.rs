@@ -9,7 +9,7 @@ use protocol::rows::{CellRef, encode_row};
 use xxhash_rust::xxh3::{xxh3_128, xxh3_128_with_seed};
 
 use crate::transfer::table_restore::schema::quote_string;
-use crate::transfer::undo::schema::{ColumnSet, Table};
+use crate::undo::schema::{ColumnSet, Table};
 
 /// Maximum number of characters of a value in a preview.
 const SAMPLE_CHARACTERS_MAX: usize = 40;
