@@ -48,7 +48,7 @@ impl Fork {
             };
             // A statement such as INSERT OR ROLLBACK has rolled back the transaction, or has found corruption. As the
             // writer does, run the request again from the start, and skip that statement.
-            if !engine.is_rolled_back() {
+            if !engine.is_autocommit() {
                 engine.run_internal("ROLLBACK")?;
             }
             engine.apply_settings(settings)?;

@@ -220,7 +220,7 @@ impl<'e, 'c> Table<'e, 'c> {
             statement.begin().step().map(drop)
         });
         let structure = created.and_then(|()| self.read_structure());
-        if !engine.is_rolled_back() {
+        if !engine.is_autocommit() {
             engine.run_internal("ROLLBACK TO quorlite_trial")?;
             engine.run_internal("RELEASE quorlite_trial")?;
             engine.reload_schema(StatementFlags::SCHEMA)?;

@@ -100,7 +100,7 @@ impl DatabaseWriter {
         // would merge segments at the next commit because of rows that no other replica has ever inserted.
         let may_leave_traces = flags.has_any(StatementFlags::VIRTUAL.union(StatementFlags::SCHEMA));
         let executed = self.make_conflict_result(replay.conflict_cause);
-        if self.engine().is_rolled_back() || may_leave_traces {
+        if self.engine().is_autocommit() || may_leave_traces {
             return Ok(ValidationOutcome::RolledBack(self.make_retry_state(executed)));
         }
         Ok(decide_conflict(executed))
@@ -255,7 +255,7 @@ impl<'a> Replay<'a> {
     fn end_savepoint(&self, all_match: bool) -> Result<bool, Error> {
         let engine = self.engine;
         let flags = self.run.flags();
-        if engine.is_rolled_back() {
+        if engine.is_autocommit() {
             return Ok(false);
         }
         let is_committed = all_match

@@ -251,7 +251,7 @@ impl<'a> Engine<'a> {
     /// real `sqlite_sequence` on every replica that has not restarted (invariant D3).
     pub(crate) fn close_temp_database(&self) -> Result<(), Error> {
         debug_assert!(
-            self.is_rolled_back() || !self.has_temp_database(),
+            self.is_autocommit() || !self.has_temp_database(),
             "SQLite cannot close the TEMP database in a transaction"
         );
         if !self.has_temp_database() {
@@ -651,7 +651,7 @@ impl<'a> Engine<'a> {
     ///
     /// Returns the disk or memory failure that made ROLLBACK fail.
     pub(crate) fn try_rollback(&self) -> Result<bool, Error> {
-        if !self.is_rolled_back()
+        if !self.is_autocommit()
             && let Err(error) = self.without_authorizer(|connection| connection.run_statement("ROLLBACK", &[]))
         {
             disk::check_failure("run `ROLLBACK`")?;
@@ -663,7 +663,7 @@ impl<'a> Engine<'a> {
 
     /// Returns whether no transaction is open. While a batch is being applied, `true` means that SQLite has rolled back
     /// the transaction after an error.
-    pub(crate) fn is_rolled_back(&self) -> bool {
+    pub(crate) fn is_autocommit(&self) -> bool {
         self.connection().is_autocommit()
     }
 

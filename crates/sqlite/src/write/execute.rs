@@ -524,7 +524,7 @@ impl<'a> EntryExecutor<'a> {
 
     /// Returns whether the statements so far have created a TEMP table and not dropped it.
     pub(super) fn has_temp_table(&self) -> Result<bool, Error> {
-        if !self.flags.has(StatementFlags::TEMP) || self.engine.is_rolled_back() {
+        if !self.flags.has(StatementFlags::TEMP) || self.engine.is_autocommit() {
             return Ok(false);
         }
         let tables = self.engine.read_table_definitions(StatementFlags::TEMP)?;
@@ -719,7 +719,7 @@ impl<'a> EntryExecutor<'a> {
         self.reply_truncated = false;
         self.changed_rows = 0;
         let mut result = self.run_statements(text, &mut savepoint)?;
-        if result.is_err() && self.engine.is_rolled_back() {
+        if result.is_err() && self.engine.is_autocommit() {
             return Ok(UnitOutcome::RolledBack(Box::new(
                 self.capture_rolled_back_unit(result, started_at),
             )));

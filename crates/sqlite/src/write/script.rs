@@ -165,7 +165,7 @@ impl<'a> ScriptRun<'a> {
         };
         let error = match result {
             Ok(()) => None,
-            Err(error) if self.engine.is_rolled_back() => {
+            Err(error) if self.engine.is_autocommit() => {
                 return Ok(ScriptOutcome::RolledBack(self.build_result(Some(error))));
             }
             Err(error) => {

@@ -225,7 +225,7 @@ impl<'a> EntryExecutor<'a> {
         };
         drop(write_guard);
         drop(length_guard);
-        if engine.is_rolled_back() {
+        if engine.is_autocommit() {
             return Ok(outcome);
         }
         match schema_change {

@@ -268,7 +268,7 @@ impl TransactionRun {
             requires_unchanged: summary.requires_unchanged,
             has_written: summary.has_written,
             requests_lock: summary.requests_lock,
-            ended_transaction: engine.is_rolled_back(),
+            ended_transaction: engine.is_autocommit(),
         })
     }
 }
@@ -354,7 +354,7 @@ impl StatementScope for ExecutionSummary {
             || info.is_read && executor.has_hidden_schema_change(info.flags);
         self.must_replay |= has_changed;
         self.has_written |= has_changed;
-        if executor.engine.is_rolled_back() {
+        if executor.engine.is_autocommit() {
             return Ok(outcome);
         }
         let violation = match &outcome {

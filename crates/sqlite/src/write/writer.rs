@@ -276,7 +276,7 @@ impl DatabaseWriter {
     pub fn set_foreign_key_enforcement(&mut self, on: bool) -> Result<(), Error> {
         fault!(OwnForeignKeys, return Ok(()));
         self.settings = self.settings.with(Setting::ForeignKeys, on);
-        if self.engine().is_rolled_back() {
+        if self.engine().is_autocommit() {
             self.committed_settings = self.settings;
             self.published.lock().1 = self.settings;
         }
@@ -288,7 +288,7 @@ impl DatabaseWriter {
     /// Clears the statement cache, because SQLite compiles some statements differently while changes are captured.
     pub fn set_change_capture(&mut self, is_on: bool) {
         debug_assert!(
-            self.engine().is_rolled_back(),
+            self.engine().is_autocommit(),
             "change capture must cover whole transactions"
         );
         let row_changes = &self.context.callbacks.row_changes;
@@ -447,7 +447,7 @@ impl DatabaseWriter {
         retry_state: RetryState,
     ) -> Result<AttemptOutcome, Error> {
         debug_assert!(
-            !self.engine().is_rolled_back(),
+            !self.engine().is_autocommit(),
             "statements would commit without the applied index (D2)"
         );
         if request.analysis_limit == 0 {
@@ -542,7 +542,7 @@ impl DatabaseWriter {
         seed: u64,
     ) -> Result<ScriptOutcome, Error> {
         debug_assert!(
-            !self.engine().is_rolled_back(),
+            !self.engine().is_autocommit(),
             "statements would commit without the applied index (D2)"
         );
         self.state.advance_clock(clock_us);
@@ -590,7 +590,7 @@ impl DatabaseWriter {
             self.pending_frames().is_none(),
             "VACUUM would publish a pending commit (D1)"
         );
-        debug_assert!(self.engine().is_rolled_back(), "VACUUM cannot run in a transaction");
+        debug_assert!(self.engine().is_autocommit(), "VACUUM cannot run in a transaction");
         disk::clear_failure();
         self.state.advance_clock(request.clock_us);
         let mut effect_hash = EffectHash::new(self.state.effect);
