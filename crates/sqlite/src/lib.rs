@@ -1,23 +1,24 @@
 //! Quorlite's interface to SQLite: deterministic writes, streaming reads, and transfers of whole databases.
 //!
 //! ```text
-//!  check                         inspects the files of a stopped node
-//!  transfer                      snapshots, backups, dumps, loads
-//!  fork                          private copy-on-write views for interactive transactions
-//!  content_hash                  divergence detection
-//!  write                         applies log entries on the single write connection
-//!  read                          streams rows from a pool of read connections
-//!  open, extensions              options and functions of every connection
-//!  integrity                     integrity checks
-//!  values, opened_tables         a statement's parameters and rows, and the tables in its bytecode
-//!  allowlist                     the functions and virtual tables that clients may use
-//!  system_tables                 internal tables
-//!  ffi                           the only module with `unsafe`
-//!  statistics                    the calls, time and rows of each normalized statement
-//!  accounting                    counts SQLite's memory toward the node's budget
-//!  limits, complexity            limits on the size and nesting of statements
-//!  callback_state, row_changes   the state that SQL functions and hooks update
-//!  generations, wal, disk        database files, fsync, disk failures
+//!  check, undo                                 inspects the files of a stopped node; reverts log entries
+//!  transfer                                    snapshots, backups, dumps, loads
+//!  fork                                        private copy-on-write views for interactive transactions
+//!  content_hash, planner_statistics            finds divergence, and outdated statistics
+//!  write                                       applies log entries on the single write connection
+//!  read                                        streams rows from a pool of read connections
+//!  integrity, flush_mark, wal_validation       detects corruption, and returns to the last fsync
+//!  open, extensions, regexp                    options and functions of every connection
+//!  values, opened_tables                       a statement's parameters and rows, and the tables in its bytecode
+//!  allowlist                                   the functions and virtual tables that clients may use
+//!  system_tables, clock, patches               internal tables, timestamps, and the check for SQLite's patches
+//!  ffi                                         the only module with `unsafe`
+//!  statistics                                  the calls, time and rows of each normalized statement
+//!  accounting, limits, complexity, interrupt   limits on the memory, size, nesting and duration of statements
+//!  callback_state, row_changes, row_hash       the state that SQL functions and hooks update
+//!  generations, wal, disk, read_ahead          database files, fsync, disk failures
+//!  fts5_layout, vector_chunks                  shadow tables that need special treatment
+//!  error, identifier                           the error type, and quoting
 //! ```
 //!
 //! A module imports only modules that are on the same line or below it. This crate does not depend on consensus,
