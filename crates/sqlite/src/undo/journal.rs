@@ -38,9 +38,6 @@ const CREATE_TABLES: &str = "BEGIN;
 const CREATE_HASH_INDEX: &str =
     "CREATE INDEX IF NOT EXISTS undone_hash ON undone(tbl, hash, has_twin) WHERE hash NOT NULL";
 
-const SELECT_ROWS: &str = "SELECT change, n, conflict, kept, has_twin, is_pinned, race, orphan_bits, first_index, \
-     has_later_change FROM undone";
-
 /// A single change. Selected changes are kept in this form only if they insert or delete a row of a parent table.
 pub(super) struct Event {
     /// The index of the entry.
@@ -178,8 +175,8 @@ impl Journal {
     /// Describes three rows, preferably without conflicts.
     pub fn list_samples(&self, table: &Table, encoding: &str) -> Result<Vec<String>, Error> {
         let mut samples = Vec::new();
-        let sql = format!("{SELECT_ROWS} WHERE tbl=?1 ORDER BY conflict NOT NULL, n LIMIT 3");
-        self.scan(&sql, [&table.name], decode_row, |row| {
+        let sql = "SELECT * FROM undone WHERE tbl=?1 ORDER BY conflict NOT NULL, n LIMIT 3";
+        self.scan(sql, [&table.name], decode_row, |row| {
             samples.push(row.describe_sample(table, encoding));
             Ok(())
         })?;
@@ -219,12 +216,8 @@ impl Journal {
     }
 
     pub fn for_each_row(&self, table: &Table, visit: impl FnMut(UndoRow) -> Result<(), Error>) -> Result<(), Error> {
-        self.scan(
-            &format!("{SELECT_ROWS} WHERE tbl=?1 ORDER BY n"),
-            [&table.name],
-            decode_row,
-            visit,
-        )
+        let sql = "SELECT * FROM undone WHERE tbl=?1 ORDER BY n";
+        self.scan(sql, [&table.name], decode_row, visit)
     }
 
     pub fn for_each_conflict(
@@ -232,8 +225,8 @@ impl Journal {
         table: &Table,
         visit: impl FnMut(UndoRow) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        let sql = format!("{SELECT_ROWS} WHERE tbl=?1 AND (conflict NOT NULL OR length(kept)) ORDER BY n");
-        self.scan(&sql, [&table.name], decode_row, visit)
+        let sql = "SELECT * FROM undone WHERE tbl=?1 AND (conflict NOT NULL OR length(kept)) ORDER BY n";
+        self.scan(sql, [&table.name], decode_row, visit)
     }
 
     pub fn add_event(&self, table: &Table, event: Event) -> Result<(), Error> {
@@ -268,7 +261,7 @@ impl Journal {
             self.scan(
                 sql,
                 [*index as i64],
-                |row| row.get(0),
+                |row| row.get("checksum"),
                 |bytes| {
                     total = total.wrapping_add(u128::from_le_bytes(bytes));
                     canceled.push(index.to_string());
@@ -313,8 +306,8 @@ impl Journal {
         let sql = "SELECT change, entry, is_selected FROM events WHERE tbl=?1 AND entry<=?2 ORDER BY entry, rowid";
         let decode = |row: &Row<'_>| {
             Ok(Event {
-                index: row.get(1).map(i64::unsigned_abs)?,
-                is_selected: row.get(2)?,
+                index: row.get("entry").map(i64::unsigned_abs)?,
+                is_selected: row.get("is_selected")?,
                 change: decode_change(row)?,
             })
         };
@@ -337,7 +330,7 @@ impl Journal {
     }
 
     fn find_row(&self, condition: &str, params: impl Params) -> Result<Option<UndoRow>, Error> {
-        let sql = format!("{SELECT_ROWS} WHERE {condition}");
+        let sql = format!("SELECT * FROM undone WHERE {condition}");
         let mut statement = self.connection.prepare_cached(&sql).map_err(to_error)?;
         statement.query_row(params, decode_row).optional().map_err(to_error)
     }
@@ -378,27 +371,30 @@ fn encode_change(RowChange { before, after }: RowChange) -> Vec<u8> {
 }
 
 fn decode_change(row: &Row<'_>) -> rusqlite::Result<RowChange> {
-    let Change { before, after, .. } = Change::decode(row.get_ref(0)?.as_blob()?).map_err(FromSqlError::other)?;
+    let Change { before, after, .. } =
+        Change::decode(row.get_ref("change")?.as_blob()?).map_err(FromSqlError::other)?;
     Ok(RowChange { before, after })
 }
 
 fn decode_row(row: &Row<'_>) -> rusqlite::Result<UndoRow> {
-    let (kept, _) = row.get_ref(3)?.as_blob_or_null()?.unwrap_or_default().as_chunks();
+    let (kept, _) = row.get_ref("kept")?.as_blob_or_null()?.unwrap_or_default().as_chunks();
+    let conflict: Option<i64> = row.get("conflict")?;
     Ok(UndoRow {
         change: decode_change(row)?,
-        number: row.get(1)?,
-        conflict: row.get::<_, Option<i64>>(2)?.map(decode_conflict),
+        number: row.get("n")?,
+        conflict: conflict.map(decode_conflict).transpose()?,
         kept: kept.iter().copied().map(usize::from_le_bytes).collect(),
-        has_twin: row.get(4)?,
-        is_pinned: row.get(5)?,
-        race: match row.get::<_, Option<i64>>(6)? {
+        has_twin: row.get("has_twin")?,
+        is_pinned: row.get("is_pinned")?,
+        race: match row.get::<_, Option<i64>>("race")? {
             None => None,
             Some(code) if code == RaceOutcome::Skipped as i64 => Some(RaceOutcome::Skipped),
-            Some(_) => Some(RaceOutcome::Reverted),
+            Some(code) if code == RaceOutcome::Reverted as i64 => Some(RaceOutcome::Reverted),
+            Some(code) => return Err(FromSqlError::OutOfRange(code).into()),
         },
-        orphan_bits: row.get(7)?,
-        first_index: row.get(8).map(i64::unsigned_abs)?,
-        has_later_change: row.get(9)?,
+        orphan_bits: row.get("orphan_bits")?,
+        first_index: row.get("first_index").map(i64::unsigned_abs)?,
+        has_later_change: row.get("has_later_change")?,
     })
 }
 

@@ -217,7 +217,7 @@ impl Rehearsal<'_> {
             row.is_pinned = is_pinned;
             row.orphan_bits = orphan_bits;
             if let Some(code) = conflict {
-                row.conflict = Some(decode_conflict(code));
+                row.conflict = Some(decode_conflict(code).map_err(to_error)?);
                 row.race = self.planned_index.map(|_| RaceOutcome::Reverted);
                 has_new_conflicts = true;
             }

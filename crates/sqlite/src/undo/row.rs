@@ -6,6 +6,7 @@ use common::responses::undo::{ConflictKind, ConflictRow};
 use protocol::changes::Change;
 use protocol::request::{Cell, Value};
 use protocol::rows::{CellRef, encode_row};
+use rusqlite::types::FromSqlError;
 use xxhash_rust::xxh3::{xxh3_128, xxh3_128_with_seed};
 
 use crate::transfer::table_restore::schema::quote_string;
@@ -317,21 +318,20 @@ fn decode_text(bytes: &[u8], encoding: &str) -> Option<String> {
 }
 
 /// Decodes `kind as i64`, the form in which the journal and the staging tables store a conflict.
-pub(super) fn decode_conflict(code: i64) -> ConflictKind {
+pub(super) fn decode_conflict(code: i64) -> rusqlite::Result<ConflictKind> {
     let kinds = [
         ConflictKind::ReusedId,
         ConflictKind::SurvivingChildren,
         ConflictKind::ChangedSince,
         ConflictKind::DeletedSince,
         ConflictKind::AlreadyPutBack,
+        ConflictKind::Constraint,
         ConflictKind::MissingParent,
         ConflictKind::SkippedParent,
         ConflictKind::NewChildren,
         ConflictKind::ChangedInBetween,
         ConflictKind::ReassignedKey,
     ];
-    kinds
-        .into_iter()
-        .find(|kind| *kind as i64 == code)
-        .unwrap_or(ConflictKind::Constraint)
+    let found = kinds.into_iter().find(|kind| *kind as i64 == code);
+    found.ok_or_else(|| FromSqlError::OutOfRange(code).into())
 }

@@ -3,6 +3,7 @@
 use common::responses::undo::{ConflictKind, UndoDetail};
 
 use crate::undo::UndoOptions;
+use crate::undo::row::decode_conflict;
 use crate::undo::tests::{Database, Entry};
 
 const TICKETS: &str = "
@@ -47,6 +48,15 @@ pub(super) fn assert_undone(mut database: Database, query: &str, expected: &[&st
     let mut plan = database.plan().unwrap();
     database.commit(&mut plan).unwrap();
     assert_eq!(database.query(query), expected);
+}
+
+#[test]
+fn every_conflict_code_is_decoded_exactly() {
+    let unknown = ConflictKind::Unknown as i64;
+    for code in 0..unknown {
+        assert_eq!(decode_conflict(code).unwrap() as i64, code);
+    }
+    assert!(decode_conflict(unknown).is_err());
 }
 
 #[test]
