@@ -19,6 +19,7 @@ use rusqlite::ffi::{SQLITE_CORRUPT, SQLITE_ERROR, SQLITE_TOOBIG};
 
 use crate::ffi::connection::has_temp_database;
 use crate::ffi::statement::{CachedConnection, CachedStatement, SqlError, to_sql_error};
+use crate::identifier::quote_identifier;
 
 /// Query that maps each root page to the name of its table, including the root page of the schema table itself.
 const SELECT_ROOT_PAGES: &str =
@@ -272,7 +273,7 @@ fn prepare_scan<'c>(
     columns: &str,
     name: &str,
 ) -> Result<Option<CachedStatement<'c>>, SqlError> {
-    match cached_connection.prepare(&format!("SELECT {columns} FROM main.\"{}\"", name.replace('"', "\"\""))) {
+    match cached_connection.prepare(&format!("SELECT {columns} FROM main.{}", quote_identifier(name))) {
         Ok((mut statement, _)) => {
             statement.iter_mut().for_each(CachedStatement::exclude_from_cache);
             Ok(statement)

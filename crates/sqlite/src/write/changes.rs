@@ -7,6 +7,7 @@ use protocol::rows::CellRef;
 
 use crate::error::Error;
 use crate::fts5_layout::Fts5Tables;
+use crate::identifier::quote_identifier;
 use crate::row_changes::is_captured_table;
 use crate::row_hash::RowDigest;
 use crate::write::context::StatementFlags;
@@ -153,7 +154,7 @@ impl Engine<'_> {
     fn record_new_table(&self, table: &str, definition: &str) -> Result<(), Error> {
         let row_changes = &self.context.callbacks.row_changes;
         row_changes.add_schema_change(definition);
-        let rows = format!("SELECT * FROM main.\"{}\"", table.replace('"', "\"\""));
+        let rows = format!("SELECT * FROM main.{}", quote_identifier(table));
         // The new table's rowids count up from 1. Compute them instead of selecting `rowid`, which a column with that
         // name would shadow.
         let mut new_row_id = 0;

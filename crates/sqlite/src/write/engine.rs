@@ -28,6 +28,7 @@ use crate::error::{self, Error};
 use crate::ffi::connection;
 use crate::ffi::statement::{CachedConnection, CachedStatement, INTERNAL_STATEMENT_TAG, SqlError, to_sql_error};
 use crate::fts5_layout;
+use crate::identifier::quote_identifier;
 use crate::limits::SQLITE_LENGTH_MAX;
 use crate::open::{LengthLimitGuard, LengthLimits};
 use crate::opened_tables::TableNames;
@@ -472,7 +473,7 @@ impl<'a> Engine<'a> {
             for name in found.definitions.keys() {
                 // Preparing a query connects the virtual table. Errors, e.g. from a missing module, can be ignored
                 // here, because user statements on that table will fail too.
-                let sql = format!("SELECT 1 FROM main.\"{}\"", name.replace('"', "\"\""));
+                let sql = format!("SELECT 1 FROM main.{}", quote_identifier(name));
                 match cached_connection.prepare(&sql) {
                     Ok((Some(mut statement), _)) => statement.exclude_from_cache(),
                     _ => summary.has_unconnected_virtual_table = true,
