@@ -87,14 +87,18 @@ PUBLISHED_WORKLOADS = APPLICATION_WORKLOADS + PGBENCH_WORKLOADS + SERVER_WORKLOA
 
 # Quorlite's throughput divided by rqlite's, by the number of clients. These ratios come from a separate run with
 # --rqlited, so every document that shows them names the commit of Quorlite that was measured.
-RQLITE_RATIOS_COMMIT = "02b00a63"
+RQLITE_RATIOS_COMMIT = "57d4d73d"
 RQLITE_RATIOS = {
-    "Durable writes": {1: 1.7, 8: 2.7, 64: 2.1, 256: 4.2},
-    "Durable writes, 20 ms round trip": {8: 1.6, 64: 1.4, 256: 1.9},
-    "Bulk inserts, one node": {1: 3.7},
-    "Point reads, one node": {1: 2.0, 64: 2.5},
-    "Linearizable reads": {1: 1.2, 64: 2.5},
+    "Durable writes": {1: 1.7, 8: 2.0, 64: 2.4, 256: 3.3},
+    "Durable writes, 20 ms round trip": {8: 1.4, 64: 1.4, 256: 2.2},
+    "Bulk inserts, one node": {1: 4.0},
+    "Point reads, one node": {1: 2.4, 64: 56},
+    "Linearizable reads": {1: 1.2, 64: 35},
 }
+RQLITE_RATIOS_NOTE = (
+    "The two large ratios arise because rqlite, with its default flags, falls to about 500 reads per second with 64 "
+    "clients on this schema. We did not look for the cause. With few tables, both ratios were 2.5 on commit `02b00a63`."
+)
 
 
 def is_published(section, title, clients):
@@ -357,9 +361,8 @@ def format_rqlite_ratios():
     rows = [
         [title, *(ratios.get(clients, "–") for clients in client_counts)] for title, ratios in RQLITE_RATIOS.items()
     ]
-    caption = f"Quorlite's throughput divided by rqlite v10's, measured on commit `{RQLITE_RATIOS_COMMIT}`:"
-    loss = "With 200 tables, that commit's point reads reached only 0.3. The cause is fixed, but we have not compared again."
-    return f"{caption}\n\n{format_table(header, rows)}\n\n{loss}"
+    caption = f"Quorlite's throughput divided by rqlite v10's, with 200 tables, measured on commit `{RQLITE_RATIOS_COMMIT}`:"
+    return f"{caption}\n\n{format_table(header, rows)}\n\n{textwrap.fill(RQLITE_RATIOS_NOTE, 120)}"
 
 
 def format_environment(results):
