@@ -935,12 +935,13 @@ def check_unwritable_backup_directory():
     location = {"type": "file", "sub": {"dir": "/var/lib/quorlite", "name": "db"}}
     path.write_text(json.dumps(json.loads(valid) | location))
     output("quorlited", "setup", "cluster", cwd=".")
+    assert "needs a confirmation" in deploy("cluster", status=1)
     for _ in range(2):
-        printed = deploy("cluster", status=1)
+        printed = deploy("cluster", "--yes", status=1)
         assert "Read-only file system" in printed and "restarting" not in printed, printed
     path.write_text(valid)
     output("quorlited", "setup", "cluster", cwd=".")
-    deploy("cluster")
+    deploy("cluster", "--yes")
 
 
 def check_rollback(directory):

@@ -214,7 +214,8 @@ pub fn expand(text: &str) -> String {
     expand_variables_with(text, |name| std::env::var(name).unwrap_or_default())
 }
 
-fn expand_variables_with(text: &str, look_up: impl Fn(&str) -> String) -> String {
+/// Like [`expand`], but takes the value of each variable from `look_up`.
+pub fn expand_variables_with(text: &str, look_up: impl Fn(&str) -> String) -> String {
     let mut expanded = String::with_capacity(text.len());
     let mut rest = text;
     while let Some((before, after)) = rest.split_once('$') {

@@ -81,7 +81,7 @@ pub struct DeployArguments {
     /// lose access if the users or the CA change.
     #[arg(long)]
     overwrite: bool,
-    /// Do not prompt before turning off backups, or before overwriting users, the CA or a key.
+    /// Do not prompt before a risky change, e.g. to the backup configuration, authentication or TLS.
     #[arg(short, long)]
     yes: bool,
     /// Start voters without testing their new backup settings.
@@ -243,31 +243,19 @@ impl<'d> Deployment<'d> {
         })
     }
 
-    /// Warns about the changes that can end backups or lock out clients, and fails unless the operator accepts them.
+    /// Warns about the changes that can endanger data or lock out clients, and fails unless the operator accepts them.
     fn confirm_risks(&self, arguments: &DeployArguments) -> Result<()> {
         let mut risks = Vec::new();
         let mut replaced = BTreeSet::new();
-        let mut unprotected = Vec::new();
-        let mut unarchived = Vec::new();
+        let mut hosts_by_risk = BTreeMap::<String, Vec<&str>>::new();
         for target in self.targets.iter().filter(|target| target.failure.is_none()) {
             replaced.extend(target.list_replaced_secrets());
-            if target.turns_backups_off() {
-                unprotected.push(target.remote.name);
-            } else if target.turns_log_archive_off() {
-                unarchived.push(target.remote.name);
+            for risk in target.list_risks() {
+                hosts_by_risk.entry(risk).or_default().push(target.remote.name);
             }
         }
-        if !unprotected.is_empty() {
-            risks.push(format!(
-                "removing -auto-backup turns off backups on {}",
-                unprotected.join(", ")
-            ));
-        }
-        if !unarchived.is_empty() {
-            risks.push(format!(
-                "removing `continuous` turns off the log archive on {}, so a restore loses the writes after the last backup",
-                unarchived.join(", ")
-            ));
+        for (risk, hosts) in hosts_by_risk {
+            risks.push(format!("{risk} on {}", hosts.join(", ")));
         }
         if arguments.overwrite && !replaced.is_empty() {
             let names = Vec::from_iter(replaced).join(", ");

@@ -12,7 +12,9 @@ use ring::digest::{SHA256, digest};
 
 use crate::admin::deploy::directory::{HostDirectory, LocalFile, SetupDirectory};
 use crate::admin::deploy::remote::{FileChange, HostFacts, NodeState, RemoteHost};
-use crate::admin::deploy::settings::{BackupFields, NodeSettings, archives_log, describe_differences, parse_users};
+use crate::admin::deploy::settings::{
+    BackupFields, NodeSettings, describe_differences, list_backup_risks, parse_users,
+};
 use crate::report::print_lines;
 
 /// The files that take effect without a restart.
@@ -93,21 +95,30 @@ impl<'d> Target<'d> {
         NodeSettings::parse(ENVIRONMENT_FILES.map(|name| self.new_content(name)))
     }
 
-    /// Returns the name of the `-auto-backup` file, if that file is in the settings directory.
-    fn find_backup_file(&self, settings: &NodeSettings) -> Option<String> {
+    /// Returns the name of the file at `path`, if that file is in the settings directory.
+    fn find_file_name(&self, path: &str) -> Option<String> {
         let settings_dir = Path::new(&self.directory.layout.settings_dir);
-        let path = settings_dir.join(settings.backup_config()?);
+        let path = settings_dir.join(path);
         let name = path.file_name()?.to_str()?;
         (path == settings_dir.join(name)).then(|| name.to_owned())
     }
 
+    /// Returns the change to the file at `path`, if there is one.
+    fn find_change(&self, path: &str) -> Option<FileChange<'d>> {
+        let name = self.find_file_name(path)?;
+        self.list_changes().into_iter().find(|change| change.name == name)
+    }
+
     /// Returns the old and the new backup configuration, if both are JSON files in the settings directory.
     fn parse_backup_configs(&self) -> Option<[BackupFields; 2]> {
-        let old_name = self.find_backup_file(&self.parse_old_settings().ok()?)?;
-        let new_name = self.find_backup_file(&self.parse_new_settings().ok()?)?;
-        let old: BackupFields = serde_json::from_slice(self.old_content(&old_name)).ok()?;
-        let new: BackupFields = serde_json::from_slice(self.new_content(&new_name)).ok()?;
-        Some([old, new])
+        let old = self.parse_old_settings().ok()?;
+        let new = self.parse_new_settings().ok()?;
+        let old_content = self.old_content(&self.find_file_name(old.backup_config()?)?);
+        let new_content = self.new_content(&self.find_file_name(new.backup_config()?)?);
+        Some([
+            old.parse_backup_fields(old_content)?,
+            new.parse_backup_fields(new_content)?,
+        ])
     }
 
     /// Prints the names of the settings and users that will change, unless the host has not been set up yet.
@@ -135,18 +146,48 @@ impl<'d> Target<'d> {
         }
     }
 
-    /// Returns whether a voter loses `-auto-backup`. Unreadable settings may have had that flag.
-    pub fn turns_backups_off(&self) -> bool {
-        let is_off = |settings: NodeSettings| settings.backup_config().is_none();
-        self.host.is_voter
-            && !self.parse_old_settings().is_ok_and(is_off)
-            && self.parse_new_settings().is_ok_and(is_off)
+    /// Describes the changes to backups, authentication and TLS that need a confirmation.
+    pub fn list_risks(&self) -> Vec<String> {
+        let (Ok(old), Ok(new)) = (self.parse_old_settings(), self.parse_new_settings()) else {
+            let is_changed = ENVIRONMENT_FILES.iter().any(|name| self.find_change(name).is_some());
+            let risk = "replacing flags that could not be parsed can turn off backups, authentication or TLS";
+            return Vec::from_iter(is_changed.then(|| risk.to_owned()));
+        };
+        let mut risks = self.list_backup_risks(&old, &new);
+        for flag in old.list_weakened_flags(&new) {
+            risks.push(format!("the change to {flag} weakens authentication or TLS"));
+        }
+        risks
     }
 
-    /// Returns whether the backups continue, but without `continuous`.
-    pub fn turns_log_archive_off(&self) -> bool {
-        self.parse_backup_configs()
-            .is_some_and(|[old, new]| archives_log(&old) && !archives_log(&new))
+    fn list_backup_risks(&self, old: &NodeSettings, new: &NodeSettings) -> Vec<String> {
+        let Some(old_path) = old.backup_config().filter(|_| self.host.is_voter) else {
+            return Vec::new();
+        };
+        let Some(new_path) = new.backup_config() else {
+            return vec!["removing -auto-backup turns off backups".to_owned()];
+        };
+        let Some([old_fields, new_fields]) = self.parse_backup_configs() else {
+            let may_differ =
+                old_path != new_path || old.variables != new.variables || self.find_change(new_path).is_some();
+            let risk = "a backup configuration that is invalid, or outside the settings directory, may change";
+            return Vec::from_iter(may_differ.then(|| risk.to_owned()));
+        };
+        let mut risks = list_backup_risks(&old_fields, &new_fields);
+        if let Some(path) = old_fields.get("key_file").and_then(|path| path.as_str())
+            && let Some(FileChange {
+                name, new: Some(keys), ..
+            }) = self.find_change(path)
+            && self
+                .facts
+                .checksum_of(name)
+                .is_some_and(|checksum| keys.may_drop_backup_key(checksum))
+        {
+            risks.push(format!(
+                "replacing the keys in {name} can make the existing backups unreadable"
+            ));
+        }
+        risks
     }
 
     /// Lists the users file, the CA and the keys, as far as the host has them with another content.

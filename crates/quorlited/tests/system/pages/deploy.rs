@@ -66,7 +66,7 @@ fn only_outdated_members_are_restarted() {
 }
 
 #[test]
-fn turning_backups_off_needs_a_confirmation() {
+fn weakening_backups_or_authentication_needs_a_confirmation() {
     run_script_on_hosts("db1.lan", include_str!("deploy_confirmation.sh"));
 }
 

@@ -1,15 +1,35 @@
-# Checks that `quorlite deploy` turns off backups only after a confirmation.
+# Checks that `quorlite deploy` weakens backups or authentication only after a confirmation.
 
 echo '{"type": "file", "interval": "24h", "continuous": true, "sub": {"dir": "'$PWD'/backups", "name": "db.gz"}}' \
   >cluster/shared/backup.json
+sed -i 's/^{/{"key_file": "backup.key", /' cluster/shared/backup.json
+quorlited backup key cluster/shared/backup.key
 echo QUORLITED_FLAGS=-auto-backup=backup.json >cluster/shared/quorlited.conf
 quorlited setup cluster
 [ "$(quorlite deploy cluster db1.lan --skip-backup-check | grep -oE 'checking the backup|restarted')" = restarted ]
+
+# A rotation keeps the old key.
+quorlited backup key new.key
+cat new.key cluster/shared/backup.key >both.key
+cp both.key cluster/shared/backup.key
+quorlited setup cluster
+quorlite deploy cluster --dry-run 2>errors
+[ ! -s errors ]
+cp new.key cluster/shared/backup.key
+quorlited setup cluster
+fails_with 'replacing the keys in backup.key' cluster
+cp both.key cluster/shared/backup.key
 
 sed -i s/continuous/archive/ cluster/shared/backup.json
 quorlited setup cluster
 fails_with 'turns off the log archive on db1.lan' cluster >output
 grep 'db1.lan: backup settings: add archive, remove continuous$' output
+
+sed -i 's/"key_file": "backup.key", //' cluster/shared/backup.json
+echo 'QUORLITED_FLAGS="-auto-backup=backup.json -auth="' >cluster/shared/quorlited.conf
+quorlited setup cluster
+fails_with 'turns off backup encryption on db1.lan' cluster
+grep 'the change to -auth weakens' errors
 
 echo 'QUORLITED_FLAGS=-memory-limit=1GB' >cluster/shared/quorlited.conf
 quorlited setup cluster
