@@ -23,6 +23,7 @@ import pytest
 from harness import kubernetes_node
 from harness.cluster import ROOT, USER, Node, output, wait_for
 from harness.load import TABLE, WriteHistory, Writer
+from harness.pages import find_section_blocks
 from harness.sandbox import Sandbox, run_in_sandbox
 
 pytestmark = pytest.mark.containers
@@ -463,6 +464,10 @@ def defaults(deployment):
             "WITH RECURSIVE n(i) AS (VALUES(1) UNION ALL SELECT i + 1 FROM n WHERE i < 50000) "
             "SELECT count(*) FROM (SELECT DISTINCT randomblob(1000) FROM n)"
         )
+    with deployment.step("upgrade with paused writes", 5):
+        _, (script, _) = find_section_blocks((ROOT / "docs/operations/upgrades.md").read_text(), "SQLite upgrades")
+        done = run_script(re.sub(r"image.tag=\S+", "image.tag=latest", script))
+        assert done.returncode == 0, done.stderr
 
 
 def single_node(deployment):
