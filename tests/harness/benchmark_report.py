@@ -361,7 +361,9 @@ def format_rqlite_ratios():
     rows = [
         [title, *(ratios.get(clients, "–") for clients in client_counts)] for title, ratios in RQLITE_RATIOS.items()
     ]
-    caption = f"Quorlite's throughput divided by rqlite v10's, with 200 tables, measured on commit `{RQLITE_RATIOS_COMMIT}`:"
+    caption = (
+        f"Quorlite's throughput divided by rqlite v10's, with 200 tables, measured on commit `{RQLITE_RATIOS_COMMIT}`:"
+    )
     return f"{caption}\n\n{format_table(header, rows)}\n\n{textwrap.fill(RQLITE_RATIOS_NOTE, 120)}"
 
 
