@@ -172,6 +172,12 @@ impl Journal {
         Ok(self.find_row(condition, [&table.name])?.is_some())
     }
 
+    pub fn has_later_changes(&self, table: &Table) -> Result<bool, Error> {
+        let sql = "SELECT 1 FROM events WHERE tbl=?1 AND NOT is_selected";
+        let mut statement = self.connection.prepare_cached(sql).map_err(to_error)?;
+        statement.exists([&table.name]).map_err(to_error)
+    }
+
     /// Describes three rows, preferably without conflicts.
     pub fn list_samples(&self, table: &Table, encoding: &str) -> Result<Vec<String>, Error> {
         let mut samples = Vec::new();

@@ -14,7 +14,7 @@ use crate::undo::row::{Operation, RaceOutcome, decode_conflict, read_rowid};
 use crate::undo::schema::{ColumnSet, KeyKind, Schema, Table};
 use crate::undo::script::{Script, Target, name_stage};
 use crate::undo::staging::{Purpose, write_script};
-use crate::undo::triggers::TriggerRules;
+use crate::undo::triggers::{TriggerRules, list_recomputed_tables};
 use crate::write::script::ScriptOutcome;
 use crate::write::writer::DatabaseWriter;
 
@@ -162,16 +162,26 @@ impl Rehearsal<'_> {
 
     /// Returns a warning for each table whose triggers have seen a reverted cell in a later update. For example, moving a
     /// ticket that was closed by accident to another project has not moved it between the counters of open tickets.
+    /// A trigger that runs a query can have seen the reverted rows in any later write to its table.
     pub fn warn_of_stale_counters(&self, script: &Script<'_>) -> Result<Vec<String>, Error> {
         let journal = &self.history.journal;
         let mut warnings = Vec::new();
-        for target in script.targets.iter().filter(|target| target.suspends_update_trigger) {
-            if journal.has_edited_rows(target.table)? {
+        for target in &script.targets {
+            if target.suspends_update_trigger && journal.has_edited_rows(target.table)? {
                 warnings.push(format!(
                     "later writes changed other cells of the reverted rows in {}, so counters that its triggers maintain \
                      can be stale",
                     target.table.name
                 ));
+            }
+            for recomputed in list_recomputed_tables(script.schema, target.table) {
+                if journal.has_later_changes(target.table)? {
+                    warnings.push(format!(
+                        "{} had later writes, so the values in {recomputed} that its triggers compute with a SELECT \
+                         can be stale; recompute them",
+                        target.table.name
+                    ));
+                }
             }
         }
         Ok(warnings)

@@ -5,9 +5,11 @@
 
 use std::collections::BTreeSet;
 
+use sql_syntax::is_one_of;
+
 use crate::error::Error;
 use crate::row_changes::TableWrite;
-use crate::transfer::table_restore::schema::{ObjectKind, SchemaObject, contains_name};
+use crate::transfer::table_restore::schema::{ObjectKind, SchemaObject, contains_name, unquote_name};
 use crate::undo::history::{UndoneEntry, refuse};
 use crate::undo::row::Operation;
 use crate::undo::schema::{Schema, Table};
@@ -144,31 +146,97 @@ fn list_tables<'w>(trigger: &SchemaObject, writes: &'w BTreeSet<TableWrite>) -> 
 }
 
 /// Returns whether the UPDATE triggers only remove rows from the virtual `table`, e.g. for a soft delete, or only add rows.
-/// The authorizer cannot report this, because both REPLACE and FTS5's `'delete'` command are an INSERT.
+/// An UPDATE of `table` inverts neither.
 fn is_one_way(triggers: &[&SchemaObject], writes: &BTreeSet<TableWrite>, table: &str) -> bool {
-    let mut inserts = 0;
-    let mut removes_rows = false;
+    let mut effects = Vec::new();
     for trigger in triggers {
-        if find_event(trigger) != Some(Operation::Update) || !list_tables(trigger, writes).contains(&table) {
-            continue;
+        if find_event(trigger) == Some(Operation::Update) && list_tables(trigger, writes).contains(&table) {
+            let mut steps = list_steps(trigger);
+            steps.retain(|step| step.table.eq_ignore_ascii_case(table));
+            effects.extend(steps.iter().map(|step| step.effect));
         }
-        if has_words(&trigger.sql, ["REPLACE", "INTO"]) {
-            return false;
-        }
-        for token in sql_syntax::tokenize(&trigger.sql) {
-            match token.to_ascii_uppercase().as_str() {
-                "SET" => return false,
-                "INSERT" => inserts += 1,
-                "DELETE" => removes_rows = true,
-                "'DELETE'" => {
-                    inserts -= 1;
-                    removes_rows = true;
-                }
-                _ => {}
+    }
+    match (
+        effects.contains(&StepEffect::Insert),
+        effects.contains(&StepEffect::Delete),
+    ) {
+        (true, false) | (false, true) => !effects.contains(&StepEffect::Upsert),
+        (true, true) | (false, false) => false,
+    }
+}
+
+/// Returns the ordinary tables that the triggers of `table` update from a query, e.g. with the time of a thread's last
+/// message. Appending a query's result, e.g. to an audit log, is not an update, unless it replaces deleted rows.
+pub(super) fn list_recomputed_tables<'s>(schema: &'s Schema, table: &Table) -> BTreeSet<&'s str> {
+    let mut recomputed = BTreeSet::new();
+    for trigger in schema.list_triggers(table) {
+        let mut cleared = Vec::new();
+        for step in list_steps(trigger) {
+            if step.effect == StepEffect::Delete {
+                cleared.push(step.table);
+            } else if step.has_query && (step.effect != StepEffect::Insert || contains_name(&cleared, &step.table)) {
+                recomputed.extend(schema.find_table(&step.table).map(|written| written.name.as_str()));
             }
         }
     }
-    inserts <= 0 || !removes_rows
+    recomputed
+}
+
+/// A write statement in the body of a trigger.
+struct TriggerStep {
+    table: String,
+    effect: StepEffect,
+    /// Whether it selects from a table, unlike e.g. `(SELECT unixepoch())`.
+    has_query: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum StepEffect {
+    Insert,
+    /// REPLACE, or ON CONFLICT DO UPDATE.
+    Upsert,
+    Update,
+    Delete,
+}
+
+/// Parses the body of `trigger`. The authorizer does not separate the statements of a trigger, and reports both REPLACE
+/// and FTS5's `'delete'` command as an INSERT.
+fn list_steps(trigger: &SchemaObject) -> Vec<TriggerStep> {
+    let after_event = sql_syntax::tokenize(&trigger.sql).skip_while(|token| !token.eq_ignore_ascii_case("ON"));
+    let uppercase = Vec::from_iter(after_event.map(str::to_ascii_uppercase));
+    let tokens = Vec::from_iter(uppercase.iter().map(String::as_str));
+    tokens.split(|token| *token == ";").filter_map(parse_step).collect()
+}
+
+fn parse_step(tokens: &[&str]) -> Option<TriggerStep> {
+    // These keywords can neither be names nor occur in the WHEN clause, which precedes the first statement.
+    let start = tokens
+        .iter()
+        .position(|token| is_one_of(token, &["INTO", "UPDATE", "DELETE"]))?;
+    let (prefix, statement) = tokens.split_at(start);
+    let (effect, table, rest) = match statement {
+        ["UPDATE", "OR", _, table, rest @ ..] | ["UPDATE", table, rest @ ..] => (StepEffect::Update, table, rest),
+        ["DELETE", "FROM", table, rest @ ..] => (StepEffect::Delete, table, rest),
+        ["INTO", table, rest @ ..] if is_delete_command(table, rest) => (StepEffect::Delete, table, rest),
+        ["INTO", table, rest @ ..] if prefix.ends_with(&["REPLACE"]) || rest.contains(&"UPDATE") => {
+            (StepEffect::Upsert, table, rest)
+        }
+        ["INTO", table, rest @ ..] => (StepEffect::Insert, table, rest),
+        _ => return None,
+    };
+    Some(TriggerStep {
+        table: unquote_name(table),
+        effect,
+        has_query: rest.windows(2).any(|pair| pair[1] == "FROM" && pair[0] != "DISTINCT"),
+    })
+}
+
+/// Returns whether the `tokens` after `INSERT INTO table` write `'delete'` to the column that is named after the table.
+fn is_delete_command(table: &str, tokens: &[&str]) -> bool {
+    let mut columns = tokens
+        .iter()
+        .take_while(|token| !is_one_of(token, &["VALUES", "SELECT"]));
+    tokens.contains(&"'DELETE'") && columns.any(|column| unquote_name(column) == unquote_name(table))
 }
 
 /// Returns a statement that has the same triggers as the script's statement for `operation`.

@@ -304,6 +304,38 @@ fn later_update_of_another_cell_warns_about_counters() {
 }
 
 #[test]
+fn later_write_warns_about_values_that_triggers_select() {
+    let check = |body: &str, expected: usize| {
+        let setup = format!("CREATE TABLE s(id PRIMARY KEY, n); CREATE TRIGGER g AFTER INSERT ON t BEGIN {body}; END");
+        let entries = ["UPDATE t SET low=0", INSERT];
+        let warnings = start(&setup, &entries, "").plan().unwrap().report.warnings;
+        assert_eq!(warnings.len(), expected, "{body}");
+
+        let mut database = start(&setup, &entries[..1], "");
+        let mut plan = database.plan().unwrap();
+        assert!(plan.report.warnings.is_empty(), "{body}");
+        database.execute(INSERT).unwrap();
+        database.commit(&mut plan).unwrap();
+        assert_eq!(plan.report.warnings, warnings, "{body}");
+    };
+    check("UPDATE s SET n=(SELECT max(low) FROM t)", 1);
+    check("update or ignore [S] set n=m from (select max(low) m from t)", 1);
+    check("INSERT OR REPLACE INTO s SELECT 1, max(low) FROM t", 1);
+    check(
+        "INSERT INTO s VALUES(1, 0) ON CONFLICT DO UPDATE SET n=(SELECT max(low) FROM t)",
+        1,
+    );
+    check("DELETE FROM s; INSERT INTO s SELECT 1, max(low) FROM t", 1);
+    check("UPDATE s SET n=(SELECT unixepoch()) WHERE id IS DISTINCT FROM 1", 0);
+    check("UPDATE s SET n=n+1; INSERT INTO s SELECT id, low FROM t", 0);
+    check(
+        "INSERT INTO s VALUES(0, 'delete'); INSERT INTO s SELECT id, low FROM t",
+        0,
+    );
+    check("UPDATE f SET name=(SELECT name FROM t WHERE id=new.id)", 0);
+}
+
+#[test]
 fn update_triggers_must_both_remove_and_add_rows_of_a_virtual_table() {
     let start_with = |body: &str| {
         start(
@@ -316,6 +348,24 @@ fn update_triggers_must_both_remove_and_add_rows_of_a_virtual_table() {
     let add = "INSERT INTO f(rowid, name) VALUES(new.id, new.low);";
     assert_refused(start_with(remove), "add --except f");
     assert_refused(start_with(add), "add --except f");
+    let update = "UPDATE f SET name=new.name WHERE rowid=new.id;";
+    let next_trigger = "END; CREATE TRIGGER h AFTER UPDATE ON t BEGIN ";
+    for body in [
+        [remove, "", update],
+        [remove, next_trigger, update],
+        [update, next_trigger, add],
+    ] {
+        assert_refused(start_with(&body.concat()), "add --except f");
+    }
+    for body in [update, &[remove, add, update].concat()] {
+        assert!(start_with(body).plan().unwrap().report.warnings.is_empty(), "{body}");
+    }
+    let replace = "CREATE TRIGGER g AFTER UPDATE ON c BEGIN REPLACE INTO f(rowid, name) VALUES(new.t, new.body); END";
+    assert_undone(
+        start(replace, &["UPDATE c SET body=''"], ""),
+        "SELECT name FROM f",
+        &["of b", "of c"],
+    );
     let report = start_with(&format!("{remove}{add}")).plan().unwrap().report;
     assert!(report.notes[0].contains("virtual table f"), "{report:?}");
 }
