@@ -92,7 +92,7 @@ pub const COMMANDS: &[DotCommand] = &[
     DotCommand { name: ".status", arguments: "[KEY]", help: "Show the node's status", run: show_status },
     DotCommand { name: ".stepdown", arguments: "[NODEID]", help: "Transfer leadership, optionally to NODEID", run: transfer_leadership },
     DotCommand { name: ".sysdump", arguments: "FILE", help: "Write diagnostics from all nodes to FILE", run: write_sysdump },
-    DotCommand { name: ".tables", arguments: "[PATTERN]", help: "List all tables, or the tables that match the LIKE pattern PATTERN (e.g. pet%)", run: list_tables },
+    DotCommand { name: ".tables", arguments: "[PATTERN]", help: "List all tables and views, or the names that match the LIKE pattern PATTERN (e.g. pet%)", run: list_tables },
     DotCommand { name: ".timeout", arguments: "[DURATION]", help: "Show or set the execution time limit, e.g. 10m; 0 selects the default", run: configure_timeout },
     DotCommand { name: ".timer", arguments: "[on|off]", help: "Show how long statements take", run: configure_timer },
     DotCommand { name: ".watch", arguments: "[SECONDS]", help: "Rerun the last query whenever its result changes, or every SECONDS seconds; press Ctrl-C to stop", run: watch_query },
@@ -377,7 +377,8 @@ const WATCH_POLL_INTERVAL: Duration = Duration::from_secs(2);
 fn list_tables(session: &mut Session, argument: &str) -> Result<(), ClientError> {
     let pattern = if argument.is_empty() { "%" } else { argument };
     let query = format!(
-        "SELECT name FROM sqlite_master WHERE type = 'table' AND name LIKE {} ORDER BY name",
+        "SELECT name FROM sqlite_master WHERE type IN ('table', 'view') AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' \
+         AND name LIKE {} ORDER BY name",
         syntax::quote_literal(pattern)
     );
     statement::send_and_print(session, "db/query", &StatementBatch::new(&[&query])).map(drop)

@@ -29,6 +29,13 @@ fn downloaded_backups_are_private() {
 }
 
 #[test]
+fn table_list_has_views_but_no_internal_tables() {
+    let node = Node::start();
+    node.execute("CREATE TABLE sqlitex(id INTEGER PRIMARY KEY AUTOINCREMENT); CREATE VIEW v AS SELECT 1; ANALYZE");
+    assert_eq!(node.execute(".tables"), "name\nsqlitex\nv\n");
+}
+
+#[test]
 fn import_and_export_round_trip() {
     let node = Node::start();
     let rows: String = (0..12_345)
