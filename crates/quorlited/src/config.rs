@@ -508,6 +508,13 @@ fn parse_data_directory(parsed: &ParsedArgs) -> Result<PathBuf, ConfigError> {
     }
     let arg = parsed.positional.first().map(|arg| arg.trim()).unwrap_or_default();
     reject_if(arg.is_empty(), "data directory path is required")?;
+    reject_if(
+        Path::new(arg).is_file(),
+        format!(
+            "{arg} is a file, not a data directory; to import a SQLite database or SQL dump, start a node with a new \
+             directory, e.g. `quorlited data`, and then run `quorlite restore file {arg}`"
+        ),
+    )?;
     std::path::absolute(arg).map_err(|error| ConfigError::Invalid(format!("invalid data directory {arg}: {error}")))
 }
 

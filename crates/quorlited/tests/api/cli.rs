@@ -231,7 +231,11 @@ async fn unusable_data_directory_fails_startup() {
     let foreign = temp_dir.path().join("foreign");
     std::fs::create_dir(&foreign).unwrap();
     std::fs::write(foreign.join("raft.db"), "another's").unwrap();
-    for (dir, text) in [(file.join("below"), "create data directory"), (foreign, "raft.db")] {
+    for (dir, text) in [
+        (file.join("below"), "create data directory"),
+        (file, "quorlite restore file"),
+        (foreign, "raft.db"),
+    ] {
         let mut server = TestServer::spawn(&dir, &Addresses::free(), &[]);
         assert_eq!(server.wait_for_exit().await.code(), Some(1), "{dir:?}");
         assert!(server.log().contains(text), "{}", server.log());
