@@ -153,8 +153,8 @@ function Console() {
       <main id="main" tabIndex={-1}>
         <Page rest={rest} />
       </main>
-      <p class="toast" role="status" hidden={!toast.value}>
-        {toast.value}
+      <p class="toast" role={toast.value?.role ?? "status"} hidden={!toast.value}>
+        {toast.value?.text}
       </p>
       <Confirm />
       <CommandPalette />

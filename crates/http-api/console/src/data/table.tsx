@@ -282,7 +282,8 @@ export function TableView({ table, filter }: { table: Table; filter: string }) {
   const reload = useCallback(
     (conflicts: Edit[] = []) => {
       const rows = conflicts.map((item) => item.row.key.map(cellText).join(", "));
-      if (rows.length) showToast(`Row ${rows.join("; ")} was changed by another client and was not overwritten.`);
+      if (rows.length)
+        showToast(`Row ${rows.join("; ")} was changed by another client and was not overwritten.`, "alert");
       void load(cursor);
       void countRows(table, "", "200ms").then((rows) => (rowCounts.value = { ...rowCounts.value, [table.name]: rows }));
     },

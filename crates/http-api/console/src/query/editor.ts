@@ -2,6 +2,7 @@
 // else.
 
 import {
+  acceptCompletion,
   autocompletion,
   closeBrackets,
   closeBracketsKeymap,
@@ -211,7 +212,8 @@ export function mountEditor(host: HTMLElement, options: EditorOptions): Editor {
         // Wrap lines on phones, where horizontal scrolling is impractical.
         matchMedia("(max-width: 760px)").matches ? EditorView.lineWrapping : [],
         placeholder("SELECT …"),
-        // Tab is deliberately unbound, so that it moves the focus out of the editor.
+        // Without a completion list, Tab moves the focus out of the editor.
+        keymap.of([{ key: "Tab", run: acceptCompletion }]),
         keymap.of([...closeBracketsKeymap, ...completionKeymap, ...defaultKeymap, ...historyKeymap]),
         EditorView.contentAttributes.of({
           "aria-label": "SQL",

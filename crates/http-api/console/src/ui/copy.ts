@@ -2,14 +2,17 @@
 
 import { signal } from "@preact/signals";
 
+/** An alert reports a failure. */
+type ToastRole = "status" | "alert";
+
 /** The current toast message. It appears briefly at the bottom of the page, and screen readers announce it. */
-export const toast = signal("");
+export const toast = signal<{ text: string; role: ToastRole } | null>(null);
 let timer = 0;
 
-export function showToast(text: string): void {
-  toast.value = text;
+export function showToast(text: string, role: ToastRole = "status"): void {
+  toast.value = { text, role };
   clearTimeout(timer);
-  timer = setTimeout(() => (toast.value = ""), 4000);
+  timer = setTimeout(() => (toast.value = null), 4000);
 }
 
 export async function copyToClipboard(text: string, successMessage = "Copied."): Promise<void> {

@@ -100,7 +100,7 @@ export const data = {
     // Another client changes one of the rows first.
     await world.execute(url, "UPDATE parcel SET code = 'theirs' WHERE id = 449");
     await page.keyboard.press("Control+Enter");
-    await page.getByText("Row 449 was changed by another client and was not overwritten.").waitFor();
+    await page.getByRole("alert").getByText("Row 449 was changed by another client and was not overwritten.").waitFor();
     await cell(page, 1, 1).getByText("theirs").waitFor();
     assert.equal(await cell(page, 0, 3).textContent(), "it's here");
     assert.equal(await cell(page, 2, 0).textContent(), "447");
@@ -149,7 +149,11 @@ export const data = {
     const { page } = await openData(world);
     await type(page, 0, 2, "99");
     await page.getByRole("button", { name: "Save 1 row" }).click();
-    await page.getByText("FOREIGN KEY constraint failed").waitFor();
+    const color = await page
+      .getByText("FOREIGN KEY constraint failed")
+      .evaluate((error) => getComputedStyle(error).color);
+    const [red, green] = color.match(/\d+/g).map(Number);
+    assert.ok(red > 2 * green, `the error is ${color}`);
     await page.getByRole("checkbox", { name: "Foreign keys" }).uncheck();
     await page.getByRole("button", { name: "Save 1 row" }).click();
     await page.getByText("1 row changed at log index").waitFor();

@@ -167,6 +167,20 @@ export const query = {
     page.check();
   },
 
+  "query page accepts a completion with Tab, which otherwise leaves the editor": async (world) => {
+    const page = await openQuery(world);
+    await write(page, "EXPLAIN ");
+    await page.keyboard.type("selec");
+    await page.locator(".cm-tooltip-autocomplete:not(.cm-tooltip-autocomplete-disabled)").getByText("SELECT").waitFor();
+    // CodeMirror ignores keys in the first 75 ms after the list opens.
+    await page.waitForTimeout(100);
+    await page.keyboard.press("Tab");
+    assert.equal(await page.locator(".cm-content:focus").textContent(), "EXPLAIN SELECT");
+    await page.keyboard.press("Tab");
+    assert.equal(await page.locator(".cm-content:focus").count(), 0);
+    page.check();
+  },
+
   "query page shows whole headers, and does not stretch a numeric last column": async (world) => {
     const page = await openQuery(world);
     await write(page, "SELECT 1 AS name, 2 AS amount, 3 AS MEMORY_MAX, 4 AS n");

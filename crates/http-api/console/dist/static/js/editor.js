@@ -1,4 +1,4 @@
-var Cs=[],Al=[];(()=>{let n="lc,34,7n,7,7b,19,,,,2,,2,,,20,b,1c,l,g,,2t,7,2,6,2,2,,4,z,,u,r,2j,b,1m,9,9,,o,4,,9,,3,,5,17,3,1n,9,16,o,,x,1i,3,,i,,7,a,2,t,3,1k,,,\
+var Cs=[],Ol=[];(()=>{let n="lc,34,7n,7,7b,19,,,,2,,2,,,20,b,1c,l,g,,2t,7,2,6,2,2,,4,z,,u,r,2j,b,1m,9,9,,o,4,,9,,3,,5,17,3,1n,9,16,o,,x,1i,3,,i,,7,a,2,t,3,1k,,,\
 7,2,2,2,3,9,,a,2,q,,2,3,1k,,,5,4,2,2,3,3,,u,2,3,,b,3,1k,,,8,,3,,3,k,2,m,6,,3,1k,,,7,2,2,2,3,7,3,a,2,u,,1n,5,3,3,,4,9,,14,5,1j,,,7,,3,,4,7,2,b,2,t,3,1k,,,7,,3,,4\
 ,7,2,b,2,f,,c,4,1j,2,,7,,3,,4,9,,a,2,t,3,1y,,4,6,,,,8,i,2,1p,,,8,c,8,2q,,,a,b,7,21,2,r,,,,,,4,2,1d,k,,2,5,b,,10,9,,2u,b,,6,n,4,4,3,g,4,d,,,3,6,,f,,jj,3,qa,4,s,3\
 ,t,2,u,2,1s,w,9,,19,3,,,39,2,y,,3a,c,4,c,63,5,1l,a,,,,,2,o,2,,1c,1a,2,c,k,5,1b,h,12,9,c,3,u,d,1k,e,1c,k,48,3,,l,4,,6,,2,3,5i,1s,ek,,5f,x,2da,3,3x,,2o,w,fe,6,2x,\
@@ -6,45 +6,45 @@ var Cs=[],Al=[];(()=>{let n="lc,34,7n,7,7b,19,,,,2,,2,,,20,b,1c,l,g,,2t,7,2,6,2,
 ae,3,,2,5,4,14,3,4,,4l,2,fx,4,1t,5,8t,2,25,6,1y,b,1d,4,3e,3,1h,f,15,,2,2,a,4,19,b,7,,1p,3,10,e,g,2,18,,c,3,1c,e,8,4,,2,2k,c,6,,2,,4d,c,l,4,1j,2,,7,2,2,2,3,9,,a,\
 2,2,7,3,5,1v,9,,,2,,,4,,5,,,e,2,2a,i,n,,29,k,6j,7,2,9,r,2,2a,h,2y,d,2t,3,2,a,74,f,6t,6,,2,2,4,,,,2,3x,7,2,7,3,,s,a,14,7,,4,8,,9,b,1a,g,5i,8,5j,8,,8,2a,m,,e,3e,6\
 ,3,,,2,,7,,,1u,5,,2,,5,9n,4,9,2,,,1c,7,3,5,n,,44l,,6,f,8ug,i,1xc,5,1n,7,t4,,,1j,7,4,29,,b,2,f57,2,3mp,1a,2,n,f2,5,3,6,8,8,2,7,u,4,44,3,1iz,1j,4,1e,8,,e,,m,5,,f,\
-11s,7,,h,2,7,,2,,5,2s,,4g,7,af,,1p,4,e4,4,72,2,6r,,2,,7,2,5,,d6,7,31,7,240,5".split(",").map(e=>e?parseInt(e,36):1);for(let e=0,t=0;e<n.length;e++)(e%2?Al:Cs).push(
-t=t+n[e])})();function qf(n){if(n<768)return!1;for(let e=0,t=Cs.length;;){let i=e+t>>1;if(n<Cs[i])t=i;else if(n>=Al[i])e=i+1;else return!0;if(e==t)return!1}}function vl(n){
-return n>=127462&&n<=127487}var Sl=8205;function Ol(n,e,t=!0,i=!0){return(t?Ml:jf)(n,e,i)}function Ml(n,e,t){if(e==n.length)return e;e&&Tl(n.charCodeAt(e))&&Dl(n.charCodeAt(e-1))&&e--;let i=Ss(
-n,e);for(e+=Cl(i);e<n.length;){let s=Ss(n,e);if(i==Sl||s==Sl||t&&qf(s))e+=Cl(s),i=s;else if(vl(s)){let r=0,o=e-2;for(;o>=0&&vl(Ss(n,o));)r++,o-=2;if(r%2==0)break;
-e+=2}else break}return e}function jf(n,e,t){for(;e>1;){let i=Ml(n,e-2,t);if(i<e)return i;e--}return 0}function Ss(n,e){let t=n.charCodeAt(e);if(!Dl(t)||e+1==n.length)
-return t;let i=n.charCodeAt(e+1);return Tl(i)?(t-55296<<10)+(i-56320)+65536:t}function Tl(n){return n>=56320&&n<57344}function Dl(n){return n>=55296&&n<56320}function Cl(n){
+11s,7,,h,2,7,,2,,5,2s,,4g,7,af,,1p,4,e4,4,72,2,6r,,2,,7,2,5,,d6,7,31,7,240,5".split(",").map(e=>e?parseInt(e,36):1);for(let e=0,t=0;e<n.length;e++)(e%2?Ol:Cs).push(
+t=t+n[e])})();function jf(n){if(n<768)return!1;for(let e=0,t=Cs.length;;){let i=e+t>>1;if(n<Cs[i])t=i;else if(n>=Ol[i])e=i+1;else return!0;if(e==t)return!1}}function Sl(n){
+return n>=127462&&n<=127487}var Cl=8205;function Ml(n,e,t=!0,i=!0){return(t?Tl:Uf)(n,e,i)}function Tl(n,e,t){if(e==n.length)return e;e&&Dl(n.charCodeAt(e))&&Bl(n.charCodeAt(e-1))&&e--;let i=Ss(
+n,e);for(e+=Al(i);e<n.length;){let s=Ss(n,e);if(i==Cl||s==Cl||t&&jf(s))e+=Al(s),i=s;else if(Sl(s)){let r=0,o=e-2;for(;o>=0&&Sl(Ss(n,o));)r++,o-=2;if(r%2==0)break;
+e+=2}else break}return e}function Uf(n,e,t){for(;e>1;){let i=Tl(n,e-2,t);if(i<e)return i;e--}return 0}function Ss(n,e){let t=n.charCodeAt(e);if(!Bl(t)||e+1==n.length)
+return t;let i=n.charCodeAt(e+1);return Dl(i)?(t-55296<<10)+(i-56320)+65536:t}function Dl(n){return n>=56320&&n<57344}function Bl(n){return n>=55296&&n<56320}function Al(n){
 return n<65536?1:2}var I=class n{lineAt(e){if(e<0||e>this.length)throw new RangeError(`Invalid position ${e} in document of length ${this.length}`);return this.lineInner(e,!1,1,0)}line(e){
-if(e<1||e>this.lines)throw new RangeError(`Invalid line number ${e} in ${this.lines}-line document`);return this.lineInner(e,!0,1,0)}replace(e,t,i){[e,t]=Yt(this,
-e,t);let s=[];return this.decompose(0,e,s,2),i.length&&i.decompose(0,i.length,s,3),this.decompose(t,this.length,s,1),Qt.from(s,this.length-(t-e)+i.length)}append(e){
-return this.replace(this.length,this.length,e)}slice(e,t=this.length){[e,t]=Yt(this,e,t);let i=[];return this.decompose(e,t,i,0),Qt.from(i,t-e)}eq(e){if(e==this)
+if(e<1||e>this.lines)throw new RangeError(`Invalid line number ${e} in ${this.lines}-line document`);return this.lineInner(e,!0,1,0)}replace(e,t,i){[e,t]=Jt(this,
+e,t);let s=[];return this.decompose(0,e,s,2),i.length&&i.decompose(0,i.length,s,3),this.decompose(t,this.length,s,1),Gt.from(s,this.length-(t-e)+i.length)}append(e){
+return this.replace(this.length,this.length,e)}slice(e,t=this.length){[e,t]=Jt(this,e,t);let i=[];return this.decompose(e,t,i,0),Gt.from(i,t-e)}eq(e){if(e==this)
 return!0;if(e.length!=this.length||e.lines!=this.lines)return!1;let t=this.scanIdentical(e,1),i=this.length-this.scanIdentical(e,-1),s=new Ot(this),r=new Ot(e);
 for(let o=t,l=t;;){if(s.next(o),r.next(o),o=0,s.lineBreak!=r.lineBreak||s.done!=r.done||s.value!=r.value)return!1;if(l+=s.value.length,s.done||l>=i)return!0}}iter(e=1){
 return new Ot(this,e)}iterRange(e,t=this.length){return new gn(this,e,t)}iterLines(e,t){let i;if(e==null)i=this.iter();else{t==null&&(t=this.lines+1);let s=this.
 line(e).from;i=this.iterRange(s,Math.max(s,t==this.lines+1?this.length:t<=1?0:this.line(t-1).to))}return new bn(i)}toString(){return this.sliceString(0)}toJSON(){
 let e=[];return this.flatten(e),e}constructor(){}static of(e){if(e.length==0)throw new RangeError("A document must have at least one line");return e.length==1&&
-!e[0]?n.empty:e.length<=32?new Se(e):Qt.from(Se.split(e,[]))}},Se=class n extends I{constructor(e,t=Uf(e)){super(),this.text=e,this.length=t}get lines(){return this.
+!e[0]?n.empty:e.length<=32?new Se(e):Gt.from(Se.split(e,[]))}},Se=class n extends I{constructor(e,t=Kf(e)){super(),this.text=e,this.length=t}get lines(){return this.
 text.length}get children(){return null}lineInner(e,t,i,s){for(let r=0;;r++){let o=this.text[r],l=s+o.length;if((t?i:l)>=e)return new Os(s,l,i,o);s=l+1,i++}}decompose(e,t,i,s){
-let r=e<=0&&t>=this.length?this:new n(Bl(this.text,e,t),Math.min(t,this.length)-Math.max(0,e));if(s&1){let o=i.pop(),l=mn(r.text,o.text.slice(),0,r.length);if(l.
+let r=e<=0&&t>=this.length?this:new n(Pl(this.text,e,t),Math.min(t,this.length)-Math.max(0,e));if(s&1){let o=i.pop(),l=mn(r.text,o.text.slice(),0,r.length);if(l.
 length<=32)i.push(new n(l,o.length+r.length));else{let a=l.length>>1;i.push(new n(l.slice(0,a)),new n(l.slice(a)))}}else i.push(r)}replace(e,t,i){if(!(i instanceof
-n))return super.replace(e,t,i);[e,t]=Yt(this,e,t);let s=mn(this.text,mn(i.text,Bl(this.text,0,e)),t),r=this.length+i.length-(t-e);return s.length<=32?new n(s,r):
-Qt.from(n.split(s,[]),r)}sliceString(e,t=this.length,i=`
-`){[e,t]=Yt(this,e,t);let s="";for(let r=0,o=0;r<=t&&o<this.text.length;o++){let l=this.text[o],a=r+l.length;r>e&&o&&(s+=i),e<a&&t>r&&(s+=l.slice(Math.max(0,e-r),
+n))return super.replace(e,t,i);[e,t]=Jt(this,e,t);let s=mn(this.text,mn(i.text,Pl(this.text,0,e)),t),r=this.length+i.length-(t-e);return s.length<=32?new n(s,r):
+Gt.from(n.split(s,[]),r)}sliceString(e,t=this.length,i=`
+`){[e,t]=Jt(this,e,t);let s="";for(let r=0,o=0;r<=t&&o<this.text.length;o++){let l=this.text[o],a=r+l.length;r>e&&o&&(s+=i),e<a&&t>r&&(s+=l.slice(Math.max(0,e-r),
 t-r)),r=a+1}return s}flatten(e){for(let t of this.text)e.push(t)}scanIdentical(){return 0}static split(e,t){let i=[],s=-1;for(let r of e)i.push(r),s+=r.length+1,
-i.length==32&&(t.push(new n(i,s)),i=[],s=-1);return s>-1&&t.push(new n(i,s)),t}},Qt=class n extends I{constructor(e,t){super(),this.children=e,this.length=t,this.
+i.length==32&&(t.push(new n(i,s)),i=[],s=-1);return s>-1&&t.push(new n(i,s)),t}},Gt=class n extends I{constructor(e,t){super(),this.children=e,this.length=t,this.
 lines=0;for(let i of e)this.lines+=i.lines}lineInner(e,t,i,s){for(let r=0;;r++){let o=this.children[r],l=s+o.length,a=i+o.lines-1;if((t?a:l)>=e)return o.lineInner(
 e,t,i,s);s=l+1,i=a+1}}decompose(e,t,i,s){for(let r=0,o=0;o<=t&&r<this.children.length;r++){let l=this.children[r],a=o+l.length;if(e<=a&&t>=o){let h=s&((o<=e?1:0)|
-(a>=t?2:0));o>=e&&a<=t&&!h?i.push(l):l.decompose(e-o,t-o,i,h)}o=a+1}}replace(e,t,i){if([e,t]=Yt(this,e,t),i.lines<this.lines)for(let s=0,r=0;s<this.children.length;s++){
+(a>=t?2:0));o>=e&&a<=t&&!h?i.push(l):l.decompose(e-o,t-o,i,h)}o=a+1}}replace(e,t,i){if([e,t]=Jt(this,e,t),i.lines<this.lines)for(let s=0,r=0;s<this.children.length;s++){
 let o=this.children[s],l=r+o.length;if(e>=r&&t<=l){let a=o.replace(e-r,t-r,i),h=this.lines-o.lines+a.lines;if(a.lines<h>>4&&a.lines>h>>6){let c=this.children.slice();
 return c[s]=a,new n(c,this.length-(t-e)+i.length)}return super.replace(r,l,a)}r=l+1}return super.replace(e,t,i)}sliceString(e,t=this.length,i=`
-`){[e,t]=Yt(this,e,t);let s="";for(let r=0,o=0;r<this.children.length&&o<=t;r++){let l=this.children[r],a=o+l.length;o>e&&r&&(s+=i),e<a&&t>o&&(s+=l.sliceString(
+`){[e,t]=Jt(this,e,t);let s="";for(let r=0,o=0;r<this.children.length&&o<=t;r++){let l=this.children[r],a=o+l.length;o>e&&r&&(s+=i),e<a&&t>o&&(s+=l.sliceString(
 e-o,t-o,i)),o=a+1}return s}flatten(e){for(let t of this.children)t.flatten(e)}scanIdentical(e,t){if(!(e instanceof n))return 0;let i=0,[s,r,o,l]=t>0?[0,0,this.children.
 length,e.children.length]:[this.children.length-1,e.children.length-1,-1,-1];for(;;s+=t,r+=t){if(s==o||r==l)return i;let a=this.children[s],h=e.children[r];if(a!=
 h)return i+a.scanIdentical(h,t);i+=a.length+1}}static from(e,t=e.reduce((i,s)=>i+s.length+1,-1)){let i=0;for(let d of e)i+=d.lines;if(i<32){let d=[];for(let p of e)
 p.flatten(d);return new Se(d,t)}let s=Math.max(32,i>>5),r=s<<1,o=s>>1,l=[],a=0,h=-1,c=[];function f(d){let p;if(d.lines>r&&d instanceof n)for(let m of d.children)
 f(m);else d.lines>o&&(a>o||!a)?(u(),l.push(d)):d instanceof Se&&a&&(p=c[c.length-1])instanceof Se&&d.lines+p.lines<=32?(a+=d.lines,h+=d.length+1,c[c.length-1]=new Se(
 p.text.concat(d.text),p.length+1+d.length)):(a+d.lines>s&&u(),a+=d.lines,h+=d.length+1,c.push(d))}function u(){a!=0&&(l.push(c.length==1?c[0]:n.from(c,h)),h=-1,
-a=c.length=0)}for(let d of e)f(d);return u(),l.length==1?l[0]:new n(l,t)}};I.empty=new Se([""],0);function Uf(n){let e=-1;for(let t of n)e+=t.length+1;return e}
+a=c.length=0)}for(let d of e)f(d);return u(),l.length==1?l[0]:new n(l,t)}};I.empty=new Se([""],0);function Kf(n){let e=-1;for(let t of n)e+=t.length+1;return e}
 function mn(n,e,t=0,i=1e9){for(let s=0,r=0,o=!0;r<n.length&&s<=i;r++){let l=n[r],a=s+l.length;a>=t&&(a>i&&(l=l.slice(0,i-s)),s<t&&(l=l.slice(t-s)),o?(e[e.length-
-1]+=l,o=!1):e.push(l)),s=a+1}return e}function Bl(n,e,t){return mn(n,[""],e,t)}var Ot=class{constructor(e,t=1){this.dir=t,this.done=!1,this.lineBreak=!1,this.value=
+1]+=l,o=!1):e.push(l)),s=a+1}return e}function Pl(n,e,t){return mn(n,[""],e,t)}var Ot=class{constructor(e,t=1){this.dir=t,this.done=!1,this.lineBreak=!1,this.value=
 "",this.nodes=[e],this.offsets=[t>0?1:(e instanceof Se?e.text.length:e.children.length)<<1]}nextInner(e,t){for(this.done=this.lineBreak=!1;;){let i=this.nodes.length-
 1,s=this.nodes[i],r=this.offsets[i],o=r>>1,l=s instanceof Se?s.text.length:s.children.length;if(o==(t>0?l:0)){if(i==0)return this.done=!0,this.value="",this;t>0&&
 this.offsets[i-1]++,this.nodes.pop(),this.offsets.pop()}else if((r&1)==(t>0?0:1)){if(this.offsets[i]+=t,e==0)return this.lineBreak=!0,this.value=`
@@ -59,16 +59,16 @@ dir)}get lineBreak(){return this.cursor.lineBreak&&this.value!=""}},bn=class{con
 let{done:t,lineBreak:i,value:s}=this.inner.next(e);return t&&this.afterBreak?(this.value="",this.afterBreak=!1):t?(this.done=!0,this.value=""):i?this.afterBreak?
 this.value="":(this.afterBreak=!0,this.next()):(this.value=s,this.afterBreak=!1),this}get lineBreak(){return!1}};typeof Symbol<"u"&&(I.prototype[Symbol.iterator]=
 function(){return this.iter()},Ot.prototype[Symbol.iterator]=gn.prototype[Symbol.iterator]=bn.prototype[Symbol.iterator]=function(){return this});var Os=class{constructor(e,t,i,s){
-this.from=e,this.to=t,this.number=i,this.text=s}get length(){return this.to-this.from}};function Yt(n,e,t){return e=Math.max(0,Math.min(n.length,e)),[e,Math.max(
-e,Math.min(n.length,t))]}function Z(n,e,t=!0,i=!0){return Ol(n,e,t,i)}function Kf(n){return n>=56320&&n<57344}function $f(n){return n>=55296&&n<56320}function pe(n,e){
-let t=n.charCodeAt(e);if(!$f(t)||e+1==n.length)return t;let i=n.charCodeAt(e+1);return Kf(i)?(t-55296<<10)+(i-56320)+65536:t}function Hs(n){return n<=65535?String.
+this.from=e,this.to=t,this.number=i,this.text=s}get length(){return this.to-this.from}};function Jt(n,e,t){return e=Math.max(0,Math.min(n.length,e)),[e,Math.max(
+e,Math.min(n.length,t))]}function Z(n,e,t=!0,i=!0){return Ml(n,e,t,i)}function $f(n){return n>=56320&&n<57344}function Qf(n){return n>=55296&&n<56320}function pe(n,e){
+let t=n.charCodeAt(e);if(!Qf(t)||e+1==n.length)return t;let i=n.charCodeAt(e+1);return $f(i)?(t-55296<<10)+(i-56320)+65536:t}function Hs(n){return n<=65535?String.
 fromCharCode(n):(n-=65536,String.fromCharCode((n>>10)+55296,(n&1023)+56320))}function Ie(n){return n<65536?1:2}var Ms=/\r\n?|\n/,le=(function(n){return n[n.Simple=
 0]="Simple",n[n.TrackDel=1]="TrackDel",n[n.TrackBefore=2]="TrackBefore",n[n.TrackAfter=3]="TrackAfter",n})(le||(le={})),it=class n{constructor(e){this.sections=
 e}get length(){let e=0;for(let t=0;t<this.sections.length;t+=2)e+=this.sections[t];return e}get newLength(){let e=0;for(let t=0;t<this.sections.length;t+=2){let i=this.
 sections[t+1];e+=i<0?this.sections[t]:i}return e}get empty(){return this.sections.length==0||this.sections.length==2&&this.sections[1]<0}iterGaps(e){for(let t=0,
 i=0,s=0;t<this.sections.length;){let r=this.sections[t++],o=this.sections[t++];o<0?(e(i,s,r),s+=r):s+=o,i+=r}}iterChangedRanges(e,t=!1){Ts(this,e,t)}get invertedDesc(){
 let e=[];for(let t=0;t<this.sections.length;){let i=this.sections[t++],s=this.sections[t++];s<0?e.push(i,s):e.push(s,i)}return new n(e)}composeDesc(e){return this.
-empty?e:e.empty?this:_l(this,e)}mapDesc(e,t=!1){return e.empty?this:Ds(this,e,t)}mapPos(e,t=-1,i=le.Simple){let s=0,r=0;for(let o=0;o<this.sections.length;){let l=this.
+empty?e:e.empty?this:Il(this,e)}mapDesc(e,t=!1){return e.empty?this:Ds(this,e,t)}mapPos(e,t=-1,i=le.Simple){let s=0,r=0;for(let o=0;o<this.sections.length;){let l=this.
 sections[o++],a=this.sections[o++],h=s+l;if(a<0){if(h>e)return r+(e-s);r+=l}else{if(i!=le.Simple&&h>=e&&(i==le.TrackDel&&s<e&&h>e||i==le.TrackBefore&&s<e||i==le.
 TrackAfter&&h>e))return null;if(h>e||h==e&&t<0&&!l)return e==s||t<0?r:r+a;r+=a}s=h}if(e>s)throw new RangeError(`Position ${e} is out of range for changeset of l\
 ength ${s}`);return r}touchesRange(e,t=e){for(let i=0,s=0;i<this.sections.length&&s<=t;){let r=this.sections[i++],o=this.sections[i++],l=s+r;if(o>=0&&s<=t&&l>=e)
@@ -77,7 +77,7 @@ return s<e&&l>t?"cover":!0;s=l}return!1}toString(){let e="";for(let t=0;t<this.s
 lid JSON representation of ChangeDesc");return new n(e)}static create(e){return new n(e)}},de=class n extends it{constructor(e,t){super(e),this.inserted=t}apply(e){
 if(this.length!=e.length)throw new RangeError("Applying change set to a document with the wrong length");return Ts(this,(t,i,s,r,o)=>e=e.replace(s,s+(i-t),o),!1),
 e}mapDesc(e,t=!1){return Ds(this,e,t,!0)}invert(e){let t=this.sections.slice(),i=[];for(let s=0,r=0;s<t.length;s+=2){let o=t[s],l=t[s+1];if(l>=0){t[s]=l,t[s+1]=
-o;let a=s>>1;for(;i.length<a;)i.push(I.empty);i.push(o?e.slice(r,r+o):I.empty)}r+=o}return new n(t,i)}compose(e){return this.empty?e:e.empty?this:_l(this,e,!0)}map(e,t=!1){
+o;let a=s>>1;for(;i.length<a;)i.push(I.empty);i.push(o?e.slice(r,r+o):I.empty)}r+=o}return new n(t,i)}compose(e){return this.empty?e:e.empty?this:Il(this,e,!0)}map(e,t=!1){
 return e.empty?this:Ds(this,e,t,!0)}iterChanges(e,t=!1){Ts(this,e,t)}get desc(){return it.create(this.sections)}filter(e){let t=[],i=[],s=[],r=new Mt(this);e:for(let o=0,
 l=0;;){let a=o==e.length?1e9:e[o++];for(;l<a||l==a&&r.len==0;){if(r.done)break e;let c=Math.min(r.len,a-l);oe(s,c,-1);let f=r.ins==-1?-1:r.off==0?r.ins:0;oe(t,c,
 f),f>0&&ut(i,t,r.text),r.forward(c),l+=c}let h=e[o++];for(;l<h;){if(r.done)break e;let c=Math.min(r.len,h-l);oe(t,c,-1),oe(s,c,r.ins==-1?-1:r.off==0?r.ins:0),r.
@@ -99,7 +99,7 @@ ths");if(o.ins==-1&&l.ins==-1){let h=Math.min(o.len,l.len);oe(s,h,-1),o.forward(
 o.len&&!t))){let h=l.len;for(oe(s,l.ins,-1);h;){let c=Math.min(o.len,h);o.ins>=0&&a<o.i&&o.len<=c&&(oe(s,0,o.ins),r&&ut(r,s,o.text),a=o.i),o.forward(c),h-=c}l.next()}else if(o.
 ins>=0){let h=0,c=o.len;for(;c;)if(l.ins==-1){let f=Math.min(c,l.len);h+=f,c-=f,l.forward(f)}else if(l.ins==0&&l.len<c)c-=l.len,l.next();else break;oe(s,h,a<o.i?
 o.ins:0),r&&a<o.i&&ut(r,s,o.text),a=o.i,o.forward(o.len-c)}else{if(o.done&&l.done)return r?de.createSet(s,r):it.create(s);throw new Error("Mismatched change set\
- lengths")}}}function _l(n,e,t=!1){let i=[],s=t?[]:null,r=new Mt(n),o=new Mt(e);for(let l=!1;;){if(r.done&&o.done)return s?de.createSet(i,s):it.create(i);if(r.ins==
+ lengths")}}}function Il(n,e,t=!1){let i=[],s=t?[]:null,r=new Mt(n),o=new Mt(e);for(let l=!1;;){if(r.done&&o.done)return s?de.createSet(i,s):it.create(i);if(r.ins==
 0)oe(i,r.len,0,l),r.next();else if(o.len==0&&!o.done)oe(i,0,o.ins,l),s&&ut(s,i,o.text),o.next();else{if(r.done||o.done)throw new Error("Mismatched change set le\
 ngths");{let a=Math.min(r.len2,o.len),h=i.length;if(r.ins==-1){let c=o.ins==-1?-1:o.off?0:o.ins;oe(i,a,c,l),s&&c&&ut(s,i,o.text)}else o.ins==-1?(oe(i,r.off?0:r.
 len,a,l),s&&ut(s,i,r.textBit(a))):(oe(i,r.off?0:r.len,o.off?0:o.ins,l),s&&!o.off&&ut(s,i,o.text));l=(r.ins>a||o.ins>=0&&o.len>a)&&(l||i.length>h),r.forward2(a),
@@ -124,19 +124,19 @@ if(e.length==0)throw new RangeError("A selection needs at least one range");for(
 e.slice(),t);i=r.to}return new n(e,t)}static cursor(e,t=0,i,s){return St.create(e,e,(t==0?0:t<0?8:16)|(i==null?7:Math.min(6,i)),s)}static range(e,t,i,s,r){let o=s==
 null?7:Math.min(6,s);return!r&&e!=t&&(r=t<e?1:-1),r&&(o|=r<0?8:16),t<e?St.create(t,e,o|32,i):St.create(e,t,o,i)}static undirectionalRange(e,t){return St.create(
 e,t,64,void 0)}static normalized(e,t=0){let i=e[t];e.sort((s,r)=>s.from-r.from),t=e.indexOf(i);for(let s=1;s<e.length;s++){let r=e[s],o=e[s-1];if(r.empty?r.from<=
-o.to:r.from<o.to){let l=o.from,a=Math.max(r.to,o.to);s<=t&&t--,e.splice(--s,2,r.anchor>r.head?n.range(a,l):n.range(l,a))}}return new n(e,t)}};function Il(n,e){for(let t of n.
+o.to:r.from<o.to){let l=o.from,a=Math.max(r.to,o.to);s<=t&&t--,e.splice(--s,2,r.anchor>r.head?n.range(a,l):n.range(l,a))}}return new n(e,t)}};function Nl(n,e){for(let t of n.
 ranges)if(t.to>e)throw new RangeError("Selection points outside of document")}var Ws=0,M=class n{constructor(e,t,i,s,r){this.combine=e,this.compareInput=t,this.
 compare=i,this.isStatic=s,this.id=Ws++,this.default=e([]),this.extensions=typeof r=="function"?r(this):r}get reader(){return this}static define(e={}){return new n(
-e.combine||(t=>t),e.compareInput||((t,i)=>t===i),e.compare||(e.combine?(t,i)=>t===i:zs),!!e.static,e.enables)}of(e){return new Gt([],this,0,e)}compute(e,t){if(this.
-isStatic)throw new Error("Can't compute a static facet");return new Gt(e,this,1,t)}computeN(e,t){if(this.isStatic)throw new Error("Can't compute a static facet");
-return new Gt(e,this,2,t)}from(e,t){return t||(t=i=>i),this.compute([e],i=>t(i.field(e)))}};function zs(n,e){return n==e||n.length==e.length&&n.every((t,i)=>t===
-e[i])}var Gt=class{constructor(e,t,i,s){this.dependencies=e,this.facet=t,this.type=i,this.value=s,this.id=Ws++}dynamicSlot(e){var t;let i=this.value,s=this.facet.
+e.combine||(t=>t),e.compareInput||((t,i)=>t===i),e.compare||(e.combine?(t,i)=>t===i:zs),!!e.static,e.enables)}of(e){return new Xt([],this,0,e)}compute(e,t){if(this.
+isStatic)throw new Error("Can't compute a static facet");return new Xt(e,this,1,t)}computeN(e,t){if(this.isStatic)throw new Error("Can't compute a static facet");
+return new Xt(e,this,2,t)}from(e,t){return t||(t=i=>i),this.compute([e],i=>t(i.field(e)))}};function zs(n,e){return n==e||n.length==e.length&&n.every((t,i)=>t===
+e[i])}var Xt=class{constructor(e,t,i,s){this.dependencies=e,this.facet=t,this.type=i,this.value=s,this.id=Ws++}dynamicSlot(e){var t;let i=this.value,s=this.facet.
 compareInput,r=this.id,o=e[r]>>1,l=this.type==2,a=!1,h=!1,c=[];for(let f of this.dependencies)f=="doc"?a=!0:f=="selection"?h=!0:(((t=e[f.id])!==null&&t!==void 0?
 t:1)&1)==0&&c.push(e[f.id]);return{create(f){return f.values[o]=i(f),1},update(f,u){if(a&&u.docChanged||h&&(u.docChanged||u.selection)||Bs(f,c)){let d=i(f);if(l?
-!Pl(d,f.values[o],s):!s(d,f.values[o]))return f.values[o]=d,1}return 0},reconfigure:(f,u)=>{let d,p=u.config.address[r];if(p!=null){let m=kn(u,p);if(this.dependencies.
-every(g=>g instanceof M?u.facet(g)===f.facet(g):g instanceof se?u.field(g,!1)==f.field(g,!1):!0)||(l?Pl(d=i(f),m,s):s(d=i(f),m)))return f.values[o]=m,0}else d=i(
-f);return f.values[o]=d,1}}}get extension(){return this}};function Pl(n,e,t){if(n.length!=e.length)return!1;for(let i=0;i<n.length;i++)if(!t(n[i],e[i]))return!1;
-return!0}function Bs(n,e){let t=!1;for(let i of e)Oi(n,i)&1&&(t=!0);return t}function Qf(n,e,t){let i=t.map(a=>n[a.id]),s=t.map(a=>a.type),r=i.filter(a=>!(a&1)),
+!Rl(d,f.values[o],s):!s(d,f.values[o]))return f.values[o]=d,1}return 0},reconfigure:(f,u)=>{let d,p=u.config.address[r];if(p!=null){let m=kn(u,p);if(this.dependencies.
+every(g=>g instanceof M?u.facet(g)===f.facet(g):g instanceof se?u.field(g,!1)==f.field(g,!1):!0)||(l?Rl(d=i(f),m,s):s(d=i(f),m)))return f.values[o]=m,0}else d=i(
+f);return f.values[o]=d,1}}}get extension(){return this}};function Rl(n,e,t){if(n.length!=e.length)return!1;for(let i=0;i<n.length;i++)if(!t(n[i],e[i]))return!1;
+return!0}function Bs(n,e){let t=!1;for(let i of e)Oi(n,i)&1&&(t=!0);return t}function Gf(n,e,t){let i=t.map(a=>n[a.id]),s=t.map(a=>a.type),r=i.filter(a=>!(a&1)),
 o=n[e.id]>>1;function l(a){let h=[];for(let c=0;c<i.length;c++){let f=kn(a,i[c]);if(s[c]==2)for(let u of f)h.push(u);else h.push(f)}return e.combine(h)}return{create(a){
 for(let h of i)Oi(a,h);return a.values[o]=l(a),1},update(a,h){if(!Bs(a,r))return 0;let c=l(a);return e.compare(c,a.values[o])?0:(a.values[o]=c,1)},reconfigure(a,h){
 let c=Bs(a,i),f=h.config.facets[e.id],u=h.facet(e);if(f&&!c&&zs(t,f))return a.values[o]=u,0;let d=l(a);return e.compare(d,u)?(a.values[o]=u,0):(a.values[o]=d,1)}}}
@@ -146,60 +146,60 @@ return(t?.create||this.createF)(e)}slot(e){let t=e[this.id]>>1;return{create:i=>
 s);return this.compareF(r,o)?0:(i.values[t]=o,1)},reconfigure:(i,s)=>{let r=i.facet(un),o=s.facet(un),l;return(l=r.find(a=>a.field==this))&&l!=o.find(a=>a.field==
 this)?(i.values[t]=l.create(i),1):s.config.address[this.id]!=null?(i.values[t]=s.field(this),0):(i.values[t]=this.create(i),1)}}}init(e){return[this,un.of({field:this,
 create:e})]}get extension(){return this}},Ct={lowest:4,low:3,default:2,high:1,highest:0};function Ai(n){return e=>new yn(e,n)}var Ne={highest:Ai(Ct.highest),high:Ai(
-Ct.high),default:Ai(Ct.default),low:Ai(Ct.low),lowest:Ai(Ct.lowest)},yn=class{constructor(e,t){this.inner=e,this.prec=t}get extension(){return this}},Jt=class n{of(e){
+Ct.high),default:Ai(Ct.default),low:Ai(Ct.low),lowest:Ai(Ct.lowest)},yn=class{constructor(e,t){this.inner=e,this.prec=t}get extension(){return this}},Zt=class n{of(e){
 return new Mi(this,e)}reconfigure(e){return n.reconfigure.of({compartment:this,extension:e})}get(e){return e.config.compartments.get(this)}},Mi=class{constructor(e,t){
 this.compartment=e,this.inner=t}get extension(){return this}},xn=class n{constructor(e,t,i,s,r,o){for(this.base=e,this.compartments=t,this.dynamicSlots=i,this.address=
 s,this.staticValues=r,this.facets=o,this.statusTemplate=[];this.statusTemplate.length<i.length;)this.statusTemplate.push(0)}staticFacet(e){let t=this.address[e.
-id];return t==null?e.default:this.staticValues[t>>1]}static resolve(e,t,i){let s=[],r=Object.create(null),o=new Map;for(let u of Gf(e,t,o))u instanceof se?s.push(
+id];return t==null?e.default:this.staticValues[t>>1]}static resolve(e,t,i){let s=[],r=Object.create(null),o=new Map;for(let u of Xf(e,t,o))u instanceof se?s.push(
 u):(r[u.facet.id]||(r[u.facet.id]=[])).push(u);let l=Object.create(null),a=[],h=[];for(let u of s)l[u.id]=h.length<<1,h.push(d=>u.slot(d));let c=i?.config.facets;
 for(let u in r){let d=r[u],p=d[0].facet,m=c&&c[u]||[];if(d.every(g=>g.type==0))if(l[p.id]=a.length<<1|1,zs(m,d))a.push(i.facet(p));else{let g=p.combine(d.map(b=>b.
 value));a.push(i&&p.compare(g,i.facet(p))?i.facet(p):g)}else{for(let g of d)g.type==0?(l[g.id]=a.length<<1|1,a.push(g.value)):(l[g.id]=h.length<<1,h.push(b=>g.dynamicSlot(
-b)));l[p.id]=h.length<<1,h.push(g=>Qf(g,p,d))}}let f=h.map(u=>u(l));return new n(e,o,f,l,a,r)}};function Gf(n,e,t){let i=[[],[],[],[],[]],s=new Map;function r(o,l){
+b)));l[p.id]=h.length<<1,h.push(g=>Gf(g,p,d))}}let f=h.map(u=>u(l));return new n(e,o,f,l,a,r)}};function Xf(n,e,t){let i=[[],[],[],[],[]],s=new Map;function r(o,l){
 let a=s.get(o);if(a!=null){if(a<=l)return;let h=i[a].indexOf(o);h>-1&&i[a].splice(h,1),o instanceof Mi&&t.delete(o.compartment)}if(s.set(o,l),Array.isArray(o))for(let h of o)
 r(h,l);else if(o instanceof Mi){if(t.has(o.compartment))throw new RangeError("Duplicate use of compartment in extensions");let h=e.get(o.compartment)||o.inner;t.
-set(o.compartment,h),r(h,l)}else if(o instanceof yn)r(o.inner,o.prec);else if(o instanceof se)i[l].push(o),o.provides&&r(o.provides,l);else if(o instanceof Gt)i[l].
+set(o.compartment,h),r(h,l)}else if(o instanceof yn)r(o.inner,o.prec);else if(o instanceof se)i[l].push(o),o.provides&&r(o.provides,l);else if(o instanceof Xt)i[l].
 push(o),o.facet.extensions&&r(o.facet.extensions,Ct.default);else{let h=o.extension;if(!h)throw new Error(`Unrecognized extension value in extension set (${o}).`);
 if(h==o)throw new Error(`Unrecognized extension value in extension set (${o}). This sometimes happens because multiple instances of @codemirror/state are loaded\
 , breaking instanceof checks.`);r(h,l)}}return r(n,Ct.default),i.reduce((o,l)=>o.concat(l))}function Oi(n,e){if(e&1)return 2;let t=e>>1,i=n.status[t];if(i==4)throw new Error(
 "Cyclic dependency between fields and/or facets");if(i&2)return i;n.status[t]=4;let s=n.computeSlot(n,n.config.dynamicSlots[t]);return n.status[t]=2|s}function kn(n,e){
-return e&1?n.config.staticValues[e>>1]:n.values[e>>1]}var Nl=M.define(),Ps=M.define({combine:n=>n.some(e=>e),static:!0}),Fl=M.define({combine:n=>n.length?n[0]:void 0,
-static:!0}),Hl=M.define(),Wl=M.define(),zl=M.define(),Vl=M.define({combine:n=>n.length?n[0]:!1}),ye=class{constructor(e,t){this.type=e,this.value=t}static define(){
+return e&1?n.config.staticValues[e>>1]:n.values[e>>1]}var Fl=M.define(),Ps=M.define({combine:n=>n.some(e=>e),static:!0}),Hl=M.define({combine:n=>n.length?n[0]:void 0,
+static:!0}),Wl=M.define(),zl=M.define(),Vl=M.define(),ql=M.define({combine:n=>n.length?n[0]:!1}),ye=class{constructor(e,t){this.type=e,this.value=t}static define(){
 return new Rs}},Rs=class{of(e){return new ye(this,e)}},Es=class{constructor(e){this.map=e}of(e){return new F(this,e)}},F=class n{constructor(e,t){this.type=e,this.
 value=t}map(e){let t=this.type.map(this.value,e);return t===void 0?void 0:t==this.value?this:new n(this.type,t)}is(e){return this.type==e}static define(e={}){return new Es(
 e.map||(t=>t))}static mapEffects(e,t){if(!e.length)return e;let i=[];for(let s of e){let r=s.map(t);r&&i.push(r)}return i}};F.reconfigure=F.define();F.appendConfig=
 F.define();var Y=class n{constructor(e,t,i,s,r,o){this.startState=e,this.changes=t,this.selection=i,this.effects=s,this.annotations=r,this.scrollIntoView=o,this.
-_doc=null,this._state=null,i&&Il(i,t.newLength),r.some(l=>l.type==n.time)||(this.annotations=r.concat(n.time.of(Date.now())))}static create(e,t,i,s,r,o){return new n(
+_doc=null,this._state=null,i&&Nl(i,t.newLength),r.some(l=>l.type==n.time)||(this.annotations=r.concat(n.time.of(Date.now())))}static create(e,t,i,s,r,o){return new n(
 e,t,i,s,r,o)}get newDoc(){return this._doc||(this._doc=this.changes.apply(this.startState.doc))}get newSelection(){return this.selection||this.startState.selection.
 map(this.changes)}get state(){return this._state||this.startState.applyTransaction(this),this._state}annotation(e){for(let t of this.annotations)if(t.type==e)return t.
 value}get docChanged(){return!this.changes.empty}get reconfigured(){return this.startState.config!=this.state.config}isUserEvent(e){let t=this.annotation(n.userEvent);
 return!!(t&&(t==e||t.length>e.length&&t.slice(0,e.length)==e&&t[e.length]=="."))}};Y.time=ye.define();Y.userEvent=ye.define();Y.addToHistory=ye.define();Y.remote=
-ye.define();function Xf(n,e){let t=[];for(let i=0,s=0;;){let r,o;if(i<n.length&&(s==e.length||e[s]>=n[i]))r=n[i++],o=n[i++];else if(s<e.length)r=e[s++],o=e[s++];else
-return t;!t.length||t[t.length-1]<r?t.push(r,o):t[t.length-1]<o&&(t[t.length-1]=o)}}function ql(n,e,t){var i;let s,r,o;return t?(s=e.changes,r=de.empty(e.changes.
+ye.define();function Yf(n,e){let t=[];for(let i=0,s=0;;){let r,o;if(i<n.length&&(s==e.length||e[s]>=n[i]))r=n[i++],o=n[i++];else if(s<e.length)r=e[s++],o=e[s++];else
+return t;!t.length||t[t.length-1]<r?t.push(r,o):t[t.length-1]<o&&(t[t.length-1]=o)}}function jl(n,e,t){var i;let s,r,o;return t?(s=e.changes,r=de.empty(e.changes.
 length),o=n.changes.compose(e.changes)):(s=e.changes.map(n.changes),r=n.changes.mapDesc(e.changes,!0),o=n.changes.compose(s)),{changes:o,selection:e.selection?e.
 selection.map(r):(i=n.selection)===null||i===void 0?void 0:i.map(s),effects:F.mapEffects(n.effects,s).concat(F.mapEffects(e.effects,r)),annotations:n.annotations.
-length?n.annotations.concat(e.annotations):e.annotations,scrollIntoView:n.scrollIntoView||e.scrollIntoView}}function Ls(n,e,t){let i=e.selection,s=Xt(e.annotations);
-return e.userEvent&&(s=s.concat(Y.userEvent.of(e.userEvent))),{changes:e.changes instanceof de?e.changes:de.of(e.changes||[],t,n.facet(Fl)),selection:i&&(i instanceof
-k?i:k.single(i.anchor,i.head)),effects:Xt(e.effects),annotations:s,scrollIntoView:!!e.scrollIntoView}}function jl(n,e,t){let i=Ls(n,e.length?e[0]:{},n.doc.length);
-e.length&&e[0].filter===!1&&(t=!1);for(let r=1;r<e.length;r++){e[r].filter===!1&&(t=!1);let o=!!e[r].sequential;i=ql(i,Ls(n,e[r],o?i.changes.newLength:n.doc.length),
-o)}let s=Y.create(n,i.changes,i.selection,i.effects,i.annotations,i.scrollIntoView);return Jf(t?Yf(s):s)}function Yf(n){let e=n.startState,t=!0;for(let s of e.facet(
-Hl)){let r=s(n);if(r===!1){t=!1;break}Array.isArray(r)&&(t=t===!0?r:Xf(t,r))}if(t!==!0){let s,r;if(t===!1)r=n.changes.invertedDesc,s=de.empty(e.doc.length);else{
+length?n.annotations.concat(e.annotations):e.annotations,scrollIntoView:n.scrollIntoView||e.scrollIntoView}}function Ls(n,e,t){let i=e.selection,s=Yt(e.annotations);
+return e.userEvent&&(s=s.concat(Y.userEvent.of(e.userEvent))),{changes:e.changes instanceof de?e.changes:de.of(e.changes||[],t,n.facet(Hl)),selection:i&&(i instanceof
+k?i:k.single(i.anchor,i.head)),effects:Yt(e.effects),annotations:s,scrollIntoView:!!e.scrollIntoView}}function Ul(n,e,t){let i=Ls(n,e.length?e[0]:{},n.doc.length);
+e.length&&e[0].filter===!1&&(t=!1);for(let r=1;r<e.length;r++){e[r].filter===!1&&(t=!1);let o=!!e[r].sequential;i=jl(i,Ls(n,e[r],o?i.changes.newLength:n.doc.length),
+o)}let s=Y.create(n,i.changes,i.selection,i.effects,i.annotations,i.scrollIntoView);return Zf(t?Jf(s):s)}function Jf(n){let e=n.startState,t=!0;for(let s of e.facet(
+Wl)){let r=s(n);if(r===!1){t=!1;break}Array.isArray(r)&&(t=t===!0?r:Yf(t,r))}if(t!==!0){let s,r;if(t===!1)r=n.changes.invertedDesc,s=de.empty(e.doc.length);else{
 let o=n.changes.filter(t);s=o.changes,r=o.filtered.mapDesc(o.changes).invertedDesc}n=Y.create(e,s,n.selection&&n.selection.map(r),F.mapEffects(n.effects,r),n.annotations,
-n.scrollIntoView)}let i=e.facet(Wl);for(let s=i.length-1;s>=0;s--){let r=i[s](n);r instanceof Y?n=r:Array.isArray(r)&&r.length==1&&r[0]instanceof Y?n=r[0]:n=jl(
-e,Xt(r),!1)}return n}function Jf(n){let e=n.startState,t=e.facet(zl),i=n;for(let s=t.length-1;s>=0;s--){let r=t[s](n);r&&Object.keys(r).length&&(i=ql(i,Ls(e,r,n.
-changes.newLength),!0))}return i==n?n:Y.create(e,n.changes,n.selection,i.effects,i.annotations,i.scrollIntoView)}var Zf=[];function Xt(n){return n==null?Zf:Array.
-isArray(n)?n:[n]}var ue=(function(n){return n[n.Word=0]="Word",n[n.Space=1]="Space",n[n.Other=2]="Other",n})(ue||(ue={})),eu=/[\u00df\u0587\u0590-\u05f4\u0600-\u06ff\u3040-\u309f\u30a0-\u30ff\u3400-\u4db5\u4e00-\u9fcc\uac00-\ud7af]/,
-_s;try{_s=new RegExp("[\\p{Alphabetic}\\p{Number}_]","u")}catch{}function tu(n){if(_s)return _s.test(n);for(let e=0;e<n.length;e++){let t=n[e];if(/\w/.test(t)||
-t>"\x80"&&(t.toUpperCase()!=t.toLowerCase()||eu.test(t)))return!0}return!1}function iu(n){return e=>{if(!/\S/.test(e))return ue.Space;if(tu(e))return ue.Word;for(let t=0;t<
+n.scrollIntoView)}let i=e.facet(zl);for(let s=i.length-1;s>=0;s--){let r=i[s](n);r instanceof Y?n=r:Array.isArray(r)&&r.length==1&&r[0]instanceof Y?n=r[0]:n=Ul(
+e,Yt(r),!1)}return n}function Zf(n){let e=n.startState,t=e.facet(Vl),i=n;for(let s=t.length-1;s>=0;s--){let r=t[s](n);r&&Object.keys(r).length&&(i=jl(i,Ls(e,r,n.
+changes.newLength),!0))}return i==n?n:Y.create(e,n.changes,n.selection,i.effects,i.annotations,i.scrollIntoView)}var eu=[];function Yt(n){return n==null?eu:Array.
+isArray(n)?n:[n]}var ue=(function(n){return n[n.Word=0]="Word",n[n.Space=1]="Space",n[n.Other=2]="Other",n})(ue||(ue={})),tu=/[\u00df\u0587\u0590-\u05f4\u0600-\u06ff\u3040-\u309f\u30a0-\u30ff\u3400-\u4db5\u4e00-\u9fcc\uac00-\ud7af]/,
+_s;try{_s=new RegExp("[\\p{Alphabetic}\\p{Number}_]","u")}catch{}function iu(n){if(_s)return _s.test(n);for(let e=0;e<n.length;e++){let t=n[e];if(/\w/.test(t)||
+t>"\x80"&&(t.toUpperCase()!=t.toLowerCase()||tu.test(t)))return!0}return!1}function nu(n){return e=>{if(!/\S/.test(e))return ue.Space;if(iu(e))return ue.Word;for(let t=0;t<
 n.length;t++)if(e.indexOf(n[t])>-1)return ue.Word;return ue.Other}}var K=class n{constructor(e,t,i,s,r,o){this.config=e,this.doc=t,this.selection=i,this.values=
 s,this.status=e.statusTemplate.slice(),this.computeSlot=r,o&&(o._state=this);for(let l=0;l<this.config.dynamicSlots.length;l++)Oi(this,l<<1);this.computeSlot=null}field(e,t=!0){
-let i=this.config.address[e.id];if(i==null){if(t)throw new RangeError("Field is not present in this state");return}return Oi(this,i),kn(this,i)}update(...e){return jl(
-this,e,!0)}applyTransaction(e){let t=this.config,{base:i,compartments:s}=t;for(let l of e.effects)l.is(Jt.reconfigure)?(t&&(s=new Map,t.compartments.forEach((a,h)=>s.
-set(h,a)),t=null),s.set(l.value.compartment,l.value.extension)):l.is(F.reconfigure)?(t=null,i=l.value):l.is(F.appendConfig)&&(t=null,i=Xt(i).concat(l.value));let r;
+let i=this.config.address[e.id];if(i==null){if(t)throw new RangeError("Field is not present in this state");return}return Oi(this,i),kn(this,i)}update(...e){return Ul(
+this,e,!0)}applyTransaction(e){let t=this.config,{base:i,compartments:s}=t;for(let l of e.effects)l.is(Zt.reconfigure)?(t&&(s=new Map,t.compartments.forEach((a,h)=>s.
+set(h,a)),t=null),s.set(l.value.compartment,l.value.extension)):l.is(F.reconfigure)?(t=null,i=l.value):l.is(F.appendConfig)&&(t=null,i=Yt(i).concat(l.value));let r;
 t?r=e.startState.values.slice():(t=xn.resolve(i,s,this),r=new n(t,this.doc,this.selection,t.dynamicSlots.map(()=>null),(a,h)=>h.reconfigure(a,this),null).values);
 let o=e.startState.facet(Ps)?e.newSelection:e.newSelection.asSingle();new n(t,e.newDoc,o,r,(l,a)=>a.update(l,e),e)}replaceSelection(e){return typeof e=="string"&&
 (e=this.toText(e)),this.changeByRange(t=>({changes:{from:t.from,to:t.to,insert:e},range:k.cursor(t.from+e.length,-1)}))}changeByRange(e){let t=this.selection,i=e(
-t.ranges[0]),s=this.changes(i.changes),r=[i.range],o=Xt(i.effects);for(let l=1;l<t.ranges.length;l++){let a=e(t.ranges[l]),h=this.changes(a.changes),c=h.map(s);
-for(let u=0;u<l;u++)r[u]=r[u].map(c);let f=s.mapDesc(h,!0);r.push(a.range.map(f)),s=s.compose(c),o=F.mapEffects(o,c).concat(F.mapEffects(Xt(a.effects),f))}return{
+t.ranges[0]),s=this.changes(i.changes),r=[i.range],o=Yt(i.effects);for(let l=1;l<t.ranges.length;l++){let a=e(t.ranges[l]),h=this.changes(a.changes),c=h.map(s);
+for(let u=0;u<l;u++)r[u]=r[u].map(c);let f=s.mapDesc(h,!0);r.push(a.range.map(f)),s=s.compose(c),o=F.mapEffects(o,c).concat(F.mapEffects(Yt(a.effects),f))}return{
 changes:s,selection:k.create(r,t.mainIndex),effects:o}}changes(e=[]){return e instanceof de?e:de.of(e,this.doc.length,this.facet(n.lineSeparator))}toText(e){return I.
 of(e.split(this.facet(n.lineSeparator)||Ms))}sliceDoc(e=0,t=this.doc.length){return this.doc.sliceString(e,t,this.lineBreak)}facet(e){let t=this.config.address[e.
 id];return t==null?e.default:(Oi(this,t),kn(this,t))}toJSON(e){let t={doc:this.sliceDoc(),selection:this.selection.toJSON()};if(e)for(let i in e){let s=e[i];s instanceof
@@ -207,20 +207,20 @@ se&&this.config.address[s.id]!=null&&(t[i]=s.spec.toJSON(this.field(e[i]),this))
 "Invalid JSON representation for EditorState");let s=[];if(i){for(let r in i)if(Object.prototype.hasOwnProperty.call(e,r)){let o=i[r],l=e[r];s.push(o.init(a=>o.
 spec.fromJSON(l,a)))}}return n.create({doc:e.doc,selection:k.fromJSON(e.selection),extensions:t.extensions?s.concat([t.extensions]):s})}static create(e={}){let t=xn.
 resolve(e.extensions||[],new Map),i=e.doc instanceof I?e.doc:I.of((e.doc||"").split(t.staticFacet(n.lineSeparator)||Ms)),s=e.selection?e.selection instanceof k?
-e.selection:k.single(e.selection.anchor,e.selection.head):k.single(0);return Il(s,i.length),t.staticFacet(Ps)||(s=s.asSingle()),new n(t,i,s,t.dynamicSlots.map(()=>null),
+e.selection:k.single(e.selection.anchor,e.selection.head):k.single(0);return Nl(s,i.length),t.staticFacet(Ps)||(s=s.asSingle()),new n(t,i,s,t.dynamicSlots.map(()=>null),
 (r,o)=>o.create(r),null)}get tabSize(){return this.facet(n.tabSize)}get lineBreak(){return this.facet(n.lineSeparator)||`
-`}get readOnly(){return this.facet(Vl)}phrase(e,...t){for(let i of this.facet(n.phrases))if(Object.prototype.hasOwnProperty.call(i,e)){e=i[e];break}return t.length&&
+`}get readOnly(){return this.facet(ql)}phrase(e,...t){for(let i of this.facet(n.phrases))if(Object.prototype.hasOwnProperty.call(i,e)){e=i[e];break}return t.length&&
 (e=e.replace(/\$(\$|\d*)/g,(i,s)=>{if(s=="$")return"$";let r=+(s||1);return!r||r>t.length?i:t[r-1]})),e}languageDataAt(e,t,i=-1){let s=[];for(let r of this.facet(
-Nl))for(let o of r(this,t,i))Object.prototype.hasOwnProperty.call(o,e)&&s.push(o[e]);return s}charCategorizer(e){let t=this.languageDataAt("wordChars",e);return iu(
+Fl))for(let o of r(this,t,i))Object.prototype.hasOwnProperty.call(o,e)&&s.push(o[e]);return s}charCategorizer(e){let t=this.languageDataAt("wordChars",e);return nu(
 t.length?t[0]:"")}wordAt(e){let{text:t,from:i,length:s}=this.doc.lineAt(e),r=this.charCategorizer(e),o=e-i,l=e-i;for(;o>0;){let a=Z(t,o,!1);if(r(t.slice(a,o))!=
 ue.Word)break;o=a}for(;l<s;){let a=Z(t,l);if(r(t.slice(l,a))!=ue.Word)break;l=a}return o==l?null:k.range(o+i,l+i)}};K.allowMultipleSelections=Ps;K.tabSize=M.define(
-{combine:n=>n.length?n[0]:4});K.lineSeparator=Fl;K.readOnly=Vl;K.phrases=M.define({compare(n,e){let t=Object.keys(n),i=Object.keys(e);return t.length==i.length&&
-t.every(s=>n[s]==e[s])}});K.languageData=Nl;K.changeFilter=Hl;K.transactionFilter=Wl;K.transactionExtender=zl;Jt.reconfigure=F.define();function Qe(n,e,t={}){let i={};
+{combine:n=>n.length?n[0]:4});K.lineSeparator=Hl;K.readOnly=ql;K.phrases=M.define({compare(n,e){let t=Object.keys(n),i=Object.keys(e);return t.length==i.length&&
+t.every(s=>n[s]==e[s])}});K.languageData=Fl;K.changeFilter=Wl;K.transactionFilter=zl;K.transactionExtender=Vl;Zt.reconfigure=F.define();function Qe(n,e,t={}){let i={};
 for(let s of n)for(let r of Object.keys(s)){let o=s[r],l=i[r];if(l===void 0)i[r]=o;else if(!(l===o||o===void 0))if(Object.hasOwnProperty.call(t,r))i[r]=t[r](l,o);else
 throw new Error("Config merge conflict for field "+r)}for(let s in e)i[s]===void 0&&(i[s]=e[s]);return i}var Me=class{eq(e){return this==e}range(e,t=e){return Ti.
 create(e,t,this)}};Me.prototype.startSide=Me.prototype.endSide=0;Me.prototype.point=!1;Me.prototype.mapMode=le.TrackDel;function Vs(n,e){return n==e||n.constructor==
 e.constructor&&n.eq(e)}var Ti=class n{constructor(e,t,i){this.from=e,this.to=t,this.value=i}static create(e,t,i){return new n(e,t,i)}};function Is(n,e){return n.
-from-e.from||n.value.startSide-e.value.startSide}var Ns=class n{constructor(e,t,i,s){this.from=e,this.to=t,this.value=i,this.maxPoint=s}get length(){return $t(this.
+from-e.from||n.value.startSide-e.value.startSide}var Ns=class n{constructor(e,t,i,s){this.from=e,this.to=t,this.value=i,this.maxPoint=s}get length(){return Qt(this.
 to)}findIndex(e,t,i,s=0){let r=i?this.to:this.from;for(let o=s,l=r.length;;){if(o==l)return o;let a=o+l>>1,h=r[a]-e||(i?this.value[a].endSide:this.value[a].startSide)-
 t;if(a==o)return h>=0?o:l;h>=0?l=a:o=a+1}}between(e,t,i,s){for(let r=this.findIndex(t,-1e9,!0),o=this.findIndex(i,1e9,!1,r);r<o;r++)if(s(this.from[r]+e,this.to[r]+
 e,this.value[r])===!1)return!1}map(e,t,i,s,r){let o=[],l=[],a=[],h=-1,c=-1;e:for(let f=0;f<this.value.length;f++){let u=this.value[f],d=this.from[f]+e,p=this.to[f]+
@@ -238,19 +238,19 @@ c.addChunk(this.chunkPos[l.chunkIndex],this.chunk[l.chunkIndex])?l.nextChunk():(
 !1)||h.push(Ti.create(l.from,l.to,l.value))),l.next());return c.finishInner(this.nextLayer.isEmpty&&!h.length?n.empty:this.nextLayer.update({add:h,filter:o,filterFrom:s,
 filterTo:r}))}map(e){if(e.empty||this.isEmpty)return this;let t=[],i=[],s=-1,r,o=(a,h,c)=>{r||(r=new nt),r.addRange(a,h,c,!1)};for(let a=0;a<this.chunk.length;a++){
 let h=this.chunkPos[a],c=this.chunk[a],f=e.touchesRange(h,h+c.length);if(f===!1)s=Math.max(s,c.maxPoint),t.push(c),i.push(e.mapPos(h));else if(f===!0){let[u,d]=t.
-length?[$t(i)+$t(t).length,$t($t(t).value).endSide]:[-1,-1],{mapped:p,pos:m}=c.map(h,e,u,d,o);p&&(s=Math.max(s,p.maxPoint),t.push(p),i.push(m))}}let l=this.nextLayer.
+length?[Qt(i)+Qt(t).length,Qt(Qt(t).value).endSide]:[-1,-1],{mapped:p,pos:m}=c.map(h,e,u,d,o);p&&(s=Math.max(s,p.maxPoint),t.push(p),i.push(m))}}let l=this.nextLayer.
 map(e);return r&&(l=r.finishInner(l)),t.length==0?l:new n(i,t,l||n.empty,s)}between(e,t,i){if(!this.isEmpty){for(let s=0;s<this.chunk.length;s++){let r=this.chunkPos[s],
 o=this.chunk[s];if(t>=r&&e<=r+o.length&&o.between(r,e-r,t-r,i)===!1)return}this.nextLayer.between(e,t,i)}}iter(e=0){return Di.from([this]).goto(e)}get isEmpty(){
 return this.nextLayer==this}static iter(e,t=0){return Di.from(e).goto(t)}static compare(e,t,i,s,r=-1){let o=e.filter(f=>f.maxPoint>0||!f.isEmpty&&f.maxPoint>=r),
-l=t.filter(f=>f.maxPoint>0||!f.isEmpty&&f.maxPoint>=r),a=Rl(o,l,i),h=new At(o,a,r),c=new At(l,a,r);i.iterGaps((f,u,d)=>El(h,f,c,u,d,s)),i.empty&&i.length==0&&El(
+l=t.filter(f=>f.maxPoint>0||!f.isEmpty&&f.maxPoint>=r),a=El(o,l,i),h=new At(o,a,r),c=new At(l,a,r);i.iterGaps((f,u,d)=>Ll(h,f,c,u,d,s)),i.empty&&i.length==0&&Ll(
 h,0,c,0,0,s)}static eq(e,t,i=0,s){s==null&&(s=999999999);let r=e.filter(c=>!c.isEmpty&&t.indexOf(c)<0),o=t.filter(c=>!c.isEmpty&&e.indexOf(c)<0);if(r.length!=o.
-length)return!1;if(!r.length)return!0;let l=Rl(r,o),a=new At(r,l,0).goto(i),h=new At(o,l,0).goto(i);for(;;){if(a.to!=h.to||!Fs(a.active,h.active)||a.point&&(!h.
+length)return!1;if(!r.length)return!0;let l=El(r,o),a=new At(r,l,0).goto(i),h=new At(o,l,0).goto(i);for(;;){if(a.to!=h.to||!Fs(a.active,h.active)||a.point&&(!h.
 point||!Vs(a.point,h.point)))return!1;if(a.to>s)return!0;a.next(),h.next()}}static spans(e,t,i,s,r=-1){let o=new At(e,null,r).goto(t),l=t,a=o.openStart;for(;;){
 let h=Math.min(o.to,i);if(o.point){let c=o.activeForPoint(o.to),f=o.pointFrom<t?c.length+1:o.point.startSide<0?c.length:Math.min(c.length,a);s.point(l,h,o.point,
 c,f,o.pointRank),a=Math.min(o.openEnd(h),c.length)}else h>l&&(s.span(l,h,o.active,a),a=o.openEnd(h));if(o.to>i)return a+(o.point&&o.to>i?1:0);l=o.to,o.next()}}static of(e,t=!1){
-let i=new nt;for(let s of e instanceof Ti?[e]:t?nu(e):e)i.add(s.from,s.to,s.value);return i.finish()}static join(e){if(!e.length)return n.empty;let t=$t(e);for(let i=e.
+let i=new nt;for(let s of e instanceof Ti?[e]:t?su(e):e)i.add(s.from,s.to,s.value);return i.finish()}static join(e){if(!e.length)return n.empty;let t=Qt(e);for(let i=e.
 length-2;i>=0;i--)for(let s=e[i];s!=n.empty;s=s.nextLayer)t=new n(s.chunkPos,s.chunk,t,Math.max(s.maxPoint,t.maxPoint));return t}};H.empty=new H([],[],null,-1);
-function $t(n){return n[n.length-1]}function nu(n){if(n.length>1)for(let e=n[0],t=1;t<n.length;t++){let i=n[t];if(Is(e,i)>0)return n.slice().sort(Is);e=i}return n}
+function Qt(n){return n[n.length-1]}function su(n){if(n.length>1)for(let e=n[0],t=1;t<n.length;t++){let i=n[t];if(Is(e,i)>0)return n.slice().sort(Is);e=i}return n}
 H.empty.nextLayer=H.empty;var nt=class n{finishChunk(e){this.chunks.push(new Ns(this.from,this.to,this.value,this.maxPoint)),this.chunkPos.push(this.chunkStart),
 this.chunkStart=-1,this.setMaxPoint=Math.max(this.setMaxPoint,this.maxPoint),this.maxPoint=-1,e&&(this.from=[],this.to=[],this.value=[])}constructor(){this.chunks=
 [],this.chunkPos=[],this.chunkStart=-1,this.last=null,this.lastFrom=-1e9,this.lastTo=-1e9,this.from=[],this.to=[],this.value=[],this.maxPoint=-1,this.setMaxPoint=
@@ -261,7 +261,7 @@ this.to.push(t-this.chunkStart),this.last=i,this.lastFrom=e,this.lastTo=t,this.v
 if((e-this.lastTo||t.value[0].startSide-this.last.endSide)<0)return!1;this.from.length&&this.finishChunk(!0),this.setMaxPoint=Math.max(this.setMaxPoint,t.maxPoint),
 this.chunks.push(t),this.chunkPos.push(e);let i=t.value.length-1;return this.last=t.value[i],this.lastFrom=t.from[i]+e,this.lastTo=t.to[i]+e,!0}finish(){return this.
 finishInner(H.empty)}finishInner(e){if(this.from.length&&this.finishChunk(!1),this.chunks.length==0)return e;let t=H.create(this.chunkPos,this.chunks,this.nextLayer?
-this.nextLayer.finishInner(e):e,this.setMaxPoint);return this.from=null,t}};function Rl(n,e,t){let i=new Map;for(let r of n)for(let o=0;o<r.chunk.length;o++)r.chunk[o].
+this.nextLayer.finishInner(e):e,this.setMaxPoint);return this.from=null,t}};function El(n,e,t){let i=new Map;for(let r of n)for(let o=0;o<r.chunk.length;o++)r.chunk[o].
 maxPoint<=0&&i.set(r.chunk[o],r.chunkPos[o]);let s=new Set;for(let r of e)for(let o=0;o<r.chunk.length;o++){let l=i.get(r.chunk[o]);l!=null&&(t?t.mapPos(l):l)==
 r.chunkPos[o]&&!t?.touchesRange(l,l+r.chunk[o].length)&&s.add(r.chunk[o])}return s}var wn=class{constructor(e,t,i,s=0){this.layer=e,this.skip=t,this.minPoint=i,
 this.rank=s}get startSide(){return this.value?this.value.startSide:0}get endSide(){return this.value?this.value.endSide:0}goto(e,t=-1e9){return this.chunkIndex=
@@ -283,9 +283,9 @@ t.compare(s)<0)break;n[i]=t,n[e]=s,e=i}}var At=class{constructor(e,t,i){this.min
 point=null,this.pointFrom=0,this.pointRank=0,this.to=-1e9,this.endSide=0,this.openStart=-1,this.cursor=Di.from(e,t,i)}goto(e,t=-1e9){return this.cursor.goto(e,t),
 this.active.length=this.activeTo.length=this.activeRank.length=0,this.minActive=-1,this.to=e,this.endSide=t,this.openStart=-1,this.next(),this}forward(e,t){for(;this.
 minActive>-1&&(this.activeTo[this.minActive]-e||this.active[this.minActive].endSide-t)<0;)this.removeActive(this.minActive);this.cursor.forward(e,t)}removeActive(e){
-dn(this.active,e),dn(this.activeTo,e),dn(this.activeRank,e),this.minActive=Ll(this.active,this.activeTo)}addActive(e){let t=0,{value:i,to:s,rank:r}=this.cursor;
+dn(this.active,e),dn(this.activeTo,e),dn(this.activeRank,e),this.minActive=_l(this.active,this.activeTo)}addActive(e){let t=0,{value:i,to:s,rank:r}=this.cursor;
 for(;t<this.activeRank.length&&(r-this.activeRank[t]||s-this.activeTo[t])>0;)t++;pn(this.active,t,i),pn(this.activeTo,t,s),pn(this.activeRank,t,r),e&&pn(e,t,this.
-cursor.from),this.minActive=Ll(this.active,this.activeTo)}next(){let e=this.to,t=this.point;this.point=null;let i=this.openStart<0?[]:null;for(;;){let s=this.minActive;
+cursor.from),this.minActive=_l(this.active,this.activeTo)}next(){let e=this.to,t=this.point;this.point=null;let i=this.openStart<0?[]:null;for(;;){let s=this.minActive;
 if(s>-1&&(this.activeTo[s]-this.cursor.from||this.active[s].endSide-this.cursor.startSide)<0){if(this.activeTo[s]>e){this.to=this.activeTo[s],this.endSide=this.
 active[s].endSide;break}this.removeActive(s),i&&dn(i,s)}else if(this.cursor.value)if(this.cursor.from>e){this.to=this.cursor.from,this.endSide=this.cursor.startSide;
 break}else{let r=this.cursor.value;if(!r.point)this.addActive(i),this.cursor.next();else if(t&&this.cursor.to==this.to&&this.cursor.from<this.cursor.to)this.cursor.
@@ -293,24 +293,24 @@ next();else{this.point=r,this.pointFrom=this.cursor.from,this.pointRank=this.cur
 this.to,this.endSide);break}}else{this.to=this.endSide=1e9;break}}if(i){this.openStart=0;for(let s=i.length-1;s>=0&&i[s]<e;s--)this.openStart++}}activeForPoint(e){
 if(!this.active.length)return this.active;let t=[];for(let i=this.active.length-1;i>=0&&!(this.activeRank[i]<this.pointRank);i--)(this.activeTo[i]>e||this.activeTo[i]==
 e&&this.active[i].endSide>=this.point.endSide)&&t.push(this.active[i]);return t.reverse()}openEnd(e){let t=0;for(let i=this.activeTo.length-1;i>=0&&this.activeTo[i]>
-e;i--)t++;return t}};function El(n,e,t,i,s,r){n.goto(e),t.goto(i);let o=i+s,l=i,a=i-e,h=!!r.boundChange;for(let c=!1;;){let f=n.to+a-t.to,u=f||n.endSide-t.endSide,
+e;i--)t++;return t}};function Ll(n,e,t,i,s,r){n.goto(e),t.goto(i);let o=i+s,l=i,a=i-e,h=!!r.boundChange;for(let c=!1;;){let f=n.to+a-t.to,u=f||n.endSide-t.endSide,
 d=u<0?n.to+a:t.to,p=Math.min(d,o);if(n.point||t.point?(n.point&&t.point&&Vs(n.point,t.point)&&Fs(n.activeForPoint(n.to),t.activeForPoint(t.to))||r.comparePoint(
 l,p,n.point,t.point),c=!1):(c&&(r.boundChange(l),c=!1),p>l&&!Fs(n.active,t.active)&&r.compareRange(l,p,n.active,t.active),h&&p<o&&(f||n.openEnd(d)!=t.openEnd(d))&&
 (c=!0)),d>o)break;l=d,u<=0&&n.next(),u>=0&&t.next()}}function Fs(n,e){if(n.length!=e.length)return!1;for(let t=0;t<n.length;t++)if(n[t]!=e[t]&&!Vs(n[t],e[t]))return!1;
-return!0}function dn(n,e){for(let t=e,i=n.length-1;t<i;t++)n[t]=n[t+1];n.pop()}function pn(n,e,t){for(let i=n.length-1;i>=e;i--)n[i+1]=n[i];n[e]=t}function Ll(n,e){
+return!0}function dn(n,e){for(let t=e,i=n.length-1;t<i;t++)n[t]=n[t+1];n.pop()}function pn(n,e,t){for(let i=n.length-1;i>=e;i--)n[i+1]=n[i];n[e]=t}function _l(n,e){
 let t=-1,i=1e9;for(let s=0;s<e.length;s++)(e[s]-i||n[s].endSide-n[t].endSide)<0&&(t=s,i=e[s]);return t}function dt(n,e,t=n.length){let i=0;for(let s=0;s<t&&s<n.
-length;)n.charCodeAt(s)==9?(i+=e-i%e,s++):(i++,s=Z(n,s));return i}function Ul(n,e,t,i){for(let s=0,r=0;;){if(r>=e)return s;if(s==n.length)break;r+=n.charCodeAt(
-s)==9?t-r%t:1,s=Z(n,s)}return i===!0?-1:n.length}var Kl=typeof Symbol>"u"?"__\u037C":Symbol.for("\u037C"),qs=typeof Symbol>"u"?"__styleSet"+Math.floor(Math.random()*1e8):Symbol("styleSet"),$l=typeof globalThis<
+length;)n.charCodeAt(s)==9?(i+=e-i%e,s++):(i++,s=Z(n,s));return i}function Kl(n,e,t,i){for(let s=0,r=0;;){if(r>=e)return s;if(s==n.length)break;r+=n.charCodeAt(
+s)==9?t-r%t:1,s=Z(n,s)}return i===!0?-1:n.length}var $l=typeof Symbol>"u"?"__\u037C":Symbol.for("\u037C"),qs=typeof Symbol>"u"?"__styleSet"+Math.floor(Math.random()*1e8):Symbol("styleSet"),Ql=typeof globalThis<
 "u"?globalThis:typeof window<"u"?window:{},Te=class{constructor(e,t){this.rules=[];let{finish:i}=t||{};function s(r,o,l,a){let h=[],c=/^@(\w+)\b/.exec(r[0]),f=c&&
 c[1]=="keyframes";if(c&&o==null)return l.push(r[0]+";");for(let u in o){let d=o[u];if(/&/.test(u))s(u.split(/,\s*/).map(p=>r.map(m=>p.replace(/&/,m))).reduce((p,m)=>p.
-concat(m)),d,l);else if(d&&typeof d=="object"){if(!c)throw new RangeError("The value of a property ("+u+") should be a primitive value.");s(Ql(u),d,h,f)}else d!=
+concat(m)),d,l);else if(d&&typeof d=="object"){if(!c)throw new RangeError("The value of a property ("+u+") should be a primitive value.");s(Gl(u),d,h,f)}else d!=
 null&&(/^--/.test(u)||(u=u.replace(/_.*/,"").replace(/[A-Z]/g,p=>"-"+p.toLowerCase())),h.push(u+": "+d+";"))}(h.length||f)&&l.push((i&&!c&&!a?r.map(i):r).join("\
-, ")+" {"+h.join(" ")+"}")}for(let r in e)s(Ql(r),e[r],this.rules)}getRules(){return this.rules.join(`
-`)}static newName(){let e=$l[Kl]||1;return $l[Kl]=e+1,"\u037C"+e.toString(36)}static mount(e,t,i){let s=e[qs],r=i&&i.nonce;s?r&&s.setNonce(r):s=new js(e,r),s.mount(
-Array.isArray(t)?t:[t],e)}};function Ql(n){if(/^@/.test(n))return[n];let e=[],t=0,i=null,s=0,r=0;for(let o=0;o<n.length;o++){let l=n[o];l=="\\"?o++:l=='"'||l=="\
+, ")+" {"+h.join(" ")+"}")}for(let r in e)s(Gl(r),e[r],this.rules)}getRules(){return this.rules.join(`
+`)}static newName(){let e=Ql[$l]||1;return Ql[$l]=e+1,"\u037C"+e.toString(36)}static mount(e,t,i){let s=e[qs],r=i&&i.nonce;s?r&&s.setNonce(r):s=new js(e,r),s.mount(
+Array.isArray(t)?t:[t],e)}};function Gl(n){if(/^@/.test(n))return[n];let e=[],t=0,i=null,s=0,r=0;for(let o=0;o<n.length;o++){let l=n[o];l=="\\"?o++:l=='"'||l=="\
 '"?l==i?i=!1:i||(i=l):(l=="["||l=="(")&&!i?t++:(l=="]"||l==")")&&!i?t--:l==","&&!t&&!i&&(e.push(n.slice(r,s)),r=o+1),/\S/.test(l)?s=o+1:o==r&&r++}return e.push(
-n.slice(r,s)),e}var Gl=new Map,js=class{constructor(e,t){let i=e.ownerDocument||e,s=i.defaultView;if(!e.head&&e.adoptedStyleSheets&&s.CSSStyleSheet){let r=Gl.get(
-i);if(r)return e[qs]=r;this.sheet=new s.CSSStyleSheet,Gl.set(i,this)}else this.styleTag=i.createElement("style"),t&&this.styleTag.setAttribute("nonce",t);this.modules=
+n.slice(r,s)),e}var Xl=new Map,js=class{constructor(e,t){let i=e.ownerDocument||e,s=i.defaultView;if(!e.head&&e.adoptedStyleSheets&&s.CSSStyleSheet){let r=Xl.get(
+i);if(r)return e[qs]=r;this.sheet=new s.CSSStyleSheet,Xl.set(i,this)}else this.styleTag=i.createElement("style"),t&&this.styleTag.setAttribute("nonce",t);this.modules=
 [],e[qs]=this}mount(e,t){let i=this.sheet,s=0,r=0,o=!1;for(let l=0;l<e.length;l++){let a=e[l],h=this.modules.indexOf(a);if(h<r&&h>-1&&(this.modules.splice(h,1),
 o=!0,r--,h=-1),h==-1){if(this.modules.splice(r++,0,a),o=!0,i)for(let c=0;c<a.rules.length;c++)i.insertRule(a.rules[c],s++)}else{for(;r<h;)s+=this.modules[r++].rules.
 length;s+=a.rules.length,r++}}if(i)t.adoptedStyleSheets.indexOf(this.sheet)<0&&(t.adoptedStyleSheets=[this.sheet,...t.adoptedStyleSheets]);else{if(o){let a="";for(let h=0;h<
@@ -319,59 +319,59 @@ this.modules.length;h++)a+=this.modules[h].getRules()+`
 getAttribute("nonce")!=e&&this.styleTag.setAttribute("nonce",e)}};var st={8:"Backspace",9:"Tab",10:"Enter",12:"NumLock",13:"Enter",16:"Shift",17:"Control",18:"Alt",20:"CapsLock",27:"Escape",32:" ",33:"PageUp",34:"PageDown",35:"\
 End",36:"Home",37:"ArrowLeft",38:"ArrowUp",39:"ArrowRight",40:"ArrowDown",44:"PrintScreen",45:"Insert",46:"Delete",59:";",61:"=",91:"Meta",92:"Meta",106:"*",107:"\
 +",108:",",109:"-",110:".",111:"/",144:"NumLock",145:"ScrollLock",160:"Shift",161:"Shift",162:"Control",163:"Control",164:"Alt",165:"Alt",173:"-",186:";",187:"=",
-188:",",189:"-",190:".",191:"/",192:"`",219:"[",220:"\\",221:"]",222:"'"},Zt={48:")",49:"!",50:"@",51:"#",52:"$",53:"%",54:"^",55:"&",56:"*",57:"(",59:":",61:"+",
-173:"_",186:":",187:"+",188:"<",189:"_",190:">",191:"?",192:"~",219:"{",220:"|",221:"}",222:'"'},su=typeof navigator<"u"&&/Mac/.test(navigator.platform),ru=typeof navigator<
+188:",",189:"-",190:".",191:"/",192:"`",219:"[",220:"\\",221:"]",222:"'"},ei={48:")",49:"!",50:"@",51:"#",52:"$",53:"%",54:"^",55:"&",56:"*",57:"(",59:":",61:"+",
+173:"_",186:":",187:"+",188:"<",189:"_",190:">",191:"?",192:"~",219:"{",220:"|",221:"}",222:'"'},ru=typeof navigator<"u"&&/Mac/.test(navigator.platform),ou=typeof navigator<
 "u"&&/MSIE \d|Trident\/(?:[7-9]|\d{2,})\..*rv:(\d+)/.exec(navigator.userAgent);for(X=0;X<10;X++)st[48+X]=st[96+X]=String(X);var X;for(X=1;X<=24;X++)st[X+111]="F"+
-X;var X;for(X=65;X<=90;X++)st[X]=String.fromCharCode(X+32),Zt[X]=String.fromCharCode(X);var X;for(vn in st)Zt.hasOwnProperty(vn)||(Zt[vn]=st[vn]);var vn;function Xl(n){
-var e=su&&n.metaKey&&n.shiftKey&&!n.ctrlKey&&!n.altKey||ru&&n.shiftKey&&n.key&&n.key.length==1||n.key=="Unidentified",t=!e&&n.key||(n.shiftKey?Zt:st)[n.keyCode]||
+X;var X;for(X=65;X<=90;X++)st[X]=String.fromCharCode(X+32),ei[X]=String.fromCharCode(X);var X;for(vn in st)ei.hasOwnProperty(vn)||(ei[vn]=st[vn]);var vn;function Yl(n){
+var e=ru&&n.metaKey&&n.shiftKey&&!n.ctrlKey&&!n.altKey||ou&&n.shiftKey&&n.key&&n.key.length==1||n.key=="Unidentified",t=!e&&n.key||(n.shiftKey?ei:st)[n.keyCode]||
 n.key||"Unidentified";return t=="Esc"&&(t="Escape"),t=="Del"&&(t="Delete"),t=="Left"&&(t="ArrowLeft"),t=="Up"&&(t="ArrowUp"),t=="Right"&&(t="ArrowRight"),t=="Do\
 wn"&&(t="ArrowDown"),t}var me=typeof navigator<"u"?navigator:{userAgent:"",vendor:"",platform:""},Zs=typeof document<"u"?document:{documentElement:{style:{}}},er=/Edge\/(\d+)/.exec(me.
-userAgent),Ra=/MSIE \d/.test(me.userAgent),tr=/Trident\/(?:[7-9]|\d{2,})\..*rv:(\d+)/.exec(me.userAgent),Kn=!!(Ra||tr||er),Yl=!Kn&&/gecko\/(\d+)/i.test(me.userAgent),
-Us=!Kn&&/Chrome\/(\d+)/.exec(me.userAgent),Jl="webkitFontSmoothing"in Zs.documentElement.style,ir=!Kn&&/Apple Computer/.test(me.vendor),Zl=ir&&(/Mobile\/\w+/.test(
-me.userAgent)||me.maxTouchPoints>2),A={mac:Zl||/Mac/.test(me.platform),windows:/Win/.test(me.platform),linux:/Linux|X11/.test(me.platform),ie:Kn,ie_version:Ra?Zs.
-documentMode||6:tr?+tr[1]:er?+er[1]:0,gecko:Yl,gecko_version:Yl?+(/Firefox\/(\d+)/.exec(me.userAgent)||[0,0])[1]:0,chrome:!!Us,chrome_version:Us?+Us[1]:0,ios:Zl,
-android:/Android\b/.test(me.userAgent),webkit:Jl,webkit_version:Jl?+(/\bAppleWebKit\/(\d+)/.exec(me.userAgent)||[0,0])[1]:0,safari:ir,safari_version:ir?+(/\bVersion\/(\d+(\.\d+)?)/.
+userAgent),Ea=/MSIE \d/.test(me.userAgent),tr=/Trident\/(?:[7-9]|\d{2,})\..*rv:(\d+)/.exec(me.userAgent),Kn=!!(Ea||tr||er),Jl=!Kn&&/gecko\/(\d+)/i.test(me.userAgent),
+Us=!Kn&&/Chrome\/(\d+)/.exec(me.userAgent),Zl="webkitFontSmoothing"in Zs.documentElement.style,ir=!Kn&&/Apple Computer/.test(me.vendor),ea=ir&&(/Mobile\/\w+/.test(
+me.userAgent)||me.maxTouchPoints>2),A={mac:ea||/Mac/.test(me.platform),windows:/Win/.test(me.platform),linux:/Linux|X11/.test(me.platform),ie:Kn,ie_version:Ea?Zs.
+documentMode||6:tr?+tr[1]:er?+er[1]:0,gecko:Jl,gecko_version:Jl?+(/Firefox\/(\d+)/.exec(me.userAgent)||[0,0])[1]:0,chrome:!!Us,chrome_version:Us?+Us[1]:0,ios:ea,
+android:/Android\b/.test(me.userAgent),webkit:Zl,webkit_version:Zl?+(/\bAppleWebKit\/(\d+)/.exec(me.userAgent)||[0,0])[1]:0,safari:ir,safari_version:ir?+(/\bVersion\/(\d+(\.\d+)?)/.
 exec(me.userAgent)||[0,0])[1]:0,tabSize:Zs.documentElement.style.tabSize!=null?"tab-size":"-moz-tab-size"};function $n(n,e){for(let t in n)t=="class"&&e.class?e.
 class+=" "+n.class:t=="style"&&e.style?e.style+=";"+n.style:e[t]=n[t];return e}var Ln=Object.create(null);function Yr(n,e,t){if(n==e)return!0;n||(n=Ln),e||(e=Ln);
-let i=Object.keys(n),s=Object.keys(e);if(i.length-0!=s.length-0)return!1;for(let r of i)if(r!=t&&(s.indexOf(r)==-1||n[r]!==e[r]))return!1;return!0}function ou(n,e){
+let i=Object.keys(n),s=Object.keys(e);if(i.length-0!=s.length-0)return!1;for(let r of i)if(r!=t&&(s.indexOf(r)==-1||n[r]!==e[r]))return!1;return!0}function lu(n,e){
 for(let t=n.attributes.length-1;t>=0;t--){let i=n.attributes[t].name;e[i]==null&&n.removeAttribute(i)}for(let t in e){let i=e[t];t=="style"?n.style.cssText=i:n.
-getAttribute(t)!=i&&n.setAttribute(t,i)}}function ea(n,e,t){let i=!1;if(e)for(let s in e)t&&s in t||(i=!0,s=="style"?n.style.cssText="":n.removeAttribute(s));if(t)
-for(let s in t)e&&e[s]==t[s]||(i=!0,s=="style"?n.style.cssText=t[s]:n.setAttribute(s,t[s]));return i}function lu(n){let e=Object.create(null);for(let t=0;t<n.attributes.
+getAttribute(t)!=i&&n.setAttribute(t,i)}}function ta(n,e,t){let i=!1;if(e)for(let s in e)t&&s in t||(i=!0,s=="style"?n.style.cssText="":n.removeAttribute(s));if(t)
+for(let s in t)e&&e[s]==t[s]||(i=!0,s=="style"?n.style.cssText=t[s]:n.setAttribute(s,t[s]));return i}function au(n){let e=Object.create(null);for(let t=0;t<n.attributes.
 length;t++){let i=n.attributes[t];e[i.name]=i.value}return e}var We=class{eq(e){return!1}updateDOM(e,t,i){return!1}compare(e){return this==e||this.constructor==
 e.constructor&&this.eq(e)}get estimatedHeight(){return-1}get lineBreaks(){return 0}ignoreEvent(e){return!0}coordsAt(e,t,i){return null}get isHidden(){return!1}get editable(){
 return!1}destroy(e){}},re=(function(n){return n[n.Text=0]="Text",n[n.WidgetBefore=1]="WidgetBefore",n[n.WidgetAfter=2]="WidgetAfter",n[n.WidgetRange=3]="WidgetR\
 ange",n})(re||(re={})),L=class extends Me{constructor(e,t,i,s){super(),this.startSide=e,this.endSide=t,this.widget=i,this.spec=s}get heightRelevant(){return!1}static mark(e){
 return new Vi(e)}static widget(e){let t=Math.max(-1e4,Math.min(1e4,e.side||0)),i=!!e.block;return t+=i&&!e.inlineOrder?t>0?3e8:-4e8:t>0?1e8:-1e8,new Pt(e,t,t,i,
-e.widget||null,!1)}static replace(e){let t=!!e.block,i,s;if(e.isBlockGap)i=-5e8,s=4e8;else{let{start:r,end:o}=Ea(e,t);i=(r?t?-3e8:-1:5e8)-1,s=(o?t?2e8:1:-6e8)+1}
+e.widget||null,!1)}static replace(e){let t=!!e.block,i,s;if(e.isBlockGap)i=-5e8,s=4e8;else{let{start:r,end:o}=La(e,t);i=(r?t?-3e8:-1:5e8)-1,s=(o?t?2e8:1:-6e8)+1}
 return new Pt(e,i,s,t,e.widget||null,!0)}static line(e){return new qi(e)}static set(e,t=!1){return H.of(e,t)}hasHeight(){return this.widget?this.widget.estimatedHeight>
--1:!1}};L.none=H.empty;var Vi=class n extends L{constructor(e){let{start:t,end:i}=Ea(e);super(t?-1:5e8,i?1:-6e8,null,e),this.tagName=e.tagName||"span",this.attrs=
+-1:!1}};L.none=H.empty;var Vi=class n extends L{constructor(e){let{start:t,end:i}=La(e);super(t?-1:5e8,i?1:-6e8,null,e),this.tagName=e.tagName||"span",this.attrs=
 e.class&&e.attributes?$n(e.attributes,{class:e.class}):e.class?{class:e.class}:e.attributes||Ln}eq(e){return this==e||e instanceof n&&this.tagName==e.tagName&&Yr(
 this.attrs,e.attrs)}range(e,t=e){if(e>=t)throw new RangeError("Mark decorations may not be empty");return super.range(e,t)}};Vi.prototype.point=!1;var qi=class n extends L{constructor(e){
 super(-2e8,-2e8,null,e)}eq(e){return e instanceof n&&this.spec.class==e.spec.class&&Yr(this.spec.attributes,e.spec.attributes)}range(e,t=e){if(t!=e)throw new RangeError(
 "Line decoration ranges must be zero-length");return super.range(e,t)}};qi.prototype.mapMode=le.TrackBefore;qi.prototype.point=!0;var Pt=class n extends L{constructor(e,t,i,s,r,o){
 super(t,i,r,e),this.block=s,this.isReplace=o,this.mapMode=s?t<=0?le.TrackBefore:le.TrackAfter:le.TrackDel}get type(){return this.startSide!=this.endSide?re.WidgetRange:
 this.startSide<=0?re.WidgetBefore:re.WidgetAfter}get heightRelevant(){return this.block||!!this.widget&&(this.widget.estimatedHeight>=5||this.widget.lineBreaks>
-0)}eq(e){return e instanceof n&&au(this.widget,e.widget)&&this.block==e.block&&this.startSide==e.startSide&&this.endSide==e.endSide}range(e,t=e){if(this.isReplace&&
+0)}eq(e){return e instanceof n&&hu(this.widget,e.widget)&&this.block==e.block&&this.startSide==e.startSide&&this.endSide==e.endSide}range(e,t=e){if(this.isReplace&&
 (e>t||e==t&&this.startSide>0&&this.endSide<=0))throw new RangeError("Invalid range for replacement decoration");if(!this.isReplace&&t!=e)throw new RangeError("W\
-idget decorations can only have zero-length ranges");return super.range(e,t)}};Pt.prototype.point=!0;function Ea(n,e=!1){let{inclusiveStart:t,inclusiveEnd:i}=n;
-return t==null&&(t=n.inclusive),i==null&&(i=n.inclusive),{start:t??e,end:i??e}}function au(n,e){return n==e||!!(n&&e&&n.compare(e))}function si(n,e,t,i=0){let s=t.
+idget decorations can only have zero-length ranges");return super.range(e,t)}};Pt.prototype.point=!0;function La(n,e=!1){let{inclusiveStart:t,inclusiveEnd:i}=n;
+return t==null&&(t=n.inclusive),i==null&&(i=n.inclusive),{start:t??e,end:i??e}}function hu(n,e){return n==e||!!(n&&e&&n.compare(e))}function ri(n,e,t,i=0){let s=t.
 length-1;s>=0&&t[s]+i>=n?t[s]=Math.max(t[s],e):t.push(n,e)}var _n=class n extends Me{constructor(e,t,i){super(),this.tagName=e,this.attributes=t,this.rank=i}eq(e){
 return e==this||e instanceof n&&this.tagName==e.tagName&&Yr(this.attributes,e.attributes)}static create(e){return new n(e.tagName,e.attributes||Ln,e.rank==null?
-50:Math.max(0,Math.min(e.rank,100)))}static set(e,t=!1){return H.of(e,t)}};_n.prototype.startSide=_n.prototype.endSide=-1;var ee=n=>n.nodeType==1,ai=n=>n.nodeType==
+50:Math.max(0,Math.min(e.rank,100)))}static set(e,t=!1){return H.of(e,t)}};_n.prototype.startSide=_n.prototype.endSide=-1;var ee=n=>n.nodeType==1,hi=n=>n.nodeType==
 3;function ji(n){let e;return n.nodeType==11?e=n.getSelection?n:n.ownerDocument:e=n,e.getSelection()}function nr(n,e){return e?n==e||n.contains(e.nodeType!=1?e.
-parentNode:e):!1}function Ei(n,e){if(!e.anchorNode)return!1;try{return nr(n,e.anchorNode)}catch{return!1}}function Li(n){return ai(n)?Ki(n,0,n.nodeValue.length).
-getClientRects():ee(n)?n.getClientRects():[]}function _i(n,e,t,i){return t?ta(n,e,t,i,-1)||ta(n,e,t,i,1):!1}function gt(n){for(var e=0;;e++)if(n=n.previousSibling,
-!n)return e}function ri(n){return ee(n)&&/^(DIV|P|LI|UL|OL|BLOCKQUOTE|DD|DT|H\d|SECTION|PRE)$/.test(n.nodeName)}function ta(n,e,t,i,s){for(;;){if(n==t&&e==i)return!0;
+parentNode:e):!1}function Ei(n,e){if(!e.anchorNode)return!1;try{return nr(n,e.anchorNode)}catch{return!1}}function Li(n){return hi(n)?Ki(n,0,n.nodeValue.length).
+getClientRects():ee(n)?n.getClientRects():[]}function _i(n,e,t,i){return t?ia(n,e,t,i,-1)||ia(n,e,t,i,1):!1}function gt(n){for(var e=0;;e++)if(n=n.previousSibling,
+!n)return e}function oi(n){return ee(n)&&/^(DIV|P|LI|UL|OL|BLOCKQUOTE|DD|DT|H\d|SECTION|PRE)$/.test(n.nodeName)}function ia(n,e,t,i,s){for(;;){if(n==t&&e==i)return!0;
 if(e==(s<0?0:lt(n))){if(n.nodeName=="DIV")return!1;let r=n.parentNode;if(!r||!ee(r))return!1;e=gt(n)+(s<0?0:1),n=r}else if(ee(n)){if(n=n.childNodes[e+(s<0?-1:0)],
-ee(n)&&(n.nodeName=="IMG"||n.nodeName=="BR"||n.contentEditable=="false"))return!1;e=s<0?lt(n):0}else return!1}}function lt(n){return ai(n)?n.nodeValue.length:n.
+ee(n)&&(n.nodeName=="IMG"||n.nodeName=="BR"||n.contentEditable=="false"))return!1;e=s<0?lt(n):0}else return!1}}function lt(n){return hi(n)?n.nodeValue.length:n.
 childNodes.length}function Ui(n,e){let{left:t,right:i}=n;if(t==i)return n;let s=e?t:i;return{left:s,right:s,top:n.top,bottom:n.bottom}}function Jr(n,e){let{left:t,
 right:i,top:s,bottom:r}=n;for(let o of e)o.left!=null&&(t=Math.max(t,o.left)),o.right!=null&&(i=Math.min(i,o.right)),o.top!=null&&(s=Math.max(s,o.top)),o.bottom!=
-null&&(r=Math.min(r,o.bottom));return{left:t,right:i,top:s,bottom:r}}function hu(n){let e=n.visualViewport;return e?{left:0,right:e.width,top:0,bottom:e.height}:
-{left:0,right:n.innerWidth,top:0,bottom:n.innerHeight}}function La(n,e){let t=e.width/n.offsetWidth,i=e.height/n.offsetHeight;return(t>.995&&t<1.005||!isFinite(
-t)||Math.abs(e.width-n.offsetWidth)<1)&&(t=1),(i>.995&&i<1.005||!isFinite(i)||Math.abs(e.height-n.offsetHeight)<1)&&(i=1),{scaleX:t,scaleY:i}}function cu(n,e,t,i,s,r,o,l,a){
-let h=n.ownerDocument,c=h.defaultView||window;for(let f=n,u=!1;f&&!u;)if(ee(f)){let d,p=f==h.body,m=1,g=1,b=!0,C=!0;if(p)d=hu(c);else{let v=getComputedStyle(f);
+null&&(r=Math.min(r,o.bottom));return{left:t,right:i,top:s,bottom:r}}function cu(n){let e=n.visualViewport;return e?{left:0,right:e.width,top:0,bottom:e.height}:
+{left:0,right:n.innerWidth,top:0,bottom:n.innerHeight}}function _a(n,e){let t=e.width/n.offsetWidth,i=e.height/n.offsetHeight;return(t>.995&&t<1.005||!isFinite(
+t)||Math.abs(e.width-n.offsetWidth)<1)&&(t=1),(i>.995&&i<1.005||!isFinite(i)||Math.abs(e.height-n.offsetHeight)<1)&&(i=1),{scaleX:t,scaleY:i}}function fu(n,e,t,i,s,r,o,l,a){
+let h=n.ownerDocument,c=h.defaultView||window;for(let f=n,u=!1;f&&!u;)if(ee(f)){let d,p=f==h.body,m=1,g=1,b=!0,C=!0;if(p)d=cu(c);else{let v=getComputedStyle(f);
 if(/^(fixed|sticky)$/.test(v.position)&&(u=!0),(f.scrollHeight<=f.clientHeight||!/auto|scroll/.test(v.overflowY))&&(C=!1),(f.scrollWidth<=f.clientWidth||!/auto|scroll/.
-test(v.overflowX))&&(b=!1),!b&&!C){f=f.assignedSlot||f.parentNode;continue}let w=f.getBoundingClientRect();({scaleX:m,scaleY:g}=La(f,w)),d={left:w.left,right:w.
+test(v.overflowX))&&(b=!1),!b&&!C){f=f.assignedSlot||f.parentNode;continue}let w=f.getBoundingClientRect();({scaleX:m,scaleY:g}=_a(f,w)),d={left:w.left,right:w.
 left+f.clientWidth*m,top:w.top,bottom:w.top+f.clientHeight*g}}let y=Jr(d,t),T=0,S=0;if(C)if(r=="nearest")e.top<y.top+l?(S=e.top-(y.top+l),i>0&&e.bottom>y.bottom+
 S&&(S=e.bottom-y.bottom+l)):e.bottom>y.bottom-l&&(S=e.bottom-y.bottom+l,i<0&&e.top-S<y.top&&(S=e.top-(y.top+l)));else{let v=e.bottom-e.top,w=y.bottom-y.top;S=(r==
 "center"&&v<=w?e.top+v/2-w/2:r=="start"||r=="center"&&i<0?e.top-l:e.bottom-w+l)-y.top}if(b&&(s=="nearest"?e.left<y.left+o?(T=e.left-(y.left+o),i>0&&e.right>y.right+
@@ -380,77 +380,77 @@ y.left)/2:s=="start"==a?e.left-o:e.right-(y.right-y.left)+o)-y.left),T||S)if(p)c
 B)*g}if(T){let B=f.scrollLeft;f.scrollLeft+=T/m,v=(f.scrollLeft-B)*m}e={left:e.left-v,top:e.top-w,right:e.right-v,bottom:e.bottom-w},v&&Math.abs(v-T)<1&&(s="nea\
 rest"),w&&Math.abs(w-S)<1&&(r="nearest")}if(p)break;(e.top<d.top||e.bottom>d.bottom||e.left<d.left||e.right>d.right)&&(e={left:Math.max(e.left,d.left),right:Math.
 min(e.right,d.right),top:Math.max(e.top,d.top),bottom:Math.min(e.bottom,d.bottom)}),t=t.filter(v=>!f.contains(v.elt)),f=f.assignedSlot||f.parentNode}else if(f.nodeType==
-11)f=f.host;else break}function _a(n,e=!0){let t=n.ownerDocument,i=null,s=null;for(let r=n.parentNode;r&&!(r==t.body||(!e||i)&&s);)if(ee(r))!s&&r.scrollHeight>r.
+11)f=f.host;else break}function Ia(n,e=!0){let t=n.ownerDocument,i=null,s=null;for(let r=n.parentNode;r&&!(r==t.body||(!e||i)&&s);)if(ee(r))!s&&r.scrollHeight>r.
 clientHeight&&/scroll|auto/.test(getComputedStyle(r).overflowY)&&(s=r),e&&!i&&r.scrollWidth>r.clientWidth&&/scroll|auto/.test(getComputedStyle(r).overflowX)&&(i=
 r),r=r.assignedSlot||r.parentNode;else if(r.nodeType==11)r=r.host;else break;return{x:i,y:s}}var sr=class{constructor(){this.anchorNode=null,this.anchorOffset=0,
 this.focusNode=null,this.focusOffset=0}eq(e){return this.anchorNode==e.anchorNode&&this.anchorOffset==e.anchorOffset&&this.focusNode==e.focusNode&&this.focusOffset==
 e.focusOffset}setRange(e){let{anchorNode:t,focusNode:i}=e;this.set(t,Math.min(e.anchorOffset,t?lt(t):0),i,Math.min(e.focusOffset,i?lt(i):0))}set(e,t,i,s){this.anchorNode=
-e,this.anchorOffset=t,this.focusNode=i,this.focusOffset=s}};function Ia(n){let e=[];for(let t=n;t;t=t.nodeType==11?t.host:t.parentNode)ee(t)&&e.push({node:t,left:t.
-scrollLeft,top:t.scrollTop});return e}function Na(n,e=!0){for(let{node:t,left:i,top:s}of n)e&&t.scrollTop!=s&&(t.scrollTop=s),t.scrollLeft!=i&&(t.scrollLeft=i)}
-var Tt=null;A.safari&&A.safari_version>=26&&(Tt=!1);function Fa(n){if(n.setActive)return n.setActive();if(Tt)return n.focus(Tt);let e=Ia(n);n.focus(Tt==null?{get preventScroll(){
-return Tt={preventScroll:!0},!0}}:void 0),Tt||(Tt=!1,Na(e))}var ia;function Ki(n,e,t=e){let i=ia||(ia=document.createRange());return i.setEnd(n,t),i.setStart(n,
-e),i}function oi(n,e,t,i){let s={key:e,code:e,keyCode:t,which:t,cancelable:!0};i&&({altKey:s.altKey,ctrlKey:s.ctrlKey,shiftKey:s.shiftKey,metaKey:s.metaKey}=i);
+e,this.anchorOffset=t,this.focusNode=i,this.focusOffset=s}};function Na(n){let e=[];for(let t=n;t;t=t.nodeType==11?t.host:t.parentNode)ee(t)&&e.push({node:t,left:t.
+scrollLeft,top:t.scrollTop});return e}function Fa(n,e=!0){for(let{node:t,left:i,top:s}of n)e&&t.scrollTop!=s&&(t.scrollTop=s),t.scrollLeft!=i&&(t.scrollLeft=i)}
+var Tt=null;A.safari&&A.safari_version>=26&&(Tt=!1);function Ha(n){if(n.setActive)return n.setActive();if(Tt)return n.focus(Tt);let e=Na(n);n.focus(Tt==null?{get preventScroll(){
+return Tt={preventScroll:!0},!0}}:void 0),Tt||(Tt=!1,Fa(e))}var na;function Ki(n,e,t=e){let i=na||(na=document.createRange());return i.setEnd(n,t),i.setStart(n,
+e),i}function li(n,e,t,i){let s={key:e,code:e,keyCode:t,which:t,cancelable:!0};i&&({altKey:s.altKey,ctrlKey:s.ctrlKey,shiftKey:s.shiftKey,metaKey:s.metaKey}=i);
 let r=new KeyboardEvent("keydown",s);r.synthetic=!0,n.dispatchEvent(r);let o=new KeyboardEvent("keyup",s);return o.synthetic=!0,n.dispatchEvent(o),r.defaultPrevented||
-o.defaultPrevented}function fu(n){for(;n;){if(n&&(n.nodeType==9||n.nodeType==11&&n.host))return n;n=n.assignedSlot||n.parentNode}return null}function uu(n,e){let t=e.
+o.defaultPrevented}function uu(n){for(;n;){if(n&&(n.nodeType==9||n.nodeType==11&&n.host))return n;n=n.assignedSlot||n.parentNode}return null}function du(n,e){let t=e.
 focusNode,i=e.focusOffset;if(!t||e.anchorNode!=t||e.anchorOffset!=i)return!1;for(i=Math.min(i,lt(t));;)if(i){if(!ee(t))return!1;let s=t.childNodes[i-1];s.contentEditable==
-"false"?i--:(t=s,i=lt(t))}else{if(t==n)return!0;i=gt(t),t=t.parentNode}}function Ha(n){return n instanceof Window?n.pageYOffset>Math.max(0,n.document.documentElement.
-scrollHeight-n.innerHeight-4):n.scrollTop>Math.max(1,n.scrollHeight-n.clientHeight-4)}function Wa(n,e){for(let t=n,i=e;;){if(ai(t)&&i>0)return{node:t,offset:i};
-if(ee(t)&&i>0){if(t.contentEditable=="false")return null;t=t.childNodes[i-1],i=lt(t)}else if(t.parentNode&&!ri(t))i=gt(t),t=t.parentNode;else return null}}function za(n,e){
-for(let t=n,i=e;;){if(ai(t)&&i<t.nodeValue.length)return{node:t,offset:i};if(ee(t)&&i<t.childNodes.length){if(t.contentEditable=="false")return null;t=t.childNodes[i],
-i=0}else if(t.parentNode&&!ri(t))i=gt(t)+1,t=t.parentNode;else return null}}var Xe=class n{constructor(e,t,i=!0){this.node=e,this.offset=t,this.precise=i}static before(e,t){
+"false"?i--:(t=s,i=lt(t))}else{if(t==n)return!0;i=gt(t),t=t.parentNode}}function Wa(n){return n instanceof Window?n.pageYOffset>Math.max(0,n.document.documentElement.
+scrollHeight-n.innerHeight-4):n.scrollTop>Math.max(1,n.scrollHeight-n.clientHeight-4)}function za(n,e){for(let t=n,i=e;;){if(hi(t)&&i>0)return{node:t,offset:i};
+if(ee(t)&&i>0){if(t.contentEditable=="false")return null;t=t.childNodes[i-1],i=lt(t)}else if(t.parentNode&&!oi(t))i=gt(t),t=t.parentNode;else return null}}function Va(n,e){
+for(let t=n,i=e;;){if(hi(t)&&i<t.nodeValue.length)return{node:t,offset:i};if(ee(t)&&i<t.childNodes.length){if(t.contentEditable=="false")return null;t=t.childNodes[i],
+i=0}else if(t.parentNode&&!oi(t))i=gt(t)+1,t=t.parentNode;else return null}}var Xe=class n{constructor(e,t,i=!0){this.node=e,this.offset=t,this.precise=i}static before(e,t){
 return new n(e.parentNode,gt(e),t)}static after(e,t){return new n(e.parentNode,gt(e)+1,t)}},z=(function(n){return n[n.LTR=0]="LTR",n[n.RTL=1]="RTL",n})(z||(z={})),
-hi=z.LTR,Zr=z.RTL;function Va(n){let e=[];for(let t=0;t<n.length;t++)e.push(1<<+n[t]);return e}var du=Va("888888888888888888888888888888888886668888887878333333\
+ci=z.LTR,Zr=z.RTL;function qa(n){let e=[];for(let t=0;t<n.length;t++)e.push(1<<+n[t]);return e}var pu=qa("888888888888888888888888888888888886668888887878333333\
 3333788888800000000000000000000000000888888000000000000000000000000008888888888888888888888888888888888888786666888808888866338088830888880000000000000000000000\
-0800000000000000000000000000000008"),pu=Va("44444488266272889999999999922222222222222222222222222222222222222222222222299999999999999999999944444444446442228222\
+0800000000000000000000000000000008"),mu=qa("44444488266272889999999999922222222222222222222222222222222222222222222222299999999999999999999944444444446442228222\
 22222222222222222222222222222222222222222222222222222222222222222222222222222222222222222222222222999999949999999229989999223333333333"),rr=Object.create(null),
-Ge=[];for(let n of["()","[]","{}"]){let e=n.charCodeAt(0),t=n.charCodeAt(1);rr[e]=t,rr[t]=-e}function qa(n){return n<=247?du[n]:1424<=n&&n<=1524?2:1536<=n&&n<=1785?
-pu[n-1536]:1774<=n&&n<=2220?4:8192<=n&&n<=8204?256:64336<=n&&n<=65023?4:1}var mu=/[\u0590-\u05f4\u0600-\u06ff\u0700-\u08ac\ufb50-\ufdff]/,Pe=class{get dir(){return this.
-level%2?Zr:hi}constructor(e,t,i){this.from=e,this.to=t,this.level=i}side(e,t){return this.dir==t==e?this.to:this.from}forward(e,t){return e==(this.dir==t)}static find(e,t,i,s){
+Ge=[];for(let n of["()","[]","{}"]){let e=n.charCodeAt(0),t=n.charCodeAt(1);rr[e]=t,rr[t]=-e}function ja(n){return n<=247?pu[n]:1424<=n&&n<=1524?2:1536<=n&&n<=1785?
+mu[n-1536]:1774<=n&&n<=2220?4:8192<=n&&n<=8204?256:64336<=n&&n<=65023?4:1}var gu=/[\u0590-\u05f4\u0600-\u06ff\u0700-\u08ac\ufb50-\ufdff]/,Pe=class{get dir(){return this.
+level%2?Zr:ci}constructor(e,t,i){this.from=e,this.to=t,this.level=i}side(e,t){return this.dir==t==e?this.to:this.from}forward(e,t){return e==(this.dir==t)}static find(e,t,i,s){
 let r=-1;for(let o=0;o<e.length;o++){let l=e[o];if(l.from<=t&&l.to>=t){if(l.level==i)return o;(r<0||(s!=0?s<0?l.from<t:l.to>t:e[r].level>l.level))&&(r=o)}}if(r<
-0)throw new RangeError("Index out of range");return r}};function ja(n,e){if(n.length!=e.length)return!1;for(let t=0;t<n.length;t++){let i=n[t],s=e[t];if(i.from!=
-s.from||i.to!=s.to||i.direction!=s.direction||!ja(i.inner,s.inner))return!1}return!0}var j=[];function gu(n,e,t,i,s){for(let r=0;r<=i.length;r++){let o=r?i[r-1].
-to:e,l=r<i.length?i[r].from:t,a=r?256:s;for(let h=o,c=a,f=a;h<l;h++){let u=qa(n.charCodeAt(h));u==512?u=c:u==8&&f==4&&(u=16),j[h]=u==4?2:u,u&7&&(f=u),c=u}for(let h=o,
+0)throw new RangeError("Index out of range");return r}};function Ua(n,e){if(n.length!=e.length)return!1;for(let t=0;t<n.length;t++){let i=n[t],s=e[t];if(i.from!=
+s.from||i.to!=s.to||i.direction!=s.direction||!Ua(i.inner,s.inner))return!1}return!0}var j=[];function bu(n,e,t,i,s){for(let r=0;r<=i.length;r++){let o=r?i[r-1].
+to:e,l=r<i.length?i[r].from:t,a=r?256:s;for(let h=o,c=a,f=a;h<l;h++){let u=ja(n.charCodeAt(h));u==512?u=c:u==8&&f==4&&(u=16),j[h]=u==4?2:u,u&7&&(f=u),c=u}for(let h=o,
 c=a,f=a;h<l;h++){let u=j[h];if(u==128)h<l-1&&c==j[h+1]&&c&24?u=j[h]=c:j[h]=256;else if(u==64){let d=h+1;for(;d<l&&j[d]==64;)d++;let p=h&&c==8||d<t&&j[d]==8?f==1?
-1:8:256;for(let m=h;m<d;m++)j[m]=p;h=d-1}else u==8&&f==1&&(j[h]=1);c=u,u&7&&(f=u)}}}function bu(n,e,t,i,s){let r=s==1?2:1;for(let o=0,l=0,a=0;o<=i.length;o++){let h=o?
+1:8:256;for(let m=h;m<d;m++)j[m]=p;h=d-1}else u==8&&f==1&&(j[h]=1);c=u,u&7&&(f=u)}}}function yu(n,e,t,i,s){let r=s==1?2:1;for(let o=0,l=0,a=0;o<=i.length;o++){let h=o?
 i[o-1].to:e,c=o<i.length?i[o].from:t;for(let f=h,u,d,p;f<c;f++)if(d=rr[u=n.charCodeAt(f)])if(d<0){for(let m=l-3;m>=0;m-=3)if(Ge[m+1]==-d){let g=Ge[m+2],b=g&2?s:
 g&4?g&1?r:s:0;b&&(j[f]=j[Ge[m]]=b),l=m;break}}else{if(Ge.length==189)break;Ge[l++]=f,Ge[l++]=u,Ge[l++]=a}else if((p=j[f])==2||p==1){let m=p==s;a=m?0:1;for(let g=l-
-3;g>=0;g-=3){let b=Ge[g+2];if(b&2)break;if(m)Ge[g+2]|=2;else{if(b&4)break;Ge[g+2]|=4}}}}}function yu(n,e,t,i){for(let s=0,r=i;s<=t.length;s++){let o=s?t[s-1].to:
+3;g>=0;g-=3){let b=Ge[g+2];if(b&2)break;if(m)Ge[g+2]|=2;else{if(b&4)break;Ge[g+2]|=4}}}}}function xu(n,e,t,i){for(let s=0,r=i;s<=t.length;s++){let o=s?t[s-1].to:
 n,l=s<t.length?t[s].from:e;for(let a=o;a<l;){let h=j[a];if(h==256){let c=a+1;for(;;)if(c==l){if(s==t.length)break;c=t[s++].to,l=s<t.length?t[s].from:e}else if(j[c]==
 256)c++;else break;let f=r==1,u=(c<e?j[c]:i)==1,d=f==u?f?1:2:i;for(let p=c,m=s,g=m?t[m-1].to:n;p>a;)p==g&&(p=t[--m].from,g=m?t[m-1].to:n),j[--p]=d;a=c}else r=h,
 a++}}}function or(n,e,t,i,s,r,o){let l=i%2?2:1;if(i%2==s%2)for(let a=e,h=0;a<t;){let c=!0,f=!1;if(h==r.length||a<r[h].from){let m=j[a];m!=l&&(c=!1,f=m==16)}let u=!c&&
 l==1?[]:null,d=c?i:i+1,p=a;e:for(;;)if(h<r.length&&p==r[h].from){if(f)break e;let m=r[h];if(!c)for(let g=m.to,b=h+1;;){if(g==t)break e;if(b<r.length&&r[b].from==
-g)g=r[b++].to;else{if(j[g]==l)break e;break}}if(h++,u)u.push(m);else{m.from>a&&o.push(new Pe(a,m.from,d));let g=m.direction==hi!=!(d%2);lr(n,g?i+1:i,s,m.inner,m.
+g)g=r[b++].to;else{if(j[g]==l)break e;break}}if(h++,u)u.push(m);else{m.from>a&&o.push(new Pe(a,m.from,d));let g=m.direction==ci!=!(d%2);lr(n,g?i+1:i,s,m.inner,m.
 from,m.to,o),a=m.to}p=m.to}else{if(p==t||(c?j[p]!=l:j[p]==l))break;p++}u?or(n,a,p,i+1,s,u,o):a<p&&o.push(new Pe(a,p,d)),a=p}else for(let a=t,h=r.length;a>e;){let c=!0,
 f=!1;if(!h||a>r[h-1].to){let m=j[a-1];m!=l&&(c=!1,f=m==16)}let u=!c&&l==1?[]:null,d=c?i:i+1,p=a;e:for(;;)if(h&&p==r[h-1].to){if(f)break e;let m=r[--h];if(!c)for(let g=m.
 from,b=h;;){if(g==e)break e;if(b&&r[b-1].to==g)g=r[--b].from;else{if(j[g-1]==l)break e;break}}if(u)u.push(m);else{m.to<a&&o.push(new Pe(m.to,a,d));let g=m.direction==
-hi!=!(d%2);lr(n,g?i+1:i,s,m.inner,m.from,m.to,o),a=m.from}p=m.from}else{if(p==e||(c?j[p-1]!=l:j[p-1]==l))break;p--}u?or(n,p,a,i+1,s,u,o):p<a&&o.push(new Pe(p,a,
-d)),a=p}}function lr(n,e,t,i,s,r,o){let l=e%2?2:1;gu(n,s,r,i,l),bu(n,s,r,i,l),yu(s,r,i,l),or(n,s,r,e,t,i,o)}function xu(n,e,t){if(!n)return[new Pe(0,0,e==Zr?1:0)];
-if(e==hi&&!t.length&&!mu.test(n))return Ua(n.length);if(t.length)for(;n.length>j.length;)j[j.length]=256;let i=[],s=e==hi?0:1;return lr(n,s,s,t,0,n.length,i),i}
-function Ua(n){return[new Pe(0,n,0)]}var Ka="";function ku(n,e,t,i,s){var r;if(!n.length)return null;let o=i.head-n.from,l;if(i.head==n.from&&i.assoc<0){if(!s)return null;
+ci!=!(d%2);lr(n,g?i+1:i,s,m.inner,m.from,m.to,o),a=m.from}p=m.from}else{if(p==e||(c?j[p-1]!=l:j[p-1]==l))break;p--}u?or(n,p,a,i+1,s,u,o):p<a&&o.push(new Pe(p,a,
+d)),a=p}}function lr(n,e,t,i,s,r,o){let l=e%2?2:1;bu(n,s,r,i,l),yu(n,s,r,i,l),xu(s,r,i,l),or(n,s,r,e,t,i,o)}function ku(n,e,t){if(!n)return[new Pe(0,0,e==Zr?1:0)];
+if(e==ci&&!t.length&&!gu.test(n))return Ka(n.length);if(t.length)for(;n.length>j.length;)j[j.length]=256;let i=[],s=e==ci?0:1;return lr(n,s,s,t,0,n.length,i),i}
+function Ka(n){return[new Pe(0,n,0)]}var $a="";function wu(n,e,t,i,s){var r;if(!n.length)return null;let o=i.head-n.from,l;if(i.head==n.from&&i.assoc<0){if(!s)return null;
 o=e[l=0].side(!1,t)}else if(i.head==n.to&&i.assoc>0){if(s)return null;o=e[l=e.length-1].side(!0,t)}else l=Pe.find(e,o,(r=i.bidiLevel)!==null&&r!==void 0?r:-1,i.
 assoc);let a=e[l],h=a.side(s,t);if(o==h){let u=l+=s?1:-1;if(u<0||u>=e.length)return null;a=e[l=u],o=a.side(!s,t),h=a.side(s,t)}let c=Z(n.text,o,a.forward(s,t));
-(c<a.from||c>a.to)&&(c=h),Ka=n.text.slice(Math.min(o,c),Math.max(o,c));let f=l==(s?e.length-1:0)?null:e[l+(s?1:-1)];if(c==h){if(!f)return s?k.cursor(n.to,1):k.cursor(
-n.from,-1);if(f.level+(s?0:1)<a.level)return k.cursor(f.side(!s,t)+n.from,f.forward(s,t)?1:-1,f.level)}return k.cursor(c+n.from,a.forward(s,t)?-1:1,a.level)}function wu(n,e,t){
-for(let i=e;i<t;i++){let s=qa(n.charCodeAt(i));if(s==1)return hi;if(s==2||s==4)return Zr}}var $a=M.define(),Qa=M.define(),Ga=M.define(),Xa=M.define(),ar=M.define(),
-Ya=M.define(),Ja=M.define(),eo=M.define(),to=M.define(),Za=M.define({combine:n=>n.some(e=>e)}),eh=M.define({combine:n=>n.some(e=>e)}),th=M.define(),Ii=class n{constructor(e,t,i,s,r,o=!1){
+(c<a.from||c>a.to)&&(c=h),$a=n.text.slice(Math.min(o,c),Math.max(o,c));let f=l==(s?e.length-1:0)?null:e[l+(s?1:-1)];if(c==h){if(!f)return s?k.cursor(n.to,1):k.cursor(
+n.from,-1);if(f.level+(s?0:1)<a.level)return k.cursor(f.side(!s,t)+n.from,f.forward(s,t)?1:-1,f.level)}return k.cursor(c+n.from,a.forward(s,t)?-1:1,a.level)}function vu(n,e,t){
+for(let i=e;i<t;i++){let s=ja(n.charCodeAt(i));if(s==1)return ci;if(s==2||s==4)return Zr}}var Qa=M.define(),Ga=M.define(),Xa=M.define(),Ya=M.define(),ar=M.define(),
+Ja=M.define(),Za=M.define(),eo=M.define(),to=M.define(),eh=M.define({combine:n=>n.some(e=>e)}),th=M.define({combine:n=>n.some(e=>e)}),ih=M.define(),Ii=class n{constructor(e,t,i,s,r,o=!1){
 this.range=e,this.y=t,this.x=i,this.yMargin=s,this.xMargin=r,this.isSnapshot=o}map(e){return e.empty?this:new n(this.range.map(e),this.y,this.x,this.yMargin,this.
 xMargin,this.isSnapshot)}clip(e){return this.range.to<=e.doc.length?this:new n(k.cursor(e.doc.length),this.y,this.x,this.yMargin,this.xMargin,this.isSnapshot)}},
-Sn=F.define({map:(n,e)=>n.map(e)}),ih=F.define();function ge(n,e,t){let i=n.facet(Xa);i.length?i[0](e):window.onerror&&window.onerror(String(e),t,void 0,void 0,
-e)||(t?console.error(t+":",e):console.error(e))}var rt=M.define({combine:n=>n.length?n[0]:!0}),vu=0,ti=M.define({combine(n){return n.filter((e,t)=>{for(let i=0;i<
+Sn=F.define({map:(n,e)=>n.map(e)}),nh=F.define();function ge(n,e,t){let i=n.facet(Ya);i.length?i[0](e):window.onerror&&window.onerror(String(e),t,void 0,void 0,
+e)||(t?console.error(t+":",e):console.error(e))}var rt=M.define({combine:n=>n.length?n[0]:!0}),Su=0,ii=M.define({combine(n){return n.filter((e,t)=>{for(let i=0;i<
 t;i++)if(n[i].plugin==e.plugin)return!1;return!0})}}),be=class n{constructor(e,t,i,s,r){this.id=e,this.create=t,this.domEventHandlers=i,this.domEventObservers=s,
-this.baseExtensions=r(this),this.extension=this.baseExtensions.concat(ti.of({plugin:this,arg:void 0}))}of(e){return this.baseExtensions.concat(ti.of({plugin:this,
-arg:e}))}static define(e,t){let{eventHandlers:i,eventObservers:s,provide:r,decorations:o}=t||{};return new n(vu++,e,i,s,l=>{let a=[];return o&&a.push(Qn.of(h=>{
+this.baseExtensions=r(this),this.extension=this.baseExtensions.concat(ii.of({plugin:this,arg:void 0}))}of(e){return this.baseExtensions.concat(ii.of({plugin:this,
+arg:e}))}static define(e,t){let{eventHandlers:i,eventObservers:s,provide:r,decorations:o}=t||{};return new n(Su++,e,i,s,l=>{let a=[];return o&&a.push(Qn.of(h=>{
 let c=h.plugin(l);return c?o(c):L.none})),r&&a.push(r(l)),a})}static fromClass(e,t){return n.define((i,s)=>new e(i,s),t)}},Ni=class{constructor(e){this.spec=e,this.
 mustUpdate=null,this.value=null}get plugin(){return this.spec&&this.spec.plugin}update(e){if(this.value){if(this.mustUpdate){let t=this.mustUpdate;if(this.mustUpdate=
 null,this.value.update)try{this.value.update(t)}catch(i){if(ge(t.state,i,"CodeMirror plugin crashed"),this.value.destroy)try{this.value.destroy()}catch{}this.deactivate()}}}else if(this.
 spec)try{this.value=this.spec.plugin.create(e,this.spec.arg)}catch(t){ge(e.state,t,"CodeMirror plugin crashed"),this.deactivate()}return this}destroy(e){var t;if(!((t=
 this.value)===null||t===void 0)&&t.destroy)try{this.value.destroy()}catch(i){ge(e.state,i,"CodeMirror plugin crashed")}}deactivate(){this.spec=this.value=null}},
-nh=M.define(),io=M.define(),Qn=M.define(),sh=M.define(),no=M.define(),$i=M.define(),rh=M.define();function na(n,e){let t=n.state.facet(rh);if(!t.length)return t;
+sh=M.define(),io=M.define(),Qn=M.define(),rh=M.define(),no=M.define(),$i=M.define(),oh=M.define();function sa(n,e){let t=n.state.facet(oh);if(!t.length)return t;
 let i=t.map(r=>r instanceof Function?r(n):r),s=[];return H.spans(i,e.from,e.to,{point(){},span(r,o,l,a){let h=r-e.from,c=o-e.from,f=s;for(let u=l.length-1;u>=0;u--,
 a--){let d=l[u].spec.bidiIsolate,p;if(a>0&&f.length&&(p=f[f.length-1]).to==h&&p.direction==d)p.to=c,f=p.inner;else{let m={from:h,to:c,direction:d,inner:[]};f.push(
-m),f=m.inner}}}}),oh(e.text,s)}function oh(n,e){for(let t of e){if(t.direction==null){for(let i=t.from,s=0;i<t.to;s++){let r=s<t.inner.length?t.inner[s]:null,o=wu(
-n,i,r?r.from:t.to);if(o!=null){t.direction=o;break}if(!r)break;i=r.to}t.direction==null&&(t.direction=z.LTR)}oh(n,t.inner)}return e}var lh=M.define(),ah=M.define();
-function so(n){let e=[];for(let t of n.state.facet(ah)){let i=t(n);i&&e.push(i)}for(let t of n.state.facet(lh)){let i=t(n);if(i){let{win:s}=n,r=0,o=s.innerWidth,
+m),f=m.inner}}}}),lh(e.text,s)}function lh(n,e){for(let t of e){if(t.direction==null){for(let i=t.from,s=0;i<t.to;s++){let r=s<t.inner.length?t.inner[s]:null,o=vu(
+n,i,r?r.from:t.to);if(o!=null){t.direction=o;break}if(!r)break;i=r.to}t.direction==null&&(t.direction=z.LTR)}lh(n,t.inner)}return e}var ah=M.define(),hh=M.define();
+function so(n){let e=[];for(let t of n.state.facet(hh)){let i=t(n);i&&e.push(i)}for(let t of n.state.facet(ah)){let i=t(n);if(i){let{win:s}=n,r=0,o=s.innerWidth,
 l=0,a=s.innerHeight;if(n.viewState.scrollParent){let c=n.viewState.scrollParent.getBoundingClientRect();r=Math.max(c.left,r),o=Math.min(c.right,o),l=Math.max(c.
 top,l),a=Math.min(c.bottom,a)}let h={elt:n.dom};i.left!=null&&(h.left=r+i.left),i.right!=null&&(h.right=o-i.right),i.top!=null&&(h.top=l+i.top),i.bottom!=null&&
 (h.bottom=a-i.bottom),e.push(h)}}return e}var Pi=M.define(),He=class n{constructor(e,t,i,s){this.fromA=e,this.toA=t,this.fromB=i,this.toB=s}join(e){return new n(
@@ -463,35 +463,35 @@ i,this.flags=0,this.startState=e.state,this.changes=de.empty(this.startState.doc
 changes.iterChangedRanges((r,o,l,a)=>s.push(new He(r,o,l,a))),this.changedRanges=s}static create(e,t,i){return new n(e,t,i)}get viewportChanged(){return(this.flags&
 4)>0}get viewportMoved(){return(this.flags&8)>0}get heightChanged(){return(this.flags&2)>0}get geometryChanged(){return this.docChanged||(this.flags&18)>0}get focusChanged(){
 return(this.flags&1)>0}get docChanged(){return!this.changes.empty}get selectionSet(){return this.transactions.some(e=>e.selection)}get empty(){return this.flags==
-0&&this.transactions.length==0}},Su=[],Q=class{constructor(e,t,i=0){this.dom=e,this.length=t,this.flags=i,this.parent=null,e.cmTile=this}get breakAfter(){return this.
-flags&1}get children(){return Su}isWidget(){return!1}get isHidden(){return!1}isComposite(){return!1}isLine(){return!1}isText(){return!1}isBlock(){return!1}get domAttrs(){
-return null}sync(e){if(this.flags|=2,this.flags&4){this.flags&=-5;let t=this.domAttrs;t&&ou(this.dom,t)}}toString(){return this.constructor.name+(this.children.
+0&&this.transactions.length==0}},Cu=[],Q=class{constructor(e,t,i=0){this.dom=e,this.length=t,this.flags=i,this.parent=null,e.cmTile=this}get breakAfter(){return this.
+flags&1}get children(){return Cu}isWidget(){return!1}get isHidden(){return!1}isComposite(){return!1}isLine(){return!1}isText(){return!1}isBlock(){return!1}get domAttrs(){
+return null}sync(e){if(this.flags|=2,this.flags&4){this.flags&=-5;let t=this.domAttrs;t&&lu(this.dom,t)}}toString(){return this.constructor.name+(this.children.
 length?`(${this.children})`:"")+(this.breakAfter?"#":"")}destroy(){this.parent=null}setDOM(e){this.dom=e,e.cmTile=this}get posAtStart(){return this.parent?this.
 parent.posBefore(this):0}get posAtEnd(){return this.posAtStart+this.length}posBefore(e,t=this.posAtStart){let i=t;for(let s of this.children){if(s==e)return i;i+=
 s.length+s.breakAfter}throw new RangeError("Invalid child in posBefore")}posAfter(e){return this.posBefore(e)+e.length}covers(e){return!0}coordsIn(e,t,i){return null}domPosFor(e,t){
 let i=gt(this.dom),s=this.length?e>0:t>0;return new Xe(this.parent.dom,i+(s?1:0),e==0||e==this.length)}markDirty(e){this.flags&=-3,e&&(this.flags|=4),this.parent&&
-this.parent.flags&2&&this.parent.markDirty(!1)}get overrideDOMText(){return null}get root(){for(let e=this;e;e=e.parent)if(e instanceof fi)return e;return null}static get(e){
-return e.cmTile}},ci=class extends Q{constructor(e){super(e,0),this._children=[]}isComposite(){return!0}get children(){return this._children}get lastChild(){return this.
+this.parent.flags&2&&this.parent.markDirty(!1)}get overrideDOMText(){return null}get root(){for(let e=this;e;e=e.parent)if(e instanceof ui)return e;return null}static get(e){
+return e.cmTile}},fi=class extends Q{constructor(e){super(e,0),this._children=[]}isComposite(){return!0}get children(){return this._children}get lastChild(){return this.
 children.length?this.children[this.children.length-1]:null}append(e){this.children.push(e),e.parent=this}sync(e){if(this.flags&2)return;super.sync(e);let t=this.
 dom,i=null,s,r=e?.node==t?e:null,o=0;for(let l of this.children){if(l.sync(e),o+=l.length+l.breakAfter,s=i?i.nextSibling:t.firstChild,r&&s!=l.dom&&(r.written=!0),
-l.dom.parentNode==t)for(;s&&s!=l.dom;)s=sa(s);else t.insertBefore(l.dom,s);i=l.dom}for(s=i?i.nextSibling:t.firstChild,r&&s&&(r.written=!0);s;)s=sa(s);this.length=
-o}};function sa(n){let e=n.nextSibling;return n.parentNode.removeChild(n),e}var fi=class extends ci{constructor(e,t){super(t),this.view=e}owns(e){for(;e;e=e.parent)
+l.dom.parentNode==t)for(;s&&s!=l.dom;)s=ra(s);else t.insertBefore(l.dom,s);i=l.dom}for(s=i?i.nextSibling:t.firstChild,r&&s&&(r.written=!0);s;)s=ra(s);this.length=
+o}};function ra(n){let e=n.nextSibling;return n.parentNode.removeChild(n),e}var ui=class extends fi{constructor(e,t){super(t),this.view=e}owns(e){for(;e;e=e.parent)
 if(e==this)return!0;return!1}isBlock(){return!0}nearest(e){for(;;){if(!e)return null;let t=Q.get(e);if(t&&this.owns(t))return t;e=e.parentNode}}blockTiles(e){for(let t=[],
 i=this,s=0,r=0;;)if(s==i.children.length){if(!t.length)return;i=i.parent,i.breakAfter&&r++,s=t.pop()}else{let o=i.children[s++];if(o instanceof ot)t.push(s),i=o,
 s=0;else{let l=r+o.length,a=e(o,r);if(a!==void 0)return a;r=l+o.breakAfter}}}resolveBlock(e,t){let i,s=-1,r,o=-1;if(this.blockTiles((l,a)=>{let h=a+l.length;if(e>=
 a&&e<=h){if(l.isWidget()&&t>=-1&&t<=1){if(l.flags&32)return!0;l.flags&16&&(i=void 0)}(a<e||e==h&&(t<-1?l.length:l.covers(1)))&&(!i||!l.isWidget()&&i.isWidget())&&
 (i=l,s=e-a),(h>e||e==a&&(t>1?l.length:l.covers(-1)))&&(!r||!l.isWidget()&&r.isWidget())&&(r=l,o=e-a)}}),!i&&!r)throw new Error("No tile at position "+e);return i&&
-t<0||!r?{tile:i,offset:s}:{tile:r,offset:o}}},ot=class n extends ci{constructor(e,t,i){super(e),this.wrapper=t,this._attrs=i?$n(this.wrapper.attributes,{class:"\
+t<0||!r?{tile:i,offset:s}:{tile:r,offset:o}}},ot=class n extends fi{constructor(e,t,i){super(e),this.wrapper=t,this._attrs=i?$n(this.wrapper.attributes,{class:"\
 cm-wrapper-partial-top"}):this.wrapper.attributes}isBlock(){return!0}covers(e){return this.children.length?e<0?this.children[0].covers(-1):this.lastChild.covers(
-1):!1}get domAttrs(){return this._attrs}static of(e,t,i){let s=new n(i||document.createElement(e.tagName),e,t);return i||(s.flags|=4),s}},ui=class n extends ci{constructor(e,t){
+1):!1}get domAttrs(){return this._attrs}static of(e,t,i){let s=new n(i||document.createElement(e.tagName),e,t);return i||(s.flags|=4),s}},di=class n extends fi{constructor(e,t){
 super(e),this.attrs=t}isLine(){return!0}static start(e,t,i){let s=new n(t||document.createElement("div"),e);return(!t||!i)&&(s.flags|=4),s}get domAttrs(){return this.
 attrs}resolveInline(e,t,i=!1){let s=null,r=-1,o=null,l=-1;function a(c,f){for(let u=0,d=0;u<c.children.length&&d<=f;u++){let p=c.children[u],m=d+p.length;m>=f&&
-(p.isComposite()?a(p,f-d):(!o||i&&o.isHidden&&(t>0&&!(o.flags&32)||i&&Au(o,p)))&&(m>f||p.flags&32&&t<=1)?(o=p,l=f-d):(d<f||p.flags&16&&!(i&&p.isHidden)&&t>=-1)&&
+(p.isComposite()?a(p,f-d):(!o||i&&o.isHidden&&(t>0&&!(o.flags&32)||i&&Ou(o,p)))&&(m>f||p.flags&32&&t<=1)?(o=p,l=f-d):(d<f||p.flags&16&&!(i&&p.isHidden)&&t>=-1)&&
 (s=p,r=f-d)),d=m}}a(this,e);let h=(t<0?s:o)||s||o;return h?{tile:h,offset:h==s?r:l}:null}coordsIn(e,t,i){let s=this.resolveInline(e,t,!0);return s?s.tile.coordsIn(
-Math.max(0,s.offset),t,i):Cu(this)}domIn(e,t){let i=this.resolveInline(e,t);if(i){let{tile:s,offset:r}=i;if(this.dom.contains(s.dom))return s.isText()?new Xe(s.
+Math.max(0,s.offset),t,i):Au(this)}domIn(e,t){let i=this.resolveInline(e,t);if(i){let{tile:s,offset:r}=i;if(this.dom.contains(s.dom))return s.isText()?new Xe(s.
 dom,Math.min(s.dom.nodeValue.length,r)):s.domPosFor(r,s.flags&16?1:s.flags&32?-1:t);let o=i.tile.parent,l=!1;for(let a of o.children){if(l)return new Xe(a.dom,0);
-a==i.tile&&(l=!0)}}return new Xe(this.dom,0)}};function Cu(n){let e=n.dom.lastChild;if(!e)return n.dom.getBoundingClientRect();let t=Li(e);return t[t.length-1]||
-null}function Au(n,e){let t=n.coordsIn(0,1),i=e.coordsIn(0,1);return t&&i&&i.top<t.bottom}var xe=class n extends ci{constructor(e,t){super(e),this.mark=t}get domAttrs(){
+a==i.tile&&(l=!0)}}return new Xe(this.dom,0)}};function Au(n){let e=n.dom.lastChild;if(!e)return n.dom.getBoundingClientRect();let t=Li(e);return t[t.length-1]||
+null}function Ou(n,e){let t=n.coordsIn(0,1),i=e.coordsIn(0,1);return t&&i&&i.top<t.bottom}var xe=class n extends fi{constructor(e,t){super(e),this.mark=t}get domAttrs(){
 return this.mark.attrs}static of(e,t){let i=new n(t||document.createElement(e.tagName),e);return t||(i.flags|=4),i}},Dt=class n extends Q{constructor(e,t){super(
 e,t.length),this.text=t}sync(e){this.flags&2||(super.sync(e),this.dom.nodeValue!=this.text&&(e&&e.node==this.dom&&(e.written=!0),this.dom.nodeValue=this.text))}isText(){
 return!0}toString(){return JSON.stringify(this.text)}coordsIn(e,t,i){let s=this.dom.nodeValue.length;e>s&&(e=s);let r=e,o=e,l=0;e==0&&t<0||e==s&&t>=0?A.chrome||
@@ -502,7 +502,7 @@ return this.flags&48?!1:(this.flags&(e<0?64:128))>0}coordsIn(e,t){return this.co
 t);if(s)return s;if(i)return Ui(this.dom.getBoundingClientRect(),this.length?e==0:t<=0);{let r=this.dom.getClientRects(),o=null;if(!r.length)return null;let l=this.
 flags&16?!0:this.flags&32?!1:e>0;for(let a=l?r.length-1:0;o=r[a],!(e>0?a==0:a==r.length-1||o.top<o.bottom);a+=l?-1:1);return Ui(o,!l)}}get overrideDOMText(){if(!this.
 length)return I.empty;let{root:e}=this;if(!e)return I.empty;let t=this.posAtStart;return e.view.state.doc.slice(t,t+this.length)}destroy(){super.destroy(),this.
-widget.destroy(this.dom)}static of(e,t,i,s,r){return r||(r=e.toDOM(t),e.editable||(r.contentEditable="false")),new n(r,i,e,s)}},di=class extends Q{constructor(e){
+widget.destroy(this.dom)}static of(e,t,i,s,r){return r||(r=e.toDOM(t),e.editable||(r.contentEditable="false")),new n(r,i,e,s)}},pi=class extends Q{constructor(e){
 let t=document.createElement("img");t.className="cm-widgetBuffer",t.setAttribute("aria-hidden","true"),super(t,0,e)}get isHidden(){return!0}get overrideDOMText(){
 return I.empty}coordsIn(e,t,i){let s=this.dom.getBoundingClientRect();return i==null?s:Ui(s,t>0==i)}},hr=class{constructor(e){this.index=0,this.beforeBreak=!1,this.
 parents=[],this.tile=e}advance(e,t,i){let{tile:s,index:r,beforeBreak:o,parents:l}=this;for(;e||t>0;)if(s.isComposite())if(o){if(!e)break;i&&i.break(),e--,o=!1}else if(r==
@@ -519,26 +519,26 @@ lastChild;if(h instanceof xe&&h.mark.eq(a.mark))h.dom!=a.dom&&h.setDOM(Ks(a.dom)
 of(a.mark,c);s.append(f),s=f}this.cache.reused.set(a,2)}let r=Q.get(e.text);r&&this.cache.reused.set(r,2);let o=new Dt(e.text,e.text.nodeValue);o.flags|=8,this.
 pos=e.range.toB,s.append(o)}addInlineWidget(e,t,i){let s=this.afterWidget&&e.flags&48&&(this.afterWidget.flags&48)==(e.flags&48);s||this.flushBuffer();let r=this.
 ensureMarks(t,i);!s&&!(e.flags&16)&&r.append(this.getBuffer(1)),r.append(e),this.pos+=e.length,this.afterWidget=e}addMark(e,t,i){this.flushBuffer(),this.ensureMarks(
-t,i).append(e),this.pos+=e.length,this.afterWidget=null}addBlockWidget(e){this.getBlockPos().append(e),this.pos+=e.length,e.widget instanceof li&&(this.lastGapEnd=
-this.pos),this.lastBlock=e,this.endLine()}continueWidget(e){let t=this.afterWidget||this.lastBlock;t.length+=e,this.pos+=e}addLineStart(e,t){var i;e||(e=hh);let s=ui.
-start(e,t||((i=this.cache.find(ui))===null||i===void 0?void 0:i.dom),!!t);this.getBlockPos().append(this.lastBlock=this.curLine=s)}addLine(e){this.getBlockPos().
+t,i).append(e),this.pos+=e.length,this.afterWidget=null}addBlockWidget(e){this.getBlockPos().append(e),this.pos+=e.length,e.widget instanceof ai&&(this.lastGapEnd=
+this.pos),this.lastBlock=e,this.endLine()}continueWidget(e){let t=this.afterWidget||this.lastBlock;t.length+=e,this.pos+=e}addLineStart(e,t){var i;e||(e=ch);let s=di.
+start(e,t||((i=this.cache.find(di))===null||i===void 0?void 0:i.dom),!!t);this.getBlockPos().append(this.lastBlock=this.curLine=s)}addLine(e){this.getBlockPos().
 append(e),this.pos+=e.length,this.lastBlock=e,this.endLine()}addBreak(){this.lastBlock.flags|=1,this.endLine(),this.pos++}addLineStartIfNotCovered(e){this.blockPosCovered()||
 this.addLineStart(e)}ensureLine(e){this.curLine||this.addLineStart(e)}ensureMarks(e,t){var i;let s=this.curLine;for(let r=e.length-1;r>=0;r--){let o=e[r],l;if(t>
 0&&(l=s.lastChild)&&l instanceof xe&&l.mark.eq(o))s=l,t--;else{let a=xe.of(o,(i=this.cache.find(xe,h=>h.mark.eq(o)))===null||i===void 0?void 0:i.dom);s.append(a),
-s=a,t=0}}return s}endLine(){if(this.curLine){this.flushBuffer();let e=this.curLine.lastChild;(!e||!ra(this.curLine,!1)||e.dom.nodeName!="BR"&&e.isWidget()&&!(A.
-ios&&ra(this.curLine,!0)))&&this.curLine.append(this.cache.findWidget($s,0,32)||new Rt($s.toDOM(),0,$s,32)),this.curLine=this.afterWidget=null}}updateBlockWrappers(){
+s=a,t=0}}return s}endLine(){if(this.curLine){this.flushBuffer();let e=this.curLine.lastChild;(!e||!oa(this.curLine,!1)||e.dom.nodeName!="BR"&&e.isWidget()&&!(A.
+ios&&oa(this.curLine,!0)))&&this.curLine.append(this.cache.findWidget($s,0,32)||new Rt($s.toDOM(),0,$s,32)),this.curLine=this.afterWidget=null}}updateBlockWrappers(){
 this.wrapperPos>this.pos+1e4&&(this.blockWrappers.goto(this.pos),this.wrappers.length=0);for(let e=this.wrappers.length-1;e>=0;e--)this.wrappers[e].to<this.pos&&
 this.wrappers.splice(e,1);for(let e=this.blockWrappers;e.value&&e.from<=this.pos;e.next())if(e.to>=this.pos){let t=e.rank*102+e.value.rank,i=new cr(e.from,e.to,
 e.value,t),s=this.wrappers.length;for(;s>0&&(this.wrappers[s-1].rank-i.rank||this.wrappers[s-1].to-i.to)<0;)s--;this.wrappers.splice(s,0,i)}this.wrapperPos=this.
 pos}getBlockPos(){var e;this.updateBlockWrappers();let t=this.root;for(let i of this.wrappers){let s=t.lastChild;if(i.from<this.pos&&s instanceof ot&&s.wrapper.
 eq(i.wrapper))t=s;else{let r=ot.of(i.wrapper,i.from<this.lastGapEnd,(e=this.cache.find(ot,o=>o.wrapper.eq(i.wrapper)))===null||e===void 0?void 0:e.dom);t.append(
 r),t=r}}return t}blockPosCovered(){let e=this.lastBlock;return e!=null&&!e.breakAfter&&(!e.isWidget()||(e.flags&160)>0)}getBuffer(e){let t=2|(e<0?16:32),i=this.
-cache.find(di,void 0,1);return i&&(i.flags=t),i||new di(t)}flushBuffer(){this.afterWidget&&!(this.afterWidget.flags&32)&&(this.afterWidget.parent.append(this.getBuffer(
+cache.find(pi,void 0,1);return i&&(i.flags=t),i||new pi(t)}flushBuffer(){this.afterWidget&&!(this.afterWidget.flags&32)&&(this.afterWidget.parent.append(this.getBuffer(
 -1)),this.afterWidget=null)}},ur=class{constructor(e){this.skipCount=0,this.text="",this.textOff=0,this.cursor=e.iter()}skip(e){this.textOff+e<=this.text.length?
 this.textOff+=e:(this.skipCount+=e-(this.text.length-this.textOff),this.text="",this.textOff=0)}next(e){if(this.textOff==this.text.length){let{value:s,lineBreak:r,
 done:o}=this.cursor.next(this.skipCount);if(this.skipCount=0,o)throw new Error("Ran out of text content when drawing inline views");this.text=s;let l=this.textOff=
 Math.min(e,s.length);return r?null:s.slice(0,l)}let t=Math.min(this.text.length,this.textOff+e),i=this.text.slice(this.textOff,t);return this.textOff=t,i}},Nn=[
-Rt,ui,Dt,xe,di,ot,fi];for(let n=0;n<Nn.length;n++)Nn[n].bucket=n;var dr=class{constructor(e){this.view=e,this.buckets=Nn.map(()=>[]),this.index=Nn.map(()=>0),this.
+Rt,di,Dt,xe,pi,ot,ui];for(let n=0;n<Nn.length;n++)Nn[n].bucket=n;var dr=class{constructor(e){this.view=e,this.buckets=Nn.map(()=>[]),this.index=Nn.map(()=>0),this.
 reused=new Map,this.dir=1}add(e){let t=e.constructor.bucket,i=this.buckets[t];i.length<6?i.push(e):i[this.index[t]=(this.index[t]+1)%6]=e}find(e,t,i=2){let s=e.
 bucket,r=this.buckets[s],o=this.index[s],[l,a,h]=this.dir>0?[0,r.length,1]:[r.length-1,-1,-1];for(let c=l;c!=a;c+=h){let f=(c+o)%r.length,u=r[f];if((!t||t(u))&&
 !this.reused.has(u))return r.splice(f,1),f<o&&this.index[s]--,this.reused.set(u,i),u}return null}findWidget(e,t,i){let s=this.buckets[0];if(s.length)for(let r=0,
@@ -546,63 +546,63 @@ o=0;;r++){if(r==s.length){if(o)return null;o=1,r=0}let l=s[r];if(!this.reused.ha
 l.dom,this.view,l.widget)))return s.splice(r,1),r<this.index[0]&&this.index[0]--,l.widget==e&&l.length==t&&(l.flags&497)==i?(this.reused.set(l,1),l):(this.reused.
 set(l,2),new Rt(l.dom,t,e,l.flags&-498|i))}}reuse(e){return this.reused.set(e,1),e}maybeReuse(e,t=2){if(!this.reused.has(e))return this.reused.set(e,t),e.dom}clear(){
 for(let e=0;e<this.buckets.length;e++)this.buckets[e].length=this.index[e]=0}},pr=class{constructor(e,t,i,s,r){this.view=e,this.decorations=s,this.disallowBlockEffectsFor=
-r,this.openWidget=!1,this.openMarks=0,this.cache=new dr(e),this.text=new ur(e.state.doc),this.builder=new fr(this.cache,new fi(e,e.contentDOM),H.iter(i)),this.cache.
+r,this.openWidget=!1,this.openMarks=0,this.cache=new dr(e),this.text=new ur(e.state.doc),this.builder=new fr(this.cache,new ui(e,e.contentDOM),H.iter(i)),this.cache.
 reused.set(t,2),this.old=new hr(t),this.reuseWalker={skip:(o,l,a)=>{if(this.cache.add(o),o.isComposite())return!1},enter:o=>this.cache.add(o),leave:()=>{},break:()=>{}}}run(e,t){
 let i=t&&this.getCompositionContext(t.text);for(let s=0,r=0,o=0;;){let l=o<e.length?e[o++]:null,a=l?l.fromA:this.old.root.length;if(a>s){let h=a-s;this.cache.dir=
 -1,this.preserve(h,!o,!l),this.cache.dir=1,s=a,r+=h}if(!l)break;t&&l.fromA<=t.range.fromA&&l.toA>=t.range.toA?(this.forward(l.fromA,t.range.fromA,t.range.fromA<
 t.range.toA?1:-1),this.emit(r,t.range.fromB),this.builder.flushBuffer(),this.cache.clear(),this.builder.addComposition(t,i),this.text.skip(t.range.toB-t.range.fromB),
 this.forward(t.range.fromA,l.toA),this.emit(t.range.toB,l.toB)):(this.forward(l.fromA,l.toA),this.emit(r,l.toB)),r=l.toB,s=l.toA}return this.builder.curLine&&this.
-builder.endLine(),this.builder.root}preserve(e,t,i){let s=Tu(this.old),r=this.openMarks;this.old.advance(e,i?1:-1,{skip:(o,l,a)=>{if(o.isWidget())if(this.openWidget)
+builder.endLine(),this.builder.root}preserve(e,t,i){let s=Du(this.old),r=this.openMarks;this.old.advance(e,i?1:-1,{skip:(o,l,a)=>{if(o.isWidget())if(this.openWidget)
 this.builder.continueWidget(a-l);else{let h=a>0||l<o.length?Rt.of(o.widget,this.view,a-l,o.flags&496,this.cache.maybeReuse(o)):this.cache.reuse(o);h.flags&256?(h.
 flags&=-2,this.builder.addBlockWidget(h)):(this.builder.ensureLine(null),this.builder.addInlineWidget(h,s,r),r=s.length)}else if(o.isText())this.builder.ensureLine(
 null),!l&&a==o.length&&!this.cache.reused.has(o)?this.builder.addText(o.text,s,r,this.cache.reuse(o)):(this.cache.add(o),this.builder.addText(o.text.slice(l,a),
-s,r)),r=s.length;else if(o.isLine())o.flags&=-2,this.cache.reused.set(o,1),this.builder.addLine(o);else if(o instanceof di)this.cache.add(o);else if(o instanceof
+s,r)),r=s.length;else if(o.isLine())o.flags&=-2,this.cache.reused.set(o,1),this.builder.addLine(o);else if(o instanceof pi)this.cache.add(o);else if(o instanceof
 xe)this.builder.ensureLine(null),this.builder.addMark(o,s,r),this.cache.reused.set(o,1),r=s.length;else return!1;this.openWidget=!1},enter:o=>{o.isLine()?this.builder.
 addLineStart(o.attrs,this.cache.maybeReuse(o)):(this.cache.add(o),o instanceof xe&&s.unshift(o.mark)),this.openWidget=!1},leave:o=>{o.isLine()?s.length&&(s.length=
 r=0):o instanceof xe&&(s.shift(),r=Math.min(r,s.length))},break:()=>{this.builder.addBreak(),this.openWidget=!1}}),this.text.skip(e)}emit(e,t){let i=null,s=this.
 builder,r=-1,o=H.spans(this.decorations,e,t,{point:(l,a,h,c,f,u)=>{if(h instanceof Pt){if(this.disallowBlockEffectsFor[u]){if(h.block)throw new RangeError("Bloc\
 k decorations may not be specified via plugins");if(a>this.view.state.doc.lineAt(l).to)throw new RangeError("Decorations that replace line breaks may not be spe\
-cified via plugins")}if(r=c.length,f>c.length)s.continueWidget(a-l);else{let d=h.widget||(h.block?bt.block:bt.inline),p=Ou(h),m=this.cache.findWidget(d,a-l,p)||
-Rt.of(d,this.view,a-l,p);h.block?(h.startSide>0&&s.addLineStartIfNotCovered(i),s.addBlockWidget(m)):(s.ensureLine(i),s.addInlineWidget(m,c,f))}i=null}else i=Mu(
+cified via plugins")}if(r=c.length,f>c.length)s.continueWidget(a-l);else{let d=h.widget||(h.block?bt.block:bt.inline),p=Mu(h),m=this.cache.findWidget(d,a-l,p)||
+Rt.of(d,this.view,a-l,p);h.block?(h.startSide>0&&s.addLineStartIfNotCovered(i),s.addBlockWidget(m)):(s.ensureLine(i),s.addInlineWidget(m,c,f))}i=null}else i=Tu(
 i,h);a>l&&this.text.skip(a-l)},span:(l,a,h,c)=>{for(let f=l;f<a;){let u=this.text.next(Math.min(512,a-f));u==null?(s.addLineStartIfNotCovered(i),s.addBreak(),f++):
 (s.ensureLine(i),s.addText(u,h,f==l?c:h.length),f+=u.length),i=null}r=h.length}});r>-1&&(this.openWidget=o>r),this.openWidget||s.addLineStartIfNotCovered(i),this.
 openMarks=o}forward(e,t,i=1){t-e<=10?this.old.advance(t-e,i,this.reuseWalker):(this.old.advance(5,-1,this.reuseWalker),this.old.advance(t-e-10,-1),this.old.advance(
 5,i,this.reuseWalker))}getCompositionContext(e){let t=[],i=null;for(let s=e.parentNode;;s=s.parentNode){let r=Q.get(s);if(s==this.view.contentDOM)break;r instanceof
-xe?t.push(r):r?.isLine()?i=r:r instanceof ot||(s.nodeName=="DIV"&&!i?i=new ui(s,hh):i||t.push(xe.of(new Vi({tagName:s.nodeName.toLowerCase(),attributes:lu(s)}),
-s)))}return i?{line:i,marks:t}:null}};function ra(n,e){let t=i=>{for(let s of i.children)if((e?s.isText():s.length)||t(s))return!0;return!1};return t(n)}function Ou(n){
-let e=n.isReplace?(n.startSide<0?64:0)|(n.endSide>0?128:0):n.startSide>0?32:16;return n.block&&(e|=256),e}var hh={class:"cm-line"};function Mu(n,e){let t=e.spec.
-attributes,i=e.spec.class;return!t&&!i||(n||(n={class:"cm-line"}),t&&$n(t,n),i&&(n.class+=" "+i)),n}function Tu(n){let e=[];for(let t=n.parents.length;t>1;t--){
+xe?t.push(r):r?.isLine()?i=r:r instanceof ot||(s.nodeName=="DIV"&&!i?i=new di(s,ch):i||t.push(xe.of(new Vi({tagName:s.nodeName.toLowerCase(),attributes:au(s)}),
+s)))}return i?{line:i,marks:t}:null}};function oa(n,e){let t=i=>{for(let s of i.children)if((e?s.isText():s.length)||t(s))return!0;return!1};return t(n)}function Mu(n){
+let e=n.isReplace?(n.startSide<0?64:0)|(n.endSide>0?128:0):n.startSide>0?32:16;return n.block&&(e|=256),e}var ch={class:"cm-line"};function Tu(n,e){let t=e.spec.
+attributes,i=e.spec.class;return!t&&!i||(n||(n={class:"cm-line"}),t&&$n(t,n),i&&(n.class+=" "+i)),n}function Du(n){let e=[];for(let t=n.parents.length;t>1;t--){
 let i=t==n.parents.length?n.tile:n.parents[t].tile;i instanceof xe&&e.push(i.mark)}return e}function Ks(n){let e=Q.get(n);return e&&e.setDOM(n.cloneNode()),n}var bt=class extends We{constructor(e){
 super(),this.tag=e}eq(e){return e.tag==this.tag}toDOM(){return document.createElement(this.tag)}updateDOM(e){return e.nodeName.toLowerCase()==this.tag}get isHidden(){
 return!0}};bt.inline=new bt("span");bt.block=new bt("div");var $s=new class extends We{toDOM(){return document.createElement("br")}get isHidden(){return!0}get editable(){
-return!0}},li=class extends We{constructor(e){super(),this.height=e}toDOM(){let e=document.createElement("div");return e.className="cm-gap",this.updateDOM(e),e}eq(e){
+return!0}},ai=class extends We{constructor(e){super(),this.height=e}toDOM(){let e=document.createElement("div");return e.className="cm-gap",this.updateDOM(e),e}eq(e){
 return e.height==this.height}updateDOM(e){return e.style.height=this.height+"px",!0}get editable(){return!0}get estimatedHeight(){return this.height}ignoreEvent(){
 return!1}},Fn=class{constructor(e){this.view=e,this.decorations=[],this.blockWrappers=[],this.dynamicDecorationMap=[!1],this.domChanged=null,this.hasComposition=
 null,this.editContextFormatting=L.none,this.lastCompositionAfterCursor=!1,this.minWidth=0,this.minWidthFrom=0,this.minWidthTo=0,this.impreciseAnchor=null,this.impreciseHead=
-null,this.forceSelection=!1,this.lastUpdate=Date.now(),this.updateDeco(),this.tile=new fi(e,e.contentDOM),this.updateInner([new He(0,0,0,e.state.doc.length)],null)}update(e){
+null,this.forceSelection=!1,this.lastUpdate=Date.now(),this.updateDeco(),this.tile=new ui(e,e.contentDOM),this.updateInner([new He(0,0,0,e.state.doc.length)],null)}update(e){
 var t;let i=e.changedRanges;this.minWidth>0&&i.length&&(i.every(({fromA:c,toA:f})=>f<this.minWidthFrom||c>this.minWidthTo)?(this.minWidthFrom=e.changes.mapPos(this.
 minWidthFrom,1),this.minWidthTo=e.changes.mapPos(this.minWidthTo,1)):this.minWidth=this.minWidthFrom=this.minWidthTo=0),this.updateEditContextFormatting(e);let s=-1;
-this.view.inputState.composing>=0&&!this.view.observer.editContext&&(!((t=this.domChanged)===null||t===void 0)&&t.newSel?s=this.domChanged.newSel.head:!Iu(e.changes,
-this.hasComposition)&&!e.selectionSet&&(s=e.state.selection.main.head));let r=s>-1?Bu(this.view,e.changes,s):null;if(this.domChanged=null,this.hasComposition){let{
+this.view.inputState.composing>=0&&!this.view.observer.editContext&&(!((t=this.domChanged)===null||t===void 0)&&t.newSel?s=this.domChanged.newSel.head:!Nu(e.changes,
+this.hasComposition)&&!e.selectionSet&&(s=e.state.selection.main.head));let r=s>-1?Pu(this.view,e.changes,s):null;if(this.domChanged=null,this.hasComposition){let{
 from:c,to:f}=this.hasComposition;i=new He(c,f,e.changes.mapPos(c,-1),e.changes.mapPos(f,1)).addToSet(i.slice())}this.hasComposition=r?{from:r.range.fromB,to:r.range.
 toB}:null,(A.ie||A.chrome)&&!r&&e&&e.state.doc.lines!=e.startState.doc.lines&&(this.forceSelection=!0);let o=this.decorations,l=this.blockWrappers;this.updateDeco();
-let a=Eu(o,this.decorations,e.changes);a.length&&(i=He.extendWithRanges(i,a));let h=Lu(l,this.blockWrappers,e.changes);return h.length&&(i=He.extendWithRanges(i,
+let a=Lu(o,this.decorations,e.changes);a.length&&(i=He.extendWithRanges(i,a));let h=_u(l,this.blockWrappers,e.changes);return h.length&&(i=He.extendWithRanges(i,
 h)),r&&!i.some(c=>c.fromA<=r.range.fromA&&c.toA>=r.range.toA)&&(i=r.range.addToSet(i.slice())),this.tile.flags&2&&i.length==0?!1:(this.updateInner(i,r),e.transactions.
 length&&(this.lastUpdate=Date.now()),!0)}updateInner(e,t){this.view.viewState.setMustMeasure();let{observer:i}=this.view;i.ignore(()=>{if(t||e.length){let o=this.
 tile,l=new pr(this.view,o,this.blockWrappers,this.decorations,this.dynamicDecorationMap);t&&Q.get(t.text)&&l.cache.reused.set(Q.get(t.text),2),this.tile=l.run(e,
 t),mr(o,l.cache.reused)}this.tile.dom.style.height=this.view.viewState.contentHeight/this.view.scaleY+"px",this.tile.dom.style.flexBasis=this.minWidth?this.minWidth+
 "px":"";let r=A.chrome||A.ios?{node:i.selectionRange.focusNode,written:!1}:void 0;this.tile.sync(r),r&&(r.written||i.selectionRange.focusNode!=r.node||!this.tile.
 dom.contains(r.node))&&(this.forceSelection=!0),this.tile.dom.style.height=""});let s=[];if(this.view.viewport.from||this.view.viewport.to<this.view.state.doc.length)
-for(let r of this.tile.children)r.isWidget()&&r.widget instanceof li&&s.push(r.dom);i.updateGaps(s)}updateEditContextFormatting(e){this.editContextFormatting=this.
-editContextFormatting.map(e.changes);for(let t of e.transactions)for(let i of t.effects)i.is(ih)&&(this.editContextFormatting=i.value)}updateSelection(e=!1,t=!1){
+for(let r of this.tile.children)r.isWidget()&&r.widget instanceof ai&&s.push(r.dom);i.updateGaps(s)}updateEditContextFormatting(e){this.editContextFormatting=this.
+editContextFormatting.map(e.changes);for(let t of e.transactions)for(let i of t.effects)i.is(nh)&&(this.editContextFormatting=i.value)}updateSelection(e=!1,t=!1){
 let{view:i}=this;(e||!i.observer.selectionRange.focusNode)&&i.observer.readSelectionRange();let{dom:s}=this.tile,r=i.root.activeElement,o=r==s,l=!o&&!(i.state.facet(
 rt)||s.tabIndex>-1)&&Ei(s,i.observer.selectionRange)&&!(r&&s.contains(r));if(!(o||t||l))return;if(i.inputState.androidSelection>-1){i.inputState.androidSelectionNeedsFlush=
 !0;return}let a=this.forceSelection;this.forceSelection=!1;let h=i.state.selection.main,c,f;if(h.empty?f=c=this.inlineDOMNearPos(h.anchor,h.assoc||1):(f=this.inlineDOMNearPos(
-h.head,h.head==h.from?1:-1),c=this.inlineDOMNearPos(h.anchor,h.anchor==h.from?1:-1)),A.gecko&&h.empty&&!this.hasComposition&&Du(c)){let d=document.createTextNode(
+h.head,h.head==h.from?1:-1),c=this.inlineDOMNearPos(h.anchor,h.anchor==h.from?1:-1)),A.gecko&&h.empty&&!this.hasComposition&&Bu(c)){let d=document.createTextNode(
 "");i.observer.ignore(()=>c.node.insertBefore(d,c.node.childNodes[c.offset]||null)),c=f=new Xe(d,0),a=!0}let u=i.observer.selectionRange;(a||!u.focusNode||(!_i(
 c.node,c.offset,u.anchorNode,u.anchorOffset)||!_i(f.node,f.offset,u.focusNode,u.focusOffset))&&!this.suppressWidgetCursorChange(u,h))&&(i.observer.ignore(()=>{A.
-android&&A.chrome&&s.contains(u.focusNode)&&_u(u.focusNode,s)&&(s.blur(),s.focus({preventScroll:!0}));let d=ji(i.root);if(d)if(h.empty){if(A.gecko){let p=Pu(c.node,
-c.offset);if(p&&p!=3){let m=(p==1?Wa:za)(c.node,c.offset);m&&(c=new Xe(m.node,m.offset))}}d.collapse(c.node,c.offset),h.bidiLevel!=null&&d.caretBidiLevel!==void 0&&
+android&&A.chrome&&s.contains(u.focusNode)&&Iu(u.focusNode,s)&&(s.blur(),s.focus({preventScroll:!0}));let d=ji(i.root);if(d)if(h.empty){if(A.gecko){let p=Ru(c.node,
+c.offset);if(p&&p!=3){let m=(p==1?za:Va)(c.node,c.offset);m&&(c=new Xe(m.node,m.offset))}}d.collapse(c.node,c.offset),h.bidiLevel!=null&&d.caretBidiLevel!==void 0&&
 (d.caretBidiLevel=h.bidiLevel)}else if(d.extend){d.collapse(c.node,c.offset);try{d.extend(f.node,f.offset)}catch{}}else{let p=document.createRange();h.anchor>h.
 head&&([c,f]=[f,c]),p.setEnd(f.node,f.offset),p.setStart(c.node,c.offset),d.removeAllRanges(),d.addRange(p)}l&&i.root.activeElement==s&&(s.blur(),r&&r.focus())}),
 i.observer.setSelectionRange(c,f)),this.impreciseAnchor=c.precise?null:new Xe(u.anchorNode,u.anchorOffset),this.impreciseHead=f.precise?null:new Xe(u.focusNode,
@@ -618,7 +618,7 @@ nextSibling;if(!r)return s+i.length;for(let o=0,l=s;;o++){let a=i.children[o];if
 s+(t?i.length:0):s}domAtPos(e,t){let{tile:i,offset:s}=this.tile.resolveBlock(e,t);return i.isWidget()?i.domPosFor(s,t):i.domIn(s,t)}inlineDOMNearPos(e,t){let i,
 s=-1,r=!1,o,l=-1,a=!1;return this.tile.blockTiles((h,c)=>{if(h.isWidget()){if(h.flags&32&&c>=e)return!0;h.flags&16&&(r=!0)}else{let f=c+h.length;if(c<=e&&(i=h,s=
 e-c,r=f<e),f>=e&&!o&&(o=h,l=e-c,a=c>e),c>e&&o)return!0}}),!i&&!o?this.domAtPos(e,t):(r&&o?i=null:a&&i&&(o=null),i&&t<0||!o?i.domIn(s,t):o.domIn(l,t))}coordsAt(e,t,i){
-let{tile:s,offset:r}=this.tile.resolveBlock(e,t);return s.isWidget()?s.widget instanceof li?null:s.coordsInWidget(r,t,!0):s.coordsIn(r,t,i)}lineAt(e,t){let{tile:i}=this.
+let{tile:s,offset:r}=this.tile.resolveBlock(e,t);return s.isWidget()?s.widget instanceof ai?null:s.coordsInWidget(r,t,!0):s.coordsIn(r,t,i)}lineAt(e,t){let{tile:i}=this.
 tile.resolveBlock(e,t);return i.isLine()?i:null}coordsForChar(e){let{tile:t,offset:i}=this.tile.resolveBlock(e,1);if(!t.isLine())return null;function s(r,o){if(r.
 isComposite())for(let l of r.children){if(l.length>=o){let a=s(l,o);if(a)return a}if(o-=l.length,o<0)break}else if(r.isText()&&o<r.length){let l=Z(r.text,o);if(l==
 o)return null;let a=Ki(r.dom,o,l).getClientRects();for(let h=0;h<a.length;h++){let c=a[h];if(h==a.length-1||c.top<c.bottom&&c.left<c.right)return c}}return null}
@@ -633,53 +633,53 @@ o.length,textHeight:a}}});if(e)return e;let t=document.createElement("div"),i,s,
 e",t.textContent="abc def ghi jkl mno pqr stu",this.view.observer.ignore(()=>{this.tile.dom.appendChild(t);let o=Li(t.firstChild)[0];i=t.getBoundingClientRect().
 height,s=o&&o.width?o.width/27:7,r=o&&o.height?o.height:i,t.remove()}),{lineHeight:i,charWidth:s,textHeight:r}}computeBlockGapDeco(){let e=[],t=this.view.viewState;
 for(let i=0,s=0;;s++){let r=s==t.viewports.length?null:t.viewports[s],o=r?r.from-1:this.view.state.doc.length;if(o>i){let l=(t.lineBlockAt(o).bottom-t.lineBlockAt(
-i).top)/this.view.scaleY;e.push(L.replace({widget:new li(l),block:!0,inclusive:!0,isBlockGap:!0}).range(i,o))}if(!r)break;i=r.to+1}return L.set(e)}updateDeco(){
+i).top)/this.view.scaleY;e.push(L.replace({widget:new ai(l),block:!0,inclusive:!0,isBlockGap:!0}).range(i,o))}if(!r)break;i=r.to+1}return L.set(e)}updateDeco(){
 let e=1,t=this.view.state.facet(Qn).map(r=>(this.dynamicDecorationMap[e++]=typeof r=="function")?r(this.view):r),i=!1,s=this.view.state.facet(no).map((r,o)=>{let l=typeof r==
 "function";return l&&(i=!0),l?r(this.view):r});for(s.length&&(this.dynamicDecorationMap[e++]=i,t.push(H.join(s))),this.decorations=[this.editContextFormatting,...t,
 this.computeBlockGapDeco(),this.view.viewState.lineGapDeco];e<this.decorations.length;)this.dynamicDecorationMap[e++]=!1;this.blockWrappers=this.view.state.facet(
-sh).map(r=>typeof r=="function"?r(this.view):r)}scrollIntoView(e){if(e.isSnapshot){let l=this.view.viewState.lineBlockAt(e.range.head);this.view.scrollDOM.scrollTop=
-l.top-e.yMargin,this.view.scrollDOM.scrollLeft=e.xMargin;return}for(let l of this.view.state.facet(th))try{if(l(this.view,e.range,e))return!0}catch(a){ge(this.view.
+rh).map(r=>typeof r=="function"?r(this.view):r)}scrollIntoView(e){if(e.isSnapshot){let l=this.view.viewState.lineBlockAt(e.range.head);this.view.scrollDOM.scrollTop=
+l.top-e.yMargin,this.view.scrollDOM.scrollLeft=e.xMargin;return}for(let l of this.view.state.facet(ih))try{if(l(this.view,e.range,e))return!0}catch(a){ge(this.view.
 state,a,"scroll handler")}let{range:t}=e,i=this.coordsAt(t.head,t.assoc||(t.head>t.anchor?-1:1)),s;if(!i)return;!t.empty&&(s=this.coordsAt(t.anchor,t.anchor>t.head?
 -1:1))&&(i={left:Math.min(i.left,s.left),top:Math.min(i.top,s.top),right:Math.max(i.right,s.right),bottom:Math.max(i.bottom,s.bottom)});let{offsetWidth:r,offsetHeight:o}=this.
-view.scrollDOM;if(cu(this.view.scrollDOM,i,so(this.view),t.head<t.anchor?-1:1,e.x,e.y,Math.max(Math.min(e.xMargin,r),-r),Math.max(Math.min(e.yMargin,o),-o),this.
+view.scrollDOM;if(fu(this.view.scrollDOM,i,so(this.view),t.head<t.anchor?-1:1,e.x,e.y,Math.max(Math.min(e.xMargin,r),-r),Math.max(Math.min(e.yMargin,o),-o),this.
 view.textDirection==z.LTR),window.visualViewport&&window.innerHeight-window.visualViewport.height>1&&(i.top>window.visualViewport.offsetTop+window.visualViewport.
-height||i.bottom<window.visualViewport.offsetTop)){let l=this.view.docView.lineAt(t.head,1);if(l){let a=Ia(l.dom);l.dom.scrollIntoView({block:"nearest"}),Na(a,!1)}}}lineHasWidget(e){
+height||i.bottom<window.visualViewport.offsetTop)){let l=this.view.docView.lineAt(t.head,1);if(l){let a=Na(l.dom);l.dom.scrollIntoView({block:"nearest"}),Fa(a,!1)}}}lineHasWidget(e){
 let t=i=>i.isWidget()||i.children.some(t);return t(this.tile.resolveBlock(e,1).tile)}destroy(){mr(this.tile)}};function mr(n,e){let t=e?.get(n);if(t!=1){t==null&&
-n.destroy();for(let i of n.children)mr(i,e)}}function Du(n){return ee(n.node)&&n.node.firstChild&&(n.offset==0||n.node.childNodes[n.offset-1].contentEditable=="\
-false")&&(n.offset==n.node.childNodes.length||n.node.childNodes[n.offset].contentEditable=="false")}function ch(n,e){let t=n.observer.selectionRange;if(!t.focusNode)
-return null;let i=Wa(t.focusNode,t.focusOffset),s=za(t.focusNode,t.focusOffset),r=i||s;if(s&&i&&s.node!=i.node){let l=Q.get(s.node);if(!l||l.isText()&&l.text!=s.
+n.destroy();for(let i of n.children)mr(i,e)}}function Bu(n){return ee(n.node)&&n.node.firstChild&&(n.offset==0||n.node.childNodes[n.offset-1].contentEditable=="\
+false")&&(n.offset==n.node.childNodes.length||n.node.childNodes[n.offset].contentEditable=="false")}function fh(n,e){let t=n.observer.selectionRange;if(!t.focusNode)
+return null;let i=za(t.focusNode,t.focusOffset),s=Va(t.focusNode,t.focusOffset),r=i||s;if(s&&i&&s.node!=i.node){let l=Q.get(s.node);if(!l||l.isText()&&l.text!=s.
 node.nodeValue)r=s;else if(n.docView.lastCompositionAfterCursor){let a=Q.get(i.node);!a||a.isText()&&a.text!=i.node.nodeValue||(r=s)}}if(n.docView.lastCompositionAfterCursor=
-r!=i,!r)return null;let o=e-r.offset;return{from:o,to:o+r.node.nodeValue.length,node:r.node}}function Bu(n,e,t){let i=ch(n,t);if(!i)return null;let{node:s,from:r,
+r!=i,!r)return null;let o=e-r.offset;return{from:o,to:o+r.node.nodeValue.length,node:r.node}}function Pu(n,e,t){let i=fh(n,t);if(!i)return null;let{node:s,from:r,
 to:o}=i,l=s.nodeValue;if(/[\n\r]/.test(l)||n.state.doc.sliceString(i.from,i.to)!=l)return null;let a=e.invertedDesc;return{range:new He(a.mapPos(r),a.mapPos(o),
-r,o),text:s}}function Pu(n,e){return ee(n)?(e&&n.childNodes[e-1].contentEditable=="false"?1:0)|(e<n.childNodes.length&&n.childNodes[e].contentEditable=="false"?
-2:0):0}var Ru=class{constructor(){this.changes=[]}compareRange(e,t){si(e,t,this.changes)}comparePoint(e,t){si(e,t,this.changes)}boundChange(e){si(e,e,this.changes)}};
-function Eu(n,e,t){let i=new Ru;return H.compare(n,e,t,i),i.changes}var gr=class{constructor(){this.changes=[]}compareRange(e,t){si(e,t,this.changes)}comparePoint(){}boundChange(e){
-si(e,e,this.changes)}};function Lu(n,e,t){let i=new gr;return H.compare(n,e,t,i),i.changes}function _u(n,e){for(let t=n;t&&t!=e;t=t.assignedSlot||t.parentNode)if(ee(
-t)&&t.contentEditable=="false")return!0;return!1}function Iu(n,e){let t=!1;return e&&n.iterChangedRanges((i,s)=>{i<e.to&&s>e.from&&(t=!0)}),t}function Nu(n,e,t=1){
+r,o),text:s}}function Ru(n,e){return ee(n)?(e&&n.childNodes[e-1].contentEditable=="false"?1:0)|(e<n.childNodes.length&&n.childNodes[e].contentEditable=="false"?
+2:0):0}var Eu=class{constructor(){this.changes=[]}compareRange(e,t){ri(e,t,this.changes)}comparePoint(e,t){ri(e,t,this.changes)}boundChange(e){ri(e,e,this.changes)}};
+function Lu(n,e,t){let i=new Eu;return H.compare(n,e,t,i),i.changes}var gr=class{constructor(){this.changes=[]}compareRange(e,t){ri(e,t,this.changes)}comparePoint(){}boundChange(e){
+ri(e,e,this.changes)}};function _u(n,e,t){let i=new gr;return H.compare(n,e,t,i),i.changes}function Iu(n,e){for(let t=n;t&&t!=e;t=t.assignedSlot||t.parentNode)if(ee(
+t)&&t.contentEditable=="false")return!0;return!1}function Nu(n,e){let t=!1;return e&&n.iterChangedRanges((i,s)=>{i<e.to&&s>e.from&&(t=!0)}),t}function Fu(n,e,t=1){
 let i=n.charCategorizer(e),s=n.doc.lineAt(e),r=e-s.from;if(s.length==0)return k.cursor(e);r==0?t=1:r==s.length&&(t=-1);let o=r,l=r;t<0?o=Z(s.text,r,!1):l=Z(s.text,
 r);let a=i(s.text.slice(o,l));for(;o>0;){let h=Z(s.text,o,!1);if(i(s.text.slice(h,o))!=a)break;o=h}for(;l<s.length;){let h=Z(s.text,l);if(i(s.text.slice(l,h))!=
-a)break;l=h}return k.undirectionalRange(o+s.from,l+s.from)}function Fu(n,e,t,i,s){let r=Math.round((i-e.left)*n.defaultCharacterWidth);if(n.lineWrapping&&t.height>
+a)break;l=h}return k.undirectionalRange(o+s.from,l+s.from)}function Hu(n,e,t,i,s){let r=Math.round((i-e.left)*n.defaultCharacterWidth);if(n.lineWrapping&&t.height>
 n.defaultLineHeight*1.5){let l=n.viewState.heightOracle.textHeight,a=Math.floor((s-t.top-(n.defaultLineHeight-l)*.5)/l);r+=a*n.viewState.heightOracle.lineLength}
-let o=n.state.sliceDoc(t.from,t.to);return t.from+Ul(o,r,n.state.tabSize)}function br(n,e,t){let i=n.lineBlockAt(e);if(Array.isArray(i.type)){let s;for(let r of i.
-type){if(r.from>e)break;if(!(r.to<e)){if(r.from<e&&r.to>e)return r;(!s||r.type==re.Text&&(s.type!=r.type||(t<0?r.from<e:r.to>e)))&&(s=r)}}return s||i}return i}function Hu(n,e,t,i){
+let o=n.state.sliceDoc(t.from,t.to);return t.from+Kl(o,r,n.state.tabSize)}function br(n,e,t){let i=n.lineBlockAt(e);if(Array.isArray(i.type)){let s;for(let r of i.
+type){if(r.from>e)break;if(!(r.to<e)){if(r.from<e&&r.to>e)return r;(!s||r.type==re.Text&&(s.type!=r.type||(t<0?r.from<e:r.to>e)))&&(s=r)}}return s||i}return i}function Wu(n,e,t,i){
 let s=br(n,e.head,e.assoc||-1),r=!i||s.type!=re.Text||!(n.lineWrapping||s.widgetLineBreaks)?null:n.coordsAtPos(e.assoc<0&&e.head>s.from?e.head-1:e.head);if(r){let o=n.
 dom.getBoundingClientRect(),l=n.textDirectionAt(s.from),a=n.posAndSideAtCoords({x:t==(l==z.LTR)?o.right-1:o.left+1,y:(r.top+r.bottom)/2});if(a)return k.cursor(a.
-pos,a.assoc)}return k.cursor(t?s.to:s.from,t?1:-1)}function oa(n,e,t,i){let s=n.state.doc.lineAt(e.head),r=n.bidiSpans(s),o=n.textDirectionAt(s.from);for(let l=e,
-a=null;;){let h=ku(s,r,o,l,t),c=Ka;if(!h){if(s.number==(t?n.state.doc.lines:1))return l;c=`
-`,s=n.state.doc.line(s.number+(t?1:-1)),r=n.bidiSpans(s),h=t?k.cursor(s.from,-1):k.cursor(s.to,1)}if(a){if(!a(c))return l}else{if(!i)return h;a=i(c)}l=h}}function Wu(n,e,t){
-let i=n.state.charCategorizer(e),s=i(t);return r=>{let o=i(r);return s==ue.Space&&(s=o),s==o}}function zu(n,e,t,i){let s=e.head,r=t?1:-1;if(s==(t?n.state.doc.length:
+pos,a.assoc)}return k.cursor(t?s.to:s.from,t?1:-1)}function la(n,e,t,i){let s=n.state.doc.lineAt(e.head),r=n.bidiSpans(s),o=n.textDirectionAt(s.from);for(let l=e,
+a=null;;){let h=wu(s,r,o,l,t),c=$a;if(!h){if(s.number==(t?n.state.doc.lines:1))return l;c=`
+`,s=n.state.doc.line(s.number+(t?1:-1)),r=n.bidiSpans(s),h=t?k.cursor(s.from,-1):k.cursor(s.to,1)}if(a){if(!a(c))return l}else{if(!i)return h;a=i(c)}l=h}}function zu(n,e,t){
+let i=n.state.charCategorizer(e),s=i(t);return r=>{let o=i(r);return s==ue.Space&&(s=o),s==o}}function Vu(n,e,t,i){let s=e.head,r=t?1:-1;if(s==(t?n.state.doc.length:
 0))return k.cursor(s,e.assoc);let o=e.goalColumn,l,a=n.contentDOM.getBoundingClientRect(),h=n.coordsAtPos(s,e.assoc||((e.empty?t:e.head==e.from)?1:-1)),c=n.documentTop;
 if(h)o==null&&(o=h.left-a.left),l=r<0?h.top:h.bottom;else{let p=n.viewState.lineBlockAt(s);o==null&&(o=Math.min(a.right-a.left,n.defaultCharacterWidth*(s-p.from))),
 l=(r<0?p.top:p.bottom)+c}let f=a.left+o,u=n.viewState.heightOracle.textHeight>>1,d=i??u;for(let p=0;;p+=u){let m=l+(d+p)*r,g=yr(n,{x:f,y:m},!1,r);if(t?m>a.bottom:
 m<a.top)return k.cursor(g.pos,g.assoc);let b=n.coordsAtPos(g.pos,g.assoc),C=b?(b.top+b.bottom)/2:0;if(!b||(t?C>l:C<l))return k.cursor(g.pos,g.assoc,void 0,o)}}function Fi(n,e,t){
-for(;;){let i=0;for(let s of n)s.between(e-1,e+1,(r,o,l)=>{if(e>r&&e<o){let a=i||t||(e-r<o-e?-1:1);e=a<0?r:o,i=a}});if(!i)return e}}function fh(n,e){let t=null;
+for(;;){let i=0;for(let s of n)s.between(e-1,e+1,(r,o,l)=>{if(e>r&&e<o){let a=i||t||(e-r<o-e?-1:1);e=a<0?r:o,i=a}});if(!i)return e}}function uh(n,e){let t=null;
 for(let i=0;i<e.ranges.length;i++){let s=e.ranges[i],r=null;if(s.empty){let o=Fi(n,s.from,0);o!=s.from&&(r=k.cursor(o,-1))}else{let o=Fi(n,s.from,-1),l=Fi(n,s.to,
 1);(o!=s.from||l!=s.to)&&(s.undirectional?r=k.undirectionalRange(s.from,s.to):r=k.range(s.from==s.anchor?o:l,s.from==s.head?o:l))}r&&(t||(t=e.ranges.slice()),t[i]=
 r)}return t?k.create(t,e.mainIndex):e}function Qs(n,e,t){let i=Fi(n.state.facet($i).map(s=>s(n)),t.from,e.head>t.from?-1:1);return i==t.from?t:k.cursor(i,i<t.from?
 1:-1)}var Be=class{constructor(e,t){this.pos=e,this.assoc=t}};function yr(n,e,t,i){let s=n.contentDOM.getBoundingClientRect(),r=s.top+n.viewState.paddingTop,{x:o,
 y:l}=e,a=l-r,h;for(;;){if(a<0)return new Be(0,1);if(a>n.viewState.docHeight)return new Be(n.state.doc.length,-1);if(h=n.elementAtHeight(a),i==null)break;if(h.type==
 re.Text){if(i<0?h.to<n.viewport.from:h.from>n.viewport.to)break;let u=n.docView.coordsAt(i<0?h.from:h.to,i>0?-1:1);if(u&&(i<0?u.top<=a+r:u.bottom>=a+r))break}let f=n.
-viewState.heightOracle.textHeight/2;a=i>0?h.bottom+f:h.top-f}if(n.viewport.from>=h.to||n.viewport.to<=h.from){if(t)return null;if(h.type==re.Text){let f=Fu(n,s,
+viewState.heightOracle.textHeight/2;a=i>0?h.bottom+f:h.top-f}if(n.viewport.from>=h.to||n.viewport.to<=h.from){if(t)return null;if(h.type==re.Text){let f=Hu(n,s,
 h,o,l);return new Be(f,f==h.from?1:-1)}}if(h.type!=re.Text)return a<(h.top+h.bottom)/2?new Be(h.from,1):new Be(h.to,-1);let c=n.docView.lineAt(h.from,2);return(!c||
 c.length!=h.length)&&(c=n.docView.lineAt(h.from,-2)),new xr(n,o,l,n.textDirectionAt(h.from)).scanTile(c,h.from)}var xr=class{constructor(e,t,i,s){this.view=e,this.
 x=t,this.y=i,this.baseDir=s,this.line=null,this.spans=null}bidiSpansAt(e){return(!this.line||this.line.from>e||this.line.to<e)&&(this.line=this.view.state.doc.lineAt(
@@ -696,80 +696,80 @@ Z(e.text,r))i.push(t+r);i.push(t+e.length);let s=this.scan(i,r=>{let o=i[r]-t,l=
 -1):new Be(i[s.i],1)}scanTile(e,t){if(!e.length)return new Be(t,1);if(e.children.length==1){let l=e.children[0];if(l.isText())return this.scanText(l,t);if(l.isComposite())
 return this.scanTile(l,t)}let i=[t];for(let l=0,a=t;l<e.children.length;l++)i.push(a+=e.children[l].length);let s=this.scan(i,l=>{let a=e.children[l];return a.flags&
 48?null:(ee(a.dom)?a.dom:Ki(a.dom,0,a.length)).getClientRects()}),r=e.children[s.i],o=i[s.i];return r.isText()?this.scanText(r,o):r.isComposite()?this.scanTile(
-r,o):s.after?new Be(i[s.i+1],-1):new Be(o,1)}},ei="\uFFFF",kr=class{constructor(e,t){this.points=e,this.text="",this.afterBreak=!0,this.lineSeparator=t.state.facet(
-K.lineSeparator)}append(e){this.text+=e,e.length&&(this.afterBreak=!1)}lineBreak(){this.text+=ei,this.afterBreak=!0}readRange(e,t,i){for(let s=e;s;)if(t){let r=s.
-nextSibling;if(r){if(r==i)break;s=r,t=!1}else{s=s.parentNode;let o=Q.get(s);if(o&&!o.parent)break;this.findPointAtEnd(s),(o?o.breakAfter:ri(s))&&!la(s,i)&&this.
+r,o):s.after?new Be(i[s.i+1],-1):new Be(o,1)}},ti="\uFFFF",kr=class{constructor(e,t){this.points=e,this.text="",this.afterBreak=!0,this.lineSeparator=t.state.facet(
+K.lineSeparator)}append(e){this.text+=e,e.length&&(this.afterBreak=!1)}lineBreak(){this.text+=ti,this.afterBreak=!0}readRange(e,t,i){for(let s=e;s;)if(t){let r=s.
+nextSibling;if(r){if(r==i)break;s=r,t=!1}else{s=s.parentNode;let o=Q.get(s);if(o&&!o.parent)break;this.findPointAtEnd(s),(o?o.breakAfter:oi(s))&&!aa(s,i)&&this.
 lineBreak()}}else{this.findPointBefore(s);let r=Q.get(s),o=r&&r.overrideDOMText;if(o!=null){this.findPointInside(s,o.length);for(let l=o.iter();!l.next().done;)
-l.lineBreak?this.lineBreak():this.append(l.value)}else if(ai(s))this.readTextNode(s);else if(s.nodeName=="BR")s.nextSibling&&this.lineBreak();else if(ee(s)){(r?
-r.isBlock():ri(s))&&!this.afterBreak&&this.lineBreak();let l=s.firstChild;if(l){if(l==i)break;s=l;continue}else(r?r.breakAfter:ri(s)&&!la(s,i))&&this.lineBreak()}
+l.lineBreak?this.lineBreak():this.append(l.value)}else if(hi(s))this.readTextNode(s);else if(s.nodeName=="BR")s.nextSibling&&this.lineBreak();else if(ee(s)){(r?
+r.isBlock():oi(s))&&!this.afterBreak&&this.lineBreak();let l=s.firstChild;if(l){if(l==i)break;s=l;continue}else(r?r.breakAfter:oi(s)&&!aa(s,i))&&this.lineBreak()}
 t=!0}return this}readTextNode(e){let t=e.nodeValue;for(let i of this.points)i.node==e&&(i.pos=this.text.length+Math.min(i.offset,t.length));for(let i=0,s=this.lineSeparator?
 null:/\r\n?|\n/g;;){let r=-1,o=1,l;if(this.lineSeparator?(r=t.indexOf(this.lineSeparator,i),o=this.lineSeparator.length):(l=s.exec(t))&&(r=l.index,o=l[0].length),
 this.append(t.slice(i,r<0?t.length:r)),r<0)break;if(this.lineBreak(),o>1)for(let a of this.points)a.node==e&&a.pos>this.text.length&&(a.pos-=o-1);i=r+o}}findPointBefore(e){
 let t=e.parentNode;for(let i of this.points)i.node==t&&t.childNodes[i.offset]==e&&(i.pos=this.text.length)}findPointAtEnd(e){for(let t of this.points)t.node==e&&
-t.offset==e.childNodes.length&&(t.pos=this.text.length)}findPointInside(e,t){for(let i of this.points)(ai(e)?i.node==e:e.contains(i.node))&&(i.pos=this.text.length+
-(Vu(e,i.node,i.offset)?t:0))}};function Vu(n,e,t){for(;;){if(!e||t<lt(e))return!1;if(e==n)return!0;t=gt(e)+1,e=e.parentNode}}function la(n,e){let t;for(let i=n.
+t.offset==e.childNodes.length&&(t.pos=this.text.length)}findPointInside(e,t){for(let i of this.points)(hi(e)?i.node==e:e.contains(i.node))&&(i.pos=this.text.length+
+(qu(e,i.node,i.offset)?t:0))}};function qu(n,e,t){for(;;){if(!e||t<lt(e))return!1;if(e==n)return!0;t=gt(e)+1,e=e.parentNode}}function aa(n,e){let t;for(let i=n.
 nextSibling;i&&n!=e;i=i.nextSibling){let s=Q.get(n);if(!s?.isWidget())return!1;s&&(t||(t=[])).push(s)}if(t)for(let i of t){let s=i.overrideDOMText;if(s?.length)
 return!1}return!0}var Hn=class{constructor(e,t){this.node=e,this.offset=t,this.pos=-1}},wr=class{constructor(e,t,i,s){this.typeOver=s,this.bounds=null,this.text=
 "",this.domChanged=t>-1;let{impreciseHead:r,impreciseAnchor:o}=e.docView,l=e.state.selection;if(e.state.readOnly&&t>-1)this.newSel=null;else if(t>-1&&(this.bounds=
-qu(e.docView.tile,t,i))){let a=r||o?[]:Uu(e),h=new kr(a,e);this.bounds.startDOM?h.readRange(this.bounds.startDOM,!0,this.bounds.endDOM):e.contentDOM.firstChild&&
-h.readRange(e.contentDOM.firstChild,!1,this.bounds.endDOM),this.text=h.text,this.newSel=Ku(a,this.bounds.from)}else{let a=e.observer.selectionRange,h=r&&r.node==
+ju(e.docView.tile,t,i))){let a=r||o?[]:Ku(e),h=new kr(a,e);this.bounds.startDOM?h.readRange(this.bounds.startDOM,!0,this.bounds.endDOM):e.contentDOM.firstChild&&
+h.readRange(e.contentDOM.firstChild,!1,this.bounds.endDOM),this.text=h.text,this.newSel=$u(a,this.bounds.from)}else{let a=e.observer.selectionRange,h=r&&r.node==
 a.focusNode&&r.offset==a.focusOffset||!nr(e.contentDOM,a.focusNode)?l.main.head:e.docView.posFromDOM(a.focusNode,a.focusOffset),c=o&&o.node==a.anchorNode&&o.offset==
 a.anchorOffset||!nr(e.contentDOM,a.anchorNode)?l.main.anchor:e.docView.posFromDOM(a.anchorNode,a.anchorOffset),f=e.viewport;if((A.ios||A.chrome)&&h!=c&&Math.min(
 h,c)<=l.main.from&&Math.max(h,c)>=l.main.to&&(f.from>0||f.to<e.state.doc.length)){let u=Math.min(h,c),d=Math.max(h,c),p=f.from-u,m=f.to-d;(p==0||p==1||u==0)&&(m==
 0||m==-1||d==e.state.doc.length)&&(h=0,c=e.state.doc.length)}if(e.inputState.composing>-1&&l.ranges.length>1)this.newSel=l.replaceRange(k.range(c,h));else if(e.
 lineWrapping&&c==h&&!(l.main.empty&&l.main.head==h)&&e.inputState.lastTouchTime>Date.now()-100){let u=e.coordsAtPos(h,-1),d=0;u&&(d=e.inputState.lastTouchY<=u.bottom?
--1:1),this.newSel=k.create([k.cursor(h,d)])}else this.newSel=k.single(c,h)}}};function qu(n,e,t){let i=null,s=null,r=(o,l)=>{for(let a=0;a<o.children.length&&!s;a++){
+-1:1),this.newSel=k.create([k.cursor(h,d)])}else this.newSel=k.single(c,h)}}};function ju(n,e,t){let i=null,s=null,r=(o,l)=>{for(let a=0;a<o.children.length&&!s;a++){
 let h=o.children[a],c=l+h.length;h.dom.parentNode==o.dom&&(c<e?i=h:l>t?s=h:(l<e||c>t)&&r(h,l)),l=c+h.breakAfter}};return r(n,0),{from:i?i.posAtEnd+i.breakAfter:
-0,to:s?s.posAtStart:n.length,startDOM:i?i.dom:null,endDOM:s?s.dom:null}}function uh(n,e){let t,{newSel:i}=e,{state:s}=n,r=s.selection.main,o=n.inputState.lastKeyTime>
+0,to:s?s.posAtStart:n.length,startDOM:i?i.dom:null,endDOM:s?s.dom:null}}function dh(n,e){let t,{newSel:i}=e,{state:s}=n,r=s.selection.main,o=n.inputState.lastKeyTime>
 Date.now()-100?n.inputState.lastKeyCode:-1;if(e.bounds){let{from:l,to:a}=e.bounds,h=r.from,c=null;(o===8||A.android&&e.text.length<a-l)&&(h=r.to,c="end");let f=s.
-doc.sliceString(l,a,ei),u,d;!r.empty&&r.from>=l&&r.to<=a&&(e.typeOver||f!=e.text)&&f.slice(0,r.from-l)==e.text.slice(0,r.from-l)&&f.slice(r.to-l)==e.text.slice(
-u=e.text.length-(f.length-(r.to-l)))?t={from:r.from,to:r.to,insert:I.of(e.text.slice(r.from-l,u).split(ei))}:(d=dh(f,e.text,h-l,c))&&(A.chrome&&o==13&&d.toB==d.
-from+2&&e.text.slice(d.from,d.toB)==ei+ei&&d.toB--,t={from:l+d.from,to:l+d.toA,insert:I.of(e.text.slice(d.from,d.toB).split(ei))})}else i&&(!n.hasFocus&&s.facet(
+doc.sliceString(l,a,ti),u,d;!r.empty&&r.from>=l&&r.to<=a&&(e.typeOver||f!=e.text)&&f.slice(0,r.from-l)==e.text.slice(0,r.from-l)&&f.slice(r.to-l)==e.text.slice(
+u=e.text.length-(f.length-(r.to-l)))?t={from:r.from,to:r.to,insert:I.of(e.text.slice(r.from-l,u).split(ti))}:(d=ph(f,e.text,h-l,c))&&(A.chrome&&o==13&&d.toB==d.
+from+2&&e.text.slice(d.from,d.toB)==ti+ti&&d.toB--,t={from:l+d.from,to:l+d.toA,insert:I.of(e.text.slice(d.from,d.toB).split(ti))})}else i&&(!n.hasFocus&&s.facet(
 rt)||vr(i,r))&&(i=null);if(!t&&!i)return!1;if((A.mac||A.android)&&t&&t.from==t.to&&t.from==r.head-1&&/^\. ?$/.test(t.insert.toString())&&n.contentDOM.getAttribute(
 "autocorrect")=="off"?(i&&t.insert.length==2&&(i=k.single(i.main.anchor-1,i.main.head-1)),t={from:t.from,to:t.to,insert:I.of([t.insert.toString().replace("."," ")])}):
 s.doc.lineAt(r.from).to<r.to&&n.docView.lineHasWidget(r.to)&&n.inputState.insertingTextAt>Date.now()-50?t={from:r.from,to:r.to,insert:s.toText(n.inputState.insertingText)}:
 A.chrome&&t&&t.from==t.to&&t.from==r.head&&t.insert.toString()==`
  `&&n.lineWrapping&&(i&&(i=k.single(i.main.anchor-1,i.main.head-1)),t={from:r.from,to:r.to,insert:I.of([" "])}),t)return ro(n,t,i,o);if(i&&!vr(i,r)){let l=!1,a="\
 select";return n.inputState.lastSelectionTime>Date.now()-50&&(n.inputState.lastSelectionOrigin=="select"&&(l=!0),a=n.inputState.lastSelectionOrigin,a=="select.p\
-ointer"&&(i=fh(s.facet($i).map(h=>h(n)),i))),n.dispatch({selection:i,scrollIntoView:l,userEvent:a}),!0}else return!1}function ro(n,e,t,i=-1){if(A.ios&&n.inputState.
+ointer"&&(i=uh(s.facet($i).map(h=>h(n)),i))),n.dispatch({selection:i,scrollIntoView:l,userEvent:a}),!0}else return!1}function ro(n,e,t,i=-1){if(A.ios&&n.inputState.
 flushIOSKey(e))return!0;let s=n.state.selection.main;if(A.android&&(e.to==s.to&&(e.from==s.from||e.from==s.from-1&&n.state.sliceDoc(e.from,s.from)==" ")&&e.insert.
-length==1&&e.insert.lines==2&&oi(n.contentDOM,"Enter",13)||(e.from==s.from-1&&e.to==s.to&&e.insert.length==0||i==8&&e.insert.length<e.to-e.from&&e.to>s.head)&&oi(
-n.contentDOM,"Backspace",8)||e.from==s.from&&e.to==s.to+1&&e.insert.length==0&&oi(n.contentDOM,"Delete",46)))return!0;let r=e.insert.toString();n.inputState.composing>=
-0&&n.inputState.composing++;let o,l=()=>o||(o=ju(n,e,t));return n.state.facet(Ya).some(a=>a(n,e.from,e.to,r,l))||n.dispatch(l()),!0}function ju(n,e,t){let i,s=n.
+length==1&&e.insert.lines==2&&li(n.contentDOM,"Enter",13)||(e.from==s.from-1&&e.to==s.to&&e.insert.length==0||i==8&&e.insert.length<e.to-e.from&&e.to>s.head)&&li(
+n.contentDOM,"Backspace",8)||e.from==s.from&&e.to==s.to+1&&e.insert.length==0&&li(n.contentDOM,"Delete",46)))return!0;let r=e.insert.toString();n.inputState.composing>=
+0&&n.inputState.composing++;let o,l=()=>o||(o=Uu(n,e,t));return n.state.facet(Ja).some(a=>a(n,e.from,e.to,r,l))||n.dispatch(l()),!0}function Uu(n,e,t){let i,s=n.
 state,r=s.selection.main,o=-1;if(e.from==e.to&&e.from<r.from||e.from>r.to){let a=e.from<r.from?-1:1,h=a<0?r.from:r.to,c=Fi(s.facet($i).map(f=>f(n)),h,a);e.from==
 c&&(o=c)}if(o>-1)i={changes:e,selection:k.cursor(e.from+e.insert.length,-1)};else if(e.from>=r.from&&e.to<=r.to&&e.to-e.from>=(r.to-r.from)/3&&(!t||t.main.empty&&
 t.main.from==e.from+e.insert.length)&&n.inputState.composing<0){let a=r.from<e.from?s.sliceDoc(r.from,e.from):"",h=r.to>e.to?s.sliceDoc(e.to,r.to):"";i=s.replaceSelection(
 n.state.toText(a+e.insert.sliceString(0,void 0,n.state.lineBreak)+h))}else{let a=s.changes(e),h=t&&t.main.to<=a.newLength?t.main:void 0;if(s.selection.ranges.length>
-1&&(n.inputState.composing>=0||n.inputState.compositionPendingChange)&&e.to<=r.to+10&&e.to>=r.to-10){let c=n.state.sliceDoc(e.from,e.to),f,u=t&&ch(n,t.main.head);
+1&&(n.inputState.composing>=0||n.inputState.compositionPendingChange)&&e.to<=r.to+10&&e.to>=r.to-10){let c=n.state.sliceDoc(e.from,e.to),f,u=t&&fh(n,t.main.head);
 if(u){let p=e.insert.length-(e.to-e.from);f={from:u.from,to:u.to-p}}else f=n.state.doc.lineAt(r.head);let d=r.to-e.to;i=s.changeByRange(p=>{if(p.from==r.from&&p.
 to==r.to)return{changes:a,range:h||p.map(a)};let m=p.to-d,g=m-c.length;if(n.state.sliceDoc(g,m)!=c||m>=f.from&&g<=f.to)return{range:p};let b=s.changes({from:g,to:m,
 insert:e.insert}),C=p.to-r.to;return{changes:b,range:h?k.range(Math.max(0,h.anchor+C),Math.max(0,h.head+C)):p.map(b)}})}else i={changes:a,selection:h&&s.selection.
 replaceRange(h)}}let l="input.type";return(n.composing||n.inputState.compositionPendingChange&&n.inputState.compositionEndedAt>Date.now()-50)&&(n.inputState.compositionPendingChange=
-!1,l+=".compose",n.inputState.compositionFirstChange&&(l+=".start",n.inputState.compositionFirstChange=!1)),s.update(i,{userEvent:l,scrollIntoView:!0})}function dh(n,e,t,i){
+!1,l+=".compose",n.inputState.compositionFirstChange&&(l+=".start",n.inputState.compositionFirstChange=!1)),s.update(i,{userEvent:l,scrollIntoView:!0})}function ph(n,e,t,i){
 let s=Math.min(n.length,e.length),r=0;for(;r<s&&n.charCodeAt(r)==e.charCodeAt(r);)r++;if(r==s&&n.length==e.length)return null;let o=n.length,l=e.length;for(;o>0&&
 l>0&&n.charCodeAt(o-1)==e.charCodeAt(l-1);)o--,l--;if(i=="end"){let a=Math.max(0,r-Math.min(o,l));t-=o+a-r}if(o<r&&n.length<e.length){let a=t<=r&&t>=o?r-t:0;r-=
-a,l=r+(l-o),o=r}else if(l<r){let a=t<=r&&t>=l?r-t:0;r-=a,o=r+(o-l),l=r}return{from:r,toA:o,toB:l}}function Uu(n){let e=[];if(n.root.activeElement!=n.contentDOM)
+a,l=r+(l-o),o=r}else if(l<r){let a=t<=r&&t>=l?r-t:0;r-=a,o=r+(o-l),l=r}return{from:r,toA:o,toB:l}}function Ku(n){let e=[];if(n.root.activeElement!=n.contentDOM)
 return e;let{anchorNode:t,anchorOffset:i,focusNode:s,focusOffset:r}=n.observer.selectionRange;return t&&(e.push(new Hn(t,i)),(s!=t||r!=i)&&e.push(new Hn(s,r))),
-e}function Ku(n,e){if(n.length==0)return null;let t=n[0].pos,i=n.length==2?n[1].pos:t;return t<0||i<0?null:t==i?k.create([k.cursor(i+e,-1)]):k.single(t+e,i+e)}function vr(n,e){
+e}function $u(n,e){if(n.length==0)return null;let t=n[0].pos,i=n.length==2?n[1].pos:t;return t<0||i<0?null:t==i?k.create([k.cursor(i+e,-1)]):k.single(t+e,i+e)}function vr(n,e){
 return e.head==n.main.head&&e.anchor==n.main.anchor}var Sr=class{setSelectionOrigin(e){this.lastSelectionOrigin=e,this.lastSelectionTime=Date.now()}constructor(e){
 this.view=e,this.lastKeyCode=0,this.lastKeyTime=0,this.touchActive=!1,this.lastTouchTime=0,this.lastTouchX=0,this.lastTouchY=0,this.lastFocusTime=0,this.lastScrollTop=
 0,this.lastScrollLeft=0,this.lastWheelEvent=0,this.pendingIOSKey=void 0,this.lastIOSMomentumScroll=0,this.tabFocusMode=-1,this.lastSelectionOrigin=null,this.lastSelectionTime=
 0,this.lastContextMenu=0,this.scrollHandlers=[],this.handlers=Object.create(null),this.composing=-1,this.compositionFirstChange=null,this.compositionEndedAt=0,this.
 compositionPendingKey=!1,this.compositionPendingChange=!1,this.insertingText="",this.insertingTextAt=0,this.mouseSelection=null,this.draggedContent=null,this.androidSelection=
 -1,this.androidSelectionNeedsFlush=!1,this.contentOffset=null,this.handleEvent=this.handleEvent.bind(this),this.notifiedFocused=e.hasFocus,A.safari&&e.contentDOM.
-addEventListener("input",()=>null),A.gecko&&ld(e.contentDOM.ownerDocument)}handleEvent(e){!ed(this.view,e)||this.ignoreDuringComposition(e)||e.type=="keydown"&&
+addEventListener("input",()=>null),A.gecko&&ad(e.contentDOM.ownerDocument)}handleEvent(e){!td(this.view,e)||this.ignoreDuringComposition(e)||e.type=="keydown"&&
 this.keydown(e)||(this.view.updateState!=0?Promise.resolve().then(()=>this.runHandlers(e.type,e)):this.runHandlers(e.type,e))}runHandlers(e,t){let i=this.handlers[e];
 if(i){for(let s of i.observers)s(this.view,t);for(let s of i.handlers){if(t.defaultPrevented)break;if(s(this.view,t)){t.preventDefault();break}}}}ensureHandlers(e){
-let t=Qu(e),i=this.handlers,s=this.view.contentDOM;for(let r in t)if(r!="scroll"){let o=!t[r].handlers.length,l=i[r];l&&o!=!l.handlers.length&&(s.removeEventListener(
+let t=Gu(e),i=this.handlers,s=this.view.contentDOM;for(let r in t)if(r!="scroll"){let o=!t[r].handlers.length,l=i[r];l&&o!=!l.handlers.length&&(s.removeEventListener(
 r,this.handleEvent),l=null),l||s.addEventListener(r,this.handleEvent,{passive:o})}for(let r in i)r!="scroll"&&!t[r]&&s.removeEventListener(r,this.handleEvent);this.
-handlers=t}keydown(e){if(this.lastKeyCode=e.keyCode,this.lastKeyTime=Date.now(),this.composing>=0&&e.isComposing===!1&&vh(this.view),e.keyCode==9&&this.tabFocusMode>
--1&&(!this.tabFocusMode||Date.now()<=this.tabFocusMode))return!0;if(this.tabFocusMode>0&&e.keyCode!=27&&mh.indexOf(e.keyCode)<0&&(this.tabFocusMode=-1),A.android&&
+handlers=t}keydown(e){if(this.lastKeyCode=e.keyCode,this.lastKeyTime=Date.now(),this.composing>=0&&e.isComposing===!1&&Sh(this.view),e.keyCode==9&&this.tabFocusMode>
+-1&&(!this.tabFocusMode||Date.now()<=this.tabFocusMode))return!0;if(this.tabFocusMode>0&&e.keyCode!=27&&gh.indexOf(e.keyCode)<0&&(this.tabFocusMode=-1),A.android&&
 A.chrome&&!e.synthetic&&(e.keyCode==13||e.keyCode==8))return this.view.observer.delayAndroidKey(e.key,e.keyCode),!0;if(A.ios&&!e.synthetic&&!e.altKey&&!e.metaKey&&
-(ph.some(t=>t.keyCode==e.keyCode)&&!e.ctrlKey||Gu.indexOf(e.key)>-1&&e.ctrlKey)){let t={ctrlKey:e.ctrlKey,altKey:e.altKey,metaKey:e.metaKey,shiftKey:e.shiftKey};
-t.shiftKey&&A.ios&&!/^(off|none)$/.test(this.view.contentDOM.autocapitalize)&&$u(this.view.win)&&(t.shiftKey=!1);let i=this.pendingIOSKey={key:e.key,keyCode:e.keyCode,
+(mh.some(t=>t.keyCode==e.keyCode)&&!e.ctrlKey||Xu.indexOf(e.key)>-1&&e.ctrlKey)){let t={ctrlKey:e.ctrlKey,altKey:e.altKey,metaKey:e.metaKey,shiftKey:e.shiftKey};
+t.shiftKey&&A.ios&&!/^(off|none)$/.test(this.view.contentDOM.autocapitalize)&&Qu(this.view.win)&&(t.shiftKey=!1);let i=this.pendingIOSKey={key:e.key,keyCode:e.keyCode,
 mods:t};return setTimeout(()=>{this.pendingIOSKey==i&&this.flushIOSKey()},50),!0}return e.keyCode!=229&&this.view.observer.forceFlush(),!1}flushIOSKey(e){let t=this.
 pendingIOSKey;return!t||this.view.observer.pendingRecords().length||t.key=="Enter"&&e&&e.from<e.to&&/^\S+$/.test(e.insert.toString())?!1:(this.pendingIOSKey=void 0,
-oi(this.view.contentDOM,t.key,t.keyCode,t.mods))}offsetContentBy(e,t){this.contentOffset?this.contentOffset.offset+=e:this.contentOffset={offset:e,scroller:t,timeout:0},
+li(this.view.contentDOM,t.key,t.keyCode,t.mods))}offsetContentBy(e,t){this.contentOffset?this.contentOffset.offset+=e:this.contentOffset={offset:e,scroller:t,timeout:0},
 this.view.scrollDOM.style.setProperty("--scroll-offset",-e+"px"),this.scheduleContentOffsetClear()}scheduleContentOffsetClear(){this.contentOffset&&(this.view.win.
 clearTimeout(this.contentOffset.timeout),this.contentOffset.timeout=this.view.win.setTimeout(()=>this.clearContentOffset(),300))}clearContentOffset(){let e=this.
 contentOffset;e&&(this.contentOffset=null,this.view.win.clearTimeout(e.timeout),this.view.scrollDOM.style.removeProperty("--scroll-offset"),e.scroller?e.scroller.
@@ -779,18 +779,18 @@ destroy(),this.mouseSelection=e}update(e){this.view.observer.update(e),this.mous
 draggedContent=this.draggedContent.map(e.changes)),e.transactions.length&&(this.lastKeyCode=this.lastSelectionTime=0)}destroy(){this.mouseSelection&&this.mouseSelection.
 destroy(),this.contentOffset&&this.view.win.clearTimeout(this.contentOffset.timeout)}scheduleAndroidSelectionEnd(){this.view.win.clearTimeout(this.androidSelection),
 this.androidSelection=this.view.win.setTimeout(()=>this.endAndroidSelection(),1e3)}endAndroidSelection(){this.androidSelection>-1&&(this.view.win.clearTimeout(this.
-androidSelection),this.androidSelection=-1,this.androidSelectionNeedsFlush&&(this.androidSelectionNeedsFlush=!1,this.view.docView.updateSelection(!0)))}};function $u(n){
-return n.visualViewport?n.visualViewport.height*n.visualViewport.scale/n.document.documentElement.clientHeight<.85:!1}function aa(n,e){return(t,i)=>{try{return e.
-call(n,i,t)}catch(s){ge(t.state,s)}}}function Qu(n){let e=Object.create(null);function t(i){return e[i]||(e[i]={observers:[],handlers:[]})}for(let i of n){let s=i.
-spec,r=s&&s.plugin.domEventHandlers,o=s&&s.plugin.domEventObservers;if(r)for(let l in r){let a=r[l];a&&t(l).handlers.push(aa(i.value,a))}if(o)for(let l in o){let a=o[l];
-a&&t(l).observers.push(aa(i.value,a))}}for(let i in ze)t(i).handlers.push(ze[i]);for(let i in ae)t(i).observers.push(ae[i]);return e}var ph=[{key:"Backspace",keyCode:8,
+androidSelection),this.androidSelection=-1,this.androidSelectionNeedsFlush&&(this.androidSelectionNeedsFlush=!1,this.view.docView.updateSelection(!0)))}};function Qu(n){
+return n.visualViewport?n.visualViewport.height*n.visualViewport.scale/n.document.documentElement.clientHeight<.85:!1}function ha(n,e){return(t,i)=>{try{return e.
+call(n,i,t)}catch(s){ge(t.state,s)}}}function Gu(n){let e=Object.create(null);function t(i){return e[i]||(e[i]={observers:[],handlers:[]})}for(let i of n){let s=i.
+spec,r=s&&s.plugin.domEventHandlers,o=s&&s.plugin.domEventObservers;if(r)for(let l in r){let a=r[l];a&&t(l).handlers.push(ha(i.value,a))}if(o)for(let l in o){let a=o[l];
+a&&t(l).observers.push(ha(i.value,a))}}for(let i in ze)t(i).handlers.push(ze[i]);for(let i in ae)t(i).observers.push(ae[i]);return e}var mh=[{key:"Backspace",keyCode:8,
 inputType:"deleteContentBackward"},{key:"Enter",keyCode:13,inputType:"insertParagraph"},{key:"Enter",keyCode:13,inputType:"insertLineBreak"},{key:"Delete",keyCode:46,
-inputType:"deleteContentForward"}],Gu="dthko",mh=[16,17,18,20,91,92,224,225],Cn=6;function An(n){return Math.max(0,n)*.7+8}function Xu(n,e){return Math.max(Math.
+inputType:"deleteContentForward"}],Xu="dthko",gh=[16,17,18,20,91,92,224,225],Cn=6;function An(n){return Math.max(0,n)*.7+8}function Yu(n,e){return Math.max(Math.
 abs(n.clientX-e.clientX),Math.abs(n.clientY-e.clientY))}var Cr=class{constructor(e,t,i,s){this.view=e,this.startEvent=t,this.style=i,this.mustSelect=s,this.scrollSpeed=
-{x:0,y:0},this.scrolling=-1,this.lastEvent=t,this.scrollParents=_a(e.contentDOM),this.atoms=e.state.facet($i).map(o=>o(e));let r=e.contentDOM.ownerDocument;r.addEventListener(
+{x:0,y:0},this.scrolling=-1,this.lastEvent=t,this.scrollParents=Ia(e.contentDOM),this.atoms=e.state.facet($i).map(o=>o(e));let r=e.contentDOM.ownerDocument;r.addEventListener(
 "mousemove",this.move=this.move.bind(this)),r.addEventListener("mouseup",this.up=this.up.bind(this)),this.extend=t.shiftKey,this.multiple=e.state.facet(K.allowMultipleSelections)&&
-Yu(e,t),this.dragging=Zu(e,t)&&yh(t)==1?null:!1}start(e){this.dragging===!1&&this.select(e)}move(e){if(e.buttons==0)return this.destroy();if(this.dragging||this.
-dragging==null&&Xu(this.startEvent,e)<10)return;this.select(this.lastEvent=e);let t=0,i=0,s=0,r=0,o=this.view.win.innerWidth,l=this.view.win.innerHeight;this.scrollParents.
+Ju(e,t),this.dragging=ed(e,t)&&xh(t)==1?null:!1}start(e){this.dragging===!1&&this.select(e)}move(e){if(e.buttons==0)return this.destroy();if(this.dragging||this.
+dragging==null&&Yu(this.startEvent,e)<10)return;this.select(this.lastEvent=e);let t=0,i=0,s=0,r=0,o=this.view.win.innerWidth,l=this.view.win.innerHeight;this.scrollParents.
 x&&({left:s,right:o}=this.scrollParents.x.getBoundingClientRect()),this.scrollParents.y&&({top:r,bottom:l}=this.scrollParents.y.getBoundingClientRect());let a=Jr(
 {left:s,right:o,top:r,bottom:l},so(this.view));e.clientX<=a.left+Cn?t=-An(a.left-e.clientX):e.clientX>=a.right-Cn&&(t=An(e.clientX-a.right)),e.clientY<=a.top+Cn?
 i=-An(a.top-e.clientY):e.clientY>=a.bottom-Cn&&(i=An(e.clientY-a.bottom)),this.setScrollSpeed(t,i)}up(e){this.dragging==null&&this.select(this.lastEvent),this.dragging||
@@ -798,16 +798,16 @@ e.preventDefault(),this.destroy()}destroy(){this.setScrollSpeed(0,0);let e=this.
 "mouseup",this.up),this.view.inputState.mouseSelection=this.view.inputState.draggedContent=null}setScrollSpeed(e,t){this.scrollSpeed={x:e,y:t},e||t?this.scrolling<
 0&&(this.scrolling=setInterval(()=>this.scroll(),50)):this.scrolling>-1&&(clearInterval(this.scrolling),this.scrolling=-1)}scroll(){let{x:e,y:t}=this.scrollSpeed;
 e&&this.scrollParents.x&&(this.scrollParents.x.scrollLeft+=e,e=0),t&&this.scrollParents.y&&(this.scrollParents.y.scrollTop+=t,t=0),(e||t)&&this.view.win.scrollBy(
-e,t),this.dragging===!1&&this.select(this.lastEvent)}select(e){let{view:t}=this,i=fh(this.atoms,this.style.get(e,this.extend,this.multiple));(this.mustSelect||!i.
+e,t),this.dragging===!1&&this.select(this.lastEvent)}select(e){let{view:t}=this,i=uh(this.atoms,this.style.get(e,this.extend,this.multiple));(this.mustSelect||!i.
 eq(t.state.selection,this.dragging===!1))&&this.view.dispatch({selection:i,userEvent:"select.pointer"}),this.mustSelect=!1}update(e){e.transactions.some(t=>t.isUserEvent(
-"input.type"))?this.destroy():this.style.update(e)&&setTimeout(()=>this.select(this.lastEvent),20)}};function Yu(n,e){let t=n.state.facet($a);return t.length?t[0](
-e):A.mac?e.metaKey:e.ctrlKey}function Ju(n,e){let t=n.state.facet(Qa);return t.length?t[0](e):A.mac?!e.altKey:!e.ctrlKey}function Zu(n,e){let{main:t}=n.state.selection;
+"input.type"))?this.destroy():this.style.update(e)&&setTimeout(()=>this.select(this.lastEvent),20)}};function Ju(n,e){let t=n.state.facet(Qa);return t.length?t[0](
+e):A.mac?e.metaKey:e.ctrlKey}function Zu(n,e){let t=n.state.facet(Ga);return t.length?t[0](e):A.mac?!e.altKey:!e.ctrlKey}function ed(n,e){let{main:t}=n.state.selection;
 if(t.empty)return!1;let i=ji(n.root);if(!i||i.rangeCount==0)return!0;let s=i.getRangeAt(0).getClientRects();for(let r=0;r<s.length;r++){let o=s[r];if(o.left<=e.
-clientX&&o.right>=e.clientX&&o.top<=e.clientY&&o.bottom>=e.clientY)return!0}return!1}function ed(n,e){if(!e.bubbles)return!0;if(e.defaultPrevented)return!1;for(let t=e.
+clientX&&o.right>=e.clientX&&o.top<=e.clientY&&o.bottom>=e.clientY)return!0}return!1}function td(n,e){if(!e.bubbles)return!0;if(e.defaultPrevented)return!1;for(let t=e.
 target,i;t!=n.contentDOM;t=t.parentNode)if(!t||t.nodeType==11||(i=Q.get(t))&&i.isWidget()&&!i.isHidden&&i.widget.ignoreEvent(e))return!1;return!0}var ze=Object.
-create(null),ae=Object.create(null),gh=A.ie&&A.ie_version<15||A.ios&&A.webkit_version<604;function td(n){let e=n.dom.parentNode;if(!e)return;let t=e.appendChild(
-document.createElement("textarea"));t.style.cssText="position: fixed; left: -10000px; top: 10px",t.focus(),setTimeout(()=>{n.focus(),t.remove(),bh(n,t.value)},50)}
-function Gn(n,e,t){for(let i of n.facet(e))t=i(t,n);return t}function bh(n,e){e=Gn(n.state,eo,e);let{state:t}=n,i,s=1,r=t.toText(e),o=r.lines==t.selection.ranges.
+create(null),ae=Object.create(null),bh=A.ie&&A.ie_version<15||A.ios&&A.webkit_version<604;function id(n){let e=n.dom.parentNode;if(!e)return;let t=e.appendChild(
+document.createElement("textarea"));t.style.cssText="position: fixed; left: -10000px; top: 10px",t.focus(),setTimeout(()=>{n.focus(),t.remove(),yh(n,t.value)},50)}
+function Gn(n,e,t){for(let i of n.facet(e))t=i(t,n);return t}function yh(n,e){e=Gn(n.state,eo,e);let{state:t}=n,i,s=1,r=t.toText(e),o=r.lines==t.selection.ranges.
 length;if(Ar!=null&&t.selection.ranges.every(a=>a.empty)&&Ar==r.toString()){let a=-1;i=t.changeByRange(h=>{let c=t.doc.lineAt(h.from);if(c.from==a)return{range:h};
 a=c.from;let f=t.toText((o?r.line(s++).text:e)+t.lineBreak);return{changes:{from:c.from,insert:f},range:k.cursor(h.from+f.length,-1)}})}else o?i=t.changeByRange(
 a=>{let h=r.line(s++);return{changes:{from:a.from,to:a.to,insert:h.text},range:k.cursor(a.from+h.length,-1)}}):i=t.replaceSelection(r);n.dispatch(i,{userEvent:"\
@@ -816,56 +816,56 @@ input.paste",scrollIntoView:!0})}ae.scroll=n=>{let e=n.inputState;e.lastScrollTo
 inputState.setSelectionOrigin("select"),e.keyCode==27&&n.inputState.tabFocusMode!=0&&(n.inputState.tabFocusMode=Date.now()+2e3),!1);ae.touchstart=(n,e)=>{let t=n.
 inputState,i=e.targetTouches[0];t.touchActive=!0,t.lastTouchTime=Date.now(),i&&(t.lastTouchX=i.clientX,t.lastTouchY=i.clientY),t.setSelectionOrigin("select.poin\
 ter")};ae.touchmove=n=>{n.inputState.setSelectionOrigin("select.pointer")};ae.touchend=ae.touchcancel=(n,e)=>{n.inputState.touchActive=!1};ze.mousedown=(n,e)=>{
-if(n.observer.flush(),n.inputState.lastTouchTime>Date.now()-2e3)return!1;let t=null;for(let i of n.state.facet(Ga))if(t=i(n,e),t)break;if(!t&&e.button==0&&(t=nd(
-n,e)),t){let i=!n.hasFocus;n.inputState.startMouseSelection(new Cr(n,e,t,i)),i&&n.observer.ignore(()=>{Fa(n.contentDOM);let r=n.root.activeElement;r&&!r.contains(
+if(n.observer.flush(),n.inputState.lastTouchTime>Date.now()-2e3)return!1;let t=null;for(let i of n.state.facet(Xa))if(t=i(n,e),t)break;if(!t&&e.button==0&&(t=sd(
+n,e)),t){let i=!n.hasFocus;n.inputState.startMouseSelection(new Cr(n,e,t,i)),i&&n.observer.ignore(()=>{Ha(n.contentDOM);let r=n.root.activeElement;r&&!r.contains(
 n.contentDOM)&&r.blur()});let s=n.inputState.mouseSelection;if(s)return s.start(e),s.dragging===!1}else n.inputState.setSelectionOrigin("select.pointer");return!1};
-function ha(n,e,t,i){if(i==1)return k.cursor(e,t);if(i==2)return Nu(n.state,e,t);{let s=n.docView.lineAt(e,t),r=n.state.doc.lineAt(s?s.posAtEnd:e),o=s?s.posAtStart:
-r.from,l=s?s.posAtEnd:r.to;return l<n.state.doc.length&&l==r.to&&l++,k.undirectionalRange(o,l)}}var id=A.ie&&A.ie_version<=11,ca=null,fa=0,ua=0;function yh(n){if(!id)
-return n.detail;let e=ca,t=ua;return ca=n,ua=Date.now(),fa=!e||t>Date.now()-400&&Math.abs(e.clientX-n.clientX)<2&&Math.abs(e.clientY-n.clientY)<2?(fa+1)%3:1}function nd(n,e){
-let t=n.posAndSideAtCoords({x:e.clientX,y:e.clientY},!1),i=yh(e),s=n.state.selection;return{update(r){r.docChanged&&(t.pos=r.changes.mapPos(t.pos),s=s.map(r.changes))},
-get(r,o,l){let a=n.posAndSideAtCoords({x:r.clientX,y:r.clientY},!1),h,c=ha(n,a.pos,a.assoc,i);if(t.pos!=a.pos&&!o){let f=ha(n,t.pos,t.assoc,i),u=Math.min(f.from,
+function ca(n,e,t,i){if(i==1)return k.cursor(e,t);if(i==2)return Fu(n.state,e,t);{let s=n.docView.lineAt(e,t),r=n.state.doc.lineAt(s?s.posAtEnd:e),o=s?s.posAtStart:
+r.from,l=s?s.posAtEnd:r.to;return l<n.state.doc.length&&l==r.to&&l++,k.undirectionalRange(o,l)}}var nd=A.ie&&A.ie_version<=11,fa=null,ua=0,da=0;function xh(n){if(!nd)
+return n.detail;let e=fa,t=da;return fa=n,da=Date.now(),ua=!e||t>Date.now()-400&&Math.abs(e.clientX-n.clientX)<2&&Math.abs(e.clientY-n.clientY)<2?(ua+1)%3:1}function sd(n,e){
+let t=n.posAndSideAtCoords({x:e.clientX,y:e.clientY},!1),i=xh(e),s=n.state.selection;return{update(r){r.docChanged&&(t.pos=r.changes.mapPos(t.pos),s=s.map(r.changes))},
+get(r,o,l){let a=n.posAndSideAtCoords({x:r.clientX,y:r.clientY},!1),h,c=ca(n,a.pos,a.assoc,i);if(t.pos!=a.pos&&!o){let f=ca(n,t.pos,t.assoc,i),u=Math.min(f.from,
 c.from),d=Math.max(f.to,c.to);c=u<c.from?k.range(u,d,c.assoc):k.range(d,u,c.assoc)}return o?s.replaceRange(s.main.extend(c.from,c.to,c.assoc)):l&&i==1&&s.ranges.
-length>1&&(h=sd(s,a.pos))?h:l?s.addRange(c):k.create([c])}}}function sd(n,e){for(let t=0;t<n.ranges.length;t++){let{from:i,to:s}=n.ranges[t];if(i<=e&&s>=e)return k.
+length>1&&(h=rd(s,a.pos))?h:l?s.addRange(c):k.create([c])}}}function rd(n,e){for(let t=0;t<n.ranges.length;t++){let{from:i,to:s}=n.ranges[t];if(i<=e&&s>=e)return k.
 create(n.ranges.slice(0,t).concat(n.ranges.slice(t+1)),n.mainIndex==t?0:n.mainIndex-(n.mainIndex>t?1:0))}return null}ze.dragstart=(n,e)=>{let{selection:{main:t}}=n.
 state;if(e.target.draggable){let s=n.docView.tile.nearest(e.target);if(s&&s.isWidget()){let r=s.posAtStart,o=r+s.length;(r>=t.to||o<=t.from)&&(t=k.undirectionalRange(
 r,o))}}let{inputState:i}=n;return i.mouseSelection&&(i.mouseSelection.dragging=!0),i.draggedContent=t,e.dataTransfer&&(e.dataTransfer.setData("Text",Gn(n.state,
-to,n.state.sliceDoc(t.from,t.to))),e.dataTransfer.effectAllowed="copyMove"),!1};ze.dragend=n=>(n.inputState.draggedContent=null,!1);function da(n,e,t,i){if(t=Gn(
-n.state,eo,t),!t)return;let s=n.posAtCoords({x:e.clientX,y:e.clientY},!1),{draggedContent:r}=n.inputState,o=i&&r&&Ju(n,e)?{from:r.from,to:r.to}:null,l={from:s,insert:t},
+to,n.state.sliceDoc(t.from,t.to))),e.dataTransfer.effectAllowed="copyMove"),!1};ze.dragend=n=>(n.inputState.draggedContent=null,!1);function pa(n,e,t,i){if(t=Gn(
+n.state,eo,t),!t)return;let s=n.posAtCoords({x:e.clientX,y:e.clientY},!1),{draggedContent:r}=n.inputState,o=i&&r&&Zu(n,e)?{from:r.from,to:r.to}:null,l={from:s,insert:t},
 a=n.state.changes(o?[o,l]:l);n.focus(),n.dispatch({changes:a,selection:{anchor:a.mapPos(s,-1),head:a.mapPos(s,1)},userEvent:o?"move.drop":"input.drop"}),n.inputState.
 draggedContent=null}ze.drop=(n,e)=>{if(!e.dataTransfer)return!1;if(n.state.readOnly)return!0;let t=e.dataTransfer.files;if(t&&t.length){let i=Array(t.length),s=0,
-r=()=>{++s==t.length&&da(n,e,i.filter(o=>o!=null).join(n.state.lineBreak),!1)};for(let o=0;o<t.length;o++){let l=new FileReader;l.onerror=r,l.onload=()=>{/[\x00-\x08\x0e-\x1f]{2}/.
-test(l.result)||(i[o]=l.result),r()},l.readAsText(t[o])}return!0}else{let i=e.dataTransfer.getData("Text");if(i)return da(n,e,i,!0),!0}return!1};ze.paste=(n,e)=>{
-if(n.state.readOnly)return!0;n.observer.flush();let t=gh?null:e.clipboardData;return t?(bh(n,t.getData("text/plain")||t.getData("text/uri-list")),!0):(td(n),!1)};
-function rd(n,e){let t=n.dom.parentNode;if(!t)return;let i=t.appendChild(document.createElement("textarea"));i.style.cssText="position: fixed; left: -10000px; t\
-op: 10px",i.value=e,i.focus(),i.selectionEnd=e.length,i.selectionStart=0,setTimeout(()=>{i.remove(),n.focus()},50)}function od(n){let e=[],t=[],i=!1;for(let s of n.
+r=()=>{++s==t.length&&pa(n,e,i.filter(o=>o!=null).join(n.state.lineBreak),!1)};for(let o=0;o<t.length;o++){let l=new FileReader;l.onerror=r,l.onload=()=>{/[\x00-\x08\x0e-\x1f]{2}/.
+test(l.result)||(i[o]=l.result),r()},l.readAsText(t[o])}return!0}else{let i=e.dataTransfer.getData("Text");if(i)return pa(n,e,i,!0),!0}return!1};ze.paste=(n,e)=>{
+if(n.state.readOnly)return!0;n.observer.flush();let t=bh?null:e.clipboardData;return t?(yh(n,t.getData("text/plain")||t.getData("text/uri-list")),!0):(id(n),!1)};
+function od(n,e){let t=n.dom.parentNode;if(!t)return;let i=t.appendChild(document.createElement("textarea"));i.style.cssText="position: fixed; left: -10000px; t\
+op: 10px",i.value=e,i.focus(),i.selectionEnd=e.length,i.selectionStart=0,setTimeout(()=>{i.remove(),n.focus()},50)}function ld(n){let e=[],t=[],i=!1;for(let s of n.
 selection.ranges)s.empty||(e.push(n.sliceDoc(s.from,s.to)),t.push(s));if(!e.length){let s=-1;for(let{from:r}of n.selection.ranges){let o=n.doc.lineAt(r);o.number>
 s&&(e.push(o.text),t.push({from:o.from,to:Math.min(n.doc.length,o.to+1)})),s=o.number}i=!0}return{text:Gn(n,to,e.join(n.lineBreak)),ranges:t,linewise:i}}var Ar=null;
-ze.copy=ze.cut=(n,e)=>{if(!Ei(n.contentDOM,n.observer.selectionRange))return!1;let{text:t,ranges:i,linewise:s}=od(n.state);if(!t&&!s)return!1;Ar=s?t:null,e.type==
-"cut"&&!n.state.readOnly&&n.dispatch({changes:i,scrollIntoView:!0,userEvent:"delete.cut"});let r=gh?null:e.clipboardData;return r?(r.clearData(),r.setData("text\
-/plain",t),!0):(rd(n,t),!1)};var xh=ye.define();function kh(n,e){let t=[];for(let i of n.facet(Ja)){let s=i(n,e);s&&t.push(s)}return t.length?n.update({effects:t,
-annotations:xh.of(!0)}):null}function wh(n){setTimeout(()=>{let e=n.hasFocus;if(e!=n.inputState.notifiedFocused){let t=kh(n.state,e);t?n.dispatch(t):n.update([])}},
+ze.copy=ze.cut=(n,e)=>{if(!Ei(n.contentDOM,n.observer.selectionRange))return!1;let{text:t,ranges:i,linewise:s}=ld(n.state);if(!t&&!s)return!1;Ar=s?t:null,e.type==
+"cut"&&!n.state.readOnly&&n.dispatch({changes:i,scrollIntoView:!0,userEvent:"delete.cut"});let r=bh?null:e.clipboardData;return r?(r.clearData(),r.setData("text\
+/plain",t),!0):(od(n,t),!1)};var kh=ye.define();function wh(n,e){let t=[];for(let i of n.facet(Za)){let s=i(n,e);s&&t.push(s)}return t.length?n.update({effects:t,
+annotations:kh.of(!0)}):null}function vh(n){setTimeout(()=>{let e=n.hasFocus;if(e!=n.inputState.notifiedFocused){let t=wh(n.state,e);t?n.dispatch(t):n.update([])}},
 10)}ae.focus=n=>{n.inputState.lastFocusTime=Date.now(),!n.scrollDOM.scrollTop&&(n.inputState.lastScrollTop||n.inputState.lastScrollLeft)&&(n.scrollDOM.scrollTop=
-n.inputState.lastScrollTop,n.scrollDOM.scrollLeft=n.inputState.lastScrollLeft),wh(n)};ae.blur=n=>{n.observer.clearSelectionRange(),wh(n)};ae.compositionstart=ae.
+n.inputState.lastScrollTop,n.scrollDOM.scrollLeft=n.inputState.lastScrollLeft),vh(n)};ae.blur=n=>{n.observer.clearSelectionRange(),vh(n)};ae.compositionstart=ae.
 compositionupdate=(n,e)=>{if(!n.observer.editContext&&(n.inputState.compositionFirstChange==null&&(n.inputState.compositionFirstChange=!0),n.inputState.composing<
 0)){let{main:t}=n.state.selection;!t.empty&&n.lineBlockAt(t.from).from!=n.lineBlockAt(t.to).from&&!n.state.readOnly&&n.dispatch({changes:n.state.selection.ranges.
-filter(i=>!i.empty).map(i=>({from:i.from,to:i.to})),userEvent:"input"}),n.inputState.composing=0}};var vh=ae.compositionend=n=>{n.observer.editContext||(n.inputState.
+filter(i=>!i.empty).map(i=>({from:i.from,to:i.to})),userEvent:"input"}),n.inputState.composing=0}};var Sh=ae.compositionend=n=>{n.observer.editContext||(n.inputState.
 composing=-1,n.inputState.compositionEndedAt=Date.now(),n.inputState.compositionPendingKey=!0,n.inputState.compositionPendingChange=n.observer.pendingRecords().
 length>0,n.inputState.compositionFirstChange=null,A.chrome&&A.android?n.observer.flushSoon():n.inputState.compositionPendingChange?Promise.resolve().then(()=>n.
 observer.flush()):setTimeout(()=>{n.inputState.composing<0&&n.docView.hasComposition&&n.update([])},50))};ae.contextmenu=n=>{n.inputState.endAndroidSelection(),
-n.inputState.lastContextMenu=Date.now()};ze.beforeinput=(n,e)=>{var t,i;if(n.inputState.composing>=0&&e.isComposing===!1&&vh(n),(e.inputType=="insertText"||e.inputType==
+n.inputState.lastContextMenu=Date.now()};ze.beforeinput=(n,e)=>{var t,i;if(n.inputState.composing>=0&&e.isComposing===!1&&Sh(n),(e.inputType=="insertText"||e.inputType==
 "insertCompositionText")&&(n.inputState.insertingText=e.data,n.inputState.insertingTextAt=Date.now()),e.inputType=="insertReplacementText"&&n.observer.editContext){
 let r=(t=e.dataTransfer)===null||t===void 0?void 0:t.getData("text/plain"),o=e.getTargetRanges();if(r&&o.length){let l=o[0],a=n.posAtDOM(l.startContainer,l.startOffset),
-h=n.posAtDOM(l.endContainer,l.endOffset);return ro(n,{from:a,to:h,insert:n.state.toText(r)},null),!0}}let s;if(A.chrome&&A.android&&(s=ph.find(r=>r.inputType==e.
+h=n.posAtDOM(l.endContainer,l.endOffset);return ro(n,{from:a,to:h,insert:n.state.toText(r)},null),!0}}let s;if(A.chrome&&A.android&&(s=mh.find(r=>r.inputType==e.
 inputType))&&(n.observer.delayAndroidKey(s.key,s.keyCode),s.key=="Backspace"||s.key=="Delete")){let r=((i=window.visualViewport)===null||i===void 0?void 0:i.height)||
 0;setTimeout(()=>{var o;(((o=window.visualViewport)===null||o===void 0?void 0:o.height)||0)>r+10&&n.hasFocus&&(n.contentDOM.blur(),n.focus())},100)}return A.ios&&
 e.inputType=="deleteContentForward"&&n.observer.flushSoon(),A.safari&&e.inputType=="insertText"&&n.inputState.composing>=0&&setTimeout(()=>ae.compositionend(n,e),
-20),!1};var pa=new Set;function ld(n){pa.has(n)||(pa.add(n),n.addEventListener("copy",()=>{}),n.addEventListener("cut",()=>{}))}var ma=["pre-wrap","normal","pre\
--line","break-spaces"],pi=!1;function ga(){pi=!1}var Or=class{constructor(e){this.lineWrapping=e,this.doc=I.empty,this.heightSamples={},this.lineHeight=14,this.
+20),!1};var ma=new Set;function ad(n){ma.has(n)||(ma.add(n),n.addEventListener("copy",()=>{}),n.addEventListener("cut",()=>{}))}var ga=["pre-wrap","normal","pre\
+-line","break-spaces"],mi=!1;function ba(){mi=!1}var Or=class{constructor(e){this.lineWrapping=e,this.doc=I.empty,this.heightSamples={},this.lineHeight=14,this.
 charWidth=7,this.textHeight=14,this.lineLength=30}heightForGap(e,t){let i=this.doc.lineAt(t).number-this.doc.lineAt(e).number+1;return this.lineWrapping&&(i+=Math.
 max(0,Math.ceil((t-e-i*this.lineLength*.5)/this.lineLength))),this.lineHeight*i}heightForLine(e){return this.lineWrapping?(1+Math.max(0,Math.ceil((e-this.lineLength)/
-Math.max(1,this.lineLength-5))))*this.lineHeight:this.lineHeight}setDoc(e){return this.doc=e,this}mustRefreshForWrapping(e){return ma.indexOf(e)>-1!=this.lineWrapping}mustRefreshForHeights(e){
+Math.max(1,this.lineLength-5))))*this.lineHeight:this.lineHeight}setDoc(e){return this.doc=e,this}mustRefreshForWrapping(e){return ga.indexOf(e)>-1!=this.lineWrapping}mustRefreshForHeights(e){
 let t=!1;for(let i=0;i<e.length;i++){let s=e[i];s<0?i++:this.heightSamples[Math.floor(s*10)]||(t=!0,this.heightSamples[Math.floor(s*10)]=!0)}return t}refresh(e,t,i,s,r,o){
-let l=ma.indexOf(e)>-1,a=Math.abs(t-this.lineHeight)>.3||this.lineWrapping!=l;if(this.lineWrapping=l,this.lineHeight=t,this.charWidth=i,this.textHeight=s,this.lineLength=
+let l=ga.indexOf(e)>-1,a=Math.abs(t-this.lineHeight)>.3||this.lineWrapping!=l;if(this.lineWrapping=l,this.lineHeight=t,this.charWidth=i,this.textHeight=s,this.lineLength=
 r,a){this.heightSamples={};for(let h=0;h<o.length;h++){let c=o[h];c<0?h++:this.heightSamples[Math.floor(c*10)]=!0}}return a}},Mr=class{constructor(e,t,i){this.from=
 e,this.heights=t,this.gaps=i,this.index=0}get more(){return this.index<this.heights.length}hasGap(e,t){if(this.gaps){for(let i of this.gaps)if(i.from<t&&i.to>e)
 return!0}return!1}},Fe=class n{constructor(e,t,i,s,r){this.from=e,this.length=t,this.top=i,this.height=s,this._content=r}get type(){return typeof this._content==
@@ -874,16 +874,16 @@ return this._content instanceof Pt?this._content.widget:null}get widgetLineBreak
 this._content)?this._content:[this]).concat(Array.isArray(e._content)?e._content:[e]);return new n(this.from,this.length+e.length,this.top,this.height+e.height,
 t)}},U=(function(n){return n[n.ByPos=0]="ByPos",n[n.ByHeight=1]="ByHeight",n[n.ByPosNoHeight=2]="ByPosNoHeight",n})(U||(U={})),Bn=.001,Ce=class n{constructor(e,t,i=2){
 this.length=e,this.height=t,this.flags=i}get outdated(){return(this.flags&2)>0}set outdated(e){this.flags=(e?2:0)|this.flags&-3}setHeight(e){this.height!=e&&(Math.
-abs(this.height-e)>Bn&&(pi=!0),this.height=e)}replace(e,t,i){return n.of(i)}decomposeLeft(e,t){t.push(this)}decomposeRight(e,t){t.push(this)}applyChanges(e,t,i,s){
+abs(this.height-e)>Bn&&(mi=!0),this.height=e)}replace(e,t,i){return n.of(i)}decomposeLeft(e,t){t.push(this)}decomposeRight(e,t){t.push(this)}applyChanges(e,t,i,s){
 let r=this,o=i.doc;for(let l=s.length-1;l>=0;l--){let{fromA:a,toA:h,fromB:c,toB:f}=s[l],u=r.lineAt(a,U.ByPosNoHeight,i.setDoc(t),0,0),d=u.to>=h?u:r.lineAt(h,U.ByPosNoHeight,
 i,0,0);for(f+=d.to-h,h=d.to;l>0&&u.from<=s[l-1].toA;)a=s[l-1].fromA,c=s[l-1].fromB,l--,a<u.from&&(u=r.lineAt(a,U.ByPosNoHeight,i,0,0));c+=u.from-a,a=u.from;let p=Dr.
 build(i.setDoc(o),e,c,f);r=Wn(r,r.replace(a,h,p))}return r.updateHeight(i,0)}static empty(){return new De(0,0,0)}static of(e){if(e.length==1)return e[0];let t=0,
 i=e.length,s=0,r=0;for(;;)if(t==i)if(s>r*2){let l=e[t-1];l.break?e.splice(--t,1,l.left,null,l.right):e.splice(--t,1,l.left,l.right),i+=1+l.break,s-=l.size}else if(r>
 s*2){let l=e[i];l.break?e.splice(i,1,l.left,null,l.right):e.splice(i,1,l.left,l.right),i+=2+l.break,r-=l.size}else break;else if(s<r){let l=e[t++];l&&(s+=l.size)}else{
 let l=e[--i];l&&(r+=l.size)}let o=!1;return e[t-1]==null?(o=!0,t--):e[t]==null&&(o=!0,i++),new Tr(n.of(e.slice(0,t)),o,n.of(e.slice(i)))}};function Wn(n,e){return n==
-e?n:(n.constructor!=e.constructor&&(pi=!0),e)}Ce.prototype.size=1;var ad=L.replace({}),zn=class extends Ce{constructor(e,t,i){super(e,t),this.deco=i,this.spaceAbove=
+e?n:(n.constructor!=e.constructor&&(mi=!0),e)}Ce.prototype.size=1;var hd=L.replace({}),zn=class extends Ce{constructor(e,t,i){super(e,t),this.deco=i,this.spaceAbove=
 0}mainBlock(e,t){return new Fe(t,this.length,e+this.spaceAbove,this.height-this.spaceAbove,this.deco||0)}blockAt(e,t,i,s){return this.spaceAbove&&e<i+this.spaceAbove?
-new Fe(s,0,i,this.spaceAbove,ad):this.mainBlock(i,s)}lineAt(e,t,i,s,r){let o=this.mainBlock(s,r);return this.spaceAbove?this.blockAt(0,i,s,r).join(o):o}forEachLine(e,t,i,s,r,o){
+new Fe(s,0,i,this.spaceAbove,hd):this.mainBlock(i,s)}lineAt(e,t,i,s,r){let o=this.mainBlock(s,r);return this.spaceAbove?this.blockAt(0,i,s,r).join(o):o}forEachLine(e,t,i,s,r,o){
 e<=r+this.length&&t>=r&&o(this.lineAt(0,U.ByPos,i,s,r))}setMeasuredHeight(e){let t=e.heights[e.index++];t<0?(this.spaceAbove=-t,t=e.heights[e.index++]):this.spaceAbove=
 0,this.setHeight(t)}updateHeight(e,t=0,i=!1,s){return s&&s.from<=t&&s.more&&this.setMeasuredHeight(s),this.outdated=!1,this}toString(){return`block(${this.length}\
 )`}},De=class n extends zn{constructor(e,t,i){super(e,t,null),this.collapsed=0,this.widgetHeight=0,this.breaks=0,this.spaceAbove=i}mainBlock(e,t){return new Fe(
@@ -905,7 +905,7 @@ r instanceof n?i[0]=new n(e+r.length):i.unshift(new n(e-1),null)}return Ce.of(i)
 this.length-e-1))}updateHeight(e,t=0,i=!1,s){let r=t+this.length;if(s&&s.from<=t+this.length&&s.more){let o=[],l=Math.max(t,s.from),a=-1;for(s.from>t&&o.push(new n(
 s.from-t-1).updateHeight(e,t));l<=r&&s.more;){let c=e.doc.lineAt(l).length;o.length&&o.push(null);let f=s.heights[s.index++],u=0;f<0&&(u=-f,f=s.heights[s.index++]),
 a==-1?a=f:Math.abs(f-a)>=Bn&&(a=-2);let d=new De(c,f,u);d.outdated=!1,o.push(d),l+=c+1}l<=r&&o.push(null,new n(r-l).updateHeight(e,l));let h=Ce.of(o);return(a<0||
-Math.abs(h.height-this.height)>=Bn||Math.abs(a-this.heightMetrics(e,t).perLine)>=Bn)&&(pi=!0),Wn(this,h)}else(i||this.outdated)&&(this.setHeight(e.heightForGap(
+Math.abs(h.height-this.height)>=Bn||Math.abs(a-this.heightMetrics(e,t).perLine)>=Bn)&&(mi=!0),Wn(this,h)}else(i||this.outdated)&&(this.setHeight(e.heightForGap(
 t,t+this.length)),this.outdated=!1);return this}toString(){return`gap(${this.length})`}},Tr=class extends Ce{constructor(e,t,i){super(e.length+(t?1:0)+i.length,
 e.height+i.height,(t?1:0)|(e.outdated||i.outdated?2:0)),this.left=e,this.right=i,this.size=e.size+i.size}get break(){return this.flags&1}blockAt(e,t,i,s){let r=i+
 this.left.height;return e<r?this.left.blockAt(e,t,i,s):this.right.blockAt(e,t,r,s+this.left.length+this.break)}lineAt(e,t,i,s,r){let o=s+this.left.height,l=r+this.
@@ -914,20 +914,20 @@ U.ByPosNoHeight?U.ByPosNoHeight:U.ByPos;return a?h.join(this.right.lineAt(l,c,i,
 left.height,a=r+this.left.length+this.break;if(this.break)e<a&&this.left.forEachLine(e,t,i,s,r,o),t>=a&&this.right.forEachLine(e,t,i,l,a,o);else{let h=this.lineAt(
 a,U.ByPos,i,s,r);e<h.from&&this.left.forEachLine(e,Math.min(t,h.from-1),i,s,r,o),h.to>=e&&h.from<=t&&o(h),t>h.to&&this.right.forEachLine(Math.max(e,h.to+1),t,i,
 l,a,o)}}replace(e,t,i){let s=this.left.length+this.break;if(t<s)return this.balanced(this.left.replace(e,t,i),this.right);if(e>this.left.length)return this.balanced(
-this.left,this.right.replace(e-s,t-s,i));let r=[];e>0&&this.decomposeLeft(e,r);let o=r.length;for(let l of i)r.push(l);if(e>0&&ba(r,o-1),t<this.length){let l=r.
-length;this.decomposeRight(t,r),ba(r,l)}return Ce.of(r)}decomposeLeft(e,t){let i=this.left.length;if(e<=i)return this.left.decomposeLeft(e,t);t.push(this.left),
+this.left,this.right.replace(e-s,t-s,i));let r=[];e>0&&this.decomposeLeft(e,r);let o=r.length;for(let l of i)r.push(l);if(e>0&&ya(r,o-1),t<this.length){let l=r.
+length;this.decomposeRight(t,r),ya(r,l)}return Ce.of(r)}decomposeLeft(e,t){let i=this.left.length;if(e<=i)return this.left.decomposeLeft(e,t);t.push(this.left),
 this.break&&(i++,e>=i&&t.push(null)),e>i&&this.right.decomposeLeft(e-i,t)}decomposeRight(e,t){let i=this.left.length,s=i+this.break;if(e>=s)return this.right.decomposeRight(
 e-s,t);e<i&&this.left.decomposeRight(e,t),this.break&&e<s&&t.push(null),t.push(this.right)}balanced(e,t){return e.size>2*t.size||t.size>2*e.size?Ce.of(this.break?
 [e,null,t]:[e,t]):(this.left=Wn(this.left,e),this.right=Wn(this.right,t),this.setHeight(e.height+t.height),this.outdated=e.outdated||t.outdated,this.size=e.size+
 t.size,this.length=e.length+this.break+t.length,this)}updateHeight(e,t=0,i=!1,s){let{left:r,right:o}=this,l=t+r.length+this.break,a=null;return s&&s.from<=t+r.length&&
 s.more?a=r=r.updateHeight(e,t,i,s):r.updateHeight(e,t,i),s&&s.from<=l+o.length&&s.more?a=o=o.updateHeight(e,l,i,s):o.updateHeight(e,l,i),a?this.balanced(r,o):(this.
-height=this.left.height+this.right.height,this.outdated=!1,this)}toString(){return this.left+(this.break?" ":"-")+this.right}};function ba(n,e){let t,i;n[e]==null&&
-(t=n[e-1])instanceof mt&&(i=n[e+1])instanceof mt&&n.splice(e-1,3,new mt(t.length+1+i.length))}var hd=5,Dr=class n{constructor(e,t){this.pos=e,this.oracle=t,this.
+height=this.left.height+this.right.height,this.outdated=!1,this)}toString(){return this.left+(this.break?" ":"-")+this.right}};function ya(n,e){let t,i;n[e]==null&&
+(t=n[e-1])instanceof mt&&(i=n[e+1])instanceof mt&&n.splice(e-1,3,new mt(t.length+1+i.length))}var cd=5,Dr=class n{constructor(e,t){this.pos=e,this.oracle=t,this.
 nodes=[],this.lineStart=-1,this.lineEnd=-1,this.covering=null,this.writtenTo=e}get isCovered(){return this.covering&&this.nodes[this.nodes.length-1]==this.covering}span(e,t){
 if(this.lineStart>-1){let i=Math.min(t,this.lineEnd),s=this.nodes[this.nodes.length-1];s instanceof De?s.length+=i-this.pos:(i>this.pos||!this.isCovered)&&this.
 nodes.push(new De(i-this.pos,-1,0)),this.writtenTo=i,t>i&&(this.nodes.push(null),this.writtenTo++,this.lineStart=-1)}this.pos=t}point(e,t,i){if(e<t||i.heightRelevant){
 let s=i.widget?i.widget.estimatedHeight:0,r=i.widget?i.widget.lineBreaks:0;s<0&&(s=this.oracle.lineHeight);let o=t-e;i.block?this.addBlock(new zn(o,s,i)):(o||r||
-s>=hd)&&this.addLineDeco(s,r,o)}else t>e&&this.span(e,t);this.lineEnd>-1&&this.lineEnd<this.pos&&(this.lineEnd=this.oracle.doc.lineAt(this.pos).to)}enterLine(){
+s>=cd)&&this.addLineDeco(s,r,o)}else t>e&&this.span(e,t);this.lineEnd>-1&&this.lineEnd<this.pos&&(this.lineEnd=this.oracle.doc.lineAt(this.pos).to)}enterLine(){
 if(this.lineStart>-1)return;let{from:e,to:t}=this.oracle.doc.lineAt(this.pos);this.lineStart=e,this.lineEnd=t,this.writtenTo<e&&((this.writtenTo<e-1||this.nodes[this.
 nodes.length-1]==null)&&this.nodes.push(this.blankContent(this.writtenTo,e-1)),this.nodes.push(null)),this.pos>e&&this.nodes.push(new De(this.pos-e,-1,0)),this.
 writtenTo=this.pos}blankContent(e,t){let i=new mt(t-e);return this.oracle.doc.lineAt(e).to==t&&(i.flags|=4),i}ensureLine(){this.enterLine();let e=this.nodes.length?
@@ -936,14 +936,14 @@ startSide>0&&!this.isCovered&&this.ensureLine(),this.nodes.push(e),this.writtenT
 let s=this.ensureLine();s.length+=i,s.collapsed+=i,s.widgetHeight=Math.max(s.widgetHeight,e),s.breaks+=t,this.writtenTo=this.pos=this.pos+i}finish(e){let t=this.
 nodes.length==0?null:this.nodes[this.nodes.length-1];this.lineStart>-1&&!(t instanceof De)&&!this.isCovered?this.nodes.push(new De(0,-1,0)):(this.writtenTo<this.
 pos||t==null)&&this.nodes.push(this.blankContent(this.writtenTo,this.pos));let i=e;for(let s of this.nodes)s instanceof De&&s.updateHeight(this.oracle,i),i+=s?s.
-length:1;return this.nodes}static build(e,t,i,s){let r=new n(i,e);return H.spans(t,i,s,r,0),r.finish(i)}};function cd(n,e,t){let i=new Br;return H.compare(n,e,t,
-i,0),i.changes}var Br=class{constructor(){this.changes=[]}compareRange(){}comparePoint(e,t,i,s){(e<t||i&&i.heightRelevant||s&&s.heightRelevant)&&si(e,t,this.changes,
-5)}};function fd(n,e){let t=n.getBoundingClientRect(),i=n.ownerDocument,s=i.defaultView||window,r=Math.max(0,t.left),o=Math.min(s.innerWidth,t.right),l=Math.max(
+length:1;return this.nodes}static build(e,t,i,s){let r=new n(i,e);return H.spans(t,i,s,r,0),r.finish(i)}};function fd(n,e,t){let i=new Br;return H.compare(n,e,t,
+i,0),i.changes}var Br=class{constructor(){this.changes=[]}compareRange(){}comparePoint(e,t,i,s){(e<t||i&&i.heightRelevant||s&&s.heightRelevant)&&ri(e,t,this.changes,
+5)}};function ud(n,e){let t=n.getBoundingClientRect(),i=n.ownerDocument,s=i.defaultView||window,r=Math.max(0,t.left),o=Math.min(s.innerWidth,t.right),l=Math.max(
 0,t.top),a=Math.min(s.innerHeight,t.bottom);for(let h=n.parentNode;h&&h!=i.body;)if(ee(h)){let c=window.getComputedStyle(h);if((h.scrollHeight>h.clientHeight||h.
 scrollWidth>h.clientWidth)&&c.overflow!="visible"){let f=h.getBoundingClientRect();r=Math.max(r,f.left),o=Math.min(o,f.right),l=Math.max(l,f.top),a=Math.min(h==
 n.parentNode?s.innerHeight:a,f.bottom)}h=c.position=="absolute"||c.position=="fixed"?h.offsetParent:h.parentNode}else if(h.nodeType==11)h=h.host;else break;return{
-left:r-t.left,right:Math.max(r,o)-t.left,top:l-(t.top+e),bottom:Math.max(l,a)-(t.top+e)}}function ud(n){let e=n.getBoundingClientRect(),t=n.ownerDocument.defaultView||
-window;return e.left<t.innerWidth&&e.right>0&&e.top<t.innerHeight&&e.bottom>0}function dd(n,e){let t=n.getBoundingClientRect();return{left:0,right:t.right-t.left,
+left:r-t.left,right:Math.max(r,o)-t.left,top:l-(t.top+e),bottom:Math.max(l,a)-(t.top+e)}}function dd(n){let e=n.getBoundingClientRect(),t=n.ownerDocument.defaultView||
+window;return e.left<t.innerWidth&&e.right>0&&e.top<t.innerHeight&&e.bottom>0}function pd(n,e){let t=n.getBoundingClientRect();return{left:0,right:t.right-t.left,
 top:e,bottom:t.bottom-(t.top+e)}}var Hi=class{constructor(e,t,i,s){this.from=e,this.to=t,this.size=i,this.displaySize=s}static same(e,t){if(e.length!=t.length)return!1;
 for(let i=0;i<e.length;i++){let s=e[i],r=t[i];if(s.from!=r.from||s.to!=r.to||s.size!=r.size)return!1}return!0}draw(e,t){return L.replace({widget:new Pr(this.displaySize*
 (t?e.scaleY:e.scaleX),t)}).range(this.from,this.to)}},Pr=class extends We{constructor(e,t){super(),this.size=e,this.vertical=t}eq(e){return e.size==this.size&&e.
@@ -952,53 +952,53 @@ vertical==this.vertical}toDOM(){let e=document.createElement("div");return this.
 {left:0,right:window.innerWidth,top:0,bottom:0},this.inView=!0,this.paddingTop=0,this.paddingBottom=0,this.contentDOMWidth=0,this.contentDOMHeight=0,this.editorHeight=
 0,this.editorWidth=0,this.scaleX=1,this.scaleY=1,this.scrollOffset=0,this.scrolledToBottom=!1,this.scrollAnchorPos=0,this.scrollAnchorHeight=-1,this.scaler=Rr,this.
 scrollTarget=null,this.printing=!1,this.mustMeasureContent=!0,this.defaultTextDirection=z.LTR,this.visibleRanges=[],this.mustEnforceCursorAssoc=!1;let i=t.facet(
-io).some(s=>typeof s!="function"&&s.class=="cm-lineWrapping");this.heightOracle=new Or(i),this.stateDeco=ya(t),this.heightMap=Ce.empty().applyChanges(this.stateDeco,
+io).some(s=>typeof s!="function"&&s.class=="cm-lineWrapping");this.heightOracle=new Or(i),this.stateDeco=xa(t),this.heightMap=Ce.empty().applyChanges(this.stateDeco,
 I.empty,this.heightOracle.setDoc(t.doc),[new He(0,0,0,t.doc.length)]);for(let s=0;s<2&&(this.viewport=this.getViewport(0,null),!!this.updateForViewport());s++);
 this.updateViewportLines(),this.lineGaps=this.ensureLineGaps([]),this.lineGapDeco=L.set(this.lineGaps.map(s=>s.draw(this,i))),this.scrollParent=e.scrollDOM,this.
 computeVisibleRanges()}updateForViewport(){let e=[this.viewport],{main:t}=this.state.selection;for(let i=0;i<=1;i++){let s=i?t.head:t.anchor;if(!e.some(({from:r,
-to:o})=>s>=r&&s<=o)){let{from:r,to:o}=this.lineBlockAt(s);e.push(new ii(r,o))}}return this.viewports=e.sort((i,s)=>i.from-s.from),this.updateScaler()}updateScaler(){
+to:o})=>s>=r&&s<=o)){let{from:r,to:o}=this.lineBlockAt(s);e.push(new ni(r,o))}}return this.viewports=e.sort((i,s)=>i.from-s.from),this.updateScaler()}updateScaler(){
 let e=this.scaler;return this.scaler=this.heightMap.height<=7e6?Rr:Er.get(this.heightOracle,this.heightMap,this.viewports),e.eq(this.scaler)?0:2}updateViewportLines(){
 this.viewportLines=[],this.heightMap.forEachLine(this.viewport.from,this.viewport.to,this.heightOracle.setDoc(this.state.doc),0,0,e=>{this.viewportLines.push(Ri(
-e,this.scaler))})}update(e,t=null){this.state=e.state;let i=this.stateDeco;this.stateDeco=ya(this.state);let s=e.changedRanges,r=He.extendWithRanges(s,cd(i,this.
-stateDeco,e?e.changes:de.empty(this.state.doc.length))),o=this.heightMap.height,l=this.scrolledToBottom?null:this.scrollAnchorAt(this.scrollOffset);ga(),this.heightMap=
-this.heightMap.applyChanges(this.stateDeco,e.startState.doc,this.heightOracle.setDoc(this.state.doc),r),(this.heightMap.height!=o||pi)&&(e.flags|=2),l?(this.scrollAnchorPos=
+e,this.scaler))})}update(e,t=null){this.state=e.state;let i=this.stateDeco;this.stateDeco=xa(this.state);let s=e.changedRanges,r=He.extendWithRanges(s,fd(i,this.
+stateDeco,e?e.changes:de.empty(this.state.doc.length))),o=this.heightMap.height,l=this.scrolledToBottom?null:this.scrollAnchorAt(this.scrollOffset);ba(),this.heightMap=
+this.heightMap.applyChanges(this.stateDeco,e.startState.doc,this.heightOracle.setDoc(this.state.doc),r),(this.heightMap.height!=o||mi)&&(e.flags|=2),l?(this.scrollAnchorPos=
 e.changes.mapPos(l.from,-1),this.scrollAnchorHeight=l.top):(this.scrollAnchorPos=-1,this.scrollAnchorHeight=o);let a=r.length?this.mapViewport(this.viewport,e.changes):
 this.viewport;(t&&(t.range.head<a.from||t.range.head>a.to)||!this.viewportIsAppropriate(a))&&(a=this.getViewport(0,t));let h=a.from!=this.viewport.from||a.to!=this.
 viewport.to;this.viewport=a,e.flags|=this.updateForViewport(),(h||!e.changes.empty||e.flags&2)&&this.updateViewportLines(),(this.lineGaps.length||this.viewport.
 to-this.viewport.from>4e3)&&this.updateLineGaps(this.ensureLineGaps(this.mapLineGaps(this.lineGaps,e.changes))),e.flags|=this.computeVisibleRanges(e.changes),t&&
 (this.scrollTarget=t),!this.mustEnforceCursorAssoc&&(e.selectionSet||e.focusChanged)&&e.view.lineWrapping&&e.state.selection.main.empty&&e.state.selection.main.
-assoc&&!e.state.facet(eh)&&(this.mustEnforceCursorAssoc=!0)}measure(){let{view:e}=this,t=e.contentDOM,i=window.getComputedStyle(t),s=this.heightOracle,r=i.whiteSpace;
+assoc&&!e.state.facet(th)&&(this.mustEnforceCursorAssoc=!0)}measure(){let{view:e}=this,t=e.contentDOM,i=window.getComputedStyle(t),s=this.heightOracle,r=i.whiteSpace;
 this.defaultTextDirection=i.direction=="rtl"?z.RTL:z.LTR;let o=this.heightOracle.mustRefreshForWrapping(r)||this.mustMeasureContent==="refresh",l=t.getBoundingClientRect(),
 a=o||this.mustMeasureContent||this.contentDOMHeight!=l.height;this.contentDOMHeight=l.height,this.mustMeasureContent=!1;let h=0,c=0;if(l.width&&l.height){let{scaleX:v,
-scaleY:w}=La(t,l);(v>.005&&Math.abs(this.scaleX-v)>.005||w>.005&&Math.abs(this.scaleY-w)>.005)&&(this.scaleX=v,this.scaleY=w,h|=16,o=a=!0)}let f=(parseInt(i.paddingTop)||
+scaleY:w}=_a(t,l);(v>.005&&Math.abs(this.scaleX-v)>.005||w>.005&&Math.abs(this.scaleY-w)>.005)&&(this.scaleX=v,this.scaleY=w,h|=16,o=a=!0)}let f=(parseInt(i.paddingTop)||
 0)*this.scaleY,u=(parseInt(i.paddingBottom)||0)*this.scaleY;(this.paddingTop!=f||this.paddingBottom!=u)&&(this.paddingTop=f,this.paddingBottom=u,h|=18),this.editorWidth!=
-e.scrollDOM.clientWidth&&(s.lineWrapping&&(a=!0),this.editorWidth=e.scrollDOM.clientWidth,h|=16);let d=_a(this.view.contentDOM,!1).y;d!=this.scrollParent&&(this.
+e.scrollDOM.clientWidth&&(s.lineWrapping&&(a=!0),this.editorWidth=e.scrollDOM.clientWidth,h|=16);let d=Ia(this.view.contentDOM,!1).y;d!=this.scrollParent&&(this.
 scrollParent=d,this.scrollAnchorHeight=-1,this.scrollOffset=0);let p=this.getScrollOffset();this.scrollOffset!=p&&(this.scrollAnchorHeight=-1,this.scrollOffset=
-p),this.scrolledToBottom=Ha(this.scrollParent||e.win);let m=(this.printing?dd:fd)(t,this.paddingTop),g=m.top-this.pixelViewport.top,b=m.bottom-this.pixelViewport.
+p),this.scrolledToBottom=Wa(this.scrollParent||e.win);let m=(this.printing?pd:ud)(t,this.paddingTop),g=m.top-this.pixelViewport.top,b=m.bottom-this.pixelViewport.
 bottom;this.pixelViewport=m;let C=this.pixelViewport.bottom>this.pixelViewport.top&&this.pixelViewport.right>this.pixelViewport.left;if(C!=this.inView&&(this.inView=
-C,C&&(a=!0)),!this.inView&&!this.scrollTarget&&!ud(e.dom))return 0;let y=l.width,T=this.contentDOMWidth;if((T!=y||this.editorHeight!=e.scrollDOM.clientHeight)&&
+C,C&&(a=!0)),!this.inView&&!this.scrollTarget&&!dd(e.dom))return 0;let y=l.width,T=this.contentDOMWidth;if((T!=y||this.editorHeight!=e.scrollDOM.clientHeight)&&
 (this.contentDOMWidth=l.width,this.editorHeight=e.scrollDOM.clientHeight,h|=16),a){let v=e.docView.measureVisibleLineHeights(this.viewport);if(s.mustRefreshForHeights(
 v)&&(o=!0),o||s.lineWrapping&&Math.abs(y-T)>s.charWidth){let{lineHeight:w,charWidth:B,textHeight:E}=e.docView.measureTextSize();o=w>0&&s.refresh(r,w,B,E,Math.max(
-5,y/B),v),o&&(e.docView.minWidth=0,h|=16)}g>0&&b>0?c=Math.max(g,b):g<0&&b<0&&(c=Math.min(g,b)),ga();for(let w of this.viewports){let B=w.from==this.viewport.from?
+5,y/B),v),o&&(e.docView.minWidth=0,h|=16)}g>0&&b>0?c=Math.max(g,b):g<0&&b<0&&(c=Math.min(g,b)),ba();for(let w of this.viewports){let B=w.from==this.viewport.from?
 v:e.docView.measureVisibleLineHeights(w),E=this.lineGaps.length&&this.heightOracle.lineWrapping?this.lineGaps:null;this.heightMap=(o?Ce.empty().applyChanges(this.
-stateDeco,I.empty,this.heightOracle,[new He(0,0,0,e.state.doc.length)]):this.heightMap).updateHeight(s,0,o,new Mr(w.from,B,E))}pi&&(h|=2)}let S=!this.viewportIsAppropriate(
+stateDeco,I.empty,this.heightOracle,[new He(0,0,0,e.state.doc.length)]):this.heightMap).updateHeight(s,0,o,new Mr(w.from,B,E))}mi&&(h|=2)}let S=!this.viewportIsAppropriate(
 this.viewport,c)||this.scrollTarget&&(this.scrollTarget.range.head<this.viewport.from||this.scrollTarget.range.head>this.viewport.to);return S&&(h&2&&(h|=this.updateScaler()),
 this.viewport=this.getViewport(c,this.scrollTarget),h|=this.updateForViewport()),(h&2||S)&&this.updateViewportLines(),(this.lineGaps.length||this.viewport.to-this.
 viewport.from>4e3)&&this.updateLineGaps(this.ensureLineGaps(o?[]:this.lineGaps,e)),h|=this.computeVisibleRanges(),this.mustEnforceCursorAssoc&&this.view.hasFocus&&
 (this.mustEnforceCursorAssoc=!1,e.docView.enforceCursorAssoc()),h}setMustMeasure(){this.mustMeasureContent||(this.mustMeasureContent=!0)}get visibleTop(){return this.
 scaler.fromDOM(this.pixelViewport.top)}get visibleBottom(){return this.scaler.fromDOM(this.pixelViewport.bottom)}getViewport(e,t){let i=.5-Math.max(-.5,Math.min(
-.5,e/1e3/2)),s=this.heightMap,r=this.heightOracle,{visibleTop:o,visibleBottom:l}=this,a=new ii(s.lineAt(o-i*1e3,U.ByHeight,r,0,0).from,s.lineAt(l+(1-i)*1e3,U.ByHeight,
+.5,e/1e3/2)),s=this.heightMap,r=this.heightOracle,{visibleTop:o,visibleBottom:l}=this,a=new ni(s.lineAt(o-i*1e3,U.ByHeight,r,0,0).from,s.lineAt(l+(1-i)*1e3,U.ByHeight,
 r,0,0).to);if(t){let{head:h}=t.range;if(h<a.from||h>a.to){let c=Math.min(this.editorHeight,this.pixelViewport.bottom-this.pixelViewport.top),f=s.lineAt(h,U.ByPos,
-r,0,0),u;t.y=="center"?u=(f.top+f.bottom)/2-c/2:t.y=="start"||t.y=="nearest"&&h<a.from?u=f.top:u=f.bottom-c,a=new ii(s.lineAt(u-1e3/2,U.ByHeight,r,0,0).from,s.lineAt(
-u+c+1e3/2,U.ByHeight,r,0,0).to)}}return a}mapViewport(e,t){let i=t.mapPos(e.from,-1),s=t.mapPos(e.to,1);return new ii(this.heightMap.lineAt(i,U.ByPos,this.heightOracle,
+r,0,0),u;t.y=="center"?u=(f.top+f.bottom)/2-c/2:t.y=="start"||t.y=="nearest"&&h<a.from?u=f.top:u=f.bottom-c,a=new ni(s.lineAt(u-1e3/2,U.ByHeight,r,0,0).from,s.lineAt(
+u+c+1e3/2,U.ByHeight,r,0,0).to)}}return a}mapViewport(e,t){let i=t.mapPos(e.from,-1),s=t.mapPos(e.to,1);return new ni(this.heightMap.lineAt(i,U.ByPos,this.heightOracle,
 0,0).from,this.heightMap.lineAt(s,U.ByPos,this.heightOracle,0,0).to)}viewportIsAppropriate({from:e,to:t},i=0){if(!this.inView)return!0;let{top:s}=this.heightMap.
 lineAt(e,U.ByPos,this.heightOracle,0,0),{bottom:r}=this.heightMap.lineAt(t,U.ByPos,this.heightOracle,0,0),{visibleTop:o,visibleBottom:l}=this;return(e==0||s<=o-
 Math.max(10,Math.min(-i,250)))&&(t==this.state.doc.length||r>=l+Math.max(10,Math.min(i,250)))&&s>o-2*1e3&&r<l+2*1e3}mapLineGaps(e,t){if(!e.length||t.empty)return e;
 let i=[];for(let s of e)t.touchesRange(s.from,s.to)||i.push(new Hi(t.mapPos(s.from),t.mapPos(s.to),s.size,s.displaySize));return i}ensureLineGaps(e,t){let i=this.
 heightOracle.lineWrapping,s=i?1e4:2e3,r=s>>1,o=s<<1;if(this.defaultTextDirection!=z.LTR&&!i)return[];let l=[],a=(c,f,u,d)=>{if(f-c<r)return;let p=this.state.selection.
-main,m=[p.from];p.empty||m.push(p.to);for(let b of m)if(b>c&&b<f){a(c,b-10,u,d),a(b+10,f,u,d);return}let g=md(e,b=>b.from>=u.from&&b.to<=u.to&&Math.abs(b.from-c)<
+main,m=[p.from];p.empty||m.push(p.to);for(let b of m)if(b>c&&b<f){a(c,b-10,u,d),a(b+10,f,u,d);return}let g=gd(e,b=>b.from>=u.from&&b.to<=u.to&&Math.abs(b.from-c)<
 r&&Math.abs(b.to-f)<r&&!m.some(C=>b.from<C&&b.to>C));if(!g){if(f<u.to&&t&&i&&t.visibleRanges.some(y=>y.from<=f&&y.to>=f)){let y=t.moveToLineBoundary(k.cursor(f),
-!1,!0).head;y>c&&(f=y)}let b=this.gapSize(u,c,f,d),C=i||b<2e6?b:2e6;g=new Hi(c,f,b,C)}l.push(g)},h=c=>{if(c.length<o||c.type!=re.Text)return;let f=pd(c.from,c.to,
+!1,!0).head;y>c&&(f=y)}let b=this.gapSize(u,c,f,d),C=i||b<2e6?b:2e6;g=new Hi(c,f,b,C)}l.push(g)},h=c=>{if(c.length<o||c.type!=re.Text)return;let f=md(c.from,c.to,
 this.stateDeco);if(f.total<o)return;let u=this.scrollTarget?this.scrollTarget.range.head:null,d,p;if(i){let m=s/this.heightOracle.lineLength*this.heightOracle.lineHeight,
 g,b;if(u!=null){let C=Mn(f,u),y=((this.visibleBottom-this.visibleTop)/2+m)/c.height;g=C-y,b=C+y}else g=(this.visibleTop-c.top-m)/c.height,b=(this.visibleBottom-
 c.top+m)/c.height;d=On(f,g),p=On(f,b)}else{let m=f.total*this.heightOracle.charWidth,g=s*this.heightOracle.charWidth,b=0;if(m>2e6)for(let v of e)v.from>=c.from&&
@@ -1015,11 +1015,11 @@ top<=e&&t.bottom>=e)||Ri(this.heightMap.lineAt(this.scaler.fromDOM(e),U.ByHeight
 this.view.scrollDOM?this.scrollParent.scrollTop*this.scaleY:(this.scrollParent?this.scrollParent.getBoundingClientRect().top:0)-this.view.contentDOM.getBoundingClientRect().
 top}scrollAnchorAt(e){let t=this.lineBlockAtHeight(e+12-this.paddingTop);return t.from>=this.viewport.from||this.viewportLines[0].top-e>200?t:this.viewportLines[0]}elementAtHeight(e){
 return Ri(this.heightMap.blockAt(this.scaler.fromDOM(e),this.heightOracle,0,0),this.scaler)}get docHeight(){return this.scaler.toDOM(this.heightMap.height)}get contentHeight(){
-return this.docHeight+this.paddingTop+this.paddingBottom}},ii=class{constructor(e,t){this.from=e,this.to=t}};function pd(n,e,t){let i=[],s=n,r=0;return H.spans(
+return this.docHeight+this.paddingTop+this.paddingBottom}},ni=class{constructor(e,t){this.from=e,this.to=t}};function md(n,e,t){let i=[],s=n,r=0;return H.spans(
 t,n,e,{span(){},point(o,l){o>s&&(i.push({from:s,to:o}),r+=o-s),s=l}},20),s<e&&(i.push({from:s,to:e}),r+=e-s),{total:r,ranges:i}}function On({total:n,ranges:e},t){
 if(t<=0)return e[0].from;if(t>=1)return e[e.length-1].to;let i=Math.floor(n*t);for(let s=0;;s++){let{from:r,to:o}=e[s],l=o-r;if(i<=l)return r+i;i-=l}}function Mn(n,e){
-let t=0;for(let{from:i,to:s}of n.ranges){if(e<=s){t+=e-i;break}t+=s-i}return t/n.total}function md(n,e){for(let t of n)if(e(t))return t}var Rr={toDOM(n){return n},
-fromDOM(n){return n},scale:1,eq(n){return n==this}};function ya(n){let e=n.facet(Qn).filter(i=>typeof i!="function"),t=n.facet(no).filter(i=>typeof i!="function");
+let t=0;for(let{from:i,to:s}of n.ranges){if(e<=s){t+=e-i;break}t+=s-i}return t/n.total}function gd(n,e){for(let t of n)if(e(t))return t}var Rr={toDOM(n){return n},
+fromDOM(n){return n},scale:1,eq(n){return n==this}};function xa(n){let e=n.facet(Qn).filter(i=>typeof i!="function"),t=n.facet(no).filter(i=>typeof i!="function");
 return t.length&&e.push(H.join(t)),e}var Er=class n{constructor(e,t){this.scale=e,this.viewports=t}static get(e,t,i){let s=0,r=0,o=0,l=i.map(({from:h,to:c})=>{let f=t.
 lineAt(h,U.ByPos,e,0,0).top,u=t.lineAt(c,U.ByPos,e,0,0).bottom;return s+=u-f,{from:h,to:c,top:f,bottom:u,domTop:0,domBottom:0}});if(t.height-s<10)return Rr;let a=(7e6-
 s)/(t.height-s);for(let h of l)h.domTop=o+(h.top-r)*a,o=h.domBottom=h.domTop+(h.bottom-h.top),r=h.bottom;return new n(a,l)}toDOM(e){for(let t=0,i=0,s=0;;t++){let r=t<
@@ -1027,9 +1027,9 @@ this.viewports.length?this.viewports[t]:null;if(!r||e<r.top)return s+(e-i)*this.
 for(let t=0,i=0,s=0;;t++){let r=t<this.viewports.length?this.viewports[t]:null;if(!r||e<r.domTop)return i+(e-s)/this.scale;if(e<=r.domBottom)return r.top+(e-r.domTop);
 i=r.bottom,s=r.domBottom}}eq(e){return e instanceof n?this.scale==e.scale&&this.viewports.length==e.viewports.length&&this.viewports.every((t,i)=>t.from==e.viewports[i].
 from&&t.to==e.viewports[i].to):!1}};function Ri(n,e){if(e.scale==1)return n;let t=e.toDOM(n.top),i=e.toDOM(n.bottom);return new Fe(n.from,n.length,t,i-t,Array.isArray(
-n._content)?n._content.map(s=>Ri(s,e)):n._content)}var Tn=M.define({combine:n=>n.join(" ")}),Lr=M.define({combine:n=>n.indexOf(!0)>-1}),_r=Te.newName(),Sh=Te.newName(),
-Ch=Te.newName(),Ah={"&light":"."+Sh,"&dark":"."+Ch};function Ir(n,e,t){return new Te(e,{finish(i){return/&/.test(i)?i.replace(/&\w*/,s=>{if(s=="&")return n;if(!t||
-!t[s])throw new RangeError(`Unsupported selector: ${s}`);return t[s]}):n+" "+i}})}var gd=Ir("."+_r,{"&":{position:"relative !important",boxSizing:"border-box","\
+n._content)?n._content.map(s=>Ri(s,e)):n._content)}var Tn=M.define({combine:n=>n.join(" ")}),Lr=M.define({combine:n=>n.indexOf(!0)>-1}),_r=Te.newName(),Ch=Te.newName(),
+Ah=Te.newName(),Oh={"&light":"."+Ch,"&dark":"."+Ah};function Ir(n,e,t){return new Te(e,{finish(i){return/&/.test(i)?i.replace(/&\w*/,s=>{if(s=="&")return n;if(!t||
+!t[s])throw new RangeError(`Unsupported selector: ${s}`);return t[s]}):n+" "+i}})}var bd=Ir("."+_r,{"&":{position:"relative !important",boxSizing:"border-box","\
 &.cm-focused":{outline:"1px dotted #212121"},display:"flex !important",flexDirection:"column"},".cm-scroller":{display:"flex !important",alignItems:"flex-start \
 !important",fontFamily:"monospace",lineHeight:1.4,height:"100%",overflowX:"auto",position:"relative",zIndex:0,overflowAnchor:"none","--scroll-offset":"","& > *":{
 transform:"translateY(var(--scroll-offset))"}},".cm-content":{margin:0,flexGrow:2,flexShrink:0,display:"block",whiteSpace:"pre",wordWrap:"normal",boxSizing:"bor\
@@ -1064,13 +1064,13 @@ right 90%",backgroundRepeat:"no-repeat"},".cm-trailingSpace":{backgroundColor:"#
 .2em 1em",borderRadius:"1px"},"&light .cm-button":{backgroundImage:"linear-gradient(#eff1f5, #d9d9df)",border:"1px solid #888","&:active":{backgroundImage:"line\
 ar-gradient(#b4b4b4, #d0d3d6)"}},"&dark .cm-button":{backgroundImage:"linear-gradient(#393939, #111)",border:"1px solid #888","&:active":{backgroundImage:"linea\
 r-gradient(#111, #333)"}},".cm-textfield":{verticalAlign:"middle",color:"inherit",fontSize:"70%",border:"1px solid silver",padding:".2em .5em"},"&light .cm-text\
-field":{backgroundColor:"white"},"&dark .cm-textfield":{border:"1px solid #555",backgroundColor:"inherit"}},Ah),bd={childList:!0,characterData:!0,subtree:!0,attributes:!0,
+field":{backgroundColor:"white"},"&dark .cm-textfield":{border:"1px solid #555",backgroundColor:"inherit"}},Oh),yd={childList:!0,characterData:!0,subtree:!0,attributes:!0,
 characterDataOldValue:!0},Gs=A.ie&&A.ie_version<=11,Nr=class{constructor(e){this.view=e,this.active=!1,this.editContext=null,this.selectionRange=new sr,this.selectionChanged=
 !1,this.delayedFlush=-1,this.resizeTimeout=-1,this.queue=[],this.delayedAndroidKey=null,this.flushingAndroidKey=-1,this.lastChange=0,this.scrollTargets=[],this.
 intersection=null,this.resizeScroll=null,this.intersecting=!1,this.gapIntersection=null,this.gaps=[],this.printQuery=null,this.parentCheck=-1,this.dom=e.contentDOM,
 this.observer=new MutationObserver(t=>{for(let i of t)this.queue.push(i);(A.ie&&A.ie_version<=11||A.ios&&e.composing)&&t.some(i=>i.type=="childList"&&i.removedNodes.
 length||i.type=="characterData"&&i.oldValue.length>i.target.nodeValue.length)?this.flushSoon():A.ios&&t.some(i=>i.type=="childList"&&Array.prototype.some.call(i.
-addedNodes,ri))?this.flushSoon():this.flush()}),window.EditContext&&A.android&&e.constructor.EDIT_CONTEXT!==!1&&!(A.chrome&&A.chrome_version<126)&&(this.editContext=
+addedNodes,oi))?this.flushSoon():this.flush()}),window.EditContext&&A.android&&e.constructor.EDIT_CONTEXT!==!1&&!(A.chrome&&A.chrome_version<126)&&(this.editContext=
 new Fr(e),e.state.facet(rt)&&(e.contentDOM.editContext=this.editContext.editContext)),Gs&&(this.onCharData=t=>{this.queue.push({target:t.target,type:"characterD\
 ata",oldValue:t.prevValue}),this.flushSoon()}),this.onSelectionChange=this.onSelectionChange.bind(this),this.onResize=this.onResize.bind(this),this.onPrint=this.
 onPrint.bind(this),this.onScroll=this.onScroll.bind(this),this.onScrollEnd=this.onScrollEnd.bind(this),window.matchMedia&&(this.printQuery=window.matchMedia("pr\
@@ -1088,19 +1088,19 @@ e[i]))){this.gapIntersection.disconnect();for(let t of e)this.gapIntersection.ob
 readSelectionRange()||this.delayedAndroidKey)return;let{view:i}=this,s=this.selectionRange;if(i.state.facet(rt)?i.root.activeElement!=this.dom:!Ei(this.dom,s))return;
 let r=s.anchorNode&&i.docView.tile.nearest(s.anchorNode);if(r&&r.isWidget()&&r.widget.ignoreEvent(e)){t||(this.selectionChanged=!1);return}(A.ie&&A.ie_version<=
 11||A.android&&A.chrome)&&!i.state.selection.main.empty&&s.focusNode&&_i(s.focusNode,s.focusOffset,s.anchorNode,s.anchorOffset)?this.flushSoon():this.flush(!1)}readSelectionRange(){
-let{view:e}=this,t=e.dom.isConnected?ji(e.root):null;if(!t)return!1;let i=A.safari&&e.root.nodeType==11&&e.root.activeElement==this.dom&&yd(this.view,t)||t;if(!i||
+let{view:e}=this,t=e.dom.isConnected?ji(e.root):null;if(!t)return!1;let i=A.safari&&e.root.nodeType==11&&e.root.activeElement==this.dom&&xd(this.view,t)||t;if(!i||
 this.selectionRange.eq(i))return!1;let s=Ei(this.dom,i);return s&&!this.selectionChanged&&e.inputState.lastFocusTime>Date.now()-200&&e.inputState.lastTouchTime<
-Date.now()-300&&uu(this.dom,i)&&this.view.updateState==0?(this.view.inputState.lastFocusTime=0,e.docView.updateSelection(),!1):(this.selectionRange.setRange(i),
+Date.now()-300&&du(this.dom,i)&&this.view.updateState==0?(this.view.inputState.lastFocusTime=0,e.docView.updateSelection(),!1):(this.selectionRange.setRange(i),
 s&&(this.selectionChanged=!0),!0)}setSelectionRange(e,t){this.selectionRange.set(e.node,e.offset,t.node,t.offset),this.selectionChanged=!1}clearSelectionRange(){
 this.selectionRange.set(null,0,null,0)}listenForScroll(){this.parentCheck=-1;let e=0,t=null;for(let i=this.dom;i;)if(ee(i))!t&&e<this.scrollTargets.length&&this.
 scrollTargets[e]==i?e++:t||(t=this.scrollTargets.slice(0,e)),t&&t.push(i),i=i.assignedSlot||i.parentNode;else if(i.nodeType==11)i=i.host;else break;if(e<this.scrollTargets.
 length&&!t&&(t=this.scrollTargets.slice(0,e)),t){for(let i of this.scrollTargets)i.removeEventListener("scroll",this.onScroll),i.removeEventListener("scrollend",
 this.onScrollEnd);for(let i of this.scrollTargets=t)i.addEventListener("scroll",this.onScroll),i.addEventListener("scrollend",this.onScrollEnd)}}ignore(e){if(!this.
-active)return e();try{return this.stop(),e()}finally{this.start(),this.clear()}}start(){this.active||(this.observer.observe(this.dom,bd),Gs&&this.dom.addEventListener(
+active)return e();try{return this.stop(),e()}finally{this.start(),this.clear()}}start(){this.active||(this.observer.observe(this.dom,yd),Gs&&this.dom.addEventListener(
 "DOMCharacterDataModified",this.onCharData),this.active=!0)}stop(){this.active&&(this.active=!1,this.observer.disconnect(),Gs&&this.dom.removeEventListener("DOM\
 CharacterDataModified",this.onCharData))}clear(){this.processRecords(),this.queue.length=0,this.selectionChanged=!1}delayAndroidKey(e,t){var i;if(!this.delayedAndroidKey){
 let s=()=>{let r=this.delayedAndroidKey;r&&(this.clearDelayedAndroidKey(),this.view.inputState.lastKeyCode=r.keyCode,this.view.inputState.lastKeyTime=Date.now(),
-!this.flush()&&r.force&&oi(this.dom,r.key,r.keyCode))};this.flushingAndroidKey=this.view.win.requestAnimationFrame(s)}(!this.delayedAndroidKey||e=="Enter")&&(this.
+!this.flush()&&r.force&&li(this.dom,r.key,r.keyCode))};this.flushingAndroidKey=this.view.win.requestAnimationFrame(s)}(!this.delayedAndroidKey||e=="Enter")&&(this.
 delayedAndroidKey={key:e,keyCode:t,force:this.lastChange<Date.now()-50||!!(!((i=this.delayedAndroidKey)===null||i===void 0)&&i.force)})}clearDelayedAndroidKey(){
 this.win.cancelAnimationFrame(this.flushingAndroidKey),this.delayedAndroidKey=null,this.flushingAndroidKey=-1}flushSoon(){this.delayedFlush<0&&(this.delayedFlush=
 this.view.win.requestAnimationFrame(()=>{this.delayedFlush=-1,this.flush()}))}clearDelayedFlush(){this.delayedFlush>=0&&(this.view.win.cancelAnimationFrame(this.
@@ -1111,9 +1111,9 @@ from:e,to:t,typeOver:i}=this.processRecords(),s=this.selectionChanged&&Ei(this.d
 this.view.inputState.lastFocusTime=0,this.selectionChanged=!1;let r=new wr(this.view,e,t,i);return this.view.docView.domChanged={newSel:r.newSel?r.newSel.main:null},
 r}flush(e=!0){if(this.delayedFlush>=0||this.delayedAndroidKey)return!1;e&&this.readSelectionRange();let t=this.selectionChanged,i=this.readChange();if(!i)return this.
 view.requestMeasure(),!1;let s=this.view.state;A.android&&A.chrome&&!i.domChanged&&i.newSel&&(i.newSel.main.from==s.selection.main.from||i.newSel.main.to==s.selection.
-main.to)&&this.view.inputState.scheduleAndroidSelectionEnd();let r=uh(this.view,i);return this.view.state==s&&(i.domChanged||t)&&this.view.update([]),r}readMutation(e){
-let t=this.view.docView.tile.nearest(e.target);if(!t||t.isWidget())return null;if(t.markDirty(e.type=="attributes"),e.type=="childList"){let i=xa(t,e.previousSibling||
-e.target.previousSibling,-1),s=xa(t,e.nextSibling||e.target.nextSibling,1);return{from:i?t.posAfter(i):t.posAtStart,to:s?t.posBefore(s):t.posAtEnd,typeOver:!1}}else
+main.to)&&this.view.inputState.scheduleAndroidSelectionEnd();let r=dh(this.view,i);return this.view.state==s&&(i.domChanged||t)&&this.view.update([]),r}readMutation(e){
+let t=this.view.docView.tile.nearest(e.target);if(!t||t.isWidget())return null;if(t.markDirty(e.type=="attributes"),e.type=="childList"){let i=ka(t,e.previousSibling||
+e.target.previousSibling,-1),s=ka(t,e.nextSibling||e.target.nextSibling,1);return{from:i?t.posAfter(i):t.posAtStart,to:s?t.posBefore(s):t.posAtEnd,typeOver:!1}}else
 return e.type=="characterData"?{from:t.posAtStart,to:t.posAtEnd,typeOver:e.target.nodeValue==e.oldValue}:null}setWindow(e){e!=this.win&&(this.removeWindowListeners(
 this.win),this.win=e,this.addWindowListeners(this.win))}addWindowListeners(e){e.addEventListener("resize",this.onResize),this.printQuery?this.printQuery.addEventListener?
 this.printQuery.addEventListener("change",this.onPrint):this.printQuery.addListener(this.onPrint):e.addEventListener("beforeprint",this.onPrint),e.addEventListener(
@@ -1125,16 +1125,16 @@ facet(rt)!=e.state.facet(rt)&&(e.view.contentDOM.editContext=e.state.facet(rt)?t
 null||e===void 0||e.disconnect(),(t=this.gapIntersection)===null||t===void 0||t.disconnect(),(i=this.resizeScroll)===null||i===void 0||i.disconnect();for(let s of this.
 scrollTargets)s.removeEventListener("scroll",this.onScroll),s.removeEventListener("scrollend",this.onScrollEnd);this.removeWindowListeners(this.win),clearTimeout(
 this.parentCheck),clearTimeout(this.resizeTimeout),this.win.cancelAnimationFrame(this.delayedFlush),this.win.cancelAnimationFrame(this.flushingAndroidKey),this.
-editContext&&(this.view.contentDOM.editContext=null,this.editContext.destroy())}};function xa(n,e,t){for(;e;){let i=Q.get(e);if(i&&i.parent==n)return i;let s=e.
-parentNode;e=s!=n.dom?s:t>0?e.nextSibling:e.previousSibling}return null}function ka(n,e){let t=e.startContainer,i=e.startOffset,s=e.endContainer,r=e.endOffset,o=n.
+editContext&&(this.view.contentDOM.editContext=null,this.editContext.destroy())}};function ka(n,e,t){for(;e;){let i=Q.get(e);if(i&&i.parent==n)return i;let s=e.
+parentNode;e=s!=n.dom?s:t>0?e.nextSibling:e.previousSibling}return null}function wa(n,e){let t=e.startContainer,i=e.startOffset,s=e.endContainer,r=e.endOffset,o=n.
 docView.domAtPos(n.state.selection.main.anchor,1);return _i(o.node,o.offset,s,r)&&([t,i,s,r]=[s,r,t,i]),{anchorNode:t,anchorOffset:i,focusNode:s,focusOffset:r}}
-function yd(n,e){if(e.getComposedRanges){let s=e.getComposedRanges(n.root)[0];if(s)return ka(n,s)}let t=null;function i(s){s.preventDefault(),s.stopImmediatePropagation(),
+function xd(n,e){if(e.getComposedRanges){let s=e.getComposedRanges(n.root)[0];if(s)return wa(n,s)}let t=null;function i(s){s.preventDefault(),s.stopImmediatePropagation(),
 t=s.getTargetRanges()[0]}return n.contentDOM.addEventListener("beforeinput",i,!0),n.dom.ownerDocument.execCommand("indent"),n.contentDOM.removeEventListener("be\
-foreinput",i,!0),t?ka(n,t):null}var Fr=class{constructor(e){this.from=0,this.to=0,this.pendingContextChange=null,this.handlers=Object.create(null),this.composing=
+foreinput",i,!0),t?wa(n,t):null}var Fr=class{constructor(e){this.from=0,this.to=0,this.pendingContextChange=null,this.handlers=Object.create(null),this.composing=
 null,this.resetRange(e.state);let t=this.editContext=new window.EditContext({text:e.state.doc.sliceString(this.from,this.to),selectionStart:this.toContextPos(Math.
 max(this.from,Math.min(this.to,e.state.selection.main.anchor))),selectionEnd:this.toContextPos(e.state.selection.main.head)});this.handlers.textupdate=i=>{let s=e.
 state.selection.main,{anchor:r,head:o}=s,l=this.toEditorPos(i.updateRangeStart),a=this.toEditorPos(i.updateRangeEnd);e.inputState.composing>=0&&!this.composing&&
-(this.composing={contextBase:i.updateRangeStart,editorBase:l,drifted:!1});let h=a-l>i.text.length;l==this.from&&r<this.from?l=r:a==this.to&&r>this.to&&(a=r);let c=dh(
+(this.composing={contextBase:i.updateRangeStart,editorBase:l,drifted:!1});let h=a-l>i.text.length;l==this.from&&r<this.from?l=r:a==this.to&&r>this.to&&(a=r);let c=ph(
 e.state.sliceDoc(l,a),i.text,(h?s.from:s.to)-l,h?"end":null);if(!c){let u=k.single(this.toEditorPos(i.selectionStart),this.toEditorPos(i.selectionEnd));vr(u,s)||
 e.dispatch({selection:u,userEvent:"select"});return}let f={from:c.from+l,to:c.toA+l,insert:I.of(i.text.slice(c.from,c.toB).split(`
 `))};if((A.mac||A.android)&&f.from==o-1&&/^\. ?$/.test(i.text)&&e.contentDOM.getAttribute("autocorrect")=="off"&&(f={from:l,to:a,insert:I.of([i.text.replace(".",
@@ -1145,7 +1145,7 @@ compositionend(i)},this.handlers.characterboundsupdate=i=>{let s=[],r=null;for(l
 coordsForChar(o);r=a&&new DOMRect(a.left,a.top,a.right-a.left,a.bottom-a.top)||r||new DOMRect,s.push(r)}t.updateCharacterBounds(i.rangeStart,s)},this.handlers.textformatupdate=
 i=>{let s=[];for(let r of i.getTextFormats()){let o=r.underlineStyle,l=r.underlineThickness;if(!/none/i.test(o)&&!/none/i.test(l)){let a=this.toEditorPos(r.rangeStart),
 h=this.toEditorPos(r.rangeEnd);if(a<h){let c=`text-decoration: underline ${/^[a-z]/.test(o)?o+" ":o=="Dashed"?"dashed ":o=="Squiggle"?"wavy ":""}${/thin/i.test(
-l)?1:2}px`;s.push(L.mark({attributes:{style:c}}).range(a,h))}}}e.dispatch({effects:ih.of(L.set(s))})},this.handlers.compositionstart=()=>{e.inputState.composing<
+l)?1:2}px`;s.push(L.mark({attributes:{style:c}}).range(a,h))}}}e.dispatch({effects:nh.of(L.set(s))})},this.handlers.compositionstart=()=>{e.inputState.composing<
 0&&(e.inputState.composing=0,e.inputState.compositionFirstChange=!0)},this.handlers.compositionend=()=>{if(e.inputState.composing=-1,e.inputState.compositionFirstChange=
 null,this.composing){let{drifted:i}=this.composing;this.composing=null,i&&this.reset(e.state)}};for(let i in this.handlers)t.addEventListener(i,this.handlers[i]);
 this.measureReq={read:i=>{let s=ji(i.root);s&&s.rangeCount&&this.editContext.updateSelectionBounds(s.getRangeAt(0).getBoundingClientRect())}}}applyEdits(e){let t=0,
@@ -1171,14 +1171,14 @@ this.editorAttrs={},this.contentAttrs={},this.bidiCache=[],this.destroyed=!1,thi
 this.scrollDOM.appendChild(this.contentDOM),this.announceDOM=document.createElement("div"),this.announceDOM.className="cm-announced",this.announceDOM.setAttribute(
 "aria-live","polite"),this.dom=document.createElement("div"),this.dom.appendChild(this.announceDOM),this.dom.appendChild(this.scrollDOM),e.parent&&e.parent.appendChild(
 this.dom);let{dispatch:i}=e;this.dispatchTransactions=e.dispatchTransactions||i&&(s=>s.forEach(r=>i(r,this)))||(s=>this.update(s)),this.dispatch=this.dispatch.bind(
-this),this._root=e.root||fu(e.parent)||document,this.viewState=new Vn(this,e.state||K.create(e)),e.scrollTo&&e.scrollTo.is(Sn)&&(this.viewState.scrollTarget=e.scrollTo.
-value.clip(this.viewState.state)),this.plugins=this.state.facet(ti).map(s=>new Ni(s));for(let s of this.plugins)s.update(this);this.observer=new Nr(this),this.inputState=
+this),this._root=e.root||uu(e.parent)||document,this.viewState=new Vn(this,e.state||K.create(e)),e.scrollTo&&e.scrollTo.is(Sn)&&(this.viewState.scrollTarget=e.scrollTo.
+value.clip(this.viewState.state)),this.plugins=this.state.facet(ii).map(s=>new Ni(s));for(let s of this.plugins)s.update(this);this.observer=new Nr(this),this.inputState=
 new Sr(this),this.inputState.ensureHandlers(this.plugins),this.docView=new Fn(this),this.mountStyles(),this.updateAttrs(),this.updateState=0,this.requestMeasure(),
 !((t=document.fonts)===null||t===void 0)&&t.ready&&document.fonts.ready.then(()=>{this.viewState.mustMeasureContent="refresh",this.requestMeasure()})}dispatch(...e){
 let t=e.length==1&&e[0]instanceof Y?e:e.length==1&&Array.isArray(e[0])?e[0]:[this.state.update(...e)];this.dispatchTransactions(t,this)}update(e){if(this.updateState!=
 0)throw new Error("Calls to EditorView.update are not allowed while an update is in progress");let t=!1,i=!1,s,r=this.state;for(let u of e){if(u.startState!=r)throw new RangeError(
 "Trying to update state with a transaction that doesn't start from the previous state.");r=u.state}if(this.destroyed){this.viewState.state=r;return}let o=this.hasFocus,
-l=0,a=null;e.some(u=>u.annotation(xh))?(this.inputState.notifiedFocused=o,l=1):o!=this.inputState.notifiedFocused&&(this.inputState.notifiedFocused=o,a=kh(r,o),
+l=0,a=null;e.some(u=>u.annotation(kh))?(this.inputState.notifiedFocused=o,l=1):o!=this.inputState.notifiedFocused&&(this.inputState.notifiedFocused=o,a=wh(r,o),
 a||(l=1));let h=this.observer.delayedAndroidKey,c=null;if(h?(this.observer.clearDelayedAndroidKey(),c=this.observer.readChange()):this.observer.delayedFlush>-1?
 (this.observer.clearDelayedFlush(),c=this.observer.readChange()):this.observer.clear(),(c&&!this.state.doc.eq(r.doc)||!this.state.selection.eq(r.selection))&&(c=
 null),r.facet(K.phrases)!=this.state.facet(K.phrases))return this.setState(r);s=In.create(this,r,e),s.flags|=l;let f=this.viewState.scrollTarget;try{this.updateState=
@@ -1188,36 +1188,36 @@ qn.update(this.bidiCache,s.changes),s.empty||(this.updatePlugins(s),this.inputSt
 this.mountStyles(),i=this.updateAttrs(),this.showAnnouncements(e),this.docView.updateSelection(t,e.some(u=>u.isUserEvent("select.pointer")))}finally{this.updateState=
 0}if(s.startState.facet(Tn)!=s.state.facet(Tn)&&this.viewState.setMustMeasure(),(t||i||f||this.viewState.mustEnforceCursorAssoc||this.viewState.mustMeasureContent)&&
 this.requestMeasure(),t&&this.docViewUpdate(),!s.empty)for(let u of this.state.facet(ar))try{u(s)}catch(d){ge(this.state,d,"update listener")}(a||c)&&Promise.resolve().
-then(()=>{a&&this.state==a.startState&&this.dispatch(a),c&&!uh(this,c)&&h.force&&oi(this.contentDOM,h.key,h.keyCode)})}setState(e){var t;if(this.updateState!=0)
+then(()=>{a&&this.state==a.startState&&this.dispatch(a),c&&!dh(this,c)&&h.force&&li(this.contentDOM,h.key,h.keyCode)})}setState(e){var t;if(this.updateState!=0)
 throw new Error("Calls to EditorView.setState are not allowed while an update is in progress");if(this.destroyed){this.viewState.state=e;return}this.updateState=
-2;let i=this.hasFocus;try{for(let s of this.plugins)s.destroy(this);this.measureRequests=[],this.viewState=new Vn(this,e),this.plugins=e.facet(ti).map(s=>new Ni(
+2;let i=this.hasFocus;try{for(let s of this.plugins)s.destroy(this);this.measureRequests=[],this.viewState=new Vn(this,e),this.plugins=e.facet(ii).map(s=>new Ni(
 s)),this.pluginMap.clear();for(let s of this.plugins)s.update(this);this.docView.destroy(),this.docView=new Fn(this),this.inputState.ensureHandlers(this.plugins),
 (t=this.inputState.mouseSelection)===null||t===void 0||t.destroy(),this.inputState.draggedContent=null,this.mountStyles(),this.updateAttrs(),this.bidiCache=[]}finally{
-this.updateState=0}i&&this.focus(),this.requestMeasure()}updatePlugins(e){let t=e.startState.facet(ti),i=e.state.facet(ti);if(t!=i){let s=[];for(let r of i){let o=t.
+this.updateState=0}i&&this.focus(),this.requestMeasure()}updatePlugins(e){let t=e.startState.facet(ii),i=e.state.facet(ii);if(t!=i){let s=[];for(let r of i){let o=t.
 indexOf(r);if(o<0)s.push(new Ni(r));else{let l=this.plugins[o];l.mustUpdate=e,s.push(l)}}for(let r of this.plugins)r.mustUpdate!=e&&r.destroy(this);this.plugins=
 s,this.pluginMap.clear()}else for(let s of this.plugins)s.mustUpdate=e;for(let s=0;s<this.plugins.length;s++)this.plugins[s].update(this);t!=i&&this.inputState.
 ensureHandlers(this.plugins)}docViewUpdate(){for(let e of this.plugins){let t=e.value;if(t&&t.docViewUpdate)try{t.docViewUpdate(this)}catch(i){ge(this.state,i,"\
 doc view update listener")}}}measure(e=!0){if(this.destroyed)return;if(this.measureScheduled>-1&&this.win.cancelAnimationFrame(this.measureScheduled),this.observer.
 delayedAndroidKey){this.measureScheduled=-1,this.requestMeasure();return}this.measureScheduled=0,e&&this.observer.forceFlush();let t=null,i=this.viewState.scrollParent,
 s=this.viewState.getScrollOffset(),{scrollAnchorPos:r,scrollAnchorHeight:o,scaleY:l}=this.viewState;Math.abs(s-this.viewState.scrollOffset)>1&&(o=-1),this.viewState.
-scrollAnchorHeight=-1;try{for(let a=0;;a++){if(o<0){if(Ha(i||this.win))r=-1,o=this.viewState.heightMap.height/this.viewState.scaleY;else{let p=this.viewState.scrollAnchorAt(
+scrollAnchorHeight=-1;try{for(let a=0;;a++){if(o<0){if(Wa(i||this.win))r=-1,o=this.viewState.heightMap.height/this.viewState.scaleY;else{let p=this.viewState.scrollAnchorAt(
 s);r=p.from,o=p.top}l=this.viewState.scaleY}this.updateState=1;let h=this.viewState.measure();if(!h&&!this.measureRequests.length&&this.viewState.scrollTarget==
 null)break;if(a>5){console.warn(this.measureRequests.length?"Measure loop restarted more than 5 times":"Viewport failed to stabilize");break}let c=[];h&4||([this.
-measureRequests,c]=[c,this.measureRequests]);let f=c.map(p=>{try{return p.read(this)}catch(m){return ge(this.state,m),wa}}),u=In.create(this,this.state,[]),d=!1;
+measureRequests,c]=[c,this.measureRequests]);let f=c.map(p=>{try{return p.read(this)}catch(m){return ge(this.state,m),va}}),u=In.create(this,this.state,[]),d=!1;
 u.flags|=h,t?t.flags|=h:t=u,this.updateState=2,u.empty||(this.updatePlugins(u),this.inputState.update(u),this.updateAttrs(),d=this.docView.update(u),d&&this.docViewUpdate());
-for(let p=0;p<c.length;p++)if(f[p]!=wa)try{let m=c[p];m.write&&m.write(f[p],this)}catch(m){ge(this.state,m)}if(d&&this.docView.updateSelection(!0),!u.viewportChanged&&
+for(let p=0;p<c.length;p++)if(f[p]!=va)try{let m=c[p];m.write&&m.write(f[p],this)}catch(m){ge(this.state,m)}if(d&&this.docView.updateSelection(!0),!u.viewportChanged&&
 this.measureRequests.length==0){if(this.viewState.editorHeight)if(this.viewState.scrollTarget){this.docView.scrollIntoView(this.viewState.scrollTarget),this.viewState.
 scrollTarget=null,o=-1;continue}else{let m=(r<0?this.viewState.heightMap.height:this.viewState.lineBlockAt(r).top)/this.viewState.scaleY-o/l;if((m>1||m<-1)&&(i==
 this.scrollDOM||this.hasFocus||Math.max(this.inputState.lastWheelEvent,this.inputState.lastTouchTime)>Date.now()-100)){s=s+m,A.ios&&this.inputState.lastIOSMomentumScroll>
 Date.now()-100?this.inputState.offsetContentBy(m,i):i?r<0?i.scrollTop=i.scrollHeight:i.scrollTop+=m:this.win.scrollBy(0,m),o=-1;continue}}break}}}finally{this.updateState=
-0,this.measureScheduled=-1}if(t&&!t.empty)for(let a of this.state.facet(ar))a(t)}get themeClasses(){return _r+" "+(this.state.facet(Lr)?Ch:Sh)+" "+this.state.facet(
-Tn)}updateAttrs(){let e=va(this,nh,{class:"cm-editor"+(this.hasFocus?" cm-focused ":" ")+this.themeClasses}),t={spellcheck:"false",autocorrect:"off",autocapitalize:"\
+0,this.measureScheduled=-1}if(t&&!t.empty)for(let a of this.state.facet(ar))a(t)}get themeClasses(){return _r+" "+(this.state.facet(Lr)?Ah:Ch)+" "+this.state.facet(
+Tn)}updateAttrs(){let e=Sa(this,sh,{class:"cm-editor"+(this.hasFocus?" cm-focused ":" ")+this.themeClasses}),t={spellcheck:"false",autocorrect:"off",autocapitalize:"\
 off",writingsuggestions:"false",translate:"no",contenteditable:this.state.facet(rt)?"true":"false",class:"cm-content",style:`${A.tabSize}: ${this.state.tabSize}`,
-role:"textbox","aria-multiline":"true"};this.state.readOnly&&(t["aria-readonly"]="true"),va(this,io,t);let i=this.observer.ignore(()=>{let s=ea(this.contentDOM,
-this.contentAttrs,t),r=ea(this.dom,this.editorAttrs,e);return s||r});return this.editorAttrs=e,this.contentAttrs=t,i}showAnnouncements(e){let t=!0;for(let i of e)
+role:"textbox","aria-multiline":"true"};this.state.readOnly&&(t["aria-readonly"]="true"),Sa(this,io,t);let i=this.observer.ignore(()=>{let s=ta(this.contentDOM,
+this.contentAttrs,t),r=ta(this.dom,this.editorAttrs,e);return s||r});return this.editorAttrs=e,this.contentAttrs=t,i}showAnnouncements(e){let t=!0;for(let i of e)
 for(let s of i.effects)if(s.is(n.announce)){t&&(this.announceDOM.textContent="",this.win.clearTimeout(this.clearAnnouncement),this.clearAnnouncement=this.win.setTimeout(
 ()=>{this.announceDOM.textContent="\xA0"},200),t=!1);let r=this.announceDOM.appendChild(document.createElement("div"));r.textContent=s.value}}mountStyles(){this.
-styleModules=this.state.facet(Pi);let e=this.state.facet(n.cspNonce);Te.mount(this.root,this.styleModules.concat(gd).reverse(),e?{nonce:e}:void 0)}readMeasured(){
+styleModules=this.state.facet(Pi);let e=this.state.facet(n.cspNonce);Te.mount(this.root,this.styleModules.concat(bd).reverse(),e?{nonce:e}:void 0)}readMeasured(){
 if(this.updateState==2)throw new Error("Reading the editor layout isn't allowed during an update");this.updateState==0&&this.measureScheduled>-1&&this.measure(!1)}requestMeasure(e){
 if(this.measureScheduled<0&&(this.measureScheduled=this.win.requestAnimationFrame(()=>this.measure())),e){if(this.measureRequests.indexOf(e)>-1)return;if(e.key!=
 null){for(let t=0;t<this.measureRequests.length;t++)if(this.measureRequests[t].key===e.key){this.measureRequests[t]=e;return}}this.measureRequests.push(e)}}plugin(e){
@@ -1225,18 +1225,18 @@ let t=this.pluginMap.get(e);return(t===void 0||t&&t.plugin!=e)&&this.pluginMap.s
 return this.contentDOM.getBoundingClientRect().top+this.viewState.paddingTop}get documentPadding(){return{top:this.viewState.paddingTop,bottom:this.viewState.paddingBottom}}get scaleX(){
 return this.viewState.scaleX}get scaleY(){return this.viewState.scaleY}elementAtHeight(e){return this.readMeasured(),this.viewState.elementAtHeight(e)}lineBlockAtHeight(e){
 return this.readMeasured(),this.viewState.lineBlockAtHeight(e)}get viewportLineBlocks(){return this.viewState.viewportLines}lineBlockAt(e){return this.viewState.
-lineBlockAt(e)}get contentHeight(){return this.viewState.contentHeight}moveByChar(e,t,i){return Qs(this,e,oa(this,e,t,i))}moveByGroup(e,t){return Qs(this,e,oa(this,
-e,t,i=>Wu(this,e.head,i)))}visualLineSide(e,t){return t?k.cursor(e.to,1):k.cursor(e.from,-1)}moveToLineBoundary(e,t,i=!0){return Hu(this,e,t,i)}moveVertically(e,t,i){
-return Qs(this,e,zu(this,e,t,i))}domAtPos(e,t=1){return this.docView.domAtPos(e,t)}posAtDOM(e,t=0){return this.docView.posFromDOM(e,t)}posAtCoords(e,t=!0){this.
+lineBlockAt(e)}get contentHeight(){return this.viewState.contentHeight}moveByChar(e,t,i){return Qs(this,e,la(this,e,t,i))}moveByGroup(e,t){return Qs(this,e,la(this,
+e,t,i=>zu(this,e.head,i)))}visualLineSide(e,t){return t?k.cursor(e.to,1):k.cursor(e.from,-1)}moveToLineBoundary(e,t,i=!0){return Wu(this,e,t,i)}moveVertically(e,t,i){
+return Qs(this,e,Vu(this,e,t,i))}domAtPos(e,t=1){return this.docView.domAtPos(e,t)}posAtDOM(e,t=0){return this.docView.posFromDOM(e,t)}posAtCoords(e,t=!0){this.
 readMeasured();let i=yr(this,e,t);return i&&i.pos}posAndSideAtCoords(e,t=!0){return this.readMeasured(),yr(this,e,t)}coordsAtPos(e,t=1){this.readMeasured();let i=this.
 state.doc.lineAt(e),s=this.bidiSpans(i),r=s[Pe.find(s,e-i.from,-1,t)];return i.length&&(e==i.from&&t<0||e==i.to&&t>0)&&r.dir!=this.textDirectionAt(i.from)&&(e==
 i.to?(e=i.from+r.from,t=1):(e=i.from+r.to,t=-1)),this.docView.coordsAt(e,t,r.dir==z.RTL)}coordsForChar(e){return this.readMeasured(),this.docView.coordsForChar(
 e)}get defaultCharacterWidth(){return this.viewState.heightOracle.charWidth}get defaultLineHeight(){return this.viewState.heightOracle.lineHeight}get textDirection(){
-return this.viewState.defaultTextDirection}textDirectionAt(e){return!this.state.facet(Za)||e<this.viewport.from||e>this.viewport.to?this.textDirection:(this.readMeasured(),
-this.docView.textDirectionAt(e))}get lineWrapping(){return this.viewState.heightOracle.lineWrapping}bidiSpans(e){if(e.length>xd)return Ua(e.length);let t=this.textDirectionAt(
-e.from),i;for(let r of this.bidiCache)if(r.from==e.from&&r.dir==t&&(r.fresh||ja(r.isolates,i=na(this,e))))return r.order;i||(i=na(this,e));let s=xu(e.text,t,i);
+return this.viewState.defaultTextDirection}textDirectionAt(e){return!this.state.facet(eh)||e<this.viewport.from||e>this.viewport.to?this.textDirection:(this.readMeasured(),
+this.docView.textDirectionAt(e))}get lineWrapping(){return this.viewState.heightOracle.lineWrapping}bidiSpans(e){if(e.length>kd)return Ka(e.length);let t=this.textDirectionAt(
+e.from),i;for(let r of this.bidiCache)if(r.from==e.from&&r.dir==t&&(r.fresh||Ua(r.isolates,i=sa(this,e))))return r.order;i||(i=sa(this,e));let s=ku(e.text,t,i);
 return this.bidiCache.push(new qn(e.from,e.to,t,i,!0,s)),s}get hasFocus(){var e;return(this.dom.ownerDocument.hasFocus()||A.safari&&((e=this.inputState)===null||
-e===void 0?void 0:e.lastContextMenu)>Date.now()-3e4)&&this.root.activeElement==this.contentDOM}focus(){this.observer.ignore(()=>{Fa(this.contentDOM),this.docView.
+e===void 0?void 0:e.lastContextMenu)>Date.now()-3e4)&&this.root.activeElement==this.contentDOM}focus(){this.observer.ignore(()=>{Ha(this.contentDOM),this.docView.
 updateSelection()})}setRoot(e){this._root!=e&&(this._root=e,this.observer.setWindow((e.nodeType==9?e:e.ownerDocument).defaultView||window),this.mountStyles())}destroy(){
 this.root.activeElement==this.contentDOM&&this.contentDOM.blur();for(let e of this.plugins)e.destroy(this);this.plugins=[],this.inputState.destroy(),this.docView.
 destroy(),this.dom.remove(),this.observer.destroy(),this.win.clearTimeout(this.clearAnnouncement),this.measureScheduled>-1&&this.win.cancelAnimationFrame(this.measureScheduled),
@@ -1245,44 +1245,44 @@ null&&s!==void 0?s:"nearest",(r=t.yMargin)!==null&&r!==void 0?r:5,(o=t.xMargin)!
 i=this.viewState.scrollAnchorAt(e);return Sn.of(new Ii(k.cursor(i.from),"start","start",i.top-e,t,!0))}setTabFocusMode(e){e==null?this.inputState.tabFocusMode=this.
 inputState.tabFocusMode<0?0:-1:typeof e=="boolean"?this.inputState.tabFocusMode=e?0:-1:this.inputState.tabFocusMode!=0&&(this.inputState.tabFocusMode=Date.now()+
 e)}static domEventHandlers(e){return be.define(()=>({}),{eventHandlers:e})}static domEventObservers(e){return be.define(()=>({}),{eventObservers:e})}static theme(e,t){
-let i=Te.newName(),s=[Tn.of(i),Pi.of(Ir(`.${i}`,e))];return t&&t.dark&&s.push(Lr.of(!0)),s}static baseTheme(e){return Ne.lowest(Pi.of(Ir("."+_r,e,Ah)))}static findFromDOM(e){
+let i=Te.newName(),s=[Tn.of(i),Pi.of(Ir(`.${i}`,e))];return t&&t.dark&&s.push(Lr.of(!0)),s}static baseTheme(e){return Ne.lowest(Pi.of(Ir("."+_r,e,Oh)))}static findFromDOM(e){
 var t;let i=e.querySelector(".cm-content"),s=i&&Q.get(i)||Q.get(e);return((t=s?.root)===null||t===void 0?void 0:t.view)||null}};D.styleModule=Pi;D.inputHandler=
-Ya;D.clipboardInputFilter=eo;D.clipboardOutputFilter=to;D.scrollHandler=th;D.focusChangeEffect=Ja;D.perLineTextDirection=Za;D.exceptionSink=Xa;D.updateListener=
-ar;D.editable=rt;D.mouseSelectionStyle=Ga;D.dragMovesSelection=Qa;D.clickAddsSelectionRange=$a;D.decorations=Qn;D.blockWrappers=sh;D.outerDecorations=no;D.atomicRanges=
-$i;D.bidiIsolatedRanges=rh;D.cursorScrollMargin=M.define({combine:n=>{let e=5,t=5;for(let i of n)typeof i=="number"?e=t=i:{x:e,y:t}=i;return{x:e,y:t}}});D.coveredMargins=
-ah;D.scrollMargins=lh;D.darkTheme=Lr;D.cspNonce=M.define({combine:n=>n.length?n[0]:""});D.contentAttributes=io;D.editorAttributes=nh;D.lineWrapping=D.contentAttributes.
-of({class:"cm-lineWrapping"});D.announce=F.define();var xd=4096,wa={},qn=class n{constructor(e,t,i,s,r,o){this.from=e,this.to=t,this.dir=i,this.isolates=s,this.
+Ja;D.clipboardInputFilter=eo;D.clipboardOutputFilter=to;D.scrollHandler=ih;D.focusChangeEffect=Za;D.perLineTextDirection=eh;D.exceptionSink=Ya;D.updateListener=
+ar;D.editable=rt;D.mouseSelectionStyle=Xa;D.dragMovesSelection=Ga;D.clickAddsSelectionRange=Qa;D.decorations=Qn;D.blockWrappers=rh;D.outerDecorations=no;D.atomicRanges=
+$i;D.bidiIsolatedRanges=oh;D.cursorScrollMargin=M.define({combine:n=>{let e=5,t=5;for(let i of n)typeof i=="number"?e=t=i:{x:e,y:t}=i;return{x:e,y:t}}});D.coveredMargins=
+hh;D.scrollMargins=ah;D.darkTheme=Lr;D.cspNonce=M.define({combine:n=>n.length?n[0]:""});D.contentAttributes=io;D.editorAttributes=sh;D.lineWrapping=D.contentAttributes.
+of({class:"cm-lineWrapping"});D.announce=F.define();var kd=4096,va={},qn=class n{constructor(e,t,i,s,r,o){this.from=e,this.to=t,this.dir=i,this.isolates=s,this.
 fresh=r,this.order=o}static update(e,t){if(t.empty&&!e.some(r=>r.fresh))return e;let i=[],s=e.length?e[e.length-1].dir:z.LTR;for(let r=Math.max(0,e.length-10);r<
-e.length;r++){let o=e[r];o.dir==s&&!t.touchesRange(o.from,o.to)&&i.push(new n(t.mapPos(o.from,1),t.mapPos(o.to,-1),o.dir,o.isolates,!1,o.order))}return i}};function va(n,e,t){
-for(let i=n.state.facet(e),s=i.length-1;s>=0;s--){let r=i[s],o=typeof r=="function"?r(n):r;o&&$n(o,t)}return t}var kd=A.mac?"mac":A.windows?"win":A.linux?"linux":
-"key";function wd(n,e){let t=n.split(/-(?!$)/),i=t[t.length-1];i=="Space"&&(i=" ");let s,r,o,l;for(let a=0;a<t.length-1;++a){let h=t[a];if(/^(cmd|meta|m)$/i.test(
+e.length;r++){let o=e[r];o.dir==s&&!t.touchesRange(o.from,o.to)&&i.push(new n(t.mapPos(o.from,1),t.mapPos(o.to,-1),o.dir,o.isolates,!1,o.order))}return i}};function Sa(n,e,t){
+for(let i=n.state.facet(e),s=i.length-1;s>=0;s--){let r=i[s],o=typeof r=="function"?r(n):r;o&&$n(o,t)}return t}var wd=A.mac?"mac":A.windows?"win":A.linux?"linux":
+"key";function vd(n,e){let t=n.split(/-(?!$)/),i=t[t.length-1];i=="Space"&&(i=" ");let s,r,o,l;for(let a=0;a<t.length-1;++a){let h=t[a];if(/^(cmd|meta|m)$/i.test(
 h))l=!0;else if(/^a(lt)?$/i.test(h))s=!0;else if(/^(c|ctrl|control)$/i.test(h))r=!0;else if(/^s(hift)?$/i.test(h))o=!0;else if(/^mod$/i.test(h))e=="mac"?l=!0:r=
 !0;else throw new Error("Unrecognized modifier name: "+h)}return s&&(i="Alt-"+i),r&&(i="Ctrl-"+i),l&&(i="Meta-"+i),o&&(i="Shift-"+i),i}function Dn(n,e,t){return e.
-altKey&&(n="Alt-"+n),e.ctrlKey&&(n="Ctrl-"+n),e.metaKey&&(n="Meta-"+n),t!==!1&&e.shiftKey&&(n="Shift-"+n),n}var vd=Ne.default(D.domEventHandlers({keydown(n,e){return Od(
-Sd(e.state),n,e,"editor")}})),gi=M.define({enables:vd}),Sa=new WeakMap;function Sd(n){let e=n.facet(gi),t=Sa.get(e);return t||Sa.set(e,t=Ad(e.reduce((i,s)=>i.concat(
-s),[]))),t}var pt=null,Cd=4e3;function Ad(n,e=kd){let t=Object.create(null),i=Object.create(null),s=(o,l)=>{let a=i[o];if(a==null)i[o]=l;else if(a!=l)throw new Error("Key \
+altKey&&(n="Alt-"+n),e.ctrlKey&&(n="Ctrl-"+n),e.metaKey&&(n="Meta-"+n),t!==!1&&e.shiftKey&&(n="Shift-"+n),n}var Sd=Ne.default(D.domEventHandlers({keydown(n,e){return Md(
+Cd(e.state),n,e,"editor")}})),Et=M.define({enables:Sd}),Ca=new WeakMap;function Cd(n){let e=n.facet(Et),t=Ca.get(e);return t||Ca.set(e,t=Od(e.reduce((i,s)=>i.concat(
+s),[]))),t}var pt=null,Ad=4e3;function Od(n,e=wd){let t=Object.create(null),i=Object.create(null),s=(o,l)=>{let a=i[o];if(a==null)i[o]=l;else if(a!=l)throw new Error("Key \
 binding "+o+" is used both as a regular binding and as a multi-stroke prefix")},r=(o,l,a,h,c)=>{var f,u;let d=t[o]||(t[o]=Object.create(null)),p=l.split(/ (?!$)/).
-map(b=>wd(b,e));for(let b=1;b<p.length;b++){let C=p.slice(0,b).join(" ");s(C,!0),d[C]||(d[C]={preventDefault:!0,stopPropagation:!1,run:[y=>{let T=pt={view:y,prefix:C,
-scope:o};return setTimeout(()=>{pt==T&&(pt=null)},Cd),!0}]})}let m=p.join(" ");s(m,!1);let g=d[m]||(d[m]={preventDefault:!1,stopPropagation:!1,run:((u=(f=d._any)===
+map(b=>vd(b,e));for(let b=1;b<p.length;b++){let C=p.slice(0,b).join(" ");s(C,!0),d[C]||(d[C]={preventDefault:!0,stopPropagation:!1,run:[y=>{let T=pt={view:y,prefix:C,
+scope:o};return setTimeout(()=>{pt==T&&(pt=null)},Ad),!0}]})}let m=p.join(" ");s(m,!1);let g=d[m]||(d[m]={preventDefault:!1,stopPropagation:!1,run:((u=(f=d._any)===
 null||f===void 0?void 0:f.run)===null||u===void 0?void 0:u.slice())||[]});a&&g.run.push(a),h&&(g.preventDefault=!0),c&&(g.stopPropagation=!0)};for(let o of n){let l=o.
 scope?o.scope.split(" "):["editor"];if(o.any)for(let h of l){let c=t[h]||(t[h]=Object.create(null));c._any||(c._any={preventDefault:!1,stopPropagation:!1,run:[]});
 let{any:f}=o;for(let u in c)c[u].run.push(d=>f(d,Hr))}let a=o[e]||o.key;if(a)for(let h of l)r(h,a,o.run,o.preventDefault,o.stopPropagation),o.shift&&r(h,"Shift-"+
-a,o.shift,o.preventDefault,o.stopPropagation)}return t}var Hr=null;function Od(n,e,t,i){Hr=e;let s=Xl(e),r=pe(s,0),o=Ie(r)==s.length&&s!=" ",l="",a=!1,h=!1,c=!1;
-pt&&pt.view==t&&pt.scope==i&&(l=pt.prefix+" ",mh.indexOf(e.keyCode)<0&&(h=!0,pt=null));let f=new Set,u=g=>{if(g){for(let b of g.run)if(!f.has(b)&&(f.add(b),b(t)))
+a,o.shift,o.preventDefault,o.stopPropagation)}return t}var Hr=null;function Md(n,e,t,i){Hr=e;let s=Yl(e),r=pe(s,0),o=Ie(r)==s.length&&s!=" ",l="",a=!1,h=!1,c=!1;
+pt&&pt.view==t&&pt.scope==i&&(l=pt.prefix+" ",gh.indexOf(e.keyCode)<0&&(h=!0,pt=null));let f=new Set,u=g=>{if(g){for(let b of g.run)if(!f.has(b)&&(f.add(b),b(t)))
 return g.stopPropagation&&(c=!0),!0;g.preventDefault&&(g.stopPropagation&&(c=!0),h=!0)}return!1},d=n[i],p,m;return d&&(u(d[l+Dn(s,e,!o)])?a=!0:o&&(e.altKey||e.metaKey||
-e.ctrlKey)&&!(A.windows&&e.ctrlKey&&e.altKey)&&!(A.mac&&e.altKey&&!(e.ctrlKey||e.metaKey))&&(p=st[e.keyCode])&&p!=s?(u(d[l+Dn(p,e,!0)])||e.shiftKey&&(m=Zt[e.keyCode])!=
+e.ctrlKey)&&!(A.windows&&e.ctrlKey&&e.altKey)&&!(A.mac&&e.altKey&&!(e.ctrlKey||e.metaKey))&&(p=st[e.keyCode])&&p!=s?(u(d[l+Dn(p,e,!0)])||e.shiftKey&&(m=ei[e.keyCode])!=
 s&&m!=p&&u(d[l+Dn(m,e,!1)]))&&(a=!0):o&&e.shiftKey&&u(d[l+Dn(s,e,!0)])&&(a=!0),!a&&u(d._any)&&(a=!0)),h&&(a=!0),a&&c&&e.stopPropagation(),Hr=null,a}var Bt=class n{constructor(e,t,i,s,r){
 this.className=e,this.left=t,this.top=i,this.width=s,this.height=r}draw(){let e=document.createElement("div");return e.className=this.className,this.adjust(e),e}update(e,t){
 return t.className!=this.className?!1:(this.adjust(e),!0)}adjust(e){e.style.left=this.left+"px",e.style.top=this.top+"px",this.width!=null&&(e.style.width=this.
 width+"px"),e.style.height=this.height+"px"}eq(e){return this.left==e.left&&this.top==e.top&&this.width==e.width&&this.height==e.height&&this.className==e.className}static forRange(e,t,i){
-if(i.empty){let s=e.coordsAtPos(i.head,i.assoc||1);if(!s)return[];let r=Oh(e);return[new n(t,s.left-r.left,s.top-r.top,null,s.bottom-s.top)]}else return Md(e,t,
-i)}};function Oh(n){let e=n.scrollDOM.getBoundingClientRect();return{left:(n.textDirection==z.LTR?e.left:e.right-n.scrollDOM.clientWidth*n.scaleX)-n.scrollDOM.scrollLeft*
-n.scaleX,top:e.top-n.scrollDOM.scrollTop*n.scaleY}}function Ca(n,e,t,i){let s=n.coordsAtPos(e,t*2);if(!s)return i;let r=n.dom.getBoundingClientRect(),o=(s.top+s.
+if(i.empty){let s=e.coordsAtPos(i.head,i.assoc||1);if(!s)return[];let r=Mh(e);return[new n(t,s.left-r.left,s.top-r.top,null,s.bottom-s.top)]}else return Td(e,t,
+i)}};function Mh(n){let e=n.scrollDOM.getBoundingClientRect();return{left:(n.textDirection==z.LTR?e.left:e.right-n.scrollDOM.clientWidth*n.scaleX)-n.scrollDOM.scrollLeft*
+n.scaleX,top:e.top-n.scrollDOM.scrollTop*n.scaleY}}function Aa(n,e,t,i){let s=n.coordsAtPos(e,t*2);if(!s)return i;let r=n.dom.getBoundingClientRect(),o=(s.top+s.
 bottom)/2,l=n.posAtCoords({x:r.left+1,y:o}),a=n.posAtCoords({x:r.right-1,y:o});return l==null||a==null?i:{from:Math.max(i.from,Math.min(l,a)),to:Math.min(i.to,Math.
-max(l,a))}}function Md(n,e,t){if(t.to<=n.viewport.from||t.from>=n.viewport.to)return[];let i=Math.max(t.from,n.viewport.from),s=Math.min(t.to,n.viewport.to),r=n.
-textDirection==z.LTR,o=n.contentDOM,l=o.getBoundingClientRect(),a=Oh(n),h=o.querySelector(".cm-line"),c=h&&window.getComputedStyle(h),f=l.left+(c?parseInt(c.paddingLeft)+
+max(l,a))}}function Td(n,e,t){if(t.to<=n.viewport.from||t.from>=n.viewport.to)return[];let i=Math.max(t.from,n.viewport.from),s=Math.min(t.to,n.viewport.to),r=n.
+textDirection==z.LTR,o=n.contentDOM,l=o.getBoundingClientRect(),a=Mh(n),h=o.querySelector(".cm-line"),c=h&&window.getComputedStyle(h),f=l.left+(c?parseInt(c.paddingLeft)+
 Math.min(0,parseInt(c.textIndent)):0),u=l.right-(c?parseInt(c.paddingRight):0),d=br(n,i,1),p=br(n,s,-1),m=d.type==re.Text?d:null,g=p.type==re.Text?p:null;if(m&&
-(n.lineWrapping||d.widgetLineBreaks)&&(m=Ca(n,i,1,m)),g&&(n.lineWrapping||p.widgetLineBreaks)&&(g=Ca(n,s,-1,g)),m&&g&&m.from==g.from&&m.to==g.to)return C(y(t.from,
+(n.lineWrapping||d.widgetLineBreaks)&&(m=Aa(n,i,1,m)),g&&(n.lineWrapping||p.widgetLineBreaks)&&(g=Aa(n,s,-1,g)),m&&g&&m.from==g.from&&m.to==g.to)return C(y(t.from,
 t.to,m));{let S=m?y(t.from,null,m):T(d,!1),v=g?y(null,t.to,g):T(p,!0),w=[];return(m||d).to<(g||p).from-(m&&g?1:0)||d.widgetLineBreaks>1&&S.bottom+n.defaultLineHeight/
 2<v.top?w.push(b(f,S.bottom,u,v.top)):S.bottom<v.top&&n.elementAtHeight((S.bottom+v.top)/2).type==re.Text&&(S.bottom=v.top=(S.bottom+v.top)/2),C(S).concat(w).concat(
 C(v))}function b(S,v,w,B){return new Bt(e,S-a.left,v-a.top,Math.max(0,w-S),B-v)}function C({top:S,bottom:v,horizontal:w}){let B=[];for(let E=0;E<w.length;E+=2)B.
@@ -1291,74 +1291,74 @@ from?2:-2);!J||!we||(B=Math.min(J.top,we.top,B),E=Math.max(J.bottom,we.bottom,E)
 u:J.right))}let P=S??w.from,V=v??w.to;for(let N of n.visibleRanges)if(N.to>P&&N.from<V)for(let W=Math.max(N.from,P),fe=Math.min(N.to,V);;){let ne=n.state.doc.lineAt(
 W);for(let ct of n.bidiSpans(ne)){let J=ct.from+ne.from,we=ct.to+ne.from;if(J>=fe)break;we>W&&_(Math.max(J,W),S==null&&J<=P,Math.min(we,fe),v==null&&we>=V,ct.dir)}
 if(W=ne.to+1,W>=fe)break}return q.length==0&&_(P,S==null,V,v==null,n.textDirection),{top:B,bottom:E,horizontal:q}}function T(S,v){let w=l.top+(v?S.top:S.bottom);
-return{top:w,bottom:w,horizontal:[]}}}function Td(n,e){return n.constructor==e.constructor&&n.eq(e)}var Wr=class{constructor(e,t){this.view=e,this.layer=t,this.
+return{top:w,bottom:w,horizontal:[]}}}function Dd(n,e){return n.constructor==e.constructor&&n.eq(e)}var Wr=class{constructor(e,t){this.view=e,this.layer=t,this.
 drawn=[],this.scaleX=1,this.scaleY=1,this.measureReq={read:this.measure.bind(this),write:this.draw.bind(this)},this.dom=e.scrollDOM.appendChild(document.createElement(
 "div")),this.dom.classList.add("cm-layer"),t.above&&this.dom.classList.add("cm-layer-above"),t.class&&this.dom.classList.add(t.class),this.scale(),this.dom.setAttribute(
 "aria-hidden","true"),this.setOrder(e.state),e.requestMeasure(this.measureReq),t.mount&&t.mount(this.dom,e)}update(e){e.startState.facet(Pn)!=e.state.facet(Pn)&&
 this.setOrder(e.state),(this.layer.update(e,this.dom)||e.geometryChanged)&&(this.scale(),e.view.requestMeasure(this.measureReq))}docViewUpdate(e){this.layer.updateOnDocViewUpdate!==
 !1&&e.requestMeasure(this.measureReq)}setOrder(e){let t=0,i=e.facet(Pn);for(;t<i.length&&i[t]!=this.layer;)t++;this.dom.style.zIndex=String((this.layer.above?150:
 -1)-t)}measure(){return this.layer.markers(this.view)}scale(){let{scaleX:e,scaleY:t}=this.view;(e!=this.scaleX||t!=this.scaleY)&&(this.scaleX=e,this.scaleY=t,this.
-dom.style.transform=`scale(${1/e}, ${1/t})`)}draw(e){if(e.length!=this.drawn.length||e.some((t,i)=>!Td(t,this.drawn[i]))){let t=this.dom.firstChild,i=0;for(let s of e)
+dom.style.transform=`scale(${1/e}, ${1/t})`)}draw(e){if(e.length!=this.drawn.length||e.some((t,i)=>!Dd(t,this.drawn[i]))){let t=this.dom.firstChild,i=0;for(let s of e)
 s.update&&t&&s.constructor&&this.drawn[i].constructor&&s.update(t,this.drawn[i])?(t=t.nextSibling,i++):this.dom.insertBefore(s.draw(),t);for(;t;){let s=t.nextSibling;
 t.remove(),t=s}this.drawn=e,A.webkit&&(this.dom.style.display=this.dom.firstChild?"":"none")}}destroy(){this.layer.destroy&&this.layer.destroy(this.dom,this.view),
-this.dom.remove()}},Pn=M.define();function Mh(n){return[be.define(e=>new Wr(e,n)),Pn.of(n)]}var zr=!A.ios,mi=M.define({combine(n){return Qe(n,{cursorBlinkRate:1200,
-drawRangeCursor:!0,iosSelectionHandles:!0},{cursorBlinkRate:(e,t)=>Math.min(e,t),drawRangeCursor:(e,t)=>e||t})}});function Th(n={}){return[mi.of(n),Dd,Bd,Rd,eh.
-of(!0)]}function Dh(n){return n.startState.facet(mi)!=n.state.facet(mi)}var Dd=Mh({above:!0,markers(n){let{state:e}=n,t=e.facet(mi),i=[];for(let s of e.selection.ranges){
+this.dom.remove()}},Pn=M.define();function Th(n){return[be.define(e=>new Wr(e,n)),Pn.of(n)]}var zr=!A.ios,gi=M.define({combine(n){return Qe(n,{cursorBlinkRate:1200,
+drawRangeCursor:!0,iosSelectionHandles:!0},{cursorBlinkRate:(e,t)=>Math.min(e,t),drawRangeCursor:(e,t)=>e||t})}});function Dh(n={}){return[gi.of(n),Bd,Pd,Ed,th.
+of(!0)]}function Bh(n){return n.startState.facet(gi)!=n.state.facet(gi)}var Bd=Th({above:!0,markers(n){let{state:e}=n,t=e.facet(gi),i=[];for(let s of e.selection.ranges){
 let r=s==e.selection.main;if(s.empty||t.drawRangeCursor&&!(r&&A.ios&&t.iosSelectionHandles)){let o=r?"cm-cursor cm-cursor-primary":"cm-cursor cm-cursor-secondar\
 y",l=s.empty?s:k.cursor(s.head,s.assoc);for(let a of Bt.forRange(n,o,l))i.push(a)}}return i},update(n,e){n.transactions.some(i=>i.selection)&&(e.style.animationName=
-e.style.animationName=="cm-blink"?"cm-blink2":"cm-blink");let t=Dh(n);return t&&Aa(n.state,e),n.docChanged||n.selectionSet||t},mount(n,e){Aa(e.state,n)},class:"\
-cm-cursorLayer"});function Aa(n,e){e.style.animationDuration=n.facet(mi).cursorBlinkRate+"ms"}var Bd=Mh({above:!1,markers(n){let e=[],{main:t,ranges:i}=n.state.
-selection;for(let s of i)if(!s.empty&&(zr||s!=t))for(let r of Bt.forRange(n,"cm-selectionBackground",s))e.push(r);if(A.ios&&!t.empty&&n.state.facet(mi).iosSelectionHandles){
+e.style.animationName=="cm-blink"?"cm-blink2":"cm-blink");let t=Bh(n);return t&&Oa(n.state,e),n.docChanged||n.selectionSet||t},mount(n,e){Oa(e.state,n)},class:"\
+cm-cursorLayer"});function Oa(n,e){e.style.animationDuration=n.facet(gi).cursorBlinkRate+"ms"}var Pd=Th({above:!1,markers(n){let e=[],{main:t,ranges:i}=n.state.
+selection;for(let s of i)if(!s.empty&&(zr||s!=t))for(let r of Bt.forRange(n,"cm-selectionBackground",s))e.push(r);if(A.ios&&!t.empty&&n.state.facet(gi).iosSelectionHandles){
 for(let s of Bt.forRange(n,"cm-selectionHandle cm-selectionHandle-start",k.cursor(t.from,1)))e.push(s);for(let s of Bt.forRange(n,"cm-selectionHandle cm-selecti\
-onHandle-end",k.cursor(t.to,1)))e.push(s)}return e},update(n,e){return n.docChanged||n.selectionSet||n.viewportChanged||Dh(n)},class:"cm-selectionLayer"}),Pd=A.
-gecko&&A.gecko_version==153?"#ffffff01":"transparent",Rd=Ne.highest(D.theme({".cm-line":{...zr?{"& ::selection, &::selection":{backgroundColor:`${Pd} !important`}}:
+onHandle-end",k.cursor(t.to,1)))e.push(s)}return e},update(n,e){return n.docChanged||n.selectionSet||n.viewportChanged||Bh(n)},class:"cm-selectionLayer"}),Rd=A.
+gecko&&A.gecko_version==153?"#ffffff01":"transparent",Ed=Ne.highest(D.theme({".cm-line":{...zr?{"& ::selection, &::selection":{backgroundColor:`${Rd} !important`}}:
 {},caretColor:"transparent !important"},".cm-content":{caretColor:"transparent !important","& :focus":{caretColor:"initial !important",...zr?{"&::selection, & :\
-:selection":{backgroundColor:"Highlight !important"}}:{}}}}));function Oa(n,e,t,i,s){e.lastIndex=0;for(let r=n.iterRange(t,i),o=t,l;!r.next().done;o+=r.value.length)if(!r.lineBreak)for(;l=e.exec(r.value);)s(o+l.index,l)}function Ed(n,e){
+:selection":{backgroundColor:"Highlight !important"}}:{}}}}));function Ma(n,e,t,i,s){e.lastIndex=0;for(let r=n.iterRange(t,i),o=t,l;!r.next().done;o+=r.value.length)if(!r.lineBreak)for(;l=e.exec(r.value);)s(o+l.index,l)}function Ld(n,e){
 let t=n.visibleRanges;if(t.length==1&&t[0].from==n.viewport.from&&t[0].to==n.viewport.to)return t;let i=[];for(let{from:s,to:r}of t)s=Math.max(n.state.doc.lineAt(
 s).from,s-e),r=Math.min(n.state.doc.lineAt(r).to,r+e),i.length&&i[i.length-1].to>=s?i[i.length-1].to=r:i.push({from:s,to:r});return i}var Vr=class{constructor(e){
 let{regexp:t,decoration:i,decorate:s,boundary:r,maxLength:o=1e3}=e;if(!t.global)throw new RangeError("The regular expression given to MatchDecorator should have\
  its 'g' flag set");if(this.regexp=t,s)this.addMatch=(l,a,h,c)=>s(c,h,h+l[0].length,l,a);else if(typeof i=="function")this.addMatch=(l,a,h,c)=>{let f=i(l,a,h);f&&
 c(h,h+l[0].length,f)};else if(i)this.addMatch=(l,a,h,c)=>c(h,h+l[0].length,i);else throw new RangeError("Either 'decorate' or 'decoration' should be provided to\
- MatchDecorator");this.boundary=r,this.maxLength=o}createDeco(e){let t=new nt,i=t.add.bind(t);for(let{from:s,to:r}of Ed(e,this.maxLength))Oa(e.state.doc,this.regexp,
+ MatchDecorator");this.boundary=r,this.maxLength=o}createDeco(e){let t=new nt,i=t.add.bind(t);for(let{from:s,to:r}of Ld(e,this.maxLength))Ma(e.state.doc,this.regexp,
 s,r,(o,l)=>this.addMatch(l,e,o,i));return t.finish()}updateDeco(e,t){let i=1e9,s=-1;return e.docChanged&&e.changes.iterChanges((r,o,l,a)=>{a>=e.view.viewport.from&&
 l<=e.view.viewport.to&&(i=Math.min(l,i),s=Math.max(a,s))}),e.viewportMoved||s-i>1e3?this.createDeco(e.view):s>-1?this.updateRange(e.view,t.map(e.changes),i,s):t}updateRange(e,t,i,s){
 for(let r of e.visibleRanges){let o=Math.max(r.from,i),l=Math.min(r.to,s);if(l>=o){let a=e.state.doc.lineAt(o),h=a.to<l?e.state.doc.lineAt(l):a,c=Math.max(r.from,
 a.from),f=Math.min(r.to,h.to);if(this.boundary){for(;o>a.from;o--)if(this.boundary.test(a.text[o-1-a.from])){c=o;break}for(;l<h.to;l++)if(this.boundary.test(h.text[l-
 h.from])){f=l;break}}let u=[],d,p=(m,g,b)=>u.push(b.range(m,g));if(a==h)for(this.regexp.lastIndex=c-a.from;(d=this.regexp.exec(a.text))&&d.index<f-a.from;)this.
-addMatch(d,e,d.index+a.from,p);else Oa(e.state.doc,this.regexp,c,f,(m,g)=>this.addMatch(g,e,m,p));t=t.update({filterFrom:c,filterTo:f,filter:(m,g)=>m<c||g>f,add:u})}}
-return t}},qr=/x/.unicode!=null?"gu":"g",Ld=new RegExp(`[\0-\b
--\x7F-\x9F\xAD\u061C\u200B\u200E\u200F\u2028\u2029\u202D\u202E\u2066\u2067\u2069\uFEFF\uFFF9-\uFFFC]`,qr),_d={0:"null",7:"bell",8:"backspace",10:"newline",11:"\
+addMatch(d,e,d.index+a.from,p);else Ma(e.state.doc,this.regexp,c,f,(m,g)=>this.addMatch(g,e,m,p));t=t.update({filterFrom:c,filterTo:f,filter:(m,g)=>m<c||g>f,add:u})}}
+return t}},qr=/x/.unicode!=null?"gu":"g",_d=new RegExp(`[\0-\b
+-\x7F-\x9F\xAD\u061C\u200B\u200E\u200F\u2028\u2029\u202D\u202E\u2066\u2067\u2069\uFEFF\uFFF9-\uFFFC]`,qr),Id={0:"null",7:"bell",8:"backspace",10:"newline",11:"\
 vertical tab",13:"carriage return",27:"escape",8203:"zero width space",8204:"zero width non-joiner",8205:"zero width joiner",8206:"left-to-right mark",8207:"rig\
 ht-to-left mark",8232:"line separator",8237:"left-to-right override",8238:"right-to-left override",8294:"left-to-right isolate",8295:"right-to-left isolate",8297:"\
-pop directional isolate",8233:"paragraph separator",65279:"zero width no-break space",65532:"object replacement"},Xs=null;function Id(){var n;if(Xs==null&&typeof document<
+pop directional isolate",8233:"paragraph separator",65279:"zero width no-break space",65532:"object replacement"},Xs=null;function Nd(){var n;if(Xs==null&&typeof document<
 "u"&&document.body){let e=document.body.style;Xs=((n=e.tabSize)!==null&&n!==void 0?n:e.MozTabSize)!=null}return Xs||!1}var Rn=M.define({combine(n){let e=Qe(n,{render:null,
-specialChars:Ld,addSpecialChars:null});return(e.replaceTabs=!Id())&&(e.specialChars=new RegExp("	|"+e.specialChars.source,qr)),e.addSpecialChars&&(e.specialChars=
-new RegExp(e.specialChars.source+"|"+e.addSpecialChars.source,qr)),e}});function Bh(n={}){return[Rn.of(n),Nd()]}var Ma=null;function Nd(){return Ma||(Ma=be.fromClass(
+specialChars:_d,addSpecialChars:null});return(e.replaceTabs=!Nd())&&(e.specialChars=new RegExp("	|"+e.specialChars.source,qr)),e.addSpecialChars&&(e.specialChars=
+new RegExp(e.specialChars.source+"|"+e.addSpecialChars.source,qr)),e}});function Ph(n={}){return[Rn.of(n),Fd()]}var Ta=null;function Fd(){return Ta||(Ta=be.fromClass(
 class{constructor(n){this.view=n,this.decorations=L.none,this.decorationCache=Object.create(null),this.decorator=this.makeDecorator(n.state.facet(Rn)),this.decorations=
 this.decorator.createDeco(n)}makeDecorator(n){return new Vr({regexp:n.specialChars,decoration:(e,t,i)=>{let{doc:s}=t.state,r=pe(e[0],0);if(r==9){let o=s.lineAt(
 i),l=t.state.tabSize,a=dt(o.text,l,i-o.from);return L.replace({widget:new Ur((l-a%l)*this.view.defaultCharacterWidth/this.view.scaleX)})}return this.decorationCache[r]||
 (this.decorationCache[r]=L.replace({widget:new jr(n,r)}))},boundary:n.replaceTabs?void 0:/[^]/})}update(n){let e=n.state.facet(Rn);n.startState.facet(Rn)!=e?(this.
 decorator=this.makeDecorator(e),this.decorations=this.decorator.createDeco(n.view)):this.decorations=this.decorator.updateDeco(n,this.decorations)}},{decorations:n=>n.
-decorations}))}var Fd="\u2022";function Hd(n){return n>=32?Fd:n==10?"\u2424":String.fromCharCode(9216+n)}var jr=class extends We{constructor(e,t){super(),this.options=
-e,this.code=t}eq(e){return e.code==this.code}toDOM(e){let t=Hd(this.code),i=e.state.phrase("Control character")+" "+(_d[this.code]||"0x"+this.code.toString(16)),
+decorations}))}var Hd="\u2022";function Wd(n){return n>=32?Hd:n==10?"\u2424":String.fromCharCode(9216+n)}var jr=class extends We{constructor(e,t){super(),this.options=
+e,this.code=t}eq(e){return e.code==this.code}toDOM(e){let t=Wd(this.code),i=e.state.phrase("Control character")+" "+(Id[this.code]||"0x"+this.code.toString(16)),
 s=this.options.render&&this.options.render(this.code,i,t);if(s)return s;let r=document.createElement("span");return r.textContent=t,r.title=i,r.setAttribute("ar\
 ia-label",i),r.className="cm-specialChar",r}ignoreEvent(){return!1}},Ur=class extends We{constructor(e){super(),this.width=e}eq(e){return e.width==this.width}toDOM(){
 let e=document.createElement("span");return e.textContent="	",e.className="cm-tab",e.style.width=this.width+"px",e}ignoreEvent(){return!1}};var Kr=class extends We{constructor(e){super(),this.content=e}toDOM(e){let t=document.createElement("span");return t.className="cm-placeholder",t.style.pointerEvents=
 "none",t.appendChild(typeof this.content=="string"?document.createTextNode(this.content):typeof this.content=="function"?this.content(e):this.content.cloneNode(
 !0)),t.setAttribute("aria-hidden","true"),t}coordsAt(e){let t=e.firstChild?Li(e.firstChild):[];if(!t.length)return null;let i=window.getComputedStyle(e.parentNode),
 s=Ui(t[0],i.direction!="rtl"),r=parseInt(i.lineHeight);return s.bottom-s.top>r*1.5?{left:s.left,right:s.right,top:s.top,bottom:s.top+r}:s}ignoreEvent(){return!1}};
-function Ph(n){let e=be.fromClass(class{constructor(t){this.view=t,this.placeholder=n?L.set([L.widget({widget:new Kr(n),side:1}).range(0)]):L.none}get decorations(){
+function Rh(n){let e=be.fromClass(class{constructor(t){this.view=t,this.placeholder=n?L.set([L.widget({widget:new Kr(n),side:1}).range(0)]):L.none}get decorations(){
 return this.view.state.doc.length?L.none:this.placeholder}},{decorations:t=>t.decorations});return typeof n=="string"?[e,D.contentAttributes.of({"aria-placehold\
 er":n})]:e}var Bi="-10000px",$r=class{constructor(e,t,i,s){this.facet=t,this.createTooltipView=i,this.removeTooltipView=s,this.input=e.state.facet(t),this.tooltips=this.input.
 filter(o=>o);let r=null;this.tooltipViews=this.tooltips.map(o=>r=i(o,r))}update(e,t){var i;let s=e.state.facet(this.facet),r=s.filter(a=>a);if(s===this.input){for(let a of this.
 tooltipViews)a.update&&a.update(e);return!1}let o=[],l=t?[]:null;for(let a=0;a<r.length;a++){let h=r[a],c=-1;if(h){for(let f=0;f<this.tooltips.length;f++){let u=this.
 tooltips[f];u&&u.create==h.create&&(c=f)}if(c<0)o[a]=this.createTooltipView(h,a?o[a-1]:null),l&&(l[a]=!!h.above);else{let f=o[a]=this.tooltipViews[c];l&&(l[a]=t[c]),
 f.update&&f.update(e)}}}for(let a of this.tooltipViews)o.indexOf(a)<0&&(this.removeTooltipView(a),(i=a.destroy)===null||i===void 0||i.call(a));return t&&(l.forEach(
-(a,h)=>t[h]=a),t.length=l.length),this.input=s,this.tooltips=r,this.tooltipViews=o,!0}};function Rh(n){let e=n.dom.ownerDocument.documentElement,t=e.clientWidth,i=getComputedStyle(e);if(!/stable/.test(i.scrollbarGutter||""))return{left:0,right:t};let s=e.
-getBoundingClientRect(),r=n.win.scrollX;return{left:Math.max(0,s.left+r-parseFloat(i.marginLeft)),right:Math.min(t,s.right+r+parseFloat(i.marginRight))}}function Wd(n){
-let{left:e,right:t}=Rh(n);return{top:0,left:e,right:t,bottom:n.dom.ownerDocument.documentElement.clientHeight}}var Ys=M.define({combine:n=>{var e,t,i;return{position:A.
+(a,h)=>t[h]=a),t.length=l.length),this.input=s,this.tooltips=r,this.tooltipViews=o,!0}};function Eh(n){let e=n.dom.ownerDocument.documentElement,t=e.clientWidth,i=getComputedStyle(e);if(!/stable/.test(i.scrollbarGutter||""))return{left:0,right:t};let s=e.
+getBoundingClientRect(),r=n.win.scrollX;return{left:Math.max(0,s.left+r-parseFloat(i.marginLeft)),right:Math.min(t,s.right+r+parseFloat(i.marginRight))}}function zd(n){
+let{left:e,right:t}=Eh(n);return{top:0,left:e,right:t,bottom:n.dom.ownerDocument.documentElement.clientHeight}}var Ys=M.define({combine:n=>{var e,t,i;return{position:A.
 ios?"absolute":((e=n.find(s=>s.position))===null||e===void 0?void 0:e.position)||"fixed",parent:((t=n.find(s=>s.parent))===null||t===void 0?void 0:t.parent)||null,
-tooltipSpace:((i=n.find(s=>s.tooltipSpace))===null||i===void 0?void 0:i.tooltipSpace)||Wd}}}),Ta=new WeakMap,Eh=be.fromClass(class{constructor(n){this.view=n,this.
+tooltipSpace:((i=n.find(s=>s.tooltipSpace))===null||i===void 0?void 0:i.tooltipSpace)||zd}}}),Da=new WeakMap,Lh=be.fromClass(class{constructor(n){this.view=n,this.
 above=[],this.inView=!0,this.madeAbsolute=!1,this.lastTransaction=0,this.measureTimeout=-1;let e=n.state.facet(Ys);this.position=e.position,this.parent=e.parent,
 this.classes=n.themeClasses,this.createContainer(),this.measureReq={read:this.readMeasure.bind(this),write:this.writeMeasure.bind(this),key:this},this.resizeObserver=
 typeof ResizeObserver=="function"?new ResizeObserver(()=>this.measureSoon()):null,this.manager=new $r(n,oo,(t,i)=>this.createTooltip(t,i),t=>{this.resizeObserver&&
@@ -1380,31 +1380,31 @@ call(i);this.parent&&this.container.remove(),(e=this.resizeObserver)===null||e==
 clearTimeout(this.measureTimeout)}readMeasure(){let n=1,e=1,t=!1,i=0;if(this.position=="fixed"&&this.manager.tooltipViews.length){let{dom:s}=this.manager.tooltipViews[0];
 if(A.safari){if(s.style.top==Bi&&s.style.left=="0px"){let r=s.getBoundingClientRect();t=Math.abs(r.top+1e4)>1||Math.abs(r.left)>1}}else t=!!s.offsetParent&&s.offsetParent!=
 this.container.ownerDocument.body}if(t||this.position=="absolute")if(this.parent){let s=this.parent.getBoundingClientRect();s.width&&s.height&&(n=s.width/this.parent.
-offsetWidth,e=s.height/this.parent.offsetHeight)}else({scaleX:n,scaleY:e}=this.view.viewState);else i=Rh(this.view).left;return{visible:Jr(this.view.scrollDOM.getBoundingClientRect(),
+offsetWidth,e=s.height/this.parent.offsetHeight)}else({scaleX:n,scaleY:e}=this.view.viewState);else i=Eh(this.view).left;return{visible:Jr(this.view.scrollDOM.getBoundingClientRect(),
 so(this.view)),parent:this.parent?this.container.getBoundingClientRect():this.view.dom.getBoundingClientRect(),pos:this.manager.tooltips.map((s,r)=>{let o=this.
 manager.tooltipViews[r];return o.getCoords?o.getCoords(s.pos):this.view.coordsAtPos(s.pos)}),size:this.manager.tooltipViews.map(({dom:s})=>s.getBoundingClientRect()),
 space:this.view.state.facet(Ys).tooltipSpace(this.view),scaleX:n,scaleY:e,makeAbsolute:t,fixedLeft:i}}writeMeasure(n){var e;if(n.makeAbsolute){this.madeAbsolute=
 !0,this.position="absolute";for(let l of this.manager.tooltipViews)l.dom.style.position="absolute"}let{visible:t,space:i,scaleX:s,scaleY:r}=n,o=[];for(let l=0;l<
 this.manager.tooltips.length;l++){let a=this.manager.tooltips[l],h=this.manager.tooltipViews[l],{dom:c}=h,f=n.pos[l],u=n.size[l];if(!f||a.clip!==!1&&(f.bottom<=
 Math.max(t.top,i.top)||f.top>=Math.min(t.bottom,i.bottom)||f.right<Math.max(t.left,i.left)-.1||f.left>Math.min(t.right,i.right)+.1)){c.style.top=Bi;continue}let d=a.
-arrow?h.dom.querySelector(".cm-tooltip-arrow"):null,p=d?7:0,m=u.right-u.left,g=(e=Ta.get(h))!==null&&e!==void 0?e:u.bottom-u.top,b=h.offset||Vd,C=this.view.textDirection==
+arrow?h.dom.querySelector(".cm-tooltip-arrow"):null,p=d?7:0,m=u.right-u.left,g=(e=Da.get(h))!==null&&e!==void 0?e:u.bottom-u.top,b=h.offset||qd,C=this.view.textDirection==
 z.LTR,y=u.width>i.right-i.left?C?i.left:i.right-u.width:C?Math.max(i.left,Math.min(f.left-(d?14:0)+b.x,i.right-m)):Math.min(Math.max(i.left,f.left-m+(d?14:0)-b.
 x),i.right-m),T=this.above[l];!a.strictSide&&(T?f.top-g-p-b.y<i.top:f.bottom+g+p+b.y>i.bottom)&&T==i.bottom-f.bottom>f.top-i.top&&(T=this.above[l]=!T);let S=(T?
-f.top-i.top:i.bottom-f.bottom)-p;if(S<g&&h.resize!==!1){if(S<this.view.defaultLineHeight){c.style.top=Bi;continue}Ta.set(h,g),c.style.height=(g=S)/r+"px"}else c.
+f.top-i.top:i.bottom-f.bottom)-p;if(S<g&&h.resize!==!1){if(S<this.view.defaultLineHeight){c.style.top=Bi;continue}Da.set(h,g),c.style.height=(g=S)/r+"px"}else c.
 style.height&&(c.style.height="");let v=T?f.top-g-p-b.y:f.bottom+p+b.y,w=y+m;if(h.overlap!==!0)for(let B of o)B.left<w&&B.right>y&&B.top<v+g&&B.bottom>v&&(v=T?B.
-top-g-2-p:B.bottom+p+2);if(this.position=="absolute"?(c.style.top=(v-n.parent.top)/r+"px",Da(c,(y-n.parent.left)/s)):(c.style.top=v/r+"px",Da(c,(y-n.fixedLeft)/
+top-g-2-p:B.bottom+p+2);if(this.position=="absolute"?(c.style.top=(v-n.parent.top)/r+"px",Ba(c,(y-n.parent.left)/s)):(c.style.top=v/r+"px",Ba(c,(y-n.fixedLeft)/
 s)),d){let B=f.left+(C?b.x:-b.x)-(y+14-7);d.style.left=B/s+"px"}h.overlap!==!0&&o.push({left:y,top:v,right:w,bottom:v+g}),c.classList.toggle("cm-tooltip-above",
 T),c.classList.toggle("cm-tooltip-below",!T),h.positioned&&h.positioned(n.space)}}maybeMeasure(){if(this.manager.tooltips.length&&(this.view.inView&&this.view.requestMeasure(
 this.measureReq),this.inView!=this.view.inView&&(this.inView=this.view.inView,!this.inView)))for(let n of this.manager.tooltipViews)n.dom.style.top=Bi}},{eventObservers:{
-scroll(){this.maybeMeasure()}}});function Da(n,e){let t=parseInt(n.style.left,10);(isNaN(t)||Math.abs(e-t)>1)&&(n.style.left=e+"px")}var zd=D.baseTheme({".cm-to\
+scroll(){this.maybeMeasure()}}});function Ba(n,e){let t=parseInt(n.style.left,10);(isNaN(t)||Math.abs(e-t)>1)&&(n.style.left=e+"px")}var Vd=D.baseTheme({".cm-to\
 oltip":{zIndex:500,boxSizing:"border-box"},"&light .cm-tooltip":{border:"1px solid #bbb",backgroundColor:"#f5f5f5"},"&light .cm-tooltip-section:not(:first-child\
 )":{borderTop:"1px solid #bbb"},"&dark .cm-tooltip":{backgroundColor:"#333338",color:"white"},".cm-tooltip-arrow":{height:"7px",width:"14px",position:"absolute",
 zIndex:-1,overflow:"hidden","&:before, &:after":{content:"''",position:"absolute",width:0,height:0,borderLeft:"7px solid transparent",borderRight:"7px solid tra\
 nsparent"},".cm-tooltip-above &":{bottom:"-7px","&:before":{borderTop:"7px solid #bbb"},"&:after":{borderTop:"7px solid #f5f5f5",bottom:"1px"}},".cm-tooltip-bel\
 ow &":{top:"-7px","&:before":{borderBottom:"7px solid #bbb"},"&:after":{borderBottom:"7px solid #f5f5f5",top:"1px"}}},"&dark .cm-tooltip .cm-tooltip-arrow":{"&:\
-before":{borderTopColor:"#333338",borderBottomColor:"#333338"},"&:after":{borderTopColor:"transparent",borderBottomColor:"transparent"}}}),Vd={x:0,y:0},oo=M.define(
-{enables:[Eh,zd]});function lo(n,e){let t=n.plugin(Eh);if(!t)return null;let i=t.manager.tooltips.indexOf(e);return i<0?null:t.manager.tooltipViews[i]}var Re=class extends Me{compare(e){return this==e||this.constructor==e.constructor&&this.eq(e)}eq(e){return!1}destroy(e){}};Re.prototype.elementClass="";Re.prototype.
-toDOM=void 0;Re.prototype.mapMode=le.TrackBefore;Re.prototype.startSide=Re.prototype.endSide=-1;Re.prototype.point=!0;var Wi=M.define(),qd=M.define();var En=M.define();var Qr=M.define({combine:n=>n.some(e=>e)});function jd(n){let e=[Ud];return n&&n.fixed===!1&&e.push(Qr.of(!0)),e}var Ud=be.fromClass(class{constructor(n){this.view=
+before":{borderTopColor:"#333338",borderBottomColor:"#333338"},"&:after":{borderTopColor:"transparent",borderBottomColor:"transparent"}}}),qd={x:0,y:0},oo=M.define(
+{enables:[Lh,Vd]});function lo(n,e){let t=n.plugin(Lh);if(!t)return null;let i=t.manager.tooltips.indexOf(e);return i<0?null:t.manager.tooltipViews[i]}var Re=class extends Me{compare(e){return this==e||this.constructor==e.constructor&&this.eq(e)}eq(e){return!1}destroy(e){}};Re.prototype.elementClass="";Re.prototype.
+toDOM=void 0;Re.prototype.mapMode=le.TrackBefore;Re.prototype.startSide=Re.prototype.endSide=-1;Re.prototype.point=!0;var Wi=M.define(),jd=M.define();var En=M.define();var Qr=M.define({combine:n=>n.some(e=>e)});function Ud(n){let e=[Kd];return n&&n.fixed===!1&&e.push(Qr.of(!0)),e}var Kd=be.fromClass(class{constructor(n){this.view=
 n,this.domAfter=null,this.prevViewport=n.viewport,this.dom=document.createElement("div"),this.dom.className="cm-gutters cm-gutters-before",this.dom.setAttribute(
 "aria-hidden","true"),this.dom.style.minHeight=this.view.contentHeight/this.view.scaleY+"px",this.gutters=n.state.facet(En).map(e=>new jn(n,e)),this.fixed=!n.state.
 facet(Qr);for(let e of this.gutters)e.config.side=="after"?this.getDOMAfter().appendChild(e.dom):this.dom.appendChild(e.dom);this.fixed&&(this.dom.style.position=
@@ -1425,40 +1425,40 @@ update(n),s.push(this.gutters[o]))}for(let r of this.gutters)r.dom.remove(),s.in
 appendChild(r.dom):this.dom.appendChild(r.dom);this.gutters=s}return i}destroy(){for(let n of this.gutters)n.destroy();this.dom.remove(),this.domAfter&&this.domAfter.
 remove()}},{provide:n=>D.coveredMargins.of(e=>{var t;let i=e.plugin(n);if(!i||i.gutters.length==0||!i.fixed)return null;let s=i.dom.getBoundingClientRect(),r=(t=
 i.domAfter)===null||t===void 0?void 0:t.getBoundingClientRect();return e.textDirection==z.LTR?{left:s.right,right:r?.left,elt:i.dom}:{right:s.left,left:r?.right,
-elt:i.dom}})});function Ba(n){return Array.isArray(n)?n:[n]}function Gr(n,e,t){for(;n.value&&n.from<=t;)n.from==t&&e.push(n.value),n.next()}var Xr=class{constructor(e,t,i){
+elt:i.dom}})});function Pa(n){return Array.isArray(n)?n:[n]}function Gr(n,e,t){for(;n.value&&n.from<=t;)n.from==t&&e.push(n.value),n.next()}var Xr=class{constructor(e,t,i){
 this.gutter=e,this.height=i,this.i=0,this.cursor=H.iter(e.markers,t.from)}addElement(e,t,i){let{gutter:s}=this,r=(t.top-this.height)/e.scaleY,o=t.height/e.scaleY;
 if(this.i==s.elements.length){let l=new Un(e,o,r,i);s.elements.push(l),s.dom.appendChild(l.dom)}else s.elements[this.i].update(e,o,r,i);this.height=t.bottom,this.
 i++}line(e,t,i){let s=[];Gr(this.cursor,s,t.from),i.length&&(s=s.concat(i));let r=this.gutter.config.lineMarker(e,t,s);r&&s.unshift(r);let o=this.gutter;s.length==
 0&&!o.config.renderEmptyElements||this.addElement(e,t,s)}widget(e,t){let i=this.gutter.config.widgetMarker(e,t.widget,t),s=i?[i]:null;for(let r of e.state.facet(
-qd)){let o=r(e,t.widget,t);o&&(s||(s=[])).push(o)}s&&this.addElement(e,t,s)}finish(){let e=this.gutter;for(;e.elements.length>this.i;){let t=e.elements.pop();e.
+jd)){let o=r(e,t.widget,t);o&&(s||(s=[])).push(o)}s&&this.addElement(e,t,s)}finish(){let e=this.gutter;for(;e.elements.length>this.i;){let t=e.elements.pop();e.
 dom.removeChild(t.dom),t.destroy()}}},jn=class{constructor(e,t){this.view=e,this.config=t,this.elements=[],this.spacer=null,this.dom=document.createElement("div"),
 this.dom.className="cm-gutter"+(this.config.class?" "+this.config.class:"");for(let i in t.domEventHandlers)this.dom.addEventListener(i,s=>{let r=s.target,o;if(r!=
 this.dom&&this.dom.contains(r)){for(;r.parentNode!=this.dom;)r=r.parentNode;let a=r.getBoundingClientRect();o=(a.top+a.bottom)/2}else o=s.clientY;let l=e.lineBlockAtHeight(
-o-e.documentTop);t.domEventHandlers[i](e,l,s)&&s.preventDefault()});this.markers=Ba(t.markers(e)),t.initialSpacer&&(this.spacer=new Un(e,0,0,[t.initialSpacer(e)]),
-this.dom.appendChild(this.spacer.dom),this.spacer.dom.style.cssText+="visibility: hidden; pointer-events: none")}update(e){let t=this.markers;if(this.markers=Ba(
+o-e.documentTop);t.domEventHandlers[i](e,l,s)&&s.preventDefault()});this.markers=Pa(t.markers(e)),t.initialSpacer&&(this.spacer=new Un(e,0,0,[t.initialSpacer(e)]),
+this.dom.appendChild(this.spacer.dom),this.spacer.dom.style.cssText+="visibility: hidden; pointer-events: none")}update(e){let t=this.markers;if(this.markers=Pa(
 this.config.markers(e.view)),this.spacer&&this.config.updateSpacer){let s=this.config.updateSpacer(this.spacer.markers[0],e);s!=this.spacer.markers[0]&&this.spacer.
 update(e.view,0,0,[s])}let i=e.view.viewport;return!H.eq(this.markers,t,i.from,i.to)||(this.config.lineMarkerChange?this.config.lineMarkerChange(e):!1)}destroy(){
 for(let e of this.elements)e.destroy()}},Un=class{constructor(e,t,i,s){this.height=-1,this.above=0,this.markers=[],this.dom=document.createElement("div"),this.dom.
 className="cm-gutterElement",this.update(e,t,i,s)}update(e,t,i,s){this.height!=t&&(this.height=t,this.dom.style.height=t+"px"),this.above!=i&&(this.dom.style.marginTop=
-(this.above=i)?i+"px":""),Kd(this.markers,s)||this.setMarkers(e,s)}setMarkers(e,t){let i="cm-gutterElement",s=this.dom.firstChild;for(let r=0,o=0;;){let l=o,a=r<
+(this.above=i)?i+"px":""),$d(this.markers,s)||this.setMarkers(e,s)}setMarkers(e,t){let i="cm-gutterElement",s=this.dom.firstChild;for(let r=0,o=0;;){let l=o,a=r<
 t.length?t[r++]:null,h=!1;if(a){let c=a.elementClass;c&&(i+=" "+c);for(let f=o;f<this.markers.length;f++)if(this.markers[f].compare(a)){l=f,h=!0;break}}else l=this.
 markers.length;for(;o<l;){let c=this.markers[o++];if(c.toDOM){c.destroy(s);let f=s.nextSibling;s.remove(),s=f}}if(!a)break;a.toDOM&&(h?s=s.nextSibling:this.dom.
-insertBefore(a.toDOM(e),s)),h&&o++}this.dom.className=i,this.markers=t}destroy(){this.setMarkers(null,[])}};function Kd(n,e){if(n.length!=e.length)return!1;for(let t=0;t<
-n.length;t++)if(!n[t].compare(e[t]))return!1;return!0}var $d=M.define(),Qd=M.define(),ni=M.define({combine(n){return Qe(n,{formatNumber:String,domEventHandlers:{}},
+insertBefore(a.toDOM(e),s)),h&&o++}this.dom.className=i,this.markers=t}destroy(){this.setMarkers(null,[])}};function $d(n,e){if(n.length!=e.length)return!1;for(let t=0;t<
+n.length;t++)if(!n[t].compare(e[t]))return!1;return!0}var Qd=M.define(),Gd=M.define(),si=M.define({combine(n){return Qe(n,{formatNumber:String,domEventHandlers:{}},
 {domEventHandlers(e,t){let i=Object.assign({},e);for(let s in t){let r=i[s],o=t[s];i[s]=r?(l,a,h)=>r(l,a,h)||o(l,a,h):o}return i}})}}),zi=class extends Re{constructor(e){
-super(),this.number=e}eq(e){return this.number==e.number}toDOM(){return document.createTextNode(this.number)}};function Js(n,e){return n.state.facet(ni).formatNumber(
-e,n.state)}var Gd=En.compute([ni],n=>({class:"cm-lineNumbers",renderEmptyElements:!1,markers(e){return e.state.facet($d)},lineMarker(e,t,i){return i.some(s=>s.toDOM)?
-null:new zi(Js(e,e.state.doc.lineAt(t.from).number))},widgetMarker:(e,t,i)=>{for(let s of e.state.facet(Qd)){let r=s(e,t,i);if(r)return r}return null},lineMarkerChange:e=>e.
-startState.facet(ni)!=e.state.facet(ni),initialSpacer(e){return new zi(Js(e,Pa(e.state.doc.lines)))},updateSpacer(e,t){let i=Js(t.view,Pa(t.view.state.doc.lines));
-return i==e.number?e:new zi(i)},domEventHandlers:n.facet(ni).domEventHandlers,side:"before"}));function Lh(n={}){return[ni.of(n),jd(),Gd]}function Pa(n){let e=9;
-for(;e<n;)e=e*10+9;return e}var Xd=0,Qi=class{constructor(e,t){this.from=e,this.to=t}},R=class{constructor(e={}){this.id=Xd++,this.perNode=!!e.perNode,this.deserialize=e.deserialize||(()=>{
+super(),this.number=e}eq(e){return this.number==e.number}toDOM(){return document.createTextNode(this.number)}};function Js(n,e){return n.state.facet(si).formatNumber(
+e,n.state)}var Xd=En.compute([si],n=>({class:"cm-lineNumbers",renderEmptyElements:!1,markers(e){return e.state.facet(Qd)},lineMarker(e,t,i){return i.some(s=>s.toDOM)?
+null:new zi(Js(e,e.state.doc.lineAt(t.from).number))},widgetMarker:(e,t,i)=>{for(let s of e.state.facet(Gd)){let r=s(e,t,i);if(r)return r}return null},lineMarkerChange:e=>e.
+startState.facet(si)!=e.state.facet(si),initialSpacer(e){return new zi(Js(e,Ra(e.state.doc.lines)))},updateSpacer(e,t){let i=Js(t.view,Ra(t.view.state.doc.lines));
+return i==e.number?e:new zi(i)},domEventHandlers:n.facet(si).domEventHandlers,side:"before"}));function _h(n={}){return[si.of(n),Ud(),Xd]}function Ra(n){let e=9;
+for(;e<n;)e=e*10+9;return e}var Yd=0,Qi=class{constructor(e,t){this.from=e,this.to=t}},R=class{constructor(e={}){this.id=Yd++,this.perNode=!!e.perNode,this.deserialize=e.deserialize||(()=>{
 throw new Error("This node type doesn't define a deserialize function")}),this.combine=e.combine||null}add(e){if(this.perNode)throw new RangeError("Can't add pe\
 r-node props to node types");return typeof e!="function"&&(e=he.match(e)),t=>{let i=e(t);return i===void 0?null:[this,i]}}};R.closedBy=new R({deserialize:n=>n.split(
 " ")});R.openedBy=new R({deserialize:n=>n.split(" ")});R.group=new R({deserialize:n=>n.split(" ")});R.isolate=new R({deserialize:n=>{if(n&&n!="rtl"&&n!="ltr"&&n!=
 "auto")throw new RangeError("Invalid value for isolate: "+n);return n||"auto"}});R.contextHash=new R({perNode:!0});R.lookAhead=new R({perNode:!0});R.mounted=new R(
-{perNode:!0});var Et=class{constructor(e,t,i,s=!1){this.tree=e,this.overlay=t,this.parser=i,this.bracketed=s}static get(e){return e&&e.props&&e.props[R.mounted.
-id]}},Yd=Object.create(null),he=class n{constructor(e,t,i,s=0){this.name=e,this.props=t,this.id=i,this.flags=s}static define(e){let t=e.props&&e.props.length?Object.
-create(null):Yd,i=(e.top?1:0)|(e.skipped?2:0)|(e.error?4:0)|(e.name==null?8:0),s=new n(e.name||"",t,e.id,i);if(e.props){for(let r of e.props)if(Array.isArray(r)||
+{perNode:!0});var Lt=class{constructor(e,t,i,s=!1){this.tree=e,this.overlay=t,this.parser=i,this.bracketed=s}static get(e){return e&&e.props&&e.props[R.mounted.
+id]}},Jd=Object.create(null),he=class n{constructor(e,t,i,s=0){this.name=e,this.props=t,this.id=i,this.flags=s}static define(e){let t=e.props&&e.props.length?Object.
+create(null):Jd,i=(e.top?1:0)|(e.skipped?2:0)|(e.error?4:0)|(e.name==null?8:0),s=new n(e.name||"",t,e.id,i);if(e.props){for(let r of e.props)if(Array.isArray(r)||
 (r=r(s)),r){if(r[0].perNode)throw new RangeError("Can't store a per-node prop on a node type");t[r[0].id]=r[1]}}return s}prop(e){return this.props[e.id]}get isTop(){
 return(this.flags&1)>0}get isSkipped(){return(this.flags&2)>0}get isError(){return(this.flags&4)>0}get isAnonymous(){return(this.flags&8)>0}is(e){if(typeof e=="\
 string"){if(this.name==e)return!0;let t=this.prop(R.group);return t?t.indexOf(e)>-1:!1}return this.id==e}static match(e){let t=Object.create(null);for(let i in e)
@@ -1466,44 +1466,44 @@ for(let s of i.split(" "))t[s]=e[i];return i=>{for(let s=i.prop(R.group),r=-1;r<
 Object.create(null),0,8);var Gi=class n{constructor(e){this.types=e;for(let t=0;t<e.length;t++)if(e[t].id!=t)throw new RangeError("Node type ids should correspo\
 nd to array positions when creating a node set")}extend(...e){let t=[];for(let i of this.types){let s=null;for(let r of e){let o=r(i);if(o){s||(s=Object.assign(
 {},i.props));let l=o[1],a=o[0];a.combine&&a.id in s&&(l=a.combine(s[a.id],l)),s[a.id]=l}}t.push(s?new he(i.name,s,i.id,i.flags):i)}return new n(t)}},Xn=new WeakMap,
-_h=new WeakMap,$;(function(n){n[n.ExcludeBuffers=1]="ExcludeBuffers",n[n.IncludeAnonymous=2]="IncludeAnonymous",n[n.IgnoreMounts=4]="IgnoreMounts",n[n.IgnoreOverlays=
+Ih=new WeakMap,$;(function(n){n[n.ExcludeBuffers=1]="ExcludeBuffers",n[n.IncludeAnonymous=2]="IncludeAnonymous",n[n.IgnoreMounts=4]="IgnoreMounts",n[n.IgnoreOverlays=
 8]="IgnoreOverlays",n[n.EnterBracketed=16]="EnterBracketed"})($||($={}));var G=class n{constructor(e,t,i,s,r){if(this.type=e,this.children=t,this.positions=i,this.
-length=s,this.props=null,r&&r.length){this.props=Object.create(null);for(let[o,l]of r)this.props[typeof o=="number"?o:o.id]=l}}toString(){let e=Et.get(this);if(e&&
+length=s,this.props=null,r&&r.length){this.props=Object.create(null);for(let[o,l]of r)this.props[typeof o=="number"?o:o.id]=l}}toString(){let e=Lt.get(this);if(e&&
 !e.overlay)return e.tree.toString();let t="";for(let i of this.children){let s=i.toString();s&&(t&&(t+=","),t+=s)}return this.type.name?(/\W/.test(this.type.name)&&
 !this.type.isError?JSON.stringify(this.type.name):this.type.name)+(t.length?"("+t+")":""):t}cursor(e=0){return new Ji(this.topNode,e)}cursorAt(e,t=0,i=0){let s=Xn.
 get(this)||this.topNode,r=new Ji(s);return r.moveTo(e,t),Xn.set(this,r._tree),r}get topNode(){return new Ye(this,0,0,null)}resolve(e,t=0){let i=Xi(Xn.get(this)||
-this.topNode,e,t,!1);return Xn.set(this,i),i}resolveInner(e,t=0){let i=Xi(_h.get(this)||this.topNode,e,t,!0);return _h.set(this,i),i}resolveStack(e,t=0){return Jd(
+this.topNode,e,t,!1);return Xn.set(this,i),i}resolveInner(e,t=0){let i=Xi(Ih.get(this)||this.topNode,e,t,!0);return Ih.set(this,i),i}resolveStack(e,t=0){return Zd(
 this,e,t)}iterate(e){let{enter:t,leave:i,from:s=0,to:r=this.length}=e,o=e.mode||0,l=(o&$.IncludeAnonymous)>0;for(let a=this.cursor(o|$.IncludeAnonymous);;){let h=!1;
 if(a.from<=r&&a.to>=s&&(!l&&a.type.isAnonymous||t(a)!==!1)){if(a.firstChild())continue;h=!0}for(;h&&i&&(l||!a.type.isAnonymous)&&i(a),!a.nextSibling();){if(!a.parent())
 return;h=!0}}}prop(e){return e.perNode?this.props?this.props[e.id]:void 0:this.type.prop(e)}get propValues(){let e=[];if(this.props)for(let t in this.props)e.push(
 [+t,this.props[t]]);return e}balance(e={}){return this.children.length<=8?this:mo(he.none,this.children,this.positions,0,this.children.length,0,this.length,(t,i,s)=>new n(
-this.type,t,i,s,this.propValues),e.makeTree||((t,i,s)=>new n(he.none,t,i,s)))}static build(e){return Zd(e)}};G.empty=new G(he.none,[],[],0);var ao=class n{constructor(e,t){
+this.type,t,i,s,this.propValues),e.makeTree||((t,i,s)=>new n(he.none,t,i,s)))}static build(e){return ep(e)}};G.empty=new G(he.none,[],[],0);var ao=class n{constructor(e,t){
 this.buffer=e,this.index=t}get id(){return this.buffer[this.index-4]}get start(){return this.buffer[this.index-3]}get end(){return this.buffer[this.index-2]}get size(){
 return this.buffer[this.index-1]}get pos(){return this.index}next(){this.index-=4}fork(){return new n(this.buffer,this.index)}},yt=class n{constructor(e,t,i){this.
 buffer=e,this.length=t,this.set=i}get type(){return he.none}toString(){let e=[];for(let t=0;t<this.buffer.length;)e.push(this.childString(t)),t=this.buffer[t+3];
 return e.join(",")}childString(e){let t=this.buffer[e],i=this.buffer[e+3],s=this.set.types[t],r=s.name;if(/\W/.test(r)&&!s.isError&&(r=JSON.stringify(r)),e+=4,i==
 e)return r;let o=[];for(;e<i;)o.push(this.childString(e)),e=this.buffer[e+3];return r+"("+o.join(",")+")"}findChild(e,t,i,s,r){let{buffer:o}=this,l=-1;for(let a=e;a!=
-t&&!(Fh(r,s,o[a+1],o[a+2])&&(l=a,i>0));a=o[a+3]);return l}slice(e,t,i){let s=this.buffer,r=new Uint16Array(t-e),o=0;for(let l=e,a=0;l<t;){r[a++]=s[l++],r[a++]=s[l++]-
-i;let h=r[a++]=s[l++]-i;r[a++]=s[l++]-e,o=Math.max(o,h)}return new n(r,o,this.set)}};function Fh(n,e,t,i){switch(n){case-2:return t<e;case-1:return i>=e&&t<e;case 0:
+t&&!(Hh(r,s,o[a+1],o[a+2])&&(l=a,i>0));a=o[a+3]);return l}slice(e,t,i){let s=this.buffer,r=new Uint16Array(t-e),o=0;for(let l=e,a=0;l<t;){r[a++]=s[l++],r[a++]=s[l++]-
+i;let h=r[a++]=s[l++]-i;r[a++]=s[l++]-e,o=Math.max(o,h)}return new n(r,o,this.set)}};function Hh(n,e,t,i){switch(n){case-2:return t<e;case-1:return i>=e&&t<e;case 0:
 return t<e&&i>e;case 1:return t<=e&&i>e;case 2:return i>e;case 4:return!0}}function Xi(n,e,t,i){for(var s;n.from==n.to||(t<1?n.from>=e:n.from>e)||(t>-1?n.to<=e:
 n.to<e);){let o=!i&&n instanceof Ye&&n.index<0?null:n.parent;if(!o)return n;n=o}let r=i?0:$.IgnoreOverlays;if(i)for(let o=n,l=o.parent;l;o=l,l=o.parent)o instanceof
 Ye&&o.index<0&&((s=l.enter(e,t,r))===null||s===void 0?void 0:s.from)!=o.from&&(n=l);for(;;){let o=n.enter(e,t,r);if(!o)return n;n=o}}var Jn=class{cursor(e=0){return new Ji(
-this,e)}getChild(e,t=null,i=null){let s=Ih(this,e,t,i);return s.length?s[0]:null}getChildren(e,t=null,i=null){return Ih(this,e,t,i)}resolve(e,t=0){return Xi(this,
+this,e)}getChild(e,t=null,i=null){let s=Nh(this,e,t,i);return s.length?s[0]:null}getChildren(e,t=null,i=null){return Nh(this,e,t,i)}resolve(e,t=0){return Xi(this,
 e,t,!1)}resolveInner(e,t=0){return Xi(this,e,t,!0)}matchContext(e){return ho(this.parent,e)}enterUnfinishedNodesBefore(e){let t=this.childBefore(e),i=this;for(;t;){
 let s=t.lastChild;if(!s||s.to!=t.to)break;s.type.isError&&s.from==s.to?(i=t,t=s.prevSibling):t=s}return i}get node(){return this}get next(){return this.parent}},
 Ye=class n extends Jn{constructor(e,t,i,s){super(),this._tree=e,this.from=t,this.index=i,this._parent=s}get type(){return this._tree.type}get name(){return this.
 _tree.type.name}get to(){return this.from+this._tree.length}nextChild(e,t,i,s,r=0){for(let o=this;;){for(let{children:l,positions:a}=o._tree,h=t>0?l.length:-1;e!=
-h;e+=t){let c=l[e],f=a[e]+o.from,u;if(!(!(r&$.EnterBracketed&&c instanceof G&&(u=Et.get(c))&&!u.overlay&&u.bracketed&&i>=f&&i<=f+c.length)&&!Fh(s,i,f,f+c.length))){
+h;e+=t){let c=l[e],f=a[e]+o.from,u;if(!(!(r&$.EnterBracketed&&c instanceof G&&(u=Lt.get(c))&&!u.overlay&&u.bracketed&&i>=f&&i<=f+c.length)&&!Hh(s,i,f,f+c.length))){
 if(c instanceof yt){if(r&$.ExcludeBuffers)continue;let d=c.findChild(0,c.buffer.length,t,i-f,s);if(d>-1)return new Yi(new co(o,c,e,f),null,d)}else if(r&$.IncludeAnonymous||
-!c.type.isAnonymous||po(c)){let d;if(!(r&$.IgnoreMounts)&&(d=Et.get(c))&&!d.overlay)return new n(d.tree,f,e,o);let p=new n(c,f,e,o);return r&$.IncludeAnonymous||
+!c.type.isAnonymous||po(c)){let d;if(!(r&$.IgnoreMounts)&&(d=Lt.get(c))&&!d.overlay)return new n(d.tree,f,e,o);let p=new n(c,f,e,o);return r&$.IncludeAnonymous||
 !p.type.isAnonymous?p:p.nextChild(t<0?c.children.length-1:0,t,i,s,r)}}}if(r&$.IncludeAnonymous||!o.type.isAnonymous||(o.index>=0?e=o.index+t:e=t<0?-1:o._parent.
 _tree.children.length,o=o._parent,!o))return null}}get firstChild(){return this.nextChild(0,1,0,4)}get lastChild(){return this.nextChild(this._tree.children.length-
 1,-1,0,4)}childAfter(e){return this.nextChild(0,1,e,2)}childBefore(e){return this.nextChild(this._tree.children.length-1,-1,e,-2)}prop(e){return this._tree.prop(
-e)}enter(e,t,i=0){let s;if(!(i&$.IgnoreOverlays)&&(s=Et.get(this._tree))&&s.overlay){let r=e-this.from,o=i&$.EnterBracketed&&s.bracketed;for(let{from:l,to:a}of s.
+e)}enter(e,t,i=0){let s;if(!(i&$.IgnoreOverlays)&&(s=Lt.get(this._tree))&&s.overlay){let r=e-this.from,o=i&$.EnterBracketed&&s.bracketed;for(let{from:l,to:a}of s.
 overlay)if((t>0||o?l<=r:l<r)&&(t<0||o?a>=r:a>r))return new n(s.tree,s.overlay[0].from+this.from,-1,this)}return this.nextChild(0,1,e,t,i)}nextSignificantParent(){
 let e=this;for(;e.type.isAnonymous&&e._parent;)e=e._parent;return e}get parent(){return this._parent?this._parent.nextSignificantParent():null}get nextSibling(){
 return this._parent&&this.index>=0?this._parent.nextChild(this.index+1,1,0,4):null}get prevSibling(){return this._parent&&this.index>=0?this._parent.nextChild(this.
-index-1,-1,0,4):null}get tree(){return this._tree}toTree(){return this._tree}toString(){return this._tree.toString()}};function Ih(n,e,t,i){let s=n.cursor(),r=[];
+index-1,-1,0,4):null}get tree(){return this._tree}toTree(){return this._tree}toString(){return this._tree.toString()}};function Nh(n,e,t,i){let s=n.cursor(),r=[];
 if(!s.firstChild())return r;if(t!=null){for(let o=!1;!o;)if(o=s.type.is(t),!s.nextSibling())return r}for(;;){if(i!=null&&s.type.is(i))return r;if(s.type.is(e)&&
 r.push(s.node),!s.nextSibling())return i==null?r:[]}}function ho(n,e,t=e.length-1){for(let i=n;t>=0;i=i.parent){if(!i)return!1;if(!i.type.isAnonymous){if(e[t]&&
 e[t]!=i.name)return!1;t--}}return!0}var co=class{constructor(e,t,i,s){this.parent=e,this.buffer=t,this.index=i,this.start=s}},Yi=class n extends Jn{get name(){return this.
@@ -1517,11 +1517,11 @@ nextChild(this.context.index+e,e,0,4)}get nextSibling(){let{buffer:e}=this.conte
 e.buffer.length)?new n(this.context,this._parent,t):this.externalSibling(1)}get prevSibling(){let{buffer:e}=this.context,t=this._parent?this._parent.index+4:0;return this.
 index==t?this.externalSibling(-1):new n(this.context,this._parent,e.findChild(t,this.index,-1,0,4))}get tree(){return null}toTree(){let e=[],t=[],{buffer:i}=this.
 context,s=this.index+4,r=i.buffer[this.index+3];if(r>s){let o=i.buffer[this.index+1];e.push(i.slice(s,r,o)),t.push(0)}return new G(this.type,e,t,this.to-this.from)}toString(){
-return this.context.buffer.childString(this.index)}};function Hh(n){if(!n.length)return null;let e=0,t=n[0];for(let r=1;r<n.length;r++){let o=n[r];(o.from>t.from||
+return this.context.buffer.childString(this.index)}};function Wh(n){if(!n.length)return null;let e=0,t=n[0];for(let r=1;r<n.length;r++){let o=n[r];(o.from>t.from||
 o.to<t.to)&&(t=o,e=r)}let i=t instanceof Ye&&t.index<0?null:t.parent,s=n.slice();return i?s[e]=i:s.splice(e,1),new fo(s,t)}var fo=class{constructor(e,t){this.heads=
-e,this.node=t}get next(){return Hh(this.heads)}};function Jd(n,e,t){let i=n.resolveInner(e,t),s=null;for(let r=i instanceof Ye?i:i.context.parent;r;r=r.parent)if(r.
-index<0){let o=r.parent;(s||(s=[i])).push(o.resolve(e,t)),r=o}else{let o=Et.get(r.tree);if(o&&o.overlay&&o.overlay[0].from<=e&&o.overlay[o.overlay.length-1].to>=
-e){let l=new Ye(o.tree,o.overlay[0].from+r.from,-1,r);(s||(s=[i])).push(Xi(l,e,t,!1))}}return s?Hh(s):i}var Ji=class{get name(){return this.type.name}constructor(e,t=0){
+e,this.node=t}get next(){return Wh(this.heads)}};function Zd(n,e,t){let i=n.resolveInner(e,t),s=null;for(let r=i instanceof Ye?i:i.context.parent;r;r=r.parent)if(r.
+index<0){let o=r.parent;(s||(s=[i])).push(o.resolve(e,t)),r=o}else{let o=Lt.get(r.tree);if(o&&o.overlay&&o.overlay[0].from<=e&&o.overlay[o.overlay.length-1].to>=
+e){let l=new Ye(o.tree,o.overlay[0].from+r.from,-1,r);(s||(s=[i])).push(Xi(l,e,t,!1))}}return s?Wh(s):i}var Ji=class{get name(){return this.type.name}constructor(e,t=0){
 if(this.buffer=null,this.stack=[],this.index=0,this.bufferNode=null,this.mode=t&~$.EnterBracketed,e instanceof Ye)this.yieldNode(e);else{this._tree=e.context.parent,
 this.buffer=e.context;for(let i=e._parent;i;i=i._parent)this.stack.unshift(i.index);this.bufferNode=e,this.yieldBuf(e.index)}}yieldNode(e){return e?(this._tree=
 e,this.type=e.type,this.from=e.from,this.to=e.to,!0):!1}yieldBuf(e,t){this.index=e;let{start:i,buffer:s}=this.buffer;return this.type=t||s.set.types[s.buffer[e]],
@@ -1547,14 +1547,14 @@ this.buffer,t,this.index)}get tree(){return this.buffer?null:this._tree._tree}it
 firstChild()){i++;continue}this.type.isAnonymous||(s=!0)}for(;;){if(s&&t&&t(this),s=this.type.isAnonymous,!i)return;if(this.nextSibling())break;this.parent(),i--,
 s=!0}}}matchContext(e){if(!this.buffer)return ho(this.node.parent,e);let{buffer:t}=this.buffer,{types:i}=t.set;for(let s=e.length-1,r=this.stack.length-1;s>=0;r--){
 if(r<0)return ho(this._tree,e,s);let o=i[t.buffer[this.stack[r]]];if(!o.isAnonymous){if(e[s]&&e[s]!=o.name)return!1;s--}}return!0}};function po(n){return n.children.
-some(e=>e instanceof yt||!e.type.isAnonymous||po(e))}function Zd(n){var e;let{buffer:t,nodeSet:i,maxBufferLength:s=1024,reused:r=[],minRepeatType:o=i.types.length}=n,
+some(e=>e instanceof yt||!e.type.isAnonymous||po(e))}function ep(n){var e;let{buffer:t,nodeSet:i,maxBufferLength:s=1024,reused:r=[],minRepeatType:o=i.types.length}=n,
 l=Array.isArray(t)?new ao(t,t.length):t,a=i.types,h=0,c=0;function f(S,v,w,B,E,q){let{id:_,start:P,end:V,size:N}=l;if(N<0)if(l.next(),N==-1){let J=r[_];w.push(J),
 B.push(P-S);return}else if(N==-3){h=_;return}else if(N==-4){c=_;return}else throw new RangeError(`Unrecognized record size: ${N}`);let W=a[_],fe,ne,ct=P-S;if(V-
-P<=s&&(ne=g(l.pos-v,E))){let J=new Uint16Array(ne.size-ne.skip),we=l.pos-ne.size,Ut=J.length;for(;l.pos>we;)Ut=b(ne.start,J,Ut);fe=new yt(J,V-ne.start,i),ct=ne.
-start-S}else{let J=c,we=h,Ut=l.pos-N;l.next();let ve=[],ft=[],$e=_>=o?_:-1,tt=0,Kt=V,Ci=J;for(;l.pos>Ut;)$e>=0&&l.id==$e&&l.size>=0?(l.end<=Kt-s&&(p(ve,ft,P,tt,
-l.end,Kt,$e,Ci,h),tt=ve.length,Kt=l.end,Ci=c),l.next()):q>2500?u(P,Ut,ve,ft):($e>=0&&l.size==-1&&r[l.id].type==i.types[$e]&&(tt<ve.length&&p(ve,ft,P,tt,l.end,Kt,
-$e,Ci,h),tt=ve.length+1,Kt=l.start,Ci=c),f(P,Ut,ve,ft,$e,q+1));if($e>=0&&tt>0&&tt<ve.length&&p(ve,ft,P,tt,P,Kt,$e,Ci,h),ve.reverse(),ft.reverse(),$e>-1&&tt>0){let wl=d(
-W);fe=mo(W,ve,ft,0,ve.length,0,V-P,wl,wl)}else fe=m(W,ve,ft,V-P,J-V,we)}w.push(fe),B.push(ct)}function u(S,v,w,B){let E=[],q=0,_=-1;for(;l.pos>v;){let{id:P,start:V,
+P<=s&&(ne=g(l.pos-v,E))){let J=new Uint16Array(ne.size-ne.skip),we=l.pos-ne.size,Kt=J.length;for(;l.pos>we;)Kt=b(ne.start,J,Kt);fe=new yt(J,V-ne.start,i),ct=ne.
+start-S}else{let J=c,we=h,Kt=l.pos-N;l.next();let ve=[],ft=[],$e=_>=o?_:-1,tt=0,$t=V,Ci=J;for(;l.pos>Kt;)$e>=0&&l.id==$e&&l.size>=0?(l.end<=$t-s&&(p(ve,ft,P,tt,
+l.end,$t,$e,Ci,h),tt=ve.length,$t=l.end,Ci=c),l.next()):q>2500?u(P,Kt,ve,ft):($e>=0&&l.size==-1&&r[l.id].type==i.types[$e]&&(tt<ve.length&&p(ve,ft,P,tt,l.end,$t,
+$e,Ci,h),tt=ve.length+1,$t=l.start,Ci=c),f(P,Kt,ve,ft,$e,q+1));if($e>=0&&tt>0&&tt<ve.length&&p(ve,ft,P,tt,P,$t,$e,Ci,h),ve.reverse(),ft.reverse(),$e>-1&&tt>0){let vl=d(
+W);fe=mo(W,ve,ft,0,ve.length,0,V-P,vl,vl)}else fe=m(W,ve,ft,V-P,J-V,we)}w.push(fe),B.push(ct)}function u(S,v,w,B){let E=[],q=0,_=-1;for(;l.pos>v;){let{id:P,start:V,
 end:N,size:W}=l;if(W>4)l.next();else{if(_>-1&&V<_)break;_<0&&(_=N-s),E.push(P,V,N),q++,l.next()}}if(q){let P=new Uint16Array(q*4),V=E[E.length-2];for(let N=E.length-
 3,W=0;N>=0;N-=3)P[W++]=E[N],P[W++]=E[N+1]-V,P[W++]=E[N+2]-V,P[W++]=W;w.push(new yt(P,E[2]-V,i)),B.push(V-S)}}function d(S){return(v,w,B)=>{var E;let q=0,_=v.length-
 1,P,V;if(_>=0&&(P=v[_])instanceof G){if(!_&&P.type==S&&P.length==B)return P;(V=P.prop(R.lookAhead))&&(q=w[_]+P.length+V-B)}let N=0;for(let W=0;W<v.length;W++)if(v[W]instanceof
@@ -1565,49 +1565,49 @@ pos>V;){let N=w.size;if(w.id==v&&N>=0){P.size=B,P.start=E,P.skip=q,q+=4,B+=4,w.n
 start;for(w.next();w.pos>W;){if(w.size<0)if(w.size==-3||w.size==-4)fe+=4;else break e;else w.id>=o&&(fe+=4);w.next()}E=ne,B+=N,q+=fe}return(v<0||B==S)&&(P.size=
 B,P.start=E,P.skip=q),P.size>4?P:void 0}function b(S,v,w){let{id:B,start:E,end:q,size:_}=l;if(l.next(),_>=0&&B<o){let P=w;if(_>4){let V=l.pos-(_-4);for(;l.pos>V;)
 w=b(S,v,w)}v[--w]=P,v[--w]=q-S,v[--w]=E-S,v[--w]=B}else _==-3?h=B:_==-4&&(c=B);return w}let C=[],y=[];for(;l.pos>0;)f(n.start||0,n.bufferStart||0,C,y,-1,0);let T=(e=
-n.length)!==null&&e!==void 0?e:C.length?y[0]+C[0].length:0;return new G(a[n.topID],C.reverse(),y.reverse(),T)}var Nh=new WeakMap;function Yn(n,e){if(!n.isAnonymous||
-e instanceof yt||e.type!=n)return 1;let t=Nh.get(e);if(t==null){t=1;for(let i of e.children){if(i.type!=n||!(i instanceof G)){t=1;break}t+=Yn(n,i)}Nh.set(e,t)}return t}
+n.length)!==null&&e!==void 0?e:C.length?y[0]+C[0].length:0;return new G(a[n.topID],C.reverse(),y.reverse(),T)}var Fh=new WeakMap;function Yn(n,e){if(!n.isAnonymous||
+e instanceof yt||e.type!=n)return 1;let t=Fh.get(e);if(t==null){t=1;for(let i of e.children){if(i.type!=n||!(i instanceof G)){t=1;break}t+=Yn(n,i)}Fh.set(e,t)}return t}
 function mo(n,e,t,i,s,r,o,l,a){let h=0;for(let p=i;p<s;p++)h+=Yn(n,e[p]);let c=Math.ceil(h*1.5/8),f=[],u=[];function d(p,m,g,b,C){for(let y=g;y<b;){let T=y,S=m[y],
 v=Yn(n,p[y]);for(y++;y<b;y++){let w=Yn(n,p[y]);if(v+w>=c)break;v+=w}if(y==T+1){if(v>c){let w=p[T];d(w.children,w.positions,0,w.children.length,m[T]+C);continue}
-f.push(p[T])}else{let w=m[y-1]+p[y-1].length-S;f.push(mo(n,p,m,T,y,S,w,null,a))}u.push(S+C-r)}}return d(e,t,i,s,0),(l||a)(f,u,o)}var Lt=class n{constructor(e,t,i,s,r=!1,o=!1){this.from=e,this.to=t,this.tree=i,this.offset=s,this.open=(r?1:0)|(o?2:0)}get openStart(){return(this.open&1)>0}get openEnd(){
+f.push(p[T])}else{let w=m[y-1]+p[y-1].length-S;f.push(mo(n,p,m,T,y,S,w,null,a))}u.push(S+C-r)}}return d(e,t,i,s,0),(l||a)(f,u,o)}var _t=class n{constructor(e,t,i,s,r=!1,o=!1){this.from=e,this.to=t,this.tree=i,this.offset=s,this.open=(r?1:0)|(o?2:0)}get openStart(){return(this.open&1)>0}get openEnd(){
 return(this.open&2)>0}static addTree(e,t=[],i=!1){let s=[new n(0,e.length,e,0,!1,i)];for(let r of t)r.to>e.length&&s.push(r);return s}static applyChanges(e,t,i=128){
 if(!t.length)return e;let s=[],r=1,o=e.length?e[0]:null;for(let l=0,a=0,h=0;;l++){let c=l<t.length?t[l]:null,f=c?c.fromA:1e9;if(f-a>=i)for(;o&&o.from<f;){let u=o;
 if(a>=u.from||f<=u.to||h){let d=Math.max(u.from,a)-h,p=Math.min(u.to,f)-h;u=d>=p?null:new n(d,p,u.tree,u.offset+h,u.openStart||l>0,u.openEnd||!!c)}if(u&&s.push(
 u),o.to>f)break;o=r<e.length?e[r++]:null}if(!c)break;a=c.toA,h=c.toA-c.toB}return s}},bi=class{startParse(e,t,i){return typeof e=="string"&&(e=new uo(e)),i=i?i.
 length?i.map(s=>new Qi(s.from,s.to)):[new Qi(0,0)]:[new Qi(0,e.length)],this.createParse(e,t||[],i)}parse(e,t,i){let s=this.startParse(e,t,i);for(;;){let r=s.advance();
 if(r)return r}}},uo=class{constructor(e){this.string=e}get length(){return this.string.length}chunk(e){return this.string.slice(e)}get lineChunks(){return!1}read(e,t){
-return this.string.slice(e,t)}};var B0=new R({perNode:!0});var ep=0,Ve=class n{constructor(e,t,i,s){this.name=e,this.set=t,this.base=i,this.modified=s,this.id=ep++}toString(){let{name:e}=this;for(let t of this.modified)
+return this.string.slice(e,t)}};var B0=new R({perNode:!0});var tp=0,Ve=class n{constructor(e,t,i,s){this.name=e,this.set=t,this.base=i,this.modified=s,this.id=tp++}toString(){let{name:e}=this;for(let t of this.modified)
 t.name&&(e=`${t.name}(${e})`);return e}static define(e,t){let i=typeof e=="string"?e:"?";if(e instanceof n&&(t=e),t?.base)throw new Error("Can not derive from a\
  modified tag");let s=new n(i,[],null,[]);if(s.set.push(s),t)for(let r of t.set)s.set.push(r);return s}static defineModifier(e){let t=new is(e);return i=>i.modified.
-indexOf(t)>-1?i:is.get(i.base||i,i.modified.concat(t).sort((s,r)=>s.id-r.id))}},tp=0,is=class n{constructor(e){this.name=e,this.instances=[],this.id=tp++}static get(e,t){
-if(!t.length)return e;let i=t[0].instances.find(l=>l.base==e&&ip(t,l.modified));if(i)return i;let s=[],r=new Ve(e.name,s,e,t);for(let l of t)l.instances.push(r);
-let o=np(t);for(let l of e.set)if(!l.modified.length)for(let a of o)s.push(n.get(l,a));return r}};function ip(n,e){return n.length==e.length&&n.every((t,i)=>t==
-e[i])}function np(n){let e=[[]];for(let t=0;t<n.length;t++)for(let i=0,s=e.length;i<s;i++)e.push(e[i].concat(n[t]));return e.sort((t,i)=>i.length-t.length)}function ns(n){
+indexOf(t)>-1?i:is.get(i.base||i,i.modified.concat(t).sort((s,r)=>s.id-r.id))}},ip=0,is=class n{constructor(e){this.name=e,this.instances=[],this.id=ip++}static get(e,t){
+if(!t.length)return e;let i=t[0].instances.find(l=>l.base==e&&np(t,l.modified));if(i)return i;let s=[],r=new Ve(e.name,s,e,t);for(let l of t)l.instances.push(r);
+let o=sp(t);for(let l of e.set)if(!l.modified.length)for(let a of o)s.push(n.get(l,a));return r}};function np(n,e){return n.length==e.length&&n.every((t,i)=>t==
+e[i])}function sp(n){let e=[[]];for(let t=0;t<n.length;t++)for(let i=0,s=e.length;i<s;i++)e.push(e[i].concat(n[t]));return e.sort((t,i)=>i.length-t.length)}function ns(n){
 let e=Object.create(null);for(let t in n){let i=n[t];Array.isArray(i)||(i=[i]);for(let s of t.split(" "))if(s){let r=[],o=2,l=s;for(let f=0;;){if(l=="..."&&f>0&&
 f+3==s.length){o=1;break}let u=/^"(?:[^"\\]|\\.)*?"|[^\/!]+/.exec(l);if(!u)throw new RangeError("Invalid path: "+s);if(r.push(u[0]=="*"?"":u[0][0]=='"'?JSON.parse(
 u[0]):u[0]),f+=u[0].length,f==s.length)break;let d=s[f++];if(f==s.length&&d=="!"){o=0;break}if(d!="/")throw new RangeError("Invalid path: "+s);l=s.slice(f)}let a=r.
-length-1,h=r[a];if(!h)throw new RangeError("Invalid path: "+s);let c=new It(i,o,a>0?r.slice(0,a):null);e[h]=c.sort(e[h])}}return Vh.add(e)}var Vh=new R({combine(n,e){
-let t,i,s;for(;n||e;){if(!n||e&&n.depth<=e.depth?(s=e,e=e.next):(s=n,n=n.next),t&&t.mode==s.mode&&!s.context&&!t.context)continue;let r=new It(s.tags,s.mode,s.context);
-t?t.next=r:i=r,t=r}return i}}),It=class{constructor(e,t,i,s){this.tags=e,this.mode=t,this.context=i,this.next=s}get opaque(){return this.mode==0}get inherit(){return this.
-mode==1}sort(e){return!e||e.depth<this.depth?(this.next=e,this):(e.next=this.sort(e.next),e)}get depth(){return this.context?this.context.length:0}};It.empty=new It(
+length-1,h=r[a];if(!h)throw new RangeError("Invalid path: "+s);let c=new Nt(i,o,a>0?r.slice(0,a):null);e[h]=c.sort(e[h])}}return qh.add(e)}var qh=new R({combine(n,e){
+let t,i,s;for(;n||e;){if(!n||e&&n.depth<=e.depth?(s=e,e=e.next):(s=n,n=n.next),t&&t.mode==s.mode&&!s.context&&!t.context)continue;let r=new Nt(s.tags,s.mode,s.context);
+t?t.next=r:i=r,t=r}return i}}),Nt=class{constructor(e,t,i,s){this.tags=e,this.mode=t,this.context=i,this.next=s}get opaque(){return this.mode==0}get inherit(){return this.
+mode==1}sort(e){return!e||e.depth<this.depth?(this.next=e,this):(e.next=this.sort(e.next),e)}get depth(){return this.context?this.context.length:0}};Nt.empty=new Nt(
 [],2,null);function xo(n,e){let t=Object.create(null);for(let r of n)if(!Array.isArray(r.tag))t[r.tag.id]=r.class;else for(let o of r.tag)t[o.id]=r.class;let{scope:i,
-all:s=null}=e||{};return{style:r=>{let o=s;for(let l of r)for(let a of l.set){let h=t[a.id];if(h){o=o?o+" "+h:h;break}}return o},scope:i}}function sp(n,e){let t=null;
-for(let i of n){let s=i.style(e);s&&(t=t?t+" "+s:s)}return t}function qh(n,e,t,i=0,s=n.length){let r=new bo(i,Array.isArray(e)?e:[e],t);r.highlightRange(n.cursor(),
+all:s=null}=e||{};return{style:r=>{let o=s;for(let l of r)for(let a of l.set){let h=t[a.id];if(h){o=o?o+" "+h:h;break}}return o},scope:i}}function rp(n,e){let t=null;
+for(let i of n){let s=i.style(e);s&&(t=t?t+" "+s:s)}return t}function jh(n,e,t,i=0,s=n.length){let r=new bo(i,Array.isArray(e)?e:[e],t);r.highlightRange(n.cursor(),
 i,s,"",r.highlighters),r.flush(s)}var bo=class{constructor(e,t,i){this.at=e,this.highlighters=t,this.span=i,this.class=""}startSpan(e,t){t!=this.class&&(this.flush(e),e>this.at&&(this.at=e),this.
 class=t)}flush(e){e>this.at&&this.class&&this.span(this.at,e,this.class)}highlightRange(e,t,i,s,r){let{type:o,from:l,to:a}=e;if(l>=i||a<=t)return;o.isTop&&(r=this.
-highlighters.filter(d=>!d.scope||d.scope(o)));let h=s,c=rp(e)||It.empty,f=sp(r,c.tags);if(f&&(h&&(h+=" "),h+=f,c.mode==1&&(s+=(s?" ":"")+f)),this.startSpan(Math.
+highlighters.filter(d=>!d.scope||d.scope(o)));let h=s,c=op(e)||Nt.empty,f=rp(r,c.tags);if(f&&(h&&(h+=" "),h+=f,c.mode==1&&(s+=(s?" ":"")+f)),this.startSpan(Math.
 max(t,l),h),c.opaque)return;let u=e.tree&&e.tree.prop(R.mounted);if(u&&u.overlay){let d=e.node.enter(u.overlay[0].from+l,1),p=this.highlighters.filter(g=>!g.scope||
 g.scope(u.tree.type)),m=e.firstChild();for(let g=0,b=l;;g++){let C=g<u.overlay.length?u.overlay[g]:null,y=C?C.from+l:a,T=Math.max(t,b),S=Math.min(i,y);if(T<S&&m)
 for(;e.from<S&&(this.highlightRange(e,T,S,s,r),this.startSpan(Math.min(S,e.to),h),!(e.to>=y||!e.nextSibling())););if(!C||y>i)break;b=C.to+l,b>t&&(this.highlightRange(
 d.cursor(),Math.max(t,C.from+l),Math.min(i,b),"",p),this.startSpan(Math.min(i,b),h))}m&&e.parent()}else if(e.firstChild()){u&&(s="");do if(!(e.to<=t)){if(e.from>=
-i)break;this.highlightRange(e,t,i,s,r),this.startSpan(Math.min(i,e.to),h)}while(e.nextSibling());e.parent()}}};function rp(n){let e=n.type.prop(Vh);for(;e&&e.context&&
-!n.matchContext(e.context);)e=e.next;return e||null}var O=Ve.define,Zn=O(),xt=O(),Wh=O(xt),zh=O(xt),kt=O(),es=O(kt),go=O(kt),et=O(),_t=O(et),Je=O(),Ze=O(),yo=O(),
-Zi=O(yo),ts=O(),x={comment:Zn,lineComment:O(Zn),blockComment:O(Zn),docComment:O(Zn),name:xt,variableName:O(xt),typeName:Wh,tagName:O(Wh),propertyName:zh,attributeName:O(
-zh),className:O(xt),labelName:O(xt),namespace:O(xt),macroName:O(xt),literal:kt,string:es,docString:O(es),character:O(es),attributeValue:O(es),number:go,integer:O(
+i)break;this.highlightRange(e,t,i,s,r),this.startSpan(Math.min(i,e.to),h)}while(e.nextSibling());e.parent()}}};function op(n){let e=n.type.prop(qh);for(;e&&e.context&&
+!n.matchContext(e.context);)e=e.next;return e||null}var O=Ve.define,Zn=O(),xt=O(),zh=O(xt),Vh=O(xt),kt=O(),es=O(kt),go=O(kt),et=O(),It=O(et),Je=O(),Ze=O(),yo=O(),
+Zi=O(yo),ts=O(),x={comment:Zn,lineComment:O(Zn),blockComment:O(Zn),docComment:O(Zn),name:xt,variableName:O(xt),typeName:zh,tagName:O(zh),propertyName:Vh,attributeName:O(
+Vh),className:O(xt),labelName:O(xt),namespace:O(xt),macroName:O(xt),literal:kt,string:es,docString:O(es),character:O(es),attributeValue:O(es),number:go,integer:O(
 go),float:O(go),bool:O(kt),regexp:O(kt),escape:O(kt),color:O(kt),url:O(kt),keyword:Je,self:O(Je),null:O(Je),atom:O(Je),unit:O(Je),modifier:O(Je),operatorKeyword:O(
 Je),controlKeyword:O(Je),definitionKeyword:O(Je),moduleKeyword:O(Je),operator:Ze,derefOperator:O(Ze),arithmeticOperator:O(Ze),logicOperator:O(Ze),bitwiseOperator:O(
 Ze),compareOperator:O(Ze),updateOperator:O(Ze),definitionOperator:O(Ze),typeOperator:O(Ze),controlOperator:O(Ze),punctuation:yo,separator:O(yo),bracket:Zi,angleBracket:O(
-Zi),squareBracket:O(Zi),paren:O(Zi),brace:O(Zi),content:et,heading:_t,heading1:O(_t),heading2:O(_t),heading3:O(_t),heading4:O(_t),heading5:O(_t),heading6:O(_t),
+Zi),squareBracket:O(Zi),paren:O(Zi),brace:O(Zi),content:et,heading:It,heading1:O(It),heading2:O(It),heading3:O(It),heading4:O(It),heading5:O(It),heading6:O(It),
 contentSeparator:O(et),list:O(et),quote:O(et),emphasis:O(et),strong:O(et),link:O(et),monospace:O(et),strikethrough:O(et),inserted:O(),deleted:O(),changed:O(),invalid:O(),
 meta:ts,documentMeta:O(ts),annotation:O(ts),processingInstruction:O(ts),definition:Ve.defineModifier("definition"),constant:Ve.defineModifier("constant"),function:Ve.
 defineModifier("function"),standard:Ve.defineModifier("standard"),local:Ve.defineModifier("local"),special:Ve.defineModifier("special")};for(let n in x){let e=x[n];
@@ -1618,16 +1618,16 @@ tok-labelName"},{tag:x.inserted,class:"tok-inserted"},{tag:x.deleted,class:"tok-
 variableName),class:"tok-variableName tok-local"},{tag:x.definition(x.variableName),class:"tok-variableName tok-definition"},{tag:x.special(x.variableName),class:"\
 tok-variableName2"},{tag:x.definition(x.propertyName),class:"tok-propertyName tok-definition"},{tag:x.typeName,class:"tok-typeName"},{tag:x.namespace,class:"tok\
 -namespace"},{tag:x.className,class:"tok-className"},{tag:x.macroName,class:"tok-macroName"},{tag:x.propertyName,class:"tok-propertyName"},{tag:x.operator,class:"\
-tok-operator"},{tag:x.comment,class:"tok-comment"},{tag:x.meta,class:"tok-meta"},{tag:x.invalid,class:"tok-invalid"},{tag:x.punctuation,class:"tok-punctuation"}]);var ko,yi=new R;function op(n){return M.define({combine:n?e=>e.concat(n):void 0})}var lp=new R,Ae=class{constructor(e,t,i=[],s=""){this.data=e,this.name=s,K.prototype.
+tok-operator"},{tag:x.comment,class:"tok-comment"},{tag:x.meta,class:"tok-meta"},{tag:x.invalid,class:"tok-invalid"},{tag:x.punctuation,class:"tok-punctuation"}]);var ko,yi=new R;function lp(n){return M.define({combine:n?e=>e.concat(n):void 0})}var ap=new R,Ae=class{constructor(e,t,i=[],s=""){this.data=e,this.name=s,K.prototype.
 hasOwnProperty("tree")||Object.defineProperty(K.prototype,"tree",{get(){return te(this)}}),this.parser=t,this.extension=[xi.of(this),K.languageData.of((r,o,l)=>{
-let a=jh(r,o,l),h=a.type.prop(yi);if(!h)return[];let c=r.facet(h),f=a.type.prop(lp);if(f){let u=a.resolve(o-a.from,l);for(let d of f)if(d.test(u,r)){let p=r.facet(
-d.facet);return d.type=="replace"?p:p.concat(c)}}return c})].concat(i)}isActiveAt(e,t,i=-1){return jh(e,t,i).type.prop(yi)==this.data}findRegions(e){let t=e.facet(
+let a=Uh(r,o,l),h=a.type.prop(yi);if(!h)return[];let c=r.facet(h),f=a.type.prop(ap);if(f){let u=a.resolve(o-a.from,l);for(let d of f)if(d.test(u,r)){let p=r.facet(
+d.facet);return d.type=="replace"?p:p.concat(c)}}return c})].concat(i)}isActiveAt(e,t,i=-1){return Uh(e,t,i).type.prop(yi)==this.data}findRegions(e){let t=e.facet(
 xi);if(t?.data==this.data)return[{from:0,to:e.doc.length}];if(!t||!t.allowsNesting)return[];let i=[],s=(r,o)=>{if(r.prop(yi)==this.data){i.push({from:o,to:o+r.length});
 return}let l=r.prop(R.mounted);if(l){if(l.tree.prop(yi)==this.data){if(l.overlay)for(let a of l.overlay)i.push({from:a.from+o,to:a.to+o});else i.push({from:o,to:o+
 r.length});return}else if(l.overlay){let a=i.length;if(s(l.tree,l.overlay[0].from+o),i.length>a)return}}for(let a=0;a<r.children.length;a++){let h=r.children[a];
-h instanceof G&&s(h,r.positions[a]+o)}};return s(te(e),0),i}get allowsNesting(){return!0}};Ae.setState=F.define();function jh(n,e,t){let i=n.facet(xi),s=te(n).topNode;
+h instanceof G&&s(h,r.positions[a]+o)}};return s(te(e),0),i}get allowsNesting(){return!0}};Ae.setState=F.define();function Uh(n,e,t){let i=n.facet(xi),s=te(n).topNode;
 if(!i||i.allowsNesting)for(let r=s;r;r=r.enter(e,t,$.ExcludeBuffers|$.EnterBracketed))r.type.isTop&&(s=r);return s}var ss=class n extends Ae{constructor(e,t,i){
-super(e,t,[],i),this.parser=t}static define(e){let t=op(e.languageData);return new n(t,e.parser.configure({props:[yi.add(i=>i.isTop?t:void 0)]}),e.name)}configure(e,t){
+super(e,t,[],i),this.parser=t}static define(e){let t=lp(e.languageData);return new n(t,e.parser.configure({props:[yi.add(i=>i.isTop?t:void 0)]}),e.name)}configure(e,t){
 return new n(this.data,this.parser.configure(e),t||this.name)}get allowsNesting(){return this.parser.hasWrappers()}};function te(n){let e=n.field(Ae.state,!1);return e?
 e.tree:G.empty}var Co=class{constructor(e){this.doc=e,this.cursorPos=0,this.string="",this.cursor=e.iter()}get length(){return this.doc.length}syncTo(e){return this.string=this.
 cursor.next(e-this.cursorPos).value,this.cursorPos=e+this.string.length,this.cursorPos-this.string.length}chunk(e){return this.syncTo(e),this.string}get lineChunks(){
@@ -1636,108 +1636,108 @@ this.parser=e,this.state=t,this.fragments=i,this.tree=s,this.treeLen=r,this.view
 return new n(e,t,[],G.empty,0,i,[],null)}startParse(){return this.parser.startParse(new Co(this.state.doc),this.fragments)}work(e,t){return t!=null&&t>=this.state.
 doc.length&&(t=void 0),this.tree!=G.empty&&this.isDone(t??this.state.doc.length)?(this.takeTree(),!0):this.withContext(()=>{var i;if(typeof e=="number"){let s=Date.
 now()+e;e=()=>Date.now()>s}for(this.parse||(this.parse=this.startParse()),t!=null&&(this.parse.stoppedAt==null||this.parse.stoppedAt>t)&&t<this.state.doc.length&&
-this.parse.stopAt(t);;){let s=this.parse.advance();if(s)if(this.fragments=this.withoutTempSkipped(Lt.addTree(s,this.fragments,this.parse.stoppedAt!=null)),this.
+this.parse.stopAt(t);;){let s=this.parse.advance();if(s)if(this.fragments=this.withoutTempSkipped(_t.addTree(s,this.fragments,this.parse.stoppedAt!=null)),this.
 treeLen=(i=this.parse.stoppedAt)!==null&&i!==void 0?i:this.state.doc.length,this.tree=s,this.parse=null,this.treeLen<(t??this.state.doc.length))this.parse=this.
 startParse();else return!0;if(e())return!1}})}takeTree(){let e,t;this.parse&&(e=this.parse.parsedPos)>=this.treeLen&&((this.parse.stoppedAt==null||this.parse.stoppedAt>
-e)&&this.parse.stopAt(e),this.withContext(()=>{for(;!(t=this.parse.advance()););}),this.treeLen=e,this.tree=t,this.fragments=this.withoutTempSkipped(Lt.addTree(
+e)&&this.parse.stopAt(e),this.withContext(()=>{for(;!(t=this.parse.advance()););}),this.treeLen=e,this.tree=t,this.fragments=this.withoutTempSkipped(_t.addTree(
 this.tree,this.fragments,!0)),this.parse=null)}withContext(e){let t=en;en=this;try{return e()}finally{en=t}}withoutTempSkipped(e){for(let t;t=this.tempSkipped.pop();)
-e=Uh(e,t.from,t.to);return e}changes(e,t){let{fragments:i,tree:s,treeLen:r,viewport:o,skipped:l}=this;if(this.takeTree(),!e.empty){let a=[];if(e.iterChangedRanges(
-(h,c,f,u)=>a.push({fromA:h,toA:c,fromB:f,toB:u})),i=Lt.applyChanges(i,a),s=G.empty,r=0,o={from:e.mapPos(o.from,-1),to:e.mapPos(o.to,1)},this.skipped.length){l=[];
+e=Kh(e,t.from,t.to);return e}changes(e,t){let{fragments:i,tree:s,treeLen:r,viewport:o,skipped:l}=this;if(this.takeTree(),!e.empty){let a=[];if(e.iterChangedRanges(
+(h,c,f,u)=>a.push({fromA:h,toA:c,fromB:f,toB:u})),i=_t.applyChanges(i,a),s=G.empty,r=0,o={from:e.mapPos(o.from,-1),to:e.mapPos(o.to,1)},this.skipped.length){l=[];
 for(let h of this.skipped){let c=e.mapPos(h.from,1),f=e.mapPos(h.to,-1);c<f&&l.push({from:c,to:f})}}}return new n(this.parser,t,i,s,r,o,l,this.scheduleOn)}updateViewport(e){
 if(this.viewport.from==e.from&&this.viewport.to==e.to)return!1;this.viewport=e;let t=this.skipped.length;for(let i=0;i<this.skipped.length;i++){let{from:s,to:r}=this.
-skipped[i];s<e.to&&r>e.from&&(this.fragments=Uh(this.fragments,s,r),this.skipped.splice(i--,1))}return this.skipped.length>=t?!1:(this.reset(),!0)}reset(){this.
+skipped[i];s<e.to&&r>e.from&&(this.fragments=Kh(this.fragments,s,r),this.skipped.splice(i--,1))}return this.skipped.length>=t?!1:(this.reset(),!0)}reset(){this.
 parse&&(this.takeTree(),this.parse=null)}skipUntilInView(e,t){this.skipped.push({from:e,to:t})}static getSkippingParser(e){return new class extends bi{createParse(t,i,s){
 let r=s[0].from,o=s[s.length-1].to;return{parsedPos:r,advance(){let a=en;if(a){for(let h of s)a.tempSkipped.push(h);e&&(a.scheduleOn=a.scheduleOn?Promise.all([a.
 scheduleOn,e]):e)}return this.parsedPos=o,new G(he.none,[],[],o-r)},stoppedAt:null,stopAt(){}}}}}isDone(e){e=Math.min(e,this.state.doc.length);let t=this.fragments;
-return this.treeLen>=e&&t.length&&t[0].from==0&&t[0].to>=e}static get(){return en}};function Uh(n,e,t){return Lt.applyChanges(n,[{fromA:e,toA:t,fromB:e,toB:t}])}
+return this.treeLen>=e&&t.length&&t[0].from==0&&t[0].to>=e}static get(){return en}};function Kh(n,e,t){return _t.applyChanges(n,[{fromA:e,toA:t,fromB:e,toB:t}])}
 var tn=class n{constructor(e){this.context=e,this.tree=e.tree}apply(e){if(!e.docChanged&&this.tree==this.context.tree)return this;let t=this.context.changes(e.changes,
 e.state),i=this.context.treeLen==e.startState.doc.length?void 0:Math.max(e.changes.mapPos(this.context.treeLen),t.viewport.to);return t.work(20,i)||t.takeTree(),
 new n(t)}static init(e){let t=Math.min(3e3,e.doc.length),i=Ao.create(e.facet(xi).parser,e,{from:0,to:t});return i.work(20,t)||i.takeTree(),new n(i)}};Ae.state=se.
 define({create:tn.init,update(n,e){for(let t of e.effects)if(t.is(Ae.setState))return t.value;return e.startState.facet(xi)!=e.state.facet(xi)?tn.init(e.state):
-n.apply(e)}});var Xh=n=>{let e=setTimeout(()=>n(),500);return()=>clearTimeout(e)};typeof requestIdleCallback<"u"&&(Xh=n=>{let e=-1,t=setTimeout(()=>{e=requestIdleCallback(
+n.apply(e)}});var Yh=n=>{let e=setTimeout(()=>n(),500);return()=>clearTimeout(e)};typeof requestIdleCallback<"u"&&(Yh=n=>{let e=-1,t=setTimeout(()=>{e=requestIdleCallback(
 n,{timeout:400})},100);return()=>e<0?clearTimeout(t):cancelIdleCallback(e)});var wo=typeof navigator<"u"&&(!((ko=navigator.scheduling)===null||ko===void 0)&&ko.
-isInputPending)?()=>navigator.scheduling.isInputPending():null,ap=be.fromClass(class{constructor(e){this.view=e,this.working=null,this.workScheduled=0,this.chunkEnd=
+isInputPending)?()=>navigator.scheduling.isInputPending():null,hp=be.fromClass(class{constructor(e){this.view=e,this.working=null,this.workScheduled=0,this.chunkEnd=
 -1,this.chunkBudget=-1,this.work=this.work.bind(this),this.scheduleWork()}update(e){let t=this.view.state.field(Ae.state).context;(t.updateViewport(e.view.viewport)||
 this.view.viewport.to>t.treeLen)&&this.scheduleWork(),(e.docChanged||e.selectionSet)&&(this.view.hasFocus&&(this.chunkBudget+=50),this.scheduleWork()),this.checkAsyncSchedule(
-t)}scheduleWork(){if(this.working)return;let{state:e}=this.view,t=e.field(Ae.state);(t.tree!=t.context.tree||!t.context.isDone(e.doc.length))&&(this.working=Xh(
+t)}scheduleWork(){if(this.working)return;let{state:e}=this.view,t=e.field(Ae.state);(t.tree!=t.context.tree||!t.context.isDone(e.doc.length))&&(this.working=Yh(
 this.work))}work(e){this.working=null;let t=Date.now();if(this.chunkEnd<t&&(this.chunkEnd<0||this.view.hasFocus)&&(this.chunkEnd=t+3e4,this.chunkBudget=3e3),this.
 chunkBudget<=0)return;let{state:i,viewport:{to:s}}=this.view,r=i.field(Ae.state);if(r.tree==r.context.tree&&r.context.isDone(s+1e5))return;let o=Date.now()+Math.
 min(this.chunkBudget,100,e&&!wo?Math.max(25,e.timeRemaining()-5):1e9),l=r.context.treeLen<s&&i.doc.length>s+1e3,a=r.context.work(()=>wo&&wo()||Date.now()>o,s+(l?
 0:1e5));this.chunkBudget-=Date.now()-t,(a||this.chunkBudget<=0)&&(r.context.takeTree(),this.view.dispatch({effects:Ae.setState.of(new tn(r.context))})),this.chunkBudget>
 0&&!(a&&!l)&&this.scheduleWork(),this.checkAsyncSchedule(r.context)}checkAsyncSchedule(e){e.scheduleOn&&(this.workScheduled++,e.scheduleOn.then(()=>this.scheduleWork()).
 catch(t=>ge(this.view.state,t)).then(()=>this.workScheduled--),e.scheduleOn=null)}destroy(){this.working&&this.working()}isWorking(){return!!(this.working||this.
-workScheduled>0)}},{eventHandlers:{focus(){this.scheduleWork()}}}),xi=M.define({combine(n){return n.length?n[0]:null},enables:n=>[Ae.state,ap,D.contentAttributes.
+workScheduled>0)}},{eventHandlers:{focus(){this.scheduleWork()}}}),xi=M.define({combine(n){return n.length?n[0]:null},enables:n=>[Ae.state,hp,D.contentAttributes.
 compute([n],e=>{let t=e.facet(n);return t&&t.name?{"data-language":t.name}:{}})]}),rs=class{constructor(e,t=[]){this.language=e,this.support=t,this.extension=[e,
-t]}};var hp=M.define(),nn=M.define({combine:n=>{if(!n.length)return"  ";let e=n[0];if(!e||/\S/.test(e)||Array.from(e).some(t=>t!=e[0]))throw new Error("Invalid inden\
+t]}};var cp=M.define(),nn=M.define({combine:n=>{if(!n.length)return"  ";let e=n[0];if(!e||/\S/.test(e)||Array.from(e).some(t=>t!=e[0]))throw new Error("Invalid inden\
 t unit: "+JSON.stringify(n[0]));return e}});function sn(n){let e=n.facet(nn);return e.charCodeAt(0)==9?n.tabSize*e.length:e.length}function rn(n,e){let t="",i=n.
-tabSize,s=n.facet(nn)[0];if(s=="	"){for(;e>=i;)t+="	",e-=i;s=" "}for(let r=0;r<e;r++)t+=s;return t}function Po(n,e){n instanceof K&&(n=new Nt(n));for(let i of n.
-state.facet(hp)){let s=i(n,e);if(s!==void 0)return s}let t=te(n.state);return t.length>=e?cp(n,t,e):null}var Nt=class{constructor(e,t={}){this.state=e,this.options=t,this.unit=sn(e)}lineAt(e,t=1){let i=this.state.doc.lineAt(e),{simulateBreak:s,simulateDoubleBreak:r}=this.
+tabSize,s=n.facet(nn)[0];if(s=="	"){for(;e>=i;)t+="	",e-=i;s=" "}for(let r=0;r<e;r++)t+=s;return t}function Po(n,e){n instanceof K&&(n=new Ft(n));for(let i of n.
+state.facet(cp)){let s=i(n,e);if(s!==void 0)return s}let t=te(n.state);return t.length>=e?fp(n,t,e):null}var Ft=class{constructor(e,t={}){this.state=e,this.options=t,this.unit=sn(e)}lineAt(e,t=1){let i=this.state.doc.lineAt(e),{simulateBreak:s,simulateDoubleBreak:r}=this.
 options;return s!=null&&s>=i.from&&s<=i.to?r&&s==e?{text:"",from:e}:(t<0?s<e:s<=e)?{text:i.text.slice(s-i.from),from:s}:{text:i.text.slice(0,s-i.from),from:i.from}:
 i}textAfterPos(e,t=1){if(this.options.simulateDoubleBreak&&e==this.options.simulateBreak)return"";let{text:i,from:s}=this.lineAt(e,t);return i.slice(e-s,Math.min(
 i.length,e+100-s))}column(e,t=1){let{text:i,from:s}=this.lineAt(e,t),r=this.countColumn(i,e-s),o=this.options.overrideIndentation?this.options.overrideIndentation(
 s):-1;return o>-1&&(r+=o-this.countColumn(i,i.search(/\S|$/))),r}countColumn(e,t=e.length){return dt(e,this.state.tabSize,t)}lineIndent(e,t=1){let{text:i,from:s}=this.
 lineAt(e,t),r=this.options.overrideIndentation;if(r){let o=r(s);if(o>-1)return o}return this.countColumn(i,i.search(/\S|$/))}get simulatedBreak(){return this.options.
-simulateBreak||null}},Ro=new R;function cp(n,e,t){let i=e.resolveStack(t),s=e.resolveInner(t,-1).resolve(t,0).enterUnfinishedNodesBefore(t);if(s!=i.node){let r=[];
+simulateBreak||null}},Ro=new R;function fp(n,e,t){let i=e.resolveStack(t),s=e.resolveInner(t,-1).resolve(t,0).enterUnfinishedNodesBefore(t);if(s!=i.node){let r=[];
 for(let o=s;o&&!(o.from<i.node.from||o.to>i.node.to||o.from==i.node.from&&o.type==i.node.type);o=o.parent)r.push(o);for(let o=r.length-1;o>=0;o--)i={node:r[o],next:i}}
-return Yh(i,n,t)}function Yh(n,e,t){for(let i=n;i;i=i.next){let s=up(i.node);if(s)return s(Oo.create(e,t,i))}return 0}function fp(n){return n.pos==n.options.simulateBreak&&
-n.options.simulateDoubleBreak}function up(n){let e=n.type.prop(Ro);if(e)return e;let t=n.firstChild,i;if(t&&(i=t.type.prop(R.closedBy))){let s=n.lastChild,r=s&&
-i.indexOf(s.name)>-1;return o=>gp(o,!0,1,void 0,r&&!fp(o)?s.from:void 0)}return n.parent==null?dp:null}function dp(){return 0}var Oo=class n extends Nt{constructor(e,t,i){
+return Jh(i,n,t)}function Jh(n,e,t){for(let i=n;i;i=i.next){let s=dp(i.node);if(s)return s(Oo.create(e,t,i))}return 0}function up(n){return n.pos==n.options.simulateBreak&&
+n.options.simulateDoubleBreak}function dp(n){let e=n.type.prop(Ro);if(e)return e;let t=n.firstChild,i;if(t&&(i=t.type.prop(R.closedBy))){let s=n.lastChild,r=s&&
+i.indexOf(s.name)>-1;return o=>bp(o,!0,1,void 0,r&&!up(o)?s.from:void 0)}return n.parent==null?pp:null}function pp(){return 0}var Oo=class n extends Ft{constructor(e,t,i){
 super(e.state,e.options),this.base=e,this.pos=t,this.context=i}get node(){return this.context.node}static create(e,t,i){return new n(e,t,i)}get textAfter(){return this.
 textAfterPos(this.pos)}get baseIndent(){return this.baseIndentFor(this.node)}baseIndentFor(e){let t=this.state.doc.lineAt(e.from);for(;;){let i=e.resolve(t.from);
-for(;i.parent&&i.parent.from==i.from;)i=i.parent;if(pp(i,e))break;t=this.state.doc.lineAt(i.from)}return this.lineIndent(t.from)}continue(){return Yh(this.context.
-next,this.base,this.pos)}};function pp(n,e){for(let t=e;t;t=t.parent)if(n==t)return!0;return!1}function mp(n){let e=n.node,t=e.childAfter(e.from),i=e.lastChild;
+for(;i.parent&&i.parent.from==i.from;)i=i.parent;if(mp(i,e))break;t=this.state.doc.lineAt(i.from)}return this.lineIndent(t.from)}continue(){return Jh(this.context.
+next,this.base,this.pos)}};function mp(n,e){for(let t=e;t;t=t.parent)if(n==t)return!0;return!1}function gp(n){let e=n.node,t=e.childAfter(e.from),i=e.lastChild;
 if(!t)return null;let s=n.options.simulateBreak,r=n.state.doc.lineAt(t.from),o=s==null||s<=r.from?r.to:Math.min(r.to,s);for(let l=t.to;;){let a=e.childAfter(l);
-if(!a||a==i)return null;if(!a.type.isSkipped){if(a.from>=o)return null;let h=/^ */.exec(r.text.slice(t.to-r.from))[0].length;return{from:t.from,to:t.to+h}}l=a.to}}function gp(n,e,t,i,s){let r=n.textAfter,o=r.match(/^\s*/)[0].length,l=i&&r.slice(o,o+i.length)==i||s==n.pos+o,a=e?mp(n):null;return a?l?n.column(a.from):n.column(
-a.to):n.baseIndent+(l?0:n.unit*t)}function Jh({except:n,units:e=1}={}){return t=>{let i=n&&n.test(t.textAfter);return t.baseIndent+(i?0:e*t.unit)}}var Zh=new R;var ki=class n{constructor(e,t){this.specs=e;let i;function s(l){let a=Te.newName();return(i||(i=Object.create(null)))["."+a]=l,a}let r=typeof t.all=="string"?t.
+if(!a||a==i)return null;if(!a.type.isSkipped){if(a.from>=o)return null;let h=/^ */.exec(r.text.slice(t.to-r.from))[0].length;return{from:t.from,to:t.to+h}}l=a.to}}function bp(n,e,t,i,s){let r=n.textAfter,o=r.match(/^\s*/)[0].length,l=i&&r.slice(o,o+i.length)==i||s==n.pos+o,a=e?gp(n):null;return a?l?n.column(a.from):n.column(
+a.to):n.baseIndent+(l?0:n.unit*t)}function Zh({except:n,units:e=1}={}){return t=>{let i=n&&n.test(t.textAfter);return t.baseIndent+(i?0:e*t.unit)}}var ec=new R;var ki=class n{constructor(e,t){this.specs=e;let i;function s(l){let a=Te.newName();return(i||(i=Object.create(null)))["."+a]=l,a}let r=typeof t.all=="string"?t.
 all:t.all?s(t.all):void 0,o=t.scope;this.scope=o instanceof Ae?l=>l.prop(yi)==o.data:o?l=>l==o:void 0,this.style=xo(e.map(l=>({tag:l.tag,class:l.class||s(Object.
-assign({},l,{tag:null}))})),{all:r}).style,this.module=i?new Te(i):null,this.themeType=t.themeType}static define(e,t){return new n(e,t||{})}},Mo=M.define(),ec=M.
-define({combine(n){return n.length?[n[0]]:null}});function vo(n){let e=n.facet(Mo);return e.length?e:n.facet(ec)}function tc(n,e){let t=[bp],i;return n instanceof
-ki&&(n.module&&t.push(D.styleModule.of(n.module)),i=n.themeType),e?.fallback?t.push(ec.of(n)):i?t.push(Mo.computeN([D.darkTheme],s=>s.facet(D.darkTheme)==(i=="d\
+assign({},l,{tag:null}))})),{all:r}).style,this.module=i?new Te(i):null,this.themeType=t.themeType}static define(e,t){return new n(e,t||{})}},Mo=M.define(),tc=M.
+define({combine(n){return n.length?[n[0]]:null}});function vo(n){let e=n.facet(Mo);return e.length?e:n.facet(tc)}function ic(n,e){let t=[yp],i;return n instanceof
+ki&&(n.module&&t.push(D.styleModule.of(n.module)),i=n.themeType),e?.fallback?t.push(tc.of(n)):i?t.push(Mo.computeN([D.darkTheme],s=>s.facet(D.darkTheme)==(i=="d\
 ark")?[n]:[])):t.push(Mo.of(n)),t}var To=class{constructor(e){this.markCache=Object.create(null),this.tree=te(e.state),this.decorations=this.buildDeco(e,vo(e.state)),this.decoratedTo=e.viewport.
 to}update(e){let t=te(e.state),i=vo(e.state),s=i!=vo(e.startState),{viewport:r}=e.view,o=e.changes.mapPos(this.decoratedTo,1);t.length<r.to&&!s&&t.type==this.tree.
 type&&o>=r.to?(this.decorations=this.decorations.map(e.changes),this.decoratedTo=o):(t!=this.tree||e.viewportChanged||s)&&(this.tree=t,this.decorations=this.buildDeco(
-e.view,i),this.decoratedTo=r.to)}buildDeco(e,t){if(!t||!this.tree.length)return L.none;let i=new nt;for(let{from:s,to:r}of e.visibleRanges)qh(this.tree,t,(o,l,a)=>{
-i.add(o,l,this.markCache[a]||(this.markCache[a]=L.mark({class:a})))},s,r);return i.finish()}},bp=Ne.high(be.fromClass(To,{decorations:n=>n.decorations})),V0=ki.
+e.view,i),this.decoratedTo=r.to)}buildDeco(e,t){if(!t||!this.tree.length)return L.none;let i=new nt;for(let{from:s,to:r}of e.visibleRanges)jh(this.tree,t,(o,l,a)=>{
+i.add(o,l,this.markCache[a]||(this.markCache[a]=L.mark({class:a})))},s,r);return i.finish()}},yp=Ne.high(be.fromClass(To,{decorations:n=>n.decorations})),V0=ki.
 define([{tag:x.meta,color:"#404740"},{tag:x.link,textDecoration:"underline"},{tag:x.heading,textDecoration:"underline",fontWeight:"bold"},{tag:x.emphasis,fontStyle:"\
 italic"},{tag:x.strong,fontWeight:"bold"},{tag:x.strikethrough,textDecoration:"line-through"},{tag:x.keyword,color:"#708"},{tag:[x.atom,x.bool,x.url,x.contentSeparator,
 x.labelName],color:"#219"},{tag:[x.literal,x.inserted],color:"#164"},{tag:[x.string,x.deleted],color:"#a11"},{tag:[x.regexp,x.escape,x.special(x.string)],color:"\
 #e40"},{tag:x.definition(x.variableName),color:"#00f"},{tag:x.local(x.variableName),color:"#30a"},{tag:[x.typeName,x.namespace],color:"#085"},{tag:x.className,color:"\
 #167"},{tag:[x.special(x.variableName),x.macroName],color:"#256"},{tag:x.definition(x.propertyName),color:"#00c"},{tag:x.comment,color:"#940"},{tag:x.invalid,color:"\
-#f00"}]),yp=D.baseTheme({"&.cm-focused .cm-matchingBracket":{backgroundColor:"#328c8252"},"&.cm-focused .cm-nonmatchingBracket":{backgroundColor:"#bb555544"}}),
-ic=1e4,nc="()[]{}",sc=M.define({combine(n){return Qe(n,{afterCursor:!0,brackets:nc,maxScanDistance:ic,renderMatch:wp})}}),xp=L.mark({class:"cm-matchingBracket"}),
-kp=L.mark({class:"cm-nonmatchingBracket"});function wp(n){let e=[],t=n.matched?xp:kp;return e.push(t.range(n.start.from,n.start.to)),n.end&&e.push(t.range(n.end.
-from,n.end.to)),e}function Kh(n){let e=[],t=n.facet(sc);for(let i of n.selection.ranges){if(!i.empty)continue;let s=qe(n,i.head,-1,t)||i.head>0&&qe(n,i.head-1,1,
-t)||t.afterCursor&&(qe(n,i.head,1,t)||i.head<n.doc.length&&qe(n,i.head+1,-1,t));s&&(e=e.concat(t.renderMatch(s,n)))}return L.set(e,!0)}var vp=be.fromClass(class{constructor(n){
-this.paused=!1,this.decorations=Kh(n.state)}update(n){(n.docChanged||n.selectionSet||this.paused)&&(n.view.composing?(this.decorations=this.decorations.map(n.changes),
-this.paused=!0):(this.decorations=Kh(n.state),this.paused=!1))}},{decorations:n=>n.decorations}),Sp=[vp,yp];function rc(n={}){return[sc.of(n),Sp]}var Cp=new R;function Do(n,e,t){
+#f00"}]),xp=D.baseTheme({"&.cm-focused .cm-matchingBracket":{backgroundColor:"#328c8252"},"&.cm-focused .cm-nonmatchingBracket":{backgroundColor:"#bb555544"}}),
+nc=1e4,sc="()[]{}",rc=M.define({combine(n){return Qe(n,{afterCursor:!0,brackets:sc,maxScanDistance:nc,renderMatch:vp})}}),kp=L.mark({class:"cm-matchingBracket"}),
+wp=L.mark({class:"cm-nonmatchingBracket"});function vp(n){let e=[],t=n.matched?kp:wp;return e.push(t.range(n.start.from,n.start.to)),n.end&&e.push(t.range(n.end.
+from,n.end.to)),e}function $h(n){let e=[],t=n.facet(rc);for(let i of n.selection.ranges){if(!i.empty)continue;let s=qe(n,i.head,-1,t)||i.head>0&&qe(n,i.head-1,1,
+t)||t.afterCursor&&(qe(n,i.head,1,t)||i.head<n.doc.length&&qe(n,i.head+1,-1,t));s&&(e=e.concat(t.renderMatch(s,n)))}return L.set(e,!0)}var Sp=be.fromClass(class{constructor(n){
+this.paused=!1,this.decorations=$h(n.state)}update(n){(n.docChanged||n.selectionSet||this.paused)&&(n.view.composing?(this.decorations=this.decorations.map(n.changes),
+this.paused=!0):(this.decorations=$h(n.state),this.paused=!1))}},{decorations:n=>n.decorations}),Cp=[Sp,xp];function oc(n={}){return[rc.of(n),Cp]}var Ap=new R;function Do(n,e,t){
 let i=n.prop(e<0?R.openedBy:R.closedBy);if(i)return i;if(n.name.length==1){let s=t.indexOf(n.name);if(s>-1&&s%2==(e<0?1:0))return[t[s+e]]}return null}function Bo(n){
-let e=n.type.prop(Cp);return e?e(n.node):n}function qe(n,e,t,i={}){let s=i.maxScanDistance||ic,r=i.brackets||nc,o=te(n),l=o.resolveInner(e,t);for(let a=l;a;a=a.
-parent){let h=Do(a.type,t,r);if(h&&a.from<a.to){let c=Bo(a);if(c&&(t>0?e>=c.from&&e<c.to:e>c.from&&e<=c.to))return Ap(n,e,t,a,c,h,r)}}return Op(n,e,t,o,l.type,s,
-r)}function Ap(n,e,t,i,s,r,o){let l=i.parent,a={from:s.from,to:s.to},h=0,c=l?.cursor();if(c&&(t<0?c.childBefore(i.from):c.childAfter(i.to)))do if(t<0?c.to<=i.from:
+let e=n.type.prop(Ap);return e?e(n.node):n}function qe(n,e,t,i={}){let s=i.maxScanDistance||nc,r=i.brackets||sc,o=te(n),l=o.resolveInner(e,t);for(let a=l;a;a=a.
+parent){let h=Do(a.type,t,r);if(h&&a.from<a.to){let c=Bo(a);if(c&&(t>0?e>=c.from&&e<c.to:e>c.from&&e<=c.to))return Op(n,e,t,a,c,h,r)}}return Mp(n,e,t,o,l.type,s,
+r)}function Op(n,e,t,i,s,r,o){let l=i.parent,a={from:s.from,to:s.to},h=0,c=l?.cursor();if(c&&(t<0?c.childBefore(i.from):c.childAfter(i.to)))do if(t<0?c.to<=i.from:
 c.from>=i.to){if(h==0&&r.indexOf(c.type.name)>-1&&c.from<c.to){let f=Bo(c);return{start:a,end:f?{from:f.from,to:f.to}:void 0,matched:!0}}else if(Do(c.type,t,o))
 h++;else if(Do(c.type,-t,o)){if(h==0){let f=Bo(c);return{start:a,end:f&&f.from<f.to?{from:f.from,to:f.to}:void 0,matched:!1}}h--}}while(t<0?c.prevSibling():c.nextSibling());
-return{start:a,matched:!1}}function Op(n,e,t,i,s,r,o){if(t<0?!e:e==n.doc.length)return null;let l=t<0?n.sliceDoc(e-1,e):n.sliceDoc(e,e+1),a=o.indexOf(l);if(a<0||
+return{start:a,matched:!1}}function Mp(n,e,t,i,s,r,o){if(t<0?!e:e==n.doc.length)return null;let l=t<0?n.sliceDoc(e-1,e):n.sliceDoc(e,e+1),a=o.indexOf(l);if(a<0||
 a%2==0!=t>0)return null;let h={from:t<0?e-1:e,to:t>0?e+1:e},c=n.doc.iterRange(e,t>0?n.doc.length:0),f=0;for(let u=0;!c.next().done&&u<=r;){let d=c.value;t<0&&(u+=
 d.length);let p=e+u*t;for(let m=t>0?0:d.length-1,g=t>0?d.length:-1;m!=g;m+=t){let b=o.indexOf(d[m]);if(!(b<0||i.resolveInner(p+m,1).type!=s))if(b%2==0==t>0)f++;else{
-if(f==1)return{start:h,end:{from:p+m,to:p+m+1},matched:b>>1==a>>1};f--}}t>0&&(u+=d.length)}return c.done?{start:h,matched:!1}:null}var Mp=Object.create(null),$h=[he.none];var Qh=[],Gh=Object.create(null),Tp=Object.create(null);for(let[n,e]of[["variable","variableName"],["variable-2","variableName.special"],["string-2","string.spe\
+if(f==1)return{start:h,end:{from:p+m,to:p+m+1},matched:b>>1==a>>1};f--}}t>0&&(u+=d.length)}return c.done?{start:h,matched:!1}:null}var Tp=Object.create(null),Qh=[he.none];var Gh=[],Xh=Object.create(null),Dp=Object.create(null);for(let[n,e]of[["variable","variableName"],["variable-2","variableName.special"],["string-2","string.spe\
 cial"],["def","variableName.definition"],["tag","tagName"],["attribute","attributeName"],["type","typeName"],["builtin","variableName.standard"],["qualifier","m\
-odifier"],["error","invalid"],["header","heading"],["property","propertyName"]])Tp[n]=Dp(Mp,e);function So(n,e){Qh.indexOf(n)>-1||(Qh.push(n),console.warn(e))}function Dp(n,e){let t=[];for(let l of e.split(" ")){let a=[];for(let h of l.split(".")){let c=n[h]||
+odifier"],["error","invalid"],["header","heading"],["property","propertyName"]])Dp[n]=Bp(Tp,e);function So(n,e){Gh.indexOf(n)>-1||(Gh.push(n),console.warn(e))}function Bp(n,e){let t=[];for(let l of e.split(" ")){let a=[];for(let h of l.split(".")){let c=n[h]||
 x[h];c?typeof c=="function"?a.length?a=a.map(c):So(h,`Modifier ${h} used at start of tag`):a.length?So(h,`Tag ${h} used as modifier`):a=Array.isArray(c)?c:[c]:So(
-h,`Unknown highlighting tag ${h}`)}for(let h of a)t.push(h)}if(!t.length)return 0;let i=e.replace(/ /g,"_"),s=i+" "+t.map(l=>l.id),r=Gh[s];if(r)return r.id;let o=Gh[s]=
-he.define({id:$h.length,name:i,props:[ns({[i]:t})]});return $h.push(o),o.id}var q0={rtl:L.mark({class:"cm-iso",inclusive:!0,attributes:{dir:"rtl"},bidiIsolate:z.RTL}),ltr:L.mark({class:"cm-iso",inclusive:!0,attributes:{dir:"ltr"},bidiIsolate:z.
+h,`Unknown highlighting tag ${h}`)}for(let h of a)t.push(h)}if(!t.length)return 0;let i=e.replace(/ /g,"_"),s=i+" "+t.map(l=>l.id),r=Xh[s];if(r)return r.id;let o=Xh[s]=
+he.define({id:Qh.length,name:i,props:[ns({[i]:t})]});return Qh.push(o),o.id}var q0={rtl:L.mark({class:"cm-iso",inclusive:!0,attributes:{dir:"rtl"},bidiIsolate:z.RTL}),ltr:L.mark({class:"cm-iso",inclusive:!0,attributes:{dir:"ltr"},bidiIsolate:z.
 LTR}),auto:L.mark({class:"cm-iso",inclusive:!0,attributes:{dir:"auto"},bidiIsolate:null})};var ls=class{constructor(e,t,i,s){this.state=e,this.pos=t,this.explicit=i,this.view=s,this.abortListeners=[],this.abortOnDocChange=!1}tokenBefore(e){let t=te(this.
 state).resolveInner(this.pos,-1);for(;t&&e.indexOf(t.name)<0;)t=t.parent;return t?{from:t.from,to:this.pos,text:this.state.sliceDoc(t.from,this.pos),type:t.type}:
-null}matchBefore(e){let t=this.state.doc.lineAt(this.pos),i=Math.max(t.from,this.pos-250),s=t.text.slice(i-t.from,this.pos-t.from),r=s.search(pc(e,!1));return r<
+null}matchBefore(e){let t=this.state.doc.lineAt(this.pos),i=Math.max(t.from,this.pos-250),s=t.text.slice(i-t.from,this.pos-t.from),r=s.search(mc(e,!1));return r<
 0?null:{from:i+r,to:this.pos,text:s.slice(r)}}get aborted(){return this.abortListeners==null}addEventListener(e,t,i){e=="abort"&&this.abortListeners&&(this.abortListeners.
-push(t),i&&i.onDocChange&&(this.abortOnDocChange=!0))}};function oc(n){let e=Object.keys(n).join(""),t=/\w/.test(e);return t&&(e=e.replace(/\w/g,"")),`[${t?"\\w":
-""}${e.replace(/[^\w\s]/g,"\\$&")}]`}function Bp(n){let e=Object.create(null),t=Object.create(null);for(let{label:s}of n){e[s[0]]=!0;for(let r=1;r<s.length;r++)
-t[s[r]]=!0}let i=oc(e)+oc(t)+"*$";return[new RegExp("^"+i),new RegExp(i)]}function Vo(n){let e=n.map(s=>typeof s=="string"?{label:s}:s),[t,i]=e.every(s=>/^\w+$/.
-test(s.label))?[/\w*$/,/\w+$/]:Bp(e);return s=>{let r=s.matchBefore(i);return r||s.explicit?{from:r?r.from:s.pos,options:e,validFor:t}:null}}function dc(n,e){return t=>{for(let i=te(t.state).resolveInner(t.pos,-1);i;i=i.parent){if(n.indexOf(i.name)>-1)return null;if(i.type.isTop)break}return e(t)}}var as=class{constructor(e,t,i,s){
-this.completion=e,this.source=t,this.match=i,this.score=s}};function Ht(n){return n.selection.main.from}function pc(n,e){var t;let{source:i}=n,s=e&&i[0]!="^",r=i[i.
-length-1]!="$";return!s&&!r?n:new RegExp(`${s?"^":""}(?:${i})${r?"$":""}`,(t=n.flags)!==null&&t!==void 0?t:n.ignoreCase?"i":"")}var mc=ye.define();function Pp(n,e,t,i){
+push(t),i&&i.onDocChange&&(this.abortOnDocChange=!0))}};function lc(n){let e=Object.keys(n).join(""),t=/\w/.test(e);return t&&(e=e.replace(/\w/g,"")),`[${t?"\\w":
+""}${e.replace(/[^\w\s]/g,"\\$&")}]`}function Pp(n){let e=Object.create(null),t=Object.create(null);for(let{label:s}of n){e[s[0]]=!0;for(let r=1;r<s.length;r++)
+t[s[r]]=!0}let i=lc(e)+lc(t)+"*$";return[new RegExp("^"+i),new RegExp(i)]}function Vo(n){let e=n.map(s=>typeof s=="string"?{label:s}:s),[t,i]=e.every(s=>/^\w+$/.
+test(s.label))?[/\w*$/,/\w+$/]:Pp(e);return s=>{let r=s.matchBefore(i);return r||s.explicit?{from:r?r.from:s.pos,options:e,validFor:t}:null}}function pc(n,e){return t=>{for(let i=te(t.state).resolveInner(t.pos,-1);i;i=i.parent){if(n.indexOf(i.name)>-1)return null;if(i.type.isTop)break}return e(t)}}var as=class{constructor(e,t,i,s){
+this.completion=e,this.source=t,this.match=i,this.score=s}};function Wt(n){return n.selection.main.from}function mc(n,e){var t;let{source:i}=n,s=e&&i[0]!="^",r=i[i.
+length-1]!="$";return!s&&!r?n:new RegExp(`${s?"^":""}(?:${i})${r?"$":""}`,(t=n.flags)!==null&&t!==void 0?t:n.ignoreCase?"i":"")}var gc=ye.define();function Rp(n,e,t,i){
 let{main:s}=n.selection,r=t-s.from,o=i-s.from;return{...n.changeByRange(l=>{if(l!=s&&t!=i&&n.sliceDoc(l.from+r,l.from+o)!=n.sliceDoc(t,i))return{range:l};let a=n.
 toText(e);return{changes:{from:l.from+r,to:i==s.from?l.to:l.from+o,insert:a},range:k.cursor(l.from+r+a.length)}}),scrollIntoView:!0,userEvent:"input.complete"}}
-var lc=new WeakMap;function Rp(n){if(!Array.isArray(n))return n;let e=lc.get(n);return e||lc.set(n,e=Vo(n)),e}var hs=F.define(),on=F.define(),Io=class{constructor(e){
+var ac=new WeakMap;function Ep(n){if(!Array.isArray(n))return n;let e=ac.get(n);return e||ac.set(n,e=Vo(n)),e}var hs=F.define(),on=F.define(),Io=class{constructor(e){
 this.pattern=e,this.chars=[],this.folded=[],this.any=[],this.precise=[],this.byWord=[],this.score=0,this.matched=[];for(let t=0;t<e.length;){let i=pe(e,t),s=Ie(
 i);this.chars.push(i);let r=e.slice(t,t+s),o=r.toUpperCase();this.folded.push(pe(o==r?r.toLowerCase():o,0)),t+=s}this.astral=e.length!=this.chars.length}ret(e,t){
 return this.score=e,this.matched=t,this}match(e){if(this.pattern.length==0)return this.ret(-100,[]);if(e.length<this.pattern.length)return null;let{chars:t,folded:i,
@@ -1752,14 +1752,14 @@ length,[l,l+this.pattern.length]):d==a?this.ret(-900-e.length,[p,m]):f==a?this.r
 length,s)}},No=class{constructor(e){this.pattern=e,this.matched=[],this.score=0,this.folded=e.toLowerCase()}match(e){if(e.length<this.pattern.length)return null;
 let t=e.slice(0,this.pattern.length),i=t==this.pattern?0:t.toLowerCase()==this.folded?-200:null;return i==null?null:(this.matched=[0,t.length],this.score=i+(e.length==
 this.pattern.length?0:-100),this)}},ie=M.define({combine(n){return Qe(n,{activateOnTyping:!0,activateOnCompletion:()=>!1,activateOnTypingDelay:100,selectOnOpen:!0,
-override:null,closeOnBlur:!0,maxRenderedOptions:100,defaultKeymap:!0,tooltipClass:()=>"",optionClass:()=>"",aboveCursor:!1,icons:!0,addToOptions:[],positionInfo:Ep,
+override:null,closeOnBlur:!0,maxRenderedOptions:100,defaultKeymap:!0,tooltipClass:()=>"",optionClass:()=>"",aboveCursor:!1,icons:!0,addToOptions:[],positionInfo:Lp,
 filterStrict:!1,compareCompletions:(e,t)=>(e.sortText||e.label).localeCompare(t.sortText||t.label),interactionDelay:75,updateSyncTime:100},{defaultKeymap:(e,t)=>e&&
-t,closeOnBlur:(e,t)=>e&&t,icons:(e,t)=>e&&t,tooltipClass:(e,t)=>i=>ac(e(i),t(i)),optionClass:(e,t)=>i=>ac(e(i),t(i)),addToOptions:(e,t)=>e.concat(t),filterStrict:(e,t)=>e||
-t})}});function ac(n,e){return n?e?n+" "+e:n:e}function Ep(n,e,t,i,s,r){let o=n.textDirection==z.RTL,l=o,a=!1,h="top",c,f,u=e.left-s.left,d=s.right-e.right,p=i.
+t,closeOnBlur:(e,t)=>e&&t,icons:(e,t)=>e&&t,tooltipClass:(e,t)=>i=>hc(e(i),t(i)),optionClass:(e,t)=>i=>hc(e(i),t(i)),addToOptions:(e,t)=>e.concat(t),filterStrict:(e,t)=>e||
+t})}});function hc(n,e){return n?e?n+" "+e:n:e}function Lp(n,e,t,i,s,r){let o=n.textDirection==z.RTL,l=o,a=!1,h="top",c,f,u=e.left-s.left,d=s.right-e.right,p=i.
 right-i.left,m=i.bottom-i.top;if(l&&u<Math.min(p,d)?l=!1:!l&&d<Math.min(p,u)&&(l=!0),p<=(l?u:d))c=Math.max(s.top,Math.min(t.top,s.bottom-m))-e.top,f=Math.min(400,
 l?u:d);else{a=!0,f=Math.min(400,(o?e.right:s.right-e.left)-30);let C=s.bottom-e.bottom;C>=m||C>e.top?c=t.bottom-e.top:(h="bottom",c=e.bottom-t.top)}let g=(e.bottom-
 e.top)/r.offsetHeight,b=(e.right-e.left)/r.offsetWidth;return{style:`${h}: ${c/g}px; max-width: ${f/b}px`,class:"cm-completionInfo-"+(a?o?"left-narrow":"right-n\
-arrow":l?"left":"right")}}var qo=F.define();function Lp(n){let e=n.addToOptions.slice();return n.icons&&e.push({render(t){let i=document.createElement("div");return i.
+arrow":l?"left":"right")}}var qo=F.define();function _p(n){let e=n.addToOptions.slice();return n.icons&&e.push({render(t){let i=document.createElement("div");return i.
 classList.add("cm-completionIcon"),t.type&&i.classList.add(...t.type.split(/\s+/g).map(s=>"cm-completionIcon-"+s)),i.setAttribute("aria-hidden","true"),i},position:20}),
 e.push({render(t,i,s,r){let o=document.createElement("span");o.className="cm-completionLabel";let l=t.displayLabel||t.label,a=0;for(let h=0;h<r.length;){let c=r[h++],
 f=r[h++];c>a&&o.appendChild(document.createTextNode(l.slice(a,c)));let u=o.appendChild(document.createElement("span"));u.appendChild(document.createTextNode(l.slice(
@@ -1768,7 +1768,7 @@ return null;let i=document.createElement("span");return i.className="cm-completi
 map(t=>t.render)}function Eo(n,e,t){if(n<=t)return{from:0,to:n};if(e<0&&(e=0),e<=n>>1){let s=Math.floor(e/t);return{from:s*t,to:(s+1)*t}}let i=Math.ceil((n-e)/t);
 return{from:n-i*t,to:n-(i-1)*t}}var Fo=class{constructor(e,t,i){this.view=e,this.stateField=t,this.applyCompletion=i,this.info=null,this.infoDestroy=null,this.placeInfoReq=
 {read:()=>this.measureInfo(),write:a=>this.placeInfo(a),key:this},this.space=null,this.currentClass="";let s=e.state.field(t),{options:r,selected:o}=s.open,l=e.
-state.facet(ie);this.optionContent=Lp(l),this.optionClass=l.optionClass,this.tooltipClass=l.tooltipClass,this.range=Eo(r.length,o,l.maxRenderedOptions),this.dom=
+state.facet(ie);this.optionContent=_p(l),this.optionClass=l.optionClass,this.tooltipClass=l.tooltipClass,this.range=Eo(r.length,o,l.maxRenderedOptions),this.dom=
 document.createElement("div"),this.dom.className="cm-tooltip-autocomplete",this.updateTooltipClass(e.state),this.dom.addEventListener("mousedown",a=>{let{options:h}=e.
 state.field(t).open;for(let c=a.target,f;c&&c!=this.dom;c=c.parentNode)if(c.nodeName=="LI"&&(f=/-(\d+)$/.exec(c.id))&&+f[1]<h.length){this.applyCompletion(e,h[+f[1]]),
 a.preventDefault();return}if(a.target==this.list){let c=this.list.classList.contains("cm-completionListIncompleteTop")&&a.clientY<this.list.firstChild.getBoundingClientRect().
@@ -1789,7 +1789,7 @@ let i=this.info=document.createElement("div");if(i.className="cm-tooltip cm-comp
 e.nodeType!=null)i.appendChild(e),this.infoDestroy=null;else{let{dom:s,destroy:r}=e;i.appendChild(s),this.infoDestroy=r||null}this.dom.appendChild(i),this.view.
 requestMeasure(this.placeInfoReq)}updateSelectedOption(e){let t=null;for(let i=this.list.firstChild,s=this.range.from;i;i=i.nextSibling,s++)i.nodeName!="LI"||!i.
 id?s--:s==e?i.hasAttribute("aria-selected")||(i.setAttribute("aria-selected","true"),t=i):i.hasAttribute("aria-selected")&&(i.removeAttribute("aria-selected"),i.
-removeAttribute("aria-describedby"));return t&&Ip(this.list,t),t}measureInfo(){let e=this.dom.querySelector("[aria-selected]");if(!e||!this.info)return null;let t=this.
+removeAttribute("aria-describedby"));return t&&Np(this.list,t),t}measureInfo(){let e=this.dom.querySelector("[aria-selected]");if(!e||!this.info)return null;let t=this.
 dom.getBoundingClientRect(),i=this.info.getBoundingClientRect(),s=e.getBoundingClientRect(),r=this.space;if(!r){let o=this.dom.ownerDocument.documentElement;r={
 left:0,top:0,right:o.clientWidth,bottom:o.clientHeight}}return s.top>Math.min(r.bottom,t.bottom)-10||s.bottom<Math.max(r.top,t.top)+10?null:this.view.state.facet(
 ie).positionInfo(this.view,t,s,i,r,this.dom)}placeInfo(e){this.info&&(e?(e.style&&(this.info.style.cssText=e.style),this.info.className="cm-tooltip cm-completio\
@@ -1799,9 +1799,9 @@ let r=null;for(let o=i.from;o<i.to;o++){let{completion:l,match:a}=e[o],{section:
 u,typeof h!="string"&&h.header)s.appendChild(h.header(h));else{let d=s.appendChild(document.createElement("completion-section"));d.textContent=u}}let c=s.appendChild(
 document.createElement("li"));c.id=t+"-"+o,c.setAttribute("role","option");let f=this.optionClass(l);f&&(c.className=f);for(let u of this.optionContent){let d=u(
 l,this.view.state,this.view,a);d&&c.appendChild(d)}}return i.from&&s.classList.add("cm-completionListIncompleteTop"),i.to<e.length&&s.classList.add("cm-completi\
-onListIncompleteBottom"),s}destroyInfo(){this.info&&(this.infoDestroy&&this.infoDestroy(),this.info.remove(),this.info=null)}destroy(){this.destroyInfo()}};function _p(n,e){
-return t=>new Fo(t,n,e)}function Ip(n,e){let t=n.getBoundingClientRect(),i=e.getBoundingClientRect(),s=t.height/n.offsetHeight;i.top<t.top?n.scrollTop-=(t.top-i.
-top)/s:i.bottom>t.bottom&&(n.scrollTop+=(i.bottom-t.bottom)/s)}function hc(n){return(n.boost||0)*100+(n.apply?10:0)+(n.info?5:0)+(n.type?1:0)}function Np(n,e){let t=[],
+onListIncompleteBottom"),s}destroyInfo(){this.info&&(this.infoDestroy&&this.infoDestroy(),this.info.remove(),this.info=null)}destroy(){this.destroyInfo()}};function Ip(n,e){
+return t=>new Fo(t,n,e)}function Np(n,e){let t=n.getBoundingClientRect(),i=e.getBoundingClientRect(),s=t.height/n.offsetHeight;i.top<t.top?n.scrollTop-=(t.top-i.
+top)/s:i.bottom>t.bottom&&(n.scrollTop+=(i.bottom-t.bottom)/s)}function cc(n){return(n.boost||0)*100+(n.apply?10:0)+(n.info?5:0)+(n.type?1:0)}function Fp(n,e){let t=[],
 i=null,s=null,r=c=>{t.push(c);let{section:f}=c.completion;if(f){i||(i=[]);let u=typeof f=="string"?f:f.name;i.some(d=>d.name==u)||i.push(typeof f=="string"?{name:u}:
 f)}},o=e.facet(ie);for(let c of n)if(c.hasResult()){let f=c.result.getMatch;if(c.result.filter===!1)for(let u of c.result.options)r(new as(u,c.source,f?f(u):[],
 1e9-t.length));else{let u=e.sliceDoc(c.from,c.to),d,p=o.filterStrict?new No(u):new Io(u);for(let m of c.result.options)if(d=p.match(m.label)){let g=m.displayLabel?
@@ -1810,45 +1810,45 @@ s||(s=Object.create(null)),s[C]=Math.max(b,s[C]||-1e9)}}}}if(i){let c=Object.cre
 0)||(typeof d.rank=="number"?d.rank:1e9)-(typeof p.rank=="number"?p.rank:1e9)||(d.name<p.name?-1:1);for(let d of i.sort(u))f-=1e5,c[d.name]=f;for(let d of t){let{
 section:p}=d.completion;p&&(d.score+=c[typeof p=="string"?p:p.name])}}let l=[],a=null,h=o.compareCompletions;for(let c of t.sort((f,u)=>u.score-f.score||h(f.completion,
 u.completion))){let f=c.completion;!a||a.label!=f.label||a.detail!=f.detail||a.type!=null&&f.type!=null&&a.type!=f.type||a.apply!=f.apply||a.boost!=f.boost?l.push(
-c):hc(c.completion)>hc(a)&&(l[l.length-1]=c),a=c.completion}return l}var Ho=class n{constructor(e,t,i,s,r,o){this.options=e,this.attrs=t,this.tooltip=i,this.timestamp=
-s,this.selected=r,this.disabled=o}setSelected(e,t){return e==this.selected||e>=this.options.length?this:new n(this.options,cc(t,e),this.tooltip,this.timestamp,e,
-this.disabled)}static build(e,t,i,s,r,o){if(s&&!o&&e.some(h=>h.isPending))return s.setDisabled();let l=Np(e,t);if(!l.length)return s&&e.some(h=>h.isPending)?s.setDisabled():
+c):cc(c.completion)>cc(a)&&(l[l.length-1]=c),a=c.completion}return l}var Ho=class n{constructor(e,t,i,s,r,o){this.options=e,this.attrs=t,this.tooltip=i,this.timestamp=
+s,this.selected=r,this.disabled=o}setSelected(e,t){return e==this.selected||e>=this.options.length?this:new n(this.options,fc(t,e),this.tooltip,this.timestamp,e,
+this.disabled)}static build(e,t,i,s,r,o){if(s&&!o&&e.some(h=>h.isPending))return s.setDisabled();let l=Fp(e,t);if(!l.length)return s&&e.some(h=>h.isPending)?s.setDisabled():
 null;let a=t.facet(ie).selectOnOpen?0:-1;if(s&&s.selected!=a&&s.selected!=-1){let h=s.options[s.selected].completion;for(let c=0;c<l.length;c++)if(l[c].completion==
-h){a=c;break}}return new n(l,cc(i,a),{pos:e.reduce((h,c)=>c.hasResult()?Math.min(h,c.from):h,1e8),create:qp,above:r.aboveCursor},s?s.timestamp:Date.now(),a,!1)}map(e){
+h){a=c;break}}return new n(l,fc(i,a),{pos:e.reduce((h,c)=>c.hasResult()?Math.min(h,c.from):h,1e8),create:jp,above:r.aboveCursor},s?s.timestamp:Date.now(),a,!1)}map(e){
 return new n(this.options,this.attrs,{...this.tooltip,pos:e.mapPos(this.tooltip.pos)},this.timestamp,this.selected,this.disabled)}setDisabled(){return new n(this.
 options,this.attrs,this.tooltip,this.timestamp,this.selected,!0)}},Wo=class n{constructor(e,t,i){this.active=e,this.id=t,this.open=i}static start(){return new n(
-zp,"cm-ac-"+Math.floor(Math.random()*2e6).toString(36),null)}update(e){let{state:t}=e,i=t.facet(ie),r=(i.override||t.languageDataAt("autocomplete",Ht(t)).map(Rp)).
+Vp,"cm-ac-"+Math.floor(Math.random()*2e6).toString(36),null)}update(e){let{state:t}=e,i=t.facet(ie),r=(i.override||t.languageDataAt("autocomplete",Wt(t)).map(Ep)).
 map(a=>(this.active.find(c=>c.source==a)||new at(a,this.active.some(c=>c.state!=0)?1:0)).update(e,i));r.length==this.active.length&&r.every((a,h)=>a==this.active[h])&&
 (r=this.active);let o=this.open,l=e.effects.some(a=>a.is(jo));o&&e.docChanged&&(o=o.map(e.changes)),e.selection||r.some(a=>a.hasResult()&&e.changes.touchesRange(
-a.from,a.to))||!Fp(r,this.active)||l?o=Ho.build(r,t,this.id,o,i,l):o&&o.disabled&&!r.some(a=>a.isPending)&&(o=null),!o&&r.every(a=>!a.isPending)&&r.some(a=>a.hasResult())&&
+a.from,a.to))||!Hp(r,this.active)||l?o=Ho.build(r,t,this.id,o,i,l):o&&o.disabled&&!r.some(a=>a.isPending)&&(o=null),!o&&r.every(a=>!a.isPending)&&r.some(a=>a.hasResult())&&
 (r=r.map(a=>a.hasResult()?new at(a.source,0):a));for(let a of e.effects)a.is(qo)&&(o=o&&o.setSelected(a.value,this.id));return r==this.active&&o==this.open?this:
-new n(r,this.id,o)}get tooltip(){return this.open?this.open.tooltip:null}get attrs(){return this.open?this.open.attrs:this.active.length?Hp:Wp}};function Fp(n,e){
+new n(r,this.id,o)}get tooltip(){return this.open?this.open.tooltip:null}get attrs(){return this.open?this.open.attrs:this.active.length?Wp:zp}};function Hp(n,e){
 if(n==e)return!0;for(let t=0,i=0;;){for(;t<n.length&&!n[t].hasResult();)t++;for(;i<e.length&&!e[i].hasResult();)i++;let s=t==n.length,r=i==e.length;if(s||r)return s==
-r;if(n[t++].result!=e[i++].result)return!1}}var Hp={"aria-autocomplete":"list"},Wp={};function cc(n,e){let t={"aria-autocomplete":"list","aria-haspopup":"listbo\
-x","aria-controls":n};return e>-1&&(t["aria-activedescendant"]=n+"-"+e),t}var zp=[];function gc(n,e){if(n.isUserEvent("input.complete")){let i=n.annotation(mc);
+r;if(n[t++].result!=e[i++].result)return!1}}var Wp={"aria-autocomplete":"list"},zp={};function fc(n,e){let t={"aria-autocomplete":"list","aria-haspopup":"listbo\
+x","aria-controls":n};return e>-1&&(t["aria-activedescendant"]=n+"-"+e),t}var Vp=[];function bc(n,e){if(n.isUserEvent("input.complete")){let i=n.annotation(gc);
 if(i&&e.activateOnCompletion(i))return 12}let t=n.isUserEvent("input.type");return t&&e.activateOnTyping?5:t?1:n.isUserEvent("delete.backward")?2:n.selection?8:
 n.docChanged?16:0}var at=class n{constructor(e,t,i=!1){this.source=e,this.state=t,this.explicit=i}hasResult(){return!1}get isPending(){return this.state==1}update(e,t){
-let i=gc(e,t),s=this;(i&8||i&16&&this.touches(e))&&(s=new n(s.source,0)),i&4&&s.state==0&&(s=new n(this.source,1)),s=s.updateFor(e,i);for(let r of e.effects)if(r.
+let i=bc(e,t),s=this;(i&8||i&16&&this.touches(e))&&(s=new n(s.source,0)),i&4&&s.state==0&&(s=new n(this.source,1)),s=s.updateFor(e,i);for(let r of e.effects)if(r.
 is(hs))s=new n(s.source,1,r.value);else if(r.is(on))s=new n(s.source,0);else if(r.is(jo))for(let o of r.value)o.source==s.source&&(s=o);return s}updateFor(e,t){
-return this.map(e.changes)}map(e){return this}touches(e){return e.changes.touchesRange(Ht(e.state))}},cs=class n extends at{constructor(e,t,i,s,r,o){super(e,3,t),
+return this.map(e.changes)}map(e){return this}touches(e){return e.changes.touchesRange(Wt(e.state))}},cs=class n extends at{constructor(e,t,i,s,r,o){super(e,3,t),
 this.limit=i,this.result=s,this.from=r,this.to=o}hasResult(){return!0}updateFor(e,t){var i;if(!(t&3))return this.map(e.changes);let s=this.result;s.map&&!e.changes.
-empty&&(s=s.map(s,e.changes));let r=e.changes.mapPos(this.from),o=e.changes.mapPos(this.to,1),l=Ht(e.state);if(l>o||!s||t&2&&(Ht(e.startState)==this.from||l<this.
-limit))return new at(this.source,t&4?1:0);let a=e.changes.mapPos(this.limit);return Vp(s.validFor,e.state,r,o)?new n(this.source,this.explicit,a,s,r,o):s.update&&
-(s=s.update(s,r,o,new ls(e.state,l,!1)))?new n(this.source,this.explicit,a,s,s.from,(i=s.to)!==null&&i!==void 0?i:Ht(e.state)):new at(this.source,1,this.explicit)}map(e){
+empty&&(s=s.map(s,e.changes));let r=e.changes.mapPos(this.from),o=e.changes.mapPos(this.to,1),l=Wt(e.state);if(l>o||!s||t&2&&(Wt(e.startState)==this.from||l<this.
+limit))return new at(this.source,t&4?1:0);let a=e.changes.mapPos(this.limit);return qp(s.validFor,e.state,r,o)?new n(this.source,this.explicit,a,s,r,o):s.update&&
+(s=s.update(s,r,o,new ls(e.state,l,!1)))?new n(this.source,this.explicit,a,s,s.from,(i=s.to)!==null&&i!==void 0?i:Wt(e.state)):new at(this.source,1,this.explicit)}map(e){
 if(e.empty)return this;let t=this.result.map?this.result.map(this.result,e):this.result;return t?new n(this.source,this.explicit,e.mapPos(this.limit),t,e.mapPos(
-this.from),e.mapPos(this.to,1)):new at(this.source,0)}touches(e){return e.changes.touchesRange(this.from,this.to)}};function Vp(n,e,t,i){if(!n)return!1;let s=e.
-sliceDoc(t,i);return typeof n=="function"?n(s,t,i,e):pc(n,!0).test(s)}var jo=F.define({map(n,e){return n.map(t=>t.map(e))}}),ke=se.define({create(){return Wo.start()},
+this.from),e.mapPos(this.to,1)):new at(this.source,0)}touches(e){return e.changes.touchesRange(this.from,this.to)}};function qp(n,e,t,i){if(!n)return!1;let s=e.
+sliceDoc(t,i);return typeof n=="function"?n(s,t,i,e):mc(n,!0).test(s)}var jo=F.define({map(n,e){return n.map(t=>t.map(e))}}),ke=se.define({create(){return Wo.start()},
 update(n,e){return n.update(e)},provide:n=>[oo.from(n,e=>e.tooltip),D.contentAttributes.from(n,e=>e.attrs)]});function Uo(n,e){let t=e.completion.apply||e.completion.
-label,i=n.state.field(ke).active.find(s=>s.source==e.source);return i instanceof cs?(typeof t=="string"?n.dispatch({...Pp(n.state,t,i.from,i.to),annotations:mc.
-of(e.completion)}):t(n,e.completion,i.from,i.to),!0):!1}var qp=_p(ke,Uo);function os(n,e="option"){return t=>{let i=t.state.field(ke,!1);if(!i||!i.open||i.open.
+label,i=n.state.field(ke).active.find(s=>s.source==e.source);return i instanceof cs?(typeof t=="string"?n.dispatch({...Rp(n.state,t,i.from,i.to),annotations:gc.
+of(e.completion)}):t(n,e.completion,i.from,i.to),!0):!1}var jp=Ip(ke,Uo);function os(n,e="option"){return t=>{let i=t.state.field(ke,!1);if(!i||!i.open||i.open.
 disabled||Date.now()-i.open.timestamp<t.state.facet(ie).interactionDelay)return!1;let s=1,r;e=="page"&&(r=lo(t,i.open.tooltip))&&(s=Math.max(2,Math.floor(r.dom.
 offsetHeight/r.dom.querySelector("li").offsetHeight)-1));let{length:o}=i.open.options,l=i.open.selected>-1?i.open.selected+s*(n?1:-1):n?0:o-1;return l<0?l=e=="p\
-age"?0:o-1:l>=o&&(l=e=="page"?o-1:0),t.dispatch({effects:qo.of(l)}),!0}}var jp=n=>{let e=n.state.field(ke,!1);return n.state.readOnly||!e||!e.open||e.open.selected<
+age"?0:o-1:l>=o&&(l=e=="page"?o-1:0),t.dispatch({effects:qo.of(l)}),!0}}var Ko=n=>{let e=n.state.field(ke,!1);return n.state.readOnly||!e||!e.open||e.open.selected<
 0||e.open.disabled||Date.now()-e.open.timestamp<n.state.facet(ie).interactionDelay?!1:Uo(n,e.open.options[e.open.selected])},Lo=n=>n.state.field(ke,!1)?(n.dispatch(
-{effects:hs.of(!0)}),!0):!1,Ko=n=>{let e=n.state.field(ke,!1);return!e||!e.active.some(t=>t.state!=0)?!1:(n.dispatch({effects:on.of(null)}),!0)},zo=class{constructor(e,t){
+{effects:hs.of(!0)}),!0):!1,$o=n=>{let e=n.state.field(ke,!1);return!e||!e.active.some(t=>t.state!=0)?!1:(n.dispatch({effects:on.of(null)}),!0)},zo=class{constructor(e,t){
 this.active=e,this.context=t,this.time=Date.now(),this.updates=[],this.done=void 0}},Up=50,Kp=1e3,$p=be.fromClass(class{constructor(n){this.view=n,this.debounceUpdate=
 -1,this.running=[],this.debounceAccept=-1,this.pendingStart=!1,this.composing=0;for(let e of n.state.field(ke).active)e.isPending&&this.startQuery(e)}update(n){
-let e=n.state.field(ke),t=n.state.facet(ie);if(!n.selectionSet&&!n.docChanged&&n.startState.field(ke)==e)return;let i=n.transactions.some(r=>{let o=gc(r,t);return o&
+let e=n.state.field(ke),t=n.state.facet(ie);if(!n.selectionSet&&!n.docChanged&&n.startState.field(ke)==e)return;let i=n.transactions.some(r=>{let o=bc(r,t);return o&
 8||(r.selection||r.docChanged)&&!(o&3)});for(let r=0;r<this.running.length;r++){let o=this.running[r];if(i||o.context.abortOnDocChange&&n.docChanged||o.updates.
 length+n.transactions.length>Up&&Date.now()-o.time>Kp){for(let l of o.context.abortListeners)try{l()}catch(a){ge(this.view.state,a)}o.context.abortListeners=null,
 this.running.splice(r--,1)}else o.updates.push(...n.transactions)}this.debounceUpdate>-1&&clearTimeout(this.debounceUpdate),n.transactions.some(r=>r.effects.some(
@@ -1856,12 +1856,12 @@ o=>o.is(hs)))&&(this.pendingStart=!0);let s=this.pendingStart?50:t.activateOnTyp
 o=>o.active.source==r.source))?setTimeout(()=>this.startUpdate(),s):-1,this.composing!=0)for(let r of n.transactions)r.isUserEvent("input.type")?this.composing=
 2:this.composing==2&&r.selection&&(this.composing=3)}startUpdate(){this.debounceUpdate=-1,this.pendingStart=!1;let{state:n}=this.view,e=n.field(ke);for(let t of e.
 active)t.isPending&&!this.running.some(i=>i.active.source==t.source)&&this.startQuery(t);this.running.length&&e.open&&e.open.disabled&&(this.debounceAccept=setTimeout(
-()=>this.accept(),this.view.state.facet(ie).updateSyncTime))}startQuery(n){let{state:e}=this.view,t=Ht(e),i=new ls(e,t,n.explicit,this.view),s=new zo(n,i);this.
+()=>this.accept(),this.view.state.facet(ie).updateSyncTime))}startQuery(n){let{state:e}=this.view,t=Wt(e),i=new ls(e,t,n.explicit,this.view),s=new zo(n,i);this.
 running.push(s),Promise.resolve(n.source(i)).then(r=>{s.context.aborted||(s.done=r||null,this.scheduleAccept())},r=>{this.view.dispatch({effects:on.of(null)}),ge(
 this.view.state,r)})}scheduleAccept(){this.running.every(n=>n.done!==void 0)?this.accept():this.debounceAccept<0&&(this.debounceAccept=setTimeout(()=>this.accept(),
 this.view.state.facet(ie).updateSyncTime))}accept(){var n;this.debounceAccept>-1&&clearTimeout(this.debounceAccept),this.debounceAccept=-1;let e=[],t=this.view.
 state.facet(ie),i=this.view.state.field(ke);for(let s=0;s<this.running.length;s++){let r=this.running[s];if(r.done===void 0)continue;if(this.running.splice(s--,
-1),r.done){let l=Ht(r.updates.length?r.updates[0].startState:this.view.state),a=Math.min(l,r.done.from+(r.active.explicit?0:1)),h=new cs(r.active.source,r.active.
+1),r.done){let l=Wt(r.updates.length?r.updates[0].startState:this.view.state),a=Math.min(l,r.done.from+(r.active.explicit?0:1)),h=new cs(r.active.source,r.active.
 explicit,a,r.done,r.done.from,(n=r.done.to)!==null&&n!==void 0?n:l);for(let c of r.updates)h=h.update(c,t);if(h.hasResult()){e.push(h);continue}}let o=i.active.
 find(l=>l.source==r.active.source);if(o&&o.isPending)if(r.done==null){let l=new at(r.active.source,0);for(let a of r.updates)l=l.update(a,t);l.isPending||e.push(
 l)}else this.startQuery(o)}(e.length||i.open&&i.open.disabled)&&this.view.dispatch({effects:jo.of(e)})}},{eventHandlers:{blur(n){let e=this.view.state.field(ke,
@@ -1886,168 +1886,168 @@ marginLeft:"0.5em",fontStyle:"italic"},".cm-completionIcon":{fontSize:"90%",widt
 '\u25CB'"}},".cm-completionIcon-interface":{"&:after":{content:"'\u25CC'"}},".cm-completionIcon-variable":{"&:after":{content:"'\u{1D465}'"}},".cm-completionIco\
 n-constant":{"&:after":{content:"'\u{1D436}'"}},".cm-completionIcon-type":{"&:after":{content:"'\u{1D461}'"}},".cm-completionIcon-enum":{"&:after":{content:"'\u222A'"}},
 ".cm-completionIcon-property":{"&:after":{content:"'\u25A1'"}},".cm-completionIcon-keyword":{"&:after":{content:"'\u{1F511}\uFE0E'"}},".cm-completionIcon-namesp\
-ace":{"&:after":{content:"'\u25A2'"}},".cm-completionIcon-text":{"&:after":{content:"'abc'",fontSize:"50%",verticalAlign:"middle"}}});var ln={brackets:["(","[","{","'",'"'],before:")]}:;>",stringPrefixes:[]},Ft=F.define({map(n,e){let t=e.mapPos(n,-1,le.TrackAfter);return t??void 0}}),$o=new class extends Me{};
-$o.startSide=1;$o.endSide=-1;var bc=se.define({create(){return H.empty},update(n,e){if(n=n.map(e.changes),e.selection){let t=e.state.doc.lineAt(e.selection.main.
-head);n=n.update({filter:i=>i>=t.from&&i<=t.to})}for(let t of e.effects)t.is(Ft)&&(n=n.update({add:[$o.range(t.value,t.value+1)]}));return n}});function yc(){return[
-Jp,bc]}var _o="()[]{}<>\xAB\xBB\xBB\xAB\uFF3B\uFF3D\uFF5B\uFF5D";function xc(n){for(let e=0;e<_o.length;e+=2)if(_o.charCodeAt(e)==n)return _o.charAt(e+1);return Hs(
-n<128?n:n+1)}function kc(n,e){return n.languageDataAt("closeBrackets",e)[0]||ln}var Yp=typeof navigator=="object"&&/Android\b/.test(navigator.userAgent),Jp=D.inputHandler.
+ace":{"&:after":{content:"'\u25A2'"}},".cm-completionIcon-text":{"&:after":{content:"'abc'",fontSize:"50%",verticalAlign:"middle"}}});var ln={brackets:["(","[","{","'",'"'],before:")]}:;>",stringPrefixes:[]},Ht=F.define({map(n,e){let t=e.mapPos(n,-1,le.TrackAfter);return t??void 0}}),Qo=new class extends Me{};
+Qo.startSide=1;Qo.endSide=-1;var yc=se.define({create(){return H.empty},update(n,e){if(n=n.map(e.changes),e.selection){let t=e.state.doc.lineAt(e.selection.main.
+head);n=n.update({filter:i=>i>=t.from&&i<=t.to})}for(let t of e.effects)t.is(Ht)&&(n=n.update({add:[Qo.range(t.value,t.value+1)]}));return n}});function xc(){return[
+Jp,yc]}var _o="()[]{}<>\xAB\xBB\xBB\xAB\uFF3B\uFF3D\uFF5B\uFF5D";function kc(n){for(let e=0;e<_o.length;e+=2)if(_o.charCodeAt(e)==n)return _o.charAt(e+1);return Hs(
+n<128?n:n+1)}function wc(n,e){return n.languageDataAt("closeBrackets",e)[0]||ln}var Yp=typeof navigator=="object"&&/Android\b/.test(navigator.userAgent),Jp=D.inputHandler.
 of((n,e,t,i)=>{if((Yp?n.composing:n.compositionStarted)||n.state.readOnly)return!1;let s=n.state.selection.main;if(i.length>2||i.length==2&&Ie(pe(i,0))==1||e!=s.
-from||t!=s.to)return!1;let r=em(n.state,i);return r?(n.dispatch(r),!0):!1}),Zp=({state:n,dispatch:e})=>{if(n.readOnly)return!1;let i=kc(n,n.selection.main.head).
-brackets||ln.brackets,s=null,r=n.changeByRange(o=>{if(o.empty){let l=tm(n.doc,o.head);for(let a of i)if(a==l&&fs(n.doc,o.head)==xc(pe(a,0)))return{changes:{from:o.
+from||t!=s.to)return!1;let r=em(n.state,i);return r?(n.dispatch(r),!0):!1}),Zp=({state:n,dispatch:e})=>{if(n.readOnly)return!1;let i=wc(n,n.selection.main.head).
+brackets||ln.brackets,s=null,r=n.changeByRange(o=>{if(o.empty){let l=tm(n.doc,o.head);for(let a of i)if(a==l&&fs(n.doc,o.head)==kc(pe(a,0)))return{changes:{from:o.
 head-a.length,to:o.head+a.length},range:k.cursor(o.head-a.length)}}return{range:s=o}});return s||e(n.update(r,{scrollIntoView:!0,userEvent:"delete.backward"})),
-!s},wc=[{key:"Backspace",run:Zp}];function em(n,e){let t=kc(n,n.selection.main.head),i=t.brackets||ln.brackets;for(let s of i){let r=xc(pe(s,0));if(e==s)return r==
-s?sm(n,s,i.indexOf(s+s+s)>-1,t):im(n,s,r,t.before||ln.before);if(e==r&&vc(n,n.selection.main.from))return nm(n,s,r)}return null}function vc(n,e){let t=!1;return n.
-field(bc).between(0,n.doc.length,i=>{i==e&&(t=!0)}),t}function fs(n,e){let t=n.sliceString(e,e+2);return t.slice(0,Ie(pe(t,0)))}function tm(n,e){let t=n.sliceString(
+!s},vc=[{key:"Backspace",run:Zp}];function em(n,e){let t=wc(n,n.selection.main.head),i=t.brackets||ln.brackets;for(let s of i){let r=kc(pe(s,0));if(e==s)return r==
+s?sm(n,s,i.indexOf(s+s+s)>-1,t):im(n,s,r,t.before||ln.before);if(e==r&&Sc(n,n.selection.main.from))return nm(n,s,r)}return null}function Sc(n,e){let t=!1;return n.
+field(yc).between(0,n.doc.length,i=>{i==e&&(t=!0)}),t}function fs(n,e){let t=n.sliceString(e,e+2);return t.slice(0,Ie(pe(t,0)))}function tm(n,e){let t=n.sliceString(
 e-2,e);return Ie(pe(t,0))==t.length?t:t.slice(1)}function im(n,e,t,i){let s=null,r=n.changeByRange(o=>{if(!o.empty)return{changes:[{insert:e,from:o.from},{insert:t,
-from:o.to}],effects:Ft.of(o.to+e.length),range:k.range(o.anchor+e.length,o.head+e.length)};let l=fs(n.doc,o.head);return!l||/\s/.test(l)||i.indexOf(l)>-1?{changes:{
-insert:e+t,from:o.head},effects:Ft.of(o.head+e.length),range:k.cursor(o.head+e.length)}:{range:s=o}});return s?null:n.update(r,{scrollIntoView:!0,userEvent:"inp\
+from:o.to}],effects:Ht.of(o.to+e.length),range:k.range(o.anchor+e.length,o.head+e.length)};let l=fs(n.doc,o.head);return!l||/\s/.test(l)||i.indexOf(l)>-1?{changes:{
+insert:e+t,from:o.head},effects:Ht.of(o.head+e.length),range:k.cursor(o.head+e.length)}:{range:s=o}});return s?null:n.update(r,{scrollIntoView:!0,userEvent:"inp\
 ut.type"})}function nm(n,e,t){let i=null,s=n.changeByRange(r=>r.empty&&fs(n.doc,r.head)==t?{changes:{from:r.head,to:r.head+t.length,insert:t},range:k.cursor(r.head+
 t.length)}:i={range:r});return i?null:n.update(s,{scrollIntoView:!0,userEvent:"input.type"})}function sm(n,e,t,i){let s=i.stringPrefixes||ln.stringPrefixes,r=null,
-o=n.changeByRange(l=>{if(!l.empty)return{changes:[{insert:e,from:l.from},{insert:e,from:l.to}],effects:Ft.of(l.to+e.length),range:k.range(l.anchor+e.length,l.head+
-e.length)};let a=l.head,h=fs(n.doc,a),c;if(h==e){if(fc(n,a))return{changes:{insert:e+e,from:a},effects:Ft.of(a+e.length),range:k.cursor(a+e.length)};if(vc(n,a)){
+o=n.changeByRange(l=>{if(!l.empty)return{changes:[{insert:e,from:l.from},{insert:e,from:l.to}],effects:Ht.of(l.to+e.length),range:k.range(l.anchor+e.length,l.head+
+e.length)};let a=l.head,h=fs(n.doc,a),c;if(h==e){if(uc(n,a))return{changes:{insert:e+e,from:a},effects:Ht.of(a+e.length),range:k.cursor(a+e.length)};if(Sc(n,a)){
 let u=t&&n.sliceDoc(a,a+e.length*3)==e+e+e?e+e+e:e;return{changes:{from:a,to:a+u.length,insert:u},range:k.cursor(a+u.length)}}}else{if(t&&n.sliceDoc(a-2*e.length,
-a)==e+e&&(c=uc(n,a-2*e.length,s))>-1&&fc(n,c))return{changes:{insert:e+e+e+e,from:a},effects:Ft.of(a+e.length),range:k.cursor(a+e.length)};if(n.charCategorizer(
-a)(h)!=ue.Word&&uc(n,a,s)>-1&&!rm(n,a,e,s))return{changes:{insert:e+e,from:a},effects:Ft.of(a+e.length),range:k.cursor(a+e.length)}}return{range:r=l}});return r?
-null:n.update(o,{scrollIntoView:!0,userEvent:"input.type"})}function fc(n,e){let t=te(n).resolveInner(e+1);return t.parent&&t.from==e}function rm(n,e,t,i){let s=te(
+a)==e+e&&(c=dc(n,a-2*e.length,s))>-1&&uc(n,c))return{changes:{insert:e+e+e+e,from:a},effects:Ht.of(a+e.length),range:k.cursor(a+e.length)};if(n.charCategorizer(
+a)(h)!=ue.Word&&dc(n,a,s)>-1&&!rm(n,a,e,s))return{changes:{insert:e+e,from:a},effects:Ht.of(a+e.length),range:k.cursor(a+e.length)}}return{range:r=l}});return r?
+null:n.update(o,{scrollIntoView:!0,userEvent:"input.type"})}function uc(n,e){let t=te(n).resolveInner(e+1);return t.parent&&t.from==e}function rm(n,e,t,i){let s=te(
 n).resolveInner(e,-1),r=i.reduce((o,l)=>Math.max(o,l.length),0);for(let o=0;o<5;o++){let l=n.sliceDoc(s.from,Math.min(s.to,s.from+t.length+r)),a=l.indexOf(t);if(!a||
 a>-1&&i.indexOf(l.slice(0,a))>-1){let c=s.firstChild;for(;c&&c.from==s.from&&c.to-c.from>t.length+a;){if(n.sliceDoc(c.to-t.length,c.to)==t)return!1;c=c.firstChild}
-return!0}let h=s.to==e&&s.parent;if(!h)break;s=h}return!1}function uc(n,e,t){let i=n.charCategorizer(e);if(i(n.sliceDoc(e-1,e))!=ue.Word)return e;for(let s of t){
-let r=e-s.length;if(n.sliceDoc(r,e)==s&&i(n.sliceDoc(r-1,r))!=ue.Word)return r}return-1}function Sc(n={}){return[Gp,ke,ie.of(n),$p,om,Xp]}var Qo=[{key:"Ctrl-Spa\
-ce",run:Lo},{mac:"Alt-`",run:Lo},{mac:"Alt-i",run:Lo},{key:"Escape",run:Ko},{key:"ArrowDown",run:os(!0)},{key:"ArrowUp",run:os(!1)},{key:"PageDown",run:os(!0,"p\
-age")},{key:"PageUp",run:os(!1,"page")},{key:"Enter",run:jp}],om=Ne.highest(gi.computeN([ie],n=>n.facet(ie).defaultKeymap?[Qo]:[]));var lm=n=>{let{state:e}=n,t=e.doc.lineAt(e.selection.main.from),i=tl(n.state,t.from);return i.line?am(n):i.block?cm(n):!1};function el(n,e){return({state:t,dispatch:i})=>{
-if(t.readOnly)return!1;let s=n(e,t);return s?(i(t.update(s)),!0):!1}}var am=el(dm,0);var hm=el(Rc,0);var cm=el((n,e)=>Rc(n,e,um(e)),0);function tl(n,e){let t=n.languageDataAt("commentTokens",e,1);return t.length?t[0]:{}}var an=50;function fm(n,{open:e,close:t},i,s){
+return!0}let h=s.to==e&&s.parent;if(!h)break;s=h}return!1}function dc(n,e,t){let i=n.charCategorizer(e);if(i(n.sliceDoc(e-1,e))!=ue.Word)return e;for(let s of t){
+let r=e-s.length;if(n.sliceDoc(r,e)==s&&i(n.sliceDoc(r-1,r))!=ue.Word)return r}return-1}function Cc(n={}){return[Gp,ke,ie.of(n),$p,om,Xp]}var Go=[{key:"Ctrl-Spa\
+ce",run:Lo},{mac:"Alt-`",run:Lo},{mac:"Alt-i",run:Lo},{key:"Escape",run:$o},{key:"ArrowDown",run:os(!0)},{key:"ArrowUp",run:os(!1)},{key:"PageDown",run:os(!0,"p\
+age")},{key:"PageUp",run:os(!1,"page")},{key:"Enter",run:Ko}],om=Ne.highest(Et.computeN([ie],n=>n.facet(ie).defaultKeymap?[Go]:[]));var lm=n=>{let{state:e}=n,t=e.doc.lineAt(e.selection.main.from),i=il(n.state,t.from);return i.line?am(n):i.block?cm(n):!1};function tl(n,e){return({state:t,dispatch:i})=>{
+if(t.readOnly)return!1;let s=n(e,t);return s?(i(t.update(s)),!0):!1}}var am=tl(dm,0);var hm=tl(Ec,0);var cm=tl((n,e)=>Ec(n,e,um(e)),0);function il(n,e){let t=n.languageDataAt("commentTokens",e,1);return t.length?t[0]:{}}var an=50;function fm(n,{open:e,close:t},i,s){
 let r=n.sliceDoc(i-an,i),o=n.sliceDoc(s,s+an),l=/\s*$/.exec(r)[0].length,a=/^\s*/.exec(o)[0].length,h=r.length-l;if(r.slice(h-e.length,h)==e&&o.slice(a,a+t.length)==
 t)return{open:{pos:i-l,margin:l&&1},close:{pos:s+a,margin:a&&1}};let c,f;s-i<=2*an?c=f=n.sliceDoc(i,s):(c=n.sliceDoc(i,i+an),f=n.sliceDoc(s-an,s));let u=/^\s*/.
 exec(c)[0].length,d=/\s*$/.exec(f)[0].length,p=f.length-d-t.length;return c.slice(u,u+e.length)==e&&f.slice(p,p+t.length)==t?{open:{pos:i+u+e.length,margin:/\s/.
 test(c.charAt(u+e.length))?1:0},close:{pos:s-d-t.length,margin:/\s/.test(f.charAt(p-1))?1:0}}:null}function um(n){let e=[];for(let t of n.selection.ranges){let i=n.
 doc.lineAt(t.from),s=t.to<=i.to?i:n.doc.lineAt(t.to);s.from>i.from&&s.from==t.to&&(s=t.to==i.to+1?i:n.doc.lineAt(t.to-1));let r=e.length-1;r>=0&&e[r].to>i.from?
-e[r].to=s.to:e.push({from:i.from+/^\s*/.exec(i.text)[0].length,to:s.to})}return e}function Rc(n,e,t=e.selection.ranges){let i=t.map(r=>tl(e,r.from).block);if(!i.
+e[r].to=s.to:e.push({from:i.from+/^\s*/.exec(i.text)[0].length,to:s.to})}return e}function Ec(n,e,t=e.selection.ranges){let i=t.map(r=>il(e,r.from).block);if(!i.
 every(r=>r))return null;let s=t.map((r,o)=>fm(e,i[o],r.from,r.to));if(n!=2&&!s.every(r=>r))return{changes:e.changes(t.map((r,o)=>s[o]?[]:[{from:r.from,insert:i[o].
 open+" "},{from:r.to,insert:" "+i[o].close}]))};if(n!=1&&s.some(r=>r)){let r=[];for(let o=0,l;o<s.length;o++)if(l=s[o]){let a=i[o],{open:h,close:c}=l;r.push({from:h.
 pos-a.open.length,to:h.pos+h.margin},{from:c.pos-c.margin,to:c.pos+a.close.length})}return{changes:r}}return null}function dm(n,e,t=e.selection.ranges){let i=[],
-s=-1;e:for(let{from:r,to:o}of t){let l=i.length,a=1e9,h;for(let c=r;c<=o;){let f=e.doc.lineAt(c);if(h==null&&(h=tl(e,f.from).line,!h))continue e;if(f.from>s&&(r==
+s=-1;e:for(let{from:r,to:o}of t){let l=i.length,a=1e9,h;for(let c=r;c<=o;){let f=e.doc.lineAt(c);if(h==null&&(h=il(e,f.from).line,!h))continue e;if(f.from>s&&(r==
 o||o>f.from)){s=f.from;let u=/^\s*/.exec(f.text)[0].length,d=u==f.length,p=f.text.slice(u,u+h.length)==h?u:-1;u<f.text.length&&u<a&&(a=u),i.push({line:f,comment:p,
 token:h,indent:u,empty:d,single:!1})}c=f.to+1}if(a<1e9)for(let c=l;c<i.length;c++)i[c].indent<i[c].line.text.length&&(i[c].indent=a);i.length==l+1&&(i[l].single=
 !0)}if(n!=2&&i.some(r=>r.comment<0&&(!r.empty||r.single))){let r=[];for(let{line:l,token:a,indent:h,empty:c,single:f}of i)(f||!c)&&r.push({from:l.from+h,insert:a+
 " "});let o=e.changes(r);return{changes:o,selection:e.selection.map(o,1)}}else if(n!=1&&i.some(r=>r.comment>=0)){let r=[];for(let{line:o,comment:l,token:a}of i)
-if(l>=0){let h=o.from+l,c=h+a.length;o.text[c-o.from]==" "&&c++,r.push({from:h,to:c})}return{changes:r}}return null}var Xo=ye.define(),pm=ye.define(),mm=M.define(),
-Ec=M.define({combine(n){return Qe(n,{minDepth:100,newGroupDelay:500,joinToEvent:(e,t)=>t},{minDepth:Math.max,newGroupDelay:Math.min,joinToEvent:(e,t)=>(i,s)=>e(
-i,s)||t(i,s)})}}),Lc=se.define({create(){return Wt.empty},update(n,e){let t=e.state.facet(Ec),i=e.annotation(Xo);if(i){let a=je.fromTransaction(e,i.selection),h=i.
-side,c=h==0?n.undone:n.done;return a?c=ds(c,c.length,t.minDepth,a):c=Fc(c,e.startState.selection),new Wt(h==0?i.rest:c,h==0?c:i.rest)}let s=e.annotation(pm);if((s==
+if(l>=0){let h=o.from+l,c=h+a.length;o.text[c-o.from]==" "&&c++,r.push({from:h,to:c})}return{changes:r}}return null}var Yo=ye.define(),pm=ye.define(),mm=M.define(),
+Lc=M.define({combine(n){return Qe(n,{minDepth:100,newGroupDelay:500,joinToEvent:(e,t)=>t},{minDepth:Math.max,newGroupDelay:Math.min,joinToEvent:(e,t)=>(i,s)=>e(
+i,s)||t(i,s)})}}),_c=se.define({create(){return zt.empty},update(n,e){let t=e.state.facet(Lc),i=e.annotation(Yo);if(i){let a=je.fromTransaction(e,i.selection),h=i.
+side,c=h==0?n.undone:n.done;return a?c=ds(c,c.length,t.minDepth,a):c=Hc(c,e.startState.selection),new zt(h==0?i.rest:c,h==0?c:i.rest)}let s=e.annotation(pm);if((s==
 "full"||s=="before")&&(n=n.isolate()),e.annotation(Y.addToHistory)===!1)return e.changes.empty?n:n.addMapping(e.changes.desc);let r=je.fromTransaction(e),o=e.annotation(
 Y.time),l=e.annotation(Y.userEvent);return r?n=n.addChanges(r,o,l,t,e):e.selection&&(n=n.addSelection(e.startState.selection,o,l,t.newGroupDelay)),(s=="full"||s==
-"after")&&(n=n.isolate()),n},toJSON(n){return{done:n.done.map(e=>e.toJSON()),undone:n.undone.map(e=>e.toJSON())}},fromJSON(n){return new Wt(n.done.map(je.fromJSON),
-n.undone.map(je.fromJSON))}});function _c(n={}){return[Lc,Ec.of(n),D.domEventHandlers({beforeinput(e,t){let i=e.inputType=="historyUndo"?Ic:e.inputType=="histor\
-yRedo"?Yo:null;return i?(e.preventDefault(),i(t)):!1}})]}function ps(n,e){return function({state:t,dispatch:i}){if(!e&&t.readOnly)return!1;let s=t.field(Lc,!1);if(!s)return!1;let r=s.pop(n,t,e);return r?(i(r),!0):!1}}
-var Ic=ps(0,!1),Yo=ps(1,!1),gm=ps(0,!0),bm=ps(1,!0);var je=class n{constructor(e,t,i,s,r){this.changes=e,this.effects=t,this.mapped=i,this.startSelection=s,this.selectionsAfter=r}setSelAfter(e){return new n(this.
+"after")&&(n=n.isolate()),n},toJSON(n){return{done:n.done.map(e=>e.toJSON()),undone:n.undone.map(e=>e.toJSON())}},fromJSON(n){return new zt(n.done.map(je.fromJSON),
+n.undone.map(je.fromJSON))}});function Ic(n={}){return[_c,Lc.of(n),D.domEventHandlers({beforeinput(e,t){let i=e.inputType=="historyUndo"?Nc:e.inputType=="histor\
+yRedo"?Jo:null;return i?(e.preventDefault(),i(t)):!1}})]}function ps(n,e){return function({state:t,dispatch:i}){if(!e&&t.readOnly)return!1;let s=t.field(_c,!1);if(!s)return!1;let r=s.pop(n,t,e);return r?(i(r),!0):!1}}
+var Nc=ps(0,!1),Jo=ps(1,!1),gm=ps(0,!0),bm=ps(1,!0);var je=class n{constructor(e,t,i,s,r){this.changes=e,this.effects=t,this.mapped=i,this.startSelection=s,this.selectionsAfter=r}setSelAfter(e){return new n(this.
 changes,this.effects,this.mapped,this.startSelection,e)}toJSON(){var e,t,i;return{changes:(e=this.changes)===null||e===void 0?void 0:e.toJSON(),mapped:(t=this.mapped)===
 null||t===void 0?void 0:t.toJSON(),startSelection:(i=this.startSelection)===null||i===void 0?void 0:i.toJSON(),selectionsAfter:this.selectionsAfter.map(s=>s.toJSON())}}static fromJSON(e){
 return new n(e.changes&&de.fromJSON(e.changes),[],e.mapped&&it.fromJSON(e.mapped),e.startSelection&&k.fromJSON(e.startSelection),e.selectionsAfter.map(k.fromJSON))}static fromTransaction(e,t){
 let i=Ee;for(let s of e.startState.facet(mm)){let r=s(e);r.length&&(i=i.concat(r))}return!i.length&&e.changes.empty?null:new n(e.changes.invert(e.startState.doc),
 i,void 0,t||e.startState.selection,Ee)}static selection(e){return new n(void 0,Ee,void 0,void 0,e)}};function ds(n,e,t,i){let s=e+1>t+20?e-t-1:0,r=n.slice(s,e);
 return r.push(i),r}function ym(n,e){let t=[],i=!1;return n.iterChangedRanges((s,r)=>t.push(s,r)),e.iterChangedRanges((s,r,o,l)=>{for(let a=0;a<t.length;){let h=t[a++],
-c=t[a++];l>=h&&o<=c&&(i=!0)}}),i}function xm(n,e){return n.ranges.length==e.ranges.length&&n.ranges.filter((t,i)=>t.empty!=e.ranges[i].empty).length===0}function Nc(n,e){
-return n.length?e.length?n.concat(e):n:e}var Ee=[],km=200;function Fc(n,e){if(n.length){let t=n[n.length-1],i=t.selectionsAfter.slice(Math.max(0,t.selectionsAfter.
+c=t[a++];l>=h&&o<=c&&(i=!0)}}),i}function xm(n,e){return n.ranges.length==e.ranges.length&&n.ranges.filter((t,i)=>t.empty!=e.ranges[i].empty).length===0}function Fc(n,e){
+return n.length?e.length?n.concat(e):n:e}var Ee=[],km=200;function Hc(n,e){if(n.length){let t=n[n.length-1],i=t.selectionsAfter.slice(Math.max(0,t.selectionsAfter.
 length-km));return i.length&&i[i.length-1].eq(e)?n:(i.push(e),ds(n,n.length-1,1e9,t.setSelAfter(i)))}else return[je.selection([e])]}function wm(n){let e=n[n.length-
-1],t=n.slice();return t[n.length-1]=e.setSelAfter(e.selectionsAfter.slice(0,e.selectionsAfter.length-1)),t}function Go(n,e){if(!n.length)return n;let t=n.length,
+1],t=n.slice();return t[n.length-1]=e.setSelAfter(e.selectionsAfter.slice(0,e.selectionsAfter.length-1)),t}function Xo(n,e){if(!n.length)return n;let t=n.length,
 i=Ee;for(;t;){let s=vm(n[t-1],e,i);if(s.changes&&!s.changes.empty||s.effects.length){let r=n.slice(0,t);return r[t-1]=s,r}else e=s.mapped,t--,i=s.selectionsAfter}
-return i.length?[je.selection(i)]:Ee}function vm(n,e,t){let i=Nc(n.selectionsAfter.length?n.selectionsAfter.map(l=>l.map(e)):Ee,t);if(!n.changes)return je.selection(
+return i.length?[je.selection(i)]:Ee}function vm(n,e,t){let i=Fc(n.selectionsAfter.length?n.selectionsAfter.map(l=>l.map(e)):Ee,t);if(!n.changes)return je.selection(
 i);let s=n.changes.map(e),r=e.mapDesc(n.changes,!0),o=n.mapped?n.mapped.composeDesc(r):r;return new je(s,F.mapEffects(n.effects,e),o,n.startSelection.map(r),i)}
-var Sm=/^(input\.type|delete)($|\.)/,Wt=class n{constructor(e,t,i=0,s=void 0){this.done=e,this.undone=t,this.prevTime=i,this.prevUserEvent=s}isolate(){return this.
+var Sm=/^(input\.type|delete)($|\.)/,zt=class n{constructor(e,t,i=0,s=void 0){this.done=e,this.undone=t,this.prevTime=i,this.prevUserEvent=s}isolate(){return this.
 prevTime?new n(this.done,this.undone):this}addChanges(e,t,i,s,r){let o=this.done,l=o[o.length-1];return l&&l.changes&&!l.changes.empty&&e.changes&&(!i||Sm.test(
 i))&&(!l.selectionsAfter.length&&t-this.prevTime<s.newGroupDelay&&s.joinToEvent(r,ym(l.changes,e.changes))||i=="input.type.compose")?o=ds(o,o.length-1,s.minDepth,
-new je(e.changes.compose(l.changes),Nc(F.mapEffects(e.effects,l.changes),l.effects),l.mapped,l.startSelection,Ee)):o=ds(o,o.length,s.minDepth,e),new n(o,Ee,t,i)}addSelection(e,t,i,s){
+new je(e.changes.compose(l.changes),Fc(F.mapEffects(e.effects,l.changes),l.effects),l.mapped,l.startSelection,Ee)):o=ds(o,o.length,s.minDepth,e),new n(o,Ee,t,i)}addSelection(e,t,i,s){
 let r=this.done.length?this.done[this.done.length-1].selectionsAfter:Ee;return r.length>0&&t-this.prevTime<s&&i==this.prevUserEvent&&i&&/^select($|\.)/.test(i)&&
-xm(r[r.length-1],e)?this:new n(Fc(this.done,e),this.undone,t,i)}addMapping(e){return new n(Go(this.done,e),Go(this.undone,e),this.prevTime,this.prevUserEvent)}pop(e,t,i){
+xm(r[r.length-1],e)?this:new n(Hc(this.done,e),this.undone,t,i)}addMapping(e){return new n(Xo(this.done,e),Xo(this.undone,e),this.prevTime,this.prevUserEvent)}pop(e,t,i){
 let s=e==0?this.done:this.undone;if(s.length==0)return null;let r=s[s.length-1],o=r.selectionsAfter[0]||(r.startSelection?r.startSelection.map(r.changes.invertedDesc,
-1):t.selection);if(i&&r.selectionsAfter.length)return t.update({selection:r.selectionsAfter[r.selectionsAfter.length-1],annotations:Xo.of({side:e,rest:wm(s),selection:o}),
-userEvent:e==0?"select.undo":"select.redo",scrollIntoView:!0});if(r.changes){let l=s.length==1?Ee:s.slice(0,s.length-1);return r.mapped&&(l=Go(l,r.mapped)),t.update(
-{changes:r.changes,selection:r.startSelection,effects:r.effects,annotations:Xo.of({side:e,rest:l,selection:o}),filter:!1,userEvent:e==0?"undo":"redo",scrollIntoView:!0})}else
-return null}};Wt.empty=new Wt(Ee,Ee);var Hc=[{key:"Mod-z",run:Ic,preventDefault:!0},{key:"Mod-y",mac:"Mod-Shift-z",run:Yo,preventDefault:!0},{linux:"Ctrl-Shift-\
-z",run:Yo,preventDefault:!0},{key:"Mod-u",run:gm,preventDefault:!0},{key:"Alt-u",mac:"Mod-Shift-u",run:bm,preventDefault:!0}];function wi(n,e){return k.create(n.
+1):t.selection);if(i&&r.selectionsAfter.length)return t.update({selection:r.selectionsAfter[r.selectionsAfter.length-1],annotations:Yo.of({side:e,rest:wm(s),selection:o}),
+userEvent:e==0?"select.undo":"select.redo",scrollIntoView:!0});if(r.changes){let l=s.length==1?Ee:s.slice(0,s.length-1);return r.mapped&&(l=Xo(l,r.mapped)),t.update(
+{changes:r.changes,selection:r.startSelection,effects:r.effects,annotations:Yo.of({side:e,rest:l,selection:o}),filter:!1,userEvent:e==0?"undo":"redo",scrollIntoView:!0})}else
+return null}};zt.empty=new zt(Ee,Ee);var Wc=[{key:"Mod-z",run:Nc,preventDefault:!0},{key:"Mod-y",mac:"Mod-Shift-z",run:Jo,preventDefault:!0},{linux:"Ctrl-Shift-\
+z",run:Jo,preventDefault:!0},{key:"Mod-u",run:gm,preventDefault:!0},{key:"Alt-u",mac:"Mod-Shift-u",run:bm,preventDefault:!0}];function wi(n,e){return k.create(n.
 ranges.map(e),n.mainIndex)}function Ue(n,e){return n.update({selection:e,scrollIntoView:!0,userEvent:"select"})}function Ke({state:n,dispatch:e},t){let i=wi(n.selection,
-t);return i.eq(n.selection,!0)?!1:(e(Ue(n,i)),!0)}function ms(n,e){return k.cursor(e?n.to:n.from)}function Wc(n,e){return Ke(n,t=>t.empty?n.moveByChar(t,e):ms(t,
-e))}function ce(n){return n.textDirectionAt(n.state.selection.main.head)==z.LTR}var zc=n=>Wc(n,!ce(n)),Vc=n=>Wc(n,ce(n));function qc(n,e){return Ke(n,t=>t.empty?n.moveByGroup(t,e):ms(t,e))}var Cm=n=>qc(n,!ce(n)),Am=n=>qc(n,ce(n));var nb=typeof Intl<"u"&&Intl.Segmenter?new Intl.Segmenter(void 0,{granularity:"word"}):null;function Om(n,e,t){if(e.type.prop(t))return!0;let i=e.to-e.from;return i&&(i>2||/[^\s,.;:]/.test(n.sliceDoc(e.from,e.to)))||e.firstChild}function gs(n,e,t){let i=te(
+t);return i.eq(n.selection,!0)?!1:(e(Ue(n,i)),!0)}function ms(n,e){return k.cursor(e?n.to:n.from)}function zc(n,e){return Ke(n,t=>t.empty?n.moveByChar(t,e):ms(t,
+e))}function ce(n){return n.textDirectionAt(n.state.selection.main.head)==z.LTR}var Vc=n=>zc(n,!ce(n)),qc=n=>zc(n,ce(n));function jc(n,e){return Ke(n,t=>t.empty?n.moveByGroup(t,e):ms(t,e))}var Cm=n=>jc(n,!ce(n)),Am=n=>jc(n,ce(n));var nb=typeof Intl<"u"&&Intl.Segmenter?new Intl.Segmenter(void 0,{granularity:"word"}):null;function Om(n,e,t){if(e.type.prop(t))return!0;let i=e.to-e.from;return i&&(i>2||/[^\s,.;:]/.test(n.sliceDoc(e.from,e.to)))||e.firstChild}function gs(n,e,t){let i=te(
 n).resolveInner(e.head),s=t?R.closedBy:R.openedBy;for(let a=e.head;;){let h=t?i.childAfter(a):i.childBefore(a);if(!h)break;Om(n,h,s)?i=h:a=t?h.to:h.from}let r=i.
 type.prop(s),o,l;return r&&(o=t?qe(n,i.from,1):qe(n,i.to,-1))&&o.matched?l=t?o.end.to:o.end.from:l=t?i.to:i.from,k.cursor(l,t?-1:1)}var Mm=n=>Ke(n,e=>gs(n.state,
-e,!ce(n))),Tm=n=>Ke(n,e=>gs(n.state,e,ce(n)));function jc(n,e){return Ke(n,t=>{if(!t.empty)return ms(t,e);let i=n.moveVertically(t,e);return i.head!=t.head?i:n.
-moveToLineBoundary(t,e)})}var Uc=n=>jc(n,!1),Kc=n=>jc(n,!0);function $c(n){let e=n.scrollDOM.clientHeight<n.scrollDOM.scrollHeight-2,t=0,i=0,s;if(e){for(let r of n.
+e,!ce(n))),Tm=n=>Ke(n,e=>gs(n.state,e,ce(n)));function Uc(n,e){return Ke(n,t=>{if(!t.empty)return ms(t,e);let i=n.moveVertically(t,e);return i.head!=t.head?i:n.
+moveToLineBoundary(t,e)})}var Kc=n=>Uc(n,!1),$c=n=>Uc(n,!0);function Qc(n){let e=n.scrollDOM.clientHeight<n.scrollDOM.scrollHeight-2,t=0,i=0,s;if(e){for(let r of n.
 state.facet(D.scrollMargins)){let o=r(n);o?.top&&(t=Math.max(o?.top,t)),o?.bottom&&(i=Math.max(o?.bottom,i))}s=n.scrollDOM.clientHeight-t-i}else s=(n.dom.ownerDocument.
-defaultView||window).innerHeight;return{marginTop:t,marginBottom:i,selfScroll:e,height:Math.max(n.defaultLineHeight,s-5)}}function Qc(n,e){let t=$c(n),{state:i}=n,
+defaultView||window).innerHeight;return{marginTop:t,marginBottom:i,selfScroll:e,height:Math.max(n.defaultLineHeight,s-5)}}function Gc(n,e){let t=Qc(n),{state:i}=n,
 s=wi(i.selection,o=>o.empty?n.moveVertically(o,e,t.height):ms(o,e));if(s.eq(i.selection))return!1;let r;if(t.selfScroll){let o=n.coordsAtPos(i.selection.main.head),
 l=n.scrollDOM.getBoundingClientRect(),a=l.top+t.marginTop,h=l.bottom-t.marginBottom;o&&o.top>a&&o.bottom<h&&(r=D.scrollIntoView(s.main.head,{y:"start",yMargin:o.
-top-a}))}return n.dispatch(Ue(i,s),{effects:r}),!0}var Cc=n=>Qc(n,!1),Jo=n=>Qc(n,!0);function wt(n,e,t){let i=n.lineBlockAt(e.head),s=n.moveToLineBoundary(e,t);
+top-a}))}return n.dispatch(Ue(i,s),{effects:r}),!0}var Ac=n=>Gc(n,!1),Zo=n=>Gc(n,!0);function wt(n,e,t){let i=n.lineBlockAt(e.head),s=n.moveToLineBoundary(e,t);
 if(s.head==e.head&&s.head!=(t?i.to:i.from)&&(s=n.moveToLineBoundary(e,t,!1)),!t&&s.head==i.from&&i.length){let r=/^\s*/.exec(n.state.sliceDoc(i.from,Math.min(i.
 from+100,i.to)))[0].length;r&&e.head!=i.from+r&&(s=k.cursor(i.from+r))}return s}var Dm=n=>Ke(n,e=>wt(n,e,!0)),Bm=n=>Ke(n,e=>wt(n,e,!1)),Pm=n=>Ke(n,e=>wt(n,e,!ce(
 n))),Rm=n=>Ke(n,e=>wt(n,e,ce(n))),Em=n=>Ke(n,e=>n.moveToLineBoundary(e,!1,!1)),Lm=n=>Ke(n,e=>n.moveToLineBoundary(e,!0,!1));function _m(n,e,t){let i=!1,s=wi(n.selection,
 r=>{let o=qe(n,r.head,-1)||qe(n,r.head,1)||r.head>0&&qe(n,r.head-1,1)||r.head<n.doc.length&&qe(n,r.head+1,-1);if(!o||!o.end)return r;i=!0;let l=o.start.from==r.
 head?o.end.to:o.end.from;return t?k.range(r.anchor,l):k.cursor(l)});return i?(e(Ue(n,s)),!0):!1}var Im=({state:n,dispatch:e})=>_m(n,e,!1);function Le(n,e,t){let i=wi(n.state.selection,s=>{s.undirectional&&s.head>=s.anchor!=e&&(s=k.range(s.head,s.anchor));let r=t(s);return k.range(s.anchor,r.head,r.
-goalColumn,r.bidiLevel||void 0,r.assoc)});return i.eq(n.state.selection)?!1:(n.dispatch(Ue(n.state,i)),!0)}function Gc(n,e){return Le(n,e,t=>n.moveByChar(t,e))}
-var Xc=n=>Gc(n,!ce(n)),Yc=n=>Gc(n,ce(n));function Jc(n,e){return Le(n,e,t=>n.moveByGroup(t,e))}var Nm=n=>Jc(n,!ce(n)),Fm=n=>Jc(n,ce(n));var Hm=n=>{let e=!ce(n);return Le(n,e,t=>gs(n.state,t,e))},Wm=n=>{let e=ce(n);return Le(n,e,t=>gs(n.state,t,e))};function Zc(n,e){return Le(n,e,t=>n.moveVertically(
-t,e))}var ef=n=>Zc(n,!1),tf=n=>Zc(n,!0);function nf(n,e){return Le(n,e,t=>n.moveVertically(t,e,$c(n).height))}var Ac=n=>nf(n,!1),Oc=n=>nf(n,!0),zm=n=>Le(n,!0,e=>wt(
+goalColumn,r.bidiLevel||void 0,r.assoc)});return i.eq(n.state.selection)?!1:(n.dispatch(Ue(n.state,i)),!0)}function Xc(n,e){return Le(n,e,t=>n.moveByChar(t,e))}
+var Yc=n=>Xc(n,!ce(n)),Jc=n=>Xc(n,ce(n));function Zc(n,e){return Le(n,e,t=>n.moveByGroup(t,e))}var Nm=n=>Zc(n,!ce(n)),Fm=n=>Zc(n,ce(n));var Hm=n=>{let e=!ce(n);return Le(n,e,t=>gs(n.state,t,e))},Wm=n=>{let e=ce(n);return Le(n,e,t=>gs(n.state,t,e))};function ef(n,e){return Le(n,e,t=>n.moveVertically(
+t,e))}var tf=n=>ef(n,!1),nf=n=>ef(n,!0);function sf(n,e){return Le(n,e,t=>n.moveVertically(t,e,Qc(n).height))}var Oc=n=>sf(n,!1),Mc=n=>sf(n,!0),zm=n=>Le(n,!0,e=>wt(
 n,e,!0)),Vm=n=>Le(n,!1,e=>wt(n,e,!1)),qm=n=>{let e=!ce(n);return Le(n,e,t=>wt(n,t,e))},jm=n=>{let e=ce(n);return Le(n,e,t=>wt(n,t,e))},Um=n=>Le(n,!1,e=>k.cursor(
-n.lineBlockAt(e.head).from)),Km=n=>Le(n,!0,e=>k.cursor(n.lineBlockAt(e.head).to)),Mc=({state:n,dispatch:e})=>(e(Ue(n,{anchor:0})),!0),Tc=({state:n,dispatch:e})=>(e(
-Ue(n,{anchor:n.doc.length})),!0),Dc=({state:n,dispatch:e})=>(e(Ue(n,{anchor:n.selection.main.anchor,head:0})),!0),Bc=({state:n,dispatch:e})=>(e(Ue(n,{anchor:n.selection.
+n.lineBlockAt(e.head).from)),Km=n=>Le(n,!0,e=>k.cursor(n.lineBlockAt(e.head).to)),Tc=({state:n,dispatch:e})=>(e(Ue(n,{anchor:0})),!0),Dc=({state:n,dispatch:e})=>(e(
+Ue(n,{anchor:n.doc.length})),!0),Bc=({state:n,dispatch:e})=>(e(Ue(n,{anchor:n.selection.main.anchor,head:0})),!0),Pc=({state:n,dispatch:e})=>(e(Ue(n,{anchor:n.selection.
 main.anchor,head:n.doc.length})),!0),$m=({state:n,dispatch:e})=>(e(n.update({selection:{anchor:0,head:n.doc.length},userEvent:"select"})),!0),Qm=({state:n,dispatch:e})=>{
 let t=bs(n).map(({from:i,to:s})=>k.undirectionalRange(i,Math.min(s+1,n.doc.length)));return e(n.update({selection:k.create(t),userEvent:"select"})),!0},Gm=({state:n,
 dispatch:e})=>{let t=wi(n.selection,i=>{let s=te(n),r=s.resolveStack(i.from,1);if(i.empty){let o=s.resolveStack(i.from,-1);o.node.from>=r.node.from&&o.node.to<=
 r.node.to&&(r=o)}for(let o=r;o;o=o.next){let{node:l}=o;if((l.from<i.from&&l.to>=i.to||l.to>i.to&&l.from<=i.from)&&o.next)return k.undirectionalRange(l.from,l.to)}
-return i});return t.eq(n.selection)?!1:(e(Ue(n,t)),!0)};function sf(n,e){let{state:t}=n,i=t.selection,s=t.selection.ranges.slice();for(let r of t.selection.ranges){
+return i});return t.eq(n.selection)?!1:(e(Ue(n,t)),!0)};function rf(n,e){let{state:t}=n,i=t.selection,s=t.selection.ranges.slice();for(let r of t.selection.ranges){
 let o=t.doc.lineAt(r.head);if(e?o.to<n.state.doc.length:o.from>0)for(let l=r;;){let a=n.moveVertically(l,e);if(a.head<o.from||a.head>o.to){s.some(h=>h.head==a.head)||
-s.push(a);break}else{if(a.head==l.head)break;l=a}}}return s.length==i.ranges.length?!1:(n.dispatch(Ue(t,k.create(s,s.length-1))),!0)}var Xm=n=>sf(n,!1),Ym=n=>sf(
+s.push(a);break}else{if(a.head==l.head)break;l=a}}}return s.length==i.ranges.length?!1:(n.dispatch(Ue(t,k.create(s,s.length-1))),!0)}var Xm=n=>rf(n,!1),Ym=n=>rf(
 n,!0),Jm=({state:n,dispatch:e})=>{let t=n.selection,i=null;return t.ranges.length>1?i=k.create([t.main]):t.main.empty||(i=k.create([k.cursor(t.main.head)])),i?(e(
 Ue(n,i)),!0):!1};function hn(n,e){if(n.state.readOnly)return!1;let t="delete.selection",{state:i}=n,s=i.changeByRange(r=>{let{from:o,to:l}=r;if(o==l){let a=e(r);
 a<o?(t="delete.backward",a=us(n,a,!1)):a>o&&(t="delete.forward",a=us(n,a,!0)),o=Math.min(o,a),l=Math.max(l,a)}else o=us(n,o,!1),l=us(n,l,!0);return o==l?{range:r}:
 {changes:{from:o,to:l},range:k.cursor(o,o<r.head?-1:1)}});return s.changes.empty?!1:(n.dispatch(i.update(s,{scrollIntoView:!0,userEvent:t,effects:t=="delete.sel\
 ection"?D.announce.of(i.phrase("Selection deleted")):void 0})),!0)}function us(n,e,t){if(n instanceof D)for(let i of n.state.facet(D.atomicRanges).map(s=>s(n)))
-i.between(e,e,(s,r)=>{s<e&&r>e&&(e=t?r:s)});return e}var rf=(n,e,t)=>hn(n,i=>{let s=i.from,{state:r}=n,o=r.doc.lineAt(s),l,a;if(t&&!e&&s>o.from&&s<o.from+200&&!/[^ \t]/.
+i.between(e,e,(s,r)=>{s<e&&r>e&&(e=t?r:s)});return e}var of=(n,e,t)=>hn(n,i=>{let s=i.from,{state:r}=n,o=r.doc.lineAt(s),l,a;if(t&&!e&&s>o.from&&s<o.from+200&&!/[^ \t]/.
 test(l=o.text.slice(0,s-o.from))){if(l[l.length-1]=="	")return s-1;let h=dt(l,r.tabSize),c=h%sn(r)||sn(r);for(let f=0;f<c&&l[l.length-1-f]==" ";f++)s--;a=s}else
 a=Z(o.text,s-o.from,e,e)+o.from,a==s&&o.number!=(e?r.doc.lines:1)?a+=e?1:-1:!e&&/[\ufe00-\ufe0f]/.test(o.text.slice(a-o.from,s-o.from))&&(a=Z(o.text,a-o.from,!1,
-!1)+o.from);return a}),Zo=n=>rf(n,!1,!0);var of=n=>rf(n,!0,!1),lf=(n,e)=>hn(n,t=>{let i=t.head,{state:s}=n,r=s.doc.lineAt(i),o=s.charCategorizer(i);for(let l=null;;){if(i==(e?r.to:r.from)){i==t.head&&r.
+!1)+o.from);return a}),el=n=>of(n,!1,!0);var lf=n=>of(n,!0,!1),af=(n,e)=>hn(n,t=>{let i=t.head,{state:s}=n,r=s.doc.lineAt(i),o=s.charCategorizer(i);for(let l=null;;){if(i==(e?r.to:r.from)){i==t.head&&r.
 number!=(e?s.doc.lines:1)&&(i+=e?1:-1);break}let a=Z(r.text,i-r.from,e)+r.from,h=r.text.slice(Math.min(i,a)-r.from,Math.max(i,a)-r.from),c=o(h);if(l!=null&&c!=l)
-break;(h!=" "||i!=t.head)&&(l=c),i=a}return i}),af=n=>lf(n,!1),Zm=n=>lf(n,!0);var eg=n=>hn(n,e=>{let t=n.lineBlockAt(e.head).to;return e.head<t?t:Math.min(n.state.doc.length,e.head+1)});var tg=n=>hn(n,e=>{let t=n.moveToLineBoundary(e,!1).head;return e.head>t?t:Math.max(0,e.head-1)}),ig=n=>hn(n,e=>{let t=n.moveToLineBoundary(e,!0).head;return e.
+break;(h!=" "||i!=t.head)&&(l=c),i=a}return i}),hf=n=>af(n,!1),Zm=n=>af(n,!0);var eg=n=>hn(n,e=>{let t=n.lineBlockAt(e.head).to;return e.head<t?t:Math.min(n.state.doc.length,e.head+1)});var tg=n=>hn(n,e=>{let t=n.moveToLineBoundary(e,!1).head;return e.head>t?t:Math.max(0,e.head-1)}),ig=n=>hn(n,e=>{let t=n.moveToLineBoundary(e,!0).head;return e.
 head<t?t:Math.min(n.state.doc.length,e.head+1)});var ng=({state:n,dispatch:e})=>{if(n.readOnly)return!1;let t=n.changeByRange(i=>({changes:{from:i.from,to:i.to,insert:I.of(["",""])},range:k.cursor(i.from)}));return e(
 n.update(t,{scrollIntoView:!0,userEvent:"input"})),!0},sg=({state:n,dispatch:e})=>{if(n.readOnly)return!1;let t=n.changeByRange(i=>{if(!i.empty||i.from==0||i.from==
 n.doc.length)return{range:i};let s=i.from,r=n.doc.lineAt(s),o=s==r.from?s-1:Z(r.text,s-r.from,!1)+r.from,l=s==r.to?s+1:Z(r.text,s-r.from,!0)+r.from;return{changes:{
 from:o,to:l,insert:n.doc.slice(s,l).append(n.doc.slice(o,s))},range:k.cursor(l)}});return t.changes.empty?!1:(e(n.update(t,{scrollIntoView:!0,userEvent:"move.ch\
 aracter"})),!0)};function bs(n){let e=[],t=-1;for(let i of n.selection.ranges){let s=n.doc.lineAt(i.from),r=n.doc.lineAt(i.to);if(!i.empty&&i.to==r.from&&(r=n.doc.
-lineAt(i.to-1)),t>=s.number){let o=e[e.length-1];o.to=r.to,o.ranges.push(i)}else e.push({from:s.from,to:r.to,ranges:[i]});t=r.number+1}return e}function hf(n,e,t){
+lineAt(i.to-1)),t>=s.number){let o=e[e.length-1];o.to=r.to,o.ranges.push(i)}else e.push({from:s.from,to:r.to,ranges:[i]});t=r.number+1}return e}function cf(n,e,t){
 if(n.readOnly)return!1;let i=[],s=[];for(let r of bs(n)){if(t?r.to==n.doc.length:r.from==0)continue;let o=n.doc.lineAt(t?r.to+1:r.from-1),l=o.length+1;if(t){i.push(
 {from:r.to,to:o.to},{from:r.from,insert:o.text+n.lineBreak});for(let a of r.ranges)s.push(k.range(Math.min(n.doc.length,a.anchor+l),Math.min(n.doc.length,a.head+
 l)))}else{i.push({from:o.from,to:r.from},{from:r.to,insert:n.lineBreak+o.text});for(let a of r.ranges)s.push(k.range(a.anchor-l,a.head-l))}}return i.length?(e(n.
-update({changes:i,scrollIntoView:!0,selection:k.create(s,n.selection.mainIndex),userEvent:"move.line"})),!0):!1}var rg=({state:n,dispatch:e})=>hf(n,e,!1),og=({state:n,
-dispatch:e})=>hf(n,e,!0);function cf(n,e,t){if(n.readOnly)return!1;let i=[];for(let r of bs(n))t?i.push({from:r.from,insert:n.doc.slice(r.from,r.to)+n.lineBreak}):
+update({changes:i,scrollIntoView:!0,selection:k.create(s,n.selection.mainIndex),userEvent:"move.line"})),!0):!1}var rg=({state:n,dispatch:e})=>cf(n,e,!1),og=({state:n,
+dispatch:e})=>cf(n,e,!0);function ff(n,e,t){if(n.readOnly)return!1;let i=[];for(let r of bs(n))t?i.push({from:r.from,insert:n.doc.slice(r.from,r.to)+n.lineBreak}):
 i.push({from:r.to,insert:n.lineBreak+n.doc.slice(r.from,r.to)});let s=n.changes(i);return e(n.update({changes:s,selection:n.selection.map(s,t?1:-1),scrollIntoView:!0,
-userEvent:"input.copyline"})),!0}var lg=({state:n,dispatch:e})=>cf(n,e,!1),ag=({state:n,dispatch:e})=>cf(n,e,!0),hg=n=>{if(n.state.readOnly)return!1;let{state:e}=n,
+userEvent:"input.copyline"})),!0}var lg=({state:n,dispatch:e})=>ff(n,e,!1),ag=({state:n,dispatch:e})=>ff(n,e,!0),hg=n=>{if(n.state.readOnly)return!1;let{state:e}=n,
 t=e.changes(bs(e).map(({from:s,to:r})=>(s>0?s--:r<e.doc.length&&r++,{from:s,to:r}))),i=wi(e.selection,s=>{let r;if(n.lineWrapping){let o=n.lineBlockAt(s.head),l=n.
 coordsAtPos(s.head,s.assoc||1);l&&(r=o.bottom+n.documentTop-l.bottom+n.defaultLineHeight/2)}return n.moveVertically(s,!0,r)}).map(t);return n.dispatch({changes:t,
 selection:i,scrollIntoView:!0,userEvent:"delete.line"}),!0};function cg(n,e){if(/\(\)|\[\]|\{\}/.test(n.sliceDoc(e-1,e+1)))return{from:e,to:e};let t=te(n).resolveInner(e),i=t.childBefore(e),s=t.childAfter(e),r;return i&&
 s&&i.to<=e&&s.from>=e&&(r=i.type.prop(R.closedBy))&&r.indexOf(s.name)>-1&&n.doc.lineAt(i.to).from==n.doc.lineAt(s.from).from&&!/\S/.test(n.sliceDoc(i.to,s.from))?
-{from:i.to,to:s.from}:null}var Pc=ff(!1),fg=ff(!0);function ff(n){return({state:e,dispatch:t})=>{if(e.readOnly)return!1;let i=e.changeByRange(s=>{let{from:r,to:o}=s,
-l=e.doc.lineAt(r),a=!n&&r==o&&cg(e,r);n&&(r=o=(o<=l.to?l:e.doc.lineAt(o)).to);let h=new Nt(e,{simulateBreak:r,simulateDoubleBreak:!!a}),c=Po(h,r);for(c==null&&(c=
+{from:i.to,to:s.from}:null}var Rc=uf(!1),fg=uf(!0);function uf(n){return({state:e,dispatch:t})=>{if(e.readOnly)return!1;let i=e.changeByRange(s=>{let{from:r,to:o}=s,
+l=e.doc.lineAt(r),a=!n&&r==o&&cg(e,r);n&&(r=o=(o<=l.to?l:e.doc.lineAt(o)).to);let h=new Ft(e,{simulateBreak:r,simulateDoubleBreak:!!a}),c=Po(h,r);for(c==null&&(c=
 dt(/^\s*/.exec(e.doc.lineAt(r).text)[0],e.tabSize));o<l.to&&/\s/.test(l.text[o-l.from]);)o++;a?{from:r,to:o}=a:r>l.from&&r<l.from+100&&!/\S/.test(l.text.slice(0,
 r))&&(r=l.from);let f=["",rn(e,c)];return a&&f.push(rn(e,h.lineIndent(l.from,-1))),{changes:{from:r,to:o,insert:I.of(f)},range:k.cursor(r+1+f[1].length)}});return t(
-e.update(i,{scrollIntoView:!0,userEvent:"input"})),!0}}function il(n,e){let t=-1;return n.changeByRange(i=>{let s=[];for(let o=i.from;o<=i.to;){let l=n.doc.lineAt(
+e.update(i,{scrollIntoView:!0,userEvent:"input"})),!0}}function nl(n,e){let t=-1;return n.changeByRange(i=>{let s=[];for(let o=i.from;o<=i.to;){let l=n.doc.lineAt(
 o);l.number>t&&(i.empty||i.to>l.from)&&(e(l,s,i),t=l.number),o=l.to+1}let r=n.changes(s);return{changes:s,range:k.range(r.mapPos(i.anchor,1),r.mapPos(i.head,1))}})}
-var ug=({state:n,dispatch:e})=>{if(n.readOnly)return!1;let t=Object.create(null),i=new Nt(n,{overrideIndentation:r=>{let o=t[r];return o??-1}}),s=il(n,(r,o,l)=>{
+var ug=({state:n,dispatch:e})=>{if(n.readOnly)return!1;let t=Object.create(null),i=new Ft(n,{overrideIndentation:r=>{let o=t[r];return o??-1}}),s=nl(n,(r,o,l)=>{
 let a=Po(i,r.from);if(a==null)return;/\S/.test(r.text)||(a=0);let h=/^\s*/.exec(r.text)[0],c=rn(n,a);(h!=c||l.from<r.from+h.length)&&(t[r.from]=a,o.push({from:r.
-from,to:r.from+h.length,insert:c}))});return s.changes.empty||e(n.update(s,{userEvent:"indent"})),!0},dg=({state:n,dispatch:e})=>n.readOnly?!1:(e(n.update(il(n,
-(t,i)=>{i.push({from:t.from,insert:n.facet(nn)})}),{userEvent:"input.indent"})),!0),pg=({state:n,dispatch:e})=>n.readOnly?!1:(e(n.update(il(n,(t,i)=>{let s=/^\s*/.
+from,to:r.from+h.length,insert:c}))});return s.changes.empty||e(n.update(s,{userEvent:"indent"})),!0},dg=({state:n,dispatch:e})=>n.readOnly?!1:(e(n.update(nl(n,
+(t,i)=>{i.push({from:t.from,insert:n.facet(nn)})}),{userEvent:"input.indent"})),!0),pg=({state:n,dispatch:e})=>n.readOnly?!1:(e(n.update(nl(n,(t,i)=>{let s=/^\s*/.
 exec(t.text)[0];if(!s)return;let r=dt(s,n.tabSize),o=0,l=rn(n,Math.max(0,r-sn(n)));for(;o<s.length&&o<l.length&&s.charCodeAt(o)==l.charCodeAt(o);)o++;i.push({from:t.
-from+o,to:t.from+s.length,insert:l.slice(o)})}),{userEvent:"delete.dedent"})),!0),mg=n=>(n.setTabFocusMode(),!0);var gg=[{key:"Ctrl-b",run:zc,shift:Xc,preventDefault:!0},{key:"Ctrl-f",run:Vc,shift:Yc},{key:"Ctrl-p",run:Uc,shift:ef},{key:"Ctrl-n",run:Kc,shift:tf},{key:"Ctrl\
--a",run:Em,shift:Um},{key:"Ctrl-e",run:Lm,shift:Km},{key:"Ctrl-d",run:of},{key:"Ctrl-h",run:Zo},{key:"Ctrl-k",run:eg},{key:"Ctrl-Alt-h",run:af},{key:"Ctrl-o",run:ng},
-{key:"Ctrl-t",run:sg},{key:"Ctrl-v",run:Jo}],bg=[{key:"ArrowLeft",run:zc,shift:Xc,preventDefault:!0},{key:"Mod-ArrowLeft",mac:"Alt-ArrowLeft",run:Cm,shift:Nm,preventDefault:!0},
-{mac:"Cmd-ArrowLeft",run:Pm,shift:qm,preventDefault:!0},{key:"ArrowRight",run:Vc,shift:Yc,preventDefault:!0},{key:"Mod-ArrowRight",mac:"Alt-ArrowRight",run:Am,shift:Fm,
-preventDefault:!0},{mac:"Cmd-ArrowRight",run:Rm,shift:jm,preventDefault:!0},{key:"ArrowUp",run:Uc,shift:ef,preventDefault:!0},{mac:"Cmd-ArrowUp",run:Mc,shift:Dc},
-{mac:"Ctrl-ArrowUp",run:Cc,shift:Ac},{key:"ArrowDown",run:Kc,shift:tf,preventDefault:!0},{mac:"Cmd-ArrowDown",run:Tc,shift:Bc},{mac:"Ctrl-ArrowDown",run:Jo,shift:Oc},
-{key:"PageUp",run:Cc,shift:Ac},{key:"PageDown",run:Jo,shift:Oc},{key:"Home",run:Bm,shift:Vm,preventDefault:!0},{key:"Mod-Home",run:Mc,shift:Dc},{key:"End",run:Dm,
-shift:zm,preventDefault:!0},{key:"Mod-End",run:Tc,shift:Bc},{key:"Enter",run:Pc,shift:Pc},{key:"Mod-a",run:$m},{key:"Backspace",run:Zo,shift:Zo,preventDefault:!0},
-{key:"Delete",run:of,preventDefault:!0},{key:"Mod-Backspace",mac:"Alt-Backspace",run:af,preventDefault:!0},{key:"Mod-Delete",mac:"Alt-Delete",run:Zm,preventDefault:!0},
-{mac:"Mod-Backspace",run:tg,preventDefault:!0},{mac:"Mod-Delete",run:ig,preventDefault:!0}].concat(gg.map(n=>({mac:n.key,run:n.run,shift:n.shift}))),uf=[{key:"A\
+from+o,to:t.from+s.length,insert:l.slice(o)})}),{userEvent:"delete.dedent"})),!0),mg=n=>(n.setTabFocusMode(),!0);var gg=[{key:"Ctrl-b",run:Vc,shift:Yc,preventDefault:!0},{key:"Ctrl-f",run:qc,shift:Jc},{key:"Ctrl-p",run:Kc,shift:tf},{key:"Ctrl-n",run:$c,shift:nf},{key:"Ctrl\
+-a",run:Em,shift:Um},{key:"Ctrl-e",run:Lm,shift:Km},{key:"Ctrl-d",run:lf},{key:"Ctrl-h",run:el},{key:"Ctrl-k",run:eg},{key:"Ctrl-Alt-h",run:hf},{key:"Ctrl-o",run:ng},
+{key:"Ctrl-t",run:sg},{key:"Ctrl-v",run:Zo}],bg=[{key:"ArrowLeft",run:Vc,shift:Yc,preventDefault:!0},{key:"Mod-ArrowLeft",mac:"Alt-ArrowLeft",run:Cm,shift:Nm,preventDefault:!0},
+{mac:"Cmd-ArrowLeft",run:Pm,shift:qm,preventDefault:!0},{key:"ArrowRight",run:qc,shift:Jc,preventDefault:!0},{key:"Mod-ArrowRight",mac:"Alt-ArrowRight",run:Am,shift:Fm,
+preventDefault:!0},{mac:"Cmd-ArrowRight",run:Rm,shift:jm,preventDefault:!0},{key:"ArrowUp",run:Kc,shift:tf,preventDefault:!0},{mac:"Cmd-ArrowUp",run:Tc,shift:Bc},
+{mac:"Ctrl-ArrowUp",run:Ac,shift:Oc},{key:"ArrowDown",run:$c,shift:nf,preventDefault:!0},{mac:"Cmd-ArrowDown",run:Dc,shift:Pc},{mac:"Ctrl-ArrowDown",run:Zo,shift:Mc},
+{key:"PageUp",run:Ac,shift:Oc},{key:"PageDown",run:Zo,shift:Mc},{key:"Home",run:Bm,shift:Vm,preventDefault:!0},{key:"Mod-Home",run:Tc,shift:Bc},{key:"End",run:Dm,
+shift:zm,preventDefault:!0},{key:"Mod-End",run:Dc,shift:Pc},{key:"Enter",run:Rc,shift:Rc},{key:"Mod-a",run:$m},{key:"Backspace",run:el,shift:el,preventDefault:!0},
+{key:"Delete",run:lf,preventDefault:!0},{key:"Mod-Backspace",mac:"Alt-Backspace",run:hf,preventDefault:!0},{key:"Mod-Delete",mac:"Alt-Delete",run:Zm,preventDefault:!0},
+{mac:"Mod-Backspace",run:tg,preventDefault:!0},{mac:"Mod-Delete",run:ig,preventDefault:!0}].concat(gg.map(n=>({mac:n.key,run:n.run,shift:n.shift}))),df=[{key:"A\
 lt-ArrowLeft",mac:"Ctrl-ArrowLeft",run:Mm,shift:Hm},{key:"Alt-ArrowRight",mac:"Ctrl-ArrowRight",run:Tm,shift:Wm},{key:"Alt-ArrowUp",run:rg},{key:"Shift-Alt-Arro\
 wUp",run:lg},{key:"Alt-ArrowDown",run:og},{key:"Shift-Alt-ArrowDown",run:ag},{key:"Mod-Alt-ArrowUp",run:Xm},{key:"Mod-Alt-ArrowDown",run:Ym},{key:"Escape",run:Jm},
 {key:"Mod-Enter",run:fg},{key:"Alt-l",mac:"Ctrl-l",run:Qm},{key:"Mod-i",run:Gm,preventDefault:!0},{key:"Mod-[",run:pg},{key:"Mod-]",run:dg},{key:"Mod-Alt-\\",run:ug},
-{key:"Shift-Mod-k",run:hg},{key:"Shift-Mod-\\",run:Im},{key:"Mod-/",run:lm},{key:"Alt-A",mac:"Ctrl-A",run:hm},{key:"Ctrl-m",mac:"Shift-Alt-m",run:mg}].concat(bg);var sl=class n{constructor(e,t,i,s,r,o,l,a,h,c=0,f){this.p=e,this.stack=t,this.state=i,this.reducePos=s,this.pos=r,this.score=o,this.buffer=l,this.bufferBase=a,
+{key:"Shift-Mod-k",run:hg},{key:"Shift-Mod-\\",run:Im},{key:"Mod-/",run:lm},{key:"Alt-A",mac:"Ctrl-A",run:hm},{key:"Ctrl-m",mac:"Shift-Alt-m",run:mg}].concat(bg);var rl=class n{constructor(e,t,i,s,r,o,l,a,h,c=0,f){this.p=e,this.stack=t,this.state=i,this.reducePos=s,this.pos=r,this.score=o,this.buffer=l,this.bufferBase=a,
 this.curContext=h,this.lookAhead=c,this.parent=f}toString(){return`[${this.stack.filter((e,t)=>t%3==0).concat(this.state)}]@${this.pos}${this.score?"!"+this.score:
 ""}`}static start(e,t,i=0){let s=e.parser.context;return new n(e,[],t,i,i,0,[],0,s?new ys(s,s.start):null,0,null)}get context(){return this.curContext?this.curContext.
 context:null}pushState(e,t){this.stack.push(this.state,t,this.bufferBase+this.buffer.length),this.state=e}reduce(e){var t;let i=e>>19,s=e&65535,{parser:r}=this.
@@ -2070,7 +2070,7 @@ e)&&(this.p.reused.push(e),s++);let r=this.reducePos=this.pos=i+e.length;this.pu
 curContext.tracker.reuse(this.curContext.context,e,this,this.p.stream,this.pos-e.length))}split(){let e=this,t=e.buffer.length;for(t&&e.buffer[t-4]==0&&(t-=4);t>
 0&&e.buffer[t-2]>e.reducePos;)t-=4;let i=e.buffer.slice(t),s=e.bufferBase+t;for(;e&&s==e.bufferBase;)e=e.parent;return new n(this.p,this.stack.slice(),this.state,
 this.reducePos,this.pos,this.score,i,s,this.curContext,this.lookAhead,e)}recoverByDelete(e,t){let i=e<=this.p.parser.maxNode;i&&this.storeNode(e,this.pos,t,4),this.
-storeNode(0,this.pos,t,i?8:4),this.pos=this.reducePos=t,this.score-=190}canShift(e){for(let t=new rl(this);;){let i=this.p.parser.stateSlot(t.state,4)||this.p.parser.
+storeNode(0,this.pos,t,i?8:4),this.pos=this.reducePos=t,this.score-=190}canShift(e){for(let t=new ol(this);;){let i=this.p.parser.stateSlot(t.state,4)||this.p.parser.
 hasAction(t.state,e);if(i==0)return!1;if((i&65536)==0)return!0;t.reduce(i)}}recoverByInsert(e){if(this.stack.length>=300)return[];let t=this.p.parser.nextStates(
 this.state);if(t.length>8||this.stack.length>=120){let s=[];for(let r=0,o;r<t.length;r+=2)(o=t[r+1])!=this.state&&this.p.parser.hasAction(o,e)&&s.push(t[r],o);if(this.
 stack.length<120)for(let r=0;s.length<8&&r<t.length;r+=2){let o=t[r+1];s.some((l,a)=>a&1&&l==o)||s.push(t[r],o)}t=s}let i=[];for(let s=0;s<t.length&&i.length<4;s+=
@@ -2089,16 +2089,16 @@ t))}emitContext(){let e=this.buffer.length-1;(e<0||this.buffer[e]!=-3)&&this.sto
 let e=this.buffer.length-1;(e<0||this.buffer[e]!=-4)&&this.buffer.push(this.lookAhead,this.pos,this.pos,-4)}updateContext(e){if(e!=this.curContext.context){let t=new ys(
 this.curContext.tracker,e);t.hash!=this.curContext.hash&&this.emitContext(),this.curContext=t}}setLookAhead(e){return e<=this.lookAhead?!1:(this.emitLookAhead(),
 this.lookAhead=e,!0)}close(){this.curContext&&this.curContext.tracker.strict&&this.emitContext(),this.lookAhead>0&&this.emitLookAhead()}},ys=class{constructor(e,t){
-this.tracker=e,this.context=t,this.hash=e.strict?e.hash(t):0}},rl=class{constructor(e){this.start=e,this.state=e.state,this.stack=e.stack,this.base=this.stack.length}reduce(e){
+this.tracker=e,this.context=t,this.hash=e.strict?e.hash(t):0}},ol=class{constructor(e){this.start=e,this.state=e.state,this.stack=e.stack,this.base=this.stack.length}reduce(e){
 let t=e&65535,i=e>>19;i==0?(this.stack==this.start.stack&&(this.stack=this.stack.slice()),this.stack.push(this.state,0,0),this.base+=3):this.base-=(i-1)*3;let s=this.
-start.p.parser.getGoto(this.stack[this.base-3],t,!0);this.state=s}},ol=class n{constructor(e,t,i){this.stack=e,this.pos=t,this.index=i,this.buffer=e.buffer,this.
+start.p.parser.getGoto(this.stack[this.base-3],t,!0);this.state=s}},ll=class n{constructor(e,t,i){this.stack=e,this.pos=t,this.index=i,this.buffer=e.buffer,this.
 index==0&&this.maybeNext()}static create(e,t=e.bufferBase+e.buffer.length){return new n(e,t,t-e.bufferBase)}maybeNext(){let e=this.stack.parent;e!=null&&(this.index=
 this.stack.bufferBase-e.bufferBase,this.stack=e,this.buffer=e.buffer)}get id(){return this.buffer[this.index-4]}get start(){return this.buffer[this.index-3]}get end(){
 return this.buffer[this.index-2]}get size(){return this.buffer[this.index-1]}next(){this.index-=4,this.pos-=4,this.index==0&&this.maybeNext()}fork(){return new n(
 this.stack,this.pos,this.index)}};function cn(n,e=Uint16Array){if(typeof n!="string")return n;let t=null;for(let i=0,s=0;i<n.length;){let r=0;for(;;){let o=n.charCodeAt(
 i++),l=!1;if(o==126){r=65535;break}o>=92&&o--,o>=34&&o--;let a=o-32;if(a>=46&&(a-=46,l=!0),r+=a,l)break;r*=46}t?t[s++]=r:t=new e(r)}return t}var vi=class{constructor(){
-this.start=-1,this.value=-1,this.end=-1,this.extended=-1,this.lookAhead=0,this.mask=0,this.context=0}},df=new vi,ll=class{constructor(e,t){this.input=e,this.ranges=
-t,this.chunk="",this.chunkOff=0,this.chunk2="",this.chunk2Pos=0,this.next=-1,this.token=df,this.rangeIndex=0,this.pos=this.chunkPos=t[0].from,this.range=t[0],this.
+this.start=-1,this.value=-1,this.end=-1,this.extended=-1,this.lookAhead=0,this.mask=0,this.context=0}},pf=new vi,al=class{constructor(e,t){this.input=e,this.ranges=
+t,this.chunk="",this.chunkOff=0,this.chunk2="",this.chunk2Pos=0,this.next=-1,this.token=pf,this.rangeIndex=0,this.pos=this.chunkPos=t[0].from,this.range=t[0],this.
 end=t[t.length-1].to,this.readNext()}resolveOffset(e,t){let i=this.range,s=this.rangeIndex,r=this.pos+e;for(;r<i.from;){if(!s)return null;let o=this.ranges[--s];
 r-=i.from-o.to,i=o}for(;t<0?r>i.to:r>=i.to;){if(s==this.ranges.length-1)return null;let o=this.ranges[++s];r+=o.from-i.to,i=o}return r}clipPos(e){if(e>=this.range.
 from&&e<this.range.to)return e;for(let t of this.ranges)if(t.to>e)return Math.max(e,t.from);return this.end}peek(e){let t=this.chunkOff+e,i,s;if(t>=0&&t<this.chunk.
@@ -2113,32 +2113,32 @@ chunkPos=this.pos,this.chunkOff=0}}readNext(){return this.chunkOff>=this.chunk.l
 this.chunk.charCodeAt(this.chunkOff)}advance(e=1){for(this.chunkOff+=e;this.pos+e>=this.range.to;){if(this.rangeIndex==this.ranges.length-1)return this.setDone();
 e-=this.range.to-this.pos,this.range=this.ranges[++this.rangeIndex],this.pos=this.range.from}return this.pos+=e,this.pos>=this.token.lookAhead&&(this.token.lookAhead=
 this.pos+1),this.readNext()}setDone(){return this.pos=this.chunkPos=this.end,this.range=this.ranges[this.rangeIndex=this.ranges.length-1],this.chunk="",this.next=
--1}reset(e,t){if(t?(this.token=t,t.start=e,t.lookAhead=e+1,t.value=t.extended=-1):this.token=df,this.pos!=e){if(this.pos=e,e==this.end)return this.setDone(),this;
+-1}reset(e,t){if(t?(this.token=t,t.start=e,t.lookAhead=e+1,t.value=t.extended=-1):this.token=pf,this.pos!=e){if(this.pos=e,e==this.end)return this.setDone(),this;
 for(;e<this.range.from;)this.range=this.ranges[--this.rangeIndex];for(;e>=this.range.to;)this.range=this.ranges[++this.rangeIndex];e>=this.chunkPos&&e<this.chunkPos+
 this.chunk.length?this.chunkOff=e-this.chunkPos:(this.chunk="",this.chunkOff=0),this.readNext()}return this}read(e,t){if(e>=this.chunkPos&&t<=this.chunkPos+this.
 chunk.length)return this.chunk.slice(e-this.chunkPos,t-this.chunkPos);if(e>=this.chunk2Pos&&t<=this.chunk2Pos+this.chunk2.length)return this.chunk2.slice(e-this.
 chunk2Pos,t-this.chunk2Pos);if(e>=this.range.from&&t<=this.range.to)return this.input.read(e,t);let i="";for(let s of this.ranges){if(s.from>=t)break;s.to>e&&(i+=
-this.input.read(Math.max(s.from,e),Math.min(s.to,t)))}return i}},vt=class{constructor(e,t){this.data=e,this.id=t}token(e,t){let{parser:i}=t.p;yf(this.data,e,t,this.
-id,i.data,i.tokenPrecTable)}};vt.prototype.contextual=vt.prototype.fallback=vt.prototype.extend=!1;var al=class{constructor(e,t,i){this.precTable=t,this.elseToken=
-i,this.data=typeof e=="string"?cn(e):e}token(e,t){let i=e.pos,s=0;for(;;){let r=e.next<0,o=e.resolveOffset(1,1);if(yf(this.data,e,t,0,this.data,this.precTable),
-e.token.value>-1)break;if(this.elseToken==null)return;if(r||s++,o==null)break;e.reset(o,e.token)}s&&(e.reset(i,e.token),e.acceptToken(this.elseToken,s))}};al.prototype.
+this.input.read(Math.max(s.from,e),Math.min(s.to,t)))}return i}},vt=class{constructor(e,t){this.data=e,this.id=t}token(e,t){let{parser:i}=t.p;xf(this.data,e,t,this.
+id,i.data,i.tokenPrecTable)}};vt.prototype.contextual=vt.prototype.fallback=vt.prototype.extend=!1;var hl=class{constructor(e,t,i){this.precTable=t,this.elseToken=
+i,this.data=typeof e=="string"?cn(e):e}token(e,t){let i=e.pos,s=0;for(;;){let r=e.next<0,o=e.resolveOffset(1,1);if(xf(this.data,e,t,0,this.data,this.precTable),
+e.token.value>-1)break;if(this.elseToken==null)return;if(r||s++,o==null)break;e.reset(o,e.token)}s&&(e.reset(i,e.token),e.acceptToken(this.elseToken,s))}};hl.prototype.
 contextual=vt.prototype.fallback=vt.prototype.extend=!1;var xs=class{constructor(e,t={}){this.token=e,this.contextual=!!t.contextual,this.fallback=!!t.fallback,
-this.extend=!!t.extend}};function yf(n,e,t,i,s,r){let o=0,l=1<<i,{dialect:a}=t.p.parser;e:for(;(l&n[o])!=0;){let h=n[o+1];for(let d=o+3;d<h;d+=2)if((n[d+1]&l)>0){
+this.extend=!!t.extend}};function xf(n,e,t,i,s,r){let o=0,l=1<<i,{dialect:a}=t.p.parser;e:for(;(l&n[o])!=0;){let h=n[o+1];for(let d=o+3;d<h;d+=2)if((n[d+1]&l)>0){
 let p=n[d];if(a.allows(p)&&(e.token.value==-1||e.token.value==p||xg(p,e.token.value,s,r))){e.acceptToken(p);break}}let c=e.next,f=0,u=n[o+2];if(e.next<0&&u>f&&n[h+
 u*3-3]==65535){o=n[h+u*3-1];continue e}for(;f<u;){let d=f+u>>1,p=h+d+(d<<1),m=n[p],g=n[p+1]||65536;if(c<m)u=d;else if(c>=g)f=d+1;else{o=n[p+2],e.advance();continue e}}
-break}}function pf(n,e,t){for(let i=e,s;(s=n[i])!=65535;i++)if(s==t)return i-e;return-1}function xg(n,e,t,i){let s=pf(t,i,e);return s<0||pf(t,i,n)<s}var Oe=typeof process<
-"u"&&process.env&&/\bparse\b/.test(process.env.LOG),nl=null;function mf(n,e,t){let i=n.cursor($.IncludeAnonymous);for(i.moveTo(e);;)if(!(t<0?i.childBefore(e):i.
+break}}function mf(n,e,t){for(let i=e,s;(s=n[i])!=65535;i++)if(s==t)return i-e;return-1}function xg(n,e,t,i){let s=mf(t,i,e);return s<0||mf(t,i,n)<s}var Oe=typeof process<
+"u"&&process.env&&/\bparse\b/.test(process.env.LOG),sl=null;function gf(n,e,t){let i=n.cursor($.IncludeAnonymous);for(i.moveTo(e);;)if(!(t<0?i.childBefore(e):i.
 childAfter(e)))for(;;){if((t<0?i.to<e:i.from>e)&&!i.type.isError)return t<0?Math.max(0,Math.min(i.to-1,e-25)):Math.min(n.length,Math.max(i.from+1,e+25));if(t<0?
-i.prevSibling():i.nextSibling())break;if(!i.parent())return t<0?0:n.length}}var hl=class{constructor(e,t){this.fragments=e,this.minRepeat=t,this.i=0,this.fragment=
+i.prevSibling():i.nextSibling())break;if(!i.parent())return t<0?0:n.length}}var cl=class{constructor(e,t){this.fragments=e,this.minRepeat=t,this.i=0,this.fragment=
 null,this.safeFrom=-1,this.safeTo=-1,this.trees=[],this.start=[],this.index=[],this.lastRepeat=null,this.lastRepeatPos=-1,this.nextFragment()}nextFragment(){let e=this.
-fragment=this.i==this.fragments.length?null:this.fragments[this.i++];if(e){for(this.safeFrom=e.openStart?mf(e.tree,e.from+e.offset,1)-e.offset:e.from,this.safeTo=
-e.openEnd?mf(e.tree,e.to+e.offset,-1)-e.offset:e.to;this.trees.length;)this.trees.pop(),this.start.pop(),this.index.pop();this.trees.push(e.tree),this.start.push(
+fragment=this.i==this.fragments.length?null:this.fragments[this.i++];if(e){for(this.safeFrom=e.openStart?gf(e.tree,e.from+e.offset,1)-e.offset:e.from,this.safeTo=
+e.openEnd?gf(e.tree,e.to+e.offset,-1)-e.offset:e.to;this.trees.length;)this.trees.pop(),this.start.pop(),this.index.pop();this.trees.push(e.tree),this.start.push(
 -e.offset),this.index.push(0),this.nextStart=this.safeFrom}else this.nextStart=1e9}nodeAt(e){if(e<this.nextStart)return null;for(;this.fragment&&this.safeTo<=e;)
 this.nextFragment();if(!this.fragment)return null;for(;;){let t=this.trees.length-1;if(t<0)return this.nextFragment(),null;if(e<this.safeFrom)return null;let i=this.
 trees[t],s=this.index[t];if(s==i.children.length){this.trees.pop(),this.start.pop(),this.index.pop();continue}let r=i.children[s],o=this.start[t]+i.positions[s];
 if(o>e)return this.nextStart=o,null;if(r instanceof G){let l=o>this.lastRepeatPos&&r.type.id>=this.minRepeat;if(o==e||l){let a=o+r.length,h;if(o>=this.safeFrom&&
 a<=this.safeTo&&(!(h=r.prop(R.lookAhead))||a+h<this.fragment.to)&&(l&&(this.lastRepeat=r,this.lastRepeatPos=o),o==e))return r}this.index[t]++,o+r.length>=Math.max(
-this.safeFrom,e)&&(this.trees.push(r),this.start.push(o),this.index.push(0))}else this.index[t]++,this.nextStart=o+r.length}}},cl=class{constructor(e,t){this.stream=
+this.safeFrom,e)&&(this.trees.push(r),this.start.push(o),this.index.push(0))}else this.index[t]++,this.nextStart=o+r.length}}},fl=class{constructor(e,t){this.stream=
 t,this.tokens=[],this.mainToken=null,this.actions=[],this.tokens=e.tokenizers.map(i=>new vi)}getActions(e){let t=0,i=null,{parser:s}=e.p,{tokenizers:r}=s,o=s.stateSlot(
 e.state,3),l=e.curContext?e.curContext.hash:0,a=0;for(let h=0;h<r.length;h++){if((1<<h&o)==0)continue;let c=r[h],f=this.tokens[h];if(!(i&&!c.fallback)&&((c.contextual||
 f.start!=e.pos||f.mask!=o||f.context!=l)&&(this.updateCachedToken(f,c,e),f.mask=o,f.context=l),f.lookAhead>f.end+25&&(a=Math.max(f.lookAhead,a)),f.value!=0)){let u=t;
@@ -2150,9 +2150,9 @@ p;for(let o=0;o<r.specialized.length;o++)if(r.specialized[o]==e.value){let l=r.s
 l>>1)){(l&1)==0?e.value=l>>1:e.extended=l>>1;break}}}else e.value=0,e.end=this.stream.clipPos(s+1)}putAction(e,t,i,s){for(let r=0;r<s;r+=3)if(this.actions[r]==e)
 return s;return this.actions[s++]=e,this.actions[s++]=t,this.actions[s++]=i,s}addActions(e,t,i,s){let{state:r}=e,{parser:o}=e.p,{data:l}=o;for(let a=0;a<2;a++)for(let h=o.
 stateSlot(r,a?2:1);;h+=3){if(l[h]==65535)if(l[h+1]==1)h=ht(l,h+2);else{s==0&&l[h+1]==2&&(s=this.putAction(ht(l,h+2),t,i,s));break}l[h]==t&&(s=this.putAction(ht(
-l,h+1),t,i,s))}return s}},fl=class{constructor(e,t,i,s){this.parser=e,this.input=t,this.ranges=s,this.recovering=0,this.nextStackID=9812,this.minStackPos=0,this.
-reused=[],this.stoppedAt=null,this.lastBigReductionStart=-1,this.lastBigReductionSize=0,this.bigReductionCount=0,this.stream=new ll(t,s),this.tokens=new cl(e,this.
-stream),this.topTerm=e.top[1];let{from:r}=s[0];this.stacks=[sl.start(this,e.top[0],r)],this.fragments=i.length&&this.stream.end-r>e.bufferLength*4?new hl(i,e.minRepeatTerm):
+l,h+1),t,i,s))}return s}},ul=class{constructor(e,t,i,s){this.parser=e,this.input=t,this.ranges=s,this.recovering=0,this.nextStackID=9812,this.minStackPos=0,this.
+reused=[],this.stoppedAt=null,this.lastBigReductionStart=-1,this.lastBigReductionSize=0,this.bigReductionCount=0,this.stream=new al(t,s),this.tokens=new fl(e,this.
+stream),this.topTerm=e.top[1];let{from:r}=s[0];this.stacks=[rl.start(this,e.top[0],r)],this.fragments=i.length&&this.stream.end-r>e.bufferLength*4?new cl(i,e.minRepeatTerm):
 null}get parsedPos(){return this.minStackPos}advance(){let e=this.stacks,t=this.minStackPos,i=this.stacks=[],s,r;if(this.bigReductionCount>300&&e.length==1){let[
 o]=e;for(;o.forceReduce()&&o.stack.length&&o.stack[o.stack.length-2]>=this.lastBigReductionStart;);this.bigReductionCount=this.lastBigReductionSize=0}for(let o=0;o<
 e.length;o++){let l=e[o];for(;;){if(this.tokens.mainToken=null,l.pos>t)i.push(l);else{if(this.advanceStack(l,i,e))continue;{s||(s=[],r=[]),s.push(l);let a=this.
@@ -2174,14 +2174,14 @@ this.tryReuse(e,s,this.fragments.nodeAt(s),!1);if(h)return Oe&&console.log(o+thi
 e.forceReduce(););let a=this.tokens.getActions(e);for(let h=0;h<a.length;){let c=a[h++],f=a[h++],u=a[h++],d=h==a.length||!i,p=d?e:e.split(),m=this.tokens.mainToken;
 if(p.apply(c,f,m?m.start:p.pos,u),Oe&&console.log(o+this.stackID(p)+` (via ${(c&65536)==0?"shift":`reduce of ${r.getName(c&65535)}`} for ${r.getName(f)} @ ${s}${p==
 e?"":", split"})`),d)return!0;p.pos>s?t.push(p):i.push(p)}return!1}advanceFully(e,t){let i=e.pos;for(;;){if(!this.advanceStack(e,null,null))return!1;if(e.pos>i)
-return gf(e,t),!0}}runRecovery(e,t,i){let s=null,r=!1;for(let o=0;o<e.length;o++){let l=e[o],a=t[o<<1],h=t[(o<<1)+1],c=Oe?this.stackID(l)+" -> ":"";if(l.deadEnd&&
+return bf(e,t),!0}}runRecovery(e,t,i){let s=null,r=!1;for(let o=0;o<e.length;o++){let l=e[o],a=t[o<<1],h=t[(o<<1)+1],c=Oe?this.stackID(l)+" -> ":"";if(l.deadEnd&&
 (r||(r=!0,l.restart(),Oe&&console.log(c+this.stackID(l)+" (restarted)"),this.advanceFully(l,i))))continue;let f=l.split(),u=c;for(let d=0;d<10&&f.forceReduce()&&
 (Oe&&console.log(u+this.stackID(f)+" (via force-reduce)"),!this.advanceFully(f,i));d++)Oe&&(u=this.stackID(f)+" -> ");for(let d of l.recoverByInsert(a))Oe&&console.
 log(c+this.stackID(d)+" (via recover-insert)"),this.advanceFully(d,i);this.stream.end>l.pos?(h==l.pos&&(h++,a=0),l.recoverByDelete(a,h),Oe&&console.log(c+this.stackID(
-l)+` (via recover-delete ${this.parser.getName(a)})`),gf(l,i)):(!s||s.score<f.score)&&(s=f)}return s}stackToTree(e){return e.close(),G.build({buffer:ol.create(e),
+l)+` (via recover-delete ${this.parser.getName(a)})`),bf(l,i)):(!s||s.score<f.score)&&(s=f)}return s}stackToTree(e){return e.close(),G.build({buffer:ll.create(e),
 nodeSet:this.parser.nodeSet,topID:this.topTerm,maxBufferLength:this.parser.bufferLength,reused:this.reused,start:this.ranges[0].from,length:e.pos-this.ranges[0].
-from,minRepeatType:this.parser.minRepeatTerm})}stackID(e){let t=(nl||(nl=new WeakMap)).get(e);return t||nl.set(e,t=String.fromCodePoint(this.nextStackID++)),t+e}};
-function gf(n,e){for(let t=0;t<e.length;t++){let i=e[t];if(i.pos==n.pos&&i.sameState(n)){e[t].score<n.score&&(e[t]=n);return}}e.push(n)}var ul=class{constructor(e,t,i){
+from,minRepeatType:this.parser.minRepeatTerm})}stackID(e){let t=(sl||(sl=new WeakMap)).get(e);return t||sl.set(e,t=String.fromCodePoint(this.nextStackID++)),t+e}};
+function bf(n,e){for(let t=0;t<e.length;t++){let i=e[t];if(i.pos==n.pos&&i.sameState(n)){e[t].score<n.score&&(e[t]=n);return}}e.push(n)}var dl=class{constructor(e,t,i){
 this.source=e,this.flags=t,this.disabled=i}allows(e){return!this.disabled||this.disabled[e]==0}};var ks=class n extends bi{constructor(e){if(super(),this.wrappers=[],e.version!=14)throw new RangeError(`Parser version (${e.version}) doesn't match runtime ver\
 sion (14)`);let t=e.nodeNames.split(" ");this.minRepeatTerm=t.length;for(let l=0;l<e.repeatNodeCount;l++)t.push("");let i=Object.keys(e.topRules).map(l=>e.topRules[l][1]),
 s=[];for(let l=0;l<t.length;l++)s.push([]);function r(l,a,h){s[l].push([a,a.deserialize(String(h))])}if(e.nodeProps)for(let l of e.nodeProps){let a=l[0];typeof a==
@@ -2189,10 +2189,10 @@ s=[];for(let l=0;l<t.length;l++)s.push([]);function r(l,a,h){s[l].push([a,a.dese
 map((l,a)=>he.define({name:a>=this.minRepeatTerm?void 0:l,id:a,props:s[a],top:i.indexOf(a)>-1,error:a==0,skipped:e.skippedNodes&&e.skippedNodes.indexOf(a)>-1}))),
 e.propSources&&(this.nodeSet=this.nodeSet.extend(...e.propSources)),this.strict=!1,this.bufferLength=1024;let o=cn(e.tokenData);this.context=e.context,this.specializerSpecs=
 e.specialized||[],this.specialized=new Uint16Array(this.specializerSpecs.length);for(let l=0;l<this.specializerSpecs.length;l++)this.specialized[l]=this.specializerSpecs[l].
-term;this.specializers=this.specializerSpecs.map(bf),this.states=cn(e.states,Uint32Array),this.data=cn(e.stateData),this.goto=cn(e.goto),this.maxTerm=e.maxTerm,
+term;this.specializers=this.specializerSpecs.map(yf),this.states=cn(e.states,Uint32Array),this.data=cn(e.stateData),this.goto=cn(e.goto),this.maxTerm=e.maxTerm,
 this.tokenizers=e.tokenizers.map(l=>typeof l=="number"?new vt(o,l):l),this.topRules=e.topRules,this.dialects=e.dialects||{},this.dynamicPrecedences=e.dynamicPrecedences||
 null,this.tokenPrecTable=e.tokenPrec,this.termNames=e.termNames||null,this.maxNode=this.nodeSet.types.length-1,this.dialect=this.parseDialect(),this.top=this.topRules[Object.
-keys(this.topRules)[0]]}createParse(e,t,i){let s=new fl(this,e,t,i);for(let r of this.wrappers)s=r(s,e,t,i);return s}getGoto(e,t,i=!1){let s=this.goto;if(t>=s[0])
+keys(this.topRules)[0]]}createParse(e,t,i){let s=new ul(this,e,t,i);for(let r of this.wrappers)s=r(s,e,t,i);return s}getGoto(e,t,i=!1){let s=this.goto;if(t>=s[0])
 return-1;for(let r=s[t+1];;){let o=s[r++],l=o&1,a=s[r++];if(l&&i)return a;for(let h=r+(o>>1);r<h;r++)if(s[r]==e)return a;if(l)return-1}}hasAction(e,t){let i=this.
 data;for(let s=0;s<2;s++)for(let r=this.stateSlot(e,s?2:1),o;;r+=3){if((o=i[r])==65535)if(i[r+1]==1)o=i[r=ht(i,r+2)];else{if(i[r+1]==2)return ht(i,r+2);break}if(o==
 t||o==0)return ht(i,r+1)}return 0}stateSlot(e,t){return this.states[e*6+t]}stateFlag(e,t){return(this.stateSlot(e,0)&t)>0}validAction(e,t){return!!this.allActions(
@@ -2202,26 +2202,26 @@ e,i=>i==t?!0:null)}allActions(e,t){let i=this.stateSlot(e,4),s=i?t(i):void 0;for
 assign(Object.create(n.prototype),this);if(e.props&&(t.nodeSet=this.nodeSet.extend(...e.props)),e.top){let i=this.topRules[e.top];if(!i)throw new RangeError(`In\
 valid top rule name ${e.top}`);t.top=i}return e.tokenizers&&(t.tokenizers=this.tokenizers.map(i=>{let s=e.tokenizers.find(r=>r.from==i);return s?s.to:i})),e.specializers&&
 (t.specializers=this.specializers.slice(),t.specializerSpecs=this.specializerSpecs.map((i,s)=>{let r=e.specializers.find(l=>l.from==i.external);if(!r)return i;let o=Object.
-assign(Object.assign({},i),{external:r.to});return t.specializers[s]=bf(o),o})),e.contextTracker&&(t.context=e.contextTracker),e.dialect&&(t.dialect=this.parseDialect(
+assign(Object.assign({},i),{external:r.to});return t.specializers[s]=yf(o),o})),e.contextTracker&&(t.context=e.contextTracker),e.dialect&&(t.dialect=this.parseDialect(
 e.dialect)),e.strict!=null&&(t.strict=e.strict),e.wrap&&(t.wrappers=t.wrappers.concat(e.wrap)),e.bufferLength!=null&&(t.bufferLength=e.bufferLength),t}hasWrappers(){
 return this.wrappers.length>0}getName(e){return this.termNames?this.termNames[e]:String(e<=this.maxNode&&this.nodeSet.types[e].name||e)}get eofTerm(){return this.
 maxNode+1}get topNode(){return this.nodeSet.types[this.top[1]]}dynamicPrecedence(e){let t=this.dynamicPrecedences;return t==null?0:t[e]||0}parseDialect(e){let t=Object.
 keys(this.dialects),i=t.map(()=>!1);if(e)for(let r of e.split(" ")){let o=t.indexOf(r);if(o<0)throw new Error(`Undefined dialect ${r} specified`);i[o]=!0}let s=null;
-for(let r=0;r<t.length;r++)if(!i[r])for(let o=this.dialects[t[r]],l;(l=this.data[o++])!=65535;)(s||(s=new Uint8Array(this.maxTerm+1)))[l]=1;return new ul(e,i,s)}static deserialize(e){
+for(let r=0;r<t.length;r++)if(!i[r])for(let o=this.dialects[t[r]],l;(l=this.data[o++])!=65535;)(s||(s=new Uint8Array(this.maxTerm+1)))[l]=1;return new dl(e,i,s)}static deserialize(e){
 return new n(e)}};function ht(n,e){return n[e]|n[e+1]<<16}function kg(n){let e=null;for(let t of n){let i=t.p.stoppedAt;(t.pos==t.p.stream.end||i!=null&&t.pos>i)&&
-t.p.parser.stateFlag(t.state,2)&&(!e||e.score<t.score)&&(e=t)}return e}function bf(n){if(n.external){let e=n.extend?1:0;return(t,i)=>n.external(t,i)<<1|e}return n.
-get}var wg=36,xf=1,vg=2,Si=3,dl=4,Sg=5,Cg=6,Ag=7,Og=8,Mg=9,Tg=10,Dg=11,Bg=12,Pg=13,Rg=14,Eg=15,Lg=16,_g=17,kf=18,Ig=19,Tf=20,Df=21,wf=22,Ng=23,Fg=24;function ml(n){
-return n>=65&&n<=90||n>=97&&n<=122||n>=48&&n<=57}function Hg(n){return n>=48&&n<=57||n>=97&&n<=102||n>=65&&n<=70}function Vt(n,e,t){for(let i=!1;;){if(n.next<0)
+t.p.parser.stateFlag(t.state,2)&&(!e||e.score<t.score)&&(e=t)}return e}function yf(n){if(n.external){let e=n.extend?1:0;return(t,i)=>n.external(t,i)<<1|e}return n.
+get}var wg=36,kf=1,vg=2,Si=3,pl=4,Sg=5,Cg=6,Ag=7,Og=8,Mg=9,Tg=10,Dg=11,Bg=12,Pg=13,Rg=14,Eg=15,Lg=16,_g=17,wf=18,Ig=19,Df=20,Bf=21,vf=22,Ng=23,Fg=24;function gl(n){
+return n>=65&&n<=90||n>=97&&n<=122||n>=48&&n<=57}function Hg(n){return n>=48&&n<=57||n>=97&&n<=102||n>=65&&n<=70}function qt(n,e,t){for(let i=!1;;){if(n.next<0)
 return;if(n.next==e&&!i){n.advance();return}i=t&&!i&&n.next==92,n.advance()}}function Wg(n,e){e:for(;;){if(n.next<0)return;if(n.next==36){n.advance();for(let t=0;t<
 e.length;t++){if(n.next!=e.charCodeAt(t))continue e;n.advance()}if(n.next==36){n.advance();return}}else n.advance()}}function zg(n,e){let t="[{<(".indexOf(String.
-fromCharCode(e)),i=t<0?e:"]}>)".charCodeAt(t);for(;;){if(n.next<0)return;if(n.next==i&&n.peek(1)==39){n.advance(2);return}n.advance()}}function gl(n,e){for(;!(n.
-next!=95&&!ml(n.next));)e!=null&&(e+=String.fromCharCode(n.next)),n.advance();return e}function Vg(n){if(n.next==39||n.next==34||n.next==96){let e=n.next;n.advance(),
-Vt(n,e,!1)}else gl(n)}function vf(n,e){for(;n.next==48||n.next==49;)n.advance();e&&n.next==e&&n.advance()}function Sf(n,e){for(;;){if(n.next==46){if(e)break;e=!0}else if(n.
-next<48||n.next>57)break;n.advance()}if(n.next==69||n.next==101)for(n.advance(),(n.next==43||n.next==45)&&n.advance();n.next>=48&&n.next<=57;)n.advance()}function Cf(n){
-for(;!(n.next<0||n.next==10);)n.advance()}function zt(n,e){for(let t=0;t<e.length;t++)if(e.charCodeAt(t)==n)return!0;return!1}var pl=` 	\r
-`;function Bf(n,e,t){let i=Object.create(null);i.true=i.false=Sg,i.null=i.unknown=Cg;for(let s of n.split(" "))s&&(i[s]=Tf);for(let s of e.split(" "))s&&(i[s]=Df);
-for(let s of(t||"").split(" "))s&&(i[s]=Fg);return i}var qt="array binary bit boolean char character clob date decimal double float int integer interval large n\
-ational nchar nclob numeric object precision real smallint time timestamp varchar varying ",jt="absolute action add after all allocate alter and any are as asc \
+fromCharCode(e)),i=t<0?e:"]}>)".charCodeAt(t);for(;;){if(n.next<0)return;if(n.next==i&&n.peek(1)==39){n.advance(2);return}n.advance()}}function bl(n,e){for(;!(n.
+next!=95&&!gl(n.next));)e!=null&&(e+=String.fromCharCode(n.next)),n.advance();return e}function Vg(n){if(n.next==39||n.next==34||n.next==96){let e=n.next;n.advance(),
+qt(n,e,!1)}else bl(n)}function Sf(n,e){for(;n.next==48||n.next==49;)n.advance();e&&n.next==e&&n.advance()}function Cf(n,e){for(;;){if(n.next==46){if(e)break;e=!0}else if(n.
+next<48||n.next>57)break;n.advance()}if(n.next==69||n.next==101)for(n.advance(),(n.next==43||n.next==45)&&n.advance();n.next>=48&&n.next<=57;)n.advance()}function Af(n){
+for(;!(n.next<0||n.next==10);)n.advance()}function Vt(n,e){for(let t=0;t<e.length;t++)if(e.charCodeAt(t)==n)return!0;return!1}var ml=` 	\r
+`;function Pf(n,e,t){let i=Object.create(null);i.true=i.false=Sg,i.null=i.unknown=Cg;for(let s of n.split(" "))s&&(i[s]=Df);for(let s of e.split(" "))s&&(i[s]=Bf);
+for(let s of(t||"").split(" "))s&&(i[s]=Fg);return i}var jt="array binary bit boolean char character clob date decimal double float int integer interval large n\
+ational nchar nclob numeric object precision real smallint time timestamp varchar varying ",Ut="absolute action add after all allocate alter and any are as asc \
 assertion at authorization before begin between both breadth by call cascade cascaded case cast catalog check close collate collation column commit condition co\
 nnect connection constraint constraints constructor continue corresponding count create cross cube current current_date current_default_transform_group current_\
 transform_group_for_type current_path current_role current_time current_timestamp current_user cursor cycle data day deallocate declare default deferrable defer\
@@ -2233,25 +2233,25 @@ ld on only open option or order ordinality out outer output overlaps pad paramet
 reads recursive redo ref references referencing relative release repeat resignal restrict result return returns revoke right role rollback rollup routine row ro\
 ws savepoint schema scroll search second section select session session_user set sets signal similar size some space specific specifictype sql sqlexception sqls\
 tate sqlwarning start state static system_user table temporary then timezone_hour timezone_minute to trailing transaction translation treat trigger under undo u\
-nion unique unnest until update usage user using value values view when whenever where while with without work write year zone ",bl={backslashEscapes:!1,hashComments:!1,
+nion unique unnest until update usage user using value values view when whenever where while with without work write year zone ",yl={backslashEscapes:!1,hashComments:!1,
 spaceAfterDashes:!1,slashComments:!1,doubleQuotedStrings:!1,doubleDollarQuotedStrings:!1,unquotedBitLiterals:!1,treatBitsAsBytes:!1,charSetCasts:!1,plsqlQuotingMechanism:!1,
-operatorChars:"*+-%<>!=&|~^/",specialVar:"?",identifierQuotes:'"',caseInsensitiveIdentifiers:!1,words:Bf(jt,qt)};function qg(n,e,t,i){let s={};for(let r in bl)s[r]=
-(n.hasOwnProperty(r)?n:bl)[r];return e&&(s.words=Bf(e,t||"",i)),s}function Pf(n){return new xs(e=>{var t;let{next:i}=e;if(e.advance(),zt(i,pl)){for(;zt(e.next,pl);)
-e.advance();e.acceptToken(wg)}else if(i==36&&n.doubleDollarQuotedStrings){let s=gl(e,"");e.next==36&&(e.advance(),Wg(e,s),e.acceptToken(Si))}else if(i==39||i==34&&
-n.doubleQuotedStrings)Vt(e,i,n.backslashEscapes),e.acceptToken(Si);else if(i==35&&n.hashComments||i==47&&e.next==47&&n.slashComments)Cf(e),e.acceptToken(xf);else if(i==
-45&&e.next==45&&(!n.spaceAfterDashes||e.peek(1)==32))Cf(e),e.acceptToken(xf);else if(i==47&&e.next==42){e.advance();for(let s=1;;){let r=e.next;if(e.next<0)break;
+operatorChars:"*+-%<>!=&|~^/",specialVar:"?",identifierQuotes:'"',caseInsensitiveIdentifiers:!1,words:Pf(Ut,jt)};function qg(n,e,t,i){let s={};for(let r in yl)s[r]=
+(n.hasOwnProperty(r)?n:yl)[r];return e&&(s.words=Pf(e,t||"",i)),s}function Rf(n){return new xs(e=>{var t;let{next:i}=e;if(e.advance(),Vt(i,ml)){for(;Vt(e.next,ml);)
+e.advance();e.acceptToken(wg)}else if(i==36&&n.doubleDollarQuotedStrings){let s=bl(e,"");e.next==36&&(e.advance(),Wg(e,s),e.acceptToken(Si))}else if(i==39||i==34&&
+n.doubleQuotedStrings)qt(e,i,n.backslashEscapes),e.acceptToken(Si);else if(i==35&&n.hashComments||i==47&&e.next==47&&n.slashComments)Af(e),e.acceptToken(kf);else if(i==
+45&&e.next==45&&(!n.spaceAfterDashes||e.peek(1)==32))Af(e),e.acceptToken(kf);else if(i==47&&e.next==42){e.advance();for(let s=1;;){let r=e.next;if(e.next<0)break;
 if(e.advance(),r==42&&e.next==47){if(s--,e.advance(),!s)break}else r==47&&e.next==42&&(s++,e.advance())}e.acceptToken(vg)}else if((i==101||i==69)&&e.next==39)e.
-advance(),Vt(e,39,!0),e.acceptToken(Si);else if((i==110||i==78)&&e.next==39&&n.charSetCasts)e.advance(),Vt(e,39,n.backslashEscapes),e.acceptToken(Si);else if(i==
-95&&n.charSetCasts)for(let s=0;;s++){if(e.next==39&&s>1){e.advance(),Vt(e,39,n.backslashEscapes),e.acceptToken(Si);break}if(!ml(e.next))break;e.advance()}else if(n.
-plsqlQuotingMechanism&&(i==113||i==81)&&e.next==39&&e.peek(1)>0&&!zt(e.peek(1),pl)){let s=e.peek(1);e.advance(2),zg(e,s),e.acceptToken(Si)}else if(zt(i,n.identifierQuotes)){
-let s=i==91?93:i;Vt(e,s,!1),e.acceptToken(Ig)}else if(i==40)e.acceptToken(Ag);else if(i==41)e.acceptToken(Og);else if(i==123)e.acceptToken(Mg);else if(i==125)e.
+advance(),qt(e,39,!0),e.acceptToken(Si);else if((i==110||i==78)&&e.next==39&&n.charSetCasts)e.advance(),qt(e,39,n.backslashEscapes),e.acceptToken(Si);else if(i==
+95&&n.charSetCasts)for(let s=0;;s++){if(e.next==39&&s>1){e.advance(),qt(e,39,n.backslashEscapes),e.acceptToken(Si);break}if(!gl(e.next))break;e.advance()}else if(n.
+plsqlQuotingMechanism&&(i==113||i==81)&&e.next==39&&e.peek(1)>0&&!Vt(e.peek(1),ml)){let s=e.peek(1);e.advance(2),zg(e,s),e.acceptToken(Si)}else if(Vt(i,n.identifierQuotes)){
+let s=i==91?93:i;qt(e,s,!1),e.acceptToken(Ig)}else if(i==40)e.acceptToken(Ag);else if(i==41)e.acceptToken(Og);else if(i==123)e.acceptToken(Mg);else if(i==125)e.
 acceptToken(Tg);else if(i==91)e.acceptToken(Dg);else if(i==93)e.acceptToken(Bg);else if(i==59)e.acceptToken(Pg);else if(n.unquotedBitLiterals&&i==48&&e.next==98)
-e.advance(),vf(e),e.acceptToken(wf);else if((i==98||i==66)&&(e.next==39||e.next==34)){let s=e.next;e.advance(),n.treatBitsAsBytes?(Vt(e,s,n.backslashEscapes),e.
-acceptToken(Ng)):(vf(e,s),e.acceptToken(wf))}else if(i==48&&(e.next==120||e.next==88)||(i==120||i==88)&&e.next==39){let s=e.next==39;for(e.advance();Hg(e.next);)
-e.advance();s&&e.next==39&&e.advance(),e.acceptToken(dl)}else if(i==46&&e.next>=48&&e.next<=57)Sf(e,!0),e.acceptToken(dl);else if(i==46)e.acceptToken(Rg);else if(i>=
-48&&i<=57)Sf(e,!1),e.acceptToken(dl);else if(zt(i,n.operatorChars)){for(;zt(e.next,n.operatorChars);)e.advance();e.acceptToken(Eg)}else if(zt(i,n.specialVar))e.
-next==i&&e.advance(),Vg(e),e.acceptToken(_g);else if(i==58||i==44)e.acceptToken(Lg);else if(ml(i)){let s=gl(e,String.fromCharCode(i));e.acceptToken(e.next==46||
-e.peek(-s.length-1)==46?kf:(t=n.words[s.toLowerCase()])!==null&&t!==void 0?t:kf)}})}var Rf=Pf(bl),jg=ks.deserialize({version:14,states:"%vQ]QQOOO#wQRO'#DSO$OQQO\
+e.advance(),Sf(e),e.acceptToken(vf);else if((i==98||i==66)&&(e.next==39||e.next==34)){let s=e.next;e.advance(),n.treatBitsAsBytes?(qt(e,s,n.backslashEscapes),e.
+acceptToken(Ng)):(Sf(e,s),e.acceptToken(vf))}else if(i==48&&(e.next==120||e.next==88)||(i==120||i==88)&&e.next==39){let s=e.next==39;for(e.advance();Hg(e.next);)
+e.advance();s&&e.next==39&&e.advance(),e.acceptToken(pl)}else if(i==46&&e.next>=48&&e.next<=57)Cf(e,!0),e.acceptToken(pl);else if(i==46)e.acceptToken(Rg);else if(i>=
+48&&i<=57)Cf(e,!1),e.acceptToken(pl);else if(Vt(i,n.operatorChars)){for(;Vt(e.next,n.operatorChars);)e.advance();e.acceptToken(Eg)}else if(Vt(i,n.specialVar))e.
+next==i&&e.advance(),Vg(e),e.acceptToken(_g);else if(i==58||i==44)e.acceptToken(Lg);else if(gl(i)){let s=bl(e,String.fromCharCode(i));e.acceptToken(e.next==46||
+e.peek(-s.length-1)==46?wf:(t=n.words[s.toLowerCase()])!==null&&t!==void 0?t:wf)}})}var Ef=Rf(yl),jg=ks.deserialize({version:14,states:"%vQ]QQOOO#wQRO'#DSO$OQQO\
 '#CwO%eQQO'#CxO%lQQO'#CyO%sQQO'#CzOOQQ'#DS'#DSOOQQ'#C}'#C}O'UQRO'#C{OOQQ'#Cv'#CvOOQQ'#C|'#C|Q]QQOOQOQQOOO'`QQO'#DOO(xQRO,59cO)PQQO,59cO)UQQO'#DSOOQQ,59d,59dO)cQ\
 QO,59dOOQQ,59e,59eO)jQQO,59eOOQQ,59f,59fO)qQQO,59fOOQQ-E6{-E6{OOQQ,59b,59bOOQQ-E6z-E6zOOQQ,59j,59jOOQQ-E6|-E6|O+VQRO1G.}O+^QQO,59cOOQQ1G/O1G/OOOQQ1G/P1G/POOQQ1G\
 /Q1G/QP+kQQO'#C}O+rQQO1G.}O)PQQO,59cO,PQQO'#Cw",stateData:",[~OtOSPOSQOS~ORUOSUOTUOUUOVROXSOZTO]XO^QO_UO`UOaPObPOcPOdUOeUOfUOgUOhUO~O^]ORvXSvXTvXUvXVvXXvXZvX]vX\
@@ -2260,42 +2260,42 @@ OaPObPOcPOdUOeUOfUOgUOhUO~O]hOsoX~P%zOajObjOcjO~O^]ORkaSkaTkaUkaVkaXkaZka]ka_ka`
 ]ORkiSkiTkiUkiVkiXkiZki]ki_ki`kiakibkickidkiekifkigkihki~Oski~P)xOWkaYka[ka~P'kO]hO~P$ZOWkiYki[ki~P)xOasObsOcsO~O",goto:"#hwPPPPPPPPPPPPPPPPPPPPPPPPPPx||||!Y!^!\
 d!xPPP#[TYOZeUORSTWZbdfqT[OZQZORiZSWOZQbRQdSQfTZgWbdfqQ^PWk^lmrQl_Qm`RrseVORSTWZbdfq",nodeNames:"\u26A0 LineComment BlockComment String Number Bool Null ( ) { } [ ] \
 ; . Operator Punctuation SpecialVar Identifier QuotedIdentifier Keyword Type Bits Bytes Builtin Script Statement CompositeIdentifier Parens Braces Brackets Stat\
-ement",maxTerm:38,nodeProps:[["isolate",-4,1,2,3,19,""]],skippedNodes:[0,1,2],repeatNodeCount:3,tokenData:"RORO",tokenizers:[0,Rf],topRules:{Script:[0,25]},tokenPrec:0});
-function yl(n){let e=n.cursor().moveTo(n.from,-1);for(;/Comment/.test(e.name);)e.moveTo(e.from,-1);return e.node}function fn(n,e){let t=n.sliceString(e.from,e.to),
+ement",maxTerm:38,nodeProps:[["isolate",-4,1,2,3,19,""]],skippedNodes:[0,1,2],repeatNodeCount:3,tokenData:"RORO",tokenizers:[0,Ef],topRules:{Script:[0,25]},tokenPrec:0});
+function xl(n){let e=n.cursor().moveTo(n.from,-1);for(;/Comment/.test(e.name);)e.moveTo(e.from,-1);return e.node}function fn(n,e){let t=n.sliceString(e.from,e.to),
 i=/^([`'"\[])(.*)([`'"\]])$/.exec(t);return i?i[2]:t}function ws(n){return n&&(n.name=="Identifier"||n.name=="QuotedIdentifier")}function Ug(n,e){if(e.name=="Co\
-mpositeIdentifier"){let t=[];for(let i=e.firstChild;i;i=i.nextSibling)ws(i)&&t.push(fn(n,i));return t}return[fn(n,e)]}function Af(n,e){for(let t=[];;){if(!e||e.
-name!=".")return t;let i=yl(e);if(!ws(i))return t;t.unshift(fn(n,i)),e=yl(i)}}function Kg(n,e){let t=te(n).resolveInner(e,-1),i=Qg(n.doc,t);return t.name=="Iden\
-tifier"||t.name=="QuotedIdentifier"||t.name=="Keyword"?{from:t.from,quoted:t.name=="QuotedIdentifier"?n.doc.sliceString(t.from,t.from+1):null,parents:Af(n.doc,yl(
-t)),aliases:i}:t.name=="."?{from:e,quoted:null,parents:Af(n.doc,t),aliases:i}:{from:e,quoted:null,parents:[],empty:!0,aliases:i}}var $g=new Set("where group hav\
+mpositeIdentifier"){let t=[];for(let i=e.firstChild;i;i=i.nextSibling)ws(i)&&t.push(fn(n,i));return t}return[fn(n,e)]}function Of(n,e){for(let t=[];;){if(!e||e.
+name!=".")return t;let i=xl(e);if(!ws(i))return t;t.unshift(fn(n,i)),e=xl(i)}}function Kg(n,e){let t=te(n).resolveInner(e,-1),i=Qg(n.doc,t);return t.name=="Iden\
+tifier"||t.name=="QuotedIdentifier"||t.name=="Keyword"?{from:t.from,quoted:t.name=="QuotedIdentifier"?n.doc.sliceString(t.from,t.from+1):null,parents:Of(n.doc,xl(
+t)),aliases:i}:t.name=="."?{from:e,quoted:null,parents:Of(n.doc,t),aliases:i}:{from:e,quoted:null,parents:[],empty:!0,aliases:i}}var $g=new Set("where group hav\
 ing order union intersect except all distinct limit offset fetch for".split(" "));function Qg(n,e){let t;for(let s=e;!t;s=s.parent){if(!s)return null;s.name=="S\
 tatement"&&(t=s)}let i=null;for(let s=t.firstChild,r=!1,o=null;s;s=s.nextSibling){let l=s.name=="Keyword"?n.sliceString(s.from,s.to).toLowerCase():null,a=null;if(!r)
 r=l=="from";else if(l=="as"&&o&&ws(s.nextSibling))a=fn(n,s.nextSibling);else{if(l&&$g.has(l))break;o&&ws(s)&&(a=fn(n,s))}a&&(i||(i=Object.create(null)),i[a]=Ug(
 n,o)),o=/Identifier$/.test(s.name)?s:null}return i}function Gg(n,e,t){return t.map(i=>({...i,label:i.label[0]==n?i.label:n+i.label+e,apply:void 0}))}var Xg=/^\w*$/,
-Yg=/^[`'"\[]?\w*[`'"\]]?$/;function Of(n){return n.self&&typeof n.self.label=="string"}var xl=class n{constructor(e,t){this.idQuote=e,this.idCaseInsensitive=t,this.
+Yg=/^[`'"\[]?\w*[`'"\]]?$/;function Mf(n){return n.self&&typeof n.self.label=="string"}var kl=class n{constructor(e,t){this.idQuote=e,this.idCaseInsensitive=t,this.
 list=[],this.children=void 0}child(e){let t=this.children||(this.children=Object.create(null)),i=t[e];return i||(e&&!this.list.some(s=>s.label==e)&&this.list.push(
-Mf(e,"type",this.idQuote,this.idCaseInsensitive)),t[e]=new n(this.idQuote,this.idCaseInsensitive))}maybeChild(e){return this.children?this.children[e]:null}addCompletion(e){
-let t=this.list.findIndex(i=>i.label==e.label);t>-1?this.list[t]=e:this.list.push(e)}addCompletions(e){for(let t of e)this.addCompletion(typeof t=="string"?Mf(t,
-"property",this.idQuote,this.idCaseInsensitive):t)}addNamespace(e){Array.isArray(e)?this.addCompletions(e):Of(e)?this.addNamespace(e.children):this.addNamespaceObject(
-e)}addNamespaceObject(e){for(let t of Object.keys(e)){let i=e[t],s=null,r=t.replace(/\\?\./g,l=>l=="."?"\0":l).split("\0"),o=this;Of(i)&&(s=i.self,i=i.children);
-for(let l=0;l<r.length;l++)s&&l==r.length-1&&o.addCompletion(s),o=o.child(r[l].replace(/\\\./g,"."));o.addNamespace(i)}}};function Mf(n,e,t,i){return new RegExp(
-"^[a-z_][a-z_\\d]*$",i?"i":"").test(n)?{label:n,type:e}:{label:n,type:e,apply:t+n+Ef(t)}}function Ef(n){return n==="["?"]":n}function Jg(n,e,t,i,s,r){var o;let l=((o=
-r?.spec.identifierQuotes)===null||o===void 0?void 0:o[0])||'"',a=new xl(l,!!r?.spec.caseInsensitiveIdentifiers),h=s?a.child(s):null;return a.addNamespace(n),e&&
+Tf(e,"type",this.idQuote,this.idCaseInsensitive)),t[e]=new n(this.idQuote,this.idCaseInsensitive))}maybeChild(e){return this.children?this.children[e]:null}addCompletion(e){
+let t=this.list.findIndex(i=>i.label==e.label);t>-1?this.list[t]=e:this.list.push(e)}addCompletions(e){for(let t of e)this.addCompletion(typeof t=="string"?Tf(t,
+"property",this.idQuote,this.idCaseInsensitive):t)}addNamespace(e){Array.isArray(e)?this.addCompletions(e):Mf(e)?this.addNamespace(e.children):this.addNamespaceObject(
+e)}addNamespaceObject(e){for(let t of Object.keys(e)){let i=e[t],s=null,r=t.replace(/\\?\./g,l=>l=="."?"\0":l).split("\0"),o=this;Mf(i)&&(s=i.self,i=i.children);
+for(let l=0;l<r.length;l++)s&&l==r.length-1&&o.addCompletion(s),o=o.child(r[l].replace(/\\\./g,"."));o.addNamespace(i)}}};function Tf(n,e,t,i){return new RegExp(
+"^[a-z_][a-z_\\d]*$",i?"i":"").test(n)?{label:n,type:e}:{label:n,type:e,apply:t+n+Lf(t)}}function Lf(n){return n==="["?"]":n}function Jg(n,e,t,i,s,r){var o;let l=((o=
+r?.spec.identifierQuotes)===null||o===void 0?void 0:o[0])||'"',a=new kl(l,!!r?.spec.caseInsensitiveIdentifiers),h=s?a.child(s):null;return a.addNamespace(n),e&&
 (h||a).addCompletions(e),t&&a.addCompletions(t),h&&a.addCompletions(h.list),i&&a.addCompletions((h||a).child(i).list),c=>{let{parents:f,from:u,quoted:d,empty:p,
 aliases:m}=Kg(c.state,c.pos);if(p&&!c.explicit)return null;m&&f.length==1&&(f=m[f[0]]||f);let g=a;for(let C of f){for(;!g.children||!g.children[C];)if(g==a&&h)g=
 h;else if(g==h&&i)g=g.child(i);else return null;let y=g.maybeChild(C);if(!y)return null;g=y}let b=g.list;if(g==a&&m&&(b=b.concat(Object.keys(m).map(C=>({label:C,
-type:"constant"})))),d){let C=d[0],y=Ef(C),T=c.state.sliceDoc(c.pos,c.pos+1)==y;return{from:u,to:T?c.pos+1:void 0,options:Gg(C,y,b),validFor:Yg}}else return{from:u,
-options:b,validFor:Xg}}}function Zg(n){return n==Df?"type":n==Tf?"keyword":"variable"}function e0(n,e,t){let i=Object.keys(n).map(s=>t(e?s.toUpperCase():s,Zg(n[s])));
-return dc(["QuotedIdentifier","String","LineComment","BlockComment","."],Vo(i))}var t0=jg.configure({props:[Ro.add({Statement:Jh()}),Zh.add({Statement(n,e){return{
+type:"constant"})))),d){let C=d[0],y=Lf(C),T=c.state.sliceDoc(c.pos,c.pos+1)==y;return{from:u,to:T?c.pos+1:void 0,options:Gg(C,y,b),validFor:Yg}}else return{from:u,
+options:b,validFor:Xg}}}function Zg(n){return n==Bf?"type":n==Df?"keyword":"variable"}function e0(n,e,t){let i=Object.keys(n).map(s=>t(e?s.toUpperCase():s,Zg(n[s])));
+return pc(["QuotedIdentifier","String","LineComment","BlockComment","."],Vo(i))}var t0=jg.configure({props:[Ro.add({Statement:Zh()}),ec.add({Statement(n,e){return{
 from:Math.min(n.from+100,e.doc.lineAt(n.from).to),to:n.to}},BlockComment(n){return{from:n.from+2,to:n.to-2}}}),ns({Keyword:x.keyword,Type:x.typeName,Builtin:x.standard(
 x.name),Bits:x.number,Bytes:x.string,Bool:x.bool,Null:x.null,Number:x.number,String:x.string,Identifier:x.name,QuotedIdentifier:x.special(x.string),SpecialVar:x.
 special(x.name),LineComment:x.lineComment,BlockComment:x.blockComment,Operator:x.operator,"Semi Punctuation":x.punctuation,"( )":x.paren,"{ }":x.brace,"[ ]":x.squareBracket})]}),
 _e=class n{constructor(e,t,i){this.dialect=e,this.language=t,this.spec=i}get extension(){return this.language.extension}configureLanguage(e,t){return new n(this.
 dialect,this.language.configure(e,t),this.spec)}static define(e){let t=qg(e,e.keywords,e.types,e.builtin),i=ss.define({name:"sql",parser:t0.configure({tokenizers:[
-{from:Rf,to:Pf(t)}]}),languageData:{commentTokens:{line:"--",block:{open:"/*",close:"*/"}},closeBrackets:{brackets:["(","[","{","'",'"',"`"]}}});return new n(t,
+{from:Ef,to:Rf(t)}]}),languageData:{commentTokens:{line:"--",block:{open:"/*",close:"*/"}},closeBrackets:{brackets:["(","[","{","'",'"',"`"]}}});return new n(t,
 i,e)}};function i0(n,e){return{label:n,type:e,boost:-1}}function n0(n,e=!1,t){return e0(n.dialect.words,e,t||i0)}function s0(n){return n.schema?Jg(n.schema,n.tables,
-n.schemas,n.defaultTable,n.defaultSchema,n.dialect||kl):()=>null}function r0(n){return n.schema?(n.dialect||kl).language.data.of({autocomplete:s0(n)}):[]}function Lf(n={}){
-let e=n.dialect||kl;return new rs(e.language,[r0(n),e.language.data.of({autocomplete:n0(e,n.upperCaseKeywords,n.keywordCompletion)})])}var kl=_e.define({}),fb=_e.
-define({charSetCasts:!0,doubleDollarQuotedStrings:!0,operatorChars:"+-*/<>=~!@#%^&|`?",specialVar:"",keywords:jt+"abort abs absent access according ada admin ag\
+n.schemas,n.defaultTable,n.defaultSchema,n.dialect||wl):()=>null}function r0(n){return n.schema?(n.dialect||wl).language.data.of({autocomplete:s0(n)}):[]}function _f(n={}){
+let e=n.dialect||wl;return new rs(e.language,[r0(n),e.language.data.of({autocomplete:n0(e,n.upperCaseKeywords,n.keywordCompletion)})])}var wl=_e.define({}),fb=_e.
+define({charSetCasts:!0,doubleDollarQuotedStrings:!0,operatorChars:"+-*/<>=~!@#%^&|`?",specialVar:"",keywords:Ut+"abort abs absent access according ada admin ag\
 gregate alias also always analyse analyze array_agg array_max_cardinality asensitive assert assignment asymmetric atomic attach attribute attributes avg backwar\
 d base64 begin_frame begin_partition bernoulli bit_length blocked bom cache called cardinality catalog_name ceil ceiling chain char_length character_length char\
 acter_set_catalog character_set_name character_set_schema characteristics characters checkpoint class class_origin cluster coalesce cobol collation_catalog coll\
@@ -2326,9 +2326,9 @@ m_array truncate trusted type types uescape unbounded uncommitted unencrypted un
 fined_type_catalog user_defined_type_code user_defined_type_name user_defined_type_schema vacuum valid validate validator value_of var_pop var_samp varbinary va\
 riable_conflict variadic verbose version versioning views volatile warning whitespace width_bucket window within wrapper xmlagg xmlattributes xmlbinary xmlcast \
 xmlcomment xmlconcat xmldeclaration xmldocument xmlelement xmlexists xmlforest xmliterate xmlnamespaces xmlparse xmlpi xmlquery xmlroot xmlschema xmlserialize x\
-mltable xmltext xmlvalidate yes",types:qt+"bigint int8 bigserial serial8 varbit bool box bytea cidr circle precision float8 inet int4 json jsonb line lseg macad\
+mltable xmltext xmlvalidate yes",types:jt+"bigint int8 bigserial serial8 varbit bool box bytea cidr circle precision float8 inet int4 json jsonb line lseg macad\
 dr macaddr8 money numeric pg_lsn point polygon float4 int2 smallserial serial2 serial serial4 text timetz timestamptz tsquery tsvector txid_snapshot uuid xml"}),
-_f="accessible algorithm analyze asensitive authors auto_increment autocommit avg avg_row_length binlog btree cache catalog_name chain change changed checkpoint\
+If="accessible algorithm analyze asensitive authors auto_increment autocommit avg avg_row_length binlog btree cache catalog_name chain change changed checkpoint\
  checksum class_origin client_statistics coalesce code collations columns comment committed completion concurrent consistent contains contributors convert datab\
 ase databases day_hour day_microsecond day_minute day_second delay_key_write delayed delimiter des_key_file dev_pop dev_samp deviance directory disable discard \
 distinctrow div dual dumpfile enable enclosed ends engine engines enum errors escaped even event events every explain extended fast field fields flush force fou\
@@ -2340,12 +2340,12 @@ ite_to_binlog offline offset one online optimize optionally outfile pack_keys pa
 rtree schedule schema_name schemas second_microsecond security sensitive separator serializable server share show slave slow snapshot soname spatial sql_big_res\
 ult sql_buffer_result sql_cache sql_calc_found_rows sql_no_cache sql_small_result ssl starting starts std stddev stddev_pop stddev_samp storage straight_join su\
 bclass_origin sum suspend table_name table_statistics tables tablespace terminated triggers truncate uncommitted uninstall unlock upgrade use use_frm user_resou\
-rces user_statistics utc_date utc_time utc_timestamp variables views warnings xa xor year_month zerofill",If=qt+"bool blob long longblob longtext medium mediumb\
+rces user_statistics utc_date utc_time utc_timestamp variables views warnings xa xor year_month zerofill",Nf=jt+"bool blob long longblob longtext medium mediumb\
 lob mediumint mediumtext tinyblob tinyint tinytext text bigint int1 int2 int3 int4 int8 float4 float8 varbinary varcharacter precision datetime unsigned signed",
-Nf="charset clear edit ego help nopager notee nowarning pager print prompt quit rehash source status system tee",ub=_e.define({operatorChars:"*+-%<>!=&|^",charSetCasts:!0,
-doubleQuotedStrings:!0,unquotedBitLiterals:!0,hashComments:!0,spaceAfterDashes:!0,specialVar:"@?",identifierQuotes:"`",keywords:jt+"group_concat "+_f,types:If,builtin:Nf}),
+Ff="charset clear edit ego help nopager notee nowarning pager print prompt quit rehash source status system tee",ub=_e.define({operatorChars:"*+-%<>!=&|^",charSetCasts:!0,
+doubleQuotedStrings:!0,unquotedBitLiterals:!0,hashComments:!0,spaceAfterDashes:!0,specialVar:"@?",identifierQuotes:"`",keywords:Ut+"group_concat "+If,types:Nf,builtin:Ff}),
 db=_e.define({operatorChars:"*+-%<>!=&|^",charSetCasts:!0,doubleQuotedStrings:!0,unquotedBitLiterals:!0,hashComments:!0,spaceAfterDashes:!0,specialVar:"@?",identifierQuotes:"\
-`",keywords:jt+"always generated groupby_concat hard persistent shutdown soft virtual "+_f,types:If,builtin:Nf}),o0="approx_count_distinct approx_percentile_con\
+`",keywords:Ut+"always generated groupby_concat hard persistent shutdown soft virtual "+If,types:Nf,builtin:Ff}),o0="approx_count_distinct approx_percentile_con\
 t approx_percentile_disc avg checksum_agg count count_big grouping grouping_id max min product stdev stdevp sum var varp ai_generate_embeddings ai_generate_chun\
 ks cume_dist first_value lag last_value lead percentile_cont percentile_disc percent_rank left_shift right_shift bit_count get_bit set_bit collationproperty ter\
 tiary_weights @@datefirst @@dbts @@langid @@language @@lock_timeout @@max_connections @@max_precision @@nestlevel @@options @@remserver @@servername @@servicena\
@@ -2371,7 +2371,7 @@ ure error_severity error_state formatmessage get_filestream_transaction_context 
 quentialid rowcount_big session_context xact_state @@connections @@cpu_busy @@idle @@io_busy @@pack_sent @@packet_errors @@timeticks @@total_errors @@total_read\
  @@total_write textptr textvalid columns_updated eventdata trigger_nestlevel vector_distance vectorproperty vector_search generate_series opendatasource openjso\
 n openquery openrowset openxml predict string_split coalesce nullif apply catch filter force include keep keepfixed modify optimize parameterization parameters \
-partition recompile sequence set",pb=_e.define({keywords:jt+"add external procedure all fetch public alter file raiserror and fillfactor read any for readtext a\
+partition recompile sequence set",pb=_e.define({keywords:Ut+"add external procedure all fetch public alter file raiserror and fillfactor read any for readtext a\
 s foreign reconfigure asc freetext references authorization freetexttable replication backup from restore begin full restrict between function return break goto\
  revert browse grant revoke bulk group right by having rollback cascade holdlock rowcount case identity rowguidcol check identity_insert rule checkpoint identit\
 ycol save close if schema clustered in securityaudit coalesce index select collate inner semantickeyphrasetable column insert semanticsimilaritydetailstable com\
@@ -2382,17 +2382,17 @@ ck to current_user nonclustered top cursor not tran database null transaction db
  user drop or values dump order varying else outer view end over waitfor errlvl percent when escape pivot where except plan while exec precision with execute pr\
 imary within group exists print writetext exit proc noexpand index forceseek forcescan holdlock nolock nowait paglock readcommitted readcommittedlock readpast r\
 eaduncommitted repeatableread rowlock serializable snapshot spatial_window_max_cells tablock tablockx updlock xlock keepidentity keepdefaults ignore_constraints\
- ignore_triggers",types:qt+"smalldatetime datetimeoffset datetime2 datetime bigint smallint smallmoney tinyint money real text nvarchar ntext varbinary image hi\
-erarchyid uniqueidentifier sql_variant xml",builtin:o0,operatorChars:"*+-%<>!=^&|/",specialVar:"@",identifierQuotes:'"['}),Ff=_e.define({keywords:jt+"abort anal\
+ ignore_triggers",types:jt+"smalldatetime datetimeoffset datetime2 datetime bigint smallint smallmoney tinyint money real text nvarchar ntext varbinary image hi\
+erarchyid uniqueidentifier sql_variant xml",builtin:o0,operatorChars:"*+-%<>!=^&|/",specialVar:"@",identifierQuotes:'"['}),Hf=_e.define({keywords:Ut+"abort anal\
 yze attach autoincrement conflict database detach exclusive fail glob ignore index indexed instead isnull notnull offset plan pragma query raise regexp reindex \
-rename replace temp vacuum virtual",types:qt+"bool blob long longblob longtext medium mediumblob mediumint mediumtext tinyblob tinyint tinytext text bigint int2\
+rename replace temp vacuum virtual",types:jt+"bool blob long longblob longtext medium mediumblob mediumint mediumtext tinyblob tinyint tinytext text bigint int2\
  int8 unsigned signed real",builtin:"auth backup bail changes clone databases dbinfo dump echo eqp explain fullschema headers help import imposter indexes iotra\
 ce lint load log mode nullvalue once print prompt quit restore save scanstats separator shell show stats system tables testcase timeout timer trace vfsinfo vfsl\
 ist vfsname width",operatorChars:"*+-%<>!=&|/~",identifierQuotes:'`"',specialVar:"@:?$"}),mb=_e.define({keywords:"add all allow alter and any apply as asc autho\
 rize batch begin by clustering columnfamily compact consistency count create custom delete desc distinct drop each_quorum exists filtering from grant if in inde\
 x insert into key keyspace keyspaces level limit local_one local_quorum modify nan norecursive nosuperuser not of on one order password permission permissions p\
 rimary quorum rename revoke schema select set storage superuser table three to token truncate ttl two type unlogged update use user users using values where wit\
-h writetime infinity NaN",types:qt+"ascii bigint blob counter frozen inet list map static text timeuuid tuple uuid varint",slashComments:!0}),gb=_e.define({keywords:jt+
+h writetime infinity NaN",types:jt+"ascii bigint blob counter frozen inet list map static text timeuuid tuple uuid varint",slashComments:!0}),gb=_e.define({keywords:Ut+
 "abort accept access add all alter and any arraylen as asc assert assign at attributes audit authorization avg base_table begin between binary_integer body by c\
 ase cast char_base check close cluster clusters colauth column comment commit compress connected constant constraint crash create current currval cursor data_ba\
 se database dba deallocate debugoff debugon declare default definition delay delete desc digits dispose distinct do drop else elseif elsif enable end entry exce\
@@ -2407,15 +2407,15 @@ ariable view views when whenever where while with work",builtin:"appinfo arraysi
 ep colsep compatibility compute concat copycommit copytypecheck define echo editfile embedded feedback flagger flush heading headsep instance linesize lno lobof\
 fset logsource longchunksize markup native newpage numformat numwidth pagesize pause pno recsep recsepchar repfooter repheader serveroutput shiftinout show show\
 mode spool sqlblanklines sqlcase sqlcode sqlcontinue sqlnumber sqlpluscompatibility sqlprefix sqlprompt sqlterminator suffix tab term termout timing trimout tri\
-mspool ttitle underline verify version wrap",types:qt+"ascii bfile bfilename bigserial bit blob dec long number nvarchar nvarchar2 serial smallint string text u\
-id varchar2 xml",operatorChars:"*/+-%<>!=~",doubleQuotedStrings:!0,charSetCasts:!0,plsqlQuotingMechanism:!0});var Hf=new Set(`abort action add after all alter always analyze and as asc attach autoincrement before begin between by cascade case cast check collate column c\
+mspool ttitle underline verify version wrap",types:jt+"ascii bfile bfilename bigserial bit blob dec long number nvarchar nvarchar2 serial smallint string text u\
+id varchar2 xml",operatorChars:"*/+-%<>!=~",doubleQuotedStrings:!0,charSetCasts:!0,plsqlQuotingMechanism:!0});var Wf=new Set(`abort action add after all alter always analyze and as asc attach autoincrement before begin between by cascade case cast check collate column c\
 ommit
   conflict constraint create cross current current_date current_time current_timestamp database default deferrable deferred delete desc detach distinct
   do drop each else end escape except exclude exclusive exists explain fail filter first following for foreign from full generated glob group groups
   having if ignore immediate in index indexed initially inner insert instead intersect into is isnull join key last left like limit match materialized
   natural no not nothing notnull null nulls of offset on or order others outer over partition plan pragma preceding primary query raise range recursive
   references regexp reindex release rename replace restrict returning right rollback row rows savepoint select set table temp temporary then ties to
-  transaction trigger unbounded union unique update using vacuum values view virtual when where window with without`.split(/\s+/));var l0=_e.define({...Ff.spec,keywords:[...Hf,"stored","strict"].join(" "),types:"any blob int integer numeric real text",builtin:""}),a0=ki.define([{tag:x.keyword,
+  transaction trigger unbounded union unique update using vacuum values view virtual when where window with without`.split(/\s+/));var l0=_e.define({...Hf.spec,keywords:[...Wf,"stored","strict"].join(" "),types:"any blob int integer numeric real text",builtin:""}),a0=ki.define([{tag:x.keyword,
 fontWeight:"700"},{tag:[x.string,x.number,x.bool,x.null],color:"var(--text)"},{tag:x.comment,color:"var(--ink-3)",fontStyle:"italic"},{tag:x.special(x.name),color:"\
 var(--blue)",fontWeight:"600"}]),h0=D.theme({"&":{height:"100%",backgroundColor:"var(--sheet)",color:"var(--ink)",fontSize:"13px"},"&.cm-focused":{outline:"none"},
 ".cm-scroller":{fontFamily:"var(--mono)",lineHeight:"20px",fontVariantLigatures:"none"},".cm-content":{padding:"12px 0",caretColor:"var(--ink)"},".cm-line":{padding:"\
@@ -2428,17 +2428,18 @@ var(--sheet)",color:"var(--ink)",border:"none",borderRadius:"6px",boxShadow:"var
 var(--mono)",fontSize:"12px",minWidth:"280px"},".cm-tooltip.cm-tooltip-autocomplete > ul > li":{lineHeight:"24px",padding:"0 8px",borderRadius:"3px",display:"fl\
 ex"},".cm-tooltip-autocomplete ul li[aria-selected]":{backgroundColor:"var(--blue-tint) !important",color:"var(--ink) !important"},".cm-completionMatchedText":{
 textDecoration:"none",color:"var(--blue)",fontWeight:"700"},".cm-completionDetail":{marginLeft:"auto",paddingLeft:"16px",color:"var(--ink-2)",fontStyle:"normal",
-fontFamily:"var(--sans)"}}),vs=class extends Re{constructor(t){super();this.elementClass=t}elementClass},Wf={statement:new vs("statement"),current:new vs("state\
-ment current")};function zf(n,e){let t=e(n.doc.toString()),i=n.selection.main.head,s=t.find(l=>i<=l.to+1)??t.at(-1),r=[],o=0;for(let l of t){let[a,h]=[n.doc.lineAt(
-l.from).number,n.doc.lineAt(l.to).number];for(let c=Math.max(a,o+1);c<=h;c++)r.push((l===s?Wf.current:Wf.statement).range(n.doc.line(c).from));o=h}return H.of(r)}
-var Vf=F.define(),c0=se.define({create:()=>L.none,update(n,e){for(let t of e.effects){if(!t.is(Vf))continue;let{doc:i}=e.state;return t.value>0&&t.value<=i.lines?
+fontFamily:"var(--sans)"}}),vs=class extends Re{constructor(t){super();this.elementClass=t}elementClass},zf={statement:new vs("statement"),current:new vs("state\
+ment current")};function Vf(n,e){let t=e(n.doc.toString()),i=n.selection.main.head,s=t.find(l=>i<=l.to+1)??t.at(-1),r=[],o=0;for(let l of t){let[a,h]=[n.doc.lineAt(
+l.from).number,n.doc.lineAt(l.to).number];for(let c=Math.max(a,o+1);c<=h;c++)r.push((l===s?zf.current:zf.statement).range(n.doc.line(c).from));o=h}return H.of(r)}
+var qf=F.define(),c0=se.define({create:()=>L.none,update(n,e){for(let t of e.effects){if(!t.is(qf))continue;let{doc:i}=e.state;return t.value>0&&t.value<=i.lines?
 L.set([L.line({class:"cm-failed"}).range(i.line(t.value).from)]):L.none}return e.docChanged?L.none:n},provide:n=>D.decorations.from(n)}),f0=D.domEventHandlers({
 beforeinput(n,e){let{from:t,to:i}=e.state.selection.main,s=n.data;if(n.inputType!=="insertText"||s===null||t===i||e.composing)return!1;n.preventDefault();let r=()=>e.
 state.update(e.state.replaceSelection(s),{userEvent:"input.type",scrollIntoView:!0});return e.state.facet(D.inputHandler).some(l=>l(e,t,i,s,r))||e.dispatch(r()),
-!0}});function Bb(n,e){let t=n.shadowRoot??n.attachShadow({mode:"open"}),i=new Jt,s=l=>Lf({dialect:l0,schema:l,upperCaseKeywords:!0}),r=se.define({create:l=>zf(
-l,e.statements),update:(l,a)=>a.docChanged||a.selection?zf(a.state,e.statements):l,provide:l=>Wi.from(l)}),o=new D({root:t,parent:t,state:K.create({doc:e.text,extensions:[
-Ne.highest(gi.of(Object.entries(e.keys).map(([l,a])=>({key:l,run:a})))),Lh(),r,c0,_c(),Th(),Bh(),rc(),yc(),Sc({icons:!1}),i.of(s({})),tc(a0),h0,f0,matchMedia("(\
-max-width: 760px)").matches?D.lineWrapping:[],Ph("SELECT \u2026"),gi.of([...wc,...Qo,...uf,...Hc]),D.contentAttributes.of({"aria-label":"SQL",tabindex:"0",autocapitalize:"\
-off",spellcheck:"false"}),D.updateListener.of(l=>{(l.docChanged||l.selectionSet)&&e.onChange(l.state.doc.toString(),l.state.selection.main.head)})]})});return{text:()=>o.
-state.doc.toString(),selection:()=>o.state.selection.main,setText:l=>o.dispatch({changes:{from:0,to:o.state.doc.length,insert:l},selection:{anchor:l.length}}),focus:()=>o.
-focus(),setSchema:l=>o.dispatch({effects:i.reconfigure(s(l))}),markErrorLine:l=>o.dispatch({effects:Vf.of(l)}),closeCompletion:()=>Ko(o),destroy:()=>o.destroy()}}export{Bb as mountEditor};
+!0}});function Bb(n,e){let t=n.shadowRoot??n.attachShadow({mode:"open"}),i=new Zt,s=l=>_f({dialect:l0,schema:l,upperCaseKeywords:!0}),r=se.define({create:l=>Vf(
+l,e.statements),update:(l,a)=>a.docChanged||a.selection?Vf(a.state,e.statements):l,provide:l=>Wi.from(l)}),o=new D({root:t,parent:t,state:K.create({doc:e.text,extensions:[
+Ne.highest(Et.of(Object.entries(e.keys).map(([l,a])=>({key:l,run:a})))),_h(),r,c0,Ic(),Dh(),Ph(),oc(),xc(),Cc({icons:!1}),i.of(s({})),ic(a0),h0,f0,matchMedia("(\
+max-width: 760px)").matches?D.lineWrapping:[],Rh("SELECT \u2026"),Et.of([{key:"Tab",run:Ko}]),Et.of([...vc,...Go,...df,...Wc]),D.contentAttributes.of({"aria-lab\
+el":"SQL",tabindex:"0",autocapitalize:"off",spellcheck:"false"}),D.updateListener.of(l=>{(l.docChanged||l.selectionSet)&&e.onChange(l.state.doc.toString(),l.state.
+selection.main.head)})]})});return{text:()=>o.state.doc.toString(),selection:()=>o.state.selection.main,setText:l=>o.dispatch({changes:{from:0,to:o.state.doc.length,
+insert:l},selection:{anchor:l.length}}),focus:()=>o.focus(),setSchema:l=>o.dispatch({effects:i.reconfigure(s(l))}),markErrorLine:l=>o.dispatch({effects:qf.of(l)}),
+closeCompletion:()=>$o(o),destroy:()=>o.destroy()}}export{Bb as mountEditor};
