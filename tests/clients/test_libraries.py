@@ -49,7 +49,7 @@ CLIENTS = {
 
 # The connection types with which each libSQL client runs the checklist.
 CONNECTIONS = {
-    "libsql-js": ["http", "websocket", "libsql"],
+    "libsql-js": ["http", "websocket", "libsql", "serverless"],
     "drizzle": ["drizzle"],
     "kysely": ["kysely"],
     "prisma": ["prisma"],

@@ -1,6 +1,8 @@
 // libSQL's packages for JavaScript: `@libsql/client` over HTTP and over a WebSocket, and `libsql`, which is like better-sqlite3.
+// Turso's `@tursodatabase/serverless` uses the same protocol.
 
 const { createClient } = require('@libsql/client')
+const { connect } = require('@tursodatabase/serverless')
 const Database = require('libsql')
 
 function client (url, authToken) {
@@ -44,8 +46,18 @@ function betterSqlite (url, authToken) {
   }
 }
 
+function serverless (url, authToken) {
+  const db = connect({ url, authToken })
+  const runOn = (target) => async (sql, args) => (await target.prepare(sql)).all(args)
+  return {
+    run: runOn(db),
+    transaction: (body) => db.transactionAsync((tx) => body(runOn(tx))).immediate(),
+  }
+}
+
 module.exports = {
   'http': client,
   'websocket': (url, authToken) => client(url.replace('http', 'ws'), authToken),
   'libsql': betterSqlite,
+  'serverless': serverless,
 }
