@@ -7,6 +7,9 @@ timings, instruction counts barely depend on other load on the machine.
 Fails if a workload differs from instructions.json by more than 3% in either direction, because a baseline
 that is too high would hide regressions. UPDATE=1 updates the baseline. Commit that change separately and explain it.
 
+Small updates add up, so a workload also fails at more than 10% above its count in 0.3.0, even with UPDATE=1. Only
+UPDATE=release records those counts, together with the baseline. Do not use it after 0.3.0 has been tagged.
+
 The workloads on an application's schema have no recorded baseline. Their cost with 200 tables is compared with their
 cost with only their own tables, which works with any build.
 """
@@ -29,6 +32,8 @@ pytestmark = pytest.mark.performance
 
 
 BASELINE = ROOT / "tests/performance/instructions.json"
+RELEASE_COUNTS = ROOT / "tests/performance/instructions-0.3.0.json"
+RELEASE_COST_RATIO_MAX = 1.1
 # The rounds for a new baseline, and for measuring a deviating workload again.
 ROUNDS = 2
 TOLERANCE = 0.03
@@ -80,22 +85,41 @@ def measure(program, workload, rounds, data=None, flags=()):
     return round((costs[1] - costs[0]) / (long - short) / units_per_request)
 
 
-def record(results):
-    known = json.loads(BASELINE.read_text())["instructions"] if BASELINE.exists() else {}
+def record(path, results):
+    known = json.loads(path.read_text())["instructions"] if path.exists() else {}
     baseline = {
         "rustc": output("rustc", "--version"),
         "valgrind": output("valgrind", "--version"),
         "instructions": known | results,
     }
-    BASELINE.write_text(json.dumps(baseline, indent=2) + "\n")
-    print(f"recorded in {BASELINE.relative_to(ROOT)}")
+    path.write_text(json.dumps(baseline, indent=2) + "\n")
+    print(f"recorded in {path.relative_to(ROOT)}")
+
+
+def check_release_limit(workload, cost):
+    release = json.loads(RELEASE_COUNTS.read_text())
+    ratio = cost / release["instructions"][workload]
+    assert ratio <= RELEASE_COST_RATIO_MAX, (
+        f"{workload} costs {ratio - 1:.1%} more than in {RELEASE_COUNTS.name} ({release['rustc']}); reduce its cost"
+    )
+
+
+@pytest.mark.quick
+def test_baseline_is_within_the_release_limit():
+    for workload, cost in json.loads(BASELINE.read_text())["instructions"].items():
+        check_release_limit(workload, cost)
 
 
 @pytest.mark.parametrize("workload", WORKLOADS)
 def test_instruction_count(fixed_work, workload):
     install_debian_packages({"valgrind": "valgrind"})
-    if os.environ.get("UPDATE") == "1":
-        record({workload: measure(fixed_work, workload, ROUNDS)})
+    update = os.environ.get("UPDATE")
+    if update in ("1", "release"):
+        cost = measure(fixed_work, workload, ROUNDS)
+        if update == "release":
+            record(RELEASE_COUNTS, {workload: cost})
+        check_release_limit(workload, cost)
+        record(BASELINE, {workload: cost})
         return
     baseline = json.loads(BASELINE.read_text())
     before = baseline["instructions"][workload]
@@ -104,6 +128,7 @@ def test_instruction_count(fixed_work, workload):
     if cost != expected:
         cost = measure(fixed_work, workload, ROUNDS)
     print(f"{workload:<18} {before:>9,} -> {cost:>9,} {cost / before - 1:+.1%}")
+    check_release_limit(workload, cost)
     rustc = output("rustc", "--version")
     hint = "find the cause, or update the baseline with UPDATE=1 in a separate commit that explains why"
     if rustc != baseline["rustc"]:
