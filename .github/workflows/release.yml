@@ -15,15 +15,27 @@ permissions:
   contents: read
 
 jobs:
+  check-pins:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: scripts/check-action-pins
+
   test:
+    needs: check-pins
     if: github.event_name == 'push'
     uses: ./.github/workflows/ci.yml
 
   audit:
+    needs: check-pins
     if: github.event_name == 'push'
     uses: ./.github/workflows/advisories.yml
 
   package:
+    needs: check-pins
     if: github.event_name == 'push'
     # Profile-guided optimization runs the server, so it needs native hardware. ARMv7 is cross-compiled without it.
     strategy:
@@ -103,6 +115,7 @@ jobs:
 
   # The packages that do not depend on the architecture. The runner includes Helm, Python, Maven, a JDK and npm.
   package-portable:
+    needs: check-pins
     if: github.event_name == 'push'
     runs-on: ubuntu-24.04
     timeout-minutes: 15
@@ -166,6 +179,7 @@ jobs:
           --notes "See CHANGELOG.md." ./*
 
   image:
+    needs: check-pins
     if: github.event_name == 'release'
     runs-on: ubuntu-24.04
     timeout-minutes: 15
