@@ -63,7 +63,7 @@ mod tests;
 /// Estimated peak disk space that a restore needs on a running node, as a multiple of the database size.
 const DISK_SPACE_FACTOR: u64 = 3;
 
-/// How long an operation waits for the leader to confirm a read, or to handle a notice.
+/// How long an operation waits for the leader to handle a notice.
 const LEADER_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// How long an operation waits for the latest writes to be archived, unless archiving is failing. Without the wait, a
@@ -218,10 +218,14 @@ impl Backups {
     /// Waits until this node has all committed writes, and returns a time at which it had them, unless there is no quorum.
     async fn catch_up(&self) -> Option<i64> {
         let time_us = now_us();
-        let read = ReadRequest::new(ReadLevel::Linearizable, LEADER_WAIT_MAX);
-        let confirmation = self.service.node().reader().confirm_read_on_any_node(read);
-        let confirmed = tokio::time::timeout(LEADER_WAIT_MAX, confirmation).await;
-        matches!(confirmed, Ok(Ok(_))).then_some(time_us)
+        let node = self.service.node();
+        // The wait ends as soon as no leader can be expected. The timeout is the longest time that an election can take.
+        let read = ReadRequest::new(ReadLevel::Linearizable, 2 * node.membership().progress_timeout());
+        node.reader()
+            .confirm_read_on_any_node(read)
+            .await
+            .is_ok()
+            .then_some(time_us)
     }
 
     /// Waits until no other restore is running, and executes `plan`. The result is in the returned directory.

@@ -27,6 +27,7 @@ use futures_util::FutureExt;
 use service::{FailureKind, Service};
 use store::Node;
 use store::member::{ClusterMember, Leadership};
+use store::node::LeaderTerm;
 use store::node::backup::BackupReport;
 use store::problems::{Finding, ProblemKind, Reporter};
 use tokio::sync::watch;
@@ -129,7 +130,7 @@ impl Scheduler {
             match self.node().leader_term(Leadership::Current) {
                 Some(term) if can_lead => {
                     self.lead(term, stop.clone()).await;
-                    served_term = Some(term);
+                    served_term = Some(term.number);
                 }
                 _ => self.follow(),
             }
@@ -160,7 +161,7 @@ impl Scheduler {
         }
     }
 
-    async fn lead(&self, term: u64, mut stop: watch::Receiver<()>) {
+    async fn lead(&self, term: LeaderTerm<'_>, mut stop: watch::Receiver<()>) {
         let (session_sender, session_stop) = watch::channel(());
         let session = Session::new(&self.config, self.node(), &self.status, &self.metrics, session_stop);
         session.set_notice(
@@ -181,7 +182,7 @@ impl Scheduler {
         };
         let watch_role = async {
             let mut listed = 0;
-            while self.node().leader_term(Leadership::Elected) == Some(term) && stop.has_changed().is_ok() {
+            while !term.has_ended() && stop.has_changed().is_ok() {
                 // Both halves wait while the catalog is being read.
                 if repository.listed_segments.load(Relaxed) > listed + LISTING_PROGRESS_MIN {
                     listed = repository.listed_segments.load(Relaxed);
@@ -193,7 +194,7 @@ impl Scheduler {
                     .current_state()
                     .and_then(|state| serde_json::to_string(&state).ok());
                 self.exchange_reports(status.unwrap_or_default());
-                tokio::time::timeout(self.tick, stop.changed()).await.ok();
+                tokio::time::timeout(self.tick, term.run(stop.changed())).await.ok();
             }
             drop(session_sender);
             tokio::time::sleep(STEP_DOWN_TIMEOUT).await;

@@ -375,18 +375,10 @@ impl CdcSender {
 
     /// Sleeps before a retry. Returns false if this node loses leadership or is shutting down.
     async fn wait_before_retry(&self, delay: Duration, stop: &mut watch::Receiver<()>) -> bool {
-        let until = Instant::now() + delay;
-        while self.node.is_leader(Leadership::Active) {
-            let next = until.min(Instant::now() + LEADER_CHECK_INTERVAL);
-            tokio::select! {
-                () = tokio::time::sleep_until(next) => {}
-                _ = stop.changed() => return false,
-            }
-            if Instant::now() >= until {
-                return true;
-            }
-        }
-        false
+        let Some(term) = self.node.leader_term(Leadership::Active) else {
+            return false;
+        };
+        tokio::time::timeout(delay, term.run(stop.changed())).await.is_err()
     }
 
     /// Makes a single attempt to deliver a document to the endpoint.

@@ -29,7 +29,7 @@ use std::time::Duration;
 use protocol::request::KeyOrigin;
 use store::Node;
 use store::error::WriteOutcome;
-use store::member::{Leadership, NodeId, Peer};
+use store::member::{LeaderState, Leadership, NodeId, Peer};
 use tokio::time::Instant;
 use tracing::debug;
 
@@ -42,6 +42,9 @@ use crate::operation::{Operation, Policy, Resend, Response, RunsOn};
 use crate::peers::{Payload, PeerError};
 use crate::revocation::PermissionWatch;
 use crate::service::Service;
+
+#[cfg(test)]
+mod tests;
 
 /// Delay between attempts, so that a leader that is shutting down is not flooded with retries.
 const RETRY_DELAY: Duration = Duration::from_millis(10);
@@ -350,27 +353,31 @@ impl<'s> RetryState<'s> {
     }
 
     /// Returns the current leader. If none is known, waits until the deadline for one to be elected, provided that an
-    /// election is expected to finish or an earlier attempt got no response.
+    /// election is expected to finish or the outcome of an earlier attempt is unknown.
     async fn wait_for_leader(&mut self) -> Result<Peer, Error> {
-        loop {
-            if let Some(leader) = self.leader_hint.take().or_else(|| self.service.node().leader()) {
-                return Ok(leader);
-            }
-            // Fail immediately unless an election is expected to finish. After an attempt with an unknown outcome,
-            // always wait for a leader, because only a retry can determine the outcome.
-            let node = self.service.node();
-            // A caller that resends requests itself finds the new leader sooner on the other side of a partition.
-            let should_wait = (self.earlier.lost().is_some() || node.expects_leader())
-                && !(self.is_resent_by_caller && node.has_lost_quorum());
-            if !should_wait || Instant::now() >= self.deadline {
-                let kind = match self.caller.non_leader_policy {
-                    NonLeaderPolicy::Forward | NonLeaderPolicy::ForwardWithoutResend => FailureKind::NoLeader,
-                    NonLeaderPolicy::Redirect => FailureKind::NoRedirect,
-                };
-                return Err(self.earlier.lost().cloned().unwrap_or(kind.into()));
-            }
-            tokio::time::sleep(RETRY_DELAY).await;
+        use LeaderState::{Absent, Deposed, Electing, Isolated};
+        let node = self.service.node();
+        if let Some(leader) = self.leader_hint.take().or_else(|| node.leader()) {
+            return Ok(leader);
         }
+        // Only a retry can determine an unknown outcome. A caller that resends requests itself finds the new leader
+        // sooner through another node.
+        let unknown = self
+            .earlier
+            .lost()
+            .filter(|lost| lost.outcome() == WriteOutcome::Unknown);
+        let waits_during: &[LeaderState] = match unknown {
+            Some(_) if self.is_resent_by_caller => &[Electing, Absent],
+            None if self.is_resent_by_caller => &[Electing],
+            Some(_) => &[Electing, Deposed, Isolated, Absent],
+            None => &[Electing, Deposed],
+        };
+        let kind = match self.caller.non_leader_policy {
+            NonLeaderPolicy::Forward | NonLeaderPolicy::ForwardWithoutResend => FailureKind::NoLeader,
+            NonLeaderPolicy::Redirect => FailureKind::NoRedirect,
+        };
+        let leader = node.wait_for_leader(waits_during, self.deadline).await;
+        leader.ok_or_else(|| unknown.cloned().unwrap_or(kind.into()))
     }
 
     /// Forwards the operation to `leader`, first attaching an idempotency key to a write that has none.

@@ -4,6 +4,8 @@
     reason = "panicking in test support code fails the test, as intended"
 )]
 
+pub mod cluster;
+
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};

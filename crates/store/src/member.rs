@@ -108,6 +108,22 @@ pub enum Leadership {
     Current,
 }
 
+/// Whether a node has an active leader and, if not, whether it can expect one.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum LeaderState {
+    /// This peer, which may be the node itself, was recently an active leader.
+    Active(Peer),
+    /// A leader has just failed or stepped down, or an election is running.
+    Electing,
+    /// The node has just stepped down without a quorum, so it may be unable to reach the next leader.
+    Deposed,
+    /// Like [`Self::Deposed`], after an election should have finished.
+    Isolated,
+    /// No leader can be expected.
+    #[default]
+    Absent,
+}
+
 /// A node's current Raft role.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Role {

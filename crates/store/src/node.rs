@@ -51,12 +51,13 @@ use metrics::Registry;
 use net::{BoxFuture, Channel, Duplex};
 use protocol::version::ClusterVersion;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use crate::config::Config;
 use crate::environment::Environment;
 use crate::error::Error;
 use crate::events::EventLog;
-use crate::member::{Leadership, Peer};
+use crate::member::{LeaderState, Leadership, Peer};
 use crate::node::archive::Archive;
 use crate::node::backup::BackupSource;
 use crate::node::changes::ChangeCapture;
@@ -79,6 +80,7 @@ use crate::state::{NodeState, StopCause};
 use crate::supervisor::stop_on_panic;
 
 pub use crate::node::reader::{OutdatedStream, ReadConfirmation, ReadRequest, Reader};
+pub use crate::raft::LeaderTerm;
 pub use crate::recovery::identity::{is_data_directory, reject_incompatible_dir};
 
 /// A running node. Cloning it is cheap.
@@ -296,10 +298,15 @@ impl Node {
         self.inner.consensus.node.leader()
     }
 
+    /// Waits for an active leader. Returns `None` at `deadline`, or once the state is not one of `waits_during`.
+    pub async fn wait_for_leader(&self, waits_during: &[LeaderState], deadline: Instant) -> Option<Peer> {
+        self.inner.consensus.node.wait_for_leader(waits_during, deadline).await
+    }
+
     /// Returns whether a leader was recently active. If so, and no leader is currently known, an election is probably
     /// in progress. Callers should then wait for the election to finish instead of failing.
     pub fn expects_leader(&self) -> bool {
-        !*self.inner.closing.borrow() && self.inner.consensus.node.expects_leader()
+        self.inner.consensus.node.expects_leader()
     }
 
     /// Returns whether this node has stepped down because it cannot reach a quorum, and has seen no leader since. A
@@ -314,8 +321,8 @@ impl Node {
     }
 
     /// Returns the current term if this node is the leader and has reached `state`.
-    pub fn leader_term(&self, state: Leadership) -> Option<u64> {
-        self.inner.consensus.node.leader_term(state)
+    pub fn leader_term(&self, state: Leadership) -> Option<LeaderTerm<'_>> {
+        self.inner.consensus.node.require_leadership(state).ok()
     }
 
     /// Returns this node's current status without blocking.

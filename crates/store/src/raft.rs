@@ -65,6 +65,7 @@ pub(crate) mod timeouts;
 pub(crate) mod transfer;
 
 pub(crate) use cluster_membership::ClusterMembership;
+pub use leadership::LeaderTerm;
 pub(crate) use messages::TransferKind;
 pub(crate) use node::{ProposalResults, RaftNode};
 pub(crate) use start::{Consensus, RaftParts};

@@ -1,9 +1,14 @@
-//! Tests how the reply to the final entry of a restore is reported.
+//! Tests how a restore waits for a leader, and how the reply to its final entry is reported.
+
+use std::time::Duration;
 
 use protocol::request::{KEY_EXPIRED, REPLY_NOT_KEPT, ResultSummary, WriteReply};
 use service::FailureKind;
+use service::testing::cluster::InlineCluster;
+use service::testing::test_options;
+use tokio::time::Instant;
 
-use crate::operations::check_load_reply;
+use crate::operations::{Backups, check_load_reply};
 
 #[test]
 fn restore_is_rejected_only_if_no_attempt_took_effect() {
@@ -23,4 +28,23 @@ fn summarized_reply_reports_whether_a_statement_failed() {
     assert!(check_load_reply(&WriteReply::summarized("message", summary.clone())).is_ok());
     summary.first_error.get_or_insert_default();
     assert!(check_load_reply(&WriteReply::summarized("message", summary)).is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn restore_waits_for_a_slow_election_but_not_without_a_quorum() {
+    let cluster = InlineCluster::form(test_options()).await;
+    let backups = Backups::new(None, cluster.service("c"));
+    cluster.faults.lock().fsync_time = Duration::from_millis(800);
+    cluster.stop("a").await;
+    let started_at = Instant::now();
+    assert!(backups.catch_up().await.is_some());
+    assert!(
+        started_at.elapsed() > Duration::from_secs(3),
+        "the election was not slow"
+    );
+
+    cluster.stop("b").await;
+    let started_at = Instant::now();
+    assert_eq!(backups.catch_up().await, None);
+    assert!(started_at.elapsed() < Duration::from_secs(4));
 }

@@ -14,7 +14,7 @@ use std::time::{Duration, SystemTime};
 
 use futures_util::{StreamExt, stream};
 use store::history::{HistoryId, Point, TimelineId};
-use store::member::Leadership;
+use store::node::LeaderTerm;
 use store::node::archive::{ArchiveSegment, NextSegment, VerifiedContent};
 use store::node::backup::Revision;
 use store::problems::{Finding, ProblemKind, Reporter, Watchdog};
@@ -106,7 +106,7 @@ struct SmallSegments {
 pub(super) struct LogUploader<'s> {
     session: &'s Session<'s>,
     /// The Raft term in which the session began.
-    term: u64,
+    term: LeaderTerm<'s>,
     /// Number of segments that this session has uploaded.
     upload_count: usize,
     /// The timeline with which the log began after a restore, as long as the database records it.
@@ -124,7 +124,7 @@ pub(super) struct LogUploader<'s> {
 }
 
 impl<'s> LogUploader<'s> {
-    pub fn new(session: &'s Session<'s>, term: u64, watchdog: &'s Watchdog) -> Self {
+    pub fn new(session: &'s Session<'s>, term: LeaderTerm<'s>, watchdog: &'s Watchdog) -> Self {
         Self {
             session,
             term,
@@ -153,7 +153,7 @@ impl<'s> LogUploader<'s> {
                 () = self.session.wake_log.notified() => false,
                 () = self.session.node.archive().wait_for_upload_request() => false,
             };
-            if is_last || self.session.node.is_leader(Leadership::Elected) {
+            if is_last || !self.term.has_ended() {
                 let error = self.tick().await.err().map(|error| error.to_string());
                 match &error {
                     Some(error) if is_last => warn!(
@@ -203,7 +203,7 @@ impl<'s> LogUploader<'s> {
             let now = SystemTime::now();
             let revision = session.fetch_revision(self.watchdog).await?;
             let owns_timeline = self.owns_timeline(&revision);
-            if !owns_timeline && session.node.leader_term(Leadership::Elected) != Some(self.term) {
+            if !owns_timeline && self.term.has_ended() {
                 return Ok(());
             }
             let mut view = session.lock(&revision).await?;
@@ -241,7 +241,7 @@ impl<'s> LogUploader<'s> {
     /// Returns whether the last timeline began in this session's term, which may have ended.
     fn owns_timeline(&self, revision: &Revision) -> bool {
         let last = revision.lineage.timelines.last();
-        last.is_some_and(|last| last.node == self.session.node.peer().id.0 && last.term == self.term)
+        last.is_some_and(|last| last.node == self.session.node.peer().id.0 && last.term == self.term.number)
     }
 
     /// Updates the status. `checked_at` precedes the moment at which the applied index was read.

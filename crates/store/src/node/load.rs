@@ -139,12 +139,12 @@ impl Loader {
     /// See [`Writer::write`]. An invalid file is reported in the reply.
     pub fn finish_load(&self, request: LoadRequest, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
         Box::pin(async move {
-            self.raft_node.require_leadership(Leadership::Elected)?;
+            let term = self.raft_node.require_leadership(Leadership::Elected)?;
             if let LoadFormat::File | LoadFormat::Restore = request.form {
                 // This empty entry is a barrier. It ensures that chunks staged under a previous leader have been
                 // applied on this node.
                 self.writer.propose(Command::new(None), timeout).await?;
-                if let Some(reason) = self.validate_staged_file(&request).await? {
+                if let Some(reason) = term.run(self.validate_staged_file(&request)).await?? {
                     // Discard the load without the client's idempotency key. Otherwise, a retry of the request would
                     // receive the stored reply of the successful discard, and the load would appear to have succeeded.
                     let discard = LoadRequest {

@@ -33,7 +33,7 @@ use crate::error::{Error, error_chain};
 use crate::executor::Executor;
 use crate::health::{ReplicaHealth, describe_missing_data};
 use crate::last_copy::LastCopyFile;
-use crate::member::{Leadership, Peer};
+use crate::member::Peer;
 use crate::node::admission::Admission;
 use crate::node::components::Components;
 use crate::node::disk_space::{DiskSpace, choose_log_segment_bytes};
@@ -125,8 +125,7 @@ pub(super) async fn open_node(mut config: Config, environment: Environment) -> R
     })
     .await?;
     let closing = watch::Sender::new(false);
-    let raft_node = consensus.node.clone();
-    let write_lock = WriteLock::new(config.transactions, move || raft_node.is_leader(Leadership::Elected));
+    let write_lock = WriteLock::new(config.transactions);
     environment
         .metrics
         .collect_from(&write_lock, WriteLock::collect_metrics);

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use crate::database::Databases;
 use crate::error::Error;
 use crate::health::ReplicaHealth;
-use crate::member::Leadership;
+use crate::member::{LeaderState, Leadership};
 use crate::node::components::Components;
 use crate::node::read_metrics::ReadMetrics;
 use crate::node::writer::Writer;
@@ -28,9 +28,6 @@ use crate::raft::read_index::ReadIndexes;
 
 /// How long a read replica delays the response to a write until it has applied the write itself.
 const OWN_WRITE_WAIT_MAX: Duration = Duration::from_secs(1);
-
-/// How often a read that cannot be forwarded checks whether an election has produced a leader.
-const ELECTION_CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Confirms reads, and provides the connections on which they run.
 #[derive(Clone)]
@@ -93,14 +90,16 @@ impl Reader {
                 // After a lost quorum, the client finds the new leader sooner on the other side of the partition.
                 let should_retry = matches!(confirmed, Err(Error::NotLeader { .. }))
                     && started.elapsed() < read.timeout
-                    && self.raft_node.expects_leader()
-                    && !self.raft_node.has_lost_quorum();
+                    && self
+                        .raft_node
+                        .wait_for_leader(&[LeaderState::Electing], started + read.timeout)
+                        .await
+                        .is_some();
                 if !should_retry {
                     self.metrics.record(attempt.level, started.elapsed());
                     return confirmed;
                 }
                 self.health.check_quarantine()?;
-                tokio::time::sleep(ELECTION_CHECK_INTERVAL).await;
             }
         })
     }
@@ -185,28 +184,33 @@ impl Reader {
                     ReadBeforeCurrent,
                     return raft_node
                         .require_leadership(Leadership::Active)
-                        .map(|()| ReadConfirmation { index })
+                        .map(|_| ReadConfirmation { index })
                 );
-                raft_node.wait_until_current(read.timeout).await?;
+                if !raft_node.is_leader(Leadership::Current) {
+                    // The waits are boxed, so that they do not enlarge the future of every read.
+                    Box::pin(raft_node.wait_until_current(read.timeout)).await?;
+                }
             }
             ReadLevel::Linearizable => {
                 let read_index = tokio::time::timeout(read.timeout, self.reads.fetch_read_index_on_any_node()).await;
                 let at =
                     read_index.map_err(|_| Error::LeaderUnverified("timed out waiting for a quorum".to_owned()))??;
-                raft_node.wait_applied(at, read.timeout).await?;
+                if *raft_node.state.applied.borrow() < at {
+                    Box::pin(raft_node.wait_applied_while_connected(at, read.timeout)).await?;
+                }
             }
             ReadLevel::Strong => index = self.writer.propose(Command::new(None), read.timeout).await?.index,
         }
-        if read.min_index > 0 {
-            let check_contact = || match level {
-                ReadLevel::Weak => raft_node.require_leadership(Leadership::Active),
+        if read.min_index > 0 && *raft_node.state.applied.borrow() < read.min_index {
+            let applied = raft_node.wait_applied(read.min_index, read.timeout);
+            match level {
+                ReadLevel::Weak => Box::pin(raft_node.require_leadership(Leadership::Active)?.run(applied)).await??,
                 // The client has not insisted on this node's copy, so let it try another node.
-                _ if read.level == ReadLevel::Auto => raft_node.require_leader_contact(),
-                _ => Ok(()),
-            };
-            raft_node
-                .wait_applied_while_connected(read.min_index, read.timeout, check_contact)
-                .await?;
+                _ if read.level == ReadLevel::Auto => {
+                    Box::pin(raft_node.wait_applied_while_connected(read.min_index, read.timeout)).await?;
+                }
+                _ => Box::pin(applied).await?,
+            }
         }
         Ok(ReadConfirmation { index })
     }

@@ -22,6 +22,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 use crate::events::{Event, EventKind};
+use crate::member::Leadership;
 use crate::node::changes::ChangeCapture;
 use crate::node::components::Components;
 use crate::node::log_space::LogSpace;
@@ -41,6 +42,7 @@ use crate::node::tasks::spawner::Spawner;
 use crate::node::tasks::sqlite_versions::VersionMonitor;
 use crate::node::tasks::users::UsersMonitor;
 use crate::node::tasks::write_limits::WriteLimits;
+use crate::node::write_lock::WriteLock;
 use crate::node::writer::Writer;
 use crate::raft::{Consensus, RaftNode};
 use crate::supervisor::restart_on_panic;
@@ -83,7 +85,7 @@ pub(super) struct TaskHandles {
 pub(super) async fn start(components: &Components, handles: TaskHandles) {
     let started = Event::info(EventKind::Startup, format!("{} started", components.peer.name));
     components.state.events.record(started);
-    start_raft_tasks(&components.consensus);
+    start_raft_tasks(&components.consensus, components.write_lock.clone());
 
     let writer = handles.writer;
     let spawner = Spawner::new(components);
@@ -121,13 +123,26 @@ pub(super) async fn start(components: &Components, handles: TaskHandles) {
 }
 
 /// Starts the tasks that end when Raft stops.
-fn start_raft_tasks(consensus: &Consensus) {
+fn start_raft_tasks(consensus: &Consensus, write_lock: Arc<WriteLock>) {
     let monitored = consensus.node.clone();
     tokio::spawn(restart_on_panic("raft-monitor", move || {
         stop_on_raft_exit(monitored.clone())
     }));
     let elections = consensus.elections.clone();
     tokio::spawn(restart_on_panic("heartbeats", move || elections.clone().run_timer()));
+    tokio::spawn(revoke_lock_after_each_term(consensus.node.clone(), write_lock));
+}
+
+/// A former leader's lock excludes no writer, and would only delay the writers of a later term.
+async fn revoke_lock_after_each_term(raft_node: Arc<RaftNode>, write_lock: Arc<WriteLock>) {
+    let is_elected_or_stopped = |_: &_| raft_node.is_leader(Leadership::Elected) || raft_node.check_running().is_err();
+    while raft_node.check_running().is_ok() {
+        raft_node.wait_for_leader_state(is_elected_or_stopped).await;
+        if let Ok(term) = raft_node.require_leadership(Leadership::Elected) {
+            term.wait_for_end().await;
+        }
+        write_lock.revoke();
+    }
 }
 
 /// Stops the node if Raft exits unexpectedly.

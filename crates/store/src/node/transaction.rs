@@ -71,9 +71,6 @@ const UNREPLICATED_REASON: &str = "it read rows whose latest changes could not b
 const TOO_LARGE_REASON: &str = "the transaction's statements exceed 64 MiB; use smaller transactions";
 const OUTCOME_UNKNOWN_REASON: &str = "the outcome of the COMMIT is unknown";
 
-/// How often a transaction that waits for a write to be published checks whether that can still happen.
-const PUBLISH_CHECK_INTERVAL: Duration = Duration::from_millis(20);
-
 /// The concurrency mode that the client selects with BEGIN. The discriminants are part of the wire format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]
@@ -328,6 +325,12 @@ impl Transactions {
     /// commit an entry between two updates of its metrics.
     fn last_log_index(&self) -> u64 {
         self.log.status().last.map_or(0, |last| last.index)
+    }
+
+    /// Waits until an entry in this leader's log has been applied. After the term, a new leader may truncate the entry.
+    async fn wait_applied_as_leader(&self, index: u64, timeout: Duration) -> Result<(), Error> {
+        let term = self.raft_node.require_leadership(Leadership::Active)?;
+        term.run(self.raft_node.wait_applied(index, timeout)).await?
     }
 
     async fn open_fork(&self, options: ForkOptions) -> Result<Fork, Error> {
@@ -605,34 +608,20 @@ impl InteractiveTransaction {
     /// because a conflict or a constraint violation also reveals data.
     async fn wait_for_page_gate(&mut self, timeout: Duration) -> Result<(), Error> {
         fault!(NoPageGate, return Ok(()));
-        let Some(fork) = self
-            .head_fork
-            .clone()
-            .filter(|it| it.unpublished_read_index().is_some())
-        else {
+        let Some(index) = self.head_fork.as_ref().and_then(ForkHandle::unpublished_read_index) else {
             return Ok(());
         };
         // If this future is dropped, the transaction stays ended.
         let phase = mem::replace(&mut self.phase, Phase::Ended(REQUEST_CANCELED_REASON.to_owned()));
-        let deadline = Instant::now() + timeout;
-        while let Some(index) = fork.unpublished_read_index() {
-            if fork.is_discarded() || !self.transactions.raft_node.is_leader(Leadership::Active) {
-                self.head_fork = None;
-                return Err(self.end_as_lost(UNREPLICATED_REASON));
-            }
-            if Instant::now() >= deadline {
-                self.head_fork = None;
-                return Err(self.end_with_reason(UNREPLICATED_REASON));
-            }
-            // The loop handles every outcome.
-            let _ = self
-                .transactions
-                .raft_node
-                .wait_applied(index, PUBLISH_CHECK_INTERVAL)
-                .await;
-        }
-        self.phase = phase;
-        Ok(())
+        let waited = Box::pin(self.transactions.wait_applied_as_leader(index, timeout)).await;
+        let Some(fork) = self.head_fork.take_if(|fork| fork.unpublished_read_index().is_some()) else {
+            self.phase = phase;
+            return Ok(());
+        };
+        Err(match waited {
+            Err(Error::ReadTimeout { .. }) if !fork.is_discarded() => self.end_with_reason(UNREPLICATED_REASON),
+            _ => self.end_as_lost(UNREPLICATED_REASON),
+        })
     }
 
     /// Returns whether the statements that have just run require the transaction to acquire the write lock.
@@ -677,17 +666,16 @@ impl InteractiveTransaction {
     async fn acquire_write_lock(&mut self, deadline: Instant) -> Result<(), Error> {
         self.mode = TransactionMode::Write;
         let transactions = &self.transactions;
-        if transactions.limits.uses_write_lock && transactions.raft_node.is_leader(Leadership::Active) {
-            let deadline = busy_deadline(self.busy_timeout_ms, deadline).unwrap_or(deadline);
-            self.lock_guard = transactions.write_lock.acquire(deadline).await;
+        let deadline = busy_deadline(self.busy_timeout_ms, deadline).unwrap_or(deadline);
+        if transactions.limits.uses_write_lock
+            && let Ok(term) = transactions.raft_node.require_leadership(Leadership::Active)
+            && let Ok(lock_guard) = term.run(transactions.write_lock.acquire(deadline)).await
+        {
+            self.lock_guard = lock_guard;
             self.publish_last_request();
             if self.lock_guard.is_none() {
                 self.end_with_reason(LOCK_TIMEOUT_REASON);
                 return Err(Error::TransactionBusy);
-            }
-            // A former leader's lock excludes no writer, and would only delay the transactions that wait behind this one.
-            if !self.transactions.raft_node.is_leader(Leadership::Elected) {
-                self.lock_guard = None;
             }
         }
         Ok(())
@@ -700,7 +688,7 @@ impl InteractiveTransaction {
         deadline: Instant,
     ) -> Result<Box<TransactionState>, Error> {
         let transactions = &self.transactions;
-        let options = ForkOptions {
+        let mut options = ForkOptions {
             is_read_only: self.mode == TransactionMode::Read,
             starts_at_head: self.holds_write_lock(),
             withholds_hidden_rowids: self.mode == TransactionMode::Concurrent,
@@ -733,9 +721,12 @@ impl InteractiveTransaction {
                 // The holder of the write lock is not paused. The transactions that the pause waits for may need the
                 // lock, and the holder's own snapshot is released before the next write is executed.
                 if options.starts_at_head {
-                    // A new leader may have truncated the log during the confirmation.
+                    // This node may have been deposed and reelected during the confirmation.
                     let log_end = log_end.min(transactions.last_log_index());
-                    transactions.raft_node.wait_applied(log_end, remaining()).await?;
+                    match transactions.wait_applied_as_leader(log_end, remaining()).await {
+                        Err(Error::NotLeader { .. }) => options.starts_at_head = false,
+                        waited => waited?,
+                    }
                 } else {
                     transactions
                         .checkpoints

@@ -17,12 +17,11 @@
 //! | has not run a statement | [`UNUSED_LOCK_TIMEOUT`] |
 //! | is between two requests | [`TransactionLimits::write_lock_idle_max`] |
 //! | is in any state | [`TransactionLimits::write_lock_hold_max`] in total, unless the holder has raised that limit |
-//! | is on a node that is no longer the leader | no time, because the waiting writers must move to the new leader |
 //!
 //! A planned leadership transfer pauses the lock, so that the holder can commit on this node; see
 //! [`WriteLock::pause_during`].
 //!
-//! The lock exists only on the leader, and is not needed for correctness: a transaction commits only if its statements
+//! The lock ends with the leader's term, and is not needed for correctness: a transaction commits only if its statements
 //! return the same results when they are replayed from the log. A conflict at COMMIT is the worst that losing the lock
 //! can cause.
 //!
@@ -67,7 +66,6 @@ pub(crate) fn busy_deadline(busy_timeout_ms: Option<u32>, deadline: Instant) -> 
 /// The write lock for this node's transactions, and the gate for its ordinary writes.
 pub(crate) struct WriteLock {
     limits: TransactionLimits,
-    is_leader: Box<dyn Fn() -> bool + Send + Sync>,
     /// FIFO queue of transactions. Only the first one waits for the gate, so an ordinary write never waits behind more
     /// than one transaction.
     queue: Arc<sync::Mutex<()>>,
@@ -158,11 +156,9 @@ impl WriteAccess {
 }
 
 impl WriteLock {
-    /// Creates an unlocked lock. `is_leader` returns whether this node is currently the leader.
-    pub(crate) fn new(limits: TransactionLimits, is_leader: impl Fn() -> bool + Send + Sync + 'static) -> Arc<Self> {
+    pub(crate) fn new(limits: TransactionLimits) -> Arc<Self> {
         Arc::new(Self {
             limits,
-            is_leader: Box::new(is_leader),
             queue: Arc::default(),
             gate: Arc::default(),
             pauses: watch::Sender::new(0),
@@ -307,8 +303,7 @@ impl WriteLock {
         let mut released = pin!(released);
         loop {
             // Revoke the lock before waiting, so that even a waiter with a timeout of zero replaces an expired holder.
-            let is_leader = (self.is_leader)();
-            self.release_if(|holder| !is_leader || holder.expires_at().is_some_and(|at| at <= Instant::now()));
+            self.release_if(|holder| holder.expires_at().is_some_and(|at| at <= Instant::now()));
             // The expiry time moves when a request finishes or the holder changes. Checking again after the shortest
             // timeout is cheaper than waking all waiters for each of the holder's statements.
             let recheck_at = deadline.min(Instant::now() + UNUSED_LOCK_TIMEOUT);
@@ -323,6 +318,11 @@ impl WriteLock {
                 return None;
             }
         }
+    }
+
+    /// Takes the lock from its holder, if there is one.
+    pub(crate) fn revoke(&self) {
+        self.release_if(|_| true);
     }
 
     fn release_if(&self, condition: impl FnOnce(&mut Holder) -> bool) {

@@ -277,7 +277,7 @@ impl Writer {
         }
         let permit = self.shared.write_lock.try_acquire_permit();
         let access = WriteAccess { permit, lock_guard };
-        if access.is_granted() || !self.shared.raft_node.is_leader(Leadership::Active) {
+        if access.is_granted() {
             return self.submit(command, options, deadline, access).await;
         }
         if !has_own_key(&command) {
@@ -322,9 +322,12 @@ impl Writer {
             None => (deadline, LOCK_TIMEOUT_ERROR),
         };
         let acquiring = async {
+            let term = self.shared.raft_node.require_leadership(Leadership::Active)?;
             tokio::select! {
                 biased;
-                permit = self.shared.write_lock.acquire_permit(lock_deadline) => permit.map(Some).ok_or(timeout_error),
+                permit = term.run(self.shared.write_lock.acquire_permit(lock_deadline)) => {
+                    permit?.map(Some).ok_or(timeout_error)
+                }
                 // At worst, this makes the transaction that holds the lock fail with a conflict.
                 () = self.shared.proposal_queue.wait_until_expedited(&command) => Ok(None),
             }

@@ -11,6 +11,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use crate::member::LeaderState;
+
 /// Maximum number of commit indexes whose arrival times a lagging node remembers.
 const UNAPPLIED_COMMITS_MAX: usize = 4096;
 
@@ -33,6 +35,13 @@ pub(crate) struct LeaderContactState {
     pub last_led_at: Option<Instant>,
     /// The last term in which this node was the leader, and when its contact with a quorum expires.
     pub quorum_until: Option<(u64, Instant)>,
+}
+
+/// The value of the channel that wakes the tasks that wait for a change of leadership.
+#[derive(Default, PartialEq)]
+pub(super) struct PublishedLeadership {
+    pub elected_term: Option<u64>,
+    pub leader: LeaderState,
 }
 
 /// A commit index, and the last time that a leader reported it.

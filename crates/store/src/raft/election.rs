@@ -359,6 +359,7 @@ impl<'a> ElectionTimer<'a> {
     /// Returns once this node is the leader.
     async fn run(&mut self, changes: &mut ServerMetricsWatcher) -> Result<(), RaftStopped> {
         while !self.node.with_metrics(membership::is_openraft_leader) {
+            self.node.publish_leadership();
             let delay = if self.node.with_metrics(may_run_for_election) {
                 self.time_until_next_step()
             } else {

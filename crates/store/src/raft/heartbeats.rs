@@ -79,6 +79,7 @@ pub(super) async fn lead(
             record_step_down(node, &metrics, reason);
             node.contact.end_term(timer.term);
         }
+        node.publish_leadership();
         if !node.has_leadership(&metrics, Leadership::Elected) {
             // Raft has no message for stepping down, but a vote in a later term has that effect.
             node.abstain(timer.term + 1).await?;
@@ -90,7 +91,13 @@ pub(super) async fn lead(
             0 => Duration::MAX,
             _ => node.timeouts.heartbeat_interval,
         };
-        node.wait_for_role_change(changes, delay).await?;
+        // The first response from a quorum makes the leader active, but does not change its role.
+        let is_active = |metrics: &RaftMetrics| node.has_leadership(metrics, Leadership::Active).then_some(());
+        tokio::select! {
+            biased;
+            changed = node.wait_for_role_change(changes, delay) => changed?,
+            Some(()) = node.wait_for_metrics(is_active), if is_active(&metrics).is_none() => {}
+        }
     }
 }
 

@@ -4,17 +4,21 @@
 //! Winning an election shows that a node has every committed entry in its log, but not that it has applied them. For
 //! example, followers start a 20-second UPDATE only after the leader has finished it. A follower that is elected in the
 //! meantime is *active* at once, but becomes *current* only 20 seconds later.
+//!
+//! Every wait for a change uses one channel, on which Raft's timers and the maintenance loop publish the state. The
+//! channel only wakes the waiters. They determine the state again, because the process may have been frozen.
 
 use std::time::Duration;
 
 use openraft::errors::RaftError;
 use openraft::raft::{VoteRequest, VoteResponse};
 use protocol::Position;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 use crate::error::Error;
-use crate::member::{Leadership, Peer};
+use crate::member::{LeaderState, Leadership, Peer};
 use crate::raft::codec::VoteMessage;
+use crate::raft::contact::PublishedLeadership;
 use crate::raft::errors::RaftStopped;
 use crate::raft::log_storage::SavedVote;
 use crate::raft::membership;
@@ -24,6 +28,37 @@ use crate::raft::proposal::{RaftMetrics, TypeConfig, log_id};
 
 /// The candidate in a vote that only raises the term. No node has this identity.
 pub(super) const NO_CANDIDATE: u64 = 0;
+
+/// One term of this node as the leader. It ends permanently when the node is no longer [`Leadership::Elected`].
+#[derive(Clone, Copy)]
+pub struct LeaderTerm<'n> {
+    node: &'n RaftNode,
+    /// The Raft term.
+    pub number: u64,
+}
+
+impl LeaderTerm<'_> {
+    /// Returns whether the term has ended.
+    pub fn has_ended(self) -> bool {
+        self.node.leader_term(Leadership::Elected) != Some(self.number)
+    }
+
+    /// Waits until the term has ended.
+    pub async fn wait_for_end(self) {
+        let mut changes = self.node.leadership.subscribe();
+        while !self.has_ended() && changes.changed().await.is_ok() {}
+    }
+
+    /// Runs `work`. If the term ends, drops `work` or its output, and returns [`Error::NotLeader`].
+    pub async fn run<T>(self, work: impl Future<Output = T>) -> Result<T, Error> {
+        tokio::select! {
+            biased;
+            output = work => if !self.has_ended() { return Ok(output) },
+            () = self.wait_for_end() => {}
+        }
+        Err(self.node.make_not_leader_error())
+    }
+}
 
 impl RaftNode {
     /// Returns whether this node is the leader and has reached `state`. This is cheap enough to run for every request.
@@ -36,69 +71,46 @@ impl RaftNode {
         self.with_metrics(|metrics| self.has_leadership(metrics, state).then_some(metrics.current_term))
     }
 
-    /// Returns [`Error::NotLeader`] unless this node is the leader and has reached `state`.
-    pub(crate) fn require_leadership(&self, state: Leadership) -> Result<(), Error> {
-        if self.is_leader(state) {
-            return Ok(());
-        }
+    /// Returns the current term, or [`Error::NotLeader`] unless this node is the leader and has reached `state`.
+    pub(crate) fn require_leadership(&self, state: Leadership) -> Result<LeaderTerm<'_>, Error> {
+        let number = self.leader_term(state).ok_or_else(|| self.make_not_leader_error())?;
+        Ok(LeaderTerm { node: self, number })
+    }
+
+    pub(super) fn make_not_leader_error(&self) -> Error {
         let leader = self.leader().filter(|leader| leader.id != self.id);
-        Err(Error::NotLeader { leader })
+        Error::NotLeader { leader }
     }
 
-    /// Waits until this node is [`Leadership::Current`].
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::NotLeader`] as soon as this node is not active, and [`Error::NotReady`] after `timeout`.
+    /// Waits until this active leader is [`Leadership::Current`], or returns [`Error::NotReady`] after `timeout`.
     pub(crate) async fn wait_until_current(&self, timeout: Duration) -> Result<(), Error> {
-        if self.is_leader(Leadership::Current) {
-            return Ok(());
-        }
-        let waiting = async {
-            let mut applied = self.state.applied.subscribe();
-            while !self.is_leader(Leadership::Current) {
-                self.require_leadership(Leadership::Active)?;
-                // Nothing signals the loss of a quorum, so also check periodically.
-                let _ = tokio::time::timeout(self.timeouts.heartbeat_interval, applied.changed()).await;
-            }
-            Ok(())
-        };
-        // Box the future, so that it does not enlarge the future of every read.
-        let waited = Box::pin(tokio::time::timeout(timeout, waiting)).await;
-        waited.unwrap_or(Err(Error::NotReady))
-    }
-
-    /// Returns [`Error::NotLeader`] unless this node has a leader, or can expect one soon.
-    pub(crate) fn require_leader_contact(&self) -> Result<(), Error> {
-        if self.leader_id().is_some() || self.expects_leader() {
-            return Ok(());
-        }
-        Err(Error::NotLeader { leader: None })
-    }
-
-    /// Like [`Self::wait_applied`], but fails as soon as `check_contact` does. A deposed leader, for example, may not
-    /// receive the entry until its partition has healed.
-    pub(crate) async fn wait_applied_while_connected(
-        &self,
-        index: u64,
-        timeout: Duration,
-        check_contact: impl Fn() -> Result<(), Error>,
-    ) -> Result<(), Error> {
-        if *self.state.applied.borrow() >= index {
-            return Ok(());
-        }
-        // Box the future, so that it does not enlarge the future of every read.
-        Box::pin(async {
-            let mut applied = std::pin::pin!(self.wait_applied(index, timeout));
+        let term = self.require_leadership(Leadership::Active)?;
+        let mut applied = self.state.applied.subscribe();
+        let current = term.run(async {
             loop {
-                // Nothing signals the loss of a quorum, so check periodically.
-                match tokio::time::timeout(self.timeouts.heartbeat_interval, &mut applied).await {
-                    Ok(result) => return result,
-                    Err(_) => check_contact()?,
+                tokio::select! {
+                    biased;
+                    reached = self.wait_until(|| self.is_leader(Leadership::Current)) => return reached,
+                    // Raft learns of applied entries only at the end of their batch.
+                    _ = applied.changed() => {}
                 }
             }
-        })
-        .await
+        });
+        tokio::time::timeout(timeout, current)
+            .await
+            .or(Err(Error::NotReady))??
+    }
+
+    /// Like [`Self::wait_applied`], but returns [`Error::NotLeader`] once no leader can be expected to send the entry.
+    pub(crate) async fn wait_applied_while_connected(&self, index: u64, timeout: Duration) -> Result<(), Error> {
+        let is_unreachable = |state: &LeaderState| {
+            !matches!(state, LeaderState::Active(_) | LeaderState::Electing) && self.storage.committed() < Some(index)
+        };
+        tokio::select! {
+            biased;
+            applied = self.wait_applied(index, timeout) => applied,
+            _ = self.wait_for_leader_state(is_unreachable) => Err(self.make_not_leader_error()),
+        }
     }
 
     /// Like [`Self::is_leader`], for a caller that already has the `metrics`.
@@ -154,6 +166,49 @@ impl RaftNode {
 
 /// Which node is the leader, and whether one is being elected.
 impl RaftNode {
+    /// Determines the current state, and wakes the waiters if it has changed.
+    pub(crate) fn publish_leadership(&self) {
+        self.leadership.send_if_modified(|published| {
+            let leader = match self.leader() {
+                Some(leader) => LeaderState::Active(leader),
+                None if self.has_lost_quorum() && self.expects_leader() => LeaderState::Deposed,
+                None if self.has_lost_quorum() => LeaderState::Isolated,
+                None if self.expects_leader() => LeaderState::Electing,
+                None => LeaderState::Absent,
+            };
+            let elected_term = self.leader_term(Leadership::Elected);
+            std::mem::replace(published, PublishedLeadership { elected_term, leader }) != *published
+        });
+    }
+
+    /// Publishes the state after a request from the leader `id`, unless that leader is already published.
+    pub(super) fn publish_leader(&self, id: u64) {
+        if !matches!(&self.leadership.borrow().leader, LeaderState::Active(leader) if leader.id.0 == id) {
+            self.publish_leadership();
+        }
+    }
+
+    /// Waits until the state satisfies `condition`, and returns that state.
+    pub(crate) async fn wait_for_leader_state(&self, condition: impl Fn(&LeaderState) -> bool) -> LeaderState {
+        let mut changes = self.leadership.subscribe();
+        loop {
+            self.publish_leadership();
+            let state = changes.borrow_and_update().leader.clone();
+            if condition(&state) || changes.changed().await.is_err() {
+                return state;
+            }
+        }
+    }
+
+    /// See [`crate::Node::wait_for_leader`].
+    pub(crate) async fn wait_for_leader(&self, waits_during: &[LeaderState], deadline: Instant) -> Option<Peer> {
+        let waiting = self.wait_for_leader_state(|state| !waits_during.contains(state));
+        match timeout_at(deadline, waiting).await {
+            Ok(LeaderState::Active(leader)) => Some(leader),
+            Ok(_) | Err(_) => None,
+        }
+    }
+
     /// Returns the current leader, or `None` if there is none or it is presumed to have failed.
     pub(crate) fn leader(&self) -> Option<Peer> {
         self.with_metrics(|metrics| {
@@ -188,7 +243,8 @@ impl RaftNode {
         let latency = self.voter_latency();
         let wait = self.timeouts.silence(latency) + self.timeouts.lease(latency);
         let last_active = contact.at.max(contact.last_led_at);
-        last_active.is_some_and(|at| at.elapsed() < wait) || self.is_election_running()
+        (last_active.is_some_and(|at| at.elapsed() < wait) || self.is_election_running())
+            && self.check_running().is_ok()
     }
 
     /// Returns whether this node has received its own removal from the cluster.
@@ -209,11 +265,12 @@ impl RaftNode {
     }
 
     /// Records the current time as the last time that this node was the leader and in contact with a quorum, if that is
-    /// the case now. Called periodically.
+    /// the case now, and publishes the state. Called periodically.
     pub(crate) fn record_leadership(&self) {
         if self.is_leader(Leadership::Active) {
             self.contact.record_leadership();
         }
+        self.publish_leadership();
     }
 
     /// Returns the highest term that this node has seen, even if openraft has not recorded it yet.

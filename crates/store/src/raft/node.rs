@@ -17,6 +17,7 @@ use openraft::type_config::alias::WatchReceiverOf;
 use parking_lot::Mutex;
 use protocol::Position;
 use protocol::request::WriteReply;
+use tokio::sync::watch;
 use tokio::time::Instant;
 use tracing::warn;
 
@@ -26,7 +27,7 @@ use crate::last_copy::LastCopyWriter;
 use crate::member::{ClusterMember, Leadership, NodeId, Peer, Role};
 use crate::raft::cluster_membership::ClusterMembership;
 use crate::raft::codec::VoteMessage;
-use crate::raft::contact::{LeaderContact, LeaderContactState};
+use crate::raft::contact::{LeaderContact, LeaderContactState, PublishedLeadership};
 use crate::raft::errors::{RaftStopped, convert_fatal_error, convert_write_error};
 use crate::raft::evidence::Evidence;
 use crate::raft::link::PeerLinks;
@@ -55,6 +56,7 @@ pub(crate) struct RaftNode {
     pub(super) raft: Raft,
     pub(super) metrics: WatchReceiverOf<TypeConfig, RaftMetrics>,
     pub(super) contact: LeaderContact,
+    pub(super) leadership: watch::Sender<PublishedLeadership>,
     pub(super) log_check: LogConsistencyCheck,
     pub evidence: Arc<Evidence>,
     /// Locked because several requests can reveal a loss at the same time.
@@ -188,6 +190,7 @@ impl RaftNode {
             warn!(%error, "Raft did not stop cleanly");
         }
         self.links.close_unused(|_| false);
+        self.leadership.send_replace(PublishedLeadership::default());
     }
 
     /// Stores the [`Evidence`] if it has changed.

@@ -60,9 +60,9 @@ impl<'a> Confirmation<'a> {
             term,
             committed,
             membership,
-        } = state.ok_or_else(|| make_not_leader_error(node))?;
+        } = state.ok_or_else(|| node.make_not_leader_error())?;
         let start = node.evidence.describe_history(term, 1).pop();
-        let index = choose_read_index(term, committed, start).ok_or_else(|| make_not_leader_error(node))?;
+        let index = choose_read_index(term, committed, start).ok_or_else(|| node.make_not_leader_error())?;
         Ok(Self {
             node,
             read_index: ReadIndex { index, term },
@@ -168,13 +168,8 @@ async fn request_report(
     }
     // A leader that has stepped down must not postpone the election of its successor.
     if node.contact.has_term_ended(keepalive.term) {
-        return Err(make_not_leader_error(node));
+        return Err(node.make_not_leader_error());
     }
     let report = link.request_term(keepalive).await.ok();
     Ok((link, report))
-}
-
-fn make_not_leader_error(node: &RaftNode) -> Error {
-    let leader = node.leader().filter(|leader| leader.id != node.id);
-    Error::NotLeader { leader }
 }

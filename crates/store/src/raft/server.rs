@@ -277,6 +277,7 @@ impl PeerServer {
         if term >= self.node.highest_term() {
             let applied = *self.node.state.applied.borrow();
             self.node.contact.record_request(leader, term, committed, applied);
+            self.node.publish_leader(leader);
         }
     }
 }

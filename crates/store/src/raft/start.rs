@@ -106,6 +106,7 @@ impl Consensus {
             metrics: raft.metrics(),
             raft,
             contact: LeaderContact::default(),
+            leadership: tokio::sync::watch::Sender::default(),
             log_check,
             evidence: network.evidence.clone(),
             last_copy: Mutex::new(LastCopyWriter::new(config)),

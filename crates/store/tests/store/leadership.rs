@@ -300,11 +300,11 @@ async fn preferred_voter_takes_over_only_after_applying_its_log() {
 #[tokio::test(start_paused = true)]
 async fn preferred_voter_that_cannot_dial_does_not_take_over() {
     let cluster = form_cluster(prefer_c).await;
-    let term = cluster.nodes[0].leader_term(Leadership::Current);
+    let term = cluster.nodes[0].leader_term(Leadership::Current).unwrap();
     sleep(5 * SECOND).await;
     cluster.network.conditions.lock().unable_to_dial = ["c".to_owned()].into();
     sleep(75 * SECOND).await;
-    assert_eq!(cluster.nodes[0].leader_term(Leadership::Current), term);
+    assert!(!term.has_ended() && cluster.nodes[0].is_leader(Leadership::Current));
 }
 
 #[tokio::test(start_paused = true)]

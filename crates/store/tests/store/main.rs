@@ -40,6 +40,7 @@ mod single_node;
 mod statement_corruption;
 mod streams;
 mod support;
+mod term_end;
 mod transactions;
 mod transfers;
 mod upgrades;

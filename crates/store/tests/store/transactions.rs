@@ -28,7 +28,7 @@ pub fn make_commit_key(name: &str) -> IdempotencyKey {
     }
 }
 
-async fn begin_transaction(node: &Node, mode: TransactionMode) -> InteractiveTransaction {
+pub async fn begin_transaction(node: &Node, mode: TransactionMode) -> InteractiveTransaction {
     let result = node
         .transactions()
         .begin(mode, SessionCounters::default(), TIMEOUT)
@@ -37,7 +37,7 @@ async fn begin_transaction(node: &Node, mode: TransactionMode) -> InteractiveTra
 }
 
 /// Runs a statement that must not fail.
-async fn run_ok(transaction: &mut InteractiveTransaction, sql: &str) {
+pub async fn run_ok(transaction: &mut InteractiveTransaction, sql: &str) {
     let result = transaction
         .run(vec![Statement::new(sql)], RequestKind::Request, TIMEOUT)
         .await;
@@ -49,7 +49,7 @@ async fn form_cluster_with_stock_table() -> (Cluster, Node) {
     create_stock_table(Cluster::form(&["a", "b", "c"]).await).await
 }
 
-async fn create_stock_table(cluster: Cluster) -> (Cluster, Node) {
+pub async fn create_stock_table(cluster: Cluster) -> (Cluster, Node) {
     let leader = cluster.leader().await;
     execute_ok(&leader, &["CREATE TABLE stock(id INTEGER PRIMARY KEY, n)"]).await;
     execute_ok(&leader, &["INSERT INTO stock VALUES(1, 5)"]).await;

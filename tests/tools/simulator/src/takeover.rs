@@ -35,7 +35,7 @@ pub struct Takeover {
 /// Returns `None` if the transfer fails.
 pub async fn transfer_to_slow_follower(world: &World, rng: &mut SeededRng) -> Option<Takeover> {
     let (old_machine, old) = world.leader()?;
-    let term = old.node.leader_term(Leadership::Elected)?;
+    let term = old.node.leader_term(Leadership::Elected)?.number;
     let followers: Vec<MachineId> = (0..world.machines.len()).filter(|id| *id != old_machine).collect();
     for follower in &followers {
         world.machines[*follower].clock.delay_apply(rng.millis(500, 5_000));

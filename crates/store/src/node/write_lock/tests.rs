@@ -13,7 +13,7 @@ fn deadline_in(seconds: u64) -> Instant {
 
 #[tokio::test(start_paused = true)]
 async fn write_waits_until_lock_is_released() {
-    let lock = WriteLock::new(TransactionLimits::default(), || true);
+    let lock = WriteLock::new(TransactionLimits::default());
     let guard = lock.acquire(deadline_in(1)).await.unwrap();
     assert!(lock.try_acquire_permit().is_none());
     let started = Instant::now();
@@ -28,7 +28,7 @@ async fn write_waits_until_lock_is_released() {
 
 #[tokio::test(start_paused = true)]
 async fn write_times_out_while_the_holder_is_active() {
-    let lock = WriteLock::new(TransactionLimits::default(), || true);
+    let lock = WriteLock::new(TransactionLimits::default());
     let guard = lock.acquire(deadline_in(1)).await.unwrap();
     let _running = guard.begin_request(Duration::ZERO);
     assert!(lock.acquire_permit(deadline_in(20)).await.is_none());
@@ -37,7 +37,7 @@ async fn write_times_out_while_the_holder_is_active() {
 
 #[tokio::test(start_paused = true)]
 async fn waiter_that_arrives_during_a_request_notices_the_idle_timeout() {
-    let lock = WriteLock::new(TransactionLimits::default(), || true);
+    let lock = WriteLock::new(TransactionLimits::default());
     let guard = lock.acquire(deadline_in(1)).await.unwrap();
     let running = guard.begin_request(Duration::ZERO);
     let started = Instant::now();
@@ -51,7 +51,7 @@ async fn waiter_that_arrives_during_a_request_notices_the_idle_timeout() {
 
 #[tokio::test(start_paused = true)]
 async fn waiting_write_precedes_the_transactions_in_the_queue() {
-    let lock = WriteLock::new(TransactionLimits::default(), || true);
+    let lock = WriteLock::new(TransactionLimits::default());
     let first = lock.acquire(deadline_in(1)).await.unwrap();
     let (second, has_permit, ()) = tokio::join!(
         biased;
@@ -64,7 +64,7 @@ async fn waiting_write_precedes_the_transactions_in_the_queue() {
 
 #[tokio::test(start_paused = true)]
 async fn abandoned_begins_lose_the_lock_quickly() {
-    let lock = WriteLock::new(TransactionLimits::default(), || true);
+    let lock = WriteLock::new(TransactionLimits::default());
     let started = Instant::now();
     let mut abandoned = Vec::new();
     for _ in 0..9 {
@@ -75,7 +75,7 @@ async fn abandoned_begins_lose_the_lock_quickly() {
 
 #[tokio::test(start_paused = true)]
 async fn holder_can_extend_its_lock_time_limit() {
-    let lock = WriteLock::new(TransactionLimits::default(), || true);
+    let lock = WriteLock::new(TransactionLimits::default());
     let guard = lock.acquire(deadline_in(1)).await.unwrap();
     let _running = guard.begin_request(Duration::from_secs(100));
     let started = Instant::now();
@@ -85,7 +85,7 @@ async fn holder_can_extend_its_lock_time_limit() {
 
 #[tokio::test(start_paused = true)]
 async fn acquire_waits_for_in_flight_writes() {
-    let lock = WriteLock::new(TransactionLimits::default(), || true);
+    let lock = WriteLock::new(TransactionLimits::default());
     let permit = lock.try_acquire_permit().unwrap();
     let started = Instant::now();
     let (guard, ()) = tokio::join!(lock.acquire(deadline_in(5)), async {
@@ -98,7 +98,7 @@ async fn acquire_waits_for_in_flight_writes() {
 
 #[tokio::test(start_paused = true)]
 async fn idle_holder_loses_lock_to_waiter() {
-    let lock = WriteLock::new(TransactionLimits::default(), || true);
+    let lock = WriteLock::new(TransactionLimits::default());
     let first = lock.acquire(deadline_in(1)).await.unwrap();
     drop(first.begin_request(Duration::ZERO));
     let started = Instant::now();
@@ -112,7 +112,7 @@ async fn idle_holder_loses_lock_to_waiter() {
 
 #[tokio::test(start_paused = true)]
 async fn busy_holder_keeps_lock_for_30_seconds() {
-    let lock = WriteLock::new(TransactionLimits::default(), || true);
+    let lock = WriteLock::new(TransactionLimits::default());
     let first = lock.acquire(deadline_in(1)).await.unwrap();
     let _running = first.begin_request(Duration::ZERO);
     assert!(lock.acquire(deadline_in(20)).await.is_none());
@@ -123,7 +123,7 @@ async fn busy_holder_keeps_lock_for_30_seconds() {
 
 #[tokio::test(start_paused = true)]
 async fn waiter_with_a_timeout_of_zero_revokes_an_expired_lock() {
-    let lock = WriteLock::new(TransactionLimits::default(), || true);
+    let lock = WriteLock::new(TransactionLimits::default());
     let guard = lock.acquire(deadline_in(0)).await.unwrap();
     assert!(lock.acquire_permit(deadline_in(0)).await.is_none());
     tokio::time::advance(Duration::from_secs(1)).await;
@@ -133,7 +133,7 @@ async fn waiter_with_a_timeout_of_zero_revokes_an_expired_lock() {
 
 #[tokio::test(start_paused = true)]
 async fn transfer_waits_for_the_holder_but_not_for_the_transactions_behind_it() {
-    let lock = WriteLock::new(TransactionLimits::default(), || true);
+    let lock = WriteLock::new(TransactionLimits::default());
     let guard = lock.acquire(deadline_in(1)).await.unwrap();
     let running = guard.begin_request(Duration::ZERO);
     let started = Instant::now();
@@ -157,7 +157,7 @@ async fn transfer_waits_for_the_holder_but_not_for_the_transactions_behind_it() 
 
 #[tokio::test(start_paused = true)]
 async fn neither_a_slow_holder_nor_a_slow_transfer_extends_the_pause() {
-    let lock = WriteLock::new(TransactionLimits::default(), || true);
+    let lock = WriteLock::new(TransactionLimits::default());
     let guard = lock.acquire(deadline_in(1)).await.unwrap();
     let _running = guard.begin_request(Duration::ZERO);
     let started = Instant::now();
@@ -172,7 +172,7 @@ async fn neither_a_slow_holder_nor_a_slow_transfer_extends_the_pause() {
 
 #[tokio::test(start_paused = true)]
 async fn transfer_does_not_wait_for_a_transaction_that_is_behind_a_slow_write() {
-    let lock = WriteLock::new(TransactionLimits::default(), || true);
+    let lock = WriteLock::new(TransactionLimits::default());
     let _slow_write = lock.try_acquire_permit().unwrap();
     let started = Instant::now();
     let pause = lock.pause_during(deadline_in(30), async { started.elapsed() });
@@ -182,7 +182,7 @@ async fn transfer_does_not_wait_for_a_transaction_that_is_behind_a_slow_write() 
 
 #[tokio::test(start_paused = true)]
 async fn usage_includes_unfinished_holds_and_failed_waits() {
-    let lock = WriteLock::new(TransactionLimits::default(), || true);
+    let lock = WriteLock::new(TransactionLimits::default());
     let measure_seconds = || {
         let usage = lock.measure_usage();
         (usage.held.as_secs(), usage.waited.as_secs())
