@@ -159,6 +159,7 @@ impl ReplicaDatabase {
         }
         settings.auto_backups_off = change.auto_backups.map_or(settings.auto_backups_off, |on| !on);
         settings.captures_changes = change.captures_changes.unwrap_or(settings.captures_changes);
+        settings.pauses_writes = change.pauses_writes.unwrap_or(settings.pauses_writes);
         if let Some(start) = &change.begins_timeline {
             lineage::begin_timeline(settings.lineage.get_or_insert_default(), start, entry.position);
         }

@@ -4,6 +4,7 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
+use protocol::entry::ClusterSettings;
 use protocol::request::WriteRequest;
 use protocol::version::ClusterVersion;
 use sqlite::{CheckpointGauge, Interrupt, PendingCommit};
@@ -19,6 +20,7 @@ pub struct ApplyStatus {
     known_keys: Mutex<KnownKeys>,
     enforces_foreign_keys: AtomicBool,
     captures_changes: AtomicBool,
+    pauses_writes: AtomicBool,
     last_vacuum: Mutex<Option<Instant>>,
     applying: Mutex<Option<(u64, Instant)>>,
     /// Interrupts the statements of the current write connection.
@@ -53,6 +55,11 @@ impl ApplyStatus {
     #[inline]
     pub fn captures_changes(&self) -> bool {
         self.captures_changes.load(Ordering::Relaxed)
+    }
+
+    /// Returns whether the cluster settings pause writes.
+    pub fn pauses_writes(&self) -> bool {
+        self.pauses_writes.load(Ordering::Relaxed)
     }
 
     /// Returns when this process last applied a VACUUM.
@@ -134,6 +141,8 @@ impl ApplyStatus {
     pub(crate) fn report_opened(&self, database: &ReplicaDatabase) {
         self.report_applied(database);
         *self.cluster_version.lock() = Some(database.writer.committed().version);
+        let pauses = ClusterSettings::decode_pauses_writes(&database.writer.committed().settings);
+        self.pauses_writes.store(pauses, Ordering::Relaxed);
         *self.interrupt.lock() = database.writer.interrupt_handle();
         *self.checkpoint_gauge.lock() = database.writer.checkpoint_gauge();
         let index = database.writer.committed().applied.map_or(0, |at| at.index);
@@ -163,6 +172,8 @@ impl ApplyStatus {
     /// Reports that `commit` has been published.
     pub(crate) fn report_published(&self, commit: &PendingCommit, known_keys: KnownKeys) {
         *self.cluster_version.lock() = Some(commit.state().version);
+        let pauses = ClusterSettings::decode_pauses_writes(&commit.state().settings);
+        self.pauses_writes.store(pauses, Ordering::Relaxed);
         *self.known_keys.lock() = known_keys;
         let enforces = commit.enforces_foreign_keys();
         self.enforces_foreign_keys.store(enforces, Ordering::Relaxed);

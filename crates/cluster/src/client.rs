@@ -435,7 +435,7 @@ impl PeerClient {
             .call_once(&leader.address, Channel::Service, id, frame, deadline)
             .await
             .1?;
-        if !forwarded.is_for_transaction_owner() {
+        if forwarded.is_for_leader() {
             call.connection.keep_open();
         }
         match start.kind {

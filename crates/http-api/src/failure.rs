@@ -39,6 +39,7 @@ pub fn sql_error(request: &ApiRequest, error: &Error) -> ApiResponse {
         | FailureKind::NotReady
         | FailureKind::Busy
         | FailureKind::Stopping
+        | FailureKind::WritesPaused
         | FailureKind::Failed
         | FailureKind::Unauthorized => return operation_error(request, "", error),
         FailureKind::TooLarge => return ApiResponse::failure(StatusCode::PAYLOAD_TOO_LARGE, error),
@@ -124,7 +125,8 @@ pub fn operation_error(request: &ApiRequest, prefix: &str, error: &Error) -> Api
         | FailureKind::NotOpen
         | FailureKind::NotReady
         | FailureKind::Busy
-        | FailureKind::Stopping => retry_later(error),
+        | FailureKind::Stopping
+        | FailureKind::WritesPaused => retry_later(error),
         FailureKind::Redirect => {
             let url = format!("{}{}", error.address, request.target());
             ApiResponse::redirect(StatusCode::MOVED_PERMANENTLY, url)

@@ -1359,8 +1359,9 @@ paths:
             application/json:
               schema:
                 type: object
-                required: [foreign_keys, auto_backups, changes]
+                required: [foreign_keys, auto_backups, changes, writes]
                 properties:
+                  writes: { type: string, enum: ["on", paused] }
                   foreign_keys: { type: boolean }
                   auto_backups: { type: boolean }
                   changes: { type: boolean }
@@ -1386,6 +1387,13 @@ paths:
                 foreign_keys: { type: boolean }
                 auto_backups: { type: boolean }
                 changes: { type: boolean }
+                writes:
+                  type: string
+                  enum: ["on", paused]
+                  description: >-
+                    Must be the only property. A pause returns when the log is archived, and every voter has applied and
+                    purged all writes. It fails with status 409 if that makes no progress. During a pause, writes receive
+                    status 503.
       responses:
         "200":
           description: The new settings apply to all writes after the returned log index.
@@ -1398,11 +1406,13 @@ paths:
                   foreign_keys: { type: boolean }
                   auto_backups: { type: boolean }
                   changes: { type: boolean }
+                  writes: { type: string, enum: ["on", paused] }
                   index: { type: integer }
                   message: { type: string }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
+        "409": { $ref: "#/components/responses/Text" }
         "413": { $ref: "#/components/responses/Text" }
         "500": { $ref: "#/components/responses/Text" }
         "503": { $ref: "#/components/responses/RetryLater" }

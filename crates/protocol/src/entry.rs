@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use prost::Message;
+use prost::encoding::{self, DecodeContext};
 
 use crate::Position;
 use crate::history::{Lineage, RestoreRecord, TimelineStart};
@@ -79,6 +80,22 @@ impl Command {
     /// Returns whether the command takes effect as the log entry at `position`; see [`Self::executed_at`].
     pub fn is_valid_at(&self, position: Position) -> bool {
         self.executed_at.is_none_or(|executed_at| executed_at == position)
+    }
+
+    /// Returns whether the command runs SQL or loads data.
+    pub fn is_write(&self) -> bool {
+        match &self.action {
+            Some(CommandAction::Write(_) | CommandAction::Transaction(_) | CommandAction::Chunk(_)) => true,
+            Some(CommandAction::Load(load)) => load.form() != LoadFormat::Cancel,
+            Some(
+                CommandAction::Settings(_)
+                | CommandAction::Verify(_)
+                | CommandAction::ChangeSettings(_)
+                | CommandAction::Abort(_)
+                | CommandAction::RaiseVersion(_),
+            )
+            | None => false,
+        }
     }
 
     /// Returns the statements of a write or a transaction. Other commands have none.
@@ -541,6 +558,9 @@ pub struct SettingsChange {
     /// installs that setting, so a restore to a time has to order the change among the writes.
     #[prost(sint64, tag = "8")]
     pub clock_us: i64,
+    /// See [`ClusterSettings::pauses_writes`].
+    #[prost(bool, optional, tag = "20")]
+    pub pauses_writes: Option<bool>,
 }
 
 /// A set of SQLite extensions. The wrapper lets [`SettingsChange`] distinguish an empty set from an unchanged setting.
@@ -587,9 +607,31 @@ pub struct ClusterSettings {
     /// The index of the last load or undo that succeeded, or 0.
     #[prost(uint64, tag = "12")]
     pub last_load_index: u64,
+    /// Whether the leader proposes no [write](Command::is_write). This has no effect on how an entry is applied. False
+    /// is not encoded, so a release without this field stores the same bytes while writes are on.
+    #[prost(bool, tag = "20")]
+    pub pauses_writes: bool,
 }
 
+/// The tag of [`ClusterSettings::pauses_writes`].
+const PAUSES_WRITES_TAG: u32 = 20;
+
 impl ClusterSettings {
+    /// Returns [`Self::pauses_writes`] of the `stored` settings. Skips the other fields, because it runs for every write.
+    pub fn decode_pauses_writes(mut stored: &[u8]) -> bool {
+        while !stored.is_empty()
+            && let Ok((tag, wire_type)) = encoding::decode_key(&mut stored)
+        {
+            if tag == PAUSES_WRITES_TAG {
+                return encoding::decode_varint(&mut stored).is_ok_and(|value| value != 0);
+            }
+            if encoding::skip_field(wire_type, tag, &mut stored, DecodeContext::default()).is_err() {
+                break;
+            }
+        }
+        false
+    }
+
     /// Decodes the settings stored in a database. Returns `None` if they have not been initialized.
     pub fn decode_stored(bytes: &Bytes) -> Option<Self> {
         // Decoding should not fail: Quorlite wrote these bytes to a table that users cannot modify.

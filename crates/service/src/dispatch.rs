@@ -69,6 +69,8 @@ impl Service {
             OperationMessage::StepDown(operation) => Box::pin(context.run(operation)).await,
             OperationMessage::Verify(operation) => Box::pin(context.run(operation)).await,
             OperationMessage::ChangeSettings(operation) => Box::pin(context.run(operation)).await,
+            OperationMessage::SetWriteMode(operation) => Box::pin(context.run(operation)).await,
+            OperationMessage::PauseStep(operation) => Box::pin(context.run(operation)).await,
             OperationMessage::Expedite(operation) => Box::pin(context.run(operation)).await,
         }
     }

@@ -103,6 +103,8 @@ pub enum FailureKind {
     TransactionLost = 24,
     /// The node is shutting down, and begins no new transaction. The operation had no effect.
     Stopping = 25,
+    /// An operator has paused writes. The operation had no effect.
+    WritesPaused = 26,
 }
 
 impl Error {
@@ -141,6 +143,7 @@ impl Error {
             | FailureKind::NotReady
             | FailureKind::Busy
             | FailureKind::Stopping
+            | FailureKind::WritesPaused
             | FailureKind::DiskFull
             | FailureKind::NotAppended => WriteOutcome::NotAppended,
             FailureKind::Unknown => WriteOutcome::Unknown,
@@ -214,6 +217,7 @@ impl From<store::Error> for Error {
         let message = error_chain(&error);
         let kind = match &error {
             E::NotLeader { .. } => return FailureKind::NoLeader.into(),
+            E::WritesPaused => FailureKind::WritesPaused,
             E::NotOpen => FailureKind::NotOpen,
             E::NotReady => FailureKind::NotReady,
             E::Overloaded(_) | E::Restoring | E::Quarantined(_) | E::LeaderUnverified(_) => FailureKind::Busy,

@@ -59,6 +59,7 @@ pub mod sql;
 pub mod testing;
 pub mod transaction;
 pub mod transfer;
+mod write_pause;
 
 pub use crate::body::{BodyStream, CancelOnDrop, ReadResults, ResponseBody, TruncatedBody};
 pub use crate::caller::{Caller, NonLeaderPolicy, OnRevocation, Served, audit, authorize};

@@ -4,6 +4,7 @@
 
 mod consistency;
 pub(crate) mod transaction;
+pub mod write_pause;
 
 use std::time::Duration;
 
@@ -16,6 +17,7 @@ use store::node::load::LoadRequest;
 
 pub use self::consistency::ReadConsistency;
 use self::transaction::{BeginTransaction, EndTransaction, TransactionStatements};
+use self::write_pause::{PauseStepRequest, WriteModeRequest};
 
 /// An operation as it is forwarded to the leader.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -23,7 +25,7 @@ pub struct ForwardedRequest {
     /// The operation to run; `None` if this release does not recognize it.
     #[prost(
         oneof = "OperationMessage",
-        tags = "1, 2, 3, 4, 5, 8, 10, 11, 13, 15, 16, 17, 18, 19, 30, 40, 41"
+        tags = "1, 2, 3, 4, 5, 8, 10, 11, 13, 15, 16, 17, 18, 19, 30, 40, 41, 50, 51"
     )]
     pub operation: Option<OperationMessage>,
     /// The time that remains of the client's timeout, in milliseconds. Set by the forwarding node.
@@ -38,11 +40,11 @@ pub struct ForwardedRequest {
 }
 
 impl ForwardedRequest {
-    /// Returns whether the operation is addressed to the node that owns a transaction, instead of to the leader.
-    pub fn is_for_transaction_owner(&self) -> bool {
-        matches!(
+    /// Returns whether the operation is addressed to the leader, instead of e.g. to the node that owns a transaction.
+    pub fn is_for_leader(&self) -> bool {
+        !matches!(
             self.operation,
-            Some(OperationMessage::Transact(_) | OperationMessage::End(_))
+            Some(OperationMessage::Transact(_) | OperationMessage::End(_) | OperationMessage::PauseStep(_))
         )
     }
 
@@ -121,6 +123,12 @@ pub enum OperationMessage {
     /// Uploads an automatic backup now.
     #[prost(message, tag = "41")]
     TakeBackup(TakeBackupRequest),
+    /// Pauses or resumes all writes.
+    #[prost(message, tag = "50")]
+    SetWriteMode(WriteModeRequest),
+    /// Runs one step of a pause. The leader sends this operation to every member.
+    #[prost(message, tag = "51")]
+    PauseStep(PauseStepRequest),
 }
 
 /// SQL statements and their execution options.

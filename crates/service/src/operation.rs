@@ -23,6 +23,7 @@ use crate::caller::Caller;
 use crate::error::{Error, RouteError};
 use crate::message::OperationMessage;
 use crate::message::transaction::TransactionReply;
+use crate::message::write_pause::PauseProgress;
 use crate::peers::Payload;
 use crate::revocation::PermissionWatch;
 use crate::service::Service;
@@ -244,6 +245,7 @@ impl Response for TransactionReply {
 trait PlainMessage: Message + Default {}
 
 impl PlainMessage for () {}
+impl PlainMessage for PauseProgress {}
 /// A log index.
 impl PlainMessage for u64 {}
 

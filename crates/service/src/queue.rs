@@ -19,7 +19,7 @@
 //! * Memory for a request is reserved before the request is queued, and released when its batch finishes (invariant
 //!   D12).
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, SystemTime};
 
@@ -55,8 +55,8 @@ pub struct WriteQueue {
     flushed_sequence: AtomicU64,
     /// Wakes the flusher when a batch is full or the queue is draining.
     batch_ready: Notify,
-    /// Whether the queue is draining, in which case partial batches are flushed immediately.
-    is_draining: AtomicBool,
+    /// The requests through this sequence number are flushed immediately, even in a partial batch.
+    urgent_sequence: AtomicU64,
     accepted_requests: Counter,
     applied_batches: Counter,
     failed_batches: Counter,
@@ -112,7 +112,7 @@ impl WriteQueue {
             }),
             flushed_sequence: AtomicU64::new(0),
             batch_ready: Notify::new(),
-            is_draining: AtomicBool::new(false),
+            urgent_sequence: AtomicU64::new(0),
             accepted_requests: registry.counter(
                 "quorlite_queue_accepted_requests_total",
                 "Total number of requests that entered the write queue.",
@@ -168,7 +168,7 @@ impl WriteQueue {
             state.last_sequence
         };
         // Add one for the first request of the batch, which the flusher has already dequeued.
-        if self.pending_count() + 1 >= self.batch_size() || self.is_draining.load(Ordering::Acquire) {
+        if self.pending_count() + 1 >= self.batch_size() {
             self.batch_ready.notify_one();
         }
         Some(QueuedWrite { sequence, done })
@@ -209,7 +209,16 @@ impl WriteQueue {
 
     /// Makes the queue flush partial batches immediately from now on, instead of waiting for them to fill.
     pub fn begin_drain(&self) {
-        self.is_draining.store(true, Ordering::Release);
+        self.flush_through(u64::MAX);
+    }
+
+    /// Like [`Self::begin_drain`], for only the requests that are queued now.
+    pub(crate) fn flush(&self) {
+        self.flush_through(self.state.lock().last_sequence);
+    }
+
+    fn flush_through(&self, sequence: u64) {
+        self.urgent_sequence.fetch_max(sequence, Ordering::AcqRel);
         self.batch_ready.notify_one();
     }
 
@@ -356,7 +365,7 @@ impl BatchReceiver {
         }
         let first = self.rx.recv().await?;
         let queue = self.queue.upgrade()?;
-        wait_for_full_batch(&queue, first.queued_at + queue.options.timeout).await;
+        wait_for_full_batch(&queue, &first).await;
         Some(self.next_batch(&queue, first))
     }
 
@@ -376,11 +385,12 @@ impl BatchReceiver {
     }
 }
 
-/// Waits until a batch is full or `deadline` passes.
-async fn wait_for_full_batch(queue: &WriteQueue, deadline: Instant) {
+/// Waits until the batch that begins with `first` is full or due.
+async fn wait_for_full_batch(queue: &WriteQueue, first: &QueuedRequest) {
+    let deadline = first.queued_at + queue.options.timeout;
+    let is_urgent = || first.sequence <= queue.urgent_sequence.load(Ordering::Acquire);
     // Add one for the first request of the batch, which the flusher has already dequeued.
-    let is_draining = &queue.is_draining;
-    while queue.pending_count() + 1 < queue.batch_size() && !is_draining.load(Ordering::Acquire) {
+    while queue.pending_count() + 1 < queue.batch_size() && !is_urgent() {
         let batch_ready = queue.batch_ready.notified();
         if tokio::time::timeout_at(deadline, batch_ready).await.is_err() {
             return;

@@ -137,18 +137,27 @@ impl Service {
         if node.has_lost_quorum() || (!node.expects_leader() && node.membership().is_silent(&owner.peer)) {
             return Err(FailureKind::NoLeader.into());
         }
-        let mut outgoing = take_outgoing(operation, node, caller, caller.timeout);
-        let result = self
-            .0
-            .forwarder
-            .forward(&owner.peer, &mut outgoing, 0, Instant::now() + caller.timeout)
-            .await;
-        restore_operation(operation, outgoing);
-        let payload = result.map_err(|error| {
+        let sent = self.send_to_member(caller, operation, &owner.peer).await;
+        sent.map_err(|error| {
             let text = format!("request to the node that owns the transaction failed: {error}");
             Error::new(FailureKind::Unknown, text)
-        })??;
-        decode_response(payload, owner.peer)
+        })?
+    }
+
+    /// Sends an operation to `peer` once. The outer error is a transport failure.
+    pub(crate) async fn send_to_member<O: Operation>(
+        &self,
+        caller: &Caller,
+        operation: &mut O,
+        peer: &Peer,
+    ) -> Result<Result<Served<O::Response>, Error>, PeerError> {
+        let mut outgoing = take_outgoing(operation, self.node(), caller, caller.timeout);
+        let deadline = Instant::now() + caller.timeout;
+        let result = self.0.forwarder.forward(peer, &mut outgoing, 0, deadline).await;
+        restore_operation(operation, outgoing);
+        Ok(result?
+            .map_err(Error::from)
+            .and_then(|payload| decode_response(payload, peer.clone())))
     }
 
     /// Runs an operation on the leader, following leader changes until the timeout expires.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use auth::{AccessControl, Permission};
 use store::Node;
 use store::member::Leadership;
-use tokio::sync::Semaphore;
+use tokio::sync::{Mutex, Notify, Semaphore};
 
 use crate::activity::ActivityMonitor;
 use crate::backup_requests::BackupRequests;
@@ -43,6 +43,10 @@ pub(crate) struct ServiceInner {
     backup_requests: BackupRequests,
     /// Each running request of another node holds one permit.
     pub forwarded_permits: Semaphore,
+    /// Held while this node, as the leader, pauses or resumes writes.
+    pub write_mode_lock: Mutex<()>,
+    /// Cancels the pauses that have not finished.
+    pub resume_requested: Notify,
 }
 
 /// More than the number of forwarded requests that can run concurrently.
@@ -70,6 +74,8 @@ impl Service {
             forwarder: Forwarder::new(node.clone(), peers, KeyGenerator::new(boot_id)),
             queue_keys: KeyGenerator::new(!boot_id),
             backup_requests: BackupRequests::default(),
+            write_mode_lock: Mutex::default(),
+            resume_requested: Notify::new(),
             reads,
             ingress,
             node,

@@ -241,6 +241,7 @@ impl FlagSettings {
                 captures_changes: config.captures_changes,
                 lineage: None,
                 last_load_index: 0,
+                pauses_writes: false,
             },
             has_foreign_keys_flag: config.has_foreign_keys_flag,
         }

@@ -34,6 +34,9 @@ pub enum Error {
     /// definitely not appended.
     #[error("the database is being restored from a backup")]
     Restoring,
+    /// An operator has paused writes, or is about to. The request was definitely not appended.
+    #[error("writes are paused; try again later, or resume them with `quorlite settings set writes=on`")]
+    WritesPaused,
     /// The disk is nearly full. The request was definitely not appended.
     #[error("disk nearly full: {free} bytes free, but this write requires at least {watermark}; free some disk space")]
     DiskFull {
@@ -168,7 +171,7 @@ pub enum Error {
     /// The node was shut down, or stopped itself to protect data. The outcome of a write is unknown.
     #[error("node stopped: {0}")]
     Stopped(String),
-    /// The requested state cannot be restored from the log archive.
+    /// The requested state cannot be stored in the log archive, or restored from it.
     #[error("{0}")]
     Archive(String),
     /// A replay of the log archive does not match the hash that the cluster recorded at this log index.
@@ -228,6 +231,7 @@ impl Error {
             | Self::TransferInProgress
             | Self::Overloaded(_)
             | Self::Restoring
+            | Self::WritesPaused
             | Self::DiskFull { .. }
             | Self::ApplyPaused(_)
             | Self::ApplyOutOfDiskSpace(_)

@@ -40,6 +40,7 @@ pub mod storage;
 pub(crate) mod tasks;
 pub mod transaction;
 mod write_lock;
+pub mod write_pause;
 pub mod writer;
 
 use std::sync::Arc;

@@ -45,7 +45,7 @@ pub(crate) struct NodeState {
     pub last_snapshot: watch::Sender<Position>,
     /// The index through which the log archive is known to have stored the log, or 0.
     pub archived_index: AtomicU64,
-    /// Asks the log archive to upload now, because the node needs the space of the entries.
+    /// Asks the log archive to upload now, e.g. because the node needs the space of the entries.
     pub archive_upload: Notify,
     /// The log archive's upload that is in progress on this node.
     pub running_upload: RunningUpload,

@@ -164,6 +164,9 @@ impl<'s> LogUploader<'s> {
                     None => self.watchdog.clear(),
                 }
                 let error = error.or_else(|| self.describe_failed_base());
+                if let Some(error) = &error {
+                    self.session.node.archive().report_upload(Err(error.clone()));
+                }
                 self.update_status(|status| status.error = error);
             }
             if is_last {
@@ -208,6 +211,7 @@ impl<'s> LogUploader<'s> {
             }
             let mut view = session.lock(&revision).await?;
             if !session.is_used(&revision).await? {
+                session.node.archive().report_upload(Ok(revision.index));
                 return Ok(());
             }
             if !self.state.is_caught_up_with(&view, &revision) {
@@ -249,6 +253,7 @@ impl<'s> LogUploader<'s> {
         self.update_status(|status| {
             status.history = self.assessment.history.map(|id| id.0);
             if let ArchiveState::CaughtUp { applied_index, .. } = self.state {
+                self.session.node.archive().report_upload(Ok(applied_index));
                 status.index = applied_index;
                 status.restorable_until = Some(checked_at);
             } else {

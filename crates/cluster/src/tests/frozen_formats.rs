@@ -3,6 +3,7 @@
 
 use prost::Message as _;
 use service::Credentials;
+use service::message::write_pause::PauseProgress;
 use service::session::SessionState;
 use service::transaction::TransactionReply;
 
@@ -19,6 +20,7 @@ fn frozen_format_of_requests() {
 fn frozen_format_of_responses() {
     fixtures::check_message::<PeerResponse>("peer-response");
     fixtures::check_message::<TransactionReply>("transaction-reply");
+    fixtures::check_message::<PauseProgress>("pause-progress");
 }
 
 /// A client carries the state of its session from one node to another.

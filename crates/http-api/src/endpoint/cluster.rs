@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use common::duration;
-use common::responses::cluster::{CurrentSettings, StartedVerification};
+use common::responses::cluster::{CurrentSettings, StartedVerification, WriteMode};
 use futures_util::future::join_all;
 use hyper::header::CONTENT_TYPE;
 use hyper::{Method, StatusCode};
@@ -532,6 +532,8 @@ const FOREIGN_KEYS_NOTICE: &str = "the setting takes effect on every node for al
 const AUTO_BACKUPS_NOTICE: &str = "the setting takes effect on the leader from the next backup interval";
 const CHANGES_NOTICE: &str = "the setting takes effect on every node for all writes after the returned log index; using -cdc-config or \
      /db/changes enables change capture automatically";
+const PAUSED_NOTICE: &str = "every voter has applied all writes, and has purged them from its log";
+const RESUMED_NOTICE: &str = "the cluster accepts writes";
 
 /// The body of a request that changes cluster settings.
 #[derive(Debug, Deserialize)]
@@ -540,6 +542,7 @@ struct SettingsBody {
     foreign_keys: Option<bool>,
     auto_backups: Option<bool>,
     changes: Option<bool>,
+    writes: Option<WriteMode>,
 }
 
 /// Returns the cluster settings (GET), or changes them (POST).
@@ -556,7 +559,11 @@ async fn handle_settings(request: &mut ApiRequest, service: &Service) -> Handler
         foreign_keys: settings.foreign_keys,
         auto_backups: !settings.auto_backups_off,
         changes: settings.captures_changes,
-        writes: None,
+        writes: Some(if settings.pauses_writes {
+            WriteMode::Paused
+        } else {
+            WriteMode::On
+        }),
     })))
 }
 
@@ -564,6 +571,17 @@ async fn change_settings(request: &mut ApiRequest, service: &Service) -> Handler
     let body = request.read_short_body().await?;
     let requested: SettingsBody =
         serde_json::from_slice(&body).map_err(|error| invalid_settings_response(&error.to_string()))?;
+    if let Some(mode) = requested.writes {
+        if requested
+            .foreign_keys
+            .or(requested.auto_backups)
+            .or(requested.changes)
+            .is_some()
+        {
+            return Err(invalid_settings_response("writes cannot be changed together with another setting").into());
+        }
+        return change_write_mode(request, service, mode).await;
+    }
     let notice = match (requested.foreign_keys, requested.auto_backups, requested.changes) {
         (Some(_), _, _) => FOREIGN_KEYS_NOTICE,
         (None, Some(_), _) => AUTO_BACKUPS_NOTICE,
@@ -589,6 +607,19 @@ async fn change_settings(request: &mut ApiRequest, service: &Service) -> Handler
         }
         changed
     })
+}
+
+async fn change_write_mode(request: &mut ApiRequest, service: &Service, mode: WriteMode) -> HandlerResult {
+    let served = service.set_write_mode(&request.caller, mode).await;
+    let notice = match mode {
+        WriteMode::On => RESUMED_NOTICE,
+        WriteMode::Paused => PAUSED_NOTICE,
+    };
+    respond_from_leader(
+        request,
+        served,
+        |index| json!({ "index": index, "message": notice, "writes": mode }),
+    )
 }
 
 fn invalid_settings_response(reason: &str) -> ApiResponse {

@@ -436,9 +436,17 @@ pub async fn execute_queued(request: &mut ApiRequest, node: Option<&Node>) -> Ha
     drop(body);
     let deadline = tokio::time::Instant::now() + request.params.timeout();
     let queue = &request.state.ingress.queue;
+    let admitted = match node {
+        Some(node) if !statements.is_empty() => {
+            Some(node.writer().write_pause().admit().map_err(response::retry_later)?)
+        }
+        Some(_) | None => None,
+    };
     let push = queue.push(request.caller.identity.clone(), statements, reservation);
     let push = pin!(tokio::time::timeout_at(deadline, push));
     let pushed = request.watch_permission().guard(push).await;
+    // From here on, a pause finds the write in the queue.
+    drop(admitted);
     match pushed.map_err(response::revoked_response)? {
         Ok(Some(queued)) if request.params.has_flag("wait") => {
             let response = wait_for_queued_write(request, queued, deadline).await;

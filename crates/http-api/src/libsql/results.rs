@@ -246,6 +246,7 @@ impl From<Error> for HranaError {
             | FailureKind::NotReady
             | FailureKind::Busy
             | FailureKind::Stopping
+            | FailureKind::WritesPaused
             | FailureKind::NotAppended => "SQLITE_BUSY",
             FailureKind::WriteTimeout
             | FailureKind::WriteDiscarded

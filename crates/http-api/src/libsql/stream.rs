@@ -61,11 +61,11 @@ pub struct HranaStream<'r> {
     pub is_transaction_abandoned: bool,
 }
 
-/// Tracks whether an HTTP request can still be rejected as a whole, if its BEGIN finds that the node is stopping.
+/// Tracks whether an HTTP request can still be rejected as a whole, if the node is stopping or writes are paused.
 enum RequestEffects {
     None,
     Possible,
-    /// A BEGIN failed with this error before any other statement could have an effect. No further statement runs.
+    /// A statement failed with this error before any other could have an effect. No further statement runs.
     Rejected(Error),
 }
 
@@ -496,7 +496,9 @@ impl<'r> HranaStream<'r> {
     fn record_effects(&mut self, kinds: &[StatementKind], error: Option<&Error>) {
         let may_have_effect = |kind: &StatementKind| is_write(kind) || matches!(kind, StatementKind::Control(_));
         match (&self.effects, error) {
-            (RequestEffects::None, Some(error)) if error.kind() == FailureKind::Stopping => {
+            (RequestEffects::None, Some(error))
+                if matches!(error.kind(), FailureKind::Stopping | FailureKind::WritesPaused) =>
+            {
                 self.effects = RequestEffects::Rejected(error.clone());
             }
             _ if kinds.iter().any(may_have_effect) => self.effects = RequestEffects::Possible,

@@ -128,10 +128,84 @@ async fn archive_recovers_from_an_accidental_delete() {
     assert!(code == Some(1) && error.contains("empty directory"), "{error}");
 }
 
+const PAUSE: &str = r#"{"writes": "paused"}"#;
+const INSERT: &str = r#"["CREATE TABLE IF NOT EXISTS t(v)", "INSERT INTO t VALUES(random())"]"#;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pause_archives_every_write_and_no_restore_carries_it_along() {
+    let (temp_dir, restored_dir) = temp_data_dir();
+    let config = write_archive_config(&temp_dir, "");
+    // Only the pause can cause an upload in time.
+    std::fs::write(
+        &config,
+        std::fs::read_to_string(&config).unwrap().replace("50ms", "10m"),
+    )
+    .unwrap();
+    let cluster = TestCluster::form_with(&["-auto-backup", config.to_str().unwrap()]).await;
+    let follower = &cluster.nodes[1];
+    follower.post_text("/db/execute?queue", INSERT).await;
+    let paused = follower.post("/quorlite/settings", PAUSE).await;
+    assert_eq!(paused.status, 200, "{paused:?}");
+    assert_eq!(follower.get("/quorlite/settings").await.json()["writes"], "paused");
+
+    let pipeline = |sql| format!(r#"{{"requests": [{{"type": "execute", "stmt": {{"sql": "{sql}"}}}}]}}"#);
+    for (target, body) in [
+        ("/db/execute", INSERT),
+        ("/db/execute?queue", INSERT),
+        ("/db/request", INSERT),
+        ("/db/load", "CREATE TABLE u(v);"),
+        ("/v2/pipeline", &pipeline("BEGIN IMMEDIATE")),
+        ("/v2/pipeline", &pipeline("DELETE FROM t")),
+    ] {
+        let rejected = follower.post(target, body).await;
+        assert_eq!(rejected.status, 503, "{target}: {rejected:?}");
+        assert_eq!(rejected.header("x-quorlite-next"), Some("retry"));
+        assert!(rejected.body.contains("writes are paused"), "{rejected:?}");
+    }
+    for target in ["/db/query?level=strong", "/db/request?level=strong"] {
+        let counted = follower.post_text(target, r#"["SELECT count(*) FROM t"]"#).await;
+        assert!(counted.contains("[[1]]"), "{target}: {counted}");
+    }
+    assert_eq!(follower.get("/readyz").await.status, 200);
+
+    let hash = follower.get("/quorlite/hash").await.json()["hash"].take();
+    let backup = follower.download("/db/backup").await;
+    drop(cluster);
+    let (code, _, error) = run_quorlited(&[
+        "restore",
+        "--from",
+        config.to_str().unwrap(),
+        restored_dir.to_str().unwrap(),
+    ]);
+    assert_eq!(code, Some(0), "{error}");
+    let restored = TestServer::start(&restored_dir, &[]).await;
+    assert_eq!(restored.get("/quorlite/hash").await.json()["hash"], hash);
+    assert_eq!(restored.post_bytes("/db/load", backup).await.0, 200);
+    assert_eq!(restored.post("/db/execute", INSERT).await.status, 200);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pause_fails_if_the_log_cannot_be_archived() {
+    let (temp_dir, dir) = temp_data_dir();
+    let config = write_archive_config(&temp_dir, "");
+    let node = TestServer::start(&dir, &["-auto-backup", config.to_str().unwrap()]).await;
+    node.post_text("/db/execute", INSERT).await;
+    wait_until_archived(&node).await;
+    let bucket = temp_dir.path().join("bucket");
+    std::fs::rename(&bucket, temp_dir.path().join("moved")).unwrap();
+    std::fs::write(&bucket, "not a directory").unwrap();
+    node.post_text("/db/execute", INSERT).await;
+    let failed = node.post("/quorlite/settings", PAUSE).await;
+    assert!(
+        failed.status == 409 && failed.body.contains("could not upload the log"),
+        "{failed:?}"
+    );
+    assert_eq!(node.post("/db/execute", INSERT).await.status, 200);
+}
+
 /// Writes a row, waits until it is archived, and stops the node. Returns the content hash.
 async fn write_and_stop(node: TestServer) -> String {
-    let statements = r#"["CREATE TABLE IF NOT EXISTS t(v)", "INSERT INTO t VALUES(random())"]"#;
-    node.post_text("/db/execute", statements).await;
+    node.post_text("/db/execute", INSERT).await;
     wait_until_archived(&node).await;
     let hash = node.get("/quorlite/hash").await.json()["hash"].take();
     node.stop().await;

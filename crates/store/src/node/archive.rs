@@ -42,6 +42,7 @@ use sqlite::clock::SKEW_MAX_US;
 use sqlite::transfer::load;
 use sqlite::undo::UndoOptions;
 use sqlite::{HashedRange, JournalMode, LocalExtension, QueryCancelToken};
+use tokio::sync::watch;
 
 use crate::config::Config;
 use crate::database::Databases;
@@ -73,6 +74,9 @@ pub struct Archive {
     health: Arc<ReplicaHealth>,
     clock: Arc<dyn Clock>,
     runner: Runner,
+    is_enabled: bool,
+    /// See [`Self::report_upload`].
+    uploads: watch::Sender<Result<u64, String>>,
 }
 
 impl Archive {
@@ -86,6 +90,8 @@ impl Archive {
             health: components.health.clone(),
             clock: components.environment.clock.clone(),
             runner: components.environment.runner,
+            is_enabled: components.config.retained_log_bytes > 0,
+            uploads: watch::Sender::new(Ok(0)),
         }
     }
 
@@ -116,6 +122,40 @@ impl Archive {
     /// Waits until the node is short of disk space, and needs the archive to upload without its usual delay.
     pub async fn wait_for_upload_request(&self) {
         self.raft_node.state.archive_upload.notified().await;
+    }
+
+    /// Reports the index through which nothing remains to be uploaded, or why an attempt has failed.
+    pub fn report_upload(&self, outcome: Result<u64, String>) {
+        self.uploads.send_modify(|latest| *latest = outcome);
+    }
+
+    /// Requests an upload, and waits until every write through the applied entry `index` is archived (leader only). Does
+    /// nothing if the log is not archived.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Archive`] if an upload fails, or if archiving makes no progress.
+    pub async fn flush_through(&self, index: u64) -> Result<(), Error> {
+        if !self.is_enabled {
+            return Ok(());
+        }
+        let state = &self.raft_node.state;
+        let mut uploads = self.uploads.subscribe();
+        loop {
+            let stored_before = self.stored_index();
+            state.archive_upload.notify_one();
+            if tokio::time::timeout(self.raft_node.timeouts.stall, uploads.changed())
+                .await
+                .is_ok()
+            {
+                if uploads.borrow_and_update().clone().map_err(Error::Archive)? >= index {
+                    return Ok(());
+                }
+            } else if self.stored_index() == stored_before && state.running_upload.attempt().is_none() {
+                let reason = "archiving makes no progress, e.g. because it is waiting for a backup";
+                return Err(Error::Archive(reason.to_owned()));
+            }
+        }
     }
 
     /// Returns the next archive segment: about `bytes_max` bytes of the applied entries after `index`. Does not block
@@ -387,7 +427,8 @@ impl ArchivedEntry {
         Err(Error::Archive(problem))
     }
 
-    fn decode_entry(&self) -> Result<Entry, Error> {
+    /// Decodes the entry as a node would apply it.
+    pub fn decode_entry(&self) -> Result<Entry, Error> {
         let at = Position {
             term: self.term,
             index: self.index,

@@ -272,10 +272,11 @@ impl Loader {
     /// # Errors
     ///
     /// Returns [`Error::NotLeader`] or [`Error::Membership`] unless this node is the leader of a single-node cluster,
-    /// and [`Error::Restoring`] if a restore from backup is pending.
+    /// [`Error::Restoring`] if a restore from backup is pending, and [`Error::WritesPaused`] during a pause.
     pub fn begin_boot(&self) -> Result<PendingBoot, Error> {
         self.ensure_single_node_leader()?;
         self.writer.check_not_restoring()?;
+        self.writer.write_pause().admit()?;
         let load = self.random.next();
         let upload = DatabaseUpload::new(staging::staging_path(&self.databases.generations_dir(), load))?;
         Ok(PendingBoot {

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use net::BoxFuture;
 use raft_log::Log;
 use tracing::debug;
 
@@ -154,6 +155,19 @@ impl Snapshots {
     pub(super) async fn purge_through(&self, index: u64) -> Result<(), Error> {
         self.ensure_snapshot(index).await?;
         self.compaction.trigger_purge(index).await
+    }
+
+    /// Makes the applied entries through `index` durable in SQLite, and waits until they are purged from the log, so that
+    /// no node can replay them from this log. Aborts the database transfers that need them.
+    pub fn discard_through(&self, index: u64) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            self.ensure_snapshot(index).await?;
+            let outgoing = &self.compaction.outgoing;
+            outgoing.discard_all();
+            outgoing.stop_retaining_for_catch_up();
+            self.purge_covered(index).await?;
+            self.compaction.wait_for_purge(index).await
+        })
     }
 
     /// Ensures that a snapshot exists at index `applied` or later, and returns the snapshot's index.

@@ -55,6 +55,7 @@ use crate::node::components::Components;
 use crate::node::proposal_queue::{Completion, ProposalQueue, WriteOptions};
 use crate::node::reader::{ReadRequest, Reader};
 use crate::node::write_lock::{RunningRequest, WriteLock, WriteLockGuard, busy_deadline};
+use crate::node::write_pause::AdmittedWrite;
 use crate::node::writer::Writer;
 use crate::raft::RaftNode;
 use crate::raft::proposal::COMMAND_BYTES_MAX;
@@ -127,6 +128,8 @@ pub struct InteractiveTransaction {
     /// See [`Self::set_row_spool`].
     row_spool: Option<Arc<dyn RowSpool>>,
     lock_guard: Option<WriteLockGuard>,
+    /// Makes a pause of all writes wait for this transaction. `None` while the transaction only reads.
+    admitted: Option<AdmittedWrite>,
     /// The latest request, which is logged if this transaction blocks other writes.
     last_request: Option<Arc<ActiveWrite>>,
     /// The latest fork, if it included unpublished entries when it was opened.
@@ -250,8 +253,8 @@ impl Transactions {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::NotLeader`] if the mode requires the leader and this node is not an active leader, and
-    /// [`Error::TransactionBusy`] if waiting for the write lock times out.
+    /// Returns [`Error::NotLeader`] if the mode requires the leader and this node is not an active leader,
+    /// [`Error::TransactionBusy`] if waiting for the write lock times out, and [`Error::WritesPaused`] during a pause.
     pub fn begin(
         self: &Arc<Self>,
         mode: TransactionMode,
@@ -275,6 +278,10 @@ impl Transactions {
                 client: None,
                 row_spool: None,
                 lock_guard: None,
+                admitted: match mode {
+                    TransactionMode::Write | TransactionMode::Concurrent => Some(self.writer.write_pause().admit()?),
+                    TransactionMode::Deferred | TransactionMode::Read => None,
+                },
                 last_request: None,
                 head_fork: None,
                 phase: Phase::NotStarted,
@@ -460,7 +467,8 @@ impl InteractiveTransaction {
     ///
     /// [`Error::TransactionAborted`], [`Error::TransactionExceedsLimit`], [`Error::TransactionLost`],
     /// [`Error::TransactionConflict`] and [`Error::TransactionBusy`] end the transaction. The first call can also return
-    /// any error of a read confirmation. Such an error does not end the transaction, so the call can be retried.
+    /// any error of a read confirmation, and the first write can return [`Error::WritesPaused`]. Such an error does not
+    /// end the transaction, so the call can be retried.
     pub fn run(
         &mut self,
         statements: Vec<Statement>,
@@ -764,6 +772,19 @@ impl InteractiveTransaction {
         sent_count: usize,
         deadline: Instant,
     ) -> Result<(Box<TransactionState>, Vec<StatementResult>), Error> {
+        if self.admitted.is_none() {
+            match self.transactions.writer.write_pause().admit() {
+                Ok(admitted) => self.admitted = Some(admitted),
+                Err(paused) => {
+                    // Return to the state before this request, so that the client can retry the request.
+                    state.fork.close();
+                    state.entry.statements.truncate(sent_count);
+                    let (state, _) = self.rebase(state, Vec::new(), sent_count, deadline).await?;
+                    self.phase = Phase::Open(state);
+                    return Err(paused);
+                }
+            }
+        }
         // The current holder will probably commit, which makes this fork outdated. Release its snapshot before waiting,
         // so that a queue of waiting transactions does not prevent the WAL from restarting.
         if self.transactions.write_lock.is_taken() {

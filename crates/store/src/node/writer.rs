@@ -33,6 +33,7 @@ use crate::node::proposal_queue::{
     COMMAND_COPIES, Completion, ProposalQueue, QueuedRequest, WriteOptions, has_own_key,
 };
 use crate::node::write_lock::{LOCK_TIMEOUT_ERROR, WriteAccess, WriteLock, WriteLockGuard, busy_deadline};
+use crate::node::write_pause::WritePause;
 use crate::raft::large_entries::SMALL_COMMAND_BYTES_MAX;
 use crate::raft::proposal::command_size;
 use crate::raft::{RaftNode, control};
@@ -59,6 +60,7 @@ struct Shared {
     proposal_queue: Arc<ProposalQueue>,
     admission: Admission,
     write_lock: Arc<WriteLock>,
+    write_pause: WritePause,
     raft_node: Arc<RaftNode>,
     executor: Executor,
     disk_space: Arc<DiskSpace>,
@@ -84,6 +86,7 @@ impl Writer {
             proposal_queue: components.proposal_queue.clone(),
             admission: components.admission.clone(),
             write_lock: components.write_lock.clone(),
+            write_pause: WritePause::new(components.consensus.node.clone()),
             raft_node: components.consensus.node.clone(),
             executor: components.executor.clone(),
             disk_space: components.disk_space.clone(),
@@ -102,6 +105,11 @@ impl Writer {
     /// Returns the queue of the writes that this node has accepted as the leader.
     pub(super) fn proposal_queue(&self) -> &ProposalQueue {
         &self.shared.proposal_queue
+    }
+
+    /// Returns the handle that admits queued writes and write transactions on this node.
+    pub fn write_pause(&self) -> &WritePause {
+        &self.shared.write_pause
     }
 
     /// Executes and proposes a write with the default execution timeout, and waits until it is applied on this node. On

@@ -107,6 +107,10 @@ problem_kinds! {
         "node is no longer a member",
         "stop the node, or restart it with -join to add it again",
     }
+    WritesPaused("writes_paused", Critical, 29) {
+        "writes are paused",
+        "if an upgrade has paused them, finish it first; then run `quorlite settings set writes=on`",
+    }
     ApplyPaused("apply_paused", Critical, 0) {
         "node has stopped applying the log",
         "free some disk space, or restart the node with more memory or the required extensions",

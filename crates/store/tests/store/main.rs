@@ -46,3 +46,4 @@ mod transfers;
 mod upgrades;
 mod verification;
 mod wal_restart;
+mod write_pause;

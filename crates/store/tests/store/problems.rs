@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use common::responses::cluster::WriteMode;
 use futures_util::FutureExt;
 use futures_util::future::LocalBoxFuture;
 use protocol::request::{RequestKind, SessionCounters, Statement};
@@ -25,6 +26,7 @@ use crate::support::{
     Cluster, Fault, TIMEOUT, config, execute, execute_ok, insert_until_stopped, open_with_runner, read_ids, wait_for,
 };
 use crate::transactions::make_commit_key;
+use crate::write_pause::set_writes;
 
 const SECOND: Duration = Duration::from_secs(1);
 const HOUR: Duration = Duration::from_secs(3600);
@@ -40,6 +42,7 @@ type Scenario = fn(Expected) -> LocalBoxFuture<'static, ()>;
 const SCENARIOS: &[(ProblemKind, Scenario)] = &[
     (ProblemKind::NoLeader, |it| isolate_node_a(it, "cannot reach b at b:4002, c at c:4002").boxed_local()),
     (ProblemKind::NodeUnreachable, |it| isolate_node_a(it, "b at b:4002").boxed_local()),
+    (ProblemKind::WritesPaused, |it| pause_writes(it).boxed_local()),
     (ProblemKind::ApplyPaused, |it| fill_disk_during_apply(it).boxed_local()),
     (ProblemKind::DiskFull, |it| raise_watermark(it, 1_000).boxed_local()),
     (ProblemKind::DiskLow, |it| raise_watermark(it, 50).boxed_local()),
@@ -517,6 +520,14 @@ async fn skip_verifications(expected: Expected) {
     set_clock_offset(&cluster, "a", 73 * HOUR);
     expected.assert_appears(&cluster.nodes[0], "within 72h").await;
     cluster.nodes[0].integrity().verify(TIMEOUT).await.unwrap();
+    expected.assert_disappears(&cluster.nodes[0]).await;
+}
+
+async fn pause_writes(expected: Expected) {
+    let cluster = form_cluster(&["a"], |_| {}).await;
+    set_writes(&cluster.nodes[0], WriteMode::Paused).await;
+    expected.assert_appears(&cluster.nodes[0], "writes=paused").await;
+    set_writes(&cluster.nodes[0], WriteMode::On).await;
     expected.assert_disappears(&cluster.nodes[0]).await;
 }
 

@@ -643,6 +643,7 @@ fn sample_settings() -> ClusterSettings {
         captures_changes: true,
         lineage: None,
         last_load_index: 0,
+        pauses_writes: false,
     }
 }
 

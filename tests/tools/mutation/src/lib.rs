@@ -87,6 +87,8 @@ pub enum Mutation {
     KeepRolledBackRowHash,
     /// A node keeps the commits whose row changes a power loss has destroyed, so those changes are never captured.
     NoRewind,
+    /// The leader proposes writes until it has applied a pause, instead of checking the setting at its head.
+    IgnorePendingPause,
     /// The leader publishes its SQLite commits before Raft has committed their entries (invariant D1).
     PublishBeforeQuorum,
     /// A pending commit has a valid checksum in the WAL, so crash recovery keeps entries that Raft did not commit
@@ -171,6 +173,7 @@ pub const MUTATION_NAMES: &[(&str, Mutation)] = &[
     ("keep-rolled-back-changes", Mutation::KeepRolledBackChanges),
     ("keep-rolled-back-row-hash", Mutation::KeepRolledBackRowHash),
     ("no-rewind", Mutation::NoRewind),
+    ("ignore-pending-pause", Mutation::IgnorePendingPause),
     ("publish-before-quorum", Mutation::PublishBeforeQuorum),
     ("no-withheld-checksum", Mutation::NoWithheldChecksum),
     ("keep-pending-commits", Mutation::KeepPendingCommits),

@@ -1,4 +1,4 @@
-//! Runs administrative operations under faults: backups, SQL loads and database file loads.
+//! Runs administrative operations under faults: backups, SQL loads, database file loads and pauses of all writes.
 //!
 //! ```text
 //!  backup    ─► recorded as a linearizable read of the whole database ─► checkers
@@ -21,6 +21,7 @@ use crate::world::World;
 
 pub mod backup;
 pub mod load;
+pub mod write_pause;
 
 /// Maximum time to wait for a response.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
@@ -36,6 +37,8 @@ pub enum AdminOperation {
     LoadText,
     /// Replaces every node's database with a file.
     LoadFile,
+    /// Pauses all writes, and resumes them.
+    PauseWrites,
 }
 
 /// The base weight of each operation. Each run adjusts these weights at random, based on its seed.
@@ -88,6 +91,7 @@ impl Administrator {
                     };
                     load::load_sql_text(&self.world, &mut self.rng).await;
                 }
+                AdminOperation::PauseWrites => write_pause::pause_and_resume(&self.world, &mut self.rng).await,
                 AdminOperation::LoadFile => load::load_file(&self.world, &mut self.rng).await,
             }
         }

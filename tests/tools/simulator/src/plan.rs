@@ -188,6 +188,8 @@ const CLUSTER_PAUSE_ONE_IN: u64 = 12;
 
 /// The weight of [`AdminOperation::BackupAfterTransfer`] in the seeds that enable it.
 const BACKUP_AFTER_TRANSFER_WEIGHT: u64 = 4;
+/// The weight of [`AdminOperation::PauseWrites`] in the seeds that enable it.
+const PAUSE_WRITES_WEIGHT: u64 = 8;
 
 /// The kind of requests that clients send.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -523,6 +525,9 @@ fn pick_operation_weights(seed: u64, mutation: Option<Mutation>) -> Vec<(u64, Ad
     ) {
         weights.push((BACKUP_AFTER_TRANSFER_WEIGHT, AdminOperation::BackupAfterTransfer));
     }
+    if mutation.map_or_else(|| rng.one_in(3), |mutation| mutation == Mutation::IgnorePendingPause) {
+        weights.push((PAUSE_WRITES_WEIGHT, AdminOperation::PauseWrites));
+    }
     weights.into_iter().filter(|(weight, _)| *weight > 0).collect()
 }
 
@@ -591,6 +596,7 @@ fn fault_that_exposes(mutation: Mutation) -> Option<SimFault> {
         | Mutation::IgnoreJoinPosition
         | Mutation::KeepRolledBackChanges
         | Mutation::KeepRolledBackRowHash
+        | Mutation::IgnorePendingPause
         | Mutation::SkipTermCheck
         | Mutation::CountReadReplica
         | Mutation::CountEarlierKeepalive

@@ -38,7 +38,7 @@ use crate::machine::{self, Machine, RunningNode};
 use crate::maintenance::Maintenance;
 use crate::nemesis::Nemesis;
 use crate::network::{MachineId, Network, Route};
-use crate::operations::Administrator;
+use crate::operations::{Administrator, write_pause};
 use crate::oracle::{self, Oracle};
 use crate::plan::{SimPlan, SimWorkload};
 use crate::poison::{self, Poison};
@@ -641,7 +641,13 @@ async fn run_operator(world: Arc<World>) {
     loop {
         sleep(Duration::from_millis(POLL_INTERVAL_MS)).await;
         poison::restart_blocked_node(&world);
-        let Some((_, leader)) = world.leader() else { continue };
+        let Some((leader_id, leader)) = world.leader() else {
+            continue;
+        };
+        // A delayed request can pause writes after the administrator has resumed them.
+        if !world.is_fault_phase() && leader.node.writer().write_pause().is_paused() {
+            write_pause::set_writes(&world, leader_id, "on").await;
+        }
         let members = leader.node.membership().members();
         for machine in &world.machines {
             let Some(running) = machine.running() else { continue };

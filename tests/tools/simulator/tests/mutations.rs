@@ -215,6 +215,11 @@ fn detects_change_events_that_a_power_loss_has_destroyed() {
 }
 
 #[test]
+fn detects_a_write_that_was_queued_behind_a_pause() {
+    assert_detected("ignore-pending-pause", 1..30, &["writes during the pause"]);
+}
+
+#[test]
 fn detects_the_remaining_mutations() {
     let others = [
         "no-sqlite-sync",

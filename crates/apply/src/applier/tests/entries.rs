@@ -60,6 +60,7 @@ fn membership_and_settings_are_stored_and_survive_a_restart() {
         captures_changes: true,
         lineage: None,
         last_load_index: 0,
+        pauses_writes: false,
     };
     let membership = Bytes::from_static(b"members");
     let replies = fixture.applier().apply(&[

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use apply::{Applier, Entry, EntryBody};
 use apply::{BatchStep, Batching, KnownKeys};
-use protocol::entry::{Command, CommandAction};
+use protocol::entry::{ClusterSettings, Command, CommandAction};
 use protocol::request::KeyOrigin;
 use protocol::{Position, fault};
 use sqlite::Interrupt;
@@ -311,6 +311,12 @@ impl BatchBuilder {
     /// Executes a request. Below the disk watermark, a client's write must not grow the database file, and must safely
     /// fit in the remaining space.
     fn execute(&self, applier: &mut Applier, item: &mut BatchItem) -> Result<BatchStep, Error> {
+        // The head includes a pause that is not committed yet, and that this request may have been queued behind.
+        let is_paused = ClusterSettings::decode_pauses_writes(&applier.database().writer().state().settings);
+        fault!(IgnorePendingPause, let is_paused = applier.applied().settings.is_some_and(|applied| applied.pauses_writes));
+        if is_paused && item.command.is_write() {
+            return Err(Error::WritesPaused);
+        }
         let is_write = matches!(
             item.command.action,
             Some(CommandAction::Write(_) | CommandAction::Transaction(_))

@@ -128,14 +128,14 @@ impl Task for PlannerStatistics {
     async fn run(&mut self) {
         while !self.config.analyze_interval.is_zero() {
             sleep(POLL_INTERVAL).await;
-            let is_restoring = self.writer.check_not_restoring().is_err();
-            if self.take_requests() || is_restoring {
+            let is_suspended = self.is_suspended();
+            if self.take_requests() || is_suspended {
                 self.last_check = None;
             }
             match self.raft_node.leader_term(Leadership::Current) {
                 None => self.reporter.report(None),
-                Some(term) if !is_restoring && self.is_due(term) => self.check_and_report(term).await,
-                Some(term) if !is_restoring => self.record_missing_sizes(term).await,
+                Some(term) if !is_suspended && self.is_due(term) => self.check_and_report(term).await,
+                Some(term) if !is_suspended => self.record_missing_sizes(term).await,
                 Some(_) => {}
             }
         }
@@ -442,6 +442,10 @@ impl PlannerStatistics {
         Ok(())
     }
 
+    fn is_suspended(&self) -> bool {
+        self.writer.check_not_restoring().is_err() || self.writer.write_pause().is_paused()
+    }
+
     /// Waits until `cost` is available, and records missing sizes in the meantime.
     async fn wait_for_budget(
         &mut self,
@@ -452,7 +456,7 @@ impl PlannerStatistics {
         loop {
             if self.raft_node.leader_term(Leadership::Current) != Some(term)
                 || self.health.is_quarantined()
-                || self.writer.check_not_restoring().is_err()
+                || self.is_suspended()
             {
                 return Err(UpdateError::Abandoned);
             }
@@ -533,7 +537,9 @@ impl UpdateError {
 impl From<Error> for UpdateError {
     fn from(error: Error) -> Self {
         match error {
-            Error::NotLeader { .. } | Error::LeadershipLost | Error::TransferInProgress => Self::Abandoned,
+            Error::NotLeader { .. } | Error::LeadershipLost | Error::TransferInProgress | Error::WritesPaused => {
+                Self::Abandoned
+            }
             error => Self::Failed(error_chain(&error)),
         }
     }

@@ -128,6 +128,7 @@ impl ProblemChecks {
         findings.extend(self.lock_saturation.check());
         findings.extend(self.check_database(&health));
         findings.extend(self.check_unreproduced_commit());
+        findings.extend(self.check_write_pause());
         self.report_repair(&health);
         if let Some(description) = self.changes.take_loss() {
             self.problems
@@ -225,6 +226,11 @@ impl ProblemChecks {
     fn check_unreproduced_commit(&self) -> Option<Finding> {
         let description = self.health.unreproduced_commit.description()?;
         Some(Finding::new(ProblemKind::CommitNotReproduced, description))
+    }
+
+    fn check_write_pause(&self) -> Option<Finding> {
+        let is_paused = self.state.applier.pauses_writes();
+        is_paused.then(|| Finding::new(ProblemKind::WritesPaused, "the cluster has the setting writes=paused"))
     }
 
     fn check_floor(&self) -> Option<Finding> {

@@ -39,7 +39,8 @@ impl Task for ScheduledVacuum {
             tokio::time::sleep(SCHEDULE_CHECK_INTERVAL).await;
             self.schedule
                 .record_run(self.applier.last_vacuum(), self.clock.now_us());
-            if !self.raft_node.is_leader(Leadership::Current) || !self.schedule.is_due(Instant::now()) {
+            let can_write = self.raft_node.is_leader(Leadership::Current) && !self.applier.pauses_writes();
+            if !can_write || !self.schedule.is_due(Instant::now()) {
                 continue;
             }
             info!("running scheduled VACUUM");

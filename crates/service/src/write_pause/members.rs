@@ -1,0 +1,227 @@
+//! Runs each step of a pause on all members.
+//!
+//! Every voter must complete each step. A read replica must only drain, and is skipped if it is unreachable. It cannot
+//! outvote the voters, so at worst it diverges and resyncs.
+
+use std::collections::BTreeSet;
+use std::convert::Infallible;
+use std::time::Duration;
+
+use auth::Permission;
+use futures_util::future::join_all;
+use store::member::{ClusterMember, NodeId};
+use tokio::time::{Instant, sleep, timeout};
+use tracing::{info, warn};
+
+use crate::caller::Caller;
+use crate::error::{Error, FailureKind, RouteError};
+use crate::message::OperationMessage;
+use crate::message::write_pause::{PauseProgress, PauseStep, PauseStepRequest};
+use crate::operation::{Operation, Policy, Resend, RunsOn};
+use crate::service::Service;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// A purge cannot report its progress, and flushes the whole WAL, so it may take this many progress timeouts.
+const PURGE_TIMEOUT_FACTOR: u32 = 3;
+
+impl Operation for PauseStepRequest {
+    type Response = PauseProgress;
+
+    fn policy(&self) -> Policy {
+        Policy {
+            runs_on: RunsOn::AnyNode,
+            // No client can start this operation, and only cluster members can forward operations.
+            ..Policy::new("pause", Permission::Public, Resend::Never)
+        }
+    }
+
+    async fn run(&mut self, service: &Service, _: &Caller) -> Result<PauseProgress, RouteError> {
+        let node = service.node();
+        let write_pause = node.writer().write_pause();
+        node.integrity().check_quarantine()?;
+        let applied_index = node.applied().min(self.index);
+        match self.step() {
+            PauseStep::CatchUp => {}
+            PauseStep::Drain => {
+                write_pause.extend_drain(None);
+                service.queue().flush();
+            }
+            PauseStep::Purge if applied_index == self.index => node.snapshots().discard_through(self.index).await?,
+            PauseStep::Apply | PauseStep::Purge => write_pause.extend_drain(Some(self.index)),
+            PauseStep::Cancel => write_pause.cancel_drain(),
+        }
+        // A queued write counts as admitted until it is in the queue, so this order misses none.
+        let transaction_count = write_pause.admitted_count() as u64;
+        Ok(PauseProgress {
+            applied_index,
+            transaction_count,
+            queued_count: service.queue().unfinished_count(),
+        })
+    }
+
+    fn take_message(&mut self) -> OperationMessage {
+        OperationMessage::PauseStep(*self)
+    }
+}
+
+/// The leader's connections to the members, including itself.
+pub(super) struct Members<'s> {
+    service: &'s Service,
+    progress_timeout: Duration,
+    skipped_replicas: BTreeSet<NodeId>,
+}
+
+/// The response of one member.
+pub(super) struct MemberResponse {
+    member: ClusterMember,
+    result: Result<PauseProgress, Error>,
+}
+
+/// Why a member has not completed a step.
+#[derive(thiserror::Error, Debug)]
+enum Obstacle {
+    #[error("does not support pausing writes, so upgrade or remove it first")]
+    Unsupported,
+    #[error("is unavailable ({0}), so start or remove it first")]
+    Unavailable(Error),
+    #[error("is {0} log entries behind, and makes no progress")]
+    UnappliedEntries(u64),
+    #[error("has {0} queued writes that are not being applied")]
+    QueuedWrites(u64),
+    #[error("has {0} open write transactions")]
+    Transactions(u64),
+}
+
+impl MemberResponse {
+    fn find_obstacle(&self, step: PauseStep, index: u64) -> Option<Obstacle> {
+        let progress = match &self.result {
+            Ok(progress) => progress,
+            Err(error) if error.kind() == FailureKind::Rejected => return Some(Obstacle::Unsupported),
+            Err(error) => return self.member.voter.then(|| Obstacle::Unavailable(error.clone())),
+        };
+        match step {
+            _ if self.member.voter && progress.applied_index < index => {
+                Some(Obstacle::UnappliedEntries(index - progress.applied_index))
+            }
+            PauseStep::Drain | PauseStep::Apply if progress.queued_count > 0 => {
+                Some(Obstacle::QueuedWrites(progress.queued_count))
+            }
+            PauseStep::Drain if progress.transaction_count > 0 => {
+                Some(Obstacle::Transactions(progress.transaction_count))
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns a number that falls as the member makes progress toward completing `step`.
+    fn count_remaining_work(&self, step: PauseStep, index: u64) -> u64 {
+        match &self.result {
+            Ok(progress) if step == PauseStep::Drain => progress.queued_count + progress.transaction_count,
+            Ok(progress) if self.member.voter => index.saturating_sub(progress.applied_index),
+            Err(_) if self.member.voter => u64::MAX,
+            Ok(_) | Err(_) => 0,
+        }
+    }
+}
+
+impl<'s> Members<'s> {
+    pub fn new(service: &'s Service) -> Self {
+        Self {
+            service,
+            progress_timeout: service.node().membership().progress_timeout(),
+            skipped_replicas: BTreeSet::new(),
+        }
+    }
+
+    /// Repeats `step` until all members have completed it. If they make no progress, returns the cause.
+    pub async fn complete(&mut self, step: PauseStep, index: u64) -> Result<(), String> {
+        info!(?step, index, "pausing writes");
+        let mut least_work = u64::MAX;
+        let mut progress_at = Instant::now();
+        loop {
+            let responses = self.send_to_all(step, index).await;
+            let work = responses
+                .iter()
+                .map(|response| response.count_remaining_work(step, index));
+            let work = work.fold(0, u64::saturating_add);
+            if work < least_work {
+                least_work = work;
+                progress_at = Instant::now();
+            }
+            let mut is_complete = true;
+            for response in responses {
+                let name = &response.member.peer.name;
+                match response.find_obstacle(step, index) {
+                    None => {}
+                    // An abandoned transaction must not use up the time for which the other clients retry.
+                    Some(Obstacle::Transactions(count)) if progress_at.elapsed() >= self.progress_timeout / 2 => {
+                        warn!(
+                            node = name,
+                            count, "pausing writes without waiting for the open transactions"
+                        );
+                    }
+                    Some(obstacle)
+                        if matches!(obstacle, Obstacle::Unsupported)
+                            || progress_at.elapsed() >= self.progress_timeout =>
+                    {
+                        return Err(format!("node {name} {obstacle}"));
+                    }
+                    Some(_) => is_complete = false,
+                }
+            }
+            if is_complete {
+                return Ok(());
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Keeps the members' drains from expiring.
+    pub async fn keep_draining(&mut self) -> Infallible {
+        loop {
+            sleep(self.progress_timeout / 4).await;
+            self.send_to_all(PauseStep::Drain, 0).await;
+        }
+    }
+
+    /// Runs `step` once on each current member.
+    pub async fn send_to_all(&mut self, step: PauseStep, index: u64) -> Vec<MemberResponse> {
+        let request = PauseStepRequest {
+            step: step.into(),
+            index,
+        };
+        let mut members = self.service.node().membership().members();
+        members.retain(|member| member.voter || !self.skipped_replicas.contains(&member.peer.id));
+        let responses = join_all(members.into_iter().map(|member| self.send(member, request))).await;
+        for MemberResponse { member, result } in &responses {
+            if let Err(error) = result
+                && !member.voter
+            {
+                warn!(node = member.peer.name, %error, "read replica does not take part in the pause");
+                self.skipped_replicas.insert(member.peer.id);
+            }
+        }
+        responses
+    }
+
+    async fn send(&self, member: ClusterMember, mut request: PauseStepRequest) -> MemberResponse {
+        let caller = Caller::internal(match request.step() {
+            PauseStep::Purge if member.voter => self.progress_timeout * PURGE_TIMEOUT_FACTOR,
+            // One slow member must not let the drains of the others expire.
+            _ => self.progress_timeout / 2,
+        });
+        let responding = async {
+            if member.peer.id == self.service.node().peer().id {
+                return Ok(request.run(self.service, &caller).await?);
+            }
+            match self.service.send_to_member(&caller, &mut request, &member.peer).await {
+                Ok(served) => Ok(served?.response),
+                Err(error) => Err(Error::new(FailureKind::Unknown, error.to_string())),
+            }
+        };
+        let result = timeout(caller.timeout, responding).await;
+        let result = result.unwrap_or_else(|_| Err(Error::new(FailureKind::Unknown, "it did not respond in time")));
+        MemberResponse { member, result }
+    }
+}

@@ -1,0 +1,237 @@
+//! Tests the steps of a pause on three nodes, in virtual time.
+
+use std::time::Duration;
+
+use auth::CallerIdentity;
+use common::responses::cluster::WriteMode;
+use memory::Share;
+use protocol::request::Statement;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::queue::QueueResult;
+use crate::testing::cluster::InlineCluster;
+use crate::testing::{TEST_TIMEOUT, test_options};
+use crate::transaction::{BeginTransaction, TransactionMode, TransactionStatements, TransactionToken};
+use crate::{Caller, Error, FailureKind, Service, SqlRequest};
+
+const SECOND: Duration = Duration::from_secs(1);
+const INSERT: &str = "INSERT INTO t DEFAULT VALUES";
+
+fn caller() -> Caller {
+    Caller::internal(TEST_TIMEOUT)
+}
+
+async fn form_cluster() -> InlineCluster {
+    let mut options = test_options();
+    options.queue.timeout = 3600 * SECOND;
+    let cluster = InlineCluster::form(options).await;
+    execute(&cluster.service("a"), "CREATE TABLE t(v)").await.unwrap();
+    cluster
+}
+
+async fn execute(service: &Service, sql: &str) -> Result<(), FailureKind> {
+    let request = SqlRequest {
+        statements: vec![Statement::new(sql)],
+        ..SqlRequest::default()
+    };
+    service
+        .execute(&caller(), request)
+        .await
+        .map(drop)
+        .map_err(|error| error.kind())
+}
+
+async fn set_writes(cluster: &InlineCluster, mode: WriteMode) -> Result<u64, Error> {
+    Ok(cluster.service("b").set_write_mode(&caller(), mode).await?.response)
+}
+
+async fn begin_insert(service: &Service, mode: TransactionMode) -> Result<TransactionToken, Error> {
+    let token = service
+        .begin(&caller(), BeginTransaction::new(mode))
+        .await?
+        .response
+        .token
+        .unwrap();
+    let request = TransactionStatements {
+        token,
+        statements: vec![Statement::new(INSERT)],
+        ..TransactionStatements::default()
+    };
+    service.transact(&caller(), request).await?;
+    Ok(token)
+}
+
+fn delay_apply(cluster: &InlineCluster, name: &str, delay: Duration) {
+    cluster.faults.lock().slow_appliers = [(name.to_owned(), Instant::now() + delay)].into();
+}
+
+async fn assert_writes_are_on(cluster: &InlineCluster) {
+    for service in ["a", "b"].map(|name| cluster.service(name)) {
+        execute(&service, INSERT).await.unwrap();
+        service
+            .node()
+            .wait_applied(cluster.service("a").node().applied(), SECOND)
+            .await
+            .unwrap();
+        begin_insert(&service, TransactionMode::Concurrent).await.unwrap();
+    }
+}
+
+async fn assert_pause_fails(cluster: &InlineCluster, cause: &str, state: &str) {
+    let error = set_writes(cluster, WriteMode::Paused).await.unwrap_err();
+    assert_eq!(error.kind(), FailureKind::Conflict);
+    assert!(
+        error.message.contains(cause) && error.message.contains(state),
+        "{error}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn pause_waits_for_a_lagging_follower_and_a_new_node_receives_a_snapshot() {
+    let cluster = form_cluster().await;
+    let started_at = Instant::now();
+    delay_apply(&cluster, "c", 5 * SECOND);
+    execute(&cluster.service("a"), INSERT).await.unwrap();
+    let index = set_writes(&cluster, WriteMode::Paused).await.unwrap();
+    assert!(started_at.elapsed() >= 5 * SECOND);
+    for name in ["a", "b", "c"] {
+        assert_eq!(cluster.service(name).node().status().purged, index);
+    }
+
+    let joiner = cluster.start("d").await.node().clone();
+    let leader = cluster.service("a").node().clone();
+    leader
+        .membership()
+        .add_member(joiner.peer().clone(), true)
+        .await
+        .unwrap();
+    joiner.wait_ready(TEST_TIMEOUT).await.unwrap();
+    assert_eq!(
+        joiner.metrics().value("quorlite_snapshots_installed_total", &[]),
+        Some(1)
+    );
+    assert!(joiner.writer().write_pause().is_paused());
+}
+
+#[tokio::test(start_paused = true)]
+async fn pause_works_on_slow_disks_and_survives_restarts() {
+    let cluster = form_cluster().await;
+    cluster.faults.lock().fsync_time = SECOND / 2;
+    set_writes(&cluster, WriteMode::Paused).await.unwrap();
+    cluster.faults.lock().fsync_time = Duration::ZERO;
+    for name in ["a", "b", "c"] {
+        cluster.stop(name).await;
+        let service = cluster.start(name).await;
+        assert!(service.node().writer().write_pause().admit().is_err());
+        service.node().wait_ready(TEST_TIMEOUT).await.unwrap();
+        assert_eq!(execute(&service, INSERT).await, Err(FailureKind::WritesPaused));
+    }
+    set_writes(&cluster, WriteMode::Paused).await.unwrap();
+    set_writes(&cluster, WriteMode::On).await.unwrap();
+    execute(&cluster.service("c"), INSERT).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn accepted_writes_finish_before_the_pause() {
+    for mode in [
+        TransactionMode::Write,
+        TransactionMode::Deferred,
+        TransactionMode::Concurrent,
+    ] {
+        let cluster = form_cluster().await;
+        let follower = cluster.service("c");
+        let memory = Share::QueuedWrites.reserve(1).unwrap();
+        let statements = vec![Statement::new("CREATE TABLE IF NOT EXISTS t(v)")];
+        let queued = follower
+            .queue()
+            .push(CallerIdentity::TRUSTED, statements, memory)
+            .await
+            .unwrap();
+        let token = begin_insert(&follower, mode).await.unwrap();
+        let commit = async {
+            sleep(2 * SECOND).await;
+            let rejected = begin_insert(&follower, mode).await.unwrap_err();
+            assert_eq!(rejected.kind(), FailureKind::WritesPaused);
+            follower.commit(&caller(), token).await.unwrap();
+        };
+        let index = tokio::join!(set_writes(&cluster, WriteMode::Paused), commit).0.unwrap();
+        assert!(matches!(queued.done.await, Ok(QueueResult::Applied(at)) if at < index));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn commit_after_the_pause_is_a_lost_transaction() {
+    for mode in [TransactionMode::Write, TransactionMode::Concurrent] {
+        let cluster = form_cluster().await;
+        let token = begin_insert(&cluster.service("c"), mode).await.unwrap();
+        set_writes(&cluster, WriteMode::Paused).await.unwrap();
+        let error = cluster.service("c").commit(&caller(), token).await.unwrap_err();
+        assert_eq!(error.kind(), FailureKind::TransactionLost);
+        assert!(error.message.contains("writes are paused"), "{error}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn failed_pause_leaves_the_setting_as_it_was() {
+    let cluster = form_cluster().await;
+    cluster.faults.lock().outdated_node = Some("c".to_owned());
+    assert_pause_fails(&cluster, "node c does not support", "still on").await;
+    cluster.faults.lock().outdated_node = None;
+
+    set_writes(&cluster, WriteMode::Paused).await.unwrap();
+    cluster.stop("c").await;
+    assert_pause_fails(&cluster, "node c is unavailable", "already paused").await;
+    assert_eq!(
+        execute(&cluster.service("b"), INSERT).await,
+        Err(FailureKind::WritesPaused)
+    );
+
+    set_writes(&cluster, WriteMode::On).await.unwrap();
+    assert_pause_fails(&cluster, "node c is unavailable", "still on").await;
+    assert_writes_are_on(&cluster).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn pause_is_rolled_back_if_a_voter_does_not_apply_it() {
+    let cluster = form_cluster().await;
+    begin_insert(&cluster.service("a"), TransactionMode::Concurrent)
+        .await
+        .unwrap();
+    let fail_during_drain = async {
+        sleep(2 * SECOND).await;
+        delay_apply(&cluster, "c", 3600 * SECOND);
+    };
+    tokio::join!(
+        assert_pause_fails(&cluster, "entries behind", "still on"),
+        fail_during_drain
+    );
+    assert_eq!(cluster.service("a").node().status().purged, 0);
+    assert_writes_are_on(&cluster).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn resume_cancels_a_pause_whose_client_has_disconnected() {
+    let cluster = form_cluster().await;
+    begin_insert(&cluster.service("a"), TransactionMode::Concurrent)
+        .await
+        .unwrap();
+    assert!(timeout(SECOND, set_writes(&cluster, WriteMode::Paused)).await.is_err());
+    timeout(SECOND, set_writes(&cluster, WriteMode::On))
+        .await
+        .unwrap()
+        .unwrap();
+    assert_writes_are_on(&cluster).await;
+    sleep(10 * SECOND).await;
+    assert_writes_are_on(&cluster).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn drain_ends_with_the_term_of_its_leader() {
+    let cluster = form_cluster().await;
+    let follower = cluster.service("c");
+    begin_insert(&follower, TransactionMode::Concurrent).await.unwrap();
+    assert!(timeout(SECOND, set_writes(&cluster, WriteMode::Paused)).await.is_err());
+    cluster.stop("a").await;
+    execute(&follower, INSERT).await.unwrap();
+    begin_insert(&follower, TransactionMode::Concurrent).await.unwrap();
+}
