@@ -3,33 +3,40 @@
 use std::process::ExitCode;
 
 use anyhow::{anyhow, bail};
-use common::responses::cluster::CurrentSettings;
+use common::responses::cluster::{CurrentSettings, WriteMode};
 use serde::Deserialize as _;
 use serde_json::json;
 
-use crate::client::{ApiClient, OutgoingRequest, Upload};
+use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, Upload};
 use crate::output::text::format_on_off;
-use crate::report::{CommonArguments, Received, Report};
+use crate::report::{CommonArguments, Received, Report, StatusLine};
 
 /// Show or change the cluster settings.
 #[derive(clap::Args)]
 #[command(
-    override_usage = "quorlite settings [OPTIONS] [set NAME=on|off]",
+    override_usage = "quorlite settings [OPTIONS] [set NAME=on|off | set writes=on|paused]",
     after_help = "Settings:
   foreign_keys  enforce foreign keys on all nodes
   auto_backups  take automatic backups
-  changes       capture row changes (docs/guides/change-data-capture.md)"
+  changes       capture row changes (docs/guides/change-data-capture.md)
+  writes        accept writes, or pause them (docs/operations/upgrades.md)"
 )]
 pub struct SettingsArguments {
     #[arg(hide = true, value_parser = ["set"], requires = "change")]
     action: Option<String>,
     #[arg(hide = true, value_name = "NAME=on|off", value_parser = parse_setting)]
-    change: Option<(&'static str, bool)>,
+    change: Option<SettingChange>,
     #[command(flatten)]
     common: CommonArguments,
 }
 
-/// Names of the cluster settings that `quorlite settings` can change.
+#[derive(Clone, Copy)]
+enum SettingChange {
+    Switch { name: &'static str, is_on: bool },
+    Writes(WriteMode),
+}
+
+/// Names of the cluster settings that are either on or off.
 const SETTING_NAMES: [&str; 3] = ["foreign_keys", "auto_backups", "changes"];
 
 /// The JSON request body for a query that counts the foreign key violations in each table.
@@ -38,19 +45,59 @@ const FOREIGN_KEY_CHECK_QUERY: &str = r#"["SELECT \"table\", count(*) FROM pragm
 /// Runs `quorlite settings`, which shows the settings of a running cluster or changes one.
 pub fn run_settings_command(arguments: &SettingsArguments) -> anyhow::Result<ExitCode> {
     arguments.common.run(|client| match arguments.change {
-        Some(change) => change_setting(client, change),
+        Some(SettingChange::Switch { name, is_on }) => change_setting(client, (name, is_on)),
+        Some(SettingChange::Writes(mode)) => change_write_mode(client, mode),
         None => show_settings(client),
     })
 }
 
+pub(super) fn fetch_settings(client: &ApiClient) -> Result<Received<CurrentSettings>, ClientError> {
+    client.fetch(&OutgoingRequest::get("quorlite/settings"))?.parse()
+}
+
 fn show_settings(client: &ApiClient) -> anyhow::Result<Report> {
-    let current: Received<CurrentSettings> = client.fetch(&OutgoingRequest::get("quorlite/settings"))?.parse()?;
-    let lines = vec![
+    let current = fetch_settings(client)?;
+    let mut lines = vec![
         format!("foreign_keys={}", format_on_off(current.foreign_keys)),
         format!("auto_backups={}", format_on_off(current.auto_backups)),
         format!("changes={}", format_on_off(current.changes)),
     ];
+    match current.writes {
+        Some(WriteMode::On) => lines.push("writes=on".to_owned()),
+        Some(WriteMode::Paused) => lines.push("writes=paused".to_owned()),
+        None => {}
+    }
     Ok(Report::from_lines(current.json, lines))
+}
+
+/// Pauses or resumes writes. A pause has no timeout, because the server fails it if a voter makes no progress.
+pub(super) fn set_write_mode(client: &ApiClient, mode: WriteMode) -> Result<(), ClientError> {
+    let request = OutgoingRequest::post("quorlite/settings", Upload::json(json!({"writes": mode}).to_string()));
+    match mode {
+        WriteMode::On => client.fetch(&request).map(drop),
+        WriteMode::Paused => {
+            StatusLine::show_during("waiting for accepted writes, the log archive and all voters", || {
+                client.fetch(&request.with_timeout(RequestTimeout::None)).map(drop)
+            })
+        }
+    }
+}
+
+fn change_write_mode(client: &ApiClient, mode: WriteMode) -> anyhow::Result<Report> {
+    if let Err(error) = set_write_mode(client, mode) {
+        if error.is_outcome_unknown() {
+            bail!("{error}; writes may or may not be paused, so repeat the command");
+        }
+        if fetch_settings(client).is_ok_and(|settings| settings.writes.is_none()) {
+            bail!("the server's release cannot pause writes; stop the applications instead");
+        }
+        return Err(error.into());
+    }
+    let line = match mode {
+        WriteMode::On => "writes=on is now in effect",
+        WriteMode::Paused => "writes=paused is now in effect; resume with `quorlite settings set writes=on`",
+    };
+    Ok(Report::new(json!({"writes": mode}), line.to_owned()))
 }
 
 fn change_setting(client: &ApiClient, (name, on): (&str, bool)) -> anyhow::Result<Report> {
@@ -72,13 +119,17 @@ fn change_setting(client: &ApiClient, (name, on): (&str, bool)) -> anyhow::Resul
     Ok(report)
 }
 
-/// Parses `NAME=on` or `NAME=off`.
-fn parse_setting(assignment: &str) -> Result<(&'static str, bool), &'static str> {
+/// Parses `NAME=on`, `NAME=off` or `writes=paused`.
+fn parse_setting(assignment: &str) -> Result<SettingChange, &'static str> {
     let (name, value) = assignment.split_once('=').unwrap_or_default();
     match (SETTING_NAMES.into_iter().find(|known| *known == name), value) {
-        (Some(name), "on" | "true" | "1") => Ok((name, true)),
-        (Some(name), "off" | "false" | "0") => Ok((name, false)),
-        _ => Err("expected foreign_keys, auto_backups or changes, followed by =on or =off"),
+        (Some(name), "on" | "true" | "1") => Ok(SettingChange::Switch { name, is_on: true }),
+        (Some(name), "off" | "false" | "0") => Ok(SettingChange::Switch { name, is_on: false }),
+        (None, "on") if name == "writes" => Ok(SettingChange::Writes(WriteMode::On)),
+        (None, "paused") if name == "writes" => Ok(SettingChange::Writes(WriteMode::Paused)),
+        _ => Err(
+            "expected foreign_keys, auto_backups or changes, followed by =on or =off; or writes=on or writes=paused",
+        ),
     }
 }
 

@@ -182,6 +182,7 @@ fn subcommands_reject_invalid_command_lines() {
         ("bench write --batch 0", "'0' for '--batch"),
         ("settings -H a -H b", "cannot be used multiple times"),
         ("settings set", "NAME=on|off"),
+        ("settings set writes=off", "writes=on or writes=paused"),
         ("settings set changes=maybe", "followed by =on or =off"),
         ("migrate status", "expected one directory"),
         ("migrate -dry-run d", "did you mean --dry-run?"),

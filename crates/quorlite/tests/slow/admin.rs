@@ -256,3 +256,30 @@ fn settings_and_bench_print_json() {
         format!("n\n{}\n", report["statements"])
     );
 }
+
+#[test]
+fn paused_writes_fail_in_the_shell_with_a_known_outcome() {
+    let node = Node::start();
+    node.execute("CREATE TABLE t(n)");
+    assert_eq!(
+        run_json(&node, "settings set writes=paused", 0),
+        json!({"writes": "paused"})
+    );
+    assert!(run(&node, "settings", 0).ends_with("writes=paused\n"));
+    for sql in [
+        "INSERT INTO t VALUES(1)",
+        "BEGIN IMMEDIATE; SELECT 1; INSERT INTO t VALUES(1); COMMIT",
+        "BEGIN CONCURRENT; INSERT INTO t VALUES(1); COMMIT",
+    ] {
+        let output = make_command(node.port, "--csv").args(["-e", sql]).output().unwrap();
+        let message = String::from_utf8(output.stderr).unwrap();
+        assert!(
+            !output.status.success() && message.contains("paused"),
+            "{sql}: {message}"
+        );
+        assert!(!message.contains("taken effect"), "{sql}: {message}");
+    }
+    assert_eq!(node.execute("SELECT count(*) AS n FROM t"), "n\n0\n");
+    run(&node, "settings set writes=on", 0);
+    node.execute("INSERT INTO t VALUES(1)");
+}
