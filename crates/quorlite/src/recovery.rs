@@ -10,7 +10,7 @@ mod search;
 mod task;
 mod undo;
 
-pub use crate::recovery::backup::{BackupArguments, run_backup_command};
+pub use crate::recovery::backup::{BackupArguments, run_backup_command, take_backup};
 pub use crate::recovery::file::RestoreFile;
 pub use crate::recovery::restore::{RestoreArguments, run_restore_command};
 pub use crate::recovery::undo::{UndoArguments, run_undo_command};

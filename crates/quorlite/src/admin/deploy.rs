@@ -5,8 +5,8 @@
 //!                       (in parallel, SSH only)        (in parallel)        (one at a time, only while healthy)
 //! ```
 //!
-//! The command stores no progress. It derives the remaining work from each host's checksums, and from whether the
-//! node's process is older than its files, so an interrupted run can be repeated.
+//! The command derives the remaining work from each host's checksums, and from whether the node's process is older than
+//! its files, so an interrupted run can be repeated. Only [`sqlite_upgrade`] stores its progress.
 //!
 //! Invariants:
 //! * Nothing changes if any reachable host, selected or not, shows that the directory is stale.
@@ -19,6 +19,7 @@ mod diagnosis;
 mod directory;
 mod remote;
 mod settings;
+mod sqlite_upgrade;
 mod target;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,9 +36,10 @@ use common::setup_directory::{REVISION_FILE, SSH_USER_HINT};
 use crate::admin::deploy::diagnosis::{USERS_RELOAD_INTERVAL, wait_for_login, watch_start};
 use crate::admin::deploy::directory::{LocalFile, SetupDirectory};
 use crate::admin::deploy::remote::{HostFacts, NodeState, RemoteHost};
+use crate::admin::deploy::sqlite_upgrade::{RunningNode, SqliteChange, UpgradePlan, UpgradeRecord, are_writes_paused};
 use crate::admin::deploy::target::Target;
 use crate::admin::node::wait_until_ready;
-use crate::admin::restart::{RollingRestart, next_to_restart, warn_about_downtime};
+use crate::admin::restart::{MismatchCheck, RollingRestart, next_to_restart, warn_about_downtime};
 use crate::arguments::{UsageError, parse_duration};
 use crate::client::{ApiClient, Member, OutgoingRequest};
 use crate::doctor::{fetch_health_report, format_health_report};
@@ -58,11 +60,11 @@ const CONNECTIONS_MAX: usize = 16;
 #[command(
     after_help = "Copies users and certificates, starts empty nodes, and then updates and restarts the other nodes one at a time.
 It needs SSH, passwordless sudo and the HTTP port of each Debian or Ubuntu host. It never touches a data directory, and is
-safe to repeat.
+safe to repeat. If the version of SQLite changes, it pauses writes during the restarts, and then takes a backup.
 
 Example: quorlite deploy shop --package quorlite.deb
 Exit status: 0 if every selected host is current and running, 1 otherwise, 2 for invalid arguments, 3 if the hosts are
-current but the cluster has a critical problem."
+current but the cluster has a critical problem, or an upgrade leaves writes paused."
 )]
 pub struct DeployArguments {
     /// A directory from `quorlited setup`.
@@ -87,6 +89,8 @@ pub struct DeployArguments {
     /// Start voters without testing their new backup settings.
     #[arg(long)]
     skip_backup_check: bool,
+    #[command(flatten)]
+    mismatch_check: MismatchCheck,
     /// How long to wait for a node to start, and for all nodes to be ready before and after each restart.
     #[arg(short, long, value_name = "DURATION", default_value = "5m", value_parser = parse_duration)]
     timeout: Duration,
@@ -126,20 +130,27 @@ pub fn run_deploy_command(arguments: &DeployArguments) -> Result<ExitCode> {
     }
 
     let mut deployment = Deployment::inspect(arguments, &directory, package.as_ref())?;
+    deployment.plan_upgrade();
     deployment.confirm_risks(arguments)?;
     if arguments.dry_run {
         deployment.print_plan();
         deployment.conclude(|target| target.failure.as_ref().map(|error| format!("{error:#}")))?;
         return Ok(ExitCode::SUCCESS);
     }
-    let result = deployment.apply();
+    let is_upgrade = deployment.upgrade.change != SqliteChange::None || deployment.has_pending_step();
+    let result = deployment.apply().and_then(|()| deployment.finish_upgrade());
+    let pause_warning = is_upgrade.then(|| deployment.describe_pause()).flatten();
     let health = deployment.print_problems();
     if let Err(error) = &result {
         print_lines(io::stderr(), [format!("Error: {error:#}")])?;
     }
+    print_lines(io::stderr(), &pause_warning)?;
     deployment.conclude(Target::find_deficiency)?;
     if result.is_err() {
         return Ok(ExitCode::FAILURE);
+    }
+    if pause_warning.is_some() {
+        return Ok(ExitCode::from(EXIT_ATTENTION));
     }
     if health.context("the hosts are current, but the cluster's health is unknown")? == Health::Critical {
         print_lines(
@@ -164,6 +175,8 @@ fn read_package(path: &Path) -> Result<LocalFile> {
 struct Deployment<'d> {
     directory: &'d SetupDirectory,
     timeout: Duration,
+    mismatch_check: MismatchCheck,
+    upgrade: UpgradePlan,
     /// The selected hosts that are reachable.
     targets: Vec<Target<'d>>,
     /// The other reachable hosts, which are not changed.
@@ -200,6 +213,7 @@ impl<'d> Deployment<'d> {
                     host,
                     package,
                     cluster_version: None,
+                    package_sqlite_version: None,
                     skips_backup_check: arguments.skip_backup_check,
                     remote,
                     facts,
@@ -236,6 +250,8 @@ impl<'d> Deployment<'d> {
         Ok(Self {
             directory,
             timeout: arguments.timeout,
+            mismatch_check: arguments.mismatch_check,
+            upgrade: UpgradePlan::default(),
             targets,
             unselected,
             unreachable,
@@ -243,9 +259,103 @@ impl<'d> Deployment<'d> {
         })
     }
 
+    /// Finds out whether a voter's version of SQLite changes, and announces that. Changes nothing.
+    fn plan_upgrade(&mut self) {
+        if self.has_pending_step() {
+            let _ = print_lines(io::stdout(), ["an earlier upgrade of SQLite is unfinished"]);
+        }
+        // A new program can also come from an interrupted run, or from another cluster on the same hosts.
+        if self
+            .targets
+            .iter()
+            .all(|target| !target.host.is_voter || target.runs_package())
+        {
+            return;
+        }
+        let directory = self.directory;
+        let reports = run_in_parallel(Vec::from_iter(&directory.hosts), |host| -> Result<_> {
+            Ok((
+                host.name.as_str(),
+                RunningNode::fetch(&directory.connect(&host.name)?, host)?,
+            ))
+        });
+        // `UpgradePlan::check_restart` covers the nodes that do not respond, and a package whose version is unknown.
+        let running = BTreeMap::from_iter(reports.into_iter().flatten());
+        if running.is_empty() {
+            return;
+        }
+        let version = self.targets.iter().find_map(|target| {
+            let version = target.remote.find_sqlite_version(target.find_missing_package()?);
+            version
+                .inspect_err(|error| target.report(&format!("warning: could not inspect the package: {error:#}")))
+                .ok()
+        });
+        for target in &mut self.targets {
+            target.package_sqlite_version.clone_from(&version);
+        }
+        self.upgrade = UpgradePlan::announce(&self.targets, &running);
+    }
+
+    fn has_pending_step(&self) -> bool {
+        self.targets
+            .iter()
+            .chain(&self.unselected)
+            .any(|target| target.facts.pending_step.is_some())
+    }
+
+    fn open_upgrade_record(&mut self) -> UpgradeRecord<'_, 'd> {
+        let hosts = self.targets.iter_mut().chain(&mut self.unselected).collect();
+        UpgradeRecord { hosts }
+    }
+
+    /// Installs the packages, and only then pauses writes, because clients retry for a limited time.
+    fn begin_upgrade(&mut self, cluster: &RollingRestart<'_>) -> Result<()> {
+        self.run_step(|state| state == NodeState::Running, Target::install_package);
+        let mut outdated = self
+            .targets
+            .iter()
+            .filter(|target| target.facts.state == NodeState::Running);
+        if let Some(target) = outdated.find(|target| target.find_missing_package().is_some()) {
+            bail!("could not install the package on {}", target.host.name);
+        }
+        cluster.wait_until_healthy(None)?;
+        let change = self.upgrade.change;
+        self.open_upgrade_record().begin_upgrade(cluster.client, change)
+    }
+
+    fn finish_upgrade(&mut self) -> Result<()> {
+        if !self.has_pending_step() {
+            return Ok(());
+        }
+        let client = self.connect()?;
+        let cluster = self.prepare_restarts(&client);
+        self.open_upgrade_record().finish_upgrade(&cluster)
+    }
+
+    /// Returns a warning unless writes are known to be on.
+    fn describe_pause(&mut self) -> Option<String> {
+        let state = match self.connect().and_then(|client| are_writes_paused(&client)) {
+            Ok(false) => return None,
+            Ok(true) => "are still",
+            Err(_) => "may still be",
+        };
+        Some(format!(
+            "warning: writes {state} paused; {}",
+            self.open_upgrade_record().describe_resumption()
+        ))
+    }
+
+    fn prepare_restarts<'c>(&self, client: &'c ApiClient) -> RollingRestart<'c> {
+        RollingRestart {
+            client,
+            timeout: self.timeout,
+            mismatch_check: self.mismatch_check,
+        }
+    }
+
     /// Warns about the changes that can endanger data or lock out clients, and fails unless the operator accepts them.
     fn confirm_risks(&self, arguments: &DeployArguments) -> Result<()> {
-        let mut risks = Vec::new();
+        let mut risks = self.upgrade.risks.clone();
         let mut replaced = BTreeSet::new();
         let mut hosts_by_risk = BTreeMap::<String, Vec<&str>>::new();
         for target in self.targets.iter().filter(|target| target.failure.is_none()) {
@@ -303,6 +413,13 @@ impl<'d> Deployment<'d> {
                 watch_start(target, |target| wait_for_login(target, timeout))
             },
         );
+        // A cluster that cannot report its problems must remain repairable. Every restart repeats this check.
+        if self.targets.iter().any(|target| target.find_deficiency().is_some())
+            && let Ok(client) = self.connect()
+            && let Ok(report) = fetch_health_report(&client)
+        {
+            self.mismatch_check.check_report(&report)?;
+        }
         if self.targets.iter().any(|target| target.package.is_some()) {
             self.fetch_cluster_version();
             self.replace_broken_packages();
@@ -341,7 +458,10 @@ impl<'d> Deployment<'d> {
     }
 
     fn is_package_proven(&self) -> bool {
+        // An upgrade of SQLite replaces all packages first, so only the version shows that a node still runs the old one.
+        let mut versions = self.targets.iter().filter_map(Target::find_next_sqlite_version);
         self.targets.iter().chain(&self.unselected).any(Target::runs_package)
+            || (self.has_pending_step() && versions.any(|version| self.upgrade.running_versions.contains(version)))
     }
 
     /// Rolls back the nodes that an upgrade has broken. They cannot wait for a healthy cluster, as the members do.
@@ -463,17 +583,21 @@ impl<'d> Deployment<'d> {
                 bail!("stopped at {}; correct the cause, and deploy again", target.host.name);
             }
         }
-        let cluster = RollingRestart {
-            client: &self.connect()?,
-            timeout: self.timeout,
-        };
+        let client = self.connect()?;
+        let cluster = self.prepare_restarts(&client);
         let mut members = cluster.wait_until_healthy(None)?;
         warn_about_downtime(&members)?;
+        if self.upgrade.change != SqliteChange::None {
+            let advice =
+                "a node that restarts now may change its version of SQLite, so correct the cause and deploy again";
+            self.begin_upgrade(&cluster)
+                .map_err(|error| anyhow!("{error:#}; {advice}"))?;
+        }
         while let Some(id) = next_to_restart(&members, &remaining).map(|member| member.id.clone())
             && let Some(target) = self.targets.iter_mut().find(|target| target.host.name == id)
         {
             remaining.remove(&id);
-            match update_member(target, &cluster) {
+            match update_member(target, &cluster, &self.upgrade) {
                 Ok(current) => members = current,
                 Err(error) => {
                     target.failure = Some(error);
@@ -604,8 +728,9 @@ fn repair_node(target: &mut Target<'_>, timeout: Duration) -> Result<()> {
 }
 
 /// Installs and restarts one member, and returns the members once the cluster is healthy again.
-fn update_member(target: &mut Target<'_>, cluster: &RollingRestart<'_>) -> Result<Vec<Member>> {
+fn update_member(target: &mut Target<'_>, cluster: &RollingRestart<'_>, upgrade: &UpgradePlan) -> Result<Vec<Member>> {
     target.install()?;
+    upgrade.check_restart(target)?;
     target.check_backups(cluster.timeout)?;
     // Another node may have failed during the installation.
     let members = cluster.wait_until_healthy(None)?;

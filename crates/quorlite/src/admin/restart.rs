@@ -5,11 +5,13 @@ use std::io::Write as _;
 use std::process::{Command, ExitCode};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
+use common::responses::activity::HealthReport;
 
 use crate::admin::members::{POLL_INTERVAL, fetch_readiness_problem, find_reachable_member};
 use crate::arguments::{ConnectionArguments, parse_duration};
 use crate::client::{ApiClient, ClientError, Member, OutgoingRequest};
+use crate::doctor::fetch_health_report;
 
 #[cfg(test)]
 mod tests;
@@ -28,7 +30,35 @@ pub struct RestartArguments {
     #[arg(short, long, value_name = "DURATION", default_value = "5m", value_parser = parse_duration)]
     timeout: Duration,
     #[command(flatten)]
+    mismatch_check: MismatchCheck,
+    #[command(flatten)]
     connection: ConnectionArguments,
+}
+
+/// Stops restarts while the nodes disagree about a write. A restarted node forgets its own result, and an upgraded node
+/// can change which result has the majority.
+#[derive(clap::Args, Clone, Copy)]
+pub(super) struct MismatchCheck {
+    /// Continue although a node reports the problem commit_not_reproduced; this can lose acknowledged writes.
+    #[arg(long)]
+    force: bool,
+}
+
+impl MismatchCheck {
+    pub(super) fn check_report(self, report: &HealthReport) -> anyhow::Result<()> {
+        let mismatches = report
+            .problems
+            .iter()
+            .filter(|problem| problem.name == "commit_not_reproduced");
+        let nodes = Vec::from_iter(mismatches.map(|problem| problem.node.as_str()));
+        ensure!(
+            self.force || nodes.is_empty(),
+            "stopped because of the problem commit_not_reproduced on {}; follow the remedy that `quorlite doctor` \
+             prints, or add --force, which can lose acknowledged writes",
+            nodes.join(", ")
+        );
+        Ok(())
+    }
 }
 
 /// Runs `quorlite rolling-restart`, which restarts the nodes one at a time while the cluster stays available.
@@ -47,6 +77,7 @@ pub fn run_rolling_restart_command(arguments: &RestartArguments) -> anyhow::Resu
     let cluster = RollingRestart {
         client: &ApiClient::new(arguments.connection.resolve()?)?,
         timeout: arguments.timeout,
+        mismatch_check: arguments.mismatch_check,
     };
     cluster.restart_all_nodes(&arguments.command)?;
     Ok(ExitCode::SUCCESS)
@@ -74,6 +105,7 @@ pub(super) struct RollingRestart<'c> {
     pub client: &'c ApiClient,
     /// How long to wait for all nodes to be ready before and after each restart.
     pub timeout: Duration,
+    pub mismatch_check: MismatchCheck,
 }
 
 impl RollingRestart<'_> {
@@ -168,13 +200,17 @@ impl RollingRestart<'_> {
 
     /// Waits until the cluster is healthy enough for one node to be restarted, and returns the cluster's members.
     /// Prints the reason for waiting whenever that reason changes. `restarted` is the node that has just been restarted.
+    /// Fails at once if the cluster is otherwise healthy, but does not pass the [`MismatchCheck`].
     pub(super) fn wait_until_healthy(&self, restarted: Option<&str>) -> anyhow::Result<Vec<Member>> {
         let deadline = Instant::now() + self.timeout;
         let mut last_problem = String::new();
         loop {
             let problem = match self.client.fetch_members() {
                 Ok(members) => match self.find_restart_blocker(&members, restarted) {
-                    None => return Ok(members),
+                    None => match fetch_health_report(self.client) {
+                        Ok(report) => return self.mismatch_check.check_report(&report).map(|()| members),
+                        Err(error) => format!("could not fetch the cluster's problems: {error}"),
+                    },
                     Some(problem) => problem,
                 },
                 Err(error @ (ClientError::Interrupted | ClientError::Unauthorized(_))) => return Err(error.into()),

@@ -139,7 +139,8 @@ fn download_backup(client: &ApiClient, arguments: &DownloadArguments) -> anyhow:
     Ok(report)
 }
 
-fn take_backup(client: &ApiClient) -> anyhow::Result<Report> {
+/// Uploads an automatic backup, and waits until it is stored.
+pub fn take_backup(client: &ApiClient) -> anyhow::Result<Report> {
     let taken: Received<TakenBackup> = run_task(client, TaskKind::Maintenance, "quorlite/backups")?;
     let line = match taken.index {
         Some(index) => format!("stored a backup of the database at entry {index}"),

@@ -55,15 +55,6 @@ impl LocalFile {
         };
         String::from_utf8_lossy(&self.content).lines().any(is_key)
     }
-
-    /// Returns whether this file of backup keys may lack a private key of the file with `old_checksum`. A rotation only
-    /// adds lines, and a file of public keys means that the private keys are stored elsewhere.
-    pub fn may_drop_backup_key(&self, old_checksum: &str) -> bool {
-        let text = String::from_utf8_lossy(&self.content);
-        let is_old = |part: &str| hex::encode(digest(&SHA256, part.as_bytes())) == old_checksum;
-        let mut line_starts = text.match_indices('\n').map(|(offset, _)| offset + 1).chain([0]);
-        text.contains("AGE-SECRET-KEY-") && !line_starts.any(|start| is_old(&text[start..]) || is_old(&text[..start]))
-    }
 }
 
 /// The content of `hosts/HOST`.

@@ -39,6 +39,14 @@ pub enum NodeState {
     Running,
 }
 
+/// What remains of an upgrade of SQLite after the last restart, in the order of execution.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PendingStep {
+    /// `deploy` has paused writes, or is about to.
+    Resume,
+    Backup,
+}
+
 /// What an inspection has found. Times are milliseconds since the Unix epoch, on the host's clock.
 pub struct HostFacts {
     pub state: NodeState,
@@ -47,6 +55,11 @@ pub struct HostFacts {
     pub program_changed_at_ms: Option<u64>,
     /// The checksum of the installed package, if `deploy` has installed it.
     pub package: Option<String>,
+    /// The SQLite version with which the node starts next. `None` if the program is missing or does not run.
+    pub installed_sqlite_version: Option<String>,
+    /// The result of [`RemoteHost::find_sqlite_version`].
+    package_sqlite_version: Option<String>,
+    pub pending_step: Option<PendingStep>,
     /// The files in the settings directory by name.
     pub files: BTreeMap<String, RemoteFile>,
     /// The contents of the environment files, the users file and the backup configurations by name. They contain secrets.
@@ -87,6 +100,9 @@ impl HostFacts {
             started_at_ms: None,
             program_changed_at_ms: None,
             package: None,
+            installed_sqlite_version: None,
+            package_sqlite_version: None,
+            pending_step: None,
             files: BTreeMap::new(),
             contents: BTreeMap::new(),
             checked_backup_digest: None,
@@ -98,6 +114,10 @@ impl HostFacts {
                 ["started", time] => facts.started_at_ms = Some(time.parse()?),
                 ["program", time] => facts.program_changed_at_ms = Some(time.parse()?),
                 ["package", checksum] => facts.package = Some(checksum.to_owned()),
+                ["installed-sqlite", version] => facts.installed_sqlite_version = Some(version.to_owned()),
+                ["package-sqlite", version] => facts.package_sqlite_version = Some(version.to_owned()),
+                ["pending", "resume"] => facts.pending_step = Some(PendingStep::Resume),
+                ["pending", "backup"] => facts.pending_step = Some(PendingStep::Backup),
                 ["checked", digest] => facts.checked_backup_digest = Some(digest.to_owned()),
                 ["fatal", encoded] => {
                     let line = BASE64_STANDARD.decode(encoded)?;
@@ -147,6 +167,20 @@ pub struct RemoteHost<'d> {
 impl RemoteHost<'_> {
     pub fn inspect(self) -> Result<HostFacts> {
         self.run("").context("could not inspect the host")
+    }
+
+    /// Returns the SQLite version in `package`. This needs a host, because the workstation may have another platform.
+    pub fn find_sqlite_version(self, package: &LocalFile) -> Result<String> {
+        let facts = self.run(&format_upload("inspect_package", "", package))?;
+        facts.package_sqlite_version.context("its `quorlited -version` failed")
+    }
+
+    pub fn record_pending_step(self, step: Option<PendingStep>) -> Result<HostFacts> {
+        self.run(match step {
+            Some(PendingStep::Resume) => "record_pending_step resume",
+            Some(PendingStep::Backup) => "record_pending_step backup",
+            None => "record_pending_step",
+        })
     }
 
     /// Fails without a change if the package is known to be too old, e.g. for `cluster_version`.

@@ -6,6 +6,8 @@ export LC_ALL=C
 program=/usr/bin/quorlited
 package_record=/var/cache/quorlite-package
 backup_record=$settings/.backup-checked
+upgrade_record=$settings/.sqlite-upgrade
+package_sqlite=
 
 fail() {
   echo "$*" >&2
@@ -56,6 +58,9 @@ print_fatal_line() {
     echo "$(show_property Result), status $(show_property ExecMainStatus)"
 }
 
+# print_sqlite_version PROGRAM: prints nothing if the program does not run.
+print_sqlite_version() { timeout 60 "$1" -version 2>&1 | sed -n 's/^quorlited .* sqlite\([0-9][^ ]*\).*/\1/p'; }
+
 # Prints the lines that `HostFacts::parse` reads.
 inspect() {
   load_state=$(show_property LoadState)
@@ -65,6 +70,8 @@ inspect() {
     failed | auto-restart*) echo "fact fatal $(print_fatal_line 2>/dev/null | base64 -w 0)" ;;
   esac
   if [ -s "$backup_record" ]; then echo "fact checked $(cat "$backup_record")"; fi
+  if [ -s "$upgrade_record" ]; then echo "fact pending $(cat "$upgrade_record")"; fi
+  if [ -n "$package_sqlite" ]; then echo "fact package-sqlite $package_sqlite"; fi
   for name in cluster.conf quorlited.conf users.json; do
     if [ -s "$settings/$name" ]; then echo "fact content $(base64 -w 0 "$settings/$name") $name"; fi
   done
@@ -72,6 +79,7 @@ inspect() {
   if [ -n "$started" ]; then echo "fact started $started"; fi
   if [ "$load_state" != not-found ] && [ -e $program ]; then
     echo "fact program $(changed_at_ms $program)"
+    print_sqlite_version $program | sed 's/^/fact installed-sqlite /'
     if [ -s $package_record ] && [ "$(changed_at_ms $package_record)" -ge "$(changed_at_ms $program)" ]; then
       echo "fact package $(cat $package_record)"
     fi
@@ -106,13 +114,26 @@ reject_old_package() {
   fail "release $release is too old for the cluster's data; to go back to it, load a backup into a new cluster"
 }
 
-# install_package CLUSTER_VERSION CHECKSUM: installs the package that is on standard input, in Base64.
-install_package() {
-  scratch=$(mktemp -d)
+# receive_package DIR: stores the package that is on standard input, in Base64, in a temporary directory below DIR.
+receive_package() {
+  scratch=$(mktemp -d -p "$1")
   trap 'rm -rf "$scratch"' EXIT
   base64 -d >"$scratch/quorlite.deb"
   chmod -R a+rX "$scratch"
   [ "$(dpkg-deb --field "$scratch/quorlite.deb" Package)" = quorlite ] || fail "the file is not Quorlite's package"
+}
+
+# inspect_package: finds the SQLite version of the package that is on standard input, without installing it.
+inspect_package() {
+  # Many hosts do not execute programs in /tmp.
+  receive_package /var/cache
+  dpkg-deb --extract "$scratch/quorlite.deb" "$scratch/files"
+  package_sqlite=$(print_sqlite_version "$scratch/files/usr/bin/quorlited")
+}
+
+# install_package CLUSTER_VERSION CHECKSUM: installs the package that is on standard input.
+install_package() {
+  receive_package "${TMPDIR:-/tmp}"
   reject_old_package "$scratch/quorlite.deb" "$1"
   # The output goes to a file, so that a lost connection cannot interrupt dpkg. needrestart would restart the nodes.
   DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 apt-get install --yes --reinstall --allow-downgrades --no-remove \
@@ -182,6 +203,19 @@ check_backups() {
     fail "$(grep -s '^failed: ' "$scratch/log" || cat "$scratch/errors")"
   (umask 077 && echo "$digest" >"$backup_record")
   chown quorlite:quorlite "$backup_record"
+}
+
+# record_pending_step [STEP]: durably replaces or deletes the record of an unfinished upgrade of SQLite.
+record_pending_step() {
+  if [ $# = 0 ]; then
+    rm -f "$upgrade_record"
+  else
+    (umask 077 && echo "$1" >"$upgrade_record.new")
+    chown quorlite:quorlite "$upgrade_record.new"
+    sync "$upgrade_record.new"
+    mv "$upgrade_record.new" "$upgrade_record"
+  fi
+  sync "$settings"
 }
 
 # control_node SECONDS VERB

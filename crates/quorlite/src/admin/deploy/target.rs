@@ -35,6 +35,8 @@ pub struct Target<'d> {
     pub package: Option<&'d LocalFile>,
     /// The cluster version that `package` must support, if a running node has reported it.
     pub cluster_version: Option<u32>,
+    /// The SQLite version in `package`, if it is needed and known.
+    pub package_sqlite_version: Option<String>,
     pub skips_backup_check: bool,
     pub remote: RemoteHost<'d>,
     pub facts: HostFacts,
@@ -103,10 +105,9 @@ impl<'d> Target<'d> {
         (path == settings_dir.join(name)).then(|| name.to_owned())
     }
 
-    /// Returns the change to the file at `path`, if there is one.
-    fn find_change(&self, path: &str) -> Option<FileChange<'d>> {
-        let name = self.find_file_name(path)?;
-        self.list_changes().into_iter().find(|change| change.name == name)
+    fn changes_file(&self, path: &str) -> bool {
+        self.find_file_name(path)
+            .is_some_and(|name| self.list_changes().iter().any(|change| change.name == name))
     }
 
     /// Returns the old and the new backup configuration, if both are JSON files in the settings directory.
@@ -149,7 +150,7 @@ impl<'d> Target<'d> {
     /// Describes the changes to backups, authentication and TLS that need a confirmation.
     pub fn list_risks(&self) -> Vec<String> {
         let (Ok(old), Ok(new)) = (self.parse_old_settings(), self.parse_new_settings()) else {
-            let is_changed = ENVIRONMENT_FILES.iter().any(|name| self.find_change(name).is_some());
+            let is_changed = ENVIRONMENT_FILES.iter().any(|name| self.changes_file(name));
             let risk = "replacing flags that could not be parsed can turn off backups, authentication or TLS";
             return Vec::from_iter(is_changed.then(|| risk.to_owned()));
         };
@@ -168,26 +169,11 @@ impl<'d> Target<'d> {
             return vec!["removing -auto-backup turns off backups".to_owned()];
         };
         let Some([old_fields, new_fields]) = self.parse_backup_configs() else {
-            let may_differ =
-                old_path != new_path || old.variables != new.variables || self.find_change(new_path).is_some();
+            let may_differ = old_path != new_path || old.variables != new.variables || self.changes_file(new_path);
             let risk = "a backup configuration that is invalid, or outside the settings directory, may change";
             return Vec::from_iter(may_differ.then(|| risk.to_owned()));
         };
-        let mut risks = list_backup_risks(&old_fields, &new_fields);
-        if let Some(path) = old_fields.get("key_file").and_then(|path| path.as_str())
-            && let Some(FileChange {
-                name, new: Some(keys), ..
-            }) = self.find_change(path)
-            && self
-                .facts
-                .checksum_of(name)
-                .is_some_and(|checksum| keys.may_drop_backup_key(checksum))
-        {
-            risks.push(format!(
-                "replacing the keys in {name} can make the existing backups unreadable"
-            ));
-        }
-        risks
+        list_backup_risks(&old_fields, &new_fields)
     }
 
     /// Lists the users file, the CA and the keys, as far as the host has them with another content.
@@ -254,7 +240,21 @@ impl<'d> Target<'d> {
         matches!(self.facts.state, NodeState::Failed | NodeState::Starting) && self.find_missing_package().is_some()
     }
 
-    fn find_missing_package(&self) -> Option<&'d LocalFile> {
+    /// Returns the SQLite version with which the node starts after [`Self::install`], if it is known.
+    pub fn find_next_sqlite_version(&self) -> Option<&str> {
+        match self.find_missing_package() {
+            Some(_) => self.package_sqlite_version.as_deref(),
+            None => self.facts.installed_sqlite_version.as_deref(),
+        }
+    }
+
+    /// Returns whether the host's installed flags enable automatic backups.
+    pub fn has_backups(&self) -> bool {
+        self.parse_old_settings()
+            .is_ok_and(|settings| settings.backup_config().is_some())
+    }
+
+    pub fn find_missing_package(&self) -> Option<&'d LocalFile> {
         self.package
             .filter(|package| self.facts.package.as_ref() != Some(&package.checksum))
     }
@@ -349,6 +349,11 @@ impl<'d> Target<'d> {
 
     /// Installs the package, and then all files.
     pub fn install(&mut self) -> Result<()> {
+        self.install_package()?;
+        self.apply_changes(&self.list_changes())
+    }
+
+    pub fn install_package(&mut self) -> Result<()> {
         if let Some(package) = self.find_missing_package() {
             self.report("installing the package");
             self.update_facts(self.remote.install_package(package, self.cluster_version)?)?;
@@ -357,7 +362,7 @@ impl<'d> Target<'d> {
                 "the package did not install quorlited and its systemd unit; pass Quorlite's current package"
             );
         }
-        self.apply_changes(&self.list_changes())
+        Ok(())
     }
 
     /// Stores the result of an operation that does not change the revision, and fails if another deployment has done so.

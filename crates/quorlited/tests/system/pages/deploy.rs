@@ -40,6 +40,124 @@ fn run_script_on_hosts(hosts: &str, script: &str) {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&printed));
 }
 
+fn run_upgrade_script(hosts: &str, script: &str) {
+    run_script_on_hosts(hosts, &format!("{}{script}", include_str!("deploy_upgrade.sh")));
+}
+
+#[test]
+fn sqlite_upgrade_continues_after_deploy_and_the_leader_are_killed() {
+    run_upgrade_script(
+        "db1.lan db2.lan db3.lan",
+        r#"
+        before=$(snapshot)
+        quorlite deploy cluster --package next.deb --dry-run | grep 'writes will be paused'
+        fails_with 'only some voters' cluster db3.lan --package next.deb
+        [ "$(snapshot)" = "$before" ]
+
+        kill_deploy_before '^restart_node ' cluster --package next.deb
+        [ "$(grep -l next-server "$PAGE"/machines/*/usr/bin/quorlited | wc -l)" = 3 ]
+        writes_are paused
+        quorlite node transfer-leadership db3.lan
+        kill -9 "$(cat "$PAGE/machines/db3.lan/pid")"
+        fails_with 'writes are still paused' cluster --package next.deb
+        ssh db3.lan sudo systemctl start quorlited@shop
+        ends_paused cluster db2.lan --package next.deb --yes
+
+        # The installed program suffices, as it must for a second cluster on these hosts.
+        quorlite deploy cluster
+        check_upgraded
+        "#,
+    );
+}
+
+#[test]
+fn sqlite_upgrade_resumes_and_takes_a_backup_after_the_last_restart() {
+    run_upgrade_script(
+        "db1.lan",
+        r#"
+        echo '{"type": "file", "interval": "24h", "continuous": true, "sub": {"dir": "'$PWD'/b", "name": "db"}}' \
+          >cluster/shared/backup.json
+        echo QUORLITED_FLAGS=-auto-backup=backup.json >cluster/shared/quorlited.conf
+        quorlited setup cluster
+        quorlite deploy cluster >output
+        if grep paus output; then exit 1; fi
+
+        kill_deploy_before '^restart_node ' cluster --package next.deb
+        ssh db1.lan sudo systemctl restart quorlited@shop
+        writes_are paused
+        kill_deploy_before '^record_pending_step backup' cluster --package next.deb
+        writes_are on
+        quorlite deploy cluster --package next.deb | grep 'stored a backup'
+        check_upgraded
+        "#,
+    );
+}
+
+#[test]
+fn sqlite_upgrade_keeps_the_pause_of_an_operator() {
+    run_upgrade_script(
+        "db1.lan",
+        r"
+        quorlite settings set writes=paused
+        kill_deploy_before '^restart_node ' cluster --package next.deb
+        ends_paused cluster --package next.deb
+        quorlite settings set writes=on
+        check_upgraded
+        ",
+    );
+}
+
+#[test]
+fn sqlite_upgrade_that_breaks_a_node_can_be_rolled_back() {
+    run_upgrade_script(
+        "db1.lan db2.lan db3.lan",
+        r#"
+        mv next-server working-server
+        printf '#!/bin/sh\n[ "$1" = -version ] && exec %s -version\n' "$PWD/working-server" >next-server
+        chmod +x next-server
+        fails_with 'writes are still paused' cluster --package next.deb
+        quorlite deploy cluster --package quorlite.deb
+        writes_are on
+        "#,
+    );
+}
+
+/// The node rejects the new password at first, so its version is unknown when the upgrade is planned.
+#[test]
+fn sqlite_upgrade_that_was_not_planned_restarts_no_voter() {
+    run_upgrade_script(
+        "db1.lan",
+        r"
+        quorlited user rotate cluster admin >/dev/null
+        . cluster/clients/admin.env
+        fails_with 'repeat the command, which then pauses writes' cluster --package next.deb
+        quorlite deploy cluster --package next.deb | grep 'resumed writes'
+        check_upgraded
+        ",
+    );
+}
+
+#[test]
+fn unreproduced_commit_stops_restarts_unless_forced() {
+    run_script_on_hosts(
+        "db1.lan",
+        r#"
+        restart='ssh db1.lan sudo systemctl restart quorlited@shop'
+        echo unreadable >"$PAGE/machines/db1.lan/var/lib/quorlite-clusters/shop/data/unreproduced"
+        $restart
+        until quorlite doctor | grep 'another result'; do sleep 0.1; done
+        printf '!<arch>\nVersion: 1000.0\n' >next.deb
+        before=$(snapshot)
+        fails_with 'commit_not_reproduced on db1.lan' cluster --package next.deb --yes
+        if quorlite rolling-restart --command "$restart" 2>errors; then exit 1; fi
+        grep 'commit_not_reproduced on db1.lan' errors
+        [ "$(snapshot)" = "$before" ]
+        quorlite rolling-restart --command "$restart" --force
+        grep --max-count=1 restarted <(quorlite deploy cluster --package next.deb --force)
+        "#,
+    );
+}
+
 #[test]
 fn only_the_latest_directory_replaces_files() {
     run_script(include_str!("deploy_files.sh"));

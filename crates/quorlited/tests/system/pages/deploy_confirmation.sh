@@ -8,17 +8,13 @@ echo QUORLITED_FLAGS=-auto-backup=backup.json >cluster/shared/quorlited.conf
 quorlited setup cluster
 [ "$(quorlite deploy cluster db1.lan --skip-backup-check | grep -oE 'checking the backup|restarted')" = restarted ]
 
-# A rotation keeps the old key.
+# A rotation of the key causes no warning.
 quorlited backup key new.key
 cat new.key cluster/shared/backup.key >both.key
 cp both.key cluster/shared/backup.key
 quorlited setup cluster
 quorlite deploy cluster --dry-run 2>errors
 [ ! -s errors ]
-cp new.key cluster/shared/backup.key
-quorlited setup cluster
-fails_with 'replacing the keys in backup.key' cluster
-cp both.key cluster/shared/backup.key
 
 sed -i s/continuous/archive/ cluster/shared/backup.json
 quorlited setup cluster

@@ -24,13 +24,23 @@ export IS_PRIVILEGED=1
 exec "$@"
 END
 
+# A package is a list of fields. `Server` is the path of its server, and defaults to the server under test.
 echo '!<arch>' >quorlite.deb
 cat >"$PAGE/bin/dpkg-deb" <<'END'
 #!/bin/sh
-if [ "$3" = Package ]; then echo quorlite; else sed -n "s/^$3: //p" "$2"; fi
+if [ "$1" = --extract ]; then
+  server=$(sed -n 's/^Server: //p' "$2")
+  mkdir -p "$3/usr/bin"
+  printf '#!/bin/sh\nexec "%s" "$@"\n' "${server:-$(command -v quorlited)}" >"$3/usr/bin/quorlited"
+  chmod +x "$3/usr/bin/quorlited"
+elif [ "$3" = Package ]; then
+  echo quorlite
+else
+  sed -n "s/^$3: //p" "$2"
+fi
 END
 printf '#!/bin/sh\n[ "$1" = --sync ] || tail "$MACHINE/log"\n' >"$PAGE/bin/journalctl"
-printf '#!/bin/sh\ntouch "$MACHINE/usr/bin/quorlited"\n' >"$PAGE/bin/apt-get"
+printf '#!/bin/sh\nshift $(($# - 1))\nexec dpkg-deb --extract "$1" "$MACHINE"\n' >"$PAGE/bin/apt-get"
 
 cat >"$PAGE/bin/systemd-run" <<'END'
 #!/bin/bash
@@ -82,7 +92,7 @@ for file in *.conf; do . "./$file"; done
 QUORLITED_CLUSTER_FLAGS="${QUORLITED_CLUSTER_FLAGS//0.0.0.0/$HOST} -join-interval=100ms -stop-delay=0s"
 : "${QUORLITED_FLAGS=}"
 line=$(sed -n "s/%i/shop/; s# /var/# $MACHINE/var/#; s#^ExecStart=/usr/bin/##p" "$ROOT/deploy/systemd/quorlited@.service")
-eval "exec $line" </dev/null >>"$MACHINE/log" 2>&1 &
+PATH=$MACHINE/usr/bin:$PATH eval "exec $line" </dev/null >>"$MACHINE/log" 2>&1 &
 echo $! >"$MACHINE/pid"
 until curl --fail --cacert ca.pem "https://$HOST:4001/readyz" >/dev/null 2>&1; do
   kill -0 $! 2>/dev/null || { tail -n 1 "$MACHINE/log" >&2 && exit 1; }
