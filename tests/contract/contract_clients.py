@@ -6,11 +6,16 @@ A client has a context manager `connect`. That yields a function, which executes
 import collections
 import contextlib
 import json
+import pathlib
 import select
 import subprocess
+import sys
 import threading
 
-from harness.cluster import Connection, Failed, check, die_with_parent, free_ports
+from harness.cluster import Connection, Failed, check, die_with_parent, free_ports, output
+from harness.java import build_program
+from harness.javascript import prepare_javascript_tests
+from harness.tools import install_debian_packages
 
 Reply = collections.namedtuple("Reply", "outcome rows message", defaults=([], ""))
 
@@ -28,6 +33,25 @@ OUTCOMES_BY_CODE = {
     "outcome_unknown": "unknown",
     "reply_not_kept": "result_lost",
 }
+
+
+def build_go_command(directory):
+    install_debian_packages({"go": "golang-go", "cc": "build-essential"})
+    program = directory / "contract"
+    output("go", "build", "-C", "clients/go/tests", "-race", "-buildvcs=false", "-o", program, "./contract")
+    return ["env", "GORACE=halt_on_error=1", program]
+
+
+def build_java_command():
+    return build_program("ContractClient")
+
+
+def build_javascript_command():
+    return ["node", prepare_javascript_tests() / "contract-client.js"]
+
+
+def build_python_command(style):
+    return [sys.executable, pathlib.Path(__file__).with_name("python_contract_client.py"), style]
 
 
 class Driver:
@@ -95,19 +119,22 @@ class LibsqlThroughProxy:
 
 
 class HttpThroughProxy:
-    """A client of `/db/request` that never retries and has no session, connected to `quorlite proxy`."""
+    """A client of `path` that never retries and has no session, connected to `quorlite proxy`."""
 
-    def __init__(self, shell):
+    def __init__(self, shell, path="/db/request"):
+        self.path = path
         self.shell = shell
 
     @contextlib.contextmanager
     def connect(self, ports, retry_timeout_s, _should_replay):
         def execute(sql, timeout_s):
-            response = post("/db/request", [sql], timeout_s)
+            response = post(self.path, [sql], timeout_s)
             if not response.has_outcome_in_body:
                 return describe_status(response)
             if response.error:
                 return Reply(OUTCOMES_BY_CODE.get(response.json().get("code"), "error"), message=response.error)
+            if "queue" in self.path:
+                return Reply("ok")
             return Reply("ok", response.json()["results"][0].get("values", []))
 
         with start_proxy(self.shell, ports, retry_timeout_s) as post:
@@ -122,7 +149,7 @@ def describe_status(response):
 def start_proxy(shell, ports, retry_timeout_s):
     """Runs `quorlite proxy` in front of `ports`. Yields a function that sends a POST request to it."""
     (port,) = free_ports(1)
-    first, second = (f"127.0.0.1:{each}" for each in ports)
+    first, *others = (f"127.0.0.1:{each}" for each in ports)
     args = [
         shell,
         "proxy",
@@ -131,7 +158,7 @@ def start_proxy(shell, ports, retry_timeout_s):
         "-H",
         first,
         "-a",
-        second,
+        ",".join(others),
         "-u",
         CREDENTIALS,
         "--retry-timeout",

@@ -1,17 +1,15 @@
 """The JDBC driver follows the retry contract when responses are lost, nodes crash and gateways fail."""
 
 import pytest
-from contract_clients import Driver
+from contract_clients import Driver, build_java_command
 from contract_scenarios import for_each_scenario, run_scenario
-
-from harness.java import build_program
 
 pytestmark = pytest.mark.quick
 
 
 @pytest.fixture(scope="module")
 def driver():
-    with Driver(build_program("ContractClient")) as driver:
+    with Driver(build_java_command()) as driver:
         yield driver
 
 

@@ -1,17 +1,15 @@
 """The npm package follows the retry contract when responses are lost, nodes crash and gateways fail."""
 
 import pytest
-from contract_clients import Driver
+from contract_clients import Driver, build_javascript_command
 from contract_scenarios import for_each_scenario, run_scenario
-
-from harness.javascript import prepare_javascript_tests
 
 pytestmark = pytest.mark.quick
 
 
 @pytest.fixture(scope="module")
 def driver():
-    with Driver(["node", prepare_javascript_tests() / "contract-client.js"]) as driver:
+    with Driver(build_javascript_command()) as driver:
         yield driver
 
 

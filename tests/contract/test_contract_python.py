@@ -1,10 +1,7 @@
 """The Python driver follows the retry contract when responses are lost, nodes crash and gateways fail."""
 
-import pathlib
-import sys
-
 import pytest
-from contract_clients import Driver
+from contract_clients import Driver, build_python_command
 from contract_scenarios import for_each_scenario, run_scenario
 
 pytestmark = pytest.mark.quick
@@ -12,8 +9,7 @@ pytestmark = pytest.mark.quick
 
 @pytest.fixture(scope="module", params=["blocking", "asyncio"])
 def driver(request):
-    program = pathlib.Path(__file__).with_name("python_contract_client.py")
-    with Driver([sys.executable, program, request.param]) as driver:
+    with Driver(build_python_command(request.param)) as driver:
         yield driver
 
 
