@@ -52,6 +52,12 @@ def driver_commands(tmp_path_factory):
 
 
 @pytest.fixture
+def cluster(make_cluster):
+    # Six transactions compete for the write lock, which takes seconds on a busy machine.
+    return make_cluster(flags=["-txn-lock-timeout", "1m"]).start()
+
+
+@pytest.fixture
 def writers(driver_commands, shell, cluster):
     """A writer for each client and each kind of write. The drivers have no queued writes."""
     ports = [node.http_port for node in cluster.nodes]
@@ -86,8 +92,9 @@ def restart_during_pause(shell, cluster):
 
 def wait_for_writes(tasks):
     """Waits until each writer has made progress, and raises the error of a writer that has failed."""
-    for writer, task in tasks.items():
-        goal = writer.acknowledged + 2
+    goals = {writer: writer.acknowledged + 2 for writer in tasks}
+    for writer, goal in goals.items():
+        task = tasks[writer]
         wait_for(lambda: task.result() if task.done() else writer.acknowledged >= goal, f"writes of {writer.name}")
 
 
