@@ -21,7 +21,7 @@ use std::time::Duration;
 use net::BoxFuture;
 use serde::{Deserialize, Serialize};
 use store::Node;
-use store::member::{Leadership, Peer};
+use store::member::{LeaderState, Leadership, Peer};
 use tokio::time::Instant;
 use tracing::{info, warn};
 
@@ -40,9 +40,6 @@ pub const KEY_WRITE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// How long a restarted member waits for a leader to contact it before it reads the leader key instead.
 const LEADER_WAIT_AFTER_RESTART: Duration = Duration::from_secs(3);
-
-/// How often a waiting node checks whether it knows a leader.
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// How often to check whether this node is the leader and the key is due to be rewritten.
 const KEY_WRITE_CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -201,10 +198,8 @@ impl RegistrySearch<'_> {
 
     /// Waits up to `timeout` for a leader to become known.
     async fn wait_for_leader(&self, timeout: Duration) {
-        let until = Instant::now() + timeout;
-        while Instant::now() < until && self.formation.node.leader().is_none() {
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
+        let elected = self.formation.node.wait_for_leader(LeaderState::LEADERLESS);
+        tokio::time::timeout(timeout, elected).await.ok();
     }
 }
 

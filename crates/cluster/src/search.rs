@@ -18,7 +18,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use net::BoxFuture;
 use store::Node;
-use store::member::Peer;
+use store::member::{LeaderState, Peer};
 use store::problems::{ProblemKind, Watchdog};
 use tokio::time::Instant;
 use tracing::{debug, info, warn};
@@ -36,9 +36,6 @@ const UNAVAILABLE_WARNING_INTERVAL_MIN: Duration = Duration::from_secs(60);
 
 /// The shortest time after which a round is interrupted, so that even a very short timeout allows one round.
 const ROUND_TIME_MIN: Duration = Duration::from_secs(3);
-
-/// How often to check for a leader while sleeping between rounds.
-const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// One node's search for its cluster.
 pub struct ClusterSearch<'a> {
@@ -400,17 +397,14 @@ impl ClusterSearch<'_> {
     async fn sleep_between_rounds(&self, deadline: Instant) {
         let jitter = Duration::from_micros(self.formation.random.next() % 1_000_000);
         let until = deadline.min(Instant::now() + Duration::from_secs(1) + jitter);
-        while Instant::now() < until && self.formation.node.leader().is_none() {
-            let announced = self.formation.bootstrap.announcement_received.notified();
-            if tokio::time::timeout(LEADER_CHECK_INTERVAL, announced).await.is_ok() {
-                return;
-            }
+        tokio::select! {
+            biased;
+            () = wait_for_leader(&self.formation.node) => {}
+            _ = tokio::time::timeout_at(until, self.formation.bootstrap.announcement_received.notified()) => {}
         }
     }
 }
 
 pub(crate) async fn wait_for_leader(node: &Node) {
-    while node.leader().is_none() {
-        tokio::time::sleep(LEADER_CHECK_INTERVAL).await;
-    }
+    node.wait_for_leader(LeaderState::LEADERLESS).await;
 }

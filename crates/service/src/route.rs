@@ -364,7 +364,7 @@ impl<'s> RetryState<'s> {
     /// Returns the current leader. If none is known, waits until the deadline for one to be elected, provided that an
     /// election is expected to finish or the outcome of an earlier attempt is unknown.
     async fn wait_for_leader(&mut self) -> Result<Peer, Error> {
-        use LeaderState::{Absent, Deposed, Electing, Isolated};
+        use LeaderState::{Absent, Deposed, Electing};
         let node = self.service.node();
         if let Some(leader) = self.leader_hint.take().or_else(|| node.leader()) {
             return Ok(leader);
@@ -378,15 +378,18 @@ impl<'s> RetryState<'s> {
         let waits_during: &[LeaderState] = match unknown {
             Some(_) if self.is_resent_by_caller => &[Electing, Absent],
             None if self.is_resent_by_caller => &[Electing],
-            Some(_) => &[Electing, Deposed, Isolated, Absent],
+            Some(_) => LeaderState::LEADERLESS,
             None => &[Electing, Deposed],
         };
         let kind = match self.caller.non_leader_policy {
             NonLeaderPolicy::Forward | NonLeaderPolicy::ForwardWithoutResend => FailureKind::NoLeader,
             NonLeaderPolicy::Redirect => FailureKind::NoRedirect,
         };
-        let leader = node.wait_for_leader(waits_during, self.deadline).await;
-        leader.ok_or_else(|| unknown.cloned().unwrap_or(kind.into()))
+        let leader = tokio::time::timeout_at(self.deadline, node.wait_for_leader(waits_during)).await;
+        leader
+            .ok()
+            .flatten()
+            .ok_or_else(|| unknown.cloned().unwrap_or(kind.into()))
     }
 
     /// Forwards the operation to `leader`, first attaching an idempotency key to a write that has none.

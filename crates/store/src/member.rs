@@ -124,6 +124,11 @@ pub enum LeaderState {
     Absent,
 }
 
+impl LeaderState {
+    /// All states without an active leader.
+    pub const LEADERLESS: &[Self] = &[Self::Electing, Self::Deposed, Self::Isolated, Self::Absent];
+}
+
 /// A node's current Raft role.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Role {

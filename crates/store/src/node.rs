@@ -52,7 +52,6 @@ use metrics::Registry;
 use net::{BoxFuture, Channel, Duplex};
 use protocol::version::ClusterVersion;
 use tokio::sync::watch;
-use tokio::time::Instant;
 
 use crate::config::Config;
 use crate::environment::Environment;
@@ -299,9 +298,9 @@ impl Node {
         self.inner.consensus.node.leader()
     }
 
-    /// Waits for an active leader. Returns `None` at `deadline`, or once the state is not one of `waits_during`.
-    pub async fn wait_for_leader(&self, waits_during: &[LeaderState], deadline: Instant) -> Option<Peer> {
-        self.inner.consensus.node.wait_for_leader(waits_during, deadline).await
+    /// Waits for an active leader. Returns `None` once the state is not one of `waits_during`.
+    pub async fn wait_for_leader(&self, waits_during: &[LeaderState]) -> Option<Peer> {
+        self.inner.consensus.node.wait_for_leader(waits_during).await
     }
 
     /// Returns whether a leader was recently active. If so, and no leader is currently known, an election is probably

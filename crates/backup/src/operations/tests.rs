@@ -33,11 +33,12 @@ fn summarized_reply_reports_whether_a_statement_failed() {
 #[tokio::test(start_paused = true)]
 async fn restore_waits_for_a_slow_election_but_not_without_a_quorum() {
     let cluster = InlineCluster::form(test_options()).await;
-    let backups = Backups::new(None, cluster.service("c"));
+    let [other, backups] = ["b", "c"].map(|name| Backups::new(None, cluster.service(name)));
     cluster.faults.lock().fsync_time = Duration::from_millis(800);
     cluster.stop("a").await;
     let started_at = Instant::now();
-    assert!(backups.catch_up().await.is_some());
+    let confirmed = tokio::join!(other.catch_up(), backups.catch_up());
+    assert!(matches!(confirmed, (Some(_), Some(_))), "{confirmed:?}");
     assert!(
         started_at.elapsed() > Duration::from_secs(3),
         "the election was not slow"

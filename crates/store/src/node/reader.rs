@@ -13,7 +13,7 @@ use protocol::fault;
 use protocol::request::ReadLevel;
 use sqlite::ReaderPool;
 use sqlite::statistics::StatementStatistics;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 use crate::database::Databases;
 use crate::error::Error;
@@ -88,13 +88,10 @@ impl Reader {
                 };
                 let confirmed = self.confirm_unless_quarantined(&attempt).await;
                 // After a lost quorum, the client finds the new leader sooner on the other side of the partition.
+                let elected = self.raft_node.wait_for_leader(&[LeaderState::Electing]);
                 let should_retry = matches!(confirmed, Err(Error::NotLeader { .. }))
                     && started.elapsed() < read.timeout
-                    && self
-                        .raft_node
-                        .wait_for_leader(&[LeaderState::Electing], started + read.timeout)
-                        .await
-                        .is_some();
+                    && matches!(timeout_at(started + read.timeout, elected).await, Ok(Some(_)));
                 if !should_retry {
                     self.metrics.record(attempt.level, started.elapsed());
                     return confirmed;

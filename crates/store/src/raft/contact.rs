@@ -33,6 +33,8 @@ pub(crate) struct LeaderContactState {
     pub first_committed: u64,
     /// When this node was last observed to be the leader and in contact with a quorum.
     pub last_led_at: Option<Instant>,
+    /// When this node first granted a pre-vote after `at`.
+    pub pre_voted_at: Option<Instant>,
     /// The last term in which this node was the leader, and when its contact with a quorum expires.
     pub quorum_until: Option<(u64, Instant)>,
 }
@@ -116,6 +118,14 @@ impl LeaderContact {
     /// Records that this node is the leader and in contact with a quorum.
     pub(super) fn record_leadership(&self) {
         self.state.lock().last_led_at = Some(Instant::now());
+    }
+
+    /// Records a granted pre-vote. Only the first one counts, because the nodes of a minority grant them indefinitely.
+    pub(super) fn record_pre_vote(&self) {
+        let mut contact = self.state.lock();
+        if contact.pre_voted_at <= contact.at {
+            contact.pre_voted_at = Some(Instant::now());
+        }
     }
 
     /// Records when the contact of this node, as the leader of `term`, with a quorum expires. `None` means that no

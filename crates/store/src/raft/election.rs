@@ -282,6 +282,7 @@ impl Elections {
         }
         let granted = !is_busy && request.last_log >= last_log;
         if granted {
+            self.node.contact.record_pre_vote();
             let contact_at = self.node.last_leader_contact().at;
             let mut campaign = self.campaign.lock();
             // Of two simultaneous campaigns, the one with the longer log or the higher identity continues. Postpone

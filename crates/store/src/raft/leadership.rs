@@ -13,7 +13,7 @@ use std::time::Duration;
 use openraft::errors::RaftError;
 use openraft::raft::{VoteRequest, VoteResponse};
 use protocol::Position;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 
 use crate::error::Error;
 use crate::member::{LeaderState, Leadership, Peer};
@@ -103,14 +103,22 @@ impl RaftNode {
 
     /// Like [`Self::wait_applied`], but returns [`Error::NotLeader`] once no leader can be expected to send the entry.
     pub(crate) async fn wait_applied_while_connected(&self, index: u64, timeout: Duration) -> Result<(), Error> {
-        let is_unreachable = |state: &LeaderState| {
-            !matches!(state, LeaderState::Active(_) | LeaderState::Electing) && self.storage.committed() < Some(index)
-        };
         tokio::select! {
             biased;
             applied = self.wait_applied(index, timeout) => applied,
-            _ = self.wait_for_leader_state(is_unreachable) => Err(self.make_not_leader_error()),
+            () = self.wait_until_unreachable(index) => Err(self.make_not_leader_error()),
         }
+    }
+
+    /// Waits until this node cannot expect to learn whether the entry at `index` is committed.
+    pub(crate) async fn wait_until_unreachable(&self, index: u64) {
+        if let Some(number) = self.leader_term(Leadership::Elected) {
+            LeaderTerm { node: self, number }.wait_for_end().await;
+        }
+        let is_unreachable = |state: &LeaderState| {
+            !matches!(state, LeaderState::Active(_) | LeaderState::Electing) && self.storage.committed() < Some(index)
+        };
+        self.wait_for_leader_state(is_unreachable).await;
     }
 
     /// Like [`Self::is_leader`], for a caller that already has the `metrics`.
@@ -168,6 +176,9 @@ impl RaftNode {
 impl RaftNode {
     /// Determines the current state, and wakes the waiters if it has changed.
     pub(crate) fn publish_leadership(&self) {
+        if self.is_leader(Leadership::Active) {
+            self.contact.record_leadership();
+        }
         self.leadership.send_if_modified(|published| {
             let leader = match self.leader() {
                 Some(leader) => LeaderState::Active(leader),
@@ -201,11 +212,10 @@ impl RaftNode {
     }
 
     /// See [`crate::Node::wait_for_leader`].
-    pub(crate) async fn wait_for_leader(&self, waits_during: &[LeaderState], deadline: Instant) -> Option<Peer> {
-        let waiting = self.wait_for_leader_state(|state| !waits_during.contains(state));
-        match timeout_at(deadline, waiting).await {
-            Ok(LeaderState::Active(leader)) => Some(leader),
-            Ok(_) | Err(_) => None,
+    pub(crate) async fn wait_for_leader(&self, waits_during: &[LeaderState]) -> Option<Peer> {
+        match self.wait_for_leader_state(|state| !waits_during.contains(state)).await {
+            LeaderState::Active(leader) => Some(leader),
+            _ => None,
         }
     }
 
@@ -242,8 +252,10 @@ impl RaftNode {
         let contact = self.last_leader_contact();
         let latency = self.voter_latency();
         let wait = self.timeouts.silence(latency) + self.timeouts.lease(latency);
-        let last_active = contact.at.max(contact.last_led_at);
-        (last_active.is_some_and(|at| at.elapsed() < wait) || self.is_election_running())
+        // On slow disks, seconds pass between a pre-vote and its election, and again until the winner is active.
+        let expected_since = contact.at.max(contact.last_led_at).max(contact.pre_voted_at);
+        let is_expected = expected_since.is_some_and(|at| at.elapsed() < wait);
+        (is_expected || self.is_election_running() || self.is_leader(Leadership::Elected))
             && self.check_running().is_ok()
     }
 
@@ -262,15 +274,6 @@ impl RaftNode {
         contact.quorum_until.is_some_and(has_expired)
             && !self.is_leader(Leadership::Elected)
             && !self.is_election_running()
-    }
-
-    /// Records the current time as the last time that this node was the leader and in contact with a quorum, if that is
-    /// the case now, and publishes the state. Called periodically.
-    pub(crate) fn record_leadership(&self) {
-        if self.is_leader(Leadership::Active) {
-            self.contact.record_leadership();
-        }
-        self.publish_leadership();
     }
 
     /// Returns the highest term that this node has seen, even if openraft has not recorded it yet.

@@ -48,7 +48,6 @@ use crate::environment::Environment;
 use crate::error::{Error, error_chain};
 use crate::executor::Executor;
 use crate::health::ReplicaHealth;
-use crate::member::Leadership;
 use crate::node::admission::Admission;
 use crate::node::disk_space::{DiskSpace, ReclaimableSpace};
 use crate::node::proposal_queue::batch::{Batch, BatchBuilder, BatchItem};
@@ -60,9 +59,6 @@ use crate::state::NodeState;
 
 /// How often the task checks timeouts and leadership while a batch is in progress.
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
-
-/// How often a proposed batch checks whether this node can still learn its results.
-const ISOLATION_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Delay before a batch is proposed again if the leader has no lease. That is the case until a quorum of the current
 /// voters has responded to it.
@@ -261,7 +257,12 @@ impl Proposer {
                 ProposalOutcome::LeaseExpired => sleep(LEASE_RETRY_DELAY).await,
                 outcome @ (ProposalOutcome::Accepted | ProposalOutcome::Rejected) => {
                     let requests = items.iter().map(|item| (item.ticket, item.position)).collect();
-                    tokio::spawn(deliver_results(Arc::downgrade(self), requests, results));
+                    tokio::spawn(deliver_results(
+                        Arc::downgrade(self),
+                        self.raft_node.clone(),
+                        requests,
+                        results,
+                    ));
                     return matches!(outcome, ProposalOutcome::Accepted);
                 }
             }
@@ -376,14 +377,6 @@ impl Proposer {
             && self.raft_node.storage.last_position() == Some(base)
     }
 
-    /// Returns whether this node cannot find out whether the entry that it has appended at `index` is committed.
-    fn is_result_unreachable(&self, index: u64) -> bool {
-        let raft_node = &self.raft_node;
-        !raft_node.is_leader(Leadership::Elected)
-            && raft_node.storage.committed() < Some(index)
-            && (raft_node.has_lost_quorum() || !raft_node.expects_leader())
-    }
-
     fn requeue_request(&self, ticket: Ticket) {
         self.proposal_queue.state.lock().requeue([ticket].into_iter());
         self.proposal_queue.submitted.notify_one();
@@ -422,6 +415,7 @@ impl Proposer {
 /// another node.
 async fn deliver_results(
     proposer: Weak<Proposer>,
+    raft_node: Arc<RaftNode>,
     requests: Vec<(Ticket, Position)>,
     mut results: Peekable<ProposalResults>,
 ) {
@@ -429,20 +423,21 @@ async fn deliver_results(
         AckBeforeMajority,
         acknowledge_if_slow(&proposer, &requests, &mut results).await
     );
-    let mut pending = &requests[..];
-    while let [(ticket, executed_at), rest @ ..] = pending {
-        let result = timeout(ISOLATION_CHECK_INTERVAL, results.next()).await;
+    for (nth, (ticket, executed_at)) in requests.iter().enumerate() {
+        let result = tokio::select! {
+            biased;
+            result = results.next() => Some(result),
+            () = raft_node.wait_until_unreachable(executed_at.index) => None,
+        };
         let Some(proposer) = proposer.upgrade() else { return };
-        if let Ok(result) = result {
-            proposer.deliver_result(*ticket, *executed_at, result);
-            pending = rest;
-        } else if proposer.is_result_unreachable(executed_at.index) {
+        let Some(result) = result else {
             let mut state = proposer.proposal_queue.state.lock();
-            for (ticket, _) in pending {
+            for (ticket, _) in &requests[nth..] {
                 state.complete(*ticket, Err(Error::LeadershipLost));
             }
             return;
-        }
+        };
+        proposer.deliver_result(*ticket, *executed_at, result);
     }
 }
 

@@ -57,7 +57,7 @@ impl LeaderMonitor {
     /// Handles leader and membership changes.
     pub(super) fn observe(&mut self, status: &RaftStatus) {
         self.log_leader_change(status);
-        self.raft_node.record_leadership();
+        self.raft_node.publish_leadership();
         self.raft_node.maintain_links();
         let was_leader = std::mem::replace(&mut self.was_elected, status.is_elected);
         // A removed leader remains elected while it hands over. Its timer ends the term after at most the stall timeout
