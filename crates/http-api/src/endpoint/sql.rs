@@ -436,6 +436,15 @@ pub async fn execute_queued(request: &mut ApiRequest, node: Option<&Node>) -> Ha
     drop(body);
     let deadline = tokio::time::Instant::now() + request.params.timeout();
     let queue = &request.state.ingress.queue;
+    if let Some(node) = node
+        && !node.is_ready()
+        && !request.params.has_flag("noleader")
+    {
+        // A node that is still catching up does not know whether writes are paused.
+        node.wait_ready(request.params.timeout())
+            .await
+            .map_err(response::retry_later)?;
+    }
     let admitted = match node {
         Some(node) if !statements.is_empty() => {
             Some(node.writer().write_pause().admit().map_err(response::retry_later)?)

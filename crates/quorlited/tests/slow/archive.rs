@@ -141,7 +141,7 @@ async fn pause_archives_every_write_and_no_restore_carries_it_along() {
         std::fs::read_to_string(&config).unwrap().replace("50ms", "10m"),
     )
     .unwrap();
-    let cluster = TestCluster::form_with(&["-auto-backup", config.to_str().unwrap()]).await;
+    let mut cluster = TestCluster::form_with(&["-auto-backup", config.to_str().unwrap()]).await;
     let follower = &cluster.nodes[1];
     follower.post_text("/db/execute?queue", INSERT).await;
     let paused = follower.post("/quorlite/settings", PAUSE).await;
@@ -170,6 +170,21 @@ async fn pause_archives_every_write_and_no_restore_carries_it_along() {
 
     let hash = follower.get("/quorlite/hash").await.json()["hash"].take();
     let backup = follower.download("/db/backup").await;
+
+    // A new node knows its leader before it receives the database, which contains the pause.
+    let join = format!("-join={}", follower.raft);
+    let joiner = cluster.spawn_node("n4", &[&join]);
+    joiner.wait_for("/readyz?noleader", |_| true).await;
+    let wait = Wait::start();
+    loop {
+        let rejected = joiner.post("/db/execute?queue", INSERT).await;
+        assert_eq!(rejected.status, 503, "{rejected:?}");
+        if rejected.body.contains("writes are paused") {
+            break;
+        }
+        wait.pause("the pause on the new node").await;
+    }
+
     drop(cluster);
     let (code, _, error) = run_quorlited(&[
         "restore",

@@ -83,7 +83,7 @@ pub(super) struct MemberResponse {
 enum Obstacle {
     #[error("does not support pausing writes, so upgrade or remove it first")]
     Unsupported,
-    #[error("is unavailable ({0}), so start or remove it first")]
+    #[error("is unavailable ({0}), so check it with `quorlite doctor`")]
     Unavailable(Error),
     #[error("is {0} log entries behind, and makes no progress")]
     UnappliedEntries(u64),
@@ -211,6 +211,10 @@ impl<'s> Members<'s> {
             // One slow member must not let the drains of the others expire.
             _ => self.progress_timeout / 2,
         });
+        let timeout_message = match request.step() {
+            PauseStep::Purge => "it did not flush its database and purge its log in time",
+            _ => "it did not respond in time",
+        };
         let responding = async {
             if member.peer.id == self.service.node().peer().id {
                 return Ok(request.run(self.service, &caller).await?);
@@ -221,7 +225,7 @@ impl<'s> Members<'s> {
             }
         };
         let result = timeout(caller.timeout, responding).await;
-        let result = result.unwrap_or_else(|_| Err(Error::new(FailureKind::Unknown, "it did not respond in time")));
+        let result = result.unwrap_or_else(|_| Err(Error::new(FailureKind::Unknown, timeout_message)));
         MemberResponse { member, result }
     }
 }

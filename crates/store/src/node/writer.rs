@@ -223,8 +223,13 @@ impl Writer {
         Box::pin(async move {
             let clock_us = change.foreign_keys.map_or(0, |_| self.shared.clock.now_us());
             let change = SettingsChange { clock_us, ..change };
-            self.propose(Command::new(Some(CommandAction::ChangeSettings(change))), timeout)
-                .await
+            let command = Command::new(Some(CommandAction::ChangeSettings(change)));
+            let reply = self.propose(command, timeout).await?;
+            if self.write_pause().is_paused() {
+                // The holder cannot commit, and would only delay the rejection of other writes.
+                self.shared.write_lock.revoke();
+            }
+            Ok(reply)
         })
     }
 

@@ -9,9 +9,9 @@ use protocol::request::{ReadLevel, RequestKind, SessionCounters, Statement};
 use store::environment::Runner;
 use store::node::transaction::{CommitOutcome, TransactionMode};
 use store::{Error, Node};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
-use crate::support::{Cluster, TIMEOUT, execute, query, wait_for};
+use crate::support::{Cluster, TIMEOUT, config, execute, open_with_runner, query, wait_for};
 use crate::transactions::{begin_transaction, create_stock_table, make_commit_key, run_ok};
 
 const UPDATE: &str = "UPDATE stock SET n = n + 1";
@@ -42,11 +42,21 @@ async fn write_that_is_queued_behind_the_pause_is_rejected() {
 #[tokio::test(start_paused = true)]
 async fn pause_rejects_only_sql_and_loads() {
     let (_cluster, leader) = create_stock_table(Cluster::form_inline(&["a"]).await).await;
-    let mut open = begin_transaction(&leader, TransactionMode::Concurrent).await;
+    let mut open = begin_transaction(&leader, TransactionMode::Write).await;
     run_ok(&mut open, UPDATE).await;
     set_writes(&leader, WriteMode::Paused).await;
+    let write = leader
+        .writer()
+        .stamp(vec![Statement::new(UPDATE)], RequestKind::Execute, true);
+    leader
+        .transactions()
+        .dry_run(write.clone(), TIMEOUT, TIMEOUT)
+        .await
+        .unwrap();
     let begin = |mode| leader.transactions().begin(mode, SessionCounters::default(), TIMEOUT);
     for error in [
+        // This write does not wait for the lock of the open transaction.
+        leader.writer().write(write, Duration::from_secs(1)).await.err(),
         open.commit(make_commit_key("open"), TIMEOUT).await.err(),
         begin(TransactionMode::Write).await.err(),
         begin(TransactionMode::Concurrent).await.err(),
@@ -101,4 +111,28 @@ async fn scheduled_vacuum_waits_for_the_end_of_the_pause() {
     assert_eq!(resumed_index, paused_index + 1);
     let vacuumed = wait_for("the VACUUM", || (leader.applied() > resumed_index).then_some(()));
     tokio::time::timeout(interval / 4, vacuumed).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn stalled_replica_does_not_delay_the_purge() {
+    let (cluster, leader) = create_stock_table(Cluster::form_inline(&["a"]).await).await;
+    let dir = tempfile::tempdir().unwrap();
+    let replica = open_with_runner(Runner::Inline, config(dir.path(), "r", false), &cluster.network)
+        .await
+        .unwrap();
+    leader
+        .membership()
+        .add_member(replica.peer().clone(), false)
+        .await
+        .unwrap();
+    replica.wait_ready(TIMEOUT).await.unwrap();
+    cluster.network.conditions.lock().hung_disks = [("r".to_owned(), Instant::now() + TIMEOUT)].into();
+    execute(&leader, &[UPDATE]).await.unwrap();
+    let purged = leader
+        .snapshots()
+        .discard_through(set_writes(&leader, WriteMode::Paused).await);
+    tokio::time::timeout(Duration::from_secs(2), purged)
+        .await
+        .unwrap()
+        .unwrap();
 }

@@ -74,7 +74,8 @@ impl Retention {
             let remaining_bytes = self.databases.budget.status().remaining_bytes();
             database_bytes.max(SLOW_FOLLOWER_BYTES_MIN).min(remaining_bytes)
         };
-        let is_too_slow = bytes > 0 && bytes > bytes_max();
+        // A pause of all writes waits for the purge, and every voter has the entries by then.
+        let is_too_slow = bytes > 0 && (self.raft_node.state.applier.pauses_writes() || bytes > bytes_max());
         if is_too_slow && outgoing.retain_from() == 0 {
             warn!(
                 purge_target,

@@ -28,7 +28,9 @@ impl Transactions {
         execution_time_max: Duration,
     ) -> Result<WriteReply, Error> {
         let counters = SessionCounters::default();
-        let mut transaction = self.begin(TransactionMode::Concurrent, counters, timeout).await?;
+        // A dry run never commits, so a pause of all writes treats it as a read.
+        let mut transaction = self.begin(TransactionMode::Read, counters, timeout).await?;
+        transaction.mode = TransactionMode::Concurrent;
         let fork = transaction.open_fork(counters, Instant::now() + timeout).await?.fork;
         let executed = transaction.run_in_fork(fork.handle(), execution_time_max, move || {
             fork.dry_run(&request).map_err(|error| match error {
