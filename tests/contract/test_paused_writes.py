@@ -10,16 +10,17 @@ import pytest
 
 from harness.cluster import output, wait_for
 
-pytestmark = pytest.mark.quick
+pytestmark = pytest.mark.clients
 
 PAUSE_S = 10
 WRITE_INTERVAL_S = 0.05
-# Longer than the default, because the restarts can prolong the pause on a busy machine.
-RETRY_TIMEOUT_S = 120
+# The clients' default.
+RETRY_TIMEOUT_S = 30
 
 INSERT = "INSERT INTO t VALUES ('{name}', {number})"
 PLAIN = [INSERT]
 TRANSACTION = ["BEGIN IMMEDIATE", INSERT, "COMMIT"]
+DEFERRED = ["BEGIN DEFERRED", INSERT, "COMMIT"]
 
 
 class Writer:
@@ -52,12 +53,6 @@ def driver_commands(tmp_path_factory):
 
 
 @pytest.fixture
-def cluster(make_cluster):
-    # Six transactions compete for the write lock, which takes seconds on a busy machine.
-    return make_cluster(flags=["-txn-lock-timeout", "1m"]).start()
-
-
-@pytest.fixture
 def writers(driver_commands, shell, cluster):
     """A writer for each client and each kind of write. The drivers have no queued writes."""
     ports = [node.http_port for node in cluster.nodes]
@@ -70,7 +65,7 @@ def writers(driver_commands, shell, cluster):
             connect("proxy http", clients.HttpThroughProxy(shell), PLAIN),
             connect("proxy queue", clients.HttpThroughProxy(shell, "/db/execute?queue"), PLAIN),
         ]
-        for kind, statements in {"plain": PLAIN, "transaction": TRANSACTION}.items():
+        for kind, statements in {"plain": PLAIN, "transaction": TRANSACTION, "deferred": DEFERRED}.items():
             writers.append(connect(f"proxy {kind}", clients.LibsqlThroughProxy(shell), statements))
             for name, command in driver_commands.items():
                 writers.append(connect(f"{name} {kind}", stack.enter_context(clients.Driver(command)), statements))
