@@ -1392,8 +1392,8 @@ paths:
                   enum: ["on", paused]
                   description: >-
                     Must be the only property. A pause returns when the log is archived, and every voter has applied and
-                    purged all writes. It fails with status 409 if that makes no progress. During a pause, writes receive
-                    status 503.
+                    purged all writes. After status 409, the setting is unchanged; after 500, writes may be paused. During
+                    a pause, writes receive status 503.
       responses:
         "200":
           description: The new settings apply to all writes after the returned log index.

@@ -39,7 +39,8 @@ impl Service {
     ///
     /// # Errors
     ///
-    /// Returns [`FailureKind::Conflict`] if a pause has failed. The message states whether writes are paused.
+    /// Returns [`FailureKind::Conflict`] if a pause has failed and has left the setting as it was, and
+    /// [`FailureKind::Unknown`] if writes may have been paused.
     pub async fn set_write_mode(&self, caller: &Caller, mode: WriteMode) -> Result<Served<u64>, Error> {
         let pauses = mode == WriteMode::Paused;
         let served = self.authorize_and_run(caller, WriteModeRequest { pauses }).await?;
@@ -123,13 +124,16 @@ async fn pause_writes(service: Service, timeout: Duration) -> Result<u64, RouteE
         Ok(index) => return Ok(index),
         Err(cause) => cause,
     };
-    let state = pause.roll_back(term).await;
+    let (kind, state) = match pause.roll_back(term).await {
+        Setting::On => (FailureKind::Conflict, "writes are still on"),
+        Setting::PausedEarlier => (FailureKind::Conflict, "writes were already paused before this request"),
+        Setting::Proposed => (
+            FailureKind::Unknown,
+            "writes may be paused, so repeat the command, or run `quorlite settings set writes=on`",
+        ),
+    };
     warn!(cause, state, "could not pause writes");
-    Err(Error::new(
-        FailureKind::Conflict,
-        format!("could not pause writes: {cause}; {state}"),
-    )
-    .into())
+    Err(Error::new(kind, format!("could not pause writes: {cause}; {state}")).into())
 }
 
 /// One attempt to pause writes.
@@ -189,20 +193,18 @@ impl Pause<'_> {
         flushed.map_err(|error| format!("could not upload the log to the archive: {error}"))
     }
 
-    /// Restores the previous setting, and describes the result for the operator. After its `term`, a leader must change
+    /// Tries to restore the previous setting, and returns the resulting state. After its `term`, a leader must change
     /// nothing, because its successor may have completed another pause.
-    async fn roll_back(mut self, term: LeaderTerm<'_>) -> &'static str {
-        if self.setting == Setting::PausedEarlier {
-            return "writes were already paused, and this request has not resumed them";
+    async fn roll_back(mut self, term: LeaderTerm<'_>) -> Setting {
+        if term.has_ended() {
+            return self.setting;
         }
-        if self.setting == Setting::Proposed
-            && (term.has_ended() || commit_setting(self.node, WriteMode::On, self.timeout).await.is_err())
-        {
-            return "writes may be paused, so repeat the command, or run `quorlite settings set writes=on`";
+        if self.setting == Setting::Proposed && commit_setting(self.node, WriteMode::On, self.timeout).await.is_ok() {
+            self.setting = Setting::On;
         }
-        if !term.has_ended() {
+        if self.setting == Setting::On {
             self.members.send_to_all(PauseStep::Cancel, 0).await;
         }
-        "writes are still on"
+        self.setting
     }
 }

@@ -235,3 +235,30 @@ async fn drain_ends_with_the_term_of_its_leader() {
     execute(&follower, INSERT).await.unwrap();
     begin_insert(&follower, TransactionMode::Concurrent).await.unwrap();
 }
+
+#[tokio::test(start_paused = true)]
+async fn former_leader_reports_that_writes_may_be_paused() {
+    let cluster = form_cluster().await;
+    let leader = cluster.service("a");
+    begin_insert(&leader, TransactionMode::Concurrent).await.unwrap();
+    let depose = async {
+        sleep(2 * SECOND).await;
+        delay_apply(&cluster, "c", 3600 * SECOND);
+        test_wait::wait_for("the pause", || {
+            leader.node().writer().write_pause().is_paused().then_some(())
+        })
+        .await;
+        leader
+            .node()
+            .membership()
+            .transfer_leadership(Some("b"), TEST_TIMEOUT)
+            .await
+            .unwrap();
+    };
+    let error = tokio::join!(set_writes(&cluster, WriteMode::Paused), depose)
+        .0
+        .unwrap_err();
+    assert_eq!(error.kind(), FailureKind::Unknown);
+    assert!(error.message.contains("may be paused"), "{error}");
+    assert_eq!(execute(&leader, INSERT).await, Err(FailureKind::WritesPaused));
+}

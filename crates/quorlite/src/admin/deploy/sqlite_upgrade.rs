@@ -197,7 +197,7 @@ impl UpgradeRecord<'_, '_> {
             // The setting is unchanged, so the next pause may be an operator's.
             self.store(earlier_step.and(Some(PendingStep::Backup)))?;
         }
-        result.context("could not pause writes")?;
+        result.context("could not begin the upgrade of SQLite")?;
         report("writes are paused");
         Ok(())
     }
