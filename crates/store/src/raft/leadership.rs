@@ -308,7 +308,8 @@ impl RaftNode {
 
     /// Returns whether this node has voted in an election that may still produce a leader.
     pub(super) fn is_election_running(&self) -> bool {
-        let is_recent = |saved: SavedVote| saved.started_at.elapsed() < 2 * self.timeouts.stall;
+        let is_recent =
+            |saved: SavedVote| saved.vote.node != NO_CANDIDATE && saved.started_at.elapsed() < 2 * self.timeouts.stall;
         self.storage.last_vote().is_some_and(is_recent) && self.election_end() > Some(Instant::now())
     }
 
