@@ -51,7 +51,7 @@ OLD_CLUSTER_VERSION = 4
 NEW_CLUSTER_VERSION = 4
 RAISES_VERSION = NEW_CLUSTER_VERSION > OLD_CLUSTER_VERSION
 # Whether the two builds are known to store different bytes for the same FTS5 index, as SQLite 3.54 and 3.55 do.
-CHANGES_FTS5_LAYOUT = True
+CHANGES_FTS5_LAYOUT = False
 WRITERS = 6
 # Every writer must complete this many writes or transactions after each step.
 WRITES_PER_STEP = 10
