@@ -308,7 +308,7 @@ problem_kinds! {
     }
     VersionMismatch("version_mismatch", Warning, 0) {
         "nodes run different versions",
-        "finish the upgrade, so that all nodes run the same version",
+        "finish the upgrade, so that all nodes run the same version; keep writes paused while the versions of SQLite differ",
     }
     UsersFileInvalid("users_file_invalid", Warning, 0) {
         "users file is invalid",
