@@ -75,6 +75,7 @@ impl TriggerRules<'_> {
                 written_by_entries
                     .iter()
                     .find_map(|written| written.symmetric_difference(&written_by_undo).next())
+                    .or_else(|| written_by_undo.iter().find(|table| !are_inverses(&triggers, table)))
             };
             if let Some(table) = unrestored {
                 let problem = format!("the triggers of {} would not restore", target.table.name);
@@ -145,24 +146,66 @@ fn list_tables<'w>(trigger: &SchemaObject, writes: &'w BTreeSet<TableWrite>) -> 
     own_writes.map(|write| write.table.as_str()).collect()
 }
 
-/// Returns whether the UPDATE triggers only remove rows from the virtual `table`, e.g. for a soft delete, or only add rows.
-/// An UPDATE of `table` inverts neither.
+/// Returns whether the INSERT and DELETE triggers each remove rows from the virtual `table` if the others add rows.
+fn are_inverses(triggers: &[&SchemaObject], table: &str) -> bool {
+    let [on_insert, on_delete] = [Operation::Insert, Operation::Delete].map(|event| {
+        let fired = triggers.iter().filter(|trigger| find_event(trigger) == Some(event));
+        Vec::from_iter(fired.flat_map(|trigger| list_effects(trigger, table)))
+    });
+    can_revert(&on_insert, &on_delete) && can_revert(&on_delete, &on_insert)
+}
+
+/// Returns whether an UPDATE trigger removes rows from the virtual `table` that no trigger adds again, or vice versa. For
+/// example, a trigger with `WHEN old.body <> new.body` does not revert a soft delete with `WHEN new.deleted`.
 fn is_one_way(triggers: &[&SchemaObject], writes: &BTreeSet<TableWrite>, table: &str) -> bool {
-    let mut effects = Vec::new();
-    for trigger in triggers {
-        if find_event(trigger) == Some(Operation::Update) && list_tables(trigger, writes).contains(&table) {
-            let mut steps = list_steps(trigger);
-            steps.retain(|step| step.table.eq_ignore_ascii_case(table));
-            effects.extend(steps.iter().map(|step| step.effect));
+    let mut fired = triggers.to_vec();
+    fired.retain(|trigger| {
+        find_event(trigger) == Some(Operation::Update) && list_tables(trigger, writes).contains(&table)
+    });
+    fired.iter().any(|trigger| {
+        let columns = list_condition_columns(trigger);
+        let mut related_effects = Vec::new();
+        for other in &fired {
+            let other_columns = list_condition_columns(other);
+            if columns.is_empty() || other_columns.is_empty() || !columns.is_disjoint(&other_columns) {
+                related_effects.extend(list_effects(other, table));
+            }
+        }
+        !can_revert(&related_effects, &list_effects(trigger, table))
+    })
+}
+
+fn can_revert(inverses: &[StepEffect], effects: &[StepEffect]) -> bool {
+    effects.iter().all(|effect| match effect {
+        StepEffect::Insert => inverses.contains(&StepEffect::Delete),
+        StepEffect::Delete => inverses.contains(&StepEffect::Insert) || inverses.contains(&StepEffect::Upsert),
+        StepEffect::Upsert | StepEffect::Update => true,
+    })
+}
+
+/// Returns what `trigger` does to `table`. An INSERT is an upsert if another statement handles the existing row.
+fn list_effects(trigger: &SchemaObject, table: &str) -> Vec<StepEffect> {
+    let mut steps = list_steps(trigger);
+    steps.retain(|step| step.table.eq_ignore_ascii_case(table));
+    let handles_existing_row = steps.iter().any(|step| step.effect != StepEffect::Insert);
+    Vec::from_iter(steps.iter().map(|step| match step.effect {
+        StepEffect::Insert if handles_existing_row => StepEffect::Upsert,
+        effect => effect,
+    }))
+}
+
+/// Returns the columns of the old and the new row that the WHEN clause of `trigger` reads, in upper case.
+fn list_condition_columns(trigger: &SchemaObject) -> BTreeSet<String> {
+    let tokens = Vec::from_iter(sql_syntax::tokenize(&trigger.sql).map(str::to_ascii_uppercase));
+    let mut columns = BTreeSet::new();
+    for window in tokens.windows(3) {
+        if window[1] == "." && is_one_of(&unquote_name(&window[0]), &["OLD", "NEW"]) {
+            columns.insert(unquote_name(&window[2]));
+        } else if window[2] == "BEGIN" {
+            break;
         }
     }
-    match (
-        effects.contains(&StepEffect::Insert),
-        effects.contains(&StepEffect::Delete),
-    ) {
-        (true, false) | (false, true) => !effects.contains(&StepEffect::Upsert),
-        (true, true) | (false, false) => false,
-    }
+    columns
 }
 
 /// Returns the ordinary tables that the triggers of `table` update from a query, e.g. with the time of a thread's last
@@ -173,7 +216,9 @@ pub(super) fn list_recomputed_tables<'s>(schema: &'s Schema, table: &Table) -> B
         let mut cleared = Vec::new();
         for step in list_steps(trigger) {
             if step.effect == StepEffect::Delete {
-                cleared.push(step.table);
+                if !step.has_range {
+                    cleared.push(step.table);
+                }
             } else if step.has_query && (step.effect != StepEffect::Insert || contains_name(&cleared, &step.table)) {
                 recomputed.extend(schema.find_table(&step.table).map(|written| written.name.as_str()));
             }
@@ -186,14 +231,15 @@ pub(super) fn list_recomputed_tables<'s>(schema: &'s Schema, table: &Table) -> B
 struct TriggerStep {
     table: String,
     effect: StepEffect,
-    /// Whether it selects from a table, unlike e.g. `(SELECT unixepoch())`.
     has_query: bool,
+    /// Whether it has an inequality or a limit, like a DELETE that prunes an audit log.
+    has_range: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum StepEffect {
     Insert,
-    /// REPLACE, or ON CONFLICT DO UPDATE.
+    /// REPLACE, ON CONFLICT DO UPDATE, or FTS5's `'rebuild'` command.
     Upsert,
     Update,
     Delete,
@@ -217,7 +263,8 @@ fn parse_step(tokens: &[&str]) -> Option<TriggerStep> {
     let (effect, table, rest) = match statement {
         ["UPDATE", "OR", _, table, rest @ ..] | ["UPDATE", table, rest @ ..] => (StepEffect::Update, table, rest),
         ["DELETE", "FROM", table, rest @ ..] => (StepEffect::Delete, table, rest),
-        ["INTO", table, rest @ ..] if is_delete_command(table, rest) => (StepEffect::Delete, table, rest),
+        ["INTO", table, rest @ ..] if is_command("'DELETE'", table, rest) => (StepEffect::Delete, table, rest),
+        ["INTO", table, rest @ ..] if is_command("'REBUILD'", table, rest) => (StepEffect::Upsert, table, rest),
         ["INTO", table, rest @ ..] if prefix.ends_with(&["REPLACE"]) || rest.contains(&"UPDATE") => {
             (StepEffect::Upsert, table, rest)
         }
@@ -227,16 +274,45 @@ fn parse_step(tokens: &[&str]) -> Option<TriggerStep> {
     Some(TriggerStep {
         table: unquote_name(table),
         effect,
-        has_query: rest.windows(2).any(|pair| pair[1] == "FROM" && pair[0] != "DISTINCT"),
+        has_query: has_query(rest),
+        has_range: rest
+            .iter()
+            .any(|token| is_one_of(token, &["<", "<=", ">", ">=", "LIMIT"])),
     })
 }
 
-/// Returns whether the `tokens` after `INSERT INTO table` write `'delete'` to the column that is named after the table.
-fn is_delete_command(table: &str, tokens: &[&str]) -> bool {
+/// Returns whether a statement computes its result from a table. Neither `(SELECT unixepoch())` does, nor a subquery in
+/// the WHERE clause that only looks up the row to write, e.g. a parent.
+fn has_query(tokens: &[&str]) -> bool {
+    let summarizes_rows = tokens.windows(2).any(|pair| {
+        matches!(
+            pair,
+            ["NOT", "EXISTS" | "IN"] | ["ORDER", "BY"] | ["COUNT" | "MIN" | "MAX" | "SUM" | "TOTAL" | "AVG", "("]
+        )
+    });
+    let mut depth = 0;
+    let mut is_lookup = false;
+    for pair in tokens.windows(2) {
+        match pair {
+            ["(", _] => depth += 1,
+            [")", _] => depth -= 1,
+            ["WHERE", _] if depth == 0 => is_lookup = !summarizes_rows,
+            ["DO", "UPDATE"] => is_lookup = false,
+            _ => {}
+        }
+        if pair[1] == "FROM" && pair[0] != "DISTINCT" && !is_lookup {
+            return true;
+        }
+    }
+    false
+}
+
+/// Returns whether the `tokens` after `INSERT INTO table` write `command` to the column that is named after the table.
+fn is_command(command: &str, table: &str, tokens: &[&str]) -> bool {
     let mut columns = tokens
         .iter()
         .take_while(|token| !is_one_of(token, &["VALUES", "SELECT"]));
-    tokens.contains(&"'DELETE'") && columns.any(|column| unquote_name(column) == unquote_name(table))
+    tokens.contains(&command) && columns.any(|column| unquote_name(column) == unquote_name(table))
 }
 
 /// Returns a statement that has the same triggers as the script's statement for `operation`.

@@ -333,6 +333,54 @@ fn later_write_warns_about_values_that_triggers_select() {
         0,
     );
     check("UPDATE f SET name=(SELECT name FROM t WHERE id=new.id)", 0);
+    check(
+        "UPDATE s SET n=unixepoch() WHERE id IN (SELECT low FROM t WHERE id=new.id)",
+        0,
+    );
+    check("UPDATE s SET n=0 WHERE NOT EXISTS(SELECT 1 FROM t WHERE low)", 1);
+    let append = "INSERT INTO s(n) VALUES((SELECT low FROM t WHERE id=new.id))";
+    check(&format!("DELETE FROM s WHERE id<=0; {append}"), 0);
+    check(&format!("DELETE FROM s WHERE id=new.id; {append}"), 1);
+}
+
+#[test]
+fn insert_and_delete_triggers_must_revert_each_other() {
+    let add = "INSERT INTO f(rowid, name) VALUES(new.id, new.name)";
+    let remove = "DELETE FROM f WHERE rowid=old.id";
+    let update = "UPDATE f SET name=''";
+    let rebuild = "INSERT INTO f(f) VALUES('rebuild')";
+    for entry in [INSERT, DELETE] {
+        let start_with = |on_insert: &str, on_delete: &str| {
+            let triggers = format!(
+                "CREATE TRIGGER g AFTER INSERT ON t BEGIN {on_insert}; END;
+                 CREATE TRIGGER h AFTER DELETE ON t BEGIN {on_delete}; END"
+            );
+            start(&triggers, &[entry], "")
+        };
+        assert_refused(start_with(update, remove), "add --except f");
+        assert_refused(start_with(add, update), "add --except f");
+        for (on_insert, on_delete) in [(add, remove), (update, update), (rebuild, rebuild)] {
+            start_with(on_insert, on_delete).plan().unwrap();
+        }
+    }
+}
+
+#[test]
+fn trigger_with_an_unrelated_condition_does_not_revert_a_soft_delete() {
+    for add in ["REPLACE", "DELETE FROM f WHERE rowid=old.t; INSERT"] {
+        let start_with = |condition: &str| {
+            let triggers = format!(
+                "CREATE TRIGGER g AFTER UPDATE ON c WHEN new.body='' BEGIN DELETE FROM f WHERE rowid=old.t; END;
+                 CREATE TRIGGER h AFTER UPDATE ON c {condition}
+                 BEGIN {add} INTO f(rowid, name) VALUES(new.t, new.body); END"
+            );
+            start(&triggers, &["UPDATE c SET body=''"], "")
+        };
+        assert_refused(start_with("WHEN old.t<>new.t"), "would not restore");
+        for condition in ["", "WHEN OLD.[Body]=''"] {
+            start_with(condition).plan().unwrap();
+        }
+    }
 }
 
 #[test]
@@ -357,7 +405,8 @@ fn update_triggers_must_both_remove_and_add_rows_of_a_virtual_table() {
     ] {
         assert_refused(start_with(&body.concat()), "add --except f");
     }
-    for body in [update, &[remove, add, update].concat()] {
+    let add_missing = "INSERT INTO f(rowid) SELECT new.id WHERE NOT EXISTS(SELECT 1 FROM f WHERE rowid=new.id);";
+    for body in [update, &[remove, add, update].concat(), &[update, add_missing].concat()] {
         assert!(start_with(body).plan().unwrap().report.warnings.is_empty(), "{body}");
     }
     let replace = "CREATE TRIGGER g AFTER UPDATE ON c BEGIN REPLACE INTO f(rowid, name) VALUES(new.t, new.body); END";
