@@ -100,6 +100,19 @@ impl DeployArguments {
     fn selects(&self, host: &str) -> bool {
         self.hosts.is_empty() || self.hosts.iter().any(|named| named.eq_ignore_ascii_case(host))
     }
+
+    /// Prints `risks`, and fails unless the operator accepts them. `outcome` describes the hosts after that failure.
+    fn confirm(&self, risks: &[String], outcome: &str) -> Result<()> {
+        print_lines(io::stderr(), risks.iter().map(|risk| format!("warning: {risk}")))?;
+        if risks.is_empty() || self.dry_run || self.yes {
+            return Ok(());
+        }
+        ensure!(
+            io::stdin().is_terminal(),
+            "{outcome}, because this needs a confirmation; run the command in a terminal, or add --yes"
+        );
+        prompt_for_confirmation("Continue?")
+    }
 }
 
 /// Runs `quorlite deploy`.
@@ -130,6 +143,9 @@ pub fn run_deploy_command(arguments: &DeployArguments) -> Result<ExitCode> {
     }
 
     let mut deployment = Deployment::inspect(arguments, &directory, package.as_ref())?;
+    if deployment.has_pending_step() {
+        print_lines(io::stdout(), ["an earlier upgrade of SQLite is unfinished"])?;
+    }
     deployment.plan_upgrade();
     deployment.confirm_risks(arguments)?;
     if arguments.dry_run {
@@ -137,8 +153,9 @@ pub fn run_deploy_command(arguments: &DeployArguments) -> Result<ExitCode> {
         deployment.conclude(|target| target.failure.as_ref().map(|error| format!("{error:#}")))?;
         return Ok(ExitCode::SUCCESS);
     }
-    let is_upgrade = deployment.upgrade.change != SqliteChange::None || deployment.has_pending_step();
-    let result = deployment.apply().and_then(|()| deployment.finish_upgrade());
+    let had_pending_step = deployment.has_pending_step();
+    let result = deployment.apply(arguments).and_then(|()| deployment.finish_upgrade());
+    let is_upgrade = had_pending_step || deployment.upgrade.change != SqliteChange::None;
     let pause_warning = is_upgrade.then(|| deployment.describe_pause()).flatten();
     let health = deployment.print_problems();
     if let Err(error) = &result {
@@ -177,6 +194,8 @@ struct Deployment<'d> {
     timeout: Duration,
     mismatch_check: MismatchCheck,
     upgrade: UpgradePlan,
+    /// Whether `upgrade` lacks the version of a running voter, e.g. because it rejected the administrator's new password.
+    is_plan_incomplete: bool,
     /// The selected hosts that are reachable.
     targets: Vec<Target<'d>>,
     /// The other reachable hosts, which are not changed.
@@ -252,6 +271,7 @@ impl<'d> Deployment<'d> {
             timeout: arguments.timeout,
             mismatch_check: arguments.mismatch_check,
             upgrade: UpgradePlan::default(),
+            is_plan_incomplete: false,
             targets,
             unselected,
             unreachable,
@@ -261,9 +281,6 @@ impl<'d> Deployment<'d> {
 
     /// Finds out whether a voter's version of SQLite changes, and announces that. Changes nothing.
     fn plan_upgrade(&mut self) {
-        if self.has_pending_step() {
-            let _ = print_lines(io::stdout(), ["an earlier upgrade of SQLite is unfinished"]);
-        }
         // A new program can also come from an interrupted run, or from another cluster on the same hosts.
         if self
             .targets
@@ -279,8 +296,12 @@ impl<'d> Deployment<'d> {
                 RunningNode::fetch(&directory.connect(&host.name)?, host)?,
             ))
         });
-        // `UpgradePlan::check_restart` covers the nodes that do not respond, and a package whose version is unknown.
         let running = BTreeMap::from_iter(reports.into_iter().flatten());
+        self.is_plan_incomplete = self.targets.iter().chain(&self.unselected).any(|target| {
+            target.host.is_voter
+                && target.facts.state == NodeState::Running
+                && !running.contains_key(target.remote.name)
+        });
         if running.is_empty() {
             return;
         }
@@ -293,7 +314,25 @@ impl<'d> Deployment<'d> {
         for target in &mut self.targets {
             target.package_sqlite_version.clone_from(&version);
         }
-        self.upgrade = UpgradePlan::announce(&self.targets, &running);
+        let mut changed = Vec::from_iter(&self.targets);
+        changed.retain(|target| self.starts_empty_nodes || target.facts.state != NodeState::Empty);
+        self.upgrade = UpgradePlan::announce(&changed, &running);
+    }
+
+    /// Plans again once the nodes have the new credentials, and fails unless the operator accepts any new risks.
+    fn complete_plan(&mut self, arguments: &DeployArguments) -> Result<()> {
+        let accepted = self.upgrade.risks.clone();
+        self.plan_upgrade();
+        let mut risks = self.upgrade.risks.clone();
+        risks.retain(|risk| !accepted.contains(risk));
+        let is_new_voter = |target: &Target<'_>| target.host.is_voter && target.facts.state == NodeState::Empty;
+        if self.upgrade.running_versions.is_empty() && self.starts_empty_nodes && self.targets.iter().any(is_new_voter)
+        {
+            let risk = "no running voter reports its version of SQLite, and a new voter with another version can lose \
+                        writes; deploy the running hosts first";
+            risks.push(risk.to_owned());
+        }
+        arguments.confirm(&risks, "no node was started or restarted")
     }
 
     fn has_pending_step(&self) -> bool {
@@ -306,6 +345,20 @@ impl<'d> Deployment<'d> {
     fn open_upgrade_record(&mut self) -> UpgradeRecord<'_, 'd> {
         let hosts = self.targets.iter_mut().chain(&mut self.unselected).collect();
         UpgradeRecord { hosts }
+    }
+
+    /// Tests the backup settings on the voter that restarts first, so that a mistake in them does not leave writes paused.
+    fn check_first_voter(&mut self, members: &[Member], outdated: &BTreeSet<String>) -> Result<()> {
+        let mut voters = outdated.clone();
+        voters.retain(|id| members.iter().any(|member| member.voter && member.id == *id));
+        if let Some(Member { id, .. }) = next_to_restart(members, &voters)
+            && let Some(target) = self.targets.iter_mut().find(|target| target.host.name == *id)
+            && let Err(error) = target.install().and_then(|()| target.check_backups(self.timeout))
+        {
+            target.failure = Some(error);
+            bail!("stopped at {id}");
+        }
+        Ok(())
     }
 
     /// Installs the packages, and only then pauses writes, because clients retry for a limited time.
@@ -371,15 +424,7 @@ impl<'d> Deployment<'d> {
             let names = Vec::from_iter(replaced).join(", ");
             risks.push(format!("--overwrite replaces {names}, so {OVERWRITE_WARNING}"));
         }
-        print_lines(io::stderr(), risks.iter().map(|risk| format!("warning: {risk}")))?;
-        if risks.is_empty() || arguments.dry_run || arguments.yes {
-            return Ok(());
-        }
-        ensure!(
-            io::stdin().is_terminal(),
-            "nothing was changed, because this needs a confirmation; run the command in a terminal, or add --yes"
-        );
-        prompt_for_confirmation("Continue?")
+        arguments.confirm(&risks, "nothing was changed")
     }
 
     fn print_plan(&self) {
@@ -402,7 +447,7 @@ impl<'d> Deployment<'d> {
         }
     }
 
-    fn apply(&mut self) -> Result<()> {
+    fn apply(&mut self, arguments: &DeployArguments) -> Result<()> {
         self.run_step(|_| true, Target::copy_credentials);
         let timeout = self.timeout;
         self.run_step(
@@ -413,6 +458,9 @@ impl<'d> Deployment<'d> {
                 watch_start(target, |target| wait_for_login(target, timeout))
             },
         );
+        if self.is_plan_incomplete {
+            self.complete_plan(arguments)?;
+        }
         // A cluster that cannot report its problems must remain repairable. Every restart repeats this check.
         if self.targets.iter().any(|target| target.find_deficiency().is_some())
             && let Ok(client) = self.connect()
@@ -590,7 +638,8 @@ impl<'d> Deployment<'d> {
         if self.upgrade.change != SqliteChange::None {
             let advice =
                 "a node that restarts now may change its version of SQLite, so correct the cause and deploy again";
-            self.begin_upgrade(&cluster)
+            self.check_first_voter(&members, &remaining)
+                .and_then(|()| self.begin_upgrade(&cluster))
                 .map_err(|error| anyhow!("{error:#}; {advice}"))?;
         }
         while let Some(id) = next_to_restart(&members, &remaining).map(|member| member.id.clone())

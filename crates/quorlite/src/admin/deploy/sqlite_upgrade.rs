@@ -14,7 +14,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use common::responses::cluster::WriteMode;
 
 use crate::admin::deploy::directory::HostDirectory;
@@ -68,7 +68,7 @@ pub struct UpgradePlan {
 
 impl UpgradePlan {
     /// Compares the nodes that are `running`, by name, with the selected hosts, and prints the result.
-    pub fn announce(targets: &[Target<'_>], running: &BTreeMap<&str, RunningNode>) -> Self {
+    pub fn announce(targets: &[&Target<'_>], running: &BTreeMap<&str, RunningNode>) -> Self {
         let voters = running.iter().filter(|(_, node)| node.is_voter);
         let before = BTreeMap::from_iter(voters.map(|(name, node)| (*name, node.sqlite_version.as_str())));
         let mut plan = Self {
@@ -114,7 +114,7 @@ impl UpgradePlan {
     }
 
     /// Fails if restarting `target` would change a voter's SQLite without a plan. That happens if a version was unknown
-    /// at first, e.g. because the node did not have the administrator's new password yet.
+    /// at first, e.g. because the package could not be inspected before its installation.
     pub fn check_restart(&self, target: &Target<'_>) -> Result<()> {
         if self.change == SqliteChange::None
             && target.host.is_voter
@@ -197,7 +197,12 @@ impl UpgradeRecord<'_, '_> {
             // The setting is unchanged, so the next pause may be an operator's.
             self.store(earlier_step.and(Some(PendingStep::Backup)))?;
         }
-        result.context("could not begin the upgrade of SQLite")?;
+        if let Err(error) = result {
+            bail!(
+                "could not begin the upgrade of SQLite: {error}; if the log archive needs new backup settings, deploy \
+                 them first, with the running release as --package"
+            );
+        }
         report("writes are paused");
         Ok(())
     }

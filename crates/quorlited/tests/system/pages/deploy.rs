@@ -122,18 +122,70 @@ fn sqlite_upgrade_that_breaks_a_node_can_be_rolled_back() {
     );
 }
 
-/// The node rejects the new password at first, so its version is unknown when the upgrade is planned.
+/// The node rejects the new password at first, so its version is unknown when the upgrade is first planned.
+#[test]
+fn sqlite_upgrade_is_planned_again_with_new_credentials() {
+    run_upgrade_script(
+        "db1.lan",
+        r#"
+        quorlited setup cluster db2.lan db3.lan
+        quorlited user rotate cluster admin >/dev/null
+        . cluster/clients/admin.env
+        fails_with 'no running voter reports its version' cluster db2.lan db3.lan --package next.deb
+        fails_with 'db2.lan would start with SQLite' cluster db1.lan db2.lan db3.lan --package next.deb
+        [ ! -e "$PAGE/machines/db2.lan/pid" ]
+
+        # Empty nodes that are not named do not start, so they need no confirmation.
+        quorlited user rotate cluster admin >/dev/null
+        . cluster/clients/admin.env
+        fails_with 'not current: db2.lan, db3.lan' cluster --package next.deb | grep 'resumed writes'
+        check_upgraded
+        "#,
+    );
+}
+
+#[test]
+fn sqlite_upgrade_with_broken_backups_leaves_writes_on() {
+    run_upgrade_script(
+        "db1.lan",
+        r#"
+        back_up_to() {
+          echo '{"type": "file", "interval": "24h", "continuous": true, "sub": {"dir": "'$1'", "name": "db"}}' \
+            >cluster/shared/backup.json
+          quorlited setup cluster
+        }
+        echo QUORLITED_FLAGS=-auto-backup=backup.json >cluster/shared/quorlited.conf
+        back_up_to /proc/missing
+        fails_with 'did not pass' cluster --package next.deb
+        writes_are on
+        back_up_to "$PWD/first"
+        quorlite deploy cluster --package next.deb --yes
+
+        mv first moved
+        touch first
+        check_upgraded
+        back_up_to "$PWD/second"
+        fails_with 'deploy them first, with the running release' cluster --package quorlite.deb --yes
+        writes_are on
+        quorlite deploy cluster --package next.deb --yes
+        quorlite deploy cluster --package quorlite.deb | grep 'resumed writes'
+        "#,
+    );
+}
+
+/// The server fails when it first runs, so the package's version is unknown when the upgrade is planned.
 #[test]
 fn sqlite_upgrade_that_was_not_planned_restarts_no_voter() {
     run_upgrade_script(
         "db1.lan",
-        r"
-        quorlited user rotate cluster admin >/dev/null
-        . cluster/clients/admin.env
+        r#"
+        mv next-server working-server
+        printf '#!/bin/sh\nmv %s/working-server %s/next-server\nexit 1\n' "$PWD" "$PWD" >next-server
+        chmod +x next-server
         fails_with 'repeat the command, which then pauses writes' cluster --package next.deb
         quorlite deploy cluster --package next.deb | grep 'resumed writes'
         check_upgraded
-        ",
+        "#,
     );
 }
 
