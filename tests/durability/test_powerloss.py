@@ -7,17 +7,15 @@ on every node, and all nodes must have the same content. The CDC endpoint is dow
 an event for every row.
 """
 
-import http.server
-import json
 import random
 import subprocess
-import threading
 
 import pytest
 
 from harness.cluster import Failed, Violation, check, wait_for
 from harness.load import TABLE, Load, WriteHistory, wait_for_load
 from harness.powerloss import disk
+from harness.webhook import Webhook
 
 ROUNDS = 20
 ACKNOWLEDGED_MIN = 50
@@ -25,40 +23,9 @@ READY_S = 60.0
 MODES = ("files", "drop", "mix")
 
 
-class Webhook(http.server.ThreadingHTTPServer):
-    """A CDC endpoint that records the key of each row ID, and all gaps."""
-
-    class Handler(http.server.BaseHTTPRequestHandler):
-        def do_POST(self):
-            body = self.rfile.read(int(self.headers["Content-Length"]))
-            is_accepted = self.server.is_online
-            if is_accepted:
-                self.server.record(json.loads(body)["payload"])
-            self.send_response(200 if is_accepted else 503)
-            self.send_header("Content-Length", "0")
-            self.end_headers()
-
-        def log_message(self, *_):
-            pass
-
-    def __init__(self):
-        super().__init__(("127.0.0.1", 0), self.Handler)
-        self.is_online, self.events, self.gaps = False, set(), []
-        threading.Thread(target=self.serve_forever, daemon=True).start()
-
-    def record(self, messages):
-        for message in messages:
-            if "gap" in message:
-                self.gaps.append(message["gap"])
-            self.events.update((event["new_row_id"], event["after"]["k"]) for event in message.get("events", []))
-
-    def handle_error(self, *_):
-        """Ignores the requests that a power loss has interrupted."""
-
-
 @pytest.fixture
 def webhook():
-    with Webhook() as server:
+    with Webhook(lambda event: (event["new_row_id"], event["after"]["k"])) as server:
         yield server
         server.shutdown()
 

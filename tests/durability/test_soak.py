@@ -4,7 +4,8 @@ Clients on every node send single writes, both kinds of transaction, and reads. 
 the followers forward the reads, so small values arrive in large network buffers. Meanwhile the leader takes encrypted
 backups and archives its log, and the test repeats a cycle: verify the replicas, download a backup, and restart a node
 with SIGTERM or SIGKILL. The first node is never restarted, because a restart would hide a leak. The transactions
-also insert rows with text keys, and update full-text indexes, which the readers search.
+also insert rows with text keys, and update full-text indexes and vectors, which the readers search. CDC delivers all
+changes to a webhook, which must receive every increment.
 
 Fails if an acknowledged write is lost or applied twice, a node exits or is quarantined, or the log archive does not
 restore the final state. Also fails if the first node's memory, file descriptors or disk usage grow beyond `GROWTH_MAX`
@@ -37,6 +38,7 @@ from harness.operations import (
     wait_until_archived,
     write_backup_config,
 )
+from harness.webhook import Webhook
 
 pytestmark = [pytest.mark.soak, pytest.mark.timeout(35 * 60)]
 
@@ -49,12 +51,12 @@ READ_PARAMETER_BYTES_MAX = 30_000
 SAMPLE_INTERVAL_S = 2.0
 # Each client pauses between operations, so that the test can run in the background.
 PAUSE_S = 0.05
-# These limits make the page caches and the idempotency keys reach their full size during the warmup.
-FLAGS = ["-memory-limit=128MB", "-idempotency-bytes-max=262144"]
+# These limits make the page caches, the idempotency keys and the change log reach their full size during the warmup.
+FLAGS = ["-memory-limit=128MB", "-idempotency-bytes-max=262144", "-changes-bytes-max=33554432", "-extensions=vec"]
 # How much the median of each resource may grow.
 GROWTH_MAX = {"memory MB": 10, "descriptors": 12, "other files MB": 5}
 # The retained log takes hours to reach its full size, and the WAL grows during each backup, so both have fixed limits.
-PEAK_MAX = {"log MB": 400, "WAL MB": 200}
+PEAK_MAX = {"log MB": 400, "WAL MB": 200, "changes MB": 100}
 SCHEMA = [
     "CREATE TABLE account(id INTEGER PRIMARY KEY, balance INTEGER NOT NULL, details BLOB NOT NULL)",
     "CREATE INDEX account_balance ON account(balance)",
@@ -70,8 +72,12 @@ SCHEMA = [
     *full_text.SCHEMA,
     # Concurrent inserts into this table have hidden row IDs.
     "CREATE TABLE receipt(id TEXT PRIMARY KEY, client TEXT NOT NULL, value INTEGER NOT NULL, UNIQUE(client, value))",
+    # Each transaction moves its client's vector to [value, 0].
+    "CREATE VIRTUAL TABLE position USING vec0(client TEXT PRIMARY KEY, embedding float[2], chunk_size=8)",
 ]
 INCREMENT = "UPDATE counter SET value = value + 1, token = ? WHERE client = ? RETURNING value"
+OUTDATED_VECTORS = """SELECT count(*) FROM (SELECT client, distance FROM position WHERE embedding MATCH '[0, 0]' LIMIT 20)
+                      JOIN counter USING (client) WHERE round(distance) != value"""
 TOTALS = "SELECT (SELECT sum(balance) FROM account), (SELECT count(*) FROM note)"
 
 
@@ -109,6 +115,7 @@ class Reader(Client):
             self.session.send(["SELECT *, length(?) FROM account WHERE id = ?", padding, random.randint(1, ACCOUNTS)])
         else:
             check_totals(self.name, self.session.send(TOTALS)["values"])
+            assert self.session.send(OUTDATED_VECTORS)["values"] == [[0]], f"{self.name}: a vector is outdated"
             full_text.check_search(self.name, lambda sql: self.session.send(sql)["values"])
 
 
@@ -138,6 +145,7 @@ class Writer(Client):
                 )
             value = self.increment()
             self.add_receipt(value)
+            self.move_vector(value)
             for statement in full_text.make_changes(f"document-{random.randrange(DOCUMENTS)}"):
                 self.session.send(statement)
             self.unresolved += 1
@@ -152,6 +160,16 @@ class Writer(Client):
         if (oldest := value - RECEIPTS_PER_CLIENT) > 0:
             deleted = self.session.send(["DELETE FROM receipt WHERE client = ? AND value = ?", self.name, oldest])
             assert deleted.get("rows_affected") == 1, f"receipt {oldest} of {self.name} is missing"
+
+    def move_vector(self, value):
+        """Inserts into a vector table generate a row ID, so concurrent transactions would nearly always conflict."""
+        vector = f"[{value}, 0]"
+        if self.kind == "CONCURRENT":
+            changed = self.session.send(["UPDATE position SET embedding = ? WHERE client = ?", vector, self.name])
+        else:
+            changed = self.session.send(["DELETE FROM position WHERE client = ?", self.name])
+            self.session.send(["INSERT INTO position VALUES(?, ?)", self.name, vector])
+        assert changed.get("rows_affected") == 1, f"the vector of {self.name} is missing"
 
     def increment(self):
         return self.session.send([INCREMENT, list(os.urandom(16)), self.name])["values"][0][0]
@@ -171,6 +189,17 @@ def check_counters(node, writers):
         writer.check_value(values[writer.name], writer.value)
     check_totals(node.name, node.query(TOTALS))
     full_text.check_indexes(node)
+    assert node.query(OUTDATED_VECTORS) == [[0]], f"{node.name}: a vector is outdated"
+
+
+def summarize_event(event):
+    return (event["after"]["client"], event["after"]["value"]) if event["table"] == "counter" else None
+
+
+def check_delivery(webhook, writers):
+    expected = {(writer.name, value) for writer in writers for value in range(1, writer.value + 1)}
+    wait_for(lambda: webhook.gaps or expected <= webhook.events, "the delivery of every increment", TIMEOUT_S)
+    assert not webhook.gaps, f"CDC reported the gaps {webhook.gaps}"
 
 
 def check_backup(cluster, writers):
@@ -210,8 +239,9 @@ class Quarter:
         with contextlib.suppress(FileNotFoundError):
             log = set(node.data.glob("log/*"))
             wal = set(node.data.glob("db/*/db.sqlite-wal"))
-            others = set(node.data.rglob("*")) - log - wal
-            for what, paths in {"log MB": log, "WAL MB": wal, "other files MB": others}.items():
+            changes = set(node.data.glob("cdc/*"))
+            others = set(node.data.rglob("*")) - log - wal - changes
+            for what, paths in {"log MB": log, "WAL MB": wal, "changes MB": changes, "other files MB": others}.items():
                 samples[what].append(disk_usage(paths) // 10**6)
 
     def print(self):
@@ -261,11 +291,13 @@ def check_progress(clients):
 
 
 def print_log_summary(nodes):
-    """Prints how often each warning and error was logged, without its fields."""
+    """Prints how often each warning and error was logged, without its fields, and each failed backup in full."""
     events = collections.Counter()
     for node in nodes:
         lines = node.log.read_text(errors="replace")
         events.update(re.findall(r"\b((?:WARN|ERROR) .*?)(?: [\w.]+=.*)?$", lines, re.MULTILINE))
+        for line in re.findall(r"^.*automatic backup failed.*$", lines, re.MULTILINE):
+            print(f"{node.name}: {line}")
     for event, count in events.most_common():
         print(f"{count:6}  {event}")
 
@@ -274,7 +306,7 @@ def check_restore(cluster, config, writers):
     # Automatic statistics can still change the database, so compare at a fixed index.
     index, content_hash = cluster.leader().content_hash()
     wait_until_archived(cluster)
-    with Cluster(1, cluster.binary, [NO_STATISTICS]) as restored:
+    with Cluster(1, cluster.binary, [NO_STATISTICS, "-extensions=vec"]) as restored:
         (node,) = restored.nodes
         output(cluster.binary, "restore", "--from", config, "--at", index, node.data)
         restored.start(TIMEOUT_S)
@@ -290,8 +322,12 @@ def test_soak(make_cluster, quorlited, scale, request):
     storage = cluster.directory / "storage"
     output(quorlited, "backup", "key", key)
     config = write_backup_config(cluster.directory / "backup.json", storage, key, interval="2m", keep_last=2)
+    webhook = Webhook(summarize_event)
+    webhook.is_online = True
+    request.addfinalizer(webhook.server_close)
+    request.addfinalizer(webhook.shutdown)
     for node in cluster.nodes:
-        node.flags += ["-auto-backup", config]
+        node.flags += ["-auto-backup", config, "-cdc-config", f"http://127.0.0.1:{webhook.server_port}/"]
     cluster.start(TIMEOUT_S)
 
     stop = threading.Event()
@@ -300,6 +336,9 @@ def test_soak(make_cluster, quorlited, scale, request):
     writers = [Writer(node, kind, stop) for node in cluster.nodes for kind in kinds]
     clients = writers + [Reader(node, "reads", stop) for node in cluster.nodes]
     cluster.leader().execute(*SCHEMA, *(["INSERT INTO counter VALUES(?, 0, NULL)", writer.name] for writer in writers))
+    cluster.leader().execute(
+        "INSERT INTO position SELECT client, '[0, 0]' FROM counter WHERE client NOT LIKE '%autocommit'"
+    )
     cluster.wait_converged()
     for client in clients:
         client.start()
@@ -338,5 +377,6 @@ def test_soak(make_cluster, quorlited, scale, request):
     for node in cluster.nodes:
         check_counters(node, writers)
         check_not_quarantined(node)
+    check_delivery(webhook, writers)
     check_restore(cluster, config, writers)
     check_resources(cluster.nodes[0], quarters)
