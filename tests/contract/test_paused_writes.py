@@ -65,10 +65,14 @@ def writers(driver_commands, shell, cluster):
             connect("proxy http", clients.HttpThroughProxy(shell), PLAIN),
             connect("proxy queue", clients.HttpThroughProxy(shell, "/db/execute?queue"), PLAIN),
         ]
-        for kind, statements in {"plain": PLAIN, "transaction": TRANSACTION, "deferred": DEFERRED}.items():
+        for kind, statements in {"plain": PLAIN, "transaction": TRANSACTION}.items():
             writers.append(connect(f"proxy {kind}", clients.LibsqlThroughProxy(shell), statements))
             for name, command in driver_commands.items():
                 writers.append(connect(f"{name} {kind}", stack.enter_context(clients.Driver(command)), statements))
+        # A deferred transaction stays open, and is lost when its node restarts. Only these drivers replay it.
+        for name in ("go", "java", "python"):
+            driver = stack.enter_context(clients.Driver(driver_commands[name]))
+            writers.append(connect(f"{name} deferred", driver, DEFERRED))
         yield writers
 
 
@@ -80,6 +84,7 @@ def restart_during_pause(shell, cluster):
     for restarted in [*cluster.followers(), cluster.leader()]:
         assert restarted.terminate() == 0, restarted.log_tail()
         restarted.start().wait_ready()
+    print(f"the restarts took {time.monotonic() - end + PAUSE_S:.1f} s")
     time.sleep(max(0, end - time.monotonic()))
     assert node.query("SELECT count(*) FROM t", level="strong") == count, "a write was applied during the pause"
     output(shell, "settings", "-p", node.http_port, "set", "writes=on")
