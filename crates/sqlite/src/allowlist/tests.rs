@@ -18,6 +18,18 @@ use crate::read::reader::{QueryOptions, Reader};
 use crate::write::execute::{RetryState, SavepointPolicy};
 use crate::write::writer::DatabaseWriter;
 
+/// Functions that exist only with `SQLITE_DEBUG`, which the `sanitizers` group defines.
+const DEBUG_FUNCTIONS: &[&str] = &[
+    "datedebug",
+    "fpdecode",
+    "json_parse",
+    "oom",
+    "parseuri",
+    "rtree_round",
+    "sqlite_filestat",
+    "sqlite_walstat",
+];
+
 /// A row sink that discards rows and collects error messages.
 #[derive(Default)]
 struct ErrorCollector(Vec<String>);
@@ -44,7 +56,11 @@ fn list_functions(connection: &Connection) -> Vec<(String, i64)> {
     let sql = "SELECT DISTINCT name, narg FROM pragma_function_list ORDER BY name, narg";
     let mut statement = connection.prepare(sql).unwrap();
     let rows = statement.query_map([], |row| Ok((row.get(0)?, row.get(1)?))).unwrap();
-    rows.collect::<Result<_, _>>().unwrap()
+    let mut functions: Vec<(String, i64)> = rows.collect::<Result<_, _>>().unwrap();
+    if cfg!(sanitizers) {
+        functions.retain(|(name, _)| !DEBUG_FUNCTIONS.contains(&name.as_str()));
+    }
+    functions
 }
 
 fn extreme_values() -> Vec<Option<Value>> {
@@ -104,7 +120,7 @@ fn every_sqlite_function_is_classified_as_linear_restricted_or_other() {
         .collect();
     assert!(
         missing.is_empty(),
-        "add these functions to one of the lists in limits.rs: {missing:?}"
+        "add these functions to one of the lists in allowlist.rs: {missing:?}"
     );
 }
 
