@@ -10,6 +10,7 @@ uninstrumented standard library, so the library is rebuilt. Its source is instal
 """
 
 import dataclasses
+import functools
 import json
 import os
 import pathlib
@@ -110,8 +111,12 @@ def install_std_source():
     output("rustup", "component", "add", "rust-src")
 
 
-def build_tests(name, package):
-    """Builds the tests of `package` with the sanitizer `name`, and returns the paths of their programs."""
+@functools.cache
+def build_tests(name):
+    """Builds the tests with the sanitizer `name`, and returns the paths of their programs for each package.
+
+    Separate builds would enable different features, and compile the shared dependencies once per package.
+    """
     env = {
         **os.environ,
         "RUSTC_BOOTSTRAP": "1",
@@ -126,8 +131,7 @@ def build_tests(name, package):
         "test",
         "--locked",
         "--no-run",
-        "--package",
-        package,
+        *(f"--package={package}" for package in PACKAGES),
         "--tests",
         "--target",
         output("rustc", "--print", "host-tuple"),
@@ -140,11 +144,13 @@ def build_tests(name, package):
         install_std_source()
         args.append("-Zbuild-std")
     built = subprocess.run(args, cwd=ROOT, env=env, stdout=subprocess.PIPE, text=True)
-    assert built.returncode == 0, f"could not build the tests of {package}"
+    assert built.returncode == 0, "could not build the tests"
     messages = [json.loads(line) for line in built.stdout.splitlines() if line.startswith("{")]
-    programs = [message["executable"] for message in messages if message.get("executable")]
-    assert programs, f"{package} has no tests"
-    return sorted(programs)
+    programs = {package: [] for package in PACKAGES}
+    for message in messages:
+        if program := message.get("executable"):
+            programs[pathlib.Path(message["manifest_path"]).parent.name].append(program)
+    return programs
 
 
 def run_program(sanitizer, package, program, args, **options):
@@ -167,7 +173,7 @@ def find_virtual_time_tests(package):
 def name(request):
     """The name of a sanitizer that has detected its planted bug."""
     install_debian_packages({"llvm-symbolizer": "llvm"})
-    check_planted_bug(SANITIZERS[request.param], build_tests(request.param, "sqlite"))
+    check_planted_bug(SANITIZERS[request.param], build_tests(request.param)["sqlite"])
     return request.param
 
 
@@ -187,7 +193,7 @@ def test_no_report(name, package, subtests):
     skipped_prefixes = SKIPPED_TESTS + sanitizer.skipped_tests
     virtual_time_tests = find_virtual_time_tests(package)
     count = 0
-    for program in build_tests(name, package):
+    for program in sorted(build_tests(name)[package]):
         tests = [
             test
             for test in list_tests(program)
