@@ -54,8 +54,6 @@ C_FLAGS = [
     # lifetimes from the sanitizer.
     "-DSQLITE_DEFAULT_LOOKASIDE=0,0",
     "-DSQLITE_DEFAULT_PCACHE_INITSZ=0",
-    # SQLite's assertions also check our patches, our VFS and our use of its API.
-    "-DSQLITE_DEBUG",
 ]
 
 
@@ -68,6 +66,7 @@ class Sanitizer:
     planted_test: str
     planted_report: str
     rebuilds_std: bool
+    c_flags: tuple = ()
     # Prefixes of the names of tests that do not run under this sanitizer.
     skipped_tests: tuple = ()
 
@@ -79,6 +78,9 @@ SANITIZERS = {
         "use_after_free",
         r"SUMMARY: AddressSanitizer: heap-use-after-free .* in hexFunc",
         rebuilds_std=False,
+        # SQLite's assertions also check our patches, our VFS and our use of its API. ThreadSanitizer runs without them,
+        # because the debug code has its own data races, e.g. on sqlite3CoverageCounter in every statement.
+        c_flags=("-DSQLITE_DEBUG",),
         # These tests fill most of a stack, and AddressSanitizer enlarges every stack frame.
         skipped_tests=("complexity::tests::substitution::",),
     ),
@@ -121,7 +123,7 @@ def build_tests(name):
         **os.environ,
         "RUSTC_BOOTSTRAP": "1",
         "RUSTFLAGS": f"-Zsanitizer={name} -Cforce-frame-pointers=yes --cfg sanitizers",
-        "CFLAGS": " ".join([f"-fsanitize={name}", *C_FLAGS]),
+        "CFLAGS": " ".join([f"-fsanitize={name}", *C_FLAGS, *SANITIZERS[name].c_flags]),
         "CARGO_INCREMENTAL": "0",
     }
     target_dir = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / f"sanitize-{name}"
