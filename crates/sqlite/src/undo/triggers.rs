@@ -166,8 +166,8 @@ fn is_one_way(triggers: &[&SchemaObject], writes: &BTreeSet<TableWrite>, table: 
         let columns = list_condition_columns(trigger);
         let mut related_effects = Vec::new();
         for other in &fired {
-            let other_columns = list_condition_columns(other);
-            if columns.is_empty() || other_columns.is_empty() || !columns.is_disjoint(&other_columns) {
+            // A condition on any further column can keep the other trigger from firing.
+            if columns.is_empty() || list_condition_columns(other).is_subset(&columns) {
                 related_effects.extend(list_effects(other, table));
             }
         }
@@ -176,9 +176,13 @@ fn is_one_way(triggers: &[&SchemaObject], writes: &BTreeSet<TableWrite>, table: 
 }
 
 fn can_revert(inverses: &[StepEffect], effects: &[StepEffect]) -> bool {
+    let can_remove = inverses.contains(&StepEffect::Delete);
+    let can_add = inverses.contains(&StepEffect::Insert) || inverses.contains(&StepEffect::Upsert);
     effects.iter().all(|effect| match effect {
-        StepEffect::Insert => inverses.contains(&StepEffect::Delete),
-        StepEffect::Delete => inverses.contains(&StepEffect::Insert) || inverses.contains(&StepEffect::Upsert),
+        StepEffect::Insert => can_remove,
+        // An idempotent trigger deletes a row only to add it again.
+        StepEffect::Delete if effects.contains(&StepEffect::Upsert) => can_remove || can_add,
+        StepEffect::Delete => can_add,
         StepEffect::Upsert | StepEffect::Update => true,
     })
 }
@@ -216,10 +220,12 @@ pub(super) fn list_recomputed_tables<'s>(schema: &'s Schema, table: &Table) -> B
         let mut cleared = Vec::new();
         for step in list_steps(trigger) {
             if step.effect == StepEffect::Delete {
-                if !step.has_range {
-                    cleared.push(step.table);
+                if step.has_range {
+                    continue;
                 }
-            } else if step.has_query && (step.effect != StepEffect::Insert || contains_name(&cleared, &step.table)) {
+                cleared.push(step.table.clone());
+            }
+            if step.has_query && (step.effect != StepEffect::Insert || contains_name(&cleared, &step.table)) {
                 recomputed.extend(schema.find_table(&step.table).map(|written| written.name.as_str()));
             }
         }
@@ -263,8 +269,8 @@ fn parse_step(tokens: &[&str]) -> Option<TriggerStep> {
     let (effect, table, rest) = match statement {
         ["UPDATE", "OR", _, table, rest @ ..] | ["UPDATE", table, rest @ ..] => (StepEffect::Update, table, rest),
         ["DELETE", "FROM", table, rest @ ..] => (StepEffect::Delete, table, rest),
-        ["INTO", table, rest @ ..] if is_command("'DELETE'", table, rest) => (StepEffect::Delete, table, rest),
-        ["INTO", table, rest @ ..] if is_command("'REBUILD'", table, rest) => (StepEffect::Upsert, table, rest),
+        ["INTO", table, rest @ ..] if is_command("DELETE", table, rest) => (StepEffect::Delete, table, rest),
+        ["INTO", table, rest @ ..] if is_command("REBUILD", table, rest) => (StepEffect::Upsert, table, rest),
         ["INTO", table, rest @ ..] if prefix.ends_with(&["REPLACE"]) || rest.contains(&"UPDATE") => {
             (StepEffect::Upsert, table, rest)
         }
@@ -287,7 +293,10 @@ fn has_query(tokens: &[&str]) -> bool {
     let summarizes_rows = tokens.windows(2).any(|pair| {
         matches!(
             pair,
-            ["NOT", "EXISTS" | "IN"] | ["ORDER", "BY"] | ["COUNT" | "MIN" | "MAX" | "SUM" | "TOTAL" | "AVG", "("]
+            ["NOT", "EXISTS" | "IN"]
+                | [")", "IS"]
+                | ["ORDER", "BY"]
+                | ["COUNT" | "MIN" | "MAX" | "SUM" | "TOTAL" | "AVG", "("]
         )
     });
     let mut depth = 0;
@@ -312,7 +321,9 @@ fn is_command(command: &str, table: &str, tokens: &[&str]) -> bool {
     let mut columns = tokens
         .iter()
         .take_while(|token| !is_one_of(token, &["VALUES", "SELECT"]));
-    tokens.contains(&command) && columns.any(|column| unquote_name(column) == unquote_name(table))
+    // SQLite also accepts a string in double quotes.
+    let has_command = tokens.iter().any(|token| token.trim_matches(['\'', '"']) == command);
+    has_command && columns.any(|column| unquote_name(column) == unquote_name(table))
 }
 
 /// Returns a statement that has the same triggers as the script's statement for `operation`.

@@ -338,6 +338,12 @@ fn later_write_warns_about_values_that_triggers_select() {
         0,
     );
     check("UPDATE s SET n=0 WHERE NOT EXISTS(SELECT 1 FROM t WHERE low)", 1);
+    check("UPDATE s SET n=0 WHERE (SELECT 1 FROM t WHERE low) IS NULL", 1);
+    check("DELETE FROM s WHERE id=0 AND NOT EXISTS(SELECT 1 FROM t WHERE low)", 1);
+    check(
+        "DELETE FROM s WHERE id NOT IN (SELECT id FROM s ORDER BY id DESC LIMIT 9)",
+        0,
+    );
     let append = "INSERT INTO s(n) VALUES((SELECT low FROM t WHERE id=new.id))";
     check(&format!("DELETE FROM s WHERE id<=0; {append}"), 0);
     check(&format!("DELETE FROM s WHERE id=new.id; {append}"), 1);
@@ -349,6 +355,8 @@ fn insert_and_delete_triggers_must_revert_each_other() {
     let remove = "DELETE FROM f WHERE rowid=old.id";
     let update = "UPDATE f SET name=''";
     let rebuild = "INSERT INTO f(f) VALUES('rebuild')";
+    let quoted_rebuild = r#"INSERT INTO f(f) VALUES("rebuild")"#;
+    let replace = format!("DELETE FROM f WHERE rowid=new.id; {add}");
     for entry in [INSERT, DELETE] {
         let start_with = |on_insert: &str, on_delete: &str| {
             let triggers = format!(
@@ -359,7 +367,13 @@ fn insert_and_delete_triggers_must_revert_each_other() {
         };
         assert_refused(start_with(update, remove), "add --except f");
         assert_refused(start_with(add, update), "add --except f");
-        for (on_insert, on_delete) in [(add, remove), (update, update), (rebuild, rebuild)] {
+        assert_refused(start_with(&replace, update), "add --except f");
+        for (on_insert, on_delete) in [
+            (add, remove),
+            (replace.as_str(), remove),
+            (update, update),
+            (rebuild, quoted_rebuild),
+        ] {
             start_with(on_insert, on_delete).plan().unwrap();
         }
     }
@@ -376,7 +390,9 @@ fn trigger_with_an_unrelated_condition_does_not_revert_a_soft_delete() {
             );
             start(&triggers, &["UPDATE c SET body=''"], "")
         };
-        assert_refused(start_with("WHEN old.t<>new.t"), "would not restore");
+        for condition in ["WHEN old.t<>new.t", "WHEN new.body<>'' AND old.t<>new.t"] {
+            assert_refused(start_with(condition), "would not restore");
+        }
         for condition in ["", "WHEN OLD.[Body]=''"] {
             start_with(condition).plan().unwrap();
         }
