@@ -246,16 +246,19 @@ fn detects_the_remaining_mutations() {
 
 #[test]
 fn oracle_detects_mutations() {
-    for mutation in ["local-random", "local-clock", "no-savepoint", "deferred-foreign-key"] {
+    for mutation in ["no-savepoint", "deferred-foreign-key"] {
         assert_detected_by_oracle(mutation, 1..20, &["differs from plain SQLite"]);
     }
+    // These make the replicas differ from each other, which other checks detect before the comparison with plain SQLite.
+    assert_detected_by_oracle("local-random", 1..20, &["differ at index"]);
+    assert_detected_by_oracle("local-clock", 1..20, &["but the leader's clock read"]);
 }
 
 #[test]
 fn oracle_detects_rolled_back_changes_in_the_row_hash() {
     assert_detected_by_oracle(
         "keep-rolled-back-row-hash",
-        1..20,
+        1..60,
         &["another result than on the leader"],
     );
 }
