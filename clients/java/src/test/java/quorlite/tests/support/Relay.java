@@ -49,6 +49,11 @@ public final class Relay implements AutoCloseable {
             while (true) {
                 Socket client = listener.accept();
                 clients.add(client);
+                // A blocked accept() can still return a connection that was made after close().
+                if (listener.isClosed()) {
+                    client.close();
+                    return null;
+                }
                 var server = new Socket(
                         node.socketAddress().getAddress(), node.socketAddress().getPort());
                 client.setTcpNoDelay(true);
