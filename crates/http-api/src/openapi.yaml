@@ -1641,7 +1641,7 @@ components:
     queue: { name: queue, in: query, allowEmptyValue: true, description: Queue the write and respond before it is durable. Enabled when present., schema: { type: boolean } }
     wait: { name: wait, in: query, allowEmptyValue: true, description: Respond only after the operation has completed. Enabled when present., schema: { type: boolean } }
     noleader: { name: noleader, in: query, allowEmptyValue: true, description: Do not require a leader. Enabled when present., schema: { type: boolean } }
-    atomic: { name: atomic, in: query, schema: { type: boolean } }
+    atomic: { name: atomic, in: query, description: "Run the statements in one transaction. For several statements, defaults to the node's -atomic-requests.", schema: { type: boolean } }
     level: { name: level, in: query, description: "Defaults to the node's -default-read-level, or else to weak.", schema: { type: string, enum: [none, weak, linearizable, strong, auto] } }
     libsql_level: { name: level, in: query, description: "The consistency level of reads outside a transaction, and of read-only transactions. The node's -default-read-level overrides the default.", schema: { type: string, default: linearizable, enum: [none, weak, linearizable, strong, auto] } }
     min_index: { name: min_index, in: query, description: Wait until the node has applied this log index., schema: { type: integer, minimum: 0, maximum: 9223372036854775807 } }

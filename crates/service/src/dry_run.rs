@@ -16,7 +16,12 @@ use crate::sql::check_pragmas;
 /// # Errors
 ///
 /// Fails if the real request would be rejected, or as described for [`store::node::transaction::Transactions::dry_run`].
-pub async fn dry_run(node: &Node, caller: &Caller, kind: RequestKind, sql: SqlRequest) -> Result<WriteReply, Error> {
+pub async fn dry_run(
+    node: &Node,
+    caller: &Caller,
+    kind: RequestKind,
+    mut sql: SqlRequest,
+) -> Result<WriteReply, Error> {
     let permission = match kind {
         RequestKind::Execute => Permission::Execute,
         RequestKind::Request | RequestKind::Query => Permission::Request,
@@ -27,6 +32,7 @@ pub async fn dry_run(node: &Node, caller: &Caller, kind: RequestKind, sql: SqlRe
         node.writer().check_not_restoring()?;
     }
     let execution_time_max = sql.execution_time_max(node);
+    sql.enforce_atomicity();
     let request = node.writer().stamp(sql.statements, kind, sql.atomic);
     Ok(node
         .transactions()

@@ -162,7 +162,11 @@ fn record_batch_result(service: &Service, result: &QueueResult, requests: &[Batc
     let first_sequence = requests.first().map(|request| request.sequence);
     error!(%message, %code, first_sequence, requests = requests.len(), "dropping queued writes after a permanent failure");
     // The message is not included, because it may quote SQL.
-    let description = format!("writes that had been acknowledged failed with the code {code}");
+    let description = if code.is_empty() {
+        "writes that had been acknowledged were rolled back".to_owned()
+    } else {
+        format!("writes that had been acknowledged failed with the code {code}")
+    };
     let finding = Finding::new(ProblemKind::QueuedWritesDropped, description);
     service.node().monitor().problems().report_incident(finding);
 }
@@ -189,12 +193,13 @@ async fn propose_batch(
         },
         ..Caller::internal(ATTEMPT_TIMEOUT)
     };
-    let sql = SqlRequest {
+    let mut sql = SqlRequest {
         statements,
         atomic: service.queue().options.transaction,
         client_id: caller.client_id(),
         ..SqlRequest::default()
     };
+    sql.enforce_atomicity();
     let mut execute = Execute(sql);
     let mut earlier = EarlierAttempts::default();
     loop {

@@ -11,7 +11,8 @@ use std::time::Duration;
 use auth::Credentials;
 use protocol::entry::{self, AbortTransaction, LoadChunk, LoadFormat, SettingsChange, UndoRecord};
 use protocol::history::RestoreRecord;
-use protocol::request::{IdempotencyKey, SessionContext, Statement};
+use protocol::request::{IdempotencyKey, RowCondition, SessionContext, Statement};
+use sql_syntax::StatementKind;
 use store::Node;
 use store::node::load::LoadRequest;
 
@@ -174,6 +175,22 @@ impl SqlRequest {
     pub(crate) fn execution_time_max(&self, node: &Node) -> Duration {
         let requested = (self.db_timeout_us > 0).then(|| Duration::from_micros(self.db_timeout_us));
         node.writer().execution_time_max(&self.statements, requested)
+    }
+
+    /// Makes an atomic write with one statement run in a transaction, so that `OR FAIL` and `RAISE(FAIL)` keep no rows.
+    ///
+    /// Replicas run a single statement in autocommit mode unless it has a row count condition, and existing log entries
+    /// depend on that (invariant D11). This therefore adds a condition that is always met.
+    ///
+    /// Only the node that receives the request may call this, because older nodes set [`Self::atomic`] even for a
+    /// statement in autocommit mode.
+    pub(crate) fn enforce_atomicity(&mut self) {
+        if self.atomic
+            && let [only] = self.statements.as_mut_slice()
+            && let StatementKind::Insert | StatementKind::UpdateOrDelete = sql_syntax::classify(&only.sql)
+        {
+            only.condition.get_or_insert(RowCondition { min: 0, max: None });
+        }
     }
 }
 

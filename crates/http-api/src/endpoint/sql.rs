@@ -312,7 +312,8 @@ fn pragma_warnings(node: &Node, statements: &[Statement]) -> Vec<Option<String>>
 /// Parses the statements of a write request, and determines whether they run in a single transaction.
 pub fn parse_write_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequest, Box<ApiResponse>> {
     let mut sql = parse_request(request, source)?;
-    let by_default = request.state.options.atomic_requests;
+    // By default, a single statement runs in autocommit mode, as in SQLite.
+    let by_default = request.state.options.atomic_requests && sql.statements.len() > 1;
     sql.atomic = request.params.has_flag("transaction") || request.params.atomic().unwrap_or(by_default);
     Ok(sql)
 }

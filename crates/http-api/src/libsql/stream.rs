@@ -37,6 +37,15 @@ use crate::request::ApiRequest;
 const ABANDONED_TRANSACTION_MESSAGE: &str = "cannot write because this request closes its stream without COMMIT, which rolls back the open transaction; \
      commit before you close the stream, and in JavaScript use @libsql/client instead of the libsql package";
 
+/// How a group of statements runs if no interactive transaction is open.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Grouping {
+    /// A single statement in autocommit mode, in which `OR FAIL` keeps the rows before the failure.
+    Statement,
+    /// Any number of statements in one transaction, which a failure rolls back.
+    Transaction,
+}
+
 /// A Hrana stream, while one request is being handled.
 pub struct HranaStream<'r> {
     session: Session<'r>,
@@ -289,7 +298,11 @@ impl<'r> HranaStream<'r> {
                 for statement in sql_syntax::split_statements(&text) {
                     let mut results = ResultWriter::new(ResultFormat::Pipeline);
                     let outcome = self
-                        .run_group(vec![ClassifiedStatement::new(statement)], &mut results)
+                        .run_group(
+                            vec![ClassifiedStatement::new(statement)],
+                            Grouping::Statement,
+                            &mut results,
+                        )
                         .await;
                     // A sequence returns no rows, so it continues even if a statement's rows are unavailable.
                     match (outcome, results.into_json()) {
@@ -335,7 +348,7 @@ impl<'r> HranaStream<'r> {
     async fn run_statement(&mut self, statement: ClassifiedStatement) -> Result<OutputBuffer, HranaError> {
         let mut results = ResultWriter::new(ResultFormat::Pipeline);
         results.encoding = self.encoding;
-        self.run_group(vec![statement], &mut results).await;
+        self.run_group(vec![statement], Grouping::Statement, &mut results).await;
         results.into_json()
     }
 
@@ -356,7 +369,7 @@ impl<'r> HranaStream<'r> {
         let has_begin = has(|kind| matches!(kind, StatementKind::Control(Control::Begin(_))));
         if !has_begin && !has(|kind| matches!(kind, StatementKind::Control(Control::Savepoint(_)))) {
             self.session.is_last_request = true;
-            self.run_group(group, &mut results).await;
+            self.run_group(group, Grouping::Transaction, &mut results).await;
             return results.into_json();
         }
         // Savepoints need an interactive transaction. A client that sends its own BEGIN must also send the COMMIT.
@@ -366,7 +379,7 @@ impl<'r> HranaStream<'r> {
         let count = group.len();
         for (index, statement) in group.into_iter().enumerate() {
             self.session.is_last_request = index + 1 == count;
-            self.run_group(vec![statement], &mut results).await;
+            self.run_group(vec![statement], Grouping::Statement, &mut results).await;
             if !results.has_succeeded(results.outcomes.len() - 1) {
                 return results.into_json();
             }
@@ -405,7 +418,7 @@ impl<'r> HranaStream<'r> {
                 self.session.is_last_request = false;
             } else if let Some((_, statement)) = steps.next() {
                 match statement {
-                    Ok(statement) => drop(self.run_group(vec![statement], results).await),
+                    Ok(statement) => drop(self.run_group(vec![statement], Grouping::Statement, results).await),
                     Err(error) => results.record_error(error),
                 }
             }
@@ -427,7 +440,9 @@ impl<'r> HranaStream<'r> {
                 // The client has requested a write transaction, which no level weakens.
                 self.session.consistency = ReadConsistency::linearizable();
             }
-            let outcome = self.run_group(block.drain(body).collect(), results).await;
+            let outcome = self
+                .run_group(block.drain(body).collect(), Grouping::Transaction, results)
+                .await;
             self.session.consistency = requested;
             match outcome {
                 GroupOutcome::Applied => results.push_empty_result(),
@@ -438,7 +453,7 @@ impl<'r> HranaStream<'r> {
             // Use a plain BEGIN. The transaction mode has no effect when the whole block is one log entry, and SQLite
             // does not support every mode that Quorlite accepts, e.g. READONLY.
             block[0] = ClassifiedStatement::new("BEGIN");
-            self.run_group(block, results).await
+            self.run_group(block, Grouping::Transaction, results).await
         };
         match outcome {
             GroupOutcome::Applied => results.record_skipped(),
@@ -447,8 +462,13 @@ impl<'r> HranaStream<'r> {
         }
     }
 
-    /// Runs statements as one atomic request, and adds a result for each statement.
-    async fn run_group(&mut self, group: Vec<ClassifiedStatement>, results: &mut ResultWriter) -> GroupOutcome {
+    /// Runs statements as one request, and adds a result for each statement.
+    async fn run_group(
+        &mut self,
+        group: Vec<ClassifiedStatement>,
+        grouping: Grouping,
+        results: &mut ResultWriter,
+    ) -> GroupOutcome {
         if group.is_empty() {
             return GroupOutcome::Applied;
         }
@@ -464,7 +484,7 @@ impl<'r> HranaStream<'r> {
         let (statements, kinds): (Vec<Statement>, Vec<StatementKind>) =
             group.into_iter().map(|each| (each.statement, each.kind)).unzip();
         let sql = SqlRequest {
-            atomic: statements.len() > 1,
+            atomic: grouping == Grouping::Transaction,
             statements,
             read: Some(self.session.consistency),
             ..SqlRequest::default()

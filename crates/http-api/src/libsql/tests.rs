@@ -741,6 +741,8 @@ async fn failed_batch_has_no_effect() {
     execute_sql(&server, "CREATE TABLE t(a UNIQUE)", json!([])).await;
     let failing = make_transaction_batch("SELECT 1", &["INSERT OR FAIL INTO t VALUES(1), (2), (1)"], "SELECT 1");
     post_pipeline(&server, &Value::Null, failing).await;
+    let single = json!({ "statements": ["INSERT OR FAIL INTO t VALUES(4), (4)"] });
+    assert_eq!(server.post("/", &single.to_string()).await.status, 400);
     // The legacy endpoint is also atomic when a statement reads a connection setting.
     let legacy_batch =
         json!({ "statements": ["INSERT INTO t VALUES(3)", "PRAGMA foreign_keys", "INSERT INTO missing VALUES(1)"] });

@@ -66,6 +66,37 @@ async fn atomic_and_transaction_parameters_override_the_default_atomicity() {
 }
 
 #[tokio::test]
+async fn single_statement_keeps_rows_after_fail_only_in_autocommit_mode() {
+    let server = start_server_with_table().await;
+    let schema = r#"["CREATE VIEW v AS SELECT a FROM t",
+        "CREATE TRIGGER stop INSTEAD OF INSERT ON v BEGIN INSERT INTO t VALUES(1); SELECT RAISE(FAIL, 'no'); END"]"#;
+    server.post("/db/execute", schema).await;
+    let duplicate = "UNIQUE constraint failed: t.a";
+    for (target, remaining) in [
+        ("/db/execute?transaction", "0"),
+        ("/db/execute?atomic", "0"),
+        ("/db/request?transaction", "0"),
+        ("/db/execute", "1"),
+        ("/db/execute?atomic=false", "1"),
+    ] {
+        for (sql, error) in [
+            ("INSERT OR FAIL INTO t VALUES(1), (1)", duplicate),
+            (
+                "WITH c AS (VALUES(1), (1)) INSERT OR FAIL INTO t SELECT * FROM c",
+                duplicate,
+            ),
+            ("; INSERT OR FAIL INTO t VALUES(1), (1);", duplicate),
+            ("INSERT INTO v VALUES(1)", "no"),
+        ] {
+            let response = server.post(target, &format!(r#"["{sql}"]"#)).await;
+            assert_eq!(response.body, format!(r#"{{"results":[{{"error":"{error}"}}]}}"#));
+            assert_eq!(count_rows(&server).await, remaining, "{target} {sql}");
+            server.post("/db/execute", r#"["DELETE FROM t"]"#).await;
+        }
+    }
+}
+
+#[tokio::test]
 async fn retry_with_same_idempotency_key_returns_stored_response() {
     let server = start_server_with_table().await;
     let insert = async |key: &str, body: &str| {
