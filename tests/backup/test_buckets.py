@@ -23,7 +23,7 @@ import time
 
 import pytest
 
-from harness.cluster import NO_STATISTICS, Cluster, wait_for
+from harness.cluster import Cluster, wait_for
 from harness.emulators import BUCKET, Server, s3_config
 from harness.tools import TOOLS, install_debian_packages, install_python_group
 
@@ -129,9 +129,7 @@ def restart_all(cluster):
 
 def restored_cluster(binary, config, size, directory):
     """Returns a new cluster that restores the backup described by `config` when it first starts."""
-    return Cluster(
-        size, binary, ["-auto-restore", str(config), NO_STATISTICS], directory=tempfile.mkdtemp(dir=directory)
-    )
+    return Cluster(size, binary, ["-auto-restore", str(config)], directory=tempfile.mkdtemp(dir=directory))
 
 
 def has_tables(node):
@@ -147,9 +145,7 @@ def check_backup_and_restore(binary, directory, store, megabytes):
     checked = subprocess.run([binary, "backup", "check", backup], capture_output=True, text=True)
     assert checked.returncode == 0, f"backup check: {checked.stderr}"
     print(checked.stdout.strip())
-    with Cluster(
-        3, binary, ["-auto-backup", str(backup), NO_STATISTICS], directory=tempfile.mkdtemp(dir=directory)
-    ) as cluster:
+    with Cluster(3, binary, ["-auto-backup", str(backup)], directory=tempfile.mkdtemp(dir=directory)) as cluster:
         cluster.start()
         cluster.leader().execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
         wait_backed_up(cluster)

@@ -21,7 +21,7 @@ import time
 
 import pytest
 
-from harness.cluster import NO_STATISTICS, Cluster, wait_for
+from harness.cluster import Cluster, wait_for
 from harness.load import TABLE, Load, wait_for_load
 
 pytestmark = pytest.mark.backup
@@ -116,7 +116,7 @@ def check_restored(node, content, written, guaranteed):
 
 def run_round(binary, config, directory):
     """Runs one round, and returns the seconds of writes lost in each of its two failures."""
-    flags = ["-auto-backup", str(config), NO_STATISTICS]
+    flags = ["-auto-backup", str(config)]
     with Cluster(3, binary, flags, directory=tempfile.mkdtemp(dir=directory)) as cluster:
         cluster.start()
         cluster.leader().execute(TABLE)
@@ -173,7 +173,7 @@ def wait_archived(node):
 
 def test_undo_large_delete(make_cluster, make_config, shell, scale):
     """Recovers from an accidental DELETE, as docs/operations/backup-and-restore.md describes."""
-    node = make_cluster(1, flags=["-auto-backup", make_config("undo"), NO_STATISTICS]).start().leader()
+    node = make_cluster(1, flags=["-auto-backup", make_config("undo")]).start().leader()
     megabytes = scale(100, short=10)
     node.execute("CREATE TABLE customers(id INTEGER PRIMARY KEY, name)", "CREATE TABLE others(v)")
     rows = megabytes * 1_000_000 // ROW_BYTES

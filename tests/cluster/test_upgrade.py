@@ -31,7 +31,7 @@ import pytest
 
 from harness import full_text
 from harness.binaries import TARGET
-from harness.cluster import NO_STATISTICS, ROOT, Cluster, Node, free_ports, output, wait_for
+from harness.cluster import ROOT, Cluster, Node, free_ports, output, wait_for
 from harness.load import RETRY_DELAY_S, TABLE, Load, WriteHistory
 from harness.operations import (
     TIMEOUT_S,
@@ -235,7 +235,7 @@ def finish_workload(cluster, workload, earlier=None):
 
 def check_restore(binary, config, state, *options):
     """Restores the archive in `config` with the server `binary`. The result must be `state`."""
-    with Cluster(1, binary, [NO_STATISTICS]) as restored:
+    with Cluster(1, binary) as restored:
         (node,) = restored.nodes
         output(binary, "restore", "--from", config, *options, node.data)
         restored.start(TIMEOUT_S)
@@ -398,7 +398,7 @@ def test_rolling_upgrade(make_cluster, baseline, quorlited, shell, request):
     output(baseline, "backup", "key", key)
     config = write_backup_config(cluster.directory / "backup.json", cluster.directory / "storage", key)
     for node in cluster.nodes:
-        node.flags += ["-auto-backup", config, NO_STATISTICS]
+        node.flags += ["-auto-backup", config]
     cluster.start(TIMEOUT_S)
     cluster.leader().execute(*SCHEMA)
     assert cluster.leader().request("POST", "/quorlite/settings", {"changes": True}).status == 200

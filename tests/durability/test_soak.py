@@ -28,7 +28,7 @@ import uuid
 import pytest
 
 from harness import full_text
-from harness.cluster import NO_STATISTICS, Cluster, output, wait_for
+from harness.cluster import Cluster, output, wait_for
 from harness.operations import (
     TIMEOUT_S,
     Session,
@@ -306,7 +306,7 @@ def check_restore(cluster, config, writers):
     # Automatic statistics can still change the database, so compare at a fixed index.
     index, content_hash = cluster.leader().content_hash()
     wait_until_archived(cluster)
-    with Cluster(1, cluster.binary, [NO_STATISTICS, "-extensions=vec"]) as restored:
+    with Cluster(1, cluster.binary, ["-extensions=vec"]) as restored:
         (node,) = restored.nodes
         output(cluster.binary, "restore", "--from", config, "--at", index, node.data)
         restored.start(TIMEOUT_S)

@@ -34,8 +34,6 @@ CANDIDATE_PORTS = itertools.cycle(random.sample(PORTS, len(PORTS)))
 
 POLL_S = 0.02
 POLL_S_MAX = 0.25
-# The flag for tests that compare a database with an earlier copy, which automatic statistics would change.
-NO_STATISTICS = "-auto-optimize-int=0s"
 PR_SET_PDEATHSIG = 1
 
 # Name and password of a user with all permissions, for clusters with authentication.

@@ -1,18 +1,13 @@
-"""A node with an application's 200 tables serves 64 clients in 128 MB, and spends little time on statistics."""
-
-import re
-import time
+"""A node with an application's 200 tables serves 64 clients in 128 MB."""
 
 import pytest
 
 from harness.application_schema import define_all_tables
-from harness.cluster import output, wait_for
+from harness.cluster import output
 
 pytestmark = pytest.mark.performance
 
 MEMORY_MB = 128
-STATISTICS_SHARE_MAX = 0.03
-SECONDS_PER_UNIT = {"s": 1, "ms": 1e-3, "µs": 1e-6}
 INSERT = "INSERT INTO reply(article_id, author_id, body) VALUES(1 + abs(random() % 100), 1, 'Thanks')"
 JOIN = (
     "SELECT title, name FROM article JOIN author ON author.id = author_id WHERE category_id = 3 ORDER BY title LIMIT 20"
@@ -31,24 +26,9 @@ def run_clients(shell, node, sql, seconds):
     print(output(shell, "bench", "-p", node.http_port, "-e", sql, "--clients=64", f"--duration={seconds}s"))
 
 
-def list_statistics_durations(node):
-    found = re.findall(r"updated planner statistics.* elapsed=([\d.]+)(\w+)", node.log.read_text())
-    return [float(number) * SECONDS_PER_UNIT[unit] for number, unit in found]
-
-
 def test_64_clients_fit_in_memory(node, shell, scale):
     for sql in (JOIN, INSERT):
         run_clients(shell, node, sql, scale(10, short=1))
     peak_mb = node.resident_kib("VmHWM") * 1024 / 10**6
     print(f"peak memory: {peak_mb:.0f} MB")
     assert peak_mb < MEMORY_MB
-
-
-def test_statistics_block_continuous_inserts_only_briefly(node, shell):
-    earlier = wait_for(lambda: list_statistics_durations(node), "the first statistics", 120)
-    began = time.monotonic()
-    run_clients(shell, node, INSERT, 60)
-    durations = list_statistics_durations(node)[len(earlier) :]
-    share = sum(durations) / (time.monotonic() - began)
-    print(f"{len(durations)} updates took {share:.2%} of the time, and at most {max(durations):.3f} s")
-    assert share < STATISTICS_SHARE_MAX

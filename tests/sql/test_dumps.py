@@ -11,7 +11,7 @@ import tempfile
 
 import pytest
 
-from harness.cluster import NO_STATISTICS, Cluster, output
+from harness.cluster import Cluster, output
 from harness.tools import TOOLS, install_debian_packages
 
 pytestmark = pytest.mark.quick
@@ -85,7 +85,7 @@ def sqlite_shells():
 
 @pytest.fixture(scope="module")
 def cluster(quorlited):
-    with Cluster(1, quorlited, ["-fk", NO_STATISTICS]) as cluster:
+    with Cluster(1, quorlited, ["-fk"]) as cluster:
         yield cluster.start()
 
 

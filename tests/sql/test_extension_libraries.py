@@ -16,7 +16,7 @@ import tempfile
 
 import pytest
 
-from harness.cluster import NO_STATISTICS, Node, free_ports, output, wait_for
+from harness.cluster import Node, free_ports, output, wait_for
 from harness.operations import check_not_quarantined, verify, wait_until_archived, write_backup_config
 from harness.tools import TOOLS, install_debian_packages
 
@@ -252,7 +252,7 @@ def test_library(library, make_cluster, quorlited, shell, monkeypatch):
         check_not_quarantined(node)
 
     wait_until_archived(cluster)
-    restored = make_cluster(1, flags=[NO_STATISTICS, "-extensions-path", path])
+    restored = make_cluster(1, flags=["-extensions-path", path])
     (node,) = restored.nodes
     output(quorlited, "restore", "--from", config, "--at", index, "--extensions-path", path, node.data)
     restored.start(TIMEOUT_S)

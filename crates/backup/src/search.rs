@@ -189,9 +189,8 @@ impl Search<'_> {
             self.bytes += entry.body.len() as u64;
             let described = entry.describe()?;
             let times_us = self.window.since_us..=self.window.until_us;
-            let is_listed = !described.is_read_only && !described.is_automatic_analysis;
             let time_us = match described.time_us {
-                Some(time_us) if times_us.contains(&time_us) && is_listed => time_us,
+                Some(time_us) if times_us.contains(&time_us) && !described.is_read_only => time_us,
                 _ => continue,
             };
             if !self.filter.matches(&described.text) {

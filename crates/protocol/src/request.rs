@@ -63,10 +63,6 @@ pub struct WriteRequest {
     /// this field when it executes the request.
     #[prost(message, repeated, tag = "13")]
     pub recorded_failures: Vec<RecordedFailure>,
-    /// If not 0, the leader has proposed this request to update the planner statistics. Its statements run with this
-    /// `PRAGMA analysis_limit`, and produce no change event.
-    #[prost(uint32, tag = "20")]
-    pub analysis_limit: u32,
 }
 
 /// The failure of one of a request's statements on the leader, e.g. because SQLite reported corruption.

@@ -389,7 +389,6 @@ fn build_store_config(
     config.transactions.write_lock_idle_max = parsed.duration("txn-lock-idle-timeout");
     config.transactions.write_lock_hold_max = parsed.duration("txn-lock-timeout");
     config.vacuum_interval = parsed.duration("auto-vacuum-int");
-    config.analyze_interval = parsed.duration("auto-optimize-int");
     config.compresses_databases = parsed.bool("compress-snap-transport");
     config.stops_when_removed = parsed.bool("raft-remove-shutdown");
     Ok(config)

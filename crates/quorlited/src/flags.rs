@@ -516,7 +516,7 @@ pub const ALL_FLAGS: &[Flag] = &[
          waiting for the lock"),
     supported_flag("db-max-ro-conns", Int, "256", "maximum number of concurrent read-only SQLite connections; 0 means unlimited"),
     supported_flag("auto-vacuum-int", Duration, "0s", "interval at which the leader runs VACUUM on all nodes; 0 disables automatic VACUUM"),
-    supported_flag("auto-optimize-int", Duration, "5m0s", "interval at which the leader updates missing or outdated planner statistics; 0 disables this, also after changes, elections and PRAGMA optimize"),
+    flag_with_support("auto-optimize-int", Duration, "24h0m0s", "interval at which rqlite runs PRAGMA optimize", FlagSupport::Ignored("planner statistics change only when you run ANALYZE")),
     supported_flag("extensions", Text, "", "comma-separated built-in SQLite extensions to load: uuid, vec (see docs/guides/extensions.md)"),
     supported_flag("extensions-path", Text, "", "comma-separated paths of SQLite extensions to load; each path is a shared library, or a directory, .zip or \
          .tar.gz archive of shared libraries (see docs/guides/extensions.md)"),

@@ -363,9 +363,8 @@ impl<'r> Session<'r> {
         Ok(changes)
     }
 
-    fn make_pragma_adapter(&self, kind: RequestKind) -> PragmaAdapter<'_> {
+    fn make_pragma_adapter(&self, kind: RequestKind) -> PragmaAdapter {
         PragmaAdapter {
-            node: self.service.node(),
             is_query_only: self.state.is_query_only(),
             runs_on_reader: kind == RequestKind::Query && self.state.transaction.is_none(),
         }

@@ -48,8 +48,8 @@ pub enum PragmaClass {
     Managed,
     /// `wal_checkpoint`. Only a session or a dump may contain it, and it is ignored.
     Checkpoint,
-    /// `optimize`, which SQLite never runs, because its effect differs between nodes. The leader checks the statistics
-    /// instead.
+    /// `optimize`, which SQLite never runs, because its effect differs between nodes. It counts as a write, as
+    /// in SQLite, but does nothing.
     Optimize,
     /// Does nothing and returns nothing.
     NoOp,

@@ -25,7 +25,6 @@ pub(crate) mod vfs;
 use std::fs::File;
 use std::os::fd::AsRawFd;
 use std::sync::OnceLock;
-use std::time::Duration;
 use std::{io, mem, ptr};
 
 // Links the C code that rusqlite and this module call.
@@ -89,18 +88,4 @@ extern "C" fn on_fatal_signal(signal: libc::c_int, info: *mut libc::siginfo_t, _
             libc::raise(signal);
         }
     }
-}
-
-/// Returns the CPU time that the calling thread has used, or zero if the system does not report it.
-pub fn read_thread_cpu_time() -> Duration {
-    // SAFETY: all zeros is a valid `timespec`, and the call only writes to it.
-    let time = unsafe {
-        let mut time: libc::timespec = mem::zeroed();
-        libc::clock_gettime(libc::CLOCK_THREAD_CPUTIME_ID, &raw mut time);
-        time
-    };
-    Duration::new(
-        time.tv_sec.try_into().unwrap_or(0),
-        time.tv_nsec.try_into().unwrap_or(0),
-    )
 }

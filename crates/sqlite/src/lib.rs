@@ -4,7 +4,7 @@
 //!  check, undo                                 inspects the files of a stopped node; reverts log entries
 //!  transfer                                    snapshots, backups, dumps, loads
 //!  fork                                        private copy-on-write views for interactive transactions
-//!  content_hash, planner_statistics            finds divergence, and outdated statistics
+//!  content_hash                                finds divergence
 //!  write                                       applies log entries on the single write connection
 //!  read                                        streams rows from a pool of read connections
 //!  integrity, flush_mark, wal_validation       detects corruption, and returns to the last fsync
@@ -54,7 +54,6 @@ pub mod limits;
 pub mod open;
 mod opened_tables;
 mod patches;
-pub mod planner_statistics;
 pub mod read;
 mod read_ahead;
 mod regexp;
@@ -82,7 +81,6 @@ pub use crate::ffi::connection::{CheckpointProgress, describe_estimates};
 pub use crate::ffi::head::{CheckpointGauge, WalPosition};
 pub use crate::ffi::mark_file_on_fatal_signal;
 pub use crate::ffi::platform::release_free_memory;
-pub use crate::ffi::read_thread_cpu_time;
 pub use crate::ffi::statement::{CachedConnection, CachedStatement, Execution, SqlError, StepStatus};
 pub use crate::ffi::vfs::seed_randomness;
 pub use crate::flush_mark::{RewindLimits, RewindOutcome, rewind_wal};

@@ -18,7 +18,6 @@ use std::fs::File;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use protocol::version::ClusterVersion;
@@ -60,11 +59,6 @@ pub struct DatabaseOptions {
     pub statistics: StatementStatistics,
     /// Limits the temporary files of queries, including those in interactive transactions.
     pub read_disk_budget: Option<Arc<dyn ReadDiskBudget>>,
-    /// Counts `PRAGMA optimize`, which only requests that the leader check the planner statistics.
-    pub optimize_requests: Arc<AtomicU64>,
-    /// Counts the rows that statements and their triggers change, so that the leader knows when to check the planner
-    /// statistics. It includes changes that are rolled back or executed again.
-    pub changed_rows: Arc<AtomicU64>,
     /// The cluster version of a new database, or `None` for the newest version.
     pub initial_version: Option<ClusterVersion>,
 }

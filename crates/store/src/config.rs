@@ -89,10 +89,6 @@ pub struct Config {
     pub verify_range_bytes: u64,
     /// Interval at which the leader makes all nodes run VACUUM. Zero means never.
     pub vacuum_interval: Duration,
-    /// Interval at which the leader checks the planner statistics. Zero disables all automatic analysis.
-    pub analyze_interval: Duration,
-    /// The assumed cost of logging and committing an update of the planner statistics.
-    pub analyze_commit_time: Duration,
     /// Whether change capture is enabled in a cluster that this node bootstraps.
     pub captures_changes: bool,
     /// Retention time for captured changes.
@@ -161,8 +157,6 @@ impl Config {
             verify_interval: Duration::from_secs(24 * 3600),
             verify_range_bytes: 64 * 1024 * 1024,
             vacuum_interval: Duration::ZERO,
-            analyze_interval: Duration::ZERO,
-            analyze_commit_time: Duration::from_millis(5),
             captures_changes: false,
             changes_age_max: Duration::from_secs(24 * 3600),
             changes_bytes_max: 1 << 30,

@@ -516,20 +516,6 @@ async fn idle_cluster_sends_no_requests() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn search_omits_automatic_statistics() {
-    let fixture = Fixture::start(CONTINUOUS).await;
-    fixture.write_and_archive("CREATE TABLE t(v)").await;
-    let writer = fixture.node.node.writer();
-    let mut automatic = writer.stamp(vec![Statement::new("ANALYZE")], RequestKind::Execute, true);
-    automatic.analysis_limit = 2000;
-    writer.write(automatic, TEST_TIMEOUT).await.unwrap();
-    let (manual_index, _) = fixture.write_and_archive("ANALYZE").await;
-    let found = fixture.search("ANALYZE", 100).await;
-    let indexes: Vec<u64> = found.entries.iter().map(|entry| entry.index).collect();
-    assert_eq!(indexes, [manual_index]);
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn small_segments_are_compacted_unless_deletions_are_denied() {
     let fixture = Fixture::start(r#""interval": "1h", "continuous": true, "delay": "1ms","#).await;
     let (first, hash) = fixture.write_and_archive("CREATE TABLE t(v)").await;

@@ -447,9 +447,9 @@ async fn removed_leader_stops_raft_when_remove_shutdown_flag_is_set() {
 }
 
 #[tokio::test]
-async fn database_is_vacuumed_and_analyzed_on_a_schedule() {
+async fn database_is_vacuumed_on_a_schedule() {
     let (_temp_dir, dir) = temp_data_dir();
-    let node = TestServer::start(&dir, &["-auto-vacuum-int=2s", "-auto-optimize-int=2s"]).await;
+    let node = TestServer::start(&dir, &["-auto-vacuum-int=2s"]).await;
     let insert = "INSERT INTO t WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<2000) SELECT hex(randomblob(200)) FROM n";
     let written = node
         .post_text(
@@ -462,10 +462,6 @@ async fn database_is_vacuumed_and_analyzed_on_a_schedule() {
     assert!(!written.contains("error"), "{written}");
     node.wait_for("/db/query?q=PRAGMA%20freelist_count", |response| {
         response.body.contains("[[0]]")
-    })
-    .await;
-    node.wait_for("/db/query?q=SELECT%20stat%20FROM%20sqlite_stat1", |response| {
-        response.body.contains("1000 1")
     })
     .await;
     assert!(dir.join("vacuumed").exists());

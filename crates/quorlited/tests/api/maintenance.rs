@@ -1,4 +1,4 @@
-//! Tests what keeps an unattended node working: planner statistics, the limits on the WAL and on idempotency keys, and
+//! Tests what keeps an unattended node working: stable query plans, the limits on the WAL and on idempotency keys, and
 //! the end of outdated streams.
 
 use hyper::Method;
@@ -17,21 +17,28 @@ async fn execute_ok(node: &TestServer, sql: &str) {
 }
 
 #[tokio::test]
-async fn pragma_optimize_in_a_session_collects_statistics() {
+async fn only_analyze_collects_statistics() {
     let (_temp_dir, dir) = temp_data_dir();
-    let node = TestServer::start(&dir, &["-auto-optimize-int=5m"]).await;
+    let node = TestServer::start(&dir, &["-auto-optimize-int=1ms"]).await;
     execute_ok(
         &node,
         &format!("CREATE TABLE t(a UNIQUE); {NUMBERS} INSERT INTO t SELECT i FROM n LIMIT 1000"),
     )
     .await;
+    execute_ok(&node, "PRAGMA optimize=0x10002").await;
     let headers = [("x-quorlite-session", "new")];
-    node.send(Method::POST, "/db/request", &headers, r#"["PRAGMA optimize=0x10002"]"#)
+    let optimized = node
+        .send(Method::POST, "/db/request", &headers, r#"["PRAGMA optimize=0x10002"]"#)
         .await;
-    node.wait_for("/db/query?q=SELECT+stat+FROM+sqlite_stat1", |response| {
-        response.body.contains("1000 1")
-    })
-    .await;
+    assert!(!optimized.body.contains("error"), "{optimized:?}");
+    let select_statistics = "/db/query?q=SELECT+stat+FROM+sqlite_stat1";
+    let before = node.get(select_statistics).await;
+    assert!(before.body.contains("no such table"), "{before:?}");
+    assert!(node.log().contains("-auto-optimize-int has no effect"));
+
+    execute_ok(&node, "ANALYZE").await;
+    let after = node.get(select_statistics).await;
+    assert!(after.body.contains("1000 1"), "{after:?}");
 }
 
 #[tokio::test]

@@ -7,20 +7,18 @@
 use protocol::error::{SQLITE_ERROR, SqlError};
 use protocol::request::Statement;
 use sql_syntax::{NO_OP_SQL, Pragma, PragmaClass, SessionAction, Setting, StatementKind};
-use store::Node;
 
 use crate::read::run_cpu_bound;
 
 /// Rewrites the PRAGMAs of one request, in order.
-pub(super) struct PragmaAdapter<'n> {
-    pub node: &'n Node,
+pub(super) struct PragmaAdapter {
     /// The value of `PRAGMA query_only` before the next statement.
     pub is_query_only: bool,
     /// Whether the statements run on a read connection, on which `query_only` is always on.
     pub runs_on_reader: bool,
 }
 
-impl PragmaAdapter<'_> {
+impl PragmaAdapter {
     /// Rewrites `statements`. Fails if any of them contains a PRAGMA that a session rejects.
     pub fn adapt_all(mut self, statements: &mut [Statement]) -> Result<(), SqlError> {
         let bytes: usize = statements.iter().map(|statement| statement.sql.len()).sum();
@@ -54,9 +52,6 @@ impl PragmaAdapter<'_> {
         let Some(pragma) = Pragma::parse(text) else {
             return Ok(None);
         };
-        if PragmaClass::of(&pragma.name) == Some(PragmaClass::Optimize) {
-            self.node.storage().request_optimize();
-        }
         match (pragma.kind(), pragma.session_action()) {
             (StatementKind::Get(Setting::QueryOnly), _) => {
                 Ok(Some(format!("SELECT {} AS query_only", u8::from(self.is_query_only))))

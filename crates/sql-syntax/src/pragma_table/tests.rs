@@ -100,7 +100,7 @@ fn describe(class: PragmaClass) -> (String, &'static str) {
             "Fails",
         ),
         PragmaClass::Optimize => (
-            "Updates stale planner statistics in the background",
+            "No effect. Run [`ANALYZE`](docs/operations/capacity-planning.md#planner-statistics) instead",
             "The same, in a write",
         ),
         PragmaClass::NoOp => ("No effect", same),

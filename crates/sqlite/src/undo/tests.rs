@@ -23,12 +23,7 @@ use crate::write::writer::DatabaseWriter;
 #[derive(Clone)]
 enum Entry {
     Sql(String),
-    /// An entry with which the leader updates the planner statistics.
-    Analysis(String),
-    Undo {
-        undone: Vec<u64>,
-        script: Vec<u8>,
-    },
+    Undo { undone: Vec<u64>, script: Vec<u8> },
 }
 
 struct Database {
@@ -88,11 +83,10 @@ impl Database {
         let writer = &mut self.writer;
         let seed = self.log.len() as u64;
         let (executed, effect) = match entry {
-            Entry::Sql(sql) | Entry::Analysis(sql) => {
+            Entry::Sql(sql) => {
                 let request = WriteRequest {
                     statements: vec![Statement::new(sql)],
                     seed,
-                    analysis_limit: if matches!(entry, Entry::Analysis(_)) { 2000 } else { 0 },
                     ..WriteRequest::default()
                 };
                 if sql == "VACUUM" {

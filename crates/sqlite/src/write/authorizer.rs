@@ -433,9 +433,6 @@ fn authorize_pragma(context: &WriterContext, name: &str, value: Option<&str>) ->
         PragmaForm::Table
     };
     context.add_flags(StatementFlags::PRAGMA);
-    if PragmaClass::of(name) == Some(PragmaClass::Optimize) {
-        context.count_optimize_request();
-    }
     context.add_flags(match (PragmaClass::of(name), value) {
         (Some(PragmaClass::DeferForeignKeys), _) => StatementFlags::DEFERS_FOREIGN_KEYS,
         (Some(PragmaClass::WriteLock), _) => StatementFlags::WRITE_LOCK,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32};
 
 use parking_lot::Mutex;
 use protocol::request::SessionContext;
@@ -207,10 +207,6 @@ pub(crate) struct WriterContext {
     pub(crate) interrupt: Interrupt,
     pub(crate) callbacks: Arc<CallbackState>,
     pub(crate) recorder: Mutex<StatementRecorder>,
-    /// See [`DatabaseOptions::optimize_requests`].
-    pub(super) optimize_requests: Arc<AtomicU64>,
-    /// See [`DatabaseOptions::changed_rows`].
-    pub(super) changed_rows: Arc<AtomicU64>,
     /// Limits the temporary files of read-only statements. Set only in a fork.
     pub(crate) read_disk_budget: Option<Arc<dyn ReadDiskBudget>>,
 }
@@ -343,14 +339,8 @@ impl WriterContext {
             interrupt: Interrupt::default(),
             callbacks: Arc::new(CallbackState::new()),
             read_disk_budget: None,
-            optimize_requests: Arc::clone(&options.optimize_requests),
-            changed_rows: Arc::clone(&options.changed_rows),
             recorder: Mutex::new(StatementRecorder::new(options.statistics.clone())),
         }
-    }
-
-    pub(super) fn count_optimize_request(&self) {
-        self.optimize_requests.fetch_add(1, Relaxed);
     }
 
     pub(crate) fn mode(&self) -> WriterMode {

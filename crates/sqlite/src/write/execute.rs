@@ -398,7 +398,7 @@ impl<'a> EntryExecutor<'a> {
 
     /// Executes the entry, skipping any units whose results are already in `retry_state`.
     pub(crate) fn run(mut self, retry_state: RetryState) -> Result<AttemptOutcome, Error> {
-        self.is_measured = self.engine.is_tentative() && !self.is_automatic_analysis();
+        self.is_measured = self.engine.is_tentative();
         let recorder = &self.engine.context.recorder;
         let outcome = self.run_units(retry_state)?;
         match &outcome {
@@ -515,11 +515,6 @@ impl<'a> EntryExecutor<'a> {
     fn is_queued_batch(&self) -> bool {
         let first = self.request.statements.first();
         first.is_some_and(|text| text.begins_queued_request)
-    }
-
-    /// Returns whether the leader has proposed the entry to update the planner statistics.
-    pub(super) fn is_automatic_analysis(&self) -> bool {
-        self.request.analysis_limit > 0
     }
 
     /// Returns whether the statements so far have created a TEMP table and not dropped it.
@@ -853,7 +848,6 @@ impl<'a> EntryExecutor<'a> {
         let readonly = statement.is_readonly() || explain;
         let mut execution = statement.begin();
         bindings.bind(&mut execution)?;
-        let total_changes_before = self.engine.total_changes();
         self.engine.begin_statement();
         connection::swap_rowid_kind(self.engine.connection(), RowidKind::before_statement(self.rowid_state));
         let mut rows = collects_rows.then(|| self.begin_rows(readonly));
@@ -888,8 +882,6 @@ impl<'a> EntryExecutor<'a> {
             self.changes = self.engine.changes();
             self.changed_rows = self.changes;
             self.statement_rows = self.changes.unsigned_abs();
-            let all_changes = self.engine.total_changes().abs_diff(total_changes_before);
-            context.changed_rows.fetch_add(all_changes, Relaxed);
         }
         match step_result.and(columns_result) {
             Ok(()) => Ok(StatementOutput {

@@ -2,7 +2,7 @@
 //!
 //! A replica that has restarted must behave like a replica that has not (invariant D3), so the connection's parsed schema
 //! must always be what a new connection would load. [`Engine::reload_schema`] guarantees that, but its cost grows with
-//! the schema: creating 1,000 objects would parse half a million definitions. The reload is unnecessary in three cases.
+//! the schema: creating 1,000 objects would parse half a million definitions. The reload is unnecessary in two cases.
 //!
 //! **A CREATE statement.** SQLite loads a schema by parsing the rows of `sqlite_schema` in rowid order. CREATE appends
 //! rows, and passes them to the same parser, so the result is the same. [`Engine::needs_reload_for`] lists the exceptions.
@@ -11,9 +11,6 @@
 //! **A statement in a dump.** No replica starts in the middle of a dump. All of them begin with the same parsed schema
 //! and run the same statements, so they also have the same traces. One reload at the end of the dump removes the traces.
 //! Until then, as in SQLite, rows that the dump inserts into `sqlite_stat1` do not affect query plans.
-//!
-//! **A statement in an automatic analysis,** which can cover hundreds of indexes. As in a dump, one reload at the end is
-//! enough.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::Relaxed;
@@ -81,20 +78,6 @@ impl Engine<'_> {
         }
     }
 
-    /// Like [`Self::update_schema`], for an automatic analysis whose statements so far had `flags`. If a later statement
-    /// fails, the rollback reloads the schema.
-    pub(super) fn update_schema_in_analysis(
-        &self,
-        info: StatementProperties,
-        flags: StatementFlags,
-    ) -> Result<(), Error> {
-        self.context.schema_changed.store(true, Relaxed);
-        if info.has_more {
-            return Ok(());
-        }
-        self.finish_postponed_reload(flags)
-    }
-
     /// Reloads the schema if the statement may have changed the schema or the planner statistics.
     pub(super) fn reload_after_statement(&self, info: StatementProperties) -> Result<(), Error> {
         // SQLite does not increment the schema version when the planner statistics change. Increment it here, because
@@ -105,7 +88,7 @@ impl Engine<'_> {
         self.reload_schema(info.flags)
     }
 
-    /// Carries out what has been postponed for the statements of a dump or an automatic analysis, which had `flags`.
+    /// Carries out what has been postponed for the statements of a dump, which had `flags`.
     pub(super) fn finish_postponed_reload(&self, flags: StatementFlags) -> Result<(), Error> {
         if flags.has(StatementFlags::STATISTICS) {
             self.increment_schema_version()?;

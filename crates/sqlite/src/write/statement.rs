@@ -201,11 +201,7 @@ impl<'a> EntryExecutor<'a> {
         if let Err(error) = self.clear_history(info) {
             return Ok(Err(error.into()));
         }
-        let schema_change = if self.is_automatic_analysis() {
-            None
-        } else {
-            engine.begin_schema_change(info, sql)?
-        };
+        let schema_change = engine.begin_schema_change(info, sql)?;
         // A schema change may have to rewrite rows that exceed the normal length limit.
         let length_guard = flags
             .has(StatementFlags::MAY_REWRITE_ROWS)
@@ -256,7 +252,6 @@ impl<'a> EntryExecutor<'a> {
         }
         self.flag_deferred_violations();
         match outcome {
-            Ok(_) if self.is_automatic_analysis() => engine.update_schema_in_analysis(info, self.flags)?,
             Ok(_) => engine.update_schema(info, self.reload_point)?,
             Err(_) => engine.reload_after_statement(info)?,
         }

@@ -450,38 +450,6 @@ impl DatabaseWriter {
             !self.engine().is_autocommit(),
             "statements would commit without the applied index (D2)"
         );
-        if request.analysis_limit == 0 {
-            return self.run_request(request, savepoint_policy, retry_state);
-        }
-        self.set_analysis_limit(request.analysis_limit)?;
-        let outcome = self.run_request(request, savepoint_policy, retry_state);
-        let reset = self.set_analysis_limit(0);
-        outcome.and_then(|outcome| reset.map(|()| outcome))
-    }
-
-    /// Sets `PRAGMA analysis_limit`. The limit must never affect another entry (invariant D3), so a failure makes the
-    /// caller's rollback replace the connection.
-    fn set_analysis_limit(&mut self, rows: u32) -> Result<(), Error> {
-        // SQLite compiles the limit into each ANALYZE statement.
-        self.cached_connection.clear_cache();
-        let result = self
-            .engine()
-            .run_internal_operation("set the analysis limit", |cached_connection| {
-                let connection = cached_connection.connection();
-                connection
-                    .pragma_update_and_check(None, "analysis_limit", rows, |_| Ok(()))
-                    .map_err(to_sql_error)
-            });
-        self.needs_reopen |= result.is_err();
-        result
-    }
-
-    fn run_request(
-        &mut self,
-        request: &WriteRequest,
-        savepoint_policy: SavepointPolicy,
-        retry_state: RetryState,
-    ) -> Result<AttemptOutcome, Error> {
         self.state.advance_clock(request.clock_us);
         let clock_us = self.state.clock_us;
         fault!(LocalClock, let clock_us = clock_us + i64::from(crate::write::execute::local_random() as u32));

@@ -78,9 +78,6 @@ pub(crate) struct HealthReport {
     /// See [`crate::running_upload::RunningUpload::attempt`].
     #[prost(uint64, optional, tag = "51")]
     pub upload_attempt: Option<u64>,
-    /// How often the node's process has received `PRAGMA optimize`.
-    #[prost(uint64, tag = "52")]
-    pub optimize_requests: u64,
     /// A keyed digest of the users that the node has loaded. Clients must never see it.
     #[prost(fixed64, optional, tag = "45")]
     pub users_digest: Option<u64>,

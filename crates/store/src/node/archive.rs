@@ -467,8 +467,6 @@ pub struct EntryDescription {
     /// Whether the entry is a request that contains no write. The log contains such a request if it has the level
     /// `strong`, or if a query in it could not be prepared, e.g. because of a missing table.
     pub is_read_only: bool,
-    /// Whether the leader has proposed the entry to update the planner statistics.
-    pub is_automatic_analysis: bool,
 }
 
 fn describe_entry(entry: &Entry) -> EntryDescription {
@@ -537,7 +535,6 @@ fn describe_entry(entry: &Entry) -> EntryDescription {
             Some(CommandAction::Write(write)) => !write.statements.iter().any(|statement| may_write(&statement.sql)),
             _ => false,
         },
-        is_automatic_analysis: matches!(entry.action(), Some(CommandAction::Write(write)) if write.analysis_limit > 0),
     }
 }
 

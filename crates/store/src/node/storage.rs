@@ -3,7 +3,6 @@
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -90,14 +89,6 @@ impl Storage {
     /// half of `request_timeout`. Returns how long it has waited.
     pub async fn wait_for_read_pause(&self, length: ReadLength, request_timeout: Duration) -> Duration {
         self.checkpoints.wait_for_read_pause(length, request_timeout).await
-    }
-
-    /// Requests that the leader check the planner statistics soon, as `PRAGMA optimize` does.
-    pub fn request_optimize(&self) {
-        self.databases
-            .options()
-            .optimize_requests
-            .fetch_add(1, Ordering::Relaxed);
     }
 
     /// Returns the database directory. It also contains the temporary files that buffer data for slow clients.

@@ -14,8 +14,7 @@
 //! ```
 //!
 //! `maintenance` observes this node several times per second, and `scheduled_vacuum` runs VACUUM.
-//! `planner_statistics` analyzes indexes. `evidence` stores the voters' floors and the leaders' histories.
-//! `cluster_version` finishes a rolling upgrade.
+//! `evidence` stores the voters' floors and the leaders' histories. `cluster_version` finishes a rolling upgrade.
 
 use std::sync::Arc;
 
@@ -35,7 +34,6 @@ use crate::node::tasks::divergence::DivergenceMonitor;
 use crate::node::tasks::evidence::EvidenceWriter;
 use crate::node::tasks::extensions::ExtensionMonitor;
 use crate::node::tasks::maintenance::Maintenance;
-use crate::node::tasks::planner_statistics::PlannerStatistics;
 use crate::node::tasks::reports::ReportCollector;
 use crate::node::tasks::scheduled_vacuum::ScheduledVacuum;
 use crate::node::tasks::spawner::Spawner;
@@ -58,7 +56,6 @@ mod leader_monitor;
 mod leadership;
 mod maintenance;
 mod observer;
-mod planner_statistics;
 mod problem_checks;
 mod progress;
 mod reports;
@@ -103,7 +100,6 @@ pub(super) async fn start(components: &Components, handles: TaskHandles) {
     if !components.config.vacuum_interval.is_zero() {
         spawner.spawn("scheduled-vacuum", ScheduledVacuum::new(components, writer.clone()));
     }
-    spawner.spawn("planner-statistics", PlannerStatistics::new(components, writer.clone()));
 
     let collector = ReportCollector::new(components);
     let mut extensions = ExtensionMonitor::new(components, writer.clone(), handles.pending_extensions);

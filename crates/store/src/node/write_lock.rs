@@ -223,11 +223,6 @@ impl WriteLock {
             .await
     }
 
-    /// Like [`Self::acquire_permit`], for background work: waits indefinitely, and never revokes the lock.
-    pub(crate) async fn wait_for_permit(&self) -> WritePermit {
-        self.gate.clone().read_owned().await
-    }
-
     /// Acquires the lock in FIFO order, after all permits have been released. Returns `None` if the lock is not
     /// granted before `deadline`.
     pub(crate) async fn acquire(self: &Arc<Self>, deadline: Instant) -> Option<WriteLockGuard> {

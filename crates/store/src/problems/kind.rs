@@ -272,10 +272,6 @@ problem_kinds! {
         "verification is overdue",
         "check the node's log, then run `quorlite verify`",
     }
-    StatisticsOutdated("statistics_outdated", Warning, 5) {
-        "planner statistics are missing or out of date",
-        "run ANALYZE with the name of the index at a time when writes can wait; until then, queries may use slow plans",
-    }
     CdcDeliveryFailing("cdc_delivery_failing", Warning, 15) {
         "CDC delivery is failing",
         "repair the CDC endpoint, or the connection to it",

@@ -187,7 +187,6 @@ impl PeerServer {
             delivered: self.changes.delivered(),
             archived: state.archived_index.load(Ordering::Relaxed),
             upload_attempt: state.running_upload.attempt(),
-            optimize_requests: self.databases.options().optimize_requests.load(Ordering::Relaxed),
             wants_changes: self.changes.is_capture_requested(),
             entry_memory_max: self.databases.options().limits.entry_memory_max,
             apply_time_max_ms: state.applier.apply_time_max_ms(),

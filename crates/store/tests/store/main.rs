@@ -29,7 +29,6 @@ mod old_copies;
 mod partitions;
 mod pipeline;
 mod plain_sqlite;
-mod planner_statistics;
 mod power_loss;
 mod problems;
 mod proposal_queue;

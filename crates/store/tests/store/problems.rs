@@ -21,7 +21,6 @@ use tokio::time::{Instant, advance, sleep};
 
 use crate::availability::{partition, set_latencies};
 use crate::disk_full::{LARGE_INSERT, SmallDisk};
-use crate::planner_statistics::insert_rows;
 use crate::support::{
     Cluster, Fault, TIMEOUT, config, execute, execute_ok, insert_until_stopped, open_with_runner, read_ids, wait_for,
 };
@@ -60,7 +59,6 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
     (ProblemKind::WriteLockHeld, |it| hold_write_lock(it).boxed_local()),
     (ProblemKind::WriteLockSaturated, |it| saturate_write_lock(it).boxed_local()),
     (ProblemKind::VerificationOverdue, |it| skip_verifications(it).boxed_local()),
-    (ProblemKind::StatisticsOutdated, |it| create_huge_index(it).boxed_local()),
     (ProblemKind::ChangesLost, |it| lose_change_log(it).boxed_local()),
     (ProblemKind::CdcBacklog, |it| withhold_changes(it).boxed_local()),
     (ProblemKind::UsersDiffer, |it| change_users_of_one_node(it).boxed_local()),
@@ -437,26 +435,6 @@ async fn hang_disk(expected: Expected) {
         expected.assert_appears(node, "fsync").await;
     }
     expected.assert_disappears(&cluster.nodes[0]).await;
-}
-
-async fn create_huge_index(expected: Expected) {
-    let cluster = form_cluster(&["a"], |config| {
-        config.analyze_interval = HOUR;
-        config.write_timeout = Duration::from_millis(5);
-    })
-    .await;
-    let leader = &cluster.nodes[0];
-    execute_ok(leader, &["CREATE TABLE wide(v)"]).await;
-    for _ in 0..40 {
-        insert_rows(leader, 200, "INSERT INTO wide SELECT zeroblob(900) FROM n").await;
-    }
-    execute_ok(leader, &["CREATE INDEX huge ON wide(v)"]).await;
-    execute_ok(leader, &["PRAGMA optimize"]).await;
-    expected
-        .assert_appears(leader, "index huge of table wide: it has about")
-        .await;
-    execute_ok(leader, &["ANALYZE huge"]).await;
-    expected.assert_disappears(leader).await;
 }
 
 async fn hold_write_lock(expected: Expected) {

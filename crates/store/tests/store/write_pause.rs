@@ -101,7 +101,6 @@ async fn scheduled_vacuum_waits_for_the_end_of_the_pause() {
     let interval = Duration::from_secs(20);
     let cluster = Cluster::form_with_runner(Runner::Inline, &["a"], |config| {
         config.vacuum_interval = interval;
-        config.analyze_interval = Duration::ZERO;
         config.verify_interval = Duration::ZERO;
     });
     let (_cluster, leader) = create_stock_table(cluster.await).await;

@@ -534,7 +534,6 @@ fn sample_commands() -> impl Iterator<Item = Command> {
         }))),
         session: None,
         recorded_failures: Vec::new(),
-        analysis_limit: 0,
     };
     let load = LoadEntry {
         load_id: 5,

@@ -41,8 +41,6 @@ impl ServerProcess {
         dir: &Path,
     ) -> io::Result<Self> {
         command.args(["-http-addr", &addresses.http, "-raft-addr", &addresses.raft]);
-        // Automatic statistics would change the log and the content hash at unpredictable times. `flags` can enable them.
-        command.arg("-auto-optimize-int=0s");
         command.arg("-stop-delay=0s").args(flags).arg(dir);
         Self::spawn_for_test(command)
     }

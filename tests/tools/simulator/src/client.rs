@@ -14,7 +14,6 @@ use crate::workload::IdBase;
 use crate::world::World;
 use transport::SimTransport;
 
-mod analysis;
 pub mod api;
 mod interactive;
 mod interrupted;
@@ -50,7 +49,6 @@ pub struct SimClient {
     queue_rng: SeededRng,
     interactive_rng: SeededRng,
     pipeline_rng: SeededRng,
-    analysis_rng: SeededRng,
     /// The tasks that wait for this client's queued writes.
     queued_write_tasks: Vec<JoinHandle<()>>,
     id: u64,
@@ -75,7 +73,6 @@ impl SimClient {
             queue_rng: SeededRng::new(seed, &format!("client {id} queues")),
             interactive_rng: SeededRng::new(seed, &format!("client {id} in sessions")),
             pipeline_rng: SeededRng::new(seed, &format!("client {id} pipelines")),
-            analysis_rng: SeededRng::new(seed, &format!("client {id} analyzes")),
             queued_write_tasks: Vec::new(),
             id,
         }
@@ -93,7 +90,6 @@ impl SimClient {
                 drop(permit);
                 continue;
             }
-            self.analyze_occasionally().await;
             if self.should_send_pipeline() {
                 self.run_pipeline_write().await;
             } else if self.rng.one_in(INTERRUPTED_ONE_IN) {

@@ -45,7 +45,6 @@ const EXPECTED_EVENTS: &[&str] = &[
     "isolation",
     "idempotency keys replayed",
     "evicted keys retried",
-    "indexes analyzed",
     "kill",
     "linearizable reads",
     "linearizable reads on learners",

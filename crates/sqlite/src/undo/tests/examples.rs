@@ -4,7 +4,7 @@ use common::responses::undo::{ConflictKind, UndoDetail};
 
 use crate::undo::UndoOptions;
 use crate::undo::row::decode_conflict;
-use crate::undo::tests::{Database, Entry};
+use crate::undo::tests::Database;
 
 const TICKETS: &str = "
     CREATE TABLE t(id INTEGER PRIMARY KEY, name UNIQUE ON CONFLICT REPLACE, low, high, CHECK(low <= high));
@@ -224,21 +224,6 @@ fn later_entry_and_its_undo_cancel_out_unless_ids_change() {
             assert_refused(database, "deleted since");
         }
     }
-}
-
-#[test]
-fn automatic_analysis_between_two_undone_deletes_is_ignored() {
-    let mut database = start("", &[DELETE], "");
-    let analysis = "ANALYZE main.sqlite_schema; INSERT INTO sqlite_stat1 VALUES('t', NULL, '30'), ('c', NULL, '30');
-                    ANALYZE sqlite_autoindex_t_1; UPDATE sqlite_stat1 SET stat='30 1' WHERE idx NOT NULL;
-                    DELETE FROM sqlite_stat1 WHERE tbl='t' AND idx IS NULL";
-    database.apply(Entry::Analysis(analysis.to_owned())).unwrap();
-    let second = "DELETE FROM t WHERE id=2";
-    let mut copy = database.replay();
-    copy.cause_accident(second, UndoOptions::default()).unwrap();
-    database.execute(second).unwrap();
-    database.apply(copy.plan().unwrap().entry).unwrap();
-    assert_undone(database, SELECT_COMMENTS, &["2b of b", "3c of c"]);
 }
 
 #[test]

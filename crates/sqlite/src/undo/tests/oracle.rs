@@ -66,7 +66,6 @@ enum Step {
     /// A selected entry that changes nothing.
     EmptyAccident,
     Traffic,
-    Analysis,
     /// A statement that prevents the undo if selected changes precede and follow it.
     Obstacle(&'static str),
 }
@@ -401,8 +400,7 @@ impl Case {
             match self.draw(40) {
                 0 => steps.push(Step::Obstacle("VACUUM")),
                 1 => steps.push(Step::Obstacle("CREATE TABLE other(x); DROP TABLE other")),
-                2..6 => steps.push(Step::Analysis),
-                6..10 => steps.push(Step::EmptyAccident),
+                2..6 => steps.push(Step::EmptyAccident),
                 _ => {}
             }
             steps.push(Step::Accident);
@@ -506,9 +504,6 @@ impl Case {
                     } else {
                         self.write(&sql);
                     }
-                }
-                Step::Analysis => {
-                    self.database.apply(Entry::Analysis("ANALYZE t0".to_owned()))?;
                 }
                 Step::Obstacle(sql) => {
                     self.database.execute(sql)?;
@@ -828,7 +823,7 @@ fn no_undo_is_silently_wrong() {
                 failures.push(format!("seed {seed}: {problem} with {:?}", case.options));
                 for entry in &case.database.log {
                     match entry {
-                        Entry::Sql(sql) | Entry::Analysis(sql) => println!("seed {seed}: {sql}"),
+                        Entry::Sql(sql) => println!("seed {seed}: {sql}"),
                         Entry::Undo { undone, .. } => println!("seed {seed}: undo of entries {undone:?}"),
                     }
                 }

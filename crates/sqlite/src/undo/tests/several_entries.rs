@@ -3,7 +3,6 @@
 use common::responses::undo::ConflictKind;
 
 use crate::undo::UndoOptions;
-use crate::undo::tests::Entry;
 use crate::undo::tests::examples::{DELETE, INSERT, SELECT_COMMENTS, assert_refused, assert_undone, start_selected};
 
 const COMMENTS: &[&str] = &["2b of b", "3c of c"];
@@ -98,10 +97,9 @@ fn schema_change_matters_only_between_entries_that_changed_rows() {
 }
 
 #[test]
-fn statistics_and_ddl_without_an_effect_are_invisible() {
-    for selected in [&[0, 3][..], &[0, 1, 2, 3]] {
+fn ddl_without_an_effect_is_invisible() {
+    for selected in [&[0, 2][..], &[0, 1, 2]] {
         let mut database = start_selected("", &[DELETE], selected, "");
-        database.apply(Entry::Analysis("ANALYZE".to_owned())).unwrap();
         database.execute("CREATE TABLE IF NOT EXISTS t(x)").unwrap();
         database.execute("DELETE FROM t").unwrap();
         assert_undone(database, SELECT_COMMENTS, COMMENTS);

@@ -194,7 +194,7 @@ fn compare_with_follower(
     let mut follower = StandaloneReplica::create(foreign_keys)?;
     let mut done = 0;
     for writes in writes.chunks(mode.batch_size.max(COMPARISON_INTERVAL)) {
-        for write in writes.iter().chain([&make_automatic_analysis()]) {
+        for write in writes.iter().chain([&make_analyze_request()]) {
             // A stale index fails a write here if the cluster had other settings, and so did not record that failure.
             match leader.run_as_leader(write) {
                 Err(error) if error.downcast_ref().is_some_and(sqlite::Error::is_corruption) => return Ok(None),
@@ -223,12 +223,10 @@ fn compare_with_follower(
     Ok(None)
 }
 
-/// Returns an entry like those with which a leader updates the planner statistics. The oracle's tables are too small for
-/// the leader to do so.
-fn make_automatic_analysis() -> Operation {
+/// Returns a request that gives every table planner statistics, which the generated writes rarely do.
+fn make_analyze_request() -> Operation {
     Operation::Request(WriteRequest {
         statements: vec![Statement::new("ANALYZE")],
-        analysis_limit: 100,
         ..WriteRequest::default()
     })
 }

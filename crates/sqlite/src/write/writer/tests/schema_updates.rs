@@ -2,9 +2,7 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 
-use protocol::request::RequestKind;
-
-use super::{Fixture, make_write_request};
+use super::Fixture;
 use crate::write::script::ScriptOutcome;
 
 /// Queries that reveal the parsed schema: the order of SQLite's hash tables, the planner's estimates, the columns of
@@ -172,25 +170,4 @@ fn definitions_that_replace_dropped_ones_are_checked() {
     let mut db = Fixture::new();
     let result = db.load("CREATE TABLE a(x); DROP TABLE a; CREATE TABLE b(x REFERENCES sqlite_quorlite);");
     assert!(result.contains("foreign key"), "{result}");
-}
-
-#[test]
-fn automatic_analysis_reloads_once_and_leaves_the_connection_like_a_new_one() {
-    for (last, expected_rows) in [("ANALYZE ta", 2), ("ANALYZE missing", 0)] {
-        let mut db = Fixture::new();
-        db.execute("CREATE TABLE t(a, b); CREATE INDEX ta ON t(a); CREATE INDEX tb ON t(b); ANALYZE");
-        db.execute("INSERT INTO t VALUES(1, 1), (2, 1), (3, 1), (4, 1)");
-        let sql = format!("ANALYZE tb; UPDATE sqlite_stat1 SET stat='9000 9000'; ANALYZE ta; {last}");
-        let mut request = make_write_request(RequestKind::Execute, false, &[&sql]);
-        request.analysis_limit = 100;
-        let reloads_before = db.reload_count();
-        db.apply(&request);
-        assert_eq!(db.reload_count() - reloads_before, 1, "{last}");
-        assert_eq!(
-            db.request("SELECT count(*) AS n FROM sqlite_stat1"),
-            db.request(&format!("SELECT {expected_rows} AS n"))
-        );
-        let probes = db.probe_schema();
-        assert_eq!(db.reopen().probe_schema(), probes, "{last}");
-    }
 }
