@@ -39,7 +39,8 @@ pub struct WriteRequest {
     /// The statements, in order.
     #[prost(message, repeated, tag = "1")]
     pub statements: Vec<Statement>,
-    /// Whether all statements succeed or fail together. Ignored if there is only one [`Statement`].
+    /// Whether all statements succeed or fail together. This also affects a single statement, which then keeps no rows
+    /// after `OR FAIL` or `RAISE(FAIL)`.
     #[prost(bool, tag = "2")]
     pub atomic: bool,
     /// A [`RequestKind`] that selects whether the statements follow the rules of `/db/execute` or `/db/request`.

@@ -16,12 +16,7 @@ use crate::sql::check_pragmas;
 /// # Errors
 ///
 /// Fails if the real request would be rejected, or as described for [`store::node::transaction::Transactions::dry_run`].
-pub async fn dry_run(
-    node: &Node,
-    caller: &Caller,
-    kind: RequestKind,
-    mut sql: SqlRequest,
-) -> Result<WriteReply, Error> {
+pub async fn dry_run(node: &Node, caller: &Caller, kind: RequestKind, sql: SqlRequest) -> Result<WriteReply, Error> {
     let permission = match kind {
         RequestKind::Execute => Permission::Execute,
         RequestKind::Request | RequestKind::Query => Permission::Request,
@@ -32,8 +27,8 @@ pub async fn dry_run(
         node.writer().check_not_restoring()?;
     }
     let execution_time_max = sql.execution_time_max(node);
-    sql.enforce_atomicity();
-    let request = node.writer().stamp(sql.statements, kind, sql.atomic);
+    let is_atomic = sql.is_atomic_write();
+    let request = node.writer().stamp(sql.statements, kind, is_atomic);
     Ok(node
         .transactions()
         .dry_run(request, caller.timeout, execution_time_max)

@@ -58,13 +58,14 @@ impl SqlExecutor {
             client_id: sql.client_id,
             client: caller.client,
         };
+        let is_atomic = sql.is_atomic_write();
         let write = WriteRequest {
             key: sql.key.take(),
             session: sql.session,
             ..self
                 .node
                 .writer()
-                .stamp(mem::take(&mut sql.statements), kind, sql.atomic)
+                .stamp(mem::take(&mut sql.statements), kind, is_atomic)
         };
         let mut writing = self.node.writer().write_with_options(write, options, caller.timeout);
         let ((result, submitted), revocation) = match watch.guard(&mut writing).await {

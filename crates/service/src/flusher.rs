@@ -193,13 +193,12 @@ async fn propose_batch(
         },
         ..Caller::internal(ATTEMPT_TIMEOUT)
     };
-    let mut sql = SqlRequest {
+    let sql = SqlRequest {
         statements,
         atomic: service.queue().options.transaction,
         client_id: caller.client_id(),
         ..SqlRequest::default()
     };
-    sql.enforce_atomicity();
     let mut execute = Execute(sql);
     let mut earlier = EarlierAttempts::default();
     loop {

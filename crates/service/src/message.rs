@@ -11,7 +11,7 @@ use std::time::Duration;
 use auth::Credentials;
 use protocol::entry::{self, AbortTransaction, LoadChunk, LoadFormat, SettingsChange, UndoRecord};
 use protocol::history::RestoreRecord;
-use protocol::request::{IdempotencyKey, RowCondition, SessionContext, Statement};
+use protocol::request::{IdempotencyKey, SessionContext, Statement};
 use sql_syntax::StatementKind;
 use store::Node;
 use store::node::load::LoadRequest;
@@ -177,19 +177,17 @@ impl SqlRequest {
         node.writer().execution_time_max(&self.statements, requested)
     }
 
-    /// Makes an atomic write with one statement run in a transaction, so that `OR FAIL` and `RAISE(FAIL)` keep no rows.
+    /// Returns whether the request must run in a transaction if it is a write.
     ///
-    /// Replicas run a single statement in autocommit mode unless it has a row count condition, and existing log entries
-    /// depend on that (invariant D11). This therefore adds a condition that is always met.
-    ///
-    /// Only the node that receives the request may call this, because older nodes set [`Self::atomic`] even for a
-    /// statement in autocommit mode.
-    pub(crate) fn enforce_atomicity(&mut self) {
-        if self.atomic
-            && let [only] = self.statements.as_mut_slice()
-            && let StatementKind::Insert | StatementKind::UpdateOrDelete = sql_syntax::classify(&only.sql)
-        {
-            only.condition.get_or_insert(RowCondition { min: 0, max: None });
+    /// A single statement needs one only if it changes rows, so that `OR FAIL` and `RAISE(FAIL)` keep none of them. Any
+    /// other single statement runs in autocommit mode, because e.g. `PRAGMA foreign_keys` has no effect in a transaction.
+    pub(crate) fn is_atomic_write(&self) -> bool {
+        match self.statements.as_slice() {
+            [only] if self.atomic => matches!(
+                sql_syntax::classify(&only.sql),
+                StatementKind::Insert | StatementKind::UpdateOrDelete
+            ),
+            _ => self.atomic,
         }
     }
 }

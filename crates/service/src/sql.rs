@@ -248,10 +248,9 @@ impl Service {
     /// # Errors
     ///
     /// [`Error::outcome`] reports whether the statements may have taken effect.
-    pub async fn execute(&self, caller: &Caller, mut sql: SqlRequest) -> Result<Served<WriteReply>, Error> {
+    pub async fn execute(&self, caller: &Caller, sql: SqlRequest) -> Result<Served<WriteReply>, Error> {
         authorize(caller, Permission::Execute)?;
         check_pragmas_without_session(&sql)?;
-        sql.enforce_atomicity();
         let client_id = caller.client_id();
         let started_at = now();
         let mut execute = Execute(SqlRequest { client_id, ..sql });
@@ -291,8 +290,7 @@ impl Service {
         check_pragmas_without_session(&sql)?;
         let client_id = caller.client_id();
         let started_at = now();
-        let mut sql = SqlRequest { client_id, ..sql };
-        sql.enforce_atomicity();
+        let sql = SqlRequest { client_id, ..sql };
         let mut request = Request { sql, encoder };
         let mut cause = None;
         let error = match self.run_keeping_cause(caller, &mut request, &mut cause).await {

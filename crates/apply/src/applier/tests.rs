@@ -180,7 +180,7 @@ fn make_execute_request(sql: &[&str]) -> WriteRequest {
 fn make_write_request(kind: RequestKind, sql: &[&str]) -> WriteRequest {
     WriteRequest {
         statements: sql.iter().map(|sql| Statement::new(*sql)).collect(),
-        atomic: true,
+        atomic: sql.len() > 1,
         kind: kind as i32,
         clock_us: 1_700_000_000_000_000,
         seed: 1,

@@ -103,7 +103,7 @@ impl Fixture {
     /// Executes a write, and returns its log index and the content hash afterward.
     async fn write(&self, sql: &str) -> (u64, u64) {
         let writer = self.node.node.writer();
-        let write = writer.stamp(vec![Statement::new(sql)], RequestKind::Execute, true);
+        let write = writer.stamp(vec![Statement::new(sql)], RequestKind::Execute, false);
         let reply = writer.write(write, TEST_TIMEOUT).await.unwrap();
         assert!(reply.error.is_none(), "{reply:?}");
         (reply.index, self.content_hash().await)

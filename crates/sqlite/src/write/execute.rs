@@ -418,7 +418,7 @@ impl<'a> EntryExecutor<'a> {
             return Ok(AttemptOutcome::Done(finished.executed));
         }
         let units = &self.request.statements;
-        let atomic = self.request.atomic && units.len() > 1 || units.iter().any(|text| text.condition.is_some());
+        let atomic = self.request.atomic || units.iter().any(|text| text.condition.is_some());
         fault!(NoSavepoint, let atomic = false);
         if atomic {
             self.engine.run_internal(ENTRY_SAVEPOINT.open)?;

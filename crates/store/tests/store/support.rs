@@ -373,10 +373,10 @@ impl Cluster {
 }
 
 pub async fn execute(node: &Node, statements: &[&str]) -> Result<WriteReply, Error> {
+    let is_atomic = statements.len() > 1;
     let statements = statements.iter().map(|sql| Statement::new(*sql)).collect();
-    node.writer()
-        .write(node.writer().stamp(statements, RequestKind::Execute, true), TIMEOUT)
-        .await
+    let write = node.writer().stamp(statements, RequestKind::Execute, is_atomic);
+    node.writer().write(write, TIMEOUT).await
 }
 
 /// Executes `statements` and asserts that none of them fails.

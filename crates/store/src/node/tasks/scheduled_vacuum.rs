@@ -68,7 +68,7 @@ impl ScheduledVacuum {
 
 /// Proposes `statement` as a write, and returns the error message if it fails.
 async fn execute(writer: &Writer, statement: &str) -> Result<(), String> {
-    let write = writer.stamp(vec![Statement::new(statement)], RequestKind::Execute, true);
+    let write = writer.stamp(vec![Statement::new(statement)], RequestKind::Execute, false);
     let reply = writer.write(write, SCHEDULED_STATEMENT_TIMEOUT).await;
     let reply = reply.map_err(|error| error.to_string())?;
     let outcome = reply.outcomes.into_iter().next().and_then(|outcome| outcome.kind);

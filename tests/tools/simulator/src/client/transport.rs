@@ -67,9 +67,11 @@ impl SimTransport {
         };
         machine.wait_unpaused().await;
         let was_untrusted = machine.may_be_corrupt();
+        // As in the HTTP API, a single statement runs in autocommit mode by default.
+        let is_atomic = attempt.is_atomic && attempt.statements.len() > 1;
         let mut write = node
             .writer()
-            .stamp(attempt.statements.to_vec(), attempt.kind, attempt.is_atomic);
+            .stamp(attempt.statements.to_vec(), attempt.kind, is_atomic);
         write.key = attempt.key.map(|key| make_idempotency_key(key, attempt.statements));
         let result = tokio::select! {
             biased;

@@ -307,7 +307,8 @@ impl Grammar {
     /// Generates a request for the objects in the schema model. Changes `kind` if the request needs its rows.
     fn generate_schema_request(&mut self, kind: &mut RequestKind) -> (Grouping, Vec<Statement>) {
         let mut is_atomic = self.rng.one_in(2);
-        let statements = match self.pick_request_type() {
+        let request_type = self.pick_request_type();
+        let statements = match request_type {
             0 => vec![self.generate_dml()],
             1 => {
                 *kind = RequestKind::Request;
@@ -328,7 +329,8 @@ impl Grammar {
             9 => self.generate_alteration(),
             _ => vec![self.generate_parameterized_statement()],
         };
-        let grouping = if is_atomic {
+        // As in the service, a single statement is atomic only if it is an INSERT, UPDATE or DELETE.
+        let grouping = if is_atomic && (statements.len() > 1 || request_type == 0) {
             Grouping::Atomic
         } else {
             Grouping::Independent

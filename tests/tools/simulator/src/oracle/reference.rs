@@ -188,7 +188,7 @@ impl ReferenceDatabase {
 
     fn run_request(&self, write: &WriteRequest) -> WriteReply {
         let texts = write.statements.iter().filter(|text| !text.sql.is_empty());
-        if !write.atomic || write.statements.len() == 1 {
+        if !write.atomic {
             let run_autocommit = |text| {
                 let outcome = self.run_autocommit(text, write.kind());
                 // Quorlite resets `defer_foreign_keys` at each commit (see docs/reference/pragmas.md), so do the

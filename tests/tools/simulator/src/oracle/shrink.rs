@@ -259,7 +259,7 @@ pub fn format_script(writes: &[Operation], foreign_keys: bool) -> String {
 }
 
 fn format_request(write: &WriteRequest) -> String {
-    let is_atomic = write.atomic && write.statements.len() > 1;
+    let is_atomic = write.atomic;
     let kind = match write.kind() {
         RequestKind::Execute => "execute",
         RequestKind::Request => "request",

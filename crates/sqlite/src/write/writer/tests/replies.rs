@@ -411,3 +411,15 @@ fn failed_statement_without_statement_journal_is_rolled_back() {
         assert_eq!(db.request("SELECT a FROM t"), "[a: ]", "{sql}");
     }
 }
+
+#[test]
+fn single_atomic_statement_keeps_no_rows_after_or_fail() {
+    let mut db = Fixture::new();
+    db.execute("CREATE TABLE t(a UNIQUE)");
+    let insert = "INSERT OR FAIL INTO t VALUES(1), (1)";
+    let count = "SELECT count(*) AS n FROM t";
+    assert!(db.execute_atomic(&[insert]).contains("UNIQUE"));
+    assert_eq!(db.request(count), db.request("SELECT 0 AS n"));
+    assert!(db.execute(insert).contains("UNIQUE"));
+    assert_eq!(db.request(count), db.request("SELECT 1 AS n"));
+}
