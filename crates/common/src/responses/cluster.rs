@@ -11,9 +11,8 @@ pub struct CurrentSettings {
     pub auto_backups: bool,
     /// Whether row changes are captured.
     pub changes: bool,
-    /// Whether writes are paused, or `None` if the server's release cannot pause them.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub writes: Option<WriteMode>,
+    /// Whether writes are paused.
+    pub writes: WriteMode,
 }
 
 /// The value of the cluster setting `writes`.

@@ -559,11 +559,11 @@ async fn handle_settings(request: &mut ApiRequest, service: &Service) -> Handler
         foreign_keys: settings.foreign_keys,
         auto_backups: !settings.auto_backups_off,
         changes: settings.captures_changes,
-        writes: Some(if settings.pauses_writes {
+        writes: if settings.pauses_writes {
             WriteMode::Paused
         } else {
             WriteMode::On
-        }),
+        },
     })))
 }
 

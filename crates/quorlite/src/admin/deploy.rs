@@ -36,7 +36,7 @@ use common::setup_directory::{REVISION_FILE, SSH_USER_HINT};
 use crate::admin::deploy::diagnosis::{USERS_RELOAD_INTERVAL, wait_for_login, watch_start};
 use crate::admin::deploy::directory::{LocalFile, SetupDirectory};
 use crate::admin::deploy::remote::{HostFacts, NodeState, RemoteHost};
-use crate::admin::deploy::sqlite_upgrade::{RunningNode, SqliteChange, UpgradePlan, UpgradeRecord, are_writes_paused};
+use crate::admin::deploy::sqlite_upgrade::{RunningNode, UpgradePlan, UpgradeRecord, are_writes_paused};
 use crate::admin::deploy::target::Target;
 use crate::admin::node::wait_until_ready;
 use crate::admin::restart::{MismatchCheck, RollingRestart, next_to_restart, warn_about_downtime};
@@ -155,7 +155,7 @@ pub fn run_deploy_command(arguments: &DeployArguments) -> Result<ExitCode> {
     }
     let had_pending_step = deployment.has_pending_step();
     let result = deployment.apply(arguments).and_then(|()| deployment.finish_upgrade());
-    let is_upgrade = had_pending_step || deployment.upgrade.change != SqliteChange::None;
+    let is_upgrade = had_pending_step || deployment.upgrade.changes_sqlite;
     let pause_warning = is_upgrade.then(|| deployment.describe_pause()).flatten();
     let health = deployment.print_problems();
     if let Err(error) = &result {
@@ -372,8 +372,7 @@ impl<'d> Deployment<'d> {
             bail!("could not install the package on {}", target.host.name);
         }
         cluster.wait_until_healthy(None)?;
-        let change = self.upgrade.change;
-        self.open_upgrade_record().begin_upgrade(cluster.client, change)
+        self.open_upgrade_record().begin_upgrade(cluster.client)
     }
 
     fn finish_upgrade(&mut self) -> Result<()> {
@@ -635,7 +634,7 @@ impl<'d> Deployment<'d> {
         let cluster = self.prepare_restarts(&client);
         let mut members = cluster.wait_until_healthy(None)?;
         warn_about_downtime(&members)?;
-        if self.upgrade.change != SqliteChange::None {
+        if self.upgrade.changes_sqlite {
             let advice =
                 "a node that restarts now may change its version of SQLite, so correct the cause and deploy again";
             self.check_first_voter(&members, &remaining)

@@ -57,16 +57,16 @@ pub(super) fn fetch_settings(client: &ApiClient) -> Result<Received<CurrentSetti
 
 fn show_settings(client: &ApiClient) -> anyhow::Result<Report> {
     let current = fetch_settings(client)?;
-    let mut lines = vec![
+    let writes = match current.writes {
+        WriteMode::On => "on",
+        WriteMode::Paused => "paused",
+    };
+    let lines = vec![
         format!("foreign_keys={}", format_on_off(current.foreign_keys)),
         format!("auto_backups={}", format_on_off(current.auto_backups)),
         format!("changes={}", format_on_off(current.changes)),
+        format!("writes={writes}"),
     ];
-    match current.writes {
-        Some(WriteMode::On) => lines.push("writes=on".to_owned()),
-        Some(WriteMode::Paused) => lines.push("writes=paused".to_owned()),
-        None => {}
-    }
     Ok(Report::from_lines(current.json, lines))
 }
 
@@ -87,9 +87,6 @@ fn change_write_mode(client: &ApiClient, mode: WriteMode) -> anyhow::Result<Repo
     if let Err(error) = set_write_mode(client, mode) {
         if error.is_outcome_unknown() {
             bail!("{error}; writes may or may not be paused, so repeat the command");
-        }
-        if fetch_settings(client).is_ok_and(|settings| settings.writes.is_none()) {
-            bail!("the server's release cannot pause writes; stop the applications instead");
         }
         return Err(error.into());
     }

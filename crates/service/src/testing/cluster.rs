@@ -29,8 +29,6 @@ pub struct Faults {
     pub fsync_time: Duration,
     /// The nodes that apply no entry, and until when.
     pub slow_appliers: BTreeMap<String, Instant>,
-    /// A node that recognizes no forwarded operation, as if it ran an earlier release.
-    pub outdated_node: Option<String>,
 }
 
 /// The voters `a`, `b` and `c`, of which `a` is the first leader.
@@ -160,10 +158,7 @@ impl Peers for Host {
     ) -> BoxFuture<'a, Result<Result<Payload, RouteError>, PeerError>> {
         let mut running = self.running.clone();
         let service = running.borrow().get(&peer.address).cloned();
-        let mut request = forwarded.clone();
-        if self.faults.lock().outdated_node.as_ref() == Some(&peer.name) {
-            request.operation = None;
-        }
+        let request = forwarded.clone();
         Box::pin(async move {
             let service = service.ok_or_else(|| unreachable_error(&peer.address))?;
             tokio::select! {

@@ -81,8 +81,6 @@ pub(super) struct MemberResponse {
 /// Why a member has not completed a step.
 #[derive(thiserror::Error, Debug)]
 enum Obstacle {
-    #[error("does not support pausing writes, so upgrade or remove it first")]
-    Unsupported,
     #[error("is unavailable ({0}), so check it with `quorlite doctor`")]
     Unavailable(Error),
     #[error("is {0} log entries behind, and makes no progress")]
@@ -97,7 +95,6 @@ impl MemberResponse {
     fn find_obstacle(&self, step: PauseStep, index: u64) -> Option<Obstacle> {
         let progress = match &self.result {
             Ok(progress) => progress,
-            Err(error) if error.kind() == FailureKind::Rejected => return Some(Obstacle::Unsupported),
             Err(error) => return self.member.voter.then(|| Obstacle::Unavailable(error.clone())),
         };
         match step {
@@ -161,10 +158,7 @@ impl<'s> Members<'s> {
                             count, "pausing writes without waiting for the open transactions"
                         );
                     }
-                    Some(obstacle)
-                        if matches!(obstacle, Obstacle::Unsupported)
-                            || progress_at.elapsed() >= self.progress_timeout =>
-                    {
+                    Some(obstacle) if progress_at.elapsed() >= self.progress_timeout => {
                         return Err(format!("node {name} {obstacle}"));
                     }
                     Some(_) => is_complete = false,

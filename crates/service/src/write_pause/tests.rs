@@ -174,10 +174,6 @@ async fn commit_after_the_pause_is_a_lost_transaction() {
 #[tokio::test(start_paused = true)]
 async fn failed_pause_leaves_the_setting_as_it_was() {
     let cluster = form_cluster().await;
-    cluster.faults.lock().outdated_node = Some("c".to_owned());
-    assert_pause_fails(&cluster, "node c does not support", "still on").await;
-    cluster.faults.lock().outdated_node = None;
-
     set_writes(&cluster, WriteMode::Paused).await.unwrap();
     cluster.stop("c").await;
     assert_pause_fails(&cluster, "node c is unavailable", "already paused").await;

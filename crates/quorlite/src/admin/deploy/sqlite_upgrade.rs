@@ -32,8 +32,7 @@ const RESUME_COMMAND: &str = "`quorlite settings set writes=on`";
 pub struct RunningNode {
     is_voter: bool,
     sqlite_version: String,
-    /// `None` if the node's release cannot pause writes.
-    writes: Option<WriteMode>,
+    writes: WriteMode,
 }
 
 impl RunningNode {
@@ -46,20 +45,11 @@ impl RunningNode {
     }
 }
 
-/// Whether a deployment changes the SQLite of a running voter, and how.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub enum SqliteChange {
-    #[default]
-    None,
-    WithPause,
-    /// A member cannot pause writes, so the operator has to stop the applications.
-    WithoutPause,
-}
-
 /// The effect of a deployment on the voters' versions of SQLite.
 #[derive(Default)]
 pub struct UpgradePlan {
-    pub change: SqliteChange,
+    /// Whether the deployment changes the SQLite of a running voter.
+    pub changes_sqlite: bool,
     /// What the operator has to confirm.
     pub risks: Vec<String>,
     /// The versions that the voters run before the deployment.
@@ -75,7 +65,7 @@ impl UpgradePlan {
             running_versions: before.values().map(|version| (*version).to_owned()).collect(),
             ..Self::default()
         };
-        let is_paused = running.values().any(|node| node.writes == Some(WriteMode::Paused));
+        let is_paused = running.values().any(|node| node.writes == WriteMode::Paused);
         let mut after = before.clone();
         for target in targets.iter().filter(|target| target.host.is_voter) {
             let name = target.remote.name;
@@ -97,14 +87,8 @@ impl UpgradePlan {
         for (name, next) in after.iter().filter(|(name, next)| before[*name] != **next) {
             report(&format!("{name}: SQLite changes from {} to {next}", before[name]));
         }
-        if running.values().all(|node| node.writes.is_some()) {
-            plan.change = SqliteChange::WithPause;
-            report("writes will be paused until all voters run the same version of SQLite");
-        } else {
-            plan.change = SqliteChange::WithoutPause;
-            let risk = "the running release cannot pause writes, so the upgrade can lose them; stop all writers first";
-            plan.risks.push(risk.to_owned());
-        }
+        plan.changes_sqlite = true;
+        report("writes will be paused until all voters run the same version of SQLite");
         if BTreeSet::from_iter(after.values()).len() > 1 {
             let risk = "only some voters receive this version of SQLite, so writes must stay paused until you deploy \
                         the other voters";
@@ -116,7 +100,7 @@ impl UpgradePlan {
     /// Fails if restarting `target` would change a voter's SQLite without a plan. That happens if a version was unknown
     /// at first, e.g. because the package could not be inspected before its installation.
     pub fn check_restart(&self, target: &Target<'_>) -> Result<()> {
-        if self.change == SqliteChange::None
+        if !self.changes_sqlite
             && target.host.is_voter
             && let Some(installed) = &target.facts.installed_sqlite_version
         {
@@ -142,7 +126,7 @@ fn fetch_sqlite_version(client: &ApiClient, node_url: &str) -> Result<String, Cl
 
 /// Returns whether writes are paused, as far as the client's node has applied the log.
 pub fn are_writes_paused(client: &ApiClient) -> Result<bool> {
-    Ok(fetch_settings(client)?.writes == Some(WriteMode::Paused))
+    Ok(fetch_settings(client)?.writes == WriteMode::Paused)
 }
 
 /// The record of an unfinished upgrade. Every reachable host has a copy, so it survives the loss of a machine.
@@ -169,11 +153,8 @@ impl UpgradeRecord<'_, '_> {
         Ok(())
     }
 
-    /// Records the upgrade, and pauses writes if the cluster can. The cluster must be healthy.
-    pub fn begin_upgrade(&mut self, client: &ApiClient, change: SqliteChange) -> Result<()> {
-        if change == SqliteChange::WithoutPause {
-            return self.store(Some(PendingStep::Backup));
-        }
+    /// Records the upgrade, and pauses writes. The cluster must be healthy.
+    pub fn begin_upgrade(&mut self, client: &ApiClient) -> Result<()> {
         let earlier_step = self.find_pending_step();
         let was_paused = are_writes_paused(client)?;
         if was_paused && earlier_step != Some(PendingStep::Resume) {
