@@ -435,6 +435,9 @@ fn print_schema_definitions(session: &mut Session, condition: &str) -> Result<()
     session.write_output(&text)
 }
 
+const NO_STATISTICS_HINT: &str = "The database has no planner statistics. If this plan uses the wrong index or join order, \
+     run ANALYZE, which blocks writes for about 11 seconds per GB.";
+
 fn show_query_plan(session: &mut Session, argument: &str) -> Result<(), ClientError> {
     let query = if argument.is_empty() {
         session.last_sql.clone()
@@ -451,7 +454,22 @@ fn show_query_plan(session: &mut Session, argument: &str) -> Result<(), ClientEr
         session.settings.consistency,
         &session.transaction.headers,
     )?;
-    session.write_output(&format_plan(&steps))
+    session.write_output(&format_plan(&steps))?;
+    if lacks_planner_statistics(session) {
+        session.print_error(NO_STATISTICS_HINT)?;
+    }
+    Ok(())
+}
+
+/// Returns false if the answer is unknown, e.g. because the user may read only some tables.
+fn lacks_planner_statistics(session: &Session) -> bool {
+    let has_no_rows = |query| {
+        let transaction = session.transaction.headers.transaction.as_deref();
+        let rows = query_rows_at_level(&session.client, query, session.settings.consistency, transaction);
+        rows.is_ok_and(|rows| rows.is_empty())
+    };
+    has_no_rows("SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_stat1'")
+        || has_no_rows("SELECT 1 FROM sqlite_stat1 LIMIT 1")
 }
 
 fn watch_query(session: &mut Session, argument: &str) -> Result<(), ClientError> {

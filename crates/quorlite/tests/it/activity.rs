@@ -46,6 +46,22 @@ fn statements_are_listed_and_explained_by_id() {
 }
 
 #[test]
+fn plan_suggests_analyze_only_without_statistics() {
+    let node = Node::start();
+    for (sql, is_suggested) in [
+        ("CREATE TABLE t(a UNIQUE); INSERT INTO t VALUES(1)", true),
+        ("ANALYZE", false),
+        ("DELETE FROM sqlite_stat1", true),
+    ] {
+        node.execute(sql);
+        let output = run_with_stdin(&mut node.shell_command(&[]), ".plan SELECT a FROM t\n");
+        assert!(output.status.success(), "{output:?}");
+        let notices = String::from_utf8(output.stderr).unwrap();
+        assert_eq!(notices.contains("run ANALYZE"), is_suggested, "{sql}: {notices}");
+    }
+}
+
+#[test]
 fn plan_includes_the_scans_of_enforced_foreign_keys() {
     let node = Node::start();
     node.execute("CREATE TABLE parent(id INTEGER PRIMARY KEY); CREATE TABLE child(p REFERENCES parent)");
