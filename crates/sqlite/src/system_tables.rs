@@ -149,14 +149,9 @@ pub(crate) fn content_id(effect: u64, clock_us: i64) -> u64 {
     xxh3_64(&[effect.to_le_bytes(), clock_us.to_le_bytes()].concat())
 }
 
-/// Returns the value of the `format` column that represents `version`.
-fn to_format(version: ClusterVersion) -> i64 {
-    i64::from(version.number()) - 1
-}
-
 /// Returns the version that a value of the `format` column represents.
 pub(crate) fn to_version(format: i64) -> Result<ClusterVersion, UnsupportedVersion> {
-    ClusterVersion::from_number(u32::try_from(format).unwrap_or(u32::MAX).saturating_add(1))
+    ClusterVersion::from_number(u32::try_from(format).unwrap_or(u32::MAX))
 }
 
 /// Returns the error for the database of `connection`, which has the unsupported `version`.
@@ -326,7 +321,7 @@ fn state_row(state: &ReplicaState) -> [CellRef<'_>; 12] {
     let [term, index] = position(state.applied);
     let [membership_term, membership_index] = position(state.membership_at);
     [
-        CellRef::Integer(to_format(state.version)),
+        CellRef::Integer(state.version.number().into()),
         term,
         index,
         CellRef::Integer(state.effect as i64),
