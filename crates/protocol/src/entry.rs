@@ -327,8 +327,9 @@ pub struct TransactionStatement {
     /// Seed for `random()` and `randomblob()`.
     #[prost(fixed64, tag = "4")]
     pub seed: u64,
-    /// Whether the statement is read-only, so that replay may skip it if the database content is unchanged since
-    /// [`TransactionCommit::base`].
+    /// Whether the statement is a query without side effects. The leader does not replay it if it precedes the
+    /// transaction's first write, and the database content is unchanged since [`TransactionCommit::base`]. A search of
+    /// the log archive omits it.
     #[prost(bool, tag = "5")]
     pub can_skip: bool,
     /// A 16-byte hash of the result that the client received.

@@ -13,6 +13,7 @@ const REQUIRED_PATCHES: &[&str] = &[
     "sqlite/column-suffix",
     "sqlite/cte-authorizer",
     "sqlite/expression-depth",
+    "sqlite/fts5-counters",
     "sqlite/fts5-layout",
     "sqlite/fts5-locale",
     "sqlite/fts5-pending-rows",

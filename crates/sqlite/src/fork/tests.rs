@@ -21,6 +21,7 @@ use crate::write::writer::DatabaseWriter;
 mod differential;
 mod failed_writes;
 mod inline;
+mod replayed_queries;
 mod withheld_rowids;
 
 const CLOCK_US: i64 = 1_700_000_000_123_000;

@@ -62,7 +62,7 @@ pub enum ReplayOutcome {
 impl DatabaseWriter {
     /// Replays an interactive transaction inside the writer's transaction, and compares each result with the result
     /// that the client received. If `is_unchanged` is true, the database has not changed since
-    /// [`TransactionCommit::base`], and queries without side effects are skipped.
+    /// [`TransactionCommit::base`], and the queries before the transaction's first write are skipped.
     ///
     /// Advances the clock and counters in [`Self::state`].
     ///
@@ -278,9 +278,12 @@ impl<'a> Replay<'a> {
     /// Replays statements up to the first digest mismatch, and appends a record for each. Returns whether all digests
     /// matched.
     fn compare_digests(&mut self, is_unchanged: bool, records: &mut Vec<StatementRecord>) -> Result<bool, Error> {
+        // A query can be skipped only while the replay has the same data as the fork had. After a write, that is not
+        // known: its digest covers the number of changed rows, but not their values.
+        let mut has_base_data = is_unchanged;
         for statement in &self.transaction.statements {
             let mut effect = None;
-            if !(is_unchanged && statement.can_skip)
+            if !(has_base_data && statement.can_skip)
                 && let Some(timed) = TimedStatement::from_entry(statement)
             {
                 let outcome = self.run.execute_sql(self.engine, self.limits, &timed)?;
@@ -294,6 +297,7 @@ impl<'a> Replay<'a> {
                     }
                     return Ok(false);
                 }
+                has_base_data &= !outcome.has_written;
                 effect = outcome.effect;
             }
             let counters = self.run.counters();

@@ -64,8 +64,8 @@ pub struct ForkStatementResult {
     pub revealed_rowid: Option<i64>,
     /// What the statement has changed, or `None` if it has certainly changed nothing.
     pub effect: Option<StatementEffect>,
-    /// Whether the replay at commit can omit this statement if the database has not changed since the fork was opened.
-    /// This is true for a successful query, but not for statements such as PRAGMA or SAVEPOINT.
+    /// See [`TransactionStatement::can_skip`]. This is true for a query, but not for statements such as PRAGMA or
+    /// SAVEPOINT.
     pub can_skip: bool,
     /// Whether the transaction can commit only if the database has not changed since the fork was opened. This is set
     /// if the result may differ between nodes.

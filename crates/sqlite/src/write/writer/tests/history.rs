@@ -166,3 +166,14 @@ fn write_cannot_reach_a_value_that_depends_on_the_build() {
                  sqlite_compileoption_get(9999) AS g FROM pragma_function_list LIMIT 1";
     assert_eq!(db.request(query), format!("[v,u,g: {},1,NULL]", crate::version()));
 }
+
+#[test]
+fn fts5_hidden_column_does_not_count_earlier_statements() {
+    for source in ["notes", "notes('*id')", "notes('*reads')"] {
+        assert_independent_of_restarts(&[
+            "CREATE VIRTUAL TABLE notes USING fts5(body); INSERT INTO notes VALUES('red')",
+            "SELECT * FROM notes('red')",
+            &format!("INSERT INTO t SELECT notes FROM {source} RETURNING a"),
+        ]);
+    }
+}
