@@ -398,7 +398,7 @@ pub struct StatementRecord {
 
 /// The effect of a SQL string, up to its last statement that may have changed the database or the connection. For
 /// example, the effect of `DELETE FROM t; SELECT absent` is that of the DELETE. It contains no text, because the wording
-/// of errors can differ between builds.
+/// of errors can differ between builds. The entry's row hash covers the rows and their IDs.
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct StatementEffect {
     /// How many statements of the string replicas execute.
@@ -407,9 +407,6 @@ pub struct StatementEffect {
     /// The number of rows that those statements have inserted, updated or deleted, without triggers and cascades.
     #[prost(uint64, tag = "2")]
     pub row_count: u64,
-    /// `last_insert_rowid()` after those statements.
-    #[prost(sint64, tag = "3")]
-    pub last_insert_rowid: i64,
     /// SQLite's primary result code if the last of those statements failed, as with `OR FAIL`, and otherwise 0.
     #[prost(int32, tag = "4")]
     pub error_code: i32,

@@ -15,7 +15,7 @@
 //!   commit only if the database has not changed since the fork was created.
 //! * Everything that the client received is covered by a digest, or else the statement is marked as requiring an
 //!   unchanged database.
-//! * A [withheld rowid](RowidState) is left out of the result, the digest and the session. Effects contain the real rowid.
+//! * A [withheld rowid](RowidState) is left out of the result, the digest and the session.
 //! * A write that has no effect has been rolled back to its savepoint, because replicas skip it.
 
 use std::sync::Arc;
@@ -254,7 +254,7 @@ impl TransactionRun {
         let has_prepare_effect = engine.context.has_flags(StatementFlags::DEFERS_FOREIGN_KEYS)
             || engine.context.callbacks.has_missed_collation.load(Relaxed);
         if is_prepare_error && has_prepare_effect {
-            summary.extend_effect(self.counters.last_insert_rowid);
+            summary.extend_effect();
         }
         let digest = result_digest(&result, self.counters, is_node_local);
         result.has_temp_table = has_temp_table;
@@ -384,7 +384,7 @@ impl StatementScope for ExecutionSummary {
         let has_effect = has_effect || self.may_have_left_traces(executor, info);
         // A replica does not decide again whether the leader's last statement had an effect.
         if has_effect || self.statements_max == Some(self.statement_count) {
-            self.record_effect(executor.counters(), info, &outcome);
+            self.record_effect(executor.changes, info, &outcome);
         }
         Ok(outcome)
     }
@@ -465,21 +465,20 @@ impl ExecutionSummary {
     }
 
     /// Makes replicas execute all statements so far.
-    fn extend_effect(&mut self, last_insert_rowid: i64) -> &mut StatementEffect {
+    fn extend_effect(&mut self) -> &mut StatementEffect {
         let effect = self.effect.get_or_insert_default();
         effect.statement_count = self.statement_count;
-        effect.last_insert_rowid = last_insert_rowid;
         effect
     }
 
-    /// Adds the statement that has just ended to the effect.
-    fn record_effect(&mut self, counters: SessionCounters, info: StatementProperties, outcome: &StatementOutcome) {
-        let effect = self.extend_effect(counters.last_insert_rowid);
+    /// Adds the statement that has just ended to the effect. `changes` is the value of `changes()` after it.
+    fn record_effect(&mut self, changes: i64, info: StatementProperties, outcome: &StatementOutcome) {
+        let effect = self.extend_effect();
         effect.error_code = outcome
             .as_ref()
             .map_or_else(|failure| failure.error.primary_code(), |_| 0);
         if !info.is_read && info.flags.has(StatementFlags::DML) && !info.flags.has(StatementFlags::SCHEMA) {
-            effect.row_count = effect.row_count.wrapping_add_signed(counters.changes);
+            effect.row_count = effect.row_count.wrapping_add_signed(changes);
         }
     }
 }

@@ -315,7 +315,6 @@ fn follower_repeats_statements_that_reload_the_schema() {
 fn follower_that_cannot_reproduce_a_commit_rolls_all_of_it_back() {
     for write in [
         "UPDATE account SET balance = 0 WHERE id = 3; UPDATE account SET balance = 0 WHERE id = 2",
-        "INSERT INTO account(balance) VALUES(0)",
         "INSERT INTO account VALUES(9, 0)",
         "INSERT OR ROLLBACK INTO account VALUES(9, 0)",
     ] {
@@ -347,6 +346,21 @@ fn follower_that_cannot_reproduce_a_commit_rolls_all_of_it_back() {
         assert_ne!(follower.applied().effect, replicas.leader.applier().applied().effect);
         assert_eq!(replicas.follower.query_value(BALANCES), "100,100,7");
     }
+}
+
+#[test]
+fn commit_that_assigns_another_rowid_is_applied_and_reported() {
+    let mut replicas = Replicas::new();
+    replicas.leader.execute("INSERT INTO account VALUES(3, 7)");
+    replicas.follower.execute("INSERT INTO account VALUES(9, 7)");
+    let client = replicas.begin("a", &["INSERT INTO account(balance) VALUES(0)"]);
+    let (commit, _) = replicas.propose(client.commit());
+
+    replicas.follower.applier().apply(&[commit]).unwrap();
+    let mismatch = replicas.mismatches.take().remove(0);
+    assert_eq!(mismatch.position.index, 3);
+    assert!(matches!(mismatch.cause, MismatchCause::DifferentResult(_)));
+    assert_eq!(replicas.follower.query_value(BALANCES), "100,100,7,0");
 }
 
 #[test]

@@ -83,3 +83,12 @@ fn every_kind_of_query_after_a_write_commits() {
         assert!(database.apply_commit(&client.entry, true), "{query}");
     }
 }
+
+#[test]
+fn follower_commits_the_same_rows_even_if_it_inserts_them_in_another_order() {
+    let mut database = create_customers(TestDatabase::with_follower());
+    database.follower.as_ref().unwrap().reverse_scans();
+    let mut client = database.begin_transaction();
+    assert_eq!(client.run("INSERT INTO invoice SELECT id, name FROM customer"), "2/2");
+    assert!(database.apply_commit(&client.entry, true));
+}
