@@ -7,6 +7,8 @@ use std::sync::atomic::Ordering;
 
 use net::{Channel, Duplex};
 use protocol::Position;
+use sqlite::PendingGeneration;
+use tokio::sync::oneshot;
 use tracing::{info, warn};
 
 use crate::database::Databases;
@@ -207,13 +209,28 @@ impl DatabaseTransfers {
             warn!(%error, "could not reset the change feed during the resync; will retry");
             health.pending_feed_reset.record().map_err(io::Error::other)?;
         }
-        // This runs on the state machine's task, so no other entries are applied concurrently.
-        let installed = self.node.raft.with_state_machine(move |state_machine| {
-            Box::pin(async move { state_machine.install_resync(pending, position).await })
-        });
-        installed.await.map_err(io::Error::other)??;
+        self.install_resync(pending, position).await?;
         info!(index = position.index, "resync complete");
         Ok(())
+    }
+
+    /// Switches to `pending`, which includes all entries through `at`, and starts applying the newer entries. Does not
+    /// wait for them, because one of them can be blocked too, and only another resync gets the node past it.
+    async fn install_resync(&self, pending: PendingGeneration, at: Position) -> io::Result<()> {
+        let (result_sender, result) = oneshot::channel();
+        // Both steps are one request to the state machine's task, so that no other entry is applied in between.
+        let requested = self.node.raft.external_state_machine_request(move |state_machine| {
+            Box::pin(async move {
+                let installed = state_machine.install_resync(pending, at).await;
+                let is_installed = installed.is_ok();
+                result_sender.send(installed).ok();
+                if is_installed {
+                    state_machine.catch_up_after_resync(at).await;
+                }
+            })
+        });
+        requested.await.map_err(io::Error::other)?;
+        result.await.map_err(|_| io::Error::other("Raft has stopped"))?
     }
 
     /// Stops waiting for the blocked entry, so that the database from `leader` can be installed instead. Enters

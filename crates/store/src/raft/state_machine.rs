@@ -367,8 +367,8 @@ impl StateMachine {
         })
     }
 
-    /// Completes a resync. Switches to a database from the leader that includes all entries through `at`, then applies
-    /// the entries that were committed during the transfer.
+    /// Switches to a database from the leader that includes all entries through `at`. The caller must call
+    /// [`Self::catch_up_after_resync`] before Raft delivers another entry.
     ///
     /// # Errors
     ///
@@ -391,11 +391,17 @@ impl StateMachine {
         self.health.resyncs.fetch_add(1, Ordering::Relaxed);
         self.record_install();
         self.state.applied.send_replace(at.index);
+        Ok(())
+    }
+
+    /// Applies the entries after `at` that Raft has delivered during a resync. Like any other batch, they can pause
+    /// apply for an unlimited time. A failure stops the node.
+    pub(crate) async fn catch_up_after_resync(&self, at: Position) {
         let last = self.last_delivered.unwrap_or(0);
-        self.apply_from_log(at.index + 1, last).await.inspect_err(|error| {
+        if let Err(error) = self.apply_from_log(at.index + 1, last).await {
             self.state
-                .stop(format!("could not apply entries after resync: {}", error_chain(error)));
-        })
+                .stop(format!("could not apply entries after resync: {}", error_chain(&error)));
+        }
     }
 
     /// Durably makes `pending` the current database, which also ends any quarantine.

@@ -6,6 +6,7 @@ use apply::changes::reader::{ChangeItem, WithoutValues};
 use futures_util::FutureExt;
 use protocol::request::{ForwardKey, IdempotencyKey, KeyOrigin, ReadLevel, RequestKind, Statement, WriteReply};
 use store::config::Config;
+use store::environment::Runner;
 use store::member::{NodeId, Peer, RemovalPolicy};
 use store::node::proposal_queue::WriteOptions;
 use store::{Error, Node};
@@ -295,16 +296,18 @@ async fn prepare_large_search(leader: &Node) -> &'static str {
      SELECT group_concat('red', ' OR ') FROM c)"
 }
 
-/// Forms a cluster in which only node c has too little memory for the statement from [`prepare_large_search`]. Returns
-/// the cluster and its leader, which is node c if `is_c_leader` is true and another node otherwise.
+/// Gives node c too little memory for the statement from [`prepare_large_search`].
+fn limit_memory_of_node_c(config: &mut Config) {
+    if config.name == "c" {
+        config.limits.entry_memory_max = 64 << 20;
+    }
+}
+
+/// Forms a cluster with [`limit_memory_of_node_c`]. Returns the cluster and its leader, which is node c if `is_c_leader`
+/// is true and another node otherwise.
 async fn form_cluster_with_low_memory_node_c(is_c_leader: bool) -> (Cluster, Node) {
-    let limit_c = |config: &mut Config| {
-        if config.name == "c" {
-            config.limits.entry_memory_max = 64 << 20;
-        }
-    };
     let names = if is_c_leader { ["c", "a", "b"] } else { ["a", "b", "c"] };
-    let cluster = Cluster::form_with(&names, limit_c).await;
+    let cluster = Cluster::form_with(&names, limit_memory_of_node_c).await;
     loop {
         let leader = cluster.leader().await;
         if (leader.peer().name == "c") == is_c_leader {
@@ -342,6 +345,25 @@ async fn follower_out_of_memory_resyncs_and_keeps_the_acknowledged_write() {
     for node in &cluster.nodes {
         assert_eq!(read_table(node).await, ["1", "2"]);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn follower_that_is_blocked_again_while_it_catches_up_resyncs_again() {
+    let cluster = Cluster::form_with_runner(Runner::Inline, &["a", "b", "c"], limit_memory_of_node_c).await;
+    let leader = cluster.leader().await;
+    let follower = &cluster.nodes[2];
+    assert_ne!(leader.peer(), follower.peer());
+    let search = prepare_large_search(&leader).await;
+    cluster.network.conditions.lock().large_frame_time = Duration::from_millis(100);
+
+    execute_ok(&leader, &[search]).await;
+    wait_for("a transfer", || follower.status().jobs.pop()).await;
+    let last = execute_ok(&leader, &[search]).await;
+    assert_eq!(follower.status().health.resyncs, 0, "the transfer was too fast");
+
+    cluster.assert_converged(last.index).await;
+    assert_eq!(follower.status().health.resyncs, 2);
+    assert_eq!(read_table(follower).await, ["1", "1"]);
 }
 
 /// Forms a cluster of the nodes a, b and c that is led by node a. Node c has too little memory to receive a

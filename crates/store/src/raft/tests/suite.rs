@@ -152,7 +152,7 @@ impl Fixture {
     }
 
     /// Completes a resync with a database from the leader that contains blank entries through `last`.
-    async fn resync(&mut self, last: Position) -> io::Result<()> {
+    async fn resync(&mut self, last: Position) {
         let pending = self.databases.begin_generation().expect("a new generation");
         let database = ReplicaDatabase::open(&pending.database(), self.databases.options()).expect("an empty database");
         let mut leader = Applier::new(database, ApplierParts::default());
@@ -160,7 +160,9 @@ impl Fixture {
         let entries: Vec<_> = (0..=last.index).map(blank).collect();
         leader.apply(&entries).expect("blank entries should apply");
         drop(leader);
-        self.state_machine.install_resync(pending, last).await
+        let installed = self.state_machine.install_resync(pending, last).await;
+        installed.expect("installed");
+        self.state_machine.catch_up_after_resync(last).await;
     }
 }
 
@@ -188,11 +190,11 @@ async fn node_that_starts_in_quarantine_catches_up_after_resync() {
         .expect("openraft should start on a quarantined node");
 
     // The leader's applied index is behind the commit index, e.g. because entry 8 is blocked there.
-    fixture.resync(at(7)).await.expect("resynced");
+    fixture.resync(at(7)).await;
     assert_eq!(*fixture.state.applied.borrow(), 9);
 }
 
-/// A resync reports its failure to the task that started it, so Raft keeps delivering entries until the process exits.
+/// Raft does not learn that a resync has failed, so it keeps delivering entries until the process exits.
 #[tokio::test]
 async fn no_entry_is_applied_after_a_resync_fails_to_catch_up() {
     let mut fixture = Fixture::new();
@@ -207,10 +209,8 @@ async fn no_entry_is_applied_after_a_resync_fails_to_catch_up() {
     let generation = fixture.databases.current().number();
     fixture.health.quarantine.enter(generation, "for this test");
     fixture.state_machine.apply(deliver(0..=9)).await.expect("dropped");
-    fixture
-        .resync(at(7))
-        .await
-        .expect_err("entries 8 and 9 are not in the log");
+    // Entries 8 and 9 are not in the log.
+    fixture.resync(at(7)).await;
 
     let error = fixture
         .state_machine
