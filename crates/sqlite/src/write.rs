@@ -15,6 +15,7 @@ mod dump_parser;
 pub(crate) mod engine;
 pub(crate) mod execute;
 pub(crate) mod idempotency;
+pub mod inspection;
 mod recording;
 pub(crate) mod restore_script;
 pub(crate) mod results;

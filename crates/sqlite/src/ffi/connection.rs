@@ -190,20 +190,25 @@ pub fn describe_estimates(connection: &Connection) -> BTreeSet<String> {
     unsafe extern "C" {
         fn quorlite_describe_estimates(db: *mut ffi::sqlite3) -> *mut c_char;
     }
-    // SAFETY: the handle is alive, and only this thread uses it. The result is null or a NUL-terminated string, which is
-    // freed after it has been copied.
+    // SAFETY: the handle is alive, and only this thread uses it. The caller owns the result.
+    let text = unsafe { take_string(quorlite_describe_estimates(connection.handle())) };
+    text.lines().map(str::to_owned).collect()
+}
+
+/// Copies and frees a string that SQLite has allocated. A null pointer yields an empty string.
+///
+/// # Safety
+///
+/// `text` must be null, or a NUL-terminated string from `sqlite3_malloc` that is not used afterward.
+pub(super) unsafe fn take_string(text: *mut c_char) -> String {
+    if text.is_null() {
+        return String::new();
+    }
+    // SAFETY: guaranteed by the caller.
     unsafe {
-        let text = quorlite_describe_estimates(connection.handle());
-        if text.is_null() {
-            return BTreeSet::new();
-        }
-        let lines = CStr::from_ptr(text)
-            .to_string_lossy()
-            .lines()
-            .map(str::to_owned)
-            .collect();
+        let copy = CStr::from_ptr(text).to_string_lossy().into_owned();
         ffi::sqlite3_free(text.cast());
-        lines
+        copy
     }
 }
 

@@ -580,6 +580,16 @@ impl<'a> Execution<'a> {
         Err(self.raw.last_error(code))
     }
 
+    /// Returns one line for each instruction that [`Self::step`] would use with the bound values, or nothing if the
+    /// statement no longer compiles. The format is only meant for comparing connections in tests.
+    pub(crate) fn describe_bytecode(&mut self) -> String {
+        unsafe extern "C" {
+            fn quorlite_describe_bytecode(statement: *mut ffi::sqlite3_stmt) -> *mut c_char;
+        }
+        // SAFETY: the statement is alive, and so are its bound values. The caller owns the result.
+        unsafe { connection::take_string(quorlite_describe_bytecode(self.raw.pointer())) }
+    }
+
     /// Resets the VM step counter, so that the progress handler fires at the same points as for a newly prepared
     /// statement.
     pub fn reset_step_count(&mut self) {

@@ -23,7 +23,6 @@
 //! * The log position that is reported as durable is read before the fsync starts, so the fsync always covers that
 //!   position.
 
-use std::collections::BTreeSet;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -337,11 +336,6 @@ impl DatabaseWriter {
     /// docs/internals/formats.md#row-hash.
     pub fn finish_row_hash(&mut self) -> Option<u64> {
         self.context.callbacks.row_hash.lock().finish()
-    }
-
-    /// Returns the [estimates](connection::describe_estimates) of the write connection.
-    pub fn describe_estimates(&self) -> BTreeSet<String> {
-        connection::describe_estimates(self.cached_connection.connection())
     }
 
     /// Begins a transaction, after discarding any TEMP tables of the previous transaction.
@@ -1060,7 +1054,7 @@ fn read_or_create_system_tables(
 
 /// Opens a write connection on `head`. The connection can be replaced after any transaction, so everything that must
 /// outlast a transaction is configured here, except for the cluster's settings, which the caller applies.
-fn open_write_connection(
+pub(super) fn open_write_connection(
     path: &Path,
     options: &DatabaseOptions,
     head: &Arc<Head>,

@@ -20,6 +20,7 @@
 //! * The content includes the result of `integrity_check`, because plain SQL can leave an index stale.
 
 mod alterations;
+mod bytecode;
 mod changes;
 pub mod client;
 mod compare;

@@ -4,7 +4,7 @@
 //! then deleted. Independent random statements on a random schema would almost never get there. A scenario creates a few
 //! tables with random options, and uses only a few keys and words.
 
-use protocol::request::Statement;
+use protocol::request::{Parameter, Statement, Value};
 
 use crate::rng::SeededRng;
 
@@ -80,7 +80,25 @@ const PLACEHOLDERS: &[Placeholder] = &[
             "'merge', -2",
         ],
     },
+    Placeholder {
+        name: "$comparison",
+        alternatives: &["<", "<=", ">", ">="],
+    },
+    Placeholder {
+        name: "$now",
+        alternatives: &[
+            "datetime('now')",
+            "datetime('now', '+1 hour')",
+            "datetime('now', ?)",
+            "CURRENT_TIMESTAMP",
+            "date()",
+            "lower(strftime('%F %T'))",
+        ],
+    },
 ];
+
+/// The values of the parameters in the scenarios.
+const TIME_MODIFIERS: &[&str] = &["-1 day", "+10 minutes", "+1 day"];
 
 /// Related tables, and the statements that use them.
 pub(super) struct Scenario {
@@ -96,6 +114,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     HIDDEN_ROWIDS,
     FTS4,
     PLANNER_ESTIMATES,
+    CLOCK_COMPARISONS,
 ];
 
 const FOREIGN_KEYS: Scenario = Scenario {
@@ -206,11 +225,29 @@ const PLANNER_ESTIMATES: Scenario = Scenario {
     ],
 };
 
+/// Comparisons of an indexed column with the current time, for which the samples of ANALYZE favor different plans.
+pub(super) const CLOCK_COMPARISONS: Scenario = Scenario {
+    setup: &[
+        "CREATE TABLE booking(id INTEGER PRIMARY KEY, guest, due)",
+        "CREATE INDEX booking_by_due ON booking(due)",
+        "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100) \
+         INSERT INTO booking SELECT i, i % 7, datetime('now', (i * 37 % 100) || ' minutes') FROM n",
+        "ANALYZE booking",
+    ],
+    templates: &[
+        "INSERT INTO audit(what, n) SELECT 'due', guest FROM booking WHERE due $comparison $now LIMIT 3",
+        "UPDATE booking SET guest = guest + 1 WHERE due $comparison $now",
+        "DELETE FROM booking WHERE due $comparison $now AND guest = $row",
+        "SELECT sum(guest) FROM booking WHERE due BETWEEN '2000' AND $now",
+        "ANALYZE booking",
+    ],
+};
+
 impl Scenario {
     /// Returns the statements of a non-atomic request that replaces the previous scenario with this one.
     pub(super) fn generate_setup(&self, rng: &mut SeededRng) -> Vec<Statement> {
         let mut statements = Vec::new();
-        for table in ["item", "cart", "search", "article", "phrases"] {
+        for table in ["item", "cart", "search", "article", "phrases", "booking"] {
             statements.push(Statement::new(format!("DROP TABLE IF EXISTS {table}")));
         }
         statements.extend(self.setup.iter().map(|template| fill_template(template, rng)));
@@ -230,5 +267,10 @@ fn fill_template(template: &str, rng: &mut SeededRng) -> Statement {
             sql = sql.replacen(name, rng.pick::<&str>(alternatives), 1);
         }
     }
-    Statement::new(sql)
+    let mut statement = Statement::new(sql);
+    for _ in statement.sql.matches('?') {
+        let modifier = Value::Text(String::from(*rng.pick(TIME_MODIFIERS)));
+        statement.parameters.push(Parameter::positional(modifier));
+    }
+    statement
 }

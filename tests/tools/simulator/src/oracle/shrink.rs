@@ -184,7 +184,7 @@ pub fn check_batch_independence(writes: &[Operation], foreign_keys: bool) -> Opt
 }
 
 /// Runs `writes` one by one, applies the resulting log to another replica in `mode`, and describes how the two differ.
-/// Also compares the result of each entry, and the leader's planner estimates with the estimates of a new connection.
+/// Also compares the result of each entry, and the leader's planner estimates and bytecode with a new connection's.
 fn compare_with_follower(
     writes: &[Operation],
     foreign_keys: bool,
@@ -202,6 +202,7 @@ fn compare_with_follower(
             };
             if mode.restarts {
                 leader.check_estimates()?;
+                leader.check_bytecode(write)?;
             }
         }
         for entries in leader.log[follower.log.len()..].chunks(mode.batch_size) {

@@ -9,11 +9,13 @@ use protocol::Position;
 use protocol::entry::{Command, CommandAction, TransactionCommit, TransactionStatement};
 use protocol::request::WriteReply;
 use rusqlite::Connection;
+use sqlite::write::inspection;
 use sqlite::{
     ContentSnapshot, DatabaseOptions, ForkOptions, ForkPool, Generation, GenerationStore, QueryCancelToken, ReaderPool,
     ReaderPoolOptions, SnapshotLimits,
 };
 
+use crate::oracle::bytecode;
 use crate::oracle::operation::Operation;
 
 /// A longer WAL is checkpointed before a restart. Each start reads the whole WAL, so frequent restarts would otherwise
@@ -94,13 +96,21 @@ impl StandaloneReplica {
         let reader = self.open_reader()?;
         reader.prepare("SELECT * FROM sqlite_schema")?;
         let loaded = sqlite::describe_estimates(&reader);
-        let kept = self.applier.database().writer().describe_estimates();
+        let kept = inspection::describe_estimates(self.applier.database().writer());
         ensure!(
             kept == loaded,
             "the write connection estimates {:?}, but a new connection estimates {:?}",
             kept.difference(&loaded).collect::<Vec<_>>(),
             loaded.difference(&kept).collect::<Vec<_>>()
         );
+        Ok(())
+    }
+
+    /// Checks that the statements of `operation`, which has just run, are cached with the bytecode of a new connection.
+    pub fn check_bytecode(&self, operation: &Operation) -> Result<()> {
+        for statement in operation.statements() {
+            bytecode::check_cached_statement(self.applier.database().writer(), &statement)?;
+        }
         Ok(())
     }
 

@@ -10,6 +10,7 @@ use crate::oracle::objects::{OBJECTS, TEMPLATES};
 use crate::oracle::operation::Operation;
 use crate::oracle::reference::{EntryResult, ReferenceDatabase};
 use crate::oracle::rng::ReferenceRng;
+use crate::oracle::scenarios::CLOCK_COMPARISONS;
 use crate::oracle::shrink;
 use crate::rng::SeededRng;
 
@@ -171,4 +172,23 @@ fn random_statements_on_any_object_match_plain_sqlite() {
         reports.extend(shrink::check_batch_independence(&writes, true));
     }
     assert!(reports.is_empty(), "{}", reports.join("\n"));
+}
+
+#[test]
+fn cached_comparisons_with_the_clock_have_the_bytecode_of_a_new_connection() {
+    let mut rng = SeededRng::new(1, "scenario");
+    let setup = [Grammar::setup_statements(), CLOCK_COMPARISONS.generate_setup(&mut rng)].concat();
+    let mut writes = vec![make_operation(setup, Grouping::Independent, RequestKind::Request, 0)];
+    for seed in 1..20 {
+        let statement = CLOCK_COMPARISONS.generate_statement(&mut rng);
+        writes.push(make_operation(
+            vec![statement],
+            Grouping::Independent,
+            RequestKind::Request,
+            seed,
+        ));
+    }
+    if let Some(report) = shrink::check_batch_independence(&writes, false) {
+        panic!("{report}");
+    }
 }

@@ -3,6 +3,8 @@
 use std::sync::atomic::Ordering::Relaxed;
 
 use super::Fixture;
+
+use crate::write::inspection;
 use crate::write::script::ScriptOutcome;
 
 /// Queries that reveal the parsed schema: the order of SQLite's hash tables, the planner's estimates, the columns of
@@ -70,7 +72,7 @@ const SCENARIOS: &[&[&str]] = &[
 
 impl Fixture {
     fn probe_schema(&mut self) -> Vec<String> {
-        let estimates = format!("{:?}", self.writer.describe_estimates());
+        let estimates = format!("{:?}", inspection::describe_estimates(&self.writer));
         let results = PROBES.iter().map(|sql| self.request(sql));
         [estimates].into_iter().chain(results).collect()
     }
