@@ -24,6 +24,7 @@ const REQUIRED_PATCHES: &[&str] = &[
     "sqlite/length-limit",
     "sqlite/library-loading",
     "sqlite/list-patches",
+    "sqlite/planner-clock",
     "sqlite/planner-estimates",
     "sqlite/preupdate-allocation",
     "sqlite/random-rowid",

@@ -177,3 +177,30 @@ fn fts5_hidden_column_does_not_count_earlier_statements() {
         ]);
     }
 }
+
+#[test]
+fn plan_does_not_depend_on_the_clock() {
+    let bill = make_write_request(
+        RequestKind::Request,
+        false,
+        &["INSERT INTO invoice SELECT customer FROM subscription WHERE due <= datetime('now') RETURNING id"],
+    );
+    let [cached, new] = [false, true].map(|restarts| {
+        let mut db = Fixture::new();
+        db.execute(
+            "CREATE TABLE invoice(id); CREATE TABLE subscription(id INTEGER PRIMARY KEY, due, customer);
+             CREATE INDEX by_due ON subscription(due);
+             WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 200)
+             INSERT INTO subscription SELECT i, datetime('now', (1000 - i) || ' seconds'), i FROM n;
+             ANALYZE",
+        );
+        assert_eq!(format_reply(&db.apply(&bill)), "[id: ]");
+        if restarts {
+            db = db.reopen();
+        }
+        let mut later = bill.clone();
+        later.clock_us += 3_600_000_000;
+        format_reply(&db.apply(&later))
+    });
+    assert_eq!(cached, new);
+}
