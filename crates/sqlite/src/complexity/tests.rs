@@ -9,6 +9,7 @@ use crate::complexity::{
 };
 use crate::limits::STACK_BYTES;
 
+mod hidden_height;
 mod substitution;
 
 /// Wraps `middle` in `times` pairs of `open` and `close`.

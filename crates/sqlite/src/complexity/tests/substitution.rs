@@ -29,12 +29,12 @@ const STATEMENTS: [&str; 4] = [
 ];
 
 /// Runs `test` on three quarters of the normal stack size.
-fn run_on_small_stack(test: fn()) {
+pub(super) fn run_on_small_stack(test: fn()) {
     let thread = thread::Builder::new().stack_size(STACK_BYTES / 4 * 3).spawn(test);
     thread.unwrap().join().unwrap();
 }
 
-fn open_database() -> Connection {
+pub(super) fn open_database() -> Connection {
     let connection = Connection::open_in_memory().unwrap();
     let schema = "CREATE TABLE t(a, b); INSERT INTO t VALUES(1, 1); CREATE TABLE copy(a); CREATE TABLE fired(a)";
     connection.execute_batch(schema).unwrap();
@@ -48,7 +48,7 @@ fn query(connection: &Connection, sql: &str) -> Result<i64, String> {
     value.map_err(|error| error.to_string())
 }
 
-fn assert_too_deep(connection: &Connection, sql: &str) {
+pub(super) fn assert_too_deep(connection: &Connection, sql: &str) {
     let error = connection.execute_batch(sql).unwrap_err().to_string();
     assert!(error.starts_with(TOO_DEEP_MESSAGE), "{error:.200}");
 }
