@@ -54,7 +54,7 @@ struct ParenthesisGroup {
     /// The number of tokens in the current part of the group. Commas divide a group into parts, such as the arguments
     /// of a function.
     tokens: u64,
-    /// The stack usage of the most deeply nested group in the current part.
+    /// The stack usage of the most deeply nested group in the current part, other than a CTE.
     inner_stack_bytes: u64,
     /// The largest stack usage of any completed part.
     deepest_part_bytes: u64,
@@ -86,12 +86,10 @@ impl ParenthesisGroup {
 
     fn stack_bytes(mut self) -> u64 {
         self.end_part();
-        let bytes = GROUP_STACK_BYTES
+        GROUP_STACK_BYTES
             + self.deepest_part_bytes
             + self.cte_bytes
-            + self.selects.min(COMPOUND_SELECT_TERMS_MAX) * SELECT_STACK_BYTES;
-        // The estimate doubles with each nested CTE, and must not overflow.
-        bytes.min(u32::MAX.into())
+            + self.selects.min(COMPOUND_SELECT_TERMS_MAX) * SELECT_STACK_BYTES
     }
 }
 
@@ -119,8 +117,11 @@ fn estimate_cost<'q>(sql: &'q str, mut on_token: impl FnMut(&'q str)) -> ParseCo
                 groups.pop();
                 let Some(parent) = groups.last_mut() else { break };
                 let stack = closed.stack_bytes();
-                parent.inner_stack_bytes = parent.inner_stack_bytes.max(stack);
-                parent.cte_bytes += if closed.is_cte { stack } else { 0 };
+                if closed.is_cte {
+                    parent.cte_bytes += stack;
+                } else {
+                    parent.inner_stack_bytes = parent.inner_stack_bytes.max(stack);
+                }
                 if depth == 2 && has_values && !closed.has_names {
                     // SQLite processes each VALUES row of literals before it parses the next row, so the tokens of such
                     // rows do not accumulate in memory. Exclude them from the count.

@@ -160,5 +160,25 @@ fn only_too_deep_or_too_long_statements_are_rejected() {
     assert_eq!(check_statement_size(&format!("SELECT 1{columns} FROM t")), Ok(()));
     assert!(check_statement_size(&format!("SELECT a IN (1{}) FROM t", ",a".repeat(1_000_000))).is_err());
     assert!(check_statement_size(&build_cte_chain(900)).is_err());
-    assert!(check_statement_size(&nest_sql("WITH c AS (", "SELECT 1", ") SELECT * FROM c", 900)).is_err());
+}
+
+#[test]
+fn estimate_grows_linearly_with_nested_ctes() {
+    let nest = |times| {
+        nest_sql(
+            "WITH c AS (",
+            "SELECT 1 AS a",
+            &format!(") SELECT a{} AS a FROM c", "+1".repeat(450)),
+            times,
+        )
+    };
+    assert_eq!(check_statement_size(&nest(40)), Ok(()));
+    assert!(check_statement_size(&nest(100)).is_err());
+    let run = move || {
+        let sql = find_longest_accepted_statement(nest);
+        let connection = Connection::open_in_memory().unwrap();
+        connection.query_row(&sql, [], |_| Ok(())).unwrap();
+    };
+    let thread = thread::Builder::new().stack_size(STACK_BYTES / 4 * 3).spawn(run);
+    thread.unwrap().join().unwrap();
 }

@@ -45,7 +45,7 @@ fn high_tree_is_rejected_before_it_is_copied() {
                 "CREATE TRIGGER g AFTER INSERT ON t WHEN @ BEGIN SELECT 1; END",
             ] {
                 let sql = statement.replace('@', &expression);
-                assert!(level.contains("WITH") || check_statement_size(&sql).is_ok(), "{level}");
+                assert_eq!(check_statement_size(&sql), Ok(()), "{level}");
                 assert_too_deep(&open_database(), &sql);
             }
         }
