@@ -3,6 +3,9 @@
 //! SQLite runs a statement on a single thread, so its allocator charges a thread-local account, which is active during
 //! a [`MemoryScope`]. The account reserves memory from the node's shared memory pool in steps of [`RESERVATION_STEP_BYTES`]. The
 //! first step needs no reservation, so a small read, such as a primary key lookup, never accesses the pool.
+//!
+//! The account also limits the stack of nested statements ([`try_use_stack`]), because exceeding that limit has the same
+//! consequences as a denied allocation.
 
 use std::cell::{Cell, RefCell};
 use std::mem::ManuallyDrop;
@@ -11,6 +14,7 @@ use memory::{Exhausted, Reservation, Share};
 
 use crate::disk::{self, FailureCause, LocalFailure};
 use crate::error::Error;
+use crate::limits::{COMMITTED_STACK_BYTES_MAX, NESTED_STACK_BYTES_MAX};
 
 #[cfg(test)]
 mod failure_injection;
@@ -77,7 +81,18 @@ struct MemoryAccount {
     scan: Cell<ScanState>,
     reservation: RefCell<Reservation>,
     /// Why the current read was denied more memory.
-    denial: Cell<Option<Exhausted>>,
+    denial: Cell<Option<ReadDenial>>,
+    /// The stack limit for nested statements, or `None` outside a scope.
+    stack_bytes_max: Cell<Option<u64>>,
+}
+
+/// Why a read was denied more memory.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+pub(crate) enum ReadDenial {
+    #[error(transparent)]
+    Heap(Exhausted),
+    #[error("{}", Error::StackExhausted)]
+    Stack,
 }
 
 /// Whether a thread is in [`run_scan`].
@@ -87,6 +102,8 @@ enum ScanState {
     Running,
     /// The scan has been denied memory.
     Denied,
+    /// The scan has exceeded the stack limit.
+    DeniedStack,
 }
 
 thread_local! {
@@ -100,6 +117,7 @@ thread_local! {
             scan: Cell::new(ScanState::Inactive),
             reservation: RefCell::new(Reservation::new(Share::Results)),
             denial: Cell::new(None),
+            stack_bytes_max: Cell::new(None),
         })
     };
 }
@@ -119,16 +137,16 @@ pub(crate) struct MemoryScope(());
 impl MemoryScope {
     /// Starts tracking the memory of a read.
     pub(crate) fn for_read() -> Self {
-        Self::begin(Share::Results, None)
+        Self::begin(Share::Results, None, NESTED_STACK_BYTES_MAX)
     }
 
-    /// Starts tracking the memory of a write. If the write needs more than `bytes_max` bytes, resource exhaustion is
-    /// recorded.
-    pub(crate) fn for_write(bytes_max: i64) -> Self {
-        Self::begin(Share::Apply, Some(bytes_max))
+    /// Starts tracking the memory of a write. If the write needs more than `bytes_max` bytes, or its nested statements
+    /// need more than `stack_bytes_max`, resource exhaustion is recorded.
+    pub(crate) fn for_write(bytes_max: i64, stack_bytes_max: u64) -> Self {
+        Self::begin(Share::Apply, Some(bytes_max), stack_bytes_max)
     }
 
-    fn begin(share: Share, write_bytes_max: Option<i64>) -> Self {
+    fn begin(share: Share, write_bytes_max: Option<i64>, stack_bytes_max: u64) -> Self {
         ACCOUNT.with(|account| {
             account.used.set(0);
             account
@@ -138,6 +156,7 @@ impl MemoryScope {
             account.scan.set(ScanState::Inactive);
             account.reservation.replace(Reservation::new(share));
             account.denial.set(None);
+            account.stack_bytes_max.set(Some(stack_bytes_max));
         });
         Self(())
     }
@@ -152,6 +171,7 @@ impl Drop for MemoryScope {
     fn drop(&mut self) {
         let reservation = ACCOUNT.with(|account| {
             account.granted.set(i64::MAX);
+            account.stack_bytes_max.set(None);
             account.denial.set(None);
             account.reservation.replace(Reservation::new(Share::Results))
         });
@@ -169,14 +189,15 @@ impl Drop for MemoryScope {
 ///
 /// # Errors
 ///
-/// Returns [`Error::OutOfMemory`] if the scan was denied memory, regardless of its result. An integrity check, for
-/// example, can report a failed allocation as corruption.
+/// Returns [`Error::OutOfMemory`] or [`Error::StackExhausted`] if the scan was denied memory, regardless of its result.
+/// An integrity check, for example, can report a failed allocation as corruption.
 pub(crate) fn run_scan<T>(what: &str, scan: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
-    let _memory_scope = MemoryScope::begin(Share::Apply, None);
+    let _memory_scope = MemoryScope::begin(Share::Apply, None, COMMITTED_STACK_BYTES_MAX);
     ACCOUNT.with(|account| account.scan.set(ScanState::Running));
     let result = scan();
     match ACCOUNT.with(|account| account.scan.replace(ScanState::Inactive)) {
         ScanState::Denied => Err(scan_memory_error(what)),
+        ScanState::DeniedStack => Err(Error::StackExhausted),
         ScanState::Inactive | ScanState::Running => result,
     }
 }
@@ -184,7 +205,7 @@ pub(crate) fn run_scan<T>(what: &str, scan: impl FnOnce() -> Result<T, Error>) -
 /// Returns whether the current scan has been denied memory since the last call. The caller must discard what it has
 /// computed in the meantime, and the scan then continues.
 pub(crate) fn take_scan_denial() -> bool {
-    let is_denied = ACCOUNT.with(|account| account.scan.get() == ScanState::Denied);
+    let is_denied = ACCOUNT.with(|account| matches!(account.scan.get(), ScanState::Denied | ScanState::DeniedStack));
     if is_denied {
         ACCOUNT.with(|account| account.scan.set(ScanState::Running));
     }
@@ -260,7 +281,7 @@ impl MemoryAccount {
                 // `Share::Results`.
                 let free_bytes = PageCacheBudget::for_readers().cache_kib * 1024 + 3 * RESERVATION_STEP_BYTES as usize;
                 if let Err(denial) = reservation.try_resize(granted_bytes.saturating_sub(free_bytes)) {
-                    self.denial.set(Some(denial));
+                    self.denial.set(Some(ReadDenial::Heap(denial)));
                     return false;
                 }
                 self.granted.set(granted);
@@ -296,6 +317,30 @@ pub(crate) fn try_charge_memory(bytes: usize) -> bool {
     })
 }
 
+/// Returns whether a nested statement may begin after the enclosing statements have used `bytes` of stack. If not,
+/// records the denial in the same way as for an allocation.
+pub(crate) fn try_use_stack(bytes: u64) -> bool {
+    ACCOUNT.with(|account| {
+        let bytes_max = account.stack_bytes_max.get();
+        if bytes <= bytes_max.unwrap_or(COMMITTED_STACK_BYTES_MAX) {
+            return true;
+        }
+        if bytes_max.is_none() || account.write_bytes_max.get().is_some() {
+            disk::record_failure(LocalFailure {
+                operation: disk::STACK_LIMIT_OPERATION,
+                path: None,
+                message: Error::StackExhausted.to_string(),
+                cause: FailureCause::ResourceExhausted,
+            });
+        } else if account.scan.get() == ScanState::Inactive {
+            account.denial.set(Some(ReadDenial::Stack));
+        } else {
+            account.scan.set(ScanState::DeniedStack);
+        }
+        false
+    })
+}
+
 /// Records that an allocation of `bytes` was freed.
 pub(crate) fn record_free(bytes: usize) {
     ACCOUNT.with(|account| account.used.set(account.used.get().wrapping_sub(bytes as i64)));
@@ -305,7 +350,7 @@ pub(crate) fn record_free(bytes: usize) {
 /// The read or write then fails in the same way as if SQLite had been denied memory.
 pub(crate) fn record_result_denial(denial: Exhausted) {
     if ACCOUNT.with(|account| account.write_bytes_max.get().is_none()) {
-        ACCOUNT.with(|account| account.denial.set(Some(denial)));
+        ACCOUNT.with(|account| account.denial.set(Some(ReadDenial::Heap(denial))));
         return;
     }
     disk::record_failure(LocalFailure {
@@ -324,7 +369,9 @@ pub(crate) fn record_result_denial(denial: Exhausted) {
 pub(crate) fn is_read_canceled() -> bool {
     ACCOUNT.with(|account| {
         let checked = account.reservation.borrow().check_canceled();
-        checked.inspect_err(|denial| account.denial.set(Some(*denial))).is_err()
+        checked
+            .inspect_err(|denial| account.denial.set(Some(ReadDenial::Heap(*denial))))
+            .is_err()
     })
 }
 
@@ -340,14 +387,18 @@ pub(crate) fn take_memory_error() -> Option<String> {
 }
 
 /// Like [`take_memory_error`], but returns the denial itself.
-pub(crate) fn take_memory_denial() -> Option<memory::Exhausted> {
+pub(crate) fn take_memory_denial() -> Option<ReadDenial> {
     ACCOUNT.with(|account| account.denial.take())
 }
 
 /// Returns [`Error::Busy`] if the current read was denied memory, and `error` otherwise. Use this when a connection
-/// fails to open.
+/// fails to open. An exhausted stack is reported as such, because waiting would not help.
 pub(crate) fn busy_if_out_of_memory(error: Error) -> Error {
-    take_memory_error().map_or(error, |_| Error::Busy)
+    match take_memory_denial() {
+        Some(ReadDenial::Heap(_)) => Error::Busy,
+        Some(ReadDenial::Stack) => Error::StackExhausted,
+        None => error,
+    }
 }
 
 /// Returns whether this node has enough memory for a schema that occupies `bytes` after the current write. If not,

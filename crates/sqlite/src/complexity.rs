@@ -180,7 +180,8 @@ fn is_trigger(sql: &str) -> bool {
 /// However, SQLite does not limit the combined depth. A subquery in FROM starts a new expression, and a view is
 /// expanded in full, so a chain of 60 views was enough to overflow a thread's stack. This function estimates stack
 /// usage from the SQL alone. The estimate is conservative and identical on every node. The SQL does not show how deep
-/// SQLite substitutes expressions into each other, so `expression-depth.patch` limits that inside SQLite.
+/// SQLite substitutes expressions into each other, so `expression-depth.patch` limits that inside SQLite. Nor
+/// does it show the statements that virtual tables and functions run, which `accounting::try_use_stack` limits.
 ///
 /// ```text
 ///  half of a thread's stack ─┬─ SQLite's own limits: LIKE, triggers, expressions

@@ -39,6 +39,10 @@ pub enum Error {
     /// The entry being applied, or a scan of the whole database, exceeds this node's memory limit.
     #[error("{0}")]
     OutOfMemory(String),
+    /// Nested statements have used more stack than this node allows. The usage depends on the platform, so this error is
+    /// treated like a lack of memory (invariant D4).
+    #[error("stack depth limit exceeded; use fewer nested virtual tables or recursive function calls")]
+    StackExhausted,
     /// The cluster uses extensions that this node does not have. The node pauses applying log entries until it is
     /// restarted with those extensions.
     #[error("this node is missing extensions that the cluster uses: {missing}")]
@@ -171,6 +175,7 @@ impl Error {
             Self::NodeFailure { .. }
             | Self::ResourceExhausted { .. }
             | Self::OutOfMemory(_)
+            | Self::StackExhausted
             | Self::MissingExtensions { .. }
             | Self::EntryBlocked { .. }
             | Self::Poisoned { .. }
@@ -194,6 +199,7 @@ impl Error {
         match self {
             Self::ResourceExhausted { .. }
             | Self::OutOfMemory(_)
+            | Self::StackExhausted
             | Self::MissingExtensions { .. }
             | Self::EntryBlocked { .. } => true,
             Self::Io { source, .. } => is_resource_exhausted(source),
@@ -246,6 +252,7 @@ impl Error {
             | Self::NodeFailure { .. }
             | Self::ResourceExhausted { .. }
             | Self::OutOfMemory(_)
+            | Self::StackExhausted
             | Self::MissingExtensions { .. }
             | Self::EntryBlocked { .. }
             | Self::Poisoned { .. }

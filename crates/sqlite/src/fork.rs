@@ -42,7 +42,7 @@ use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags, ffi};
 use sql_syntax::Setting;
 
-use crate::accounting::{self, MemoryScope};
+use crate::accounting::{self, MemoryScope, ReadDenial};
 use crate::clock::MonotonicClock;
 use crate::disk;
 use crate::error::Error;
@@ -739,8 +739,10 @@ impl Fork {
     /// abort or an exceeded limit.
     fn classify_outcome<T>(&self, outcome: Result<T, Error>) -> Result<T, ForkError> {
         self.check_snapshot()?;
-        if let Some(denial) = accounting::take_memory_denial() {
-            return Err(ForkError::OutOfMemory(denial));
+        match accounting::take_memory_denial() {
+            Some(ReadDenial::Heap(denial)) => return Err(ForkError::OutOfMemory(denial)),
+            Some(ReadDenial::Stack) => return Err(ForkError::Node(Error::StackExhausted)),
+            None => {}
         }
         let take_flag =
             |connection: &ForkConnection| connection.context.has_seen_corruption.swap(false, Ordering::Relaxed);

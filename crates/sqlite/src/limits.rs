@@ -6,6 +6,14 @@ use rusqlite::limits::Limit;
 /// this size, as `complexity/tests.rs` verifies. Only the part of the stack that is actually used occupies memory.
 pub const STACK_BYTES: usize = 16 << 20;
 
+/// Maximum stack usage at which a nested statement, e.g. of a virtual table, may begin in a read or in a write that is
+/// not in the log yet. The rest of the stack is left for that statement.
+pub(crate) const NESTED_STACK_BYTES_MAX: u64 = 2 << 20;
+
+/// Like [`NESTED_STACK_BYTES_MAX`], but for a committed entry. The margin covers replicas that need more stack than the
+/// leader, e.g. because they run on another platform.
+pub(crate) const COMMITTED_STACK_BYTES_MAX: u64 = 8 << 20;
+
 /// Maximum length of a LIKE or GLOB pattern in a write, in bytes. In the worst case, matching takes time proportional
 /// to the pattern length times the value length, and all other writes wait during that time. A slow read does not delay
 /// other requests, so readers keep SQLite's default of 50,000.

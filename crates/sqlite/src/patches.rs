@@ -30,6 +30,7 @@ const REQUIRED_PATCHES: &[&str] = &[
     "sqlite/random-rowid",
     "sqlite/reader-triggers",
     "sqlite/row-hooks",
+    "sqlite/stack-limit",
     "sqlite/vtab-constraints",
     "sqlite/withheld-rowid",
     "sqlite/word-size",

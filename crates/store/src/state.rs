@@ -219,7 +219,7 @@ impl ApplyWait {
             is_disk_full: error.is_disk_full(),
             blocked_index: matches!(
                 error,
-                sqlite::Error::EntryBlocked { .. } | sqlite::Error::OutOfMemory(_)
+                sqlite::Error::EntryBlocked { .. } | sqlite::Error::OutOfMemory(_) | sqlite::Error::StackExhausted
             )
             .then_some(index),
         };
@@ -274,6 +274,12 @@ fn describe_pause(error: &sqlite::Error, index: u64) -> String {
         return format!(
             "entry {index} and all later writes are waiting: {error}; this node will resync automatically once \
              another voter has applied the entry; otherwise restart this node with more memory"
+        );
+    }
+    if let sqlite::Error::StackExhausted = error {
+        return format!(
+            "entry {index} and all later writes are waiting, because the entry exceeds this node's stack depth limit; \
+             this node will resync automatically once another voter has applied the entry"
         );
     }
     if let sqlite::Error::EntryBlocked { .. } = error {

@@ -16,6 +16,7 @@ use crate::support::server::{assert_same_content, run_quorlited, temp_data_dir};
 mod file_access;
 mod loading;
 mod nested_sql;
+mod recursion;
 
 const EXTENSION_FLAGS: [&str; 2] = ["-extensions", "vec,regexp,uuid,percentile"];
 

@@ -19,6 +19,8 @@ use crate::{
     GenerationStore, QueryOptions, ReaderPool, ReaderPoolOptions, RetryState, SavepointPolicy,
 };
 
+mod stack;
+
 /// The outcome of a statement: its formatted result, or `None` if it ran out of memory.
 type Outcome = Option<String>;
 

@@ -71,6 +71,9 @@ impl fmt::Display for LocalFailure {
 /// limit.
 pub(crate) const MEMORY_LIMIT_OPERATION: &str = "allocate memory";
 
+/// The value of [`LocalFailure::operation`] which indicates that nested statements exceeded the stack limit.
+pub(crate) const STACK_LIMIT_OPERATION: &str = "run a nested statement";
+
 impl LocalFailure {
     fn is_resource_exhausted(&self) -> bool {
         self.cause != FailureCause::Permanent
@@ -84,6 +87,8 @@ impl LocalFailure {
             Error::NodeFailure { what, message }
         } else if self.operation == MEMORY_LIMIT_OPERATION {
             Error::OutOfMemory(self.message)
+        } else if self.operation == STACK_LIMIT_OPERATION {
+            Error::StackExhausted
         } else {
             Error::ResourceExhausted {
                 what,
@@ -134,8 +139,8 @@ pub(crate) fn clear_failure() {
 ///
 /// # Errors
 ///
-/// [`Error::NodeFailure`] for a permanent failure, and [`Error::ResourceExhausted`] or [`Error::OutOfMemory`] for a
-/// retryable failure.
+/// [`Error::NodeFailure`] for a permanent failure, and [`Error::ResourceExhausted`], [`Error::OutOfMemory`] or
+/// [`Error::StackExhausted`] for a retryable failure.
 pub(crate) fn check_failure(what: &str) -> Result<(), Error> {
     RECORDED_FAILURE
         .take()

@@ -4,7 +4,7 @@
 //! | --- | --- |
 //! | passive checkpoints | the checkpointer |
 //! | hooks and counters | the writer |
-//! | the tracking allocator | the whole process |
+//! | the tracking allocator and the stack limit | the whole process |
 //! | placeholders for unknown collations | checks and transfers |
 //! | C extensions | all connections |
 //! | direct access to the database file, the WAL and the WAL index | readers, the writer, transfers |
@@ -432,6 +432,19 @@ fn record_allocation(memory: *mut c_void, bytes: usize) {
             cause: FailureCause::ResourceExhausted,
         });
     }
+}
+
+/// Limits the stack that nested statements use; see `stack-limit.patch`. Call this function before the first connection
+/// is opened.
+pub(super) fn install_stack_limit() {
+    unsafe extern "C" {
+        fn quorlite_stack_hook(hook: extern "C" fn(u64) -> c_int);
+    }
+    extern "C" fn on_nested_statement(stack_bytes: u64) -> c_int {
+        accounting::try_use_stack(stack_bytes).into()
+    }
+    // SAFETY: the declaration matches the patch, and no connection reads the hook yet.
+    unsafe { quorlite_stack_hook(on_nested_statement) }
 }
 
 /// Name prefix of a marker collation. A marker is registered along with each placeholder collation, so that

@@ -157,7 +157,7 @@ impl CachedConnection {
     }
 
     /// Runs `write` with a memory limit. The limit is `bytes_max`, reduced by the memory that the schema and cached
-    /// statements already use beyond [`MEMORY_ALLOWANCE_BYTES`].
+    /// statements already use beyond [`MEMORY_ALLOWANCE_BYTES`]. Nested statements may use `stack_bytes_max`.
     ///
     /// # Errors
     ///
@@ -167,9 +167,10 @@ impl CachedConnection {
     pub(crate) fn with_memory_limit<T>(
         &self,
         bytes_max: i64,
+        stack_bytes_max: u64,
         write: impl FnOnce() -> Result<T, Error>,
     ) -> Result<T, Error> {
-        let memory_scope = MemoryScope::for_write((bytes_max - self.retained_bytes() as i64).max(0));
+        let memory_scope = MemoryScope::for_write((bytes_max - self.retained_bytes() as i64).max(0), stack_bytes_max);
         let result = write().and_then(|output| disk::check_failure("run a statement").map(|()| output));
         // A failure rolls back the transaction, including any schema changes, so force a new measurement.
         self.add_unmeasured_bytes(result.as_ref().map_or(u64::MAX, |_| memory_scope.used().unsigned_abs()));

@@ -183,6 +183,7 @@ pub fn seed_randomness(seed: i32) {
 
 fn initialize_sqlite() -> Result<UnixVfs, String> {
     connection::install_allocator();
+    connection::install_stack_limit();
     // SAFETY: called once, before the first connection is opened.
     unsafe {
         if ffi::sqlite3_initialize() != ffi::SQLITE_OK {

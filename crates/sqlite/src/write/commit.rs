@@ -247,7 +247,9 @@ impl<'a> Replay<'a> {
         };
         let mode = WriterMode::Transaction(engine.context.mode().finality());
         let is_committed = engine.context.run_in_mode(mode, || {
-            engine.cached_connection.with_memory_limit(bytes_max, run_in_savepoint)
+            engine
+                .cached_connection
+                .with_memory_limit(bytes_max, engine.stack_bytes_max(), run_in_savepoint)
         });
         self.writer.finish_write(is_committed)
     }

@@ -29,7 +29,7 @@ use crate::ffi::connection;
 use crate::ffi::statement::{CachedConnection, CachedStatement, INTERNAL_STATEMENT_TAG, SqlError, to_sql_error};
 use crate::fts5_layout;
 use crate::identifier::quote_identifier;
-use crate::limits::SQLITE_LENGTH_MAX;
+use crate::limits::{COMMITTED_STACK_BYTES_MAX, NESTED_STACK_BYTES_MAX, SQLITE_LENGTH_MAX};
 use crate::open::{LengthLimitGuard, LengthLimits};
 use crate::opened_tables::TableNames;
 use crate::system_tables;
@@ -720,6 +720,14 @@ impl<'a> Engine<'a> {
     /// Returns whether the running statements are not in the log, so that they can still be failed.
     pub(crate) fn is_tentative(&self) -> bool {
         self.context.mode().finality() == Finality::Tentative
+    }
+
+    /// Returns the stack limit for the nested statements of the running write.
+    pub(crate) fn stack_bytes_max(&self) -> u64 {
+        match self.context.mode().finality() {
+            Finality::Tentative => NESTED_STACK_BYTES_MAX,
+            Finality::Committed => COMMITTED_STACK_BYTES_MAX,
+        }
     }
 
     /// Converts `error` to the error of the running statement, if the statement is tentative and may have caused it.

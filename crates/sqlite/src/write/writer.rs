@@ -467,11 +467,12 @@ impl DatabaseWriter {
             }
         }
         engine.apply_settings(wanted)?;
-        let outcome = self
-            .cached_connection
-            .with_memory_limit(self.limits.entry_memory_max, || {
-                EntryExecutor::new(engine, &mut self.state, request, savepoint_policy, &self.limits).run(retry_state)
-            });
+        let outcome =
+            self.cached_connection
+                .with_memory_limit(self.limits.entry_memory_max, engine.stack_bytes_max(), || {
+                    EntryExecutor::new(engine, &mut self.state, request, savepoint_policy, &self.limits)
+                        .run(retry_state)
+                });
         self.finish_write(outcome)
     }
 
@@ -515,9 +516,9 @@ impl DatabaseWriter {
         };
         engine.apply_settings(self.settings)?;
         let run = || ScriptRun::new(engine, &mut self.state, &self.options, &self.limits, seed).run(script, format);
-        let outcome = self
-            .cached_connection
-            .with_memory_limit(self.limits.entry_memory_max, run);
+        let outcome =
+            self.cached_connection
+                .with_memory_limit(self.limits.entry_memory_max, engine.stack_bytes_max(), run);
         self.finish_write(outcome)
     }
 

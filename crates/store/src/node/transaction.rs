@@ -177,7 +177,9 @@ impl From<ForkError> for AbortCause {
     fn from(error: ForkError) -> Self {
         let limit = match &error {
             ForkError::Node(failure) if failure.is_disk_full() => Some(TransactionLimit::DiskSpace),
-            ForkError::Node(sqlite::Error::OutOfMemory(_)) => Some(TransactionLimit::Memory),
+            ForkError::Node(sqlite::Error::OutOfMemory(_) | sqlite::Error::StackExhausted) => {
+                Some(TransactionLimit::Memory)
+            }
             ForkError::OutOfMemory(denied) => return (*denied).into(),
             ForkError::Node(_) | ForkError::Aborted | ForkError::Discarded | ForkError::Ended => None,
         };

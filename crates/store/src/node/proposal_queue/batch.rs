@@ -495,6 +495,7 @@ fn abort_unless_fatal(error: Error) -> Result<Option<BatchAbort>, sqlite::Error>
             Error::ApplyPaused(format!("{missing}; restart this node with the required extensions"))
         }
         Error::Sqlite(limit @ sqlite::Error::OutOfMemory(_)) => Error::WriteExceedsMemoryLimit(limit.to_string()),
+        Error::Sqlite(limit @ sqlite::Error::StackExhausted) => Error::WriteFailed(limit.to_string()),
         Error::Sqlite(full) if full.is_disk_full() => Error::WriteOutOfDiskSpace(error_chain(&full)),
         Error::Sqlite(exhausted) if exhausted.is_retryable() => Error::WriteOutOfResources(error_chain(&exhausted)),
         Error::Sqlite(fatal) => return Err(fatal),
