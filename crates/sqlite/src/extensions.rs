@@ -217,7 +217,8 @@ impl Extensions {
     /// derived from the log entry's seed.
     pub(crate) fn install_for_writes(&self, connection: &mut Connection, random: &FillRandom) -> Result<(), Error> {
         install_regexp(connection)?;
-        loading::disable_nondeterministic_functions(connection, |connection| self.load_libraries(connection))?;
+        self.load_libraries(connection)?;
+        loading::disable_nondeterministic_functions(connection);
         self.register_built_in(connection, random)
     }
 

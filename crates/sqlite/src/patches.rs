@@ -22,6 +22,7 @@ const REQUIRED_PATCHES: &[&str] = &[
     "sqlite/hide-database-paths",
     "sqlite/hide-system-tables",
     "sqlite/length-limit",
+    "sqlite/library-functions",
     "sqlite/library-loading",
     "sqlite/list-patches",
     "sqlite/planner-clock",

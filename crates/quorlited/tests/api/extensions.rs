@@ -13,6 +13,7 @@ use crate::support::cluster::{QUICK_JOIN_FLAGS, TestCluster};
 use crate::support::extension::compile_extension;
 use crate::support::server::{assert_same_content, run_quorlited, temp_data_dir};
 
+mod destructors;
 mod file_access;
 mod loading;
 mod nested_sql;

@@ -7,16 +7,15 @@
 //! A library therefore always finds an empty database, in which its writes succeed without an effect. That is also what
 //! it finds in the test at startup, so the content of the database cannot make a library fail that has passed this test.
 
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use rusqlite::functions::{Context, FunctionFlags};
+use rusqlite::Connection;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
-use rusqlite::{Connection, ffi};
 
 use crate::allowlist;
 use crate::error::Error;
 use crate::ffi::connection::{self, Hideable};
+use crate::ffi::library_functions::{self, DisableReason, LibraryFunction};
 
 /// With this function of sqlean, a query could register a function on a pooled connection, and so change the results of
 /// other clients. It does so even if it then fails to store the definition.
@@ -31,16 +30,6 @@ const SETTING_FUNCTIONS: &[&str] = &[
     "PostgreSQL_SetLastError", "SetDecimalPrecision",
 ];
 
-/// A row of `PRAGMA function_list`.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Function {
-    name: String,
-    /// -1 if the function takes any number of arguments.
-    argument_count: i32,
-    is_scalar: bool,
-    is_deterministic: bool,
-}
-
 /// Loads the libraries at `paths` into `connection`, which must not have an authorizer or `query_only` yet. After an
 /// error, the connection must be closed.
 pub(super) fn load_libraries(connection: &mut Connection, paths: &[PathBuf]) -> Result<(), Error> {
@@ -52,7 +41,9 @@ pub(super) fn load_libraries(connection: &mut Connection, paths: &[PathBuf]) -> 
         connection::load_extension(connection, path)?;
     }
     end_isolation(connection).map_err(Error::sqlite("finish loading extensions"))?;
-    disable_unsafe_functions(connection)?;
+    library_functions::disable(connection, |function| {
+        is_unsafe(function).then_some(DisableReason::Unsafe)
+    });
     remove_file_modules(connection)
 }
 
@@ -80,21 +71,12 @@ fn authorize_loading(request: AuthContext<'_>) -> Authorization {
     }
 }
 
-/// Disables the known functions that change the connection or access files. The authorizers reject file functions too, but
-/// they do not see the calls in a DEFAULT or CHECK clause, and a connection that checks a loaded file has no authorizer.
-fn disable_unsafe_functions(connection: &Connection) -> Result<(), Error> {
-    for function in list_functions(connection)? {
-        let is_define = function.name == DEFINE_FUNCTION && !function.is_deterministic;
-        let changes_connection = is_define || sql_syntax::is_one_of(&function.name, SETTING_FUNCTIONS);
-        if changes_connection || allowlist::is_file_function(&function.name) {
-            disable_function(
-                connection,
-                &function,
-                format!("not authorized to use function: {}", function.name),
-            )?;
-        }
-    }
-    Ok(())
+/// Returns whether `function` is known to change the connection or to access files. The authorizers reject file functions
+/// too, but they do not see the calls in a DEFAULT or CHECK clause, and a connection that checks a loaded file has no
+/// authorizer.
+fn is_unsafe(function: &LibraryFunction<'_>) -> bool {
+    let is_define = function.name == DEFINE_FUNCTION && !function.is_deterministic;
+    is_define || sql_syntax::is_one_of(function.name, SETTING_FUNCTIONS) || allowlist::is_file_function(function.name)
 }
 
 fn remove_file_modules(connection: &Connection) -> Result<(), Error> {
@@ -112,48 +94,16 @@ fn remove_file_modules(connection: &Connection) -> Result<(), Error> {
     Ok(())
 }
 
-/// Runs `load`, and replaces each nondeterministic scalar function that `load` added to `connection` with a stub that
-/// returns an error. In a write, such a function could return different results on different nodes (invariant D3).
-pub(super) fn disable_nondeterministic_functions(
-    connection: &mut Connection,
-    load: impl FnOnce(&mut Connection) -> Result<(), Error>,
-) -> Result<(), Error> {
-    let before = list_functions(connection)?;
-    load(connection)?;
-    for function in list_functions(connection)?.difference(&before) {
-        let name = &function.name;
-        if function.is_scalar && !function.is_deterministic && !allowlist::is_file_function(name) {
-            let message = format!(
-                "{name}() is not deterministic and cannot be used in a write; compute its value in a query and write \
-                 the result"
-            );
-            disable_function(connection, function, message)?;
-        }
-    }
-    Ok(())
+/// Returns whether `function` could return different results on different nodes (invariant D3). Few libraries declare their
+/// aggregate functions as deterministic, so those functions are trusted.
+fn is_nondeterministic(function: &LibraryFunction<'_>) -> bool {
+    function.is_scalar && !function.is_deterministic
 }
 
-/// Replaces `function` with a stub that fails with `message`.
-fn disable_function(connection: &Connection, function: &Function, message: String) -> Result<(), Error> {
-    let flags = FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_INNOCUOUS;
-    let reject = move |_: &mut Context<'_>| Err::<bool, _>(rusqlite::Error::UserFunctionError(message.clone().into()));
-    connection
-        .create_scalar_function(function.name.as_str(), function.argument_count, flags, reject)
-        .map_err(Error::sqlite("disable an extension function"))
-}
-
-/// Lists the functions with the PRAGMA, because a client's table could hide `pragma_function_list`.
-fn list_functions(connection: &Connection) -> Result<BTreeSet<Function>, Error> {
-    let mut functions = BTreeSet::new();
-    let listed = connection.pragma_query(None, "function_list", |row| {
-        functions.insert(Function {
-            name: row.get("name")?,
-            argument_count: row.get("narg")?,
-            is_scalar: row.get::<_, String>("type")? == "s",
-            is_deterministic: row.get::<_, i32>("flags")? & ffi::SQLITE_DETERMINISTIC != 0,
-        });
-        Ok(())
+/// Disables the libraries' functions that a write must not call.
+pub(super) fn disable_nondeterministic_functions(connection: &Connection) {
+    library_functions::disable(connection, |function| {
+        let is_selected = is_nondeterministic(function) && !allowlist::is_file_function(function.name);
+        is_selected.then_some(DisableReason::Nondeterministic)
     });
-    listed.map_err(Error::sqlite("list extension functions"))?;
-    Ok(functions)
 }

@@ -212,7 +212,8 @@ pub(super) unsafe fn take_string(text: *mut c_char) -> String {
     }
 }
 
-/// Unregisters the virtual table module `name`, if it exists.
+/// Unregisters the virtual table module `name`, if it exists. Its destructor runs when the connection closes; see
+/// `library-functions.patch`.
 pub(crate) fn remove_module(connection: &Connection, name: &str) {
     let name = CString::new(name).unwrap_or_default();
     // SAFETY: the handle is alive and the name ends with NUL. Removing a module allocates nothing, so it cannot fail.

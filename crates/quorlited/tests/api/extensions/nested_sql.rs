@@ -37,7 +37,7 @@ async fn form_cluster() -> (tempfile::TempDir, TestCluster) {
 }
 
 /// Runs `statement` in its own interactive transaction, and returns its result.
-async fn run_in_transaction(node: &TestServer, mode: &str, statement: Value) -> Value {
+pub(super) async fn run_in_transaction(node: &TestServer, mode: &str, statement: Value) -> Value {
     let begun = node
         .post("/db/transaction", &json!({"mode": mode}).to_string())
         .await
