@@ -64,6 +64,15 @@ def call_in_transaction(node, call):
     return response.json()["results"][0]["values"][0][0]
 
 
+def run_in_transaction(node, mode, statements):
+    """Sends each statement in one interactive transaction, rolls it back, and returns the responses."""
+    token = node.request("POST", "/db/transaction", {"mode": mode}).json()["transaction"]
+    headers = {"X-Quorlite-Transaction": token}
+    responses = [node.request("POST", "/db/request", [sql], headers) for sql in statements]
+    node.request("POST", "/db/transaction/rollback", headers=headers)
+    return responses
+
+
 class Sqlean:
     def install(self):
         library = TOOLS / f"sqlean-{SQLEAN_VERSION}" / "sqlean.so"
@@ -119,6 +128,11 @@ class Sqlean:
 
 
 class Vector:
+    SEARCH = (
+        "SELECT vector_init('item', 'embedding', 'type=FLOAT32,dimension=2')",
+        "SELECT rowid, distance FROM vector_full_scan('item', 'embedding', vector_as_f32('[100, 0]'), 2)",
+    )
+
     def install(self):
         directory = TOOLS / f"sqliteai-vector-{VECTOR_VERSION}"
         if not directory.exists():
@@ -136,12 +150,10 @@ class Vector:
         node.execute(["INSERT INTO item VALUES(?, ?)", number, list(struct.pack("<2f", number, 0))])
 
     def check_rows(self, node, count):
-        nearest = read(
-            node,
-            "SELECT vector_init('item', 'embedding', 'type=FLOAT32,dimension=2')",
-            "SELECT rowid, distance FROM vector_full_scan('item', 'embedding', vector_as_f32('[100, 0]'), 2)",
-        )
-        assert nearest == [[count, 100 - count], [count - 1, 101 - count]]
+        expected = [[count, 100 - count], [count - 1, 101 - count]]
+        assert read(node, *self.SEARCH) == expected
+        found = run_in_transaction(node, "read", self.SEARCH)[-1]
+        assert found.json()["results"][0].get("values") == expected, found.body
 
     def check_restrictions(self, node):
         for sql in (
@@ -149,6 +161,12 @@ class Vector:
             "UPDATE item SET embedding = vector_as_f32('[1, 2]')",
         ):
             check_refused(node, "/db/execute", sql, "is not deterministic")
+        # Without a function call, this search reaches the virtual table, which shares its state with vector_init().
+        scan = "SELECT rowid FROM vector_full_scan('item', 'embedding', x'0000000000000000', 2)"
+        for mode in ("write", "concurrent"):
+            initialized, scanned = run_in_transaction(node, mode, [self.SEARCH[0], scan])
+            assert "is not deterministic" in str(initialized.error), initialized.body
+            assert scanned.status == 200 and scanned.error is not None, scanned.body
 
 
 class SpatiaLite:

@@ -204,8 +204,8 @@ impl Extensions {
         self.0.revision.load(Ordering::Acquire)
     }
 
-    /// Loads `REGEXP` and the enabled extensions into a read connection. `REGEXP` is registered first, so that a
-    /// library can replace it.
+    /// Loads `REGEXP` and the enabled extensions into a connection whose statements are never replicated. `REGEXP` is
+    /// registered first, so that a library can replace it.
     pub(crate) fn install(&self, connection: &mut Connection) -> Result<(), Error> {
         install_regexp(connection)?;
         self.load_libraries(connection)?;

@@ -1081,7 +1081,11 @@ pub(crate) fn install_callbacks(
     let random = Arc::clone(&context.callbacks);
     let random: FillRandom = Arc::new(move |bytes| random.fill_random(bytes));
     hooks::install_collation_hook(connection, &context.callbacks);
-    options.extensions.install_for_writes(connection, &random)?;
+    if context.mode() == WriterMode::ReadOnlyTransaction {
+        options.extensions.install(connection)?;
+    } else {
+        options.extensions.install_for_writes(connection, &random)?;
+    }
     functions::install_functions(connection, &context.callbacks)?;
     functions::install_build_functions(connection, &context.callbacks)
         .map_err(|error| disk::take_exhaustion_error_or("register the SQL functions", error))?;

@@ -76,3 +76,16 @@ async fn function_is_disabled_in_constraints_and_in_every_encoding() {
         assert!(response.contains(NOT_DETERMINISTIC), "{sql}: {response}");
     }
 }
+
+#[tokio::test]
+async fn only_a_read_only_transaction_can_call_a_nondeterministic_function() {
+    let (_temp_dir, node) = start_node().await;
+    let result = run_in_transaction(&node, "read", json!("SELECT owner()")).await;
+    assert_eq!(result["values"], json!([[0]]), "{result}");
+    let result = run_in_transaction(&node, "read", json!("SELECT define()")).await;
+    assert_eq!(result["error"], "not authorized to use function: define");
+    for mode in ["write", "deferred", "concurrent"] {
+        let result = run_in_transaction(&node, mode, json!("SELECT owner()")).await;
+        assert!(result["error"].as_str().unwrap().contains(NOT_DETERMINISTIC), "{mode}");
+    }
+}
