@@ -118,6 +118,7 @@ class Sqlean:
             check_refused(node, "/db/execute", f"SELECT {call}", "is not deterministic")
         check_refused(node, "/db/query", "SELECT define('twice', '2 * ?1')", "not authorized")
         check_refused(node, "/db/query", "SELECT twice(1)", "no such function")
+        check_refused(node, "/db/query", "SELECT eval('SELECT 1')", "not authorized to use function: eval")
         path = node.directory / "written"
         calls = [f"{name}('{path}', 'x')" for name in ("writefile", "fileio_write", "fileio_append")]
         calls += [f"{name}('{path}')" for name in ("readfile", "fileio_read", "mkdir", "fileio_mkdir")]
@@ -205,6 +206,8 @@ class SpatiaLite:
         for call in ("SetDecimalPrecision(1)", "EnableTinyPoint()", "BufferOptions_SetJoinStyle('MITRE')"):
             check_refused(node, "/db/query", f"SELECT {call}", "not authorized to use function")
             check_refused(node, "/db/execute", f"SELECT {call}", "cannot be used in a write")
+        for call in ("eval('SELECT 1')", "SqlProc_Execute(x'00')", "StoredProc_ExecuteLoop('name')"):
+            check_refused(node, "/db/query", f"SELECT {call}", "not authorized to use function")
         path = node.directory / "written"
         calls = ["BlobFromFile('/etc/passwd')", f"BlobToFile(x'00', '{path}')", "XB_LoadXML('/etc/passwd')"]
         calls += [f"ExportGeoJSON2('item', 'place', '{path}')", f"ImportDBF('{path}', 'leak', 'UTF-8')"]

@@ -31,7 +31,7 @@ use crate::ffi::connection;
 use crate::ffi::scalar::{self, ScalarFunction};
 use crate::regexp::install_regexp;
 
-mod loading;
+pub(crate) mod loading;
 #[cfg(test)]
 mod tests;
 

@@ -25,6 +25,7 @@ const REQUIRED_PATCHES: &[&str] = &[
     "sqlite/library-functions",
     "sqlite/library-loading",
     "sqlite/list-patches",
+    "sqlite/nested-joins",
     "sqlite/planner-clock",
     "sqlite/planner-estimates",
     "sqlite/preupdate-allocation",

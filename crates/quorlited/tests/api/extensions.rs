@@ -17,6 +17,7 @@ mod destructors;
 mod file_access;
 mod loading;
 mod nested_sql;
+mod permissions;
 mod recursion;
 
 const EXTENSION_FLAGS: [&str; 2] = ["-extensions", "vec,regexp,uuid,percentile"];

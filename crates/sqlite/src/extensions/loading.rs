@@ -30,6 +30,11 @@ const SETTING_FUNCTIONS: &[&str] = &[
     "PostgreSQL_SetLastError", "SetDecimalPrecision",
 ];
 
+/// These functions of SQLite's `eval` extension, sqlean and SpatiaLite run their argument as SQL, which would bypass the
+/// checks of a statement's text and bytecode.
+const EVAL_FUNCTION: &str = "eval";
+const EVAL_PREFIXES: &[&str] = &["sqlproc_execute", "storedproc_execute"];
+
 /// Loads the libraries at `paths` into `connection`, which must not have an authorizer or `query_only` yet. After an
 /// error, the connection must be closed.
 pub(super) fn load_libraries(connection: &mut Connection, paths: &[PathBuf]) -> Result<(), Error> {
@@ -71,12 +76,14 @@ fn authorize_loading(request: AuthContext<'_>) -> Authorization {
     }
 }
 
-/// Returns whether `function` is known to change the connection or to access files. The authorizers reject file functions
-/// too, but they do not see the calls in a DEFAULT or CHECK clause, and a connection that checks a loaded file has no
-/// authorizer.
+/// Returns whether `function` is known to change the connection, to run arbitrary SQL or to access files. The authorizers
+/// reject file functions too, but they do not see the calls in a DEFAULT or CHECK clause, and a connection that checks a
+/// loaded file has no authorizer.
 fn is_unsafe(function: &LibraryFunction<'_>) -> bool {
-    let is_define = function.name == DEFINE_FUNCTION && !function.is_deterministic;
-    is_define || sql_syntax::is_one_of(function.name, SETTING_FUNCTIONS) || allowlist::is_file_function(function.name)
+    let name = function.name;
+    let is_define = name == DEFINE_FUNCTION && !function.is_deterministic;
+    let runs_sql = name == EVAL_FUNCTION || EVAL_PREFIXES.iter().any(|prefix| name.starts_with(prefix));
+    is_define || runs_sql || sql_syntax::is_one_of(name, SETTING_FUNCTIONS) || allowlist::is_file_function(name)
 }
 
 fn remove_file_modules(connection: &Connection) -> Result<(), Error> {
@@ -105,5 +112,16 @@ pub(super) fn disable_nondeterministic_functions(connection: &Connection) {
     library_functions::disable(connection, |function| {
         let is_selected = is_nondeterministic(function) && !allowlist::is_file_function(function.name);
         is_selected.then_some(DisableReason::Nondeterministic)
+    });
+}
+
+/// Disables the libraries' functions that a user with a table restriction must not call. A function that is not
+/// deterministic may read anything, e.g. through SQLite's BLOB API, which no authorizer sees. The exceptions are the
+/// functions that a search with sqlite-vector needs.
+pub(crate) fn disable_functions_for_restricted_user(connection: &Connection) {
+    library_functions::disable(connection, |function| {
+        let is_for_search = function.name == "vector_init" || function.name.starts_with("vector_as_");
+        let is_selected = is_nondeterministic(function) && !is_for_search && !is_unsafe(function);
+        is_selected.then_some(DisableReason::RestrictedUser)
     });
 }

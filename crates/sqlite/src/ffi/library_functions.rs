@@ -25,6 +25,8 @@ pub(crate) enum DisableReason {
     Unsafe,
     /// The connection executes writes, and the function is not deterministic.
     Nondeterministic,
+    /// The connection belongs to users with a table restriction, and the function is not deterministic.
+    RestrictedUser,
 }
 
 /// Returns the reason to disable a function, or `None` to leave it unchanged.
@@ -57,6 +59,7 @@ unsafe extern "C" fn select_callback(
     Some(match rule(&function)? {
         DisableReason::Unsafe => reject_unsafe,
         DisableReason::Nondeterministic => reject_nondeterministic,
+        DisableReason::RestrictedUser => reject_restricted,
     })
 }
 
@@ -74,6 +77,17 @@ unsafe extern "C" fn reject_nondeterministic(
         format!(
             "{name}() is not deterministic and cannot be used in a write; compute its value in a query and write the \
              result"
+        )
+    };
+    // SAFETY: only `select_callback` returns this callback.
+    unsafe { fail_call(call, describe) }
+}
+
+unsafe extern "C" fn reject_restricted(call: *mut ffi::sqlite3_context, _: c_int, _: *mut *mut ffi::sqlite3_value) {
+    let describe = |name: &str| {
+        format!(
+            "not authorized to use function: {name}; users restricted to specific tables can call only the \
+             deterministic functions of a library"
         )
     };
     // SAFETY: only `select_callback` returns this callback.

@@ -451,14 +451,19 @@ impl AuthorizerState {
     /// view: SQLite identifies the view only by name, and a query could give a subquery the same name. PRAGMAs are
     /// denied because they can report on any table. So is `sqlite_stat4`, which contains keys from every index.
     fn authorize_restricted(&mut self, tables: &[String], action: &AuthAction<'_>) -> Authorization {
+        let is_listed = |name: &str| tables.iter().any(|table| table.eq_ignore_ascii_case(name));
         match action {
             AuthAction::Read { table_name, .. }
-                if table_name.eq_ignore_ascii_case("sqlite_stat4")
-                    || !tables.iter().any(|table| table.eq_ignore_ascii_case(table_name)) =>
+                if table_name.eq_ignore_ascii_case("sqlite_stat4") || !is_listed(table_name) =>
             {
                 self.deny(DenyReason::Table((*table_name).to_owned()))
             }
-            // FTS5 runs `PRAGMA data_version` during a search. `ReadAuthorizer::prepare` denies it as a client's statement.
+            // sqlite-vector's `vector_init` runs `PRAGMA table_info`, and FTS5 runs `PRAGMA data_version` during a search.
+            // `ReadAuthorizer::prepare` denies both as a client's statement.
+            AuthAction::Pragma {
+                pragma_name: "table_info",
+                pragma_value: Some(table),
+            } if is_listed(table) => self.authorize(action),
             AuthAction::Pragma { pragma_name, .. } if *pragma_name != "data_version" => self.deny(DenyReason::Pragma),
             action => self.authorize(action),
         }

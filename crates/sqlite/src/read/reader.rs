@@ -39,6 +39,7 @@ use crate::accounting::{self, MemoryScope};
 use crate::clock::MonotonicClock;
 use crate::disk::{self, ReadDiskBudget, ReadDiskScope};
 use crate::error::Error;
+use crate::extensions::loading;
 use crate::ffi::connection::{self, RowidKind};
 use crate::ffi::statement::{CachedConnection, CachedStatement, ControlStatement, SqlError, StepStatus, to_sql_error};
 use crate::limits::INLINE_VALUE_BYTES_MAX;
@@ -228,6 +229,7 @@ impl Reader {
             // it prepares a statement. Force a schema reload, which clears the statement cache.
             self.schema_version.set(None);
             self.authorizer.restrict_to_tables(tables);
+            loading::disable_functions_for_restricted_user(self.connection());
         }
         debug_assert_eq!(
             self.restriction(),
