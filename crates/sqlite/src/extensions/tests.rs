@@ -16,7 +16,12 @@ fn all_built_in_extensions() -> Extensions {
 
 /// Opens a connection with all built-in extensions and a random number generator that has a fixed seed.
 fn open_connection() -> Connection {
+    open_connection_with_encoding("UTF-8")
+}
+
+fn open_connection_with_encoding(encoding: &str) -> Connection {
     let mut connection = Connection::open_in_memory().unwrap();
+    connection.pragma_update(None, "encoding", encoding).unwrap();
     let random = parking_lot::Mutex::new(ChaCha8Rng::seed_from_u64(1));
     let fill: FillRandom = Arc::new(move |bytes| random.lock().fill_bytes(bytes));
     all_built_in_extensions()
@@ -38,7 +43,13 @@ fn query_as_text(connection: &Connection, sql: &str) -> String {
 
 #[test]
 fn functions_return_documented_results() {
-    let connection = open_connection();
+    for encoding in ["UTF-8", "UTF-16le", "UTF-16be"] {
+        assert_documented_results(encoding);
+    }
+}
+
+fn assert_documented_results(encoding: &str) {
+    let connection = open_connection_with_encoding(encoding);
     for (sql, expected) in [
         ("SELECT 'Quorlite' REGEXP '^Q.*e$'", "1"),
         ("SELECT 'Quorlite' REGEXP 'Lite'", "0"),

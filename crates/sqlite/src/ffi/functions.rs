@@ -629,7 +629,7 @@ unsafe fn trim_with(call: Call, values: *mut Value, remove: for<'v> fn(&Characte
 
 /// Returns the 1-based byte position of the first occurrence of `pattern` in `value`, or 0 if there is none.
 ///
-/// `pattern` must not be empty. The same applies to [`char_position`], [`replaced_length`] and [`replace_bytes`].
+/// `pattern` must not be empty. The same applies to [`replaced_length`] and [`replace_bytes`].
 fn byte_position(value: &[u8], pattern: &[u8]) -> usize {
     memmem::find(value, pattern).map_or(0, |at| at + 1)
 }
@@ -639,18 +639,17 @@ fn byte_position(value: &[u8], pattern: &[u8]) -> usize {
 /// As in SQLite, a match can start only at a character boundary: the first byte, or any byte that is not a UTF-8
 /// continuation byte.
 fn char_position(value: &[u8], pattern: &[u8]) -> usize {
-    let at = if pattern.first().is_some_and(|first| is_continuation_byte(*first)) {
-        value.starts_with(pattern).then_some(0)
-    } else {
-        memmem::find(value, pattern)
+    let at = match pattern.first() {
+        // In a UTF-16 database, a BLOB of one byte becomes an empty string. SQLite then searches for the NUL at its end.
+        None => Some(memchr::memchr(0, value).unwrap_or(value.len())),
+        Some(first) if is_continuation_byte(*first) => value.starts_with(pattern).then_some(0),
+        Some(_) => memmem::find(value, pattern),
     };
-    at.map_or(0, |at| {
-        1 + value[..=at]
-            .iter()
-            .skip(1)
-            .filter(|byte| !is_continuation_byte(**byte))
-            .count()
-    })
+    match at {
+        None => 0,
+        Some(0) => 1,
+        Some(at) => 2 + value[1..at].iter().filter(|byte| !is_continuation_byte(**byte)).count(),
+    }
 }
 
 /// Returns the length of `value` after replacing every `pattern` with `replacement`, at most `usize::MAX`.

@@ -2,7 +2,7 @@
 
 use rusqlite::Connection;
 
-use super::{DatabaseOptions, open_reader, open_writer};
+use super::{DatabaseOptions, create_private, open_reader, open_writer};
 
 /// A build without these options would produce different query results.
 #[test]
@@ -75,9 +75,16 @@ fn readers_and_writer_share_settings() {
 /// may differ only by rounding.
 #[test]
 fn math_functions_match_sqlite_up_to_rounding() {
+    for encoding in ["UTF-8", "UTF-16le", "UTF-16be"] {
+        assert_math_functions_match_sqlite(encoding);
+    }
+}
+
+fn assert_math_functions_match_sqlite(encoding: &str) {
     let dir = tempfile::tempdir().unwrap();
-    let bundled = open_writer(&dir.path().join("db.sqlite"), &DatabaseOptions::default()).unwrap();
+    let bundled = create_private(&dir.path().join("db.sqlite"), &DatabaseOptions::default(), encoding).unwrap();
     let plain = Connection::open_in_memory().unwrap();
+    plain.pragma_update(None, "encoding", encoding).unwrap();
     let values = [
         "NULL", "0", "1", "-1", "2", "0.5", "-0.5", "1e300", "-1e-300", "10", "'4'", "'4.5'", "'x'", "x'34'", "9e999",
         "-9e999", "7.25", "1000003",

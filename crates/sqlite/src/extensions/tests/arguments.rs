@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use rusqlite::Connection;
 
-use super::open_connection;
+use super::open_connection_with_encoding;
 use crate::callback_state::CallbackState;
 use crate::ffi::functions;
 
@@ -66,7 +66,16 @@ fn check_query(connection: &Connection, sql: &str) {
 
 #[test]
 fn functions_accept_or_reject_every_type_of_argument() {
-    let connection = open_connection();
+    call_all_functions("UTF-8");
+}
+
+#[test]
+fn functions_accept_or_reject_every_type_of_argument_in_utf16() {
+    call_all_functions("UTF-16le");
+}
+
+fn call_all_functions(encoding: &str) {
+    let connection = open_connection_with_encoding(encoding);
     let state = Arc::new(CallbackState::new());
     functions::install_functions(&connection, &state).unwrap();
     functions::install_build_functions(&connection, &state).unwrap();

@@ -11,9 +11,16 @@ use crate::ffi::functions;
 /// The connections' length limit for values, in bytes. It is small enough that results often approach it.
 const VALUE_LENGTH_MAX: i32 = 40;
 
+/// The text encodings of a database. A function receives UTF-8 in all of them, but a BLOB is converted from the encoding.
+const ENCODINGS: [&str; 3] = ["UTF-8", "UTF-16le", "UTF-16be"];
+
 /// Returns two connections: one with Quorlite's function overrides, and one with only SQLite's built-in functions.
-fn open_overridden_and_plain_connections() -> (Connection, Connection) {
-    let open = || Connection::open_in_memory().unwrap();
+fn open_overridden_and_plain_connections(encoding: &str) -> (Connection, Connection) {
+    let open = || {
+        let connection = Connection::open_in_memory().unwrap();
+        connection.pragma_update(None, "encoding", encoding).unwrap();
+        connection
+    };
     let overridden = open();
     let built_in = open();
     functions::install_linear_time_functions(&overridden).unwrap();
@@ -68,7 +75,6 @@ fn any_argument() -> impl Strategy<Value = (&'static str, Value)> {
 /// `arguments`. The results are compared as bytes, because text may be invalid UTF-8. The types of the arguments after
 /// the call are compared too.
 fn assert_matches_sqlite(name: &str, arguments: &[(&'static str, Value)]) {
-    let (overridden, built_in) = open_overridden_and_plain_connections();
     let columns: Vec<String> = (1..=arguments.len()).map(|number| format!("a{number}")).collect();
     let casts: Vec<String> = arguments
         .iter()
@@ -84,9 +90,12 @@ fn assert_matches_sqlite(name: &str, arguments: &[(&'static str, Value)]) {
         columns.join(",")
     );
     let values: Vec<Value> = arguments.iter().map(|(_, value)| value.clone()).collect();
-    let overridden = query(&overridden, &sql, &values);
-    let built_in = query(&built_in, &sql, &values);
-    assert_eq!(overridden, built_in, "{name} of {arguments:?}");
+    for encoding in ENCODINGS {
+        let (overridden, built_in) = open_overridden_and_plain_connections(encoding);
+        let overridden = query(&overridden, &sql, &values);
+        let built_in = query(&built_in, &sql, &values);
+        assert_eq!(overridden, built_in, "{name} of {arguments:?} in {encoding}");
+    }
 }
 
 proptest! {
@@ -112,10 +121,19 @@ proptest! {
     }
 }
 
+#[test]
+fn instr_matches_sqlite_if_a_blob_becomes_an_empty_string() {
+    for value in ["", "a", "añb", "a\0b"] {
+        let arguments = [("?", Value::Text(value.to_owned())), ("?", Value::Blob(vec![0x0a]))];
+        assert_matches_sqlite("instr", &arguments);
+    }
+}
+
 /// The order of the characters matters if one of them is the beginning or the end of another.
 #[test]
 fn trim_matches_sqlite_for_overlapping_characters() {
-    let (overridden, built_in) = open_overridden_and_plain_connections();
+    // Only a UTF-8 database can contain such characters.
+    let (overridden, built_in) = open_overridden_and_plain_connections("UTF-8");
     let sql = "WITH RECURSIVE byte(b) AS (VALUES('a'), (x'c3'), (x'80'), (x'a9')),
                    text(t, n) AS (SELECT '', 0 UNION ALL SELECT t || b, n + 1 FROM text, byte WHERE n < 4)
                SELECT hex(v.t) || ' ' || hex(c.t),
