@@ -227,6 +227,19 @@ fn vacuum_in_a_batch_is_applied_in_order() {
     assert_eq!(fixture.query_value("SELECT group_concat(a) FROM t"), "1,2");
 }
 
+/// VACUUM runs outside of the transaction that stores its index, so that transaction must also store its timestamp.
+#[test]
+fn vacuum_advances_the_stored_clock() {
+    let mut fixture = Fixture::new();
+    fixture.execute("CREATE TABLE t(a)");
+    let mut vacuum = make_execute_request(&["VACUUM"]);
+    vacuum.clock_us += 5_000_000;
+    let clock_us = vacuum.clock_us;
+    fixture.apply_write(vacuum);
+    fixture.reopen();
+    assert_eq!(fixture.applier().applied().clock_us, clock_us);
+}
+
 #[test]
 fn add_column_can_validate_existing_rows() {
     let mut fixture = Fixture::new();
