@@ -13,6 +13,7 @@ import re
 import statistics
 import textwrap
 
+from harness.benchmark_systems import RQLITE_READERS_FLAG
 from harness.cluster import ROOT, check
 
 PAGE = ROOT / "docs" / "concepts" / "performance.md"
@@ -87,17 +88,17 @@ PUBLISHED_WORKLOADS = APPLICATION_WORKLOADS + PGBENCH_WORKLOADS + SERVER_WORKLOA
 
 # Quorlite's throughput divided by rqlite's, by the number of clients. These ratios come from a separate run with
 # --rqlited, so every document that shows them names the commit of Quorlite that was measured.
-RQLITE_RATIOS_COMMIT = "57d4d73d"
+RQLITE_RATIOS_COMMIT = "5e81ff46"
 RQLITE_RATIOS = {
-    "Durable writes": {1: 1.7, 8: 2.0, 64: 2.4, 256: 3.3},
-    "Durable writes, 20 ms round trip": {8: 1.4, 64: 1.4, 256: 2.2},
-    "Bulk inserts, one node": {1: 4.0},
-    "Point reads, one node": {1: 2.4, 64: 56},
-    "Linearizable reads": {1: 1.2, 64: 35},
+    "Durable writes": {1: 1.6, 8: 2.7, 64: 3.3, 256: 3.1},
+    "Durable writes, 20 ms round trip": {8: 1.5, 64: 1.6, 256: 2.1},
+    "Bulk inserts, one node": {1: 3.3},
+    "Point reads, one node": {1: 2.0, 64: 2.2},
+    "Linearizable reads": {1: 1.4, 64: 2.4},
 }
 RQLITE_RATIOS_NOTE = (
-    "The two large ratios arise because rqlite, with its default flags, falls to about 500 reads per second with 64 "
-    "clients on this schema. We did not look for the cause. With few tables, both ratios were 2.5 on commit `02b00a63`."
+    f"rqlite ran with `{RQLITE_READERS_FLAG}`. With its default, it keeps only two idle read connections and parses "
+    "the schema again for every other connection, which makes concurrent reads of this schema far slower."
 )
 
 

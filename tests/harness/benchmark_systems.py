@@ -20,6 +20,8 @@ from harness.loadgen import ACCOUNTS, BALANCE, ROWS_PER_OPERATION, LoadRun, crea
 APPLICATION = pathlib.Path(__file__).with_name("benchmark_application.py")
 HISTORY_TABLES = ("pgbench_history", "pgbench_keyless_history", "pgbench_uuid_history", "pgbench_clustered_history")
 PR_SET_TIMERSLACK = 29
+# rqlite keeps only two idle read connections, and parses the schema again for every other one.
+RQLITE_READERS_FLAG = "-db-max-ro-conns=2"
 
 
 def prepare_proxy():
@@ -118,6 +120,9 @@ class System(contextlib.ExitStack):
 class RaftCluster(System):
     """Nodes of `quorlited` or `rqlited`. Uses only the flags and endpoints that the two have in common."""
 
+    # The flags of every node.
+    flags = ()
+
     def __init__(self, binary, *args):
         super().__init__(*args)
         self.binary = binary
@@ -129,6 +134,8 @@ class RaftCluster(System):
             advertised = [self.delayed(node.raft_addr) for node in self.cluster.nodes]
             for node, address in zip(self.cluster.nodes, advertised):
                 node.flags = ["-raft-adv-addr", address, "-bootstrap-expect", nodes, "-join", ",".join(advertised)]
+        for node in self.cluster.nodes:
+            node.flags = [*node.flags, *self.flags]
         if self.has_deferred_key:
             for node in self.cluster.nodes:
                 node.flags = [*node.flags, "-fk"]
@@ -157,6 +164,12 @@ class RaftCluster(System):
 
     def wait_idle(self):
         wait_for(lambda: len({node.applied() for node in self.cluster.nodes}) == 1, "the followers to catch up")
+
+
+class RqliteCluster(RaftCluster):
+    """Nodes of `rqlited`."""
+
+    flags = (RQLITE_READERS_FLAG,)
 
 
 class PostgresInstallation:

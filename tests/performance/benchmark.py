@@ -39,7 +39,7 @@ import tempfile
 import time
 
 from harness.benchmark_report import format_section, is_published, publish
-from harness.benchmark_systems import Postgres, PostgresInstallation, RaftCluster, SerializablePostgres
+from harness.benchmark_systems import Postgres, PostgresInstallation, RaftCluster, RqliteCluster, SerializablePostgres
 from harness.cluster import ROOT, check, output, run_program
 
 RAFT_SYSTEMS = ("quorlite", "baseline", "rqlite")
@@ -302,9 +302,10 @@ def main():
             "quorlite": args.bin,
             "baseline": args.baseline,
             "optimized": args.optimized,
-            "rqlite": args.rqlited,
         }
         starters = {name: functools.partial(RaftCluster, binary) for name, binary in binaries.items() if binary}
+        if args.rqlited:
+            starters["rqlite"] = functools.partial(RqliteCluster, args.rqlited)
         if "postgresql" not in args.without:
             installation = PostgresInstallation(args.postgres_dir, directory)
             environment["PostgreSQL"] = installation.version
