@@ -165,7 +165,8 @@ impl Pause<'_> {
             // The earlier attempt may not have finished. A new entry shows that writes are still paused.
             let committed = commit_setting(self.node, WriteMode::Paused, self.timeout).await;
             let index = committed.map_err(|error| error.to_string())?;
-            self.members.complete(PauseStep::CatchUp, index).await?;
+            // An election may have ended that attempt's drain, and let a lagging member accept queued writes.
+            self.members.complete(PauseStep::Apply, index).await?;
             index
         };
         self.flush_archive(index).await?;

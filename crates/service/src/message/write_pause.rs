@@ -23,7 +23,7 @@ pub struct PauseStepRequest {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
 #[repr(i32)]
 pub enum PauseStep {
-    /// Only reports the progress, which shows that the member supports a pause.
+    /// Only reports the progress.
     CatchUp = 0,
     /// Rejects new queued writes and write transactions.
     Drain = 1,

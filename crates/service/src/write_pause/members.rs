@@ -87,6 +87,11 @@ enum Obstacle {
     UnappliedEntries(u64),
     #[error("has {0} queued writes that are not being applied")]
     QueuedWrites(u64),
+    #[error(
+        "has {0} queued writes that it loses if it stops, and that are applied only while writes are on; run `quorlite \
+         settings set writes=on` while all voters have the same version of SQLite, and then pause again"
+    )]
+    StrandedWrites(u64),
     #[error("has {0} open write transactions")]
     Transactions(u64),
 }
@@ -101,9 +106,8 @@ impl MemberResponse {
             _ if self.member.voter && progress.applied_index < index => {
                 Some(Obstacle::UnappliedEntries(index - progress.applied_index))
             }
-            PauseStep::Drain | PauseStep::Apply if progress.queued_count > 0 => {
-                Some(Obstacle::QueuedWrites(progress.queued_count))
-            }
+            PauseStep::Drain if progress.queued_count > 0 => Some(Obstacle::QueuedWrites(progress.queued_count)),
+            PauseStep::Apply if progress.queued_count > 0 => Some(Obstacle::StrandedWrites(progress.queued_count)),
             PauseStep::Drain if progress.transaction_count > 0 => {
                 Some(Obstacle::Transactions(progress.transaction_count))
             }

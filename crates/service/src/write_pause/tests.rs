@@ -160,6 +160,23 @@ async fn accepted_writes_finish_before_the_pause() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn repeated_pause_fails_while_a_member_has_queued_writes() {
+    let cluster = form_cluster().await;
+    set_writes(&cluster, WriteMode::Paused).await.unwrap();
+    // A lagging member accepts such a write if an election has ended its drain.
+    let follower = cluster.service("c");
+    let memory = Share::QueuedWrites.reserve(1).unwrap();
+    let statements = vec![Statement::new(INSERT)];
+    let pushed = follower.queue().push(CallerIdentity::TRUSTED, statements, memory);
+    let queued = pushed.await.unwrap();
+    assert_pause_fails(&cluster, "node c has 1 queued writes that it loses", "already paused").await;
+
+    set_writes(&cluster, WriteMode::On).await.unwrap();
+    let index = set_writes(&cluster, WriteMode::Paused).await.unwrap();
+    assert!(matches!(queued.done.await, Ok(QueueResult::Applied(at)) if at < index));
+}
+
+#[tokio::test(start_paused = true)]
 async fn commit_after_the_pause_is_a_lost_transaction() {
     for mode in [TransactionMode::Write, TransactionMode::Concurrent] {
         let cluster = form_cluster().await;
