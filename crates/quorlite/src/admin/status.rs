@@ -80,8 +80,10 @@ fn summarize_cluster(client: &ApiClient, own_status: &Value) -> anyhow::Result<R
         },
         (last_backup, _) => last_backup,
     };
-    let database_bytes = find_database_bytes(status);
-    let size = database_bytes.map_or("unknown".to_owned(), |bytes| ByteSize(bytes).display().si().to_string());
+    // Unlike the size of the file, this includes the new pages that are still in the WAL.
+    let database_bytes = find_page_bytes(status, "page_count");
+    let free_page_bytes = find_page_bytes(status, "freelist_count");
+    let size = describe_database_size(database_bytes, free_page_bytes);
     let hint = if problem_count == 0 {
         ""
     } else {
@@ -112,18 +114,32 @@ fn summarize_cluster(client: &ApiClient, own_status: &Value) -> anyhow::Result<R
         "nodes": nodes,
         "upgrade": upgrade,
         "database_bytes": database_bytes,
+        "free_page_bytes": free_page_bytes,
         "last_backup": last_backup,
         "problems": problem_count,
     });
     Ok(Report::from_lines(json, lines))
 }
 
-/// Returns the size of the database. Unlike the size of its file, this includes the new pages that are still in the WAL.
-fn find_database_bytes(status: &Value) -> Option<u64> {
+/// Returns the size of the database's pages that `pragma` counts.
+fn find_page_bytes(status: &Value, pragma: &str) -> Option<u64> {
     let sizes = &status["store"]["sqlite3"]["mem_stats"];
     // A node that cannot read its database reports zeros.
     let page_bytes = sizes["page_size"].as_u64().filter(|bytes| *bytes > 0)?;
-    sizes["page_count"].as_u64()?.checked_mul(page_bytes)
+    sizes[pragma].as_u64()?.checked_mul(page_bytes)
+}
+
+fn describe_database_size(database_bytes: Option<u64>, free_page_bytes: Option<u64>) -> String {
+    let format_size = |bytes| ByteSize(bytes).display().si().to_string();
+    match (database_bytes, free_page_bytes) {
+        (None, _) => "unknown".to_owned(),
+        (Some(bytes), None | Some(0)) => format_size(bytes),
+        (Some(bytes), Some(free_bytes)) => format!(
+            "{}, including {} of free pages, which writes reuse",
+            format_size(bytes),
+            format_size(free_bytes)
+        ),
+    }
 }
 
 /// An upgrade whose cluster version has not been raised yet.

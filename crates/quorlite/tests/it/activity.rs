@@ -46,6 +46,22 @@ fn statements_are_listed_and_explained_by_id() {
 }
 
 #[test]
+fn status_shows_the_free_pages() {
+    let node = Node::start();
+    let show_status = || {
+        let arguments = ["status", "-p", &node.port.to_string()];
+        let output = Command::new(env!("CARGO_BIN_EXE_quorlite")).args(arguments).output();
+        String::from_utf8(output.unwrap().stdout).unwrap()
+    };
+    node.execute("CREATE TABLE t AS SELECT zeroblob(2000000) AS v");
+    let before = show_status();
+    assert!(before.contains("Database:    2.0 MB\n"), "{before}");
+    node.execute("DELETE FROM t");
+    let after = show_status();
+    assert!(after.contains("2.0 MB, including 2.0 MB of free pages"), "{after}");
+}
+
+#[test]
 fn plan_suggests_analyze_only_without_statistics() {
     let node = Node::start();
     for (sql, is_suggested) in [

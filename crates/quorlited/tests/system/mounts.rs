@@ -4,7 +4,7 @@ use std::io::Read;
 use std::process::{Command, Stdio};
 
 use fake_bucket::{Object, TestBucket};
-use launcher::TestServer;
+use launcher::{TestResponse, TestServer};
 use serde_json::json;
 use test_wait::Wait;
 
@@ -272,5 +272,34 @@ async fn query_gives_up_its_temporary_files_for_a_write() {
     };
     let (response, ()) = tokio::join!(server.post_text("/db/query", &query), write);
     assert!(response.contains("exceed this node's disk budget"), "{response}");
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn deleting_rows_turns_disk_full_into_disk_low() {
+    let (temp_dir, server) = start_on_small_volume(&[]).await;
+    let insert = "INSERT INTO t VALUES(zeroblob(10000000))";
+    try_write(&server, "CREATE TABLE t(v)").await.unwrap();
+    for _ in 0..8 {
+        try_write(&server, insert).await.unwrap();
+    }
+    assert!(server.post("/snapshot", "").await.status < 300);
+    // Even if the node releases its WAL, less than the watermark of 64 MiB remains.
+    let volume = format!("/proc/{}/root{}", server.process_id(), temp_dir.path().display());
+    std::fs::write(format!("{volume}/ballast"), vec![0; 62 << 20]).unwrap();
+    let wait_for_problem = async |present: &str, absent: &str| {
+        let is_reported = |response: &TestResponse| response.body.contains(present) && !response.body.contains(absent);
+        server.wait_for("/quorlite/problems", is_reported).await;
+    };
+    wait_for_problem("disk_full", "disk_low").await;
+
+    try_write(&server, "DELETE FROM t").await.unwrap();
+    wait_for_problem("of free pages, which writes reuse", "disk_full").await;
+    assert!(try_write(&server, "VACUUM").await.unwrap_err().contains("nearly full"));
+
+    for _ in 0..2 {
+        try_write(&server, insert).await.unwrap();
+    }
+    wait_for_problem("disk_full", "disk_low").await;
     server.stop().await;
 }

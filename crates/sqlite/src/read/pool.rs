@@ -34,10 +34,11 @@ use crate::error::Error;
 use crate::generations::Generation;
 use crate::open::{self, DatabaseOptions};
 use crate::read::inline::InlineOutcome;
-use crate::read::monitor::RunningQueries;
+use crate::read::monitor::{QueryCancelToken, RunningQueries};
 use crate::read::profiles::StatementProfiles;
 use crate::read::reader::{QueryOptions, Reader};
 use crate::read::scheduler::QueryScheduler;
+use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
 
 #[cfg(test)]
 mod tests;
@@ -236,6 +237,26 @@ impl ReaderPool {
     /// Returns whether SQLite has reported a corrupt page to a reader of the current generation since the last call.
     pub fn take_corruption_flag(&self) -> bool {
         self.current_pool().statement_profiles.take_corruption_flag()
+    }
+
+    /// Returns the size of the database's free pages, in bytes. Uses its own connection, so it never waits for a reader.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the database cannot be read.
+    pub fn measure_free_page_bytes(&self) -> Result<u64, Error> {
+        let limits = SnapshotLimits {
+            age_max: Duration::MAX,
+            cancel: QueryCancelToken::new(),
+        };
+        let snapshot = SnapshotGuard::take(&self.generation(), &self.database, Arc::clone(&self.clock), limits)?;
+        let read_pragma = |name| {
+            let value = snapshot.connection().pragma_query_value(None, name, |row| row.get(0));
+            value
+                .map(i64::unsigned_abs)
+                .map_err(Error::sqlite("count the free pages"))
+        };
+        Ok(read_pragma("freelist_count")? * read_pragma("page_size")?)
     }
 
     /// Returns the number of open connections to the current generation, excluding connections for inline queries.

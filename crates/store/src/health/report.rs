@@ -193,6 +193,7 @@ pub(crate) struct Fitness {
     pub healthy_for_ms: u64,
     #[prost(bool, tag = "4")]
     pub is_fsync_slow: bool,
+    /// True if the node has the problem `disk_full`.
     #[prost(bool, tag = "5")]
     pub is_disk_full: bool,
     /// True if the node's free disk space is far enough above the watermark to take over from a leader with a full

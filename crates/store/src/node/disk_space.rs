@@ -5,6 +5,9 @@
 //! while they are safe, so that an operator can delete data.
 //!
 //! The space that the next checkpoint needs does not count as free.
+//!
+//! Deleting rows does not shrink the database file, but later writes reuse its free pages. A full disk is therefore not
+//! *critical* while those pages exceed the watermark. This affects only which problem the node reports.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -83,6 +86,8 @@ pub(crate) struct DiskSpace {
     /// The log may need a new segment for any write, and the node stops if that fails.
     log_segment_bytes: u64,
     free: AtomicU64,
+    /// See [`Self::reusable_bytes`].
+    reusable: AtomicU64,
 }
 
 impl DiskSpace {
@@ -95,6 +100,7 @@ impl DiskSpace {
             low_bytes: choose_low_bytes(config.disk_watermark, measure_volume_bytes(&config.dir)),
             log_segment_bytes: config.log.segment_bytes,
             free: AtomicU64::new(u64::MAX),
+            reusable: AtomicU64::new(0),
         };
         disk_space.update();
         disk_space
@@ -112,6 +118,20 @@ impl DiskSpace {
     /// Returns whether free space is below the watermark.
     pub(crate) fn is_full(&self) -> bool {
         self.free.load(Ordering::Relaxed) < self.watermark
+    }
+
+    /// Returns whether the disk [is full](Self::is_full), and the database's free pages do not make up for that.
+    pub(crate) fn is_critical(&self) -> bool {
+        self.is_full() && self.reusable_bytes() <= self.watermark
+    }
+
+    /// Returns the size of the database's free pages that writes can reuse. It is measured only while the disk is full.
+    pub(crate) fn reusable_bytes(&self) -> u64 {
+        self.reusable.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_reusable_bytes(&self, bytes: u64) {
+        self.reusable.store(bytes, Ordering::Relaxed);
     }
 
     /// Returns the error for a write that is rejected because the disk [is full](Self::is_full).

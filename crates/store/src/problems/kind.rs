@@ -117,7 +117,8 @@ problem_kinds! {
     }
     DiskFull("disk_full", Critical, 0) {
         "disk is nearly full",
-        "free some disk space or enlarge the volume; while the node is the leader, writes cannot grow the database",
+        "delete rows, free some disk space or enlarge the volume; while the node is the leader, writes cannot grow the \
+         database",
     }
     DiskUnresponsive("disk_unresponsive", Critical, 10) {
         "file system does not respond",

@@ -171,7 +171,7 @@ impl LeadershipRule {
             is_healthy,
             healthy_for_ms: u64::try_from(healthy_for.as_millis()).unwrap_or(u64::MAX),
             is_fsync_slow: condition.is_fsync_slow,
-            is_disk_full: condition.is_disk_full,
+            is_disk_full: self.disk_space.is_critical(),
             has_disk_headroom: self.disk_space.headroom_bytes() >= SUCCESSOR_HEADROOM_BYTES,
             is_replication_stalled: condition.is_replication_stalled,
             reaches_quorum,

@@ -186,8 +186,14 @@ impl ProblemChecks {
         let headroom_bytes = self.disk_space.headroom_bytes();
         let low_bytes = self.disk_space.low_bytes();
         self.disk_trend.observe(Instant::now(), headroom_bytes);
-        if condition.is_disk_full {
+        if self.disk_space.is_critical() {
             add(ProblemKind::DiskFull, DISK_FULL_DESCRIPTION);
+        } else if condition.is_disk_full {
+            let mib = self.disk_space.reusable_bytes() >> 20;
+            add(
+                ProblemKind::DiskLow,
+                &format!("{DISK_FULL_DESCRIPTION}, but the database has {mib} MiB of free pages, which writes reuse"),
+            );
         } else if self.disk_space.free_bytes() < low_bytes {
             let mib = low_bytes >> 20;
             add(

@@ -8,7 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use apply::changes::ChangeLog;
+use parking_lot::Mutex;
 use tokio::task::JoinHandle;
+use tokio::time::Instant;
+use tracing::debug;
 
 use crate::database::Databases;
 use crate::environment::Runner;
@@ -25,6 +28,9 @@ const WAIT_TIME_MAX: Duration = Duration::from_millis(100);
 /// When free disk space is less than this many bytes above the watermark, the oldest segments of the change log (the
 /// captured row changes) are deleted so that writes can continue. The Raft log gives up its space first.
 const CHANGES_HEADROOM_BYTES: u64 = 64 * 1024 * 1024;
+
+/// How often the database's free pages are counted while the disk is full. Each count opens a connection.
+const FREE_PAGES_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs one piece of blocking work at a time, and reports work that hangs.
 pub(super) struct DiskWorker {
@@ -74,6 +80,8 @@ pub(super) struct DiskCleanup {
     health: Arc<ReplicaHealth>,
     changes: ChangeLog,
     retention: Retention,
+    /// `None` unless the disk is full.
+    free_pages_counted_at: Mutex<Option<Instant>>,
 }
 
 impl DiskCleanup {
@@ -86,6 +94,7 @@ impl DiskCleanup {
             health: components.health.clone(),
             changes: components.changes.clone(),
             retention: Retention::new(components),
+            free_pages_counted_at: Mutex::default(),
         }
     }
 
@@ -107,7 +116,26 @@ impl DiskCleanup {
         }
         self.retention.review();
         self.databases.readers().release_idle_snapshots();
+        self.update_reusable_bytes();
         reporter.report(self.check_disk_usage());
+    }
+
+    /// Counts the database's free pages if the disk is full.
+    fn update_reusable_bytes(&self) {
+        let mut counted_at = self.free_pages_counted_at.lock();
+        // Without room for its log entry and its WAL frames, no write can reuse a page.
+        if !self.disk_space.is_full() || !self.disk_space.fits_small_write(0, 0) {
+            *counted_at = None;
+            self.disk_space.set_reusable_bytes(0);
+            return;
+        }
+        if counted_at.is_some_and(|at| at.elapsed() < FREE_PAGES_INTERVAL) {
+            return;
+        }
+        *counted_at = Some(Instant::now());
+        let bytes = self.databases.readers().measure_free_page_bytes();
+        let bytes = bytes.inspect_err(|error| debug!(%error, "could not count the free pages"));
+        self.disk_space.set_reusable_bytes(bytes.unwrap_or(0));
     }
 
     /// Returns whether to delete the database from before the last repair. A small one is kept for longer, because it
