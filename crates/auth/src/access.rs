@@ -27,6 +27,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll};
 use std::time::{Duration, SystemTime};
 
+use chrono::{NaiveDate, Utc};
 use common::client_network;
 use parking_lot::{Mutex, RwLock};
 use ring::digest::{Digest, SHA256, digest};
@@ -198,6 +199,18 @@ impl AccessControl {
         })
     }
 
+    /// Returns the current revision of the users, or `None` if access control is disabled. May block to reload the users
+    /// file.
+    pub fn users_revision(&self) -> Option<UsersRevision> {
+        let file = self.file.as_ref()?;
+        // Called only for its side effect: it reloads the file if `RELOAD_INTERVAL` has elapsed.
+        file.current_users();
+        Some(UsersRevision {
+            loaded_at: file.with_loaded(|loaded| loaded.loaded_at),
+            day: Utc::now().date_naive(),
+        })
+    }
+
     /// Checks that the credentials or the ticket of an authorized caller still grant `permission`, and returns the
     /// caller's current identity.
     ///
@@ -317,6 +330,14 @@ impl fmt::Debug for AccessControl {
             None => f.write_str("access control disabled"),
         }
     }
+}
+
+/// Changes whenever a password or token may have lost a permission: after a change of the users file, and at midnight in
+/// UTC, when tokens expire.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct UsersRevision {
+    loaded_at: std::time::Instant,
+    day: NaiveDate,
 }
 
 /// The reason why a request was denied.

@@ -23,7 +23,7 @@ mod permission;
 mod ticket;
 pub mod users;
 
-pub use crate::access::{AccessControl, AccessDenied, Authorization, CallerIdentity};
+pub use crate::access::{AccessControl, AccessDenied, Authorization, CallerIdentity, UsersRevision};
 pub use crate::audit::AuditLog;
 pub use crate::credentials::Credentials;
 pub use crate::permission::{Permission, Permissions};

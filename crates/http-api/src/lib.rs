@@ -25,6 +25,7 @@ mod history;
 pub mod json;
 mod libsql;
 mod live;
+mod logins;
 mod next_step;
 mod phase;
 pub mod request;

@@ -34,6 +34,7 @@ use crate::endpoint::{
     recovery, sql, status, transaction, transfer,
 };
 use crate::libsql::{self, socket};
+use crate::logins::{OpenRequest, RequestLogin};
 use crate::request::{ApiRequest, Params};
 use crate::response::{ApiResponse, revoked_response};
 use crate::{ApiOptions, ApiState, Backend};
@@ -142,6 +143,7 @@ pub async fn dispatch(
     request: Request<Option<Box<RequestBody>>>,
     client: Option<SocketAddr>,
     admitted: &AdmittedRequest,
+    login: &mut RequestLogin,
 ) -> ApiResponse {
     let began = Instant::now();
     let (mut head, body) = request.into_parts();
@@ -160,7 +162,12 @@ pub async fn dispatch(
         Ok(params) if socket::is_upgrade(&head) => {
             return match state.startup.backend() {
                 Some(backend) => {
-                    socket::accept_upgrade(&state, &backend.service, &mut head, &params, client, admitted.busy())
+                    let transport = socket::Transport {
+                        client,
+                        busy: admitted.busy().clone(),
+                        logins: login.connection.clone(),
+                    };
+                    socket::accept_upgrade(&state, &backend.service, &mut head, &params, transport)
                 }
                 None => startup::reject_upgrade(),
             };
@@ -204,9 +211,12 @@ pub async fn dispatch(
         Err(rejection) => return rejection.into(),
     };
     let authorized = authorization.await;
-    if let Err(response) = finish_authorization(&mut request, route, authorized, admitted) {
+    if let Err(response) = finish_authorization(&mut request, route, authorized, admitted, login) {
         return *response;
     }
+    let may_write = |_: &&OpenRequest| can_run_sql_or_modify_state(permission);
+    let possible_write = login.open_request.as_ref().filter(may_write);
+    let _possible_write = possible_write.map(OpenRequest::begin_possible_write);
     if route.rejects_method(&request.method) {
         return route.method_not_allowed_response(&request.method);
     }
@@ -247,6 +257,7 @@ fn finish_authorization(
     route: &ApiRoute,
     authorized: Result<CallerIdentity, AccessDenied>,
     admitted: &AdmittedRequest,
+    login: &mut RequestLogin,
 ) -> Result<(), Box<ApiResponse>> {
     let access = &request.state.ingress.access;
     if access.is_enabled() {
@@ -269,6 +280,10 @@ fn finish_authorization(
             // A trusted connection could keep its head in the small share for headers indefinitely.
             moved.map_err(ApiResponse::from)?;
             request.memory.set_quota(quota);
+        }
+        if let Some(connection) = &login.connection {
+            let opened = connection.open_request(&identity, request.permission);
+            login.open_request = Some(opened.map_err(ApiResponse::from)?);
         }
         admitted.busy().trust();
     }

@@ -41,6 +41,7 @@ use tokio::task::JoinSet;
 
 use crate::history::MetricsHistory;
 use crate::live::LiveQueries;
+use crate::logins::{ConnectionLogins, OpenRequest, PortLogins, RequestLogin, Stage, wait_for_stage};
 use crate::next_step::NEXT_STEP_HEADER;
 use crate::phase::Startup;
 use crate::request;
@@ -137,12 +138,15 @@ impl HttpListener {
         let limiter = Arc::new(ConnectionLimiter::new(self.connections_max, stall_timeout(&state)));
         let streams = SharedStreams::new(memory::limit());
         let mut sweeping = pin!(Arc::clone(&limiter).sweep_stalled_connections());
+        let port_logins = PortLogins::new(Arc::clone(&state.ingress.access));
+        let mut revoking = pin!(Arc::clone(&port_logins).close_revoked_connections());
         loop {
             let accepted = tokio::select! {
                 accepted = self.socket.accept() => accepted,
                 Some(_) = connections.join_next() => continue,
                 never = &mut sampling => match never {},
                 never = &mut sweeping => match never {},
+                never = &mut revoking => match never {},
                 // Nothing is ever sent on this channel; `changed` returns when the sender is dropped.
                 _ = stop.changed() => break,
             };
@@ -160,13 +164,18 @@ impl HttpListener {
                     // Each response is sent with as few writes as possible, so Nagle's algorithm would only add
                     // latency.
                     socket.set_nodelay(true).ok();
-                    let state = Arc::clone(&state);
+                    let context = ConnectionContext {
+                        state: Arc::clone(&state),
+                        client: Some(client),
+                        connection_state: slot.state(),
+                        logins: port_logins.track_connection(),
+                    };
                     let stop = stop.clone();
                     match self.tls.clone() {
-                        None => connections.spawn(serve_http1(state, socket, slot, Some(client), stop)),
+                        None => connections.spawn(serve_http1(context, socket, slot, stop)),
                         Some(tls) => {
                             let streams = streams.clone();
-                            connections.spawn(serve_tls_connection(tls, state, socket, slot, streams, client, stop))
+                            connections.spawn(serve_tls_connection(tls, context, socket, slot, streams, stop))
                         }
                     };
                 }
@@ -208,26 +217,37 @@ fn stall_timeout(state: &ApiState) -> Duration {
     state.ingress.options.reads.stall_timeout
 }
 
+/// What the requests of one connection share.
+struct ConnectionContext {
+    state: Arc<ApiState>,
+    client: Option<SocketAddr>,
+    connection_state: Arc<ConnectionState>,
+    /// `None` if no revocation can close the connection.
+    logins: Option<Arc<ConnectionLogins>>,
+}
+
 /// Serves one HTTP/1.1 connection over any byte stream, until it closes or `stop` fires.
 pub async fn serve_connection<S>(state: Arc<ApiState>, stream: S, client: Option<SocketAddr>, stop: ShutdownSignal)
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    serve_http1(state, stream, ConnectionSlot::default(), client, stop).await;
+    let slot = ConnectionSlot::default();
+    let context = ConnectionContext {
+        state,
+        client,
+        connection_state: slot.state(),
+        logins: None,
+    };
+    serve_http1(context, stream, slot, stop).await;
 }
 
-async fn serve_http1<S>(
-    state: Arc<ApiState>,
-    stream: S,
-    slot: ConnectionSlot,
-    client: Option<SocketAddr>,
-    mut stop: ShutdownSignal,
-) where
+async fn serve_http1<S>(context: ConnectionContext, stream: S, slot: ConnectionSlot, mut stop: ShutdownSignal)
+where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let connection_state = slot.state();
+    let logins = context.logins.clone();
     let stream = MonitoredStream::new(stream, slot);
-    let service = service_fn(move |request| handle_request(&state, request, client, &connection_state));
+    let service = service_fn(move |request| handle_request(&context, request));
     let connection = configure_http1()
         .serve_connection(TokioIo::new(stream), service)
         .with_upgrades();
@@ -235,25 +255,35 @@ async fn serve_http1<S>(
         connection,
         http1::UpgradeableConnection::graceful_shutdown,
         stop.changed(),
+        logins.as_deref(),
     )
     .await;
 }
 
-/// Drives a connection to completion. When `stop` fires, calls `begin_shutdown` to start a graceful shutdown, and then
-/// waits for the connection to close.
-async fn drive_until_stopped<C>(connection: C, begin_shutdown: fn(Pin<&mut C>), stop: impl Future)
-where
+/// Drives a connection to completion. When `stop` fires or one of the `logins` is revoked, calls `begin_shutdown` to
+/// start a graceful shutdown, and then waits for the connection to close.
+async fn drive_until_stopped<C>(
+    connection: C,
+    begin_shutdown: fn(Pin<&mut C>),
+    stop: impl Future,
+    logins: Option<&ConnectionLogins>,
+) where
     C: Future<Output = hyper::Result<()>>,
 {
     tokio::pin!(connection);
-    let finished = tokio::select! {
-        finished = connection.as_mut() => finished,
-        _ = stop => {
-            begin_shutdown(connection.as_mut());
-            connection.await
-        }
+    let mut finished = tokio::select! {
+        finished = connection.as_mut() => Some(finished),
+        _ = stop => None,
+        () = wait_for_stage(logins, Stage::Draining), if logins.is_some() => None,
     };
-    if let Err(error) = finished {
+    if finished.is_none() {
+        begin_shutdown(connection.as_mut());
+        finished = tokio::select! {
+            finished = connection => Some(finished),
+            () = wait_for_stage(logins, Stage::Closed) => None,
+        };
+    }
+    if let Some(Err(error)) = finished {
         tracing::debug!(%error, "HTTP connection closed with an error");
     }
 }
@@ -263,6 +293,7 @@ struct ResponseBody {
     payload: Payload,
     _busy: Option<BusyGuard>,
     stream_permit: Option<StreamPermit>,
+    open_request: Option<OpenRequest>,
 }
 
 impl ResponseBody {
@@ -271,6 +302,7 @@ impl ResponseBody {
             payload,
             _busy: busy,
             stream_permit: None,
+            open_request: None,
         }
     }
 }
@@ -305,12 +337,11 @@ const CORS_RESPONSE_HEADERS: &str = "X-Quorlite-Cluster-Id, X-Quorlite-Durable, 
 
 /// Handles one request. The future is boxed because the compiler cannot otherwise prove that it is `Send`.
 fn handle_request(
-    state: &Arc<ApiState>,
+    context: &ConnectionContext,
     request: Request<Incoming>,
-    client: Option<SocketAddr>,
-    connection_state: &Arc<ConnectionState>,
 ) -> BoxFuture<'static, Result<Response<ResponseBody>, Infallible>> {
-    let state = Arc::clone(state);
+    let state = Arc::clone(&context.state);
+    let connection_state = &context.connection_state;
     let allow_origin = route::allow_origin_header(&state.options, request.headers().get(ORIGIN));
     let finish_response: fn(ApiResponse) -> ApiResponse = if request::is_resend(request.headers()) {
         response::for_resend
@@ -340,8 +371,13 @@ fn handle_request(
     let is_from_driver = request.headers().contains_key(&request::ATTEMPT_HEADER);
     let version = request.version();
     let request = request.map(|body| RequestBody::wrap(body, version, stall_timeout(&state), admitted.busy()));
+    let client = context.client;
+    let mut login = RequestLogin {
+        connection: context.logins.clone(),
+        open_request: None,
+    };
     Box::pin(async move {
-        let response = route::dispatch(Arc::clone(&state), request, client, &admitted).await;
+        let response = route::dispatch(Arc::clone(&state), request, client, &admitted, &mut login).await;
         let response = finish_response(response);
         let mut response = into_http_response(&state, response, allow_origin);
         if is_preflight {
@@ -359,7 +395,9 @@ fn handle_request(
             response.headers_mut().remove(header::WWW_AUTHENTICATE);
         }
         connection_state.prepare_response(&mut response);
-        Ok(response.map(|payload| ResponseBody::new(payload, Some(admitted.busy().clone()))))
+        let mut response = response.map(|payload| ResponseBody::new(payload, Some(admitted.busy().clone())));
+        response.body_mut().open_request = login.open_request;
+        Ok(response)
     })
 }
 
@@ -482,11 +520,10 @@ const HTTP2_HEAD_BYTES_MAX: u32 = 64 * 1024;
 /// explanatory error.
 async fn serve_tls_connection(
     tls: Acceptor,
-    state: Arc<ApiState>,
+    context: ConnectionContext,
     socket: TcpStream,
     slot: ConnectionSlot,
     streams: SharedStreams,
-    client: SocketAddr,
     mut stop: ShutdownSignal,
 ) {
     let connection_state = slot.state();
@@ -506,28 +543,34 @@ async fn serve_tls_connection(
     match handshake {
         Ok(Some(stream)) => {
             if stream.get_ref().1.alpn_protocol() == Some(HTTP2_ALPN) {
-                serve_http2(state, stream, slot, streams, client, stop).await;
+                serve_http2(context, stream, slot, streams, stop).await;
             } else {
-                serve_http1(state, stream, slot, Some(client), stop).await;
+                serve_http1(context, stream, slot, stop).await;
             }
         }
         Ok(None) => {}
-        Err(error) => tracing::debug!(%client, error = common::error_chain(&error), "could not complete TLS handshake"),
+        Err(error) => {
+            let client = context.client.map(tracing::field::display);
+            tracing::debug!(
+                client,
+                error = common::error_chain(&error),
+                "could not complete TLS handshake"
+            );
+        }
     }
 }
 
 /// Serves one multiplexed HTTP/2 connection. Browsers and Go clients use HTTP/2 whenever it is available.
 async fn serve_http2<S>(
-    state: Arc<ApiState>,
+    context: ConnectionContext,
     stream: S,
     slot: ConnectionSlot,
     streams: SharedStreams,
-    client: SocketAddr,
     mut stop: ShutdownSignal,
 ) where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let connection_state = slot.state();
+    let logins = context.logins.clone();
     slot.switch_to_http2();
     let watched_state = slot.state();
     let stream = MonitoredStream::new(stream, slot);
@@ -539,11 +582,11 @@ async fn serve_http2<S>(
                 // control window.
                 let mut rejection = ApiResponse::empty(StatusCode::SERVICE_UNAVAILABLE);
                 rejection.retry_after_s = 1;
-                let allow_origin = route::allow_origin_header(&state.options, request.headers().get(ORIGIN));
-                let response = into_http_response(&state, rejection, allow_origin);
+                let allow_origin = route::allow_origin_header(&context.state.options, request.headers().get(ORIGIN));
+                let response = into_http_response(&context.state, rejection, allow_origin);
                 return Box::pin(async move { Ok(response.map(|payload| ResponseBody::new(payload, None))) });
             };
-            let responding = handle_request(&state, request, Some(client), &connection_state);
+            let responding = handle_request(&context, request);
             Box::pin(async move {
                 let mut response = responding.await?;
                 response.body_mut().stream_permit = Some(permit);
@@ -562,7 +605,13 @@ async fn serve_http2<S>(
             () = watched_state.wait_for_large_head() => {}
         }
     };
-    drive_until_stopped(connection, http2::Connection::graceful_shutdown, must_close).await;
+    drive_until_stopped(
+        connection,
+        http2::Connection::graceful_shutdown,
+        must_close,
+        logins.as_deref(),
+    )
+    .await;
 }
 
 /// Checks whether the client's first byte is something other than the start of a TLS handshake.

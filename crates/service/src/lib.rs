@@ -75,6 +75,7 @@ pub use crate::service::Service;
 pub use crate::transfer::{BootUpload, LoadUpload};
 pub use auth::{
     AccessControl, AccessDenied, Authorization, CallerIdentity, Credentials, Permission, Permissions, Ticket,
+    UsersRevision,
 };
 pub use protocol::request::ReadLevel;
 pub use sqlite::transfer::load::is_database;

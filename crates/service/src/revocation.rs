@@ -12,6 +12,8 @@
 //! | a write | `SqlExecutor::run_write` | It is canceled, unless it has been proposed. |
 //! | an idle transaction | `open_transactions` | It is aborted. |
 //!
+//! The HTTP server then closes the request's connection; see `http_api::logins`.
+//!
 //! Invariant: a write is never dropped, so its response reports its real outcome (invariant D9).
 
 use std::future::poll_fn;

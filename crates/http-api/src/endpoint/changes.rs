@@ -56,8 +56,8 @@ const FEED_TICKET_PARAMS: &[&str] = &["tables", "values"];
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
 
 /// How often an open stream rechecks the client's permission. Reloading the users file can take another second, and a
-/// revoked stream must end within 5 seconds.
-const PERMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(3);
+/// revoked stream must send its error before `logins` closes the connection.
+const PERMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long a stream waits after a change arrives before it sends messages. The delay batches changes, so that a client
 /// is not woken for every single write.

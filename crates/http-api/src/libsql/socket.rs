@@ -22,7 +22,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures_util::{Sink, SinkExt, Stream, StreamExt};
-use http_guard::connection::BusyGuard;
+use http_guard::connection::{BusyGuard, Rejection};
 use hyper::header::{
     CONNECTION, HeaderMap, HeaderValue, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_PROTOCOL, UPGRADE,
 };
@@ -41,8 +41,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::MissedTickBehavior;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
-use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
-use tokio_tungstenite::tungstenite::protocol::frame::{Frame, FrameHeader};
+use tokio_tungstenite::tungstenite::protocol::frame::coding::{CloseCode, Data, OpCode};
+use tokio_tungstenite::tungstenite::protocol::frame::{CloseFrame, Frame, FrameHeader};
 use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message};
 
@@ -51,6 +51,7 @@ use crate::libsql::message::{SocketMessage, SocketRequest, StreamRequest};
 use crate::libsql::results::HranaError;
 use crate::libsql::stored_sql::{StoredSql, entry_bytes};
 use crate::libsql::stream::{self, HranaStream as Connected};
+use crate::logins::{ConnectionLogins, OpenRequest, Stage, wait_for_stage};
 use crate::request::{DEFAULT_TIMEOUT, Params, estimate_parsing_overhead};
 use crate::response::ApiResponse;
 
@@ -88,6 +89,19 @@ const QUEUED_REQUESTS_MAX: usize = 64;
 /// Maximum number of responses buffered for the client. Streams wait while the buffer is full.
 const BUFFERED_RESPONSES_MAX: usize = 16;
 
+/// How long the server tries to send its Close frame after a revocation.
+const REVOKED_CLOSE_TIMEOUT: Duration = Duration::from_millis(100);
+
+/// The HTTP connection on which a WebSocket runs.
+pub struct Transport {
+    /// The client's address.
+    pub client: Option<SocketAddr>,
+    /// Keeps the connection from being evicted as idle.
+    pub busy: BusyGuard,
+    /// `None` if no revocation can close the connection.
+    pub logins: Option<Arc<ConnectionLogins>>,
+}
+
 /// Returns whether a request is a WebSocket upgrade.
 pub fn is_upgrade(head: &Parts) -> bool {
     let is_websocket = |protocol: &HeaderValue| protocol.as_bytes().eq_ignore_ascii_case(b"websocket");
@@ -101,8 +115,7 @@ pub fn accept_upgrade(
     service: &Service,
     head: &mut Parts,
     params: &Params,
-    client: Option<SocketAddr>,
-    busy: &BusyGuard,
+    transport: Transport,
 ) -> ApiResponse {
     let (Some(key), Some(upgrade)) = (
         head.headers.get(SEC_WEBSOCKET_KEY),
@@ -132,13 +145,10 @@ pub fn accept_upgrade(
     }
     let service = service.clone();
     let stall_timeout = state.ingress.options.reads.stall_timeout;
-    let busy = busy.clone();
     let consistency = params.session_consistency();
     tokio::spawn(async move {
         match upgrade.await {
-            Ok(socket) => {
-                serve_websocket(service, TokioIo::new(socket), busy, client, consistency, stall_timeout).await
-            }
+            Ok(socket) => serve_websocket(service, TokioIo::new(socket), transport, consistency, stall_timeout).await,
             Err(error) => tracing::debug!(%error, "WebSocket upgrade failed"),
         }
     });
@@ -248,16 +258,16 @@ const SILENCE_TIMEOUT: Duration = Duration::from_secs(120);
 /// The server closes a connection that has a large read buffer and no streams after this long without a request.
 const LARGE_BUFFER_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Serves a socket until one side closes it.
+/// Serves a socket until one side closes it, or its credentials are revoked.
 async fn serve_websocket(
     service: Service,
     socket: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    busy: BusyGuard,
-    client: Option<SocketAddr>,
+    transport: Transport,
     consistency: ReadConsistency,
     stall_timeout: Duration,
 ) {
-    let _input = busy.consume_input();
+    let _input = transport.busy.consume_input();
+    let logins = transport.logins.clone();
     let meter = Arc::<SocketMeter>::default();
     let socket = MeteredSocket {
         socket,
@@ -267,12 +277,12 @@ async fn serve_websocket(
     };
     let config = WebSocketConfig::default().read_buffer_size(READ_BUFFER_BYTES);
     let socket = WebSocketStream::from_raw_socket(socket, Role::Server, Some(config)).await;
-    let (writer, reader) = socket.split();
+    let (mut writer, reader) = socket.split();
     let (responses, receiver) = mpsc::channel(BUFFERED_RESPONSES_MAX);
     let connection = Connection {
         service,
-        busy,
-        client,
+        transport,
+        login: None,
         consistency,
         identity: Err(HranaError::new(
             "AUTH_HEADER_NOT_FOUND",
@@ -285,11 +295,25 @@ async fn serve_websocket(
         streams: HashMap::new(),
         responses,
     };
-    let mut writing = pin!(write_responses(writer, receiver, stall_timeout));
+    let serving = async {
+        let mut writing = pin!(write_responses(&mut writer, receiver, stall_timeout));
+        tokio::select! {
+            () = connection.read_messages(reader) => writing.await,
+            () = &mut writing => {}
+        }
+    };
+    // A draining socket is still served, so that its client receives errors and can authenticate again.
     tokio::select! {
-        () = connection.read_messages(reader) => writing.await,
-        () = &mut writing => {}
+        () = serving => return,
+        () = wait_for_stage(logins.as_deref(), Stage::Closed) => {}
     }
+    let close = Message::Close(Some(CloseFrame {
+        code: CloseCode::Policy,
+        reason: "the credentials of this connection were revoked".into(),
+    }));
+    tokio::time::timeout(REVOKED_CLOSE_TIMEOUT, writer.send(close))
+        .await
+        .ok();
 }
 
 /// Sends responses and pings until all streams have ended, the client disconnects, or sending a frame takes longer than
@@ -345,6 +369,7 @@ struct QueuedRequest {
     request: StreamRequest,
     /// The client's permissions when the request arrived.
     identity: CallerIdentity,
+    login: Option<OpenRequest>,
     received_at: Instant,
     /// The permits that count this request's size against [`QUEUED_BYTES_MAX`] while the request is queued.
     permit: Option<OwnedSemaphorePermit>,
@@ -354,8 +379,9 @@ struct QueuedRequest {
 /// The state of a WebSocket connection, owned by the task that reads from it.
 struct Connection {
     service: Service,
-    busy: BusyGuard,
-    client: Option<SocketAddr>,
+    transport: Transport,
+    /// The login of the last successful `hello` message.
+    login: Option<OpenRequest>,
     consistency: ReadConsistency,
     /// The authenticated client, or the authentication error.
     identity: Result<CallerIdentity, HranaError>,
@@ -408,7 +434,14 @@ impl Connection {
                 return;
             }
             let response = match SocketMessage::parse(text) {
-                Ok(SocketMessage::Hello(token)) => Some(self.log_in(token).await),
+                Ok(SocketMessage::Hello(token)) => match self.log_in(token).await {
+                    Ok(response) => Some(response),
+                    Err(rejection) => {
+                        let error = HranaError::new("CONNECTIONS_TOO_MANY", rejection.to_string());
+                        self.responses.send(hello_error(&error)).await.ok();
+                        return;
+                    }
+                },
                 Ok(SocketMessage::Request(id, request)) => {
                     self.handle_request(id, request, text.len() + overhead).await
                 }
@@ -425,23 +458,23 @@ impl Connection {
         }
     }
 
-    /// Handles a `hello` message, and returns the response.
-    async fn log_in(&mut self, token: Option<String>) -> Message {
+    /// Handles a `hello` message, and returns the response. Fails if the socket must be closed.
+    async fn log_in(&mut self, token: Option<String>) -> Result<Message, Rejection> {
         self.authenticate(
             token.filter(|token| !token.is_empty()).map(Credentials::token),
-            self.client,
+            self.transport.client,
         )
         .await;
-        self.meter
-            .is_logged_in
-            .fetch_or(self.identity.is_ok(), Ordering::Relaxed);
-        match &self.identity {
-            Ok(_) => {
-                self.busy.trust();
-                Message::text("{\"type\":\"hello_ok\"}")
-            }
-            Err(error) => finish_message_with_error("{\"type\":\"hello_error\",\"error\":", error),
+        let identity = match &self.identity {
+            Ok(identity) => identity,
+            Err(error) => return Ok(hello_error(error)),
+        };
+        if let Some(logins) = &self.transport.logins {
+            self.login = Some(logins.open_request(identity, Permission::Query)?);
         }
+        self.meter.is_logged_in.store(true, Ordering::Relaxed);
+        self.transport.busy.trust();
+        Ok(Message::text("{\"type\":\"hello_ok\"}"))
     }
 
     async fn authenticate(&mut self, credentials: Option<Credentials>, from: Option<SocketAddr>) {
@@ -470,7 +503,7 @@ impl Connection {
         tokio::spawn(run_stream(
             self.service.clone(),
             identity,
-            self.client,
+            self.transport.client,
             self.consistency,
             receiver,
             self.responses.clone(),
@@ -520,6 +553,7 @@ impl Connection {
                     id,
                     request: hrana_request,
                     identity,
+                    login: self.login.clone(),
                     received_at: Instant::now(),
                     permit: None,
                     memory: self.new_reservation(),
@@ -596,6 +630,7 @@ async fn run_stream(
         }
         let response = match identity {
             Ok(identity) => {
+                let _possible_write = queued.login.as_ref().map(OpenRequest::begin_possible_write);
                 let caller = caller(identity);
                 let mut resumed = Connected::resume(&service, &caller, stream, consistency);
                 let response = respond(&mut resumed, id, queued.request).await;
@@ -627,6 +662,10 @@ async fn respond(stream: &mut Connected<'_>, id: i32, request: StreamRequest) ->
 
 fn authentication_error(denied: AccessDenied) -> HranaError {
     HranaError::new("AUTH_JWT_INVALID", denied.to_string())
+}
+
+fn hello_error(error: &HranaError) -> Message {
+    finish_message_with_error("{\"type\":\"hello_error\",\"error\":", error)
 }
 
 /// Returns the response for a failed request.

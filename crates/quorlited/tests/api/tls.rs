@@ -257,6 +257,48 @@ async fn connect_http2(certificates: &Certificates, server: &TestServer) -> Send
 }
 
 #[tokio::test]
+async fn revocation_closes_a_shared_http2_connection_after_the_requests_of_other_users() {
+    let certificates = Certificates::generate(&["node"]);
+    let write_users = |names: &[&str]| {
+        let mut users = vec![serde_json::json!({"username": "*", "perms": ["ready"]})];
+        for name in names {
+            let token_hash = auth::users::hash_token(name);
+            users.push(serde_json::json!({"username": name, "token_hash": token_hash, "perms": ["all"]}));
+        }
+        let path = certificates.0.path().join("users.json");
+        std::fs::write(path, serde_json::to_string(&users).unwrap()).unwrap();
+    };
+    write_users(&["thief", "other"]);
+    let flags =
+        "-http-cert @/node.pem -http-key @/node.key -auth @/users.json -http-stall-timeout 1h -db-read-age-max 1h";
+    let (_temp_dir, server) = spawn_node(&certificates.expand_args(flags));
+    let server = server.with_tls(Some(certificates.make_connector("ca", None)));
+    server.wait_ready().await;
+    let start_query = async |sender: &SendRequest<Full<Bytes>>, user: &str| {
+        // The result exceeds the flow control window, so the stream stalls until its body is read.
+        let sql = r#"["WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT 400) SELECT x, zeroblob(9000) FROM c"]"#;
+        let request = Request::post(format!("https://{}/db/query", server.http));
+        let request = request.header("authorization", format!("Bearer {user}"));
+        let response = sender.clone().send_request(request.body(Full::from(sql)).unwrap());
+        response.await.unwrap().into_body()
+    };
+    let [own, shared] = [
+        connect_http2(&certificates, &server).await,
+        connect_http2(&certificates, &server).await,
+    ];
+    let _own_body = start_query(&own, "thief").await;
+    let other_body = start_query(&shared, "other").await;
+    let _shared_body = start_query(&shared, "thief").await;
+
+    write_users(&["other"]);
+    test_wait::wait_until("the end of the revoked user's connection", || own.is_closed()).await;
+    let received = other_body.collect().await.unwrap().to_bytes();
+    let response: serde_json::Value = serde_json::from_slice(&received).unwrap();
+    assert_eq!(response["results"][0]["values"][399][0], 400);
+    test_wait::wait_until("the end of the shared connection", || shared.is_closed()).await;
+}
+
+#[tokio::test]
 async fn http2_multiplexes_requests_on_one_connection() {
     let certificates = Certificates::generate(&["node"]);
     // The drain timeout exceeds the test timeout, so the test fails if shutdown waits for the drain timeout to expire.

@@ -1,5 +1,6 @@
 //! Tests what the holder of a stolen token can do to a cluster, and that revoking the token ends its requests.
 
+mod connections;
 mod limits;
 mod revocation;
 

@@ -13,7 +13,7 @@ const OK: u16 = 200;
 
 #[test]
 fn dispatch_future_is_at_most_1024_bytes() {
-    fn return_type_bytes<A, B, C, D, Output>(_: impl Fn(A, B, C, D) -> Output) -> usize {
+    fn return_type_bytes<A, B, C, D, E, Output>(_: impl Fn(A, B, C, D, E) -> Output) -> usize {
         size_of::<Output>()
     }
 

@@ -1,0 +1,100 @@
+//! Tests when a connection is closed after a revocation, in virtual time.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::json;
+use service::{AccessControl, Credentials, Permission};
+use tokio::time::{sleep, timeout};
+
+use super::{ConnectionLogins, OpenRequest, PortLogins, Stage, wait_for_stage};
+
+/// The documented time within which a revocation closes a connection.
+const CLOSE_TIME_MAX: Duration = Duration::from_secs(5);
+
+struct TestPort {
+    logins: Arc<PortLogins>,
+    dir: tempfile::TempDir,
+}
+
+fn write_users(dir: &tempfile::TempDir, names: &[&str]) {
+    let make_user = |name| json!({"username": name, "password": name, "perms": ["query"], "tables": ["t"]});
+    let users = Vec::from_iter(names.iter().map(make_user));
+    std::fs::write(dir.path().join("users.json"), json!(users).to_string()).unwrap();
+}
+
+impl TestPort {
+    fn open() -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        write_users(&dir, &["thief", "other"]);
+        let access = AccessControl::from_file(&dir.path().join("users.json"), "").unwrap();
+        let logins = PortLogins::new(Arc::new(access));
+        tokio::spawn(Arc::clone(&logins).close_revoked_connections());
+        Self { logins, dir }
+    }
+
+    fn connect(&self) -> Arc<ConnectionLogins> {
+        self.logins.track_connection().unwrap()
+    }
+
+    async fn open_request(&self, connection: &Arc<ConnectionLogins>, user: &str) -> OpenRequest {
+        let credentials = Some(Credentials::user(user, user));
+        let identity = self.logins.access.authorize(credentials, Permission::Query, None).await;
+        connection.open_request(&identity.unwrap(), Permission::Query).unwrap()
+    }
+
+    /// Revokes the user `thief`, and waits much longer than closing a connection takes.
+    async fn revoke_and_wait(&self) {
+        write_users(&self.dir, &["other"]);
+        sleep(10 * CLOSE_TIME_MAX).await;
+    }
+}
+
+fn read_stage(connection: &ConnectionLogins) -> Stage {
+    *connection.stage.borrow()
+}
+
+async fn assert_closes(connection: &ConnectionLogins) {
+    let closed = wait_for_stage(Some(connection), Stage::Closed);
+    timeout(CLOSE_TIME_MAX, closed).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn idle_and_stalled_connections_close_in_time() {
+    let port = TestPort::open();
+    let [idle, stalled] = [port.connect(), port.connect()];
+    drop(port.open_request(&idle, "thief").await);
+    let _stalled_request = port.open_request(&stalled, "thief").await;
+    sleep(Duration::from_millis(1600)).await;
+    write_users(&port.dir, &["other"]);
+    tokio::join!(assert_closes(&idle), assert_closes(&stalled));
+}
+
+#[tokio::test(start_paused = true)]
+async fn connection_waits_for_a_possible_write() {
+    let port = TestPort::open();
+    let connection = port.connect();
+    let request = port.open_request(&connection, "thief").await;
+    let write = request.begin_possible_write();
+    port.revoke_and_wait().await;
+    assert_eq!(read_stage(&connection), Stage::Draining);
+    drop(write);
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(read_stage(&connection), Stage::Draining, "the response needs time");
+    assert_closes(&connection).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn shared_connection_waits_for_the_requests_of_other_users() {
+    let port = TestPort::open();
+    let [shared, passed_on] = [port.connect(), port.connect()];
+    let _stalled_request = port.open_request(&shared, "thief").await;
+    let other_request = port.open_request(&shared, "other").await;
+    drop(port.open_request(&passed_on, "thief").await);
+    drop(port.open_request(&passed_on, "other").await);
+    port.revoke_and_wait().await;
+    assert_eq!(read_stage(&passed_on), Stage::Open);
+    assert_eq!(read_stage(&shared), Stage::Draining);
+    drop(other_request);
+    assert_closes(&shared).await;
+}
