@@ -23,6 +23,7 @@ use hyper::upgrade::OnUpgrade;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use ring::rand::SecureRandom as _;
+use tokio::io::AsyncWriteExt as _;
 use tokio::sync::Semaphore;
 
 use crate::proxy::events::EventSplitter;
@@ -433,10 +434,18 @@ async fn run_tunnel(forwarder: Arc<Forwarder>, host: String, client: OnUpgrade, 
     };
     busy.trust();
     let _input = busy.consume_input();
-    let mut client = TokioIo::new(client);
-    let mut node = TokioIo::new(node);
+    let (mut from_client, mut to_client) = tokio::io::split(TokioIo::new(client));
+    let (mut from_node, mut to_node) = tokio::io::split(TokioIo::new(node));
+    let forward_requests = async {
+        tokio::io::copy(&mut from_client, &mut to_node).await.ok();
+        to_node.shutdown().await.ok();
+        // The node may still send responses, and then closes its side.
+        std::future::pending::<()>().await;
+    };
+    // Do not wait for the client to close its side too, e.g. after the node has revoked its token.
     tokio::select! {
-        _ = tokio::io::copy_bidirectional(&mut client, &mut node) => {}
+        _ = tokio::io::copy(&mut from_node, &mut to_client) => {}
+        () = forward_requests => {}
         _ = forwarder.nodes.wait_until_unresponsive(&host, forwarder.retry_timeout) => {}
     }
 }

@@ -617,6 +617,21 @@ fn websockets_are_passed_through() {
 }
 
 #[test]
+fn websocket_that_the_node_closes_ends_without_the_client() {
+    let node = Node::start();
+    let proxy = Proxy::start(node.port, "127.0.0.1:0");
+    let mut stream = BufReader::new(Request::websocket_upgrade("/").start(&proxy.address).unwrap());
+    assert_eq!(Response::read_head(&mut stream).unwrap().status, 101);
+    // The node closes the socket after this invalid message.
+    let frame = [0x81, 0x81, 0, 0, 0, 0, b'?'];
+    stream.get_mut().write_all(&frame).unwrap();
+    stream.read_to_end(&mut Vec::new()).unwrap();
+    // A proxy that has closed only its sending side would accept this frame.
+    stream.get_mut().write_all(&frame).unwrap();
+    poll_until("the reset of the connection", || stream.get_ref().take_error().unwrap()).unwrap();
+}
+
+#[test]
 fn sessions_dry_runs_and_migrations_work_through_the_proxy() {
     let node = Node::start();
     let proxy = Proxy::start(node.port, "127.0.0.1:0");
