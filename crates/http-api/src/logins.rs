@@ -1,4 +1,5 @@
-//! Tracks who uses each connection, so that revoking a credential frees its connections.
+//! Tracks who uses each connection, so that revoking a credential frees its connections, and so that a
+//! restricted user cannot take all of them ([`user_slots`]).
 //!
 //! A revocation ends the user's requests (`service::revocation`), but their connections could stay open, e.g. as an idle
 //! WebSocket, or because the client does not read its response. A stolen token could then keep every connection slot.
@@ -25,14 +26,17 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use http_guard::connection::Rejection;
+use http_guard::connection::{ConnectionState, Rejection};
 use parking_lot::Mutex;
 use service::{AccessControl, CallerIdentity, Permission, UsersRevision};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
+use self::user_slots::{UserSlot, UserSlots};
+
 #[cfg(test)]
 mod tests;
+mod user_slots;
 
 /// How often the logins are checked. Reloading the users file can take another second.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -54,11 +58,13 @@ pub(crate) struct PortLogins {
     access: Arc<AccessControl>,
     /// The connections that have had a login. The periodic check removes those that have closed.
     connections: Mutex<Vec<Weak<ConnectionLogins>>>,
+    user_slots: Arc<UserSlots>,
 }
 
 /// The logins of one connection.
 pub struct ConnectionLogins {
     port: Arc<PortLogins>,
+    state: Arc<ConnectionState>,
     list: Mutex<LoginList>,
     stage: watch::Sender<Stage>,
 }
@@ -80,6 +86,8 @@ struct Login {
     open_requests: AtomicUsize,
     /// The number of [`PossibleWrite`]s.
     possible_writes: AtomicUsize,
+    /// Set for a restricted user. Its logins on one connection share the slot.
+    user_slot: Option<Arc<UserSlot>>,
 }
 
 #[derive(Clone, Copy)]
@@ -102,18 +110,21 @@ pub struct RequestLogin {
 }
 
 impl PortLogins {
-    pub(crate) fn new(access: Arc<AccessControl>) -> Arc<Self> {
+    /// Creates the logins of a port with `connections_max` connections.
+    pub(crate) fn new(access: Arc<AccessControl>, connections_max: usize) -> Arc<Self> {
         Arc::new(Self {
             access,
             connections: Mutex::default(),
+            user_slots: UserSlots::new(connections_max),
         })
     }
 
     /// Returns the logins of a new connection, or `None` if access control is disabled.
-    pub(crate) fn track_connection(self: &Arc<Self>) -> Option<Arc<ConnectionLogins>> {
+    pub(crate) fn track_connection(self: &Arc<Self>, state: Arc<ConnectionState>) -> Option<Arc<ConnectionLogins>> {
         self.access.is_enabled().then(|| {
             Arc::new(ConnectionLogins {
                 port: Arc::clone(self),
+                state,
                 list: Mutex::default(),
                 stage: watch::Sender::new(Stage::Open),
             })
@@ -154,7 +165,7 @@ impl ConnectionLogins {
     ///
     /// # Errors
     ///
-    /// Fails if the connection is being closed.
+    /// Fails if the connection is being closed, or if it would exceed the user's limit.
     pub(crate) fn open_request(
         self: &Arc<Self>,
         identity: &CallerIdentity,
@@ -176,13 +187,31 @@ impl ConnectionLogins {
             last_check: Mutex::default(),
             open_requests: AtomicUsize::new(0),
             possible_writes: AtomicUsize::new(0),
+            user_slot: self.find_or_acquire_slot(&list_live(&mut list.all), identity)?,
         });
-        list.all.retain(|known| known.strong_count() > 0);
         list.all.push(Arc::downgrade(&login));
         if list.latest.replace(Arc::clone(&login)).is_none() {
             self.port.connections.lock().push(Arc::downgrade(self));
         }
         Ok(OpenRequest::new(&login))
+    }
+
+    /// Returns the connection's slot for `identity`, or `None` if that user is not restricted.
+    fn find_or_acquire_slot(
+        &self,
+        logins: &[Arc<Login>],
+        identity: &CallerIdentity,
+    ) -> Result<Option<Arc<UserSlot>>, Rejection> {
+        let Some(user) = identity.restricted_user() else {
+            return Ok(None);
+        };
+        match logins
+            .iter()
+            .find(|login| login.identity.restricted_user() == Some(user))
+        {
+            Some(login) => Ok(login.user_slot.clone()),
+            None => Ok(Some(Arc::new(self.port.user_slots.acquire(user, &self.state)?))),
+        }
     }
 
     fn advance_stage(&self) {

@@ -18,8 +18,8 @@ use http_guard::body::RequestBody;
 use http_guard::connection::{AdmittedRequest, Rejection};
 use http_guard::host::{PROXY_HOST_HEADER, is_private_name, requested_host, strip_port};
 use hyper::header::{
-    ACCEPT_LANGUAGE, ACCESS_CONTROL_REQUEST_METHOD, AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue, ORIGIN,
-    REFERER, USER_AGENT,
+    ACCEPT_LANGUAGE, ACCESS_CONTROL_REQUEST_METHOD, AUTHORIZATION, CONNECTION, CONTENT_TYPE, HeaderName, HeaderValue,
+    ORIGIN, REFERER, USER_AGENT,
 };
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, Method, Request, StatusCode};
@@ -283,12 +283,18 @@ fn finish_authorization(
         }
         if let Some(connection) = &login.connection {
             let opened = connection.open_request(&identity, request.permission);
-            login.open_request = Some(opened.map_err(ApiResponse::from)?);
+            login.open_request = Some(opened.map_err(reject_and_close)?);
         }
         admitted.busy().trust();
     }
     request.caller.identity = identity;
     Ok(())
+}
+
+/// Returns the response to a request whose user may not keep the connection. HTTP/2 omits the `Connection` header.
+fn reject_and_close(rejection: Rejection) -> ApiResponse {
+    let headers = HeaderMap::from_iter([(CONNECTION, HeaderValue::from_static("close"))]);
+    ApiResponse::from(rejection).with_headers(headers)
 }
 
 /// A longer `Authorization` header counts as malformed, because a password check can outlive its connection.

@@ -138,7 +138,7 @@ impl HttpListener {
         let limiter = Arc::new(ConnectionLimiter::new(self.connections_max, stall_timeout(&state)));
         let streams = SharedStreams::new(memory::limit());
         let mut sweeping = pin!(Arc::clone(&limiter).sweep_stalled_connections());
-        let port_logins = PortLogins::new(Arc::clone(&state.ingress.access));
+        let port_logins = PortLogins::new(Arc::clone(&state.ingress.access), self.connections_max);
         let mut revoking = pin!(Arc::clone(&port_logins).close_revoked_connections());
         loop {
             let accepted = tokio::select! {
@@ -168,7 +168,7 @@ impl HttpListener {
                         state: Arc::clone(&state),
                         client: Some(client),
                         connection_state: slot.state(),
-                        logins: port_logins.track_connection(),
+                        logins: port_logins.track_connection(slot.state()),
                     };
                     let stop = stop.clone();
                     match self.tls.clone() {

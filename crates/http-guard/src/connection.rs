@@ -119,6 +119,9 @@ pub enum Rejection {
     /// The port has no slot for the connection.
     #[error("too many connections to this server; close idle connections")]
     TooManyConnections,
+    /// The request's user already has its share of the slots.
+    #[error("too many connections for this user; close idle WebSockets and streams, or use another node")]
+    TooManyUserConnections,
     /// The request arrived while its connection was being evicted.
     #[error(
         "this idle connection is being closed to free a slot for another client; retry the request on a new connection"
@@ -163,7 +166,9 @@ impl Rejection {
     /// Returns the status of the response.
     pub fn status(self) -> StatusCode {
         match self {
-            Self::TooManyConnections | Self::Evicted | Self::NoHeadMemory => StatusCode::SERVICE_UNAVAILABLE,
+            Self::TooManyConnections | Self::TooManyUserConnections | Self::Evicted | Self::NoHeadMemory => {
+                StatusCode::SERVICE_UNAVAILABLE
+            }
             Self::LargeUpgrade => StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
         }
     }
@@ -313,17 +318,17 @@ impl ConnectionState {
     }
 
     /// Checks whether the connection is between two requests.
-    pub(crate) fn is_idle(&self) -> bool {
+    pub fn is_idle(&self) -> bool {
         self.activity.lock().is_idle()
     }
 
     /// Returns when the last request ended, or when the connection was opened.
-    pub(crate) fn idle_since_s(&self) -> u32 {
+    pub fn idle_since_s(&self) -> u32 {
         self.activity.lock().idle_since_s
     }
 
     /// Closes an idle connection. Returns false if a request has started in the meantime.
-    pub(crate) fn try_evict(&self) -> bool {
+    pub fn try_evict(&self) -> bool {
         let mut activity = self.activity.lock();
         if activity.is_idle() {
             activity.is_closed = true;

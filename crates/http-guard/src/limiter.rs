@@ -40,6 +40,10 @@ const RESERVED_SLOTS_DIVISOR: usize = 8;
 /// enough, because header compression lets a few kilobytes expand to about 400 KiB before the request is complete.
 const ANONYMOUS_HTTP2_DIVISOR: usize = 16;
 
+/// If anonymous connections occupy more than `1 / ANONYMOUS_FLOOD_DIVISOR` of the slots, they can be evicted even where
+/// they are a minority. Otherwise, a user who is limited to half of the slots could fill the rest without logging in.
+const ANONYMOUS_FLOOD_DIVISOR: usize = 4;
+
 /// Minimum interval between warnings about rejected connections.
 const WARNING_INTERVAL_S: u32 = 60;
 
@@ -95,7 +99,7 @@ impl ConnectionLimiter {
         let has_slot = if address_connections >= self.count_max - self.count_max / RESERVED_SLOTS_DIVISOR {
             occupied.evict_from(address)
         } else {
-            occupied.count < self.count_max || occupied.evict_any()
+            occupied.count < self.count_max || occupied.evict_any() || occupied.evict_from_anonymous_flood()
         };
         if !has_slot {
             self.rejected.fetch_add(1, Ordering::Relaxed);
@@ -167,6 +171,23 @@ impl OccupiedSlots {
             longest_idle.filter(|state| state.try_evict())
         };
         evicted.cloned().is_some_and(|state| self.remove(address, &state))
+    }
+
+    /// Evicts the least active anonymous connection if there are many, and returns whether it has done so.
+    fn evict_from_anonymous_flood(&mut self) -> bool {
+        let mut anonymous = Vec::new();
+        for (address, connections) in &self.by_address {
+            let untrusted = connections.iter().filter(|state| !state.is_trusted());
+            anonymous.extend(untrusted.map(|state| (*address, Arc::clone(state))));
+        }
+        if anonymous.len() <= self.count / ANONYMOUS_FLOOD_DIVISOR {
+            return false;
+        }
+        let least_active = anonymous.into_iter().min_by_key(|(_, state)| state.idle_since_s());
+        least_active.is_some_and(|(address, state)| {
+            state.abort();
+            self.remove(address, &state)
+        })
     }
 
     fn retain_anonymous(&mut self) {

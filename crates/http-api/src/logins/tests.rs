@@ -1,8 +1,9 @@
-//! Tests when a connection is closed after a revocation, in virtual time.
+//! Tests when a connection is closed after a revocation or at its user's limit, in virtual time.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use http_guard::connection::Rejection;
 use serde_json::json;
 use service::{AccessControl, Credentials, Permission};
 use tokio::time::{sleep, timeout};
@@ -28,19 +29,23 @@ impl TestPort {
         let dir = tempfile::tempdir().unwrap();
         write_users(&dir, &["thief", "other"]);
         let access = AccessControl::from_file(&dir.path().join("users.json"), "").unwrap();
-        let logins = PortLogins::new(Arc::new(access));
+        let logins = PortLogins::new(Arc::new(access), 4);
         tokio::spawn(Arc::clone(&logins).close_revoked_connections());
         Self { logins, dir }
     }
 
     fn connect(&self) -> Arc<ConnectionLogins> {
-        self.logins.track_connection().unwrap()
+        self.logins.track_connection(Arc::default()).unwrap()
     }
 
     async fn open_request(&self, connection: &Arc<ConnectionLogins>, user: &str) -> OpenRequest {
+        self.try_open_request(connection, user).await.unwrap()
+    }
+
+    async fn try_open_request(&self, connection: &Arc<ConnectionLogins>, user: &str) -> Result<OpenRequest, Rejection> {
         let credentials = Some(Credentials::user(user, user));
         let identity = self.logins.access.authorize(credentials, Permission::Query, None).await;
-        connection.open_request(&identity.unwrap(), Permission::Query).unwrap()
+        connection.open_request(&identity.unwrap(), Permission::Query)
     }
 
     /// Revokes the user `thief`, and waits much longer than closing a connection takes.
@@ -97,4 +102,26 @@ async fn shared_connection_waits_for_the_requests_of_other_users() {
     assert_eq!(read_stage(&shared), Stage::Draining);
     drop(other_request);
     assert_closes(&shared).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn user_at_its_limit_can_replace_only_an_idle_connection() {
+    let port = TestPort::open();
+    let connections = [(); 3].map(|()| port.connect());
+    let [first_busy, _second_busy, _third_busy] = connections.each_ref().map(|connection| connection.state.mark_busy());
+    let [first, second, third] = &connections;
+    drop(port.open_request(first, "thief").await);
+    // A user's requests on one connection count once, even between the requests of another user.
+    let _requests = [
+        port.open_request(second, "thief").await,
+        port.open_request(second, "other").await,
+        port.open_request(second, "thief").await,
+    ];
+    let rejected = port.try_open_request(third, "thief").await;
+    assert_eq!(rejected.err(), Some(Rejection::TooManyUserConnections));
+    port.open_request(third, "other").await;
+
+    drop(first_busy);
+    port.open_request(third, "thief").await;
+    assert!(first.state.mark_busy().is_aborted());
 }

@@ -46,3 +46,21 @@ async fn new_http2_connection_evicts_the_oldest_anonymous_one() {
     }
     assert_eq!(slots.map(|slot| slot.state().is_open()), [true, false, true, true]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn anonymous_connections_cannot_hide_behind_a_trusted_half() {
+    let limiter = start_limiter();
+    let mut connections = Vec::new();
+    for number in 0..2 * ANONYMOUS_HTTP2_DIVISOR as u8 {
+        let slot = limiter.acquire(Ipv4Addr::new(10, 0, 0, number / 2).into()).unwrap();
+        let busy = slot.state().mark_busy();
+        if number % 2 == 0 {
+            busy.trust();
+        }
+        connections.push((slot, busy));
+    }
+    assert!(limiter.acquire(CLIENT).is_some());
+    let states = connections.iter().map(|(slot, _)| slot.state());
+    let evicted = Vec::from_iter(states.filter(|state| !state.is_open()));
+    assert!(evicted.len() == 1 && !evicted[0].is_trusted());
+}

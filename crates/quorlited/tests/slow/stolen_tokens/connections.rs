@@ -8,7 +8,7 @@ use tokio::net::TcpStream;
 use tokio_tungstenite::tungstenite::Message;
 
 use super::{OpenRequest, Server};
-use crate::support::streams::{Socket, open_authenticated_stream, send_and_receive};
+use crate::support::streams::{Socket, connect_websocket, open_authenticated_stream, send_and_receive};
 
 fn make_execute_message(sql: &str) -> serde_json::Value {
     json!({"type": "request", "request_id": 1, "request": {"type": "execute", "stream_id": 1, "stmt": {"sql": sql}}})
@@ -112,4 +112,39 @@ async fn proposed_writes_respond_before_their_connections_close() {
     let response = read_message(&mut socket).await.to_string();
     assert!(response.contains(r#""affected_row_count":1"#), "{response}");
     assert!(read_message(&mut socket).await.is_close());
+}
+
+#[tokio::test]
+async fn restricted_user_holds_at_most_half_of_the_connections() {
+    // This memory limit allows 512 connections.
+    let server = Server::start(&["-memory-limit", "64MiB"]).await;
+    let mut sockets = Vec::new();
+    let rejected = loop {
+        let mut socket = connect_websocket(&server.node).await.unwrap();
+        let response = send_and_receive(&mut socket, &json!({"type": "hello", "jwt": "thief"})).await;
+        let response = response.unwrap();
+        if response["type"] != "hello_ok" {
+            assert!(read_message(&mut socket).await.is_close());
+            break response;
+        }
+        sockets.push(socket);
+    };
+    assert_eq!(rejected["error"]["code"], "CONNECTIONS_TOO_MANY");
+    assert!((100..=256).contains(&sockets.len()), "{}", sockets.len());
+    let mut request = send_keeping_alive(&server, "/db/query", "SELECT 1").await;
+    let mut response = String::new();
+    request.0.read_to_string(&mut response).await.unwrap();
+    assert!(
+        response.contains(" 503 ") && response.contains("for this user"),
+        "{response}"
+    );
+    server.node.wait_for_log("reached its connection limit").await;
+    assert!(server.node.log().contains("thief"));
+    assert_eq!(server.count_orders("device").await, 1);
+
+    sockets.pop();
+    let wait = Wait::start();
+    while server.post("thief", "/db/query", &json!(["SELECT 1"])).await.status != 200 {
+        wait.pause("the release of the connection").await;
+    }
 }
