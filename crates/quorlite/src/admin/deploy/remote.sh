@@ -1,12 +1,16 @@
 # The functions that `quorlite deploy` calls on a host, as root. The caller sets $unit, $settings and $data.
 # No function may write to $data, or put the content of a file in an error message.
+# The service user owns $settings, and can replace any name in it with a symbolic link at any time. Files are therefore
+# written in $private, which only root can access, and then renamed into $settings.
 set -eu
 export LC_ALL=C
 
 program=/usr/bin/quorlited
 package_record=/var/cache/quorlite-package
-backup_record=$settings/.backup-checked
-upgrade_record=$settings/.sqlite-upgrade
+private=/etc/quorlite-deploy/$unit
+backup_record=$private/backup-checked
+upgrade_record=$private/sqlite-upgrade
+staged=$private/staged
 package_sqlite=
 
 fail() {
@@ -69,8 +73,10 @@ inspect() {
   case $(show_property SubState) in
     failed | auto-restart*) echo "fact fatal $(print_fatal_line 2>/dev/null | base64 -w 0)" ;;
   esac
-  if [ -s "$backup_record" ]; then echo "fact checked $(cat "$backup_record")"; fi
-  if [ -s "$upgrade_record" ]; then echo "fact pending $(cat "$upgrade_record")"; fi
+  if [ -e "$settings" ]; then
+    if [ -s "$backup_record" ]; then echo "fact checked $(cat "$backup_record")"; fi
+    if [ -s "$upgrade_record" ]; then echo "fact pending $(cat "$upgrade_record")"; fi
+  fi
   if [ -n "$package_sqlite" ]; then echo "fact package-sqlite $package_sqlite"; fi
   for name in cluster.conf quorlited.conf users.json; do
     if [ -s "$settings/$name" ]; then echo "fact content $(base64 -w 0 "$settings/$name") $name"; fi
@@ -142,45 +148,60 @@ install_package() {
   echo "$2" >$package_record
 }
 
+create_private_directory() {
+  (umask 077 && mkdir -p "$private")
+  sync "${private%/*/*}" "${private%/*}"
+}
+
 # begin_files CHECKSUM: locks the settings, and fails unless their revision still has this checksum.
 begin_files() {
+  # The records belong to settings that have been deleted.
+  if [ ! -e "$settings" ]; then rm -rf "$private"; fi
+  create_private_directory
   install -d -o quorlite -g quorlite -m 700 "$settings"
   umask 077
   cd "$settings"
   exec 9<.
   flock 9
   [ ! -e revision ] || [ "$(checksum revision)" = "$1" ] || fail "another deployment has changed this host"
-  rm -rf .staged
-  mkdir .staged
+  rm -rf "$staged"
+  mkdir "$staged"
 }
 
 # stage_file NAME: stores the content that is on standard input, in Base64.
 stage_file() {
-  base64 -d >".staged/$1"
-  chown quorlite:quorlite ".staged/$1"
-  sync ".staged/$1"
+  base64 -d >"$staged/$1"
+  chown quorlite:quorlite "$staged/$1"
+  sync "$staged/$1"
 }
 
 keep_file() {
+  cp --no-dereference --preserve --remove-destination "./$1" "$private/kept"
+  sync --file-system "$private"
   mkdir -p replaced
-  cp --preserve --backup=numbered "./$1" replaced/
-  sync "replaced/$1" replaced .
+  (
+    expected=$(pwd -P)/replaced
+    cd -P replaced
+    [ "$(pwd -P)" = "$expected" ] || fail "$settings/replaced is a symbolic link; remove it"
+    mv --no-target-directory --backup=numbered "$private/kept" "./$1"
+    sync . ..
+  )
 }
 
 remove_file() {
   # A removed file leaves no change time, from which the next run could see that a restart is due.
-  touch -c cluster.conf
+  touch --no-create --no-dereference cluster.conf
   rm -f "./$1"
 }
 
 commit_files() {
   # The revision comes first, so that a stale directory cannot revert even a part of this change.
-  if [ -e .staged/revision ]; then
-    mv .staged/revision .
+  if [ -e "$staged/revision" ]; then
+    mv -t . "$staged/revision"
     sync .
   fi
-  find .staged -type f -exec mv -t . {} +
-  rmdir .staged
+  find "$staged" -type f -exec mv -t . {} +
+  rmdir "$staged"
   sync .
 }
 
@@ -201,21 +222,21 @@ check_backups() {
   # Unlike --wait, a oneshot service does not need D-Bus.
   systemd-run --quiet --collect --service-type=oneshot "$@" $program backup check -- "$config" 2>"$scratch/errors" ||
     fail "$(grep -s '^failed: ' "$scratch/log" || cat "$scratch/errors")"
-  (umask 077 && echo "$digest" >"$backup_record")
-  chown quorlite:quorlite "$backup_record"
+  create_private_directory
+  echo "$digest" >"$backup_record"
 }
 
 # record_pending_step [STEP]: durably replaces or deletes the record of an unfinished upgrade of SQLite.
 record_pending_step() {
+  create_private_directory
   if [ $# = 0 ]; then
     rm -f "$upgrade_record"
   else
-    (umask 077 && echo "$1" >"$upgrade_record.new")
-    chown quorlite:quorlite "$upgrade_record.new"
+    echo "$1" >"$upgrade_record.new"
     sync "$upgrade_record.new"
     mv "$upgrade_record.new" "$upgrade_record"
   fi
-  sync "$settings"
+  sync "$private"
 }
 
 # control_node SECONDS VERB

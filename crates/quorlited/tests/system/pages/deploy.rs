@@ -215,6 +215,34 @@ fn only_the_latest_directory_replaces_files() {
     run_script(include_str!("deploy_files.sh"));
 }
 
+/// The service user owns the settings directory, so a compromised node can put symbolic links there.
+#[test]
+fn root_does_not_write_through_links_in_the_settings_directory() {
+    run_upgrade_script(
+        "db1.lan",
+        r#"
+        settings=$PAGE/machines/db1.lan/etc/quorlite-clusters/shop
+        mkdir protected
+        echo secret >protected/file
+        for name in .sqlite-upgrade.new .sqlite-upgrade .backup-checked; do ln -s "$PWD/protected/file" "$settings/$name"; done
+        echo '{"type": "file", "interval": "24h", "continuous": true, "sub": {"dir": "'$PWD'/b", "name": "db"}}' \
+          >cluster/shared/backup.json
+        echo QUORLITED_FLAGS=-auto-backup=backup.json >cluster/shared/quorlited.conf
+        quorlited setup cluster
+        quorlite deploy cluster
+        quorlite deploy cluster --package next.deb | grep 'resumed writes'
+        check_upgraded
+        [ "$(stat --format %a "$PAGE/machines/db1.lan/etc/quorlite-deploy/quorlited@shop")" = 700 ]
+
+        ln -s "$PWD/protected" "$settings/replaced"
+        echo edited >>"$settings/users.json"
+        fails_with 'replaced is a symbolic link' cluster --overwrite --yes
+        [ "$(ls protected)" = file ]
+        [ "$(cat protected/file)" = secret ]
+        "#,
+    );
+}
+
 #[test]
 fn added_node_must_be_named_and_an_invalid_flag_reaches_one_node() {
     run_script(include_str!("deploy_nodes.sh"));

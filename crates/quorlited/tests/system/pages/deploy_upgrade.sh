@@ -42,5 +42,5 @@ check_upgraded() {
     quorlite node wait "$host"
     quorlite -H "$host" --csv -e '.consistency none' -e 'SELECT sqlite_version(), sum(n) FROM t' | grep "$next_version,3"
   done
-  [ -z "$(hosts_with . .sqlite-upgrade)" ]
+  [ -z "$(find "$PAGE"/machines/*/etc/quorlite-deploy -name sqlite-upgrade)" ]
 }
