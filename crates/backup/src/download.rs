@@ -12,6 +12,7 @@ use common::pg_dump;
 use flate2::bufread::MultiGzDecoder;
 use futures_util::TryStreamExt;
 use ring::digest::{Context, SHA256};
+use sqlite::disk::FloorWriter;
 use tokio::sync::mpsc;
 
 use crate::blocking::run_blocking;
@@ -90,7 +91,8 @@ pub(crate) async fn save_database(
     let path = path.to_owned();
     let save = move |input: &mut dyn Read| {
         let header = read_database_header(input)?;
-        io::copy(&mut Cursor::new(header).chain(input), &mut File::create(path)?)
+        let mut output = FloorWriter::new(path.parent().unwrap_or(Path::new("")), File::create(&path)?);
+        io::copy(&mut Cursor::new(header).chain(input), &mut output)
     };
     Ok(download(destination, name, on_progress, save).await?.1)
 }

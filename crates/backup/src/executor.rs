@@ -13,6 +13,7 @@ use futures_util::stream::BoxStream;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use protocol::history::Timeline;
 use service::CancelOnDrop;
+use sqlite::disk::has_reached_floor;
 use sqlite::extensions::Extensions;
 use sqlite::transfer::load;
 use sqlite::{DatabaseOptions, QueryCancelToken};
@@ -180,6 +181,8 @@ impl<'r> Reader<'r> {
             let database = RebuiltDatabase::create(dir, extensions)?;
             let (object, reason) = match self.build(&plan, database, progress).await {
                 Ok(restored) => return Ok(Restored { warnings, ..restored }),
+                // A lack of disk space says nothing about the objects.
+                Err(error) if has_reached_floor(dir) => return Err(error),
                 Err(Error::Corrupt { object, reason }) => (object, reason),
                 // The database may have been corrupt when the backup was taken, so try one other backup.
                 Err(error @ Error::Invalid(_)) if !plan.runs.is_empty() && replay_error.is_none() => {
@@ -403,6 +406,16 @@ impl RebuiltDatabase {
         let saved = run_blocking(move || Ok(replay.save_database(&mut file?))).await;
         saved.map_err(Error::file(format!("write {}", path.display())))??;
         Ok(path)
+    }
+
+    /// Like [`Self::into_file`], without making a copy. The file is only suitable for checks, because it can contain the
+    /// state of unfinished loads.
+    pub async fn into_file_in_place(self) -> Result<PathBuf, Error> {
+        let Some(replay) = self.replay else {
+            return Ok(self.backup_path());
+        };
+        let closed = run_blocking(move || Ok(replay.close())).await;
+        Ok(closed.map_err(Error::file("close the replayed database"))??)
     }
 
     /// Like [`Self::into_replay`], but later entries can be applied to the result. The backup must be replayable.

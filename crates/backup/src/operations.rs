@@ -7,6 +7,7 @@
 //! A task reports its [`Progress`] while it runs. Dropping its future cancels it, unless the final entry of a restore
 //! has already been sent to the leader.
 
+mod scratch;
 pub(crate) mod undo;
 
 use std::fs::File;
@@ -34,7 +35,6 @@ use store::history::RestoreRecord;
 use store::node::ReadRequest;
 use store::node::archive::ArchiveReplay;
 use store::node::backup::{self, BackupSnapshot};
-use tempfile::TempDir;
 use tokio::runtime::Handle;
 use tokio::sync::{Mutex, MutexGuard};
 use tracing::warn;
@@ -46,9 +46,10 @@ use crate::error::{self, Rejection, RejectionReason};
 use crate::executor::{Reader, Restored};
 use crate::heads;
 use crate::listing::summarize_plan;
-use crate::local_database::{create_scratch_dir, database_bytes, is_unused};
+use crate::local_database::is_unused;
 use crate::log::Access;
 use crate::names::{Backup, BackupKind, Record};
+use crate::operations::scratch::{RebuildPurpose, ScratchSpace};
 use crate::planner::{self, Plan, Planner};
 use crate::reports::{Detail, Progress, RestoreRequest, SearchRequest};
 use crate::repository::{CHANGES_UNKNOWN_WARNING, Settings};
@@ -59,9 +60,6 @@ use crate::timestamp::{format_seconds, now_us};
 
 #[cfg(test)]
 mod tests;
-
-/// Estimated peak disk space that a restore needs on a running node, as a multiple of the database size.
-const DISK_SPACE_FACTOR: u64 = 3;
 
 /// How long an operation waits for the leader to handle a notice.
 const LEADER_WAIT_MAX: Duration = Duration::from_secs(3);
@@ -113,7 +111,7 @@ struct RecoveredDatabase {
     point: RestorePoint,
     description: String,
     /// The database's directory, which is removed when dropped.
-    _dir: TempDir,
+    scratch: ScratchSpace,
 }
 
 impl Backups {
@@ -233,17 +231,16 @@ impl Backups {
         &self,
         reader: &Reader<'_>,
         plan: &Plan,
+        purpose: RebuildPurpose,
         progress: &Progress,
-    ) -> Result<(MutexGuard<'_, ()>, TempDir, Restored), Error> {
+    ) -> Result<(MutexGuard<'_, ()>, ScratchSpace, Restored), Error> {
         let node = self.service.node();
         let guard = self.restore_lock.lock().await;
-        // The size after decompression is unknown, so assume that it is similar to the size of the current database.
-        let copies = if plan.runs.is_empty() { 1 } else { DISK_SPACE_FACTOR };
-        check_disk_space(node, copies.saturating_mul(database_bytes(node).max(plan.backup.bytes)))?;
-        let dir = create_scratch_dir(node)?;
+        let scratch = ScratchSpace::create(node, plan, purpose)?;
         let extensions = node.storage().extensions();
-        let restored = reader.execute(plan, dir.path(), &extensions, progress).await?;
-        Ok((guard, dir, restored))
+        let restored = reader.execute(plan, scratch.path(), &extensions, progress).await;
+        let restored = restored.map_err(|error| scratch.explain_error(error))?;
+        Ok((guard, scratch, restored))
     }
 
     /// Makes the leader upload an automatic backup now, even if nothing has changed. Returns the backup's log index, or
@@ -346,12 +343,15 @@ impl Backups {
     ) -> Result<RecoveredDatabase, Error> {
         let reader = self.open(caller, request, Selector::Own).await?;
         let plan = reader.plan()?;
-        let (_guard, dir, restored) = self.rebuild(&reader, &plan, progress).await?;
+        let (_guard, scratch, restored) = self
+            .rebuild(&reader, &plan, RebuildPurpose::WorkingCopy, progress)
+            .await?;
+        let replay = restored.database.into_replay().await;
         Ok(RecoveredDatabase {
-            replay: restored.database.into_replay().await?,
+            replay: replay.map_err(|error| scratch.explain_error(error))?,
             point: restored.point,
             description: plan.describe_target(),
-            _dir: dir,
+            scratch,
         })
     }
 
@@ -440,13 +440,16 @@ impl Backups {
                 "{state} is missing the latest writes; check the archive's status on the leader"
             )));
         }
-        let (_guard, _dir, restored) = self.rebuild(reader, plan, progress).await?;
+        let (_guard, scratch, restored) = self
+            .rebuild(reader, plan, RebuildPurpose::WorkingCopy, progress)
+            .await?;
         progress.set(Stage::Checking);
-        let path = restored.database.into_file().await?;
+        let path = restored.database.into_file_in_place().await;
+        let path = path.map_err(|error| scratch.explain_error(error))?;
         let cancel = CancelOnDrop(QueryCancelToken::new());
         let loader = self.service.node().loader();
         let validated = loader.validate_database_file(path, cancel.0.clone()).await;
-        let validated = validated.map_err(error::Error::from)?;
+        let validated = validated.map_err(|error| scratch.explain_error(error::Error::from(error)))?;
         report.backup = Some(restored.backup);
         report.restore_point = Some(restored.point);
         report.matched_hashes = restored.matched_hashes;
@@ -519,7 +522,9 @@ impl Backups {
             let reason = "the selected state was replaced by a newer one after the preview; repeat the restore";
             return Err(reject(reason));
         }
-        let (_guard, _dir, restored) = self.rebuild(&reader, &plan, progress).await?;
+        let (_guard, _scratch, restored) = self
+            .rebuild(&reader, &plan, RebuildPurpose::WholeRestore, progress)
+            .await?;
         if let Some(settings) = &restored.settings {
             settings.check_extensions(|name| node.backups().is_extension_available(name))?;
         }
@@ -647,7 +652,8 @@ impl Backups {
             let archive = node.archive();
             let restore = archive.prepare_table_restore(&past.replay, &request.tables, &request.suffix, &token)?;
             let script = (!request.is_preview).then(|| restore.write_script(&past.replay, &token));
-            Ok::<_, Error>((restore.plan().clone(), script.transpose()?))
+            let script = script.transpose().map_err(|error| past.scratch.explain_error(error))?;
+            Ok::<_, Error>((restore.plan().clone(), script))
         });
         let (plan, script) = prepared.await.map_err(fail)?.map_err(|error| {
             let hint = format!(

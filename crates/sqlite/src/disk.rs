@@ -3,6 +3,7 @@
 
 mod failure;
 mod file;
+mod floor;
 mod incremental_sync;
 mod read_budget;
 mod space;
@@ -20,6 +21,8 @@ pub use self::file::{
 pub(crate) use self::file::{
     injector_for, is_poisoned, poison, remove_if_exists, sidecar_path, sync_file, sync_parent_dir, with_faults,
 };
+pub(crate) use self::floor::check_floor;
+pub use self::floor::{FloorWriter, SpaceFloor, has_reached_floor};
 pub use self::incremental_sync::IncrementalSync;
 pub use self::read_budget::{OVER_BUDGET_MESSAGE, ReadDiskBudget, ReadDiskClaim, poll_revocation};
 pub(crate) use self::read_budget::{ReadDiskScope, remove_temporary_bytes, try_add_temporary_bytes};

@@ -404,6 +404,7 @@ impl Spool {
             self.memory.extend_from_slice(chunk);
             return Ok(());
         }
+        disk::check_floor(dir, self.memory.len() + chunk.len())?;
         let end = self.len();
         let file = match &self.file {
             Some(file) => file,

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use common::responses::task::Stage;
 use common::responses::undo::{UndoDetail, UndoReport, describe_unchecked, name_entries};
 use protocol::entry::{LoadFormat, UndoRecord};
+use protocol::error::SQLITE_FULL;
 use protocol::request::ReadLevel;
 use service::transfer::reserve_backup_resources;
 use service::{Caller, Error, FailureKind, Permission, audit, authorize};
@@ -17,11 +18,11 @@ use sqlite::{Interrupt, TemporaryFile};
 use store::node::ReadRequest;
 use store::node::archive::undo::ReplayedUndo;
 use store::node::archive::{ArchiveReplay, NextSegment, RecoveryTarget};
-use tempfile::TempDir;
 use tokio::sync::{MutexGuard, mpsc};
 
 use crate::catalog::Run;
 use crate::executor::Reader;
+use crate::operations::scratch::{RebuildPurpose, ScratchSpace};
 use crate::operations::{ARCHIVING_OFF_MESSAGE, Backups, fail, finish_load, reject, to_read_error};
 use crate::planner::Planner;
 use crate::reports::{Progress, RestoreRequest};
@@ -46,7 +47,7 @@ struct PlannedUndo<'b> {
     report: UndoReport,
     /// `None` if conflicts prevent the undo.
     script: Option<TemporaryFile>,
-    _dir: TempDir,
+    scratch: ScratchSpace,
     _guard: MutexGuard<'b, ()>,
 }
 
@@ -110,7 +111,9 @@ impl Backups {
         };
         match checked.await {
             Ok((_, checked_report)) => report = checked_report,
-            Err(error) => report.warnings.push(describe_unchecked(error)),
+            Err(error) => report
+                .warnings
+                .push(describe_unchecked(planned.scratch.explain_error(error))),
         }
         Ok(report)
     }
@@ -134,14 +137,25 @@ impl Backups {
         let file = script.try_clone().map_err(to_read_error)?;
         let undone_indexes = planned.report.list_undone_indexes();
         let target = name_entries(&undone_indexes);
-        let mut load = self.send_file(caller, file, None, target, progress).await?;
+        let first = undone_indexes.first().copied().unwrap_or_default();
+        let explain_error = |error: Error| {
+            if error.kind() == FailureKind::DiskFull || error.sqlite_code == SQLITE_FULL {
+                advise_table_restore(first)
+            } else {
+                error
+            }
+        };
+        let sent = self.send_file(caller, file, None, target, progress).await;
+        let mut load = sent.map_err(explain_error)?;
         if let Some(upload) = &mut load.0 {
             upload.undo = Some(UndoRecord {
                 undone_indexes,
                 planned_index: planned.replay.index(),
             });
         }
-        let index = finish_load(load, LoadFormat::Tables, progress).await?;
+        let index = finish_load(load, LoadFormat::Tables, progress)
+            .await
+            .map_err(explain_error)?;
         Ok((planned, index))
     }
 
@@ -173,7 +187,7 @@ impl Backups {
         let unusable = reader.catalog.backups.iter().filter(|backup| !backup.is_replayable);
         reader.catalog.lost.extend(unusable);
         let selected = find_indexes(&reader, &request.entries, present)?;
-        let first = selected.first().ok_or_else(|| reject("no entry is selected"))?;
+        let first = *selected.first().ok_or_else(|| reject("no entry is selected"))?;
         let plan = {
             let planner = create_planner(&reader)?;
             let log = planner.latest_log();
@@ -184,13 +198,39 @@ impl Backups {
             }
             plan
         };
-        let (guard, dir, restored) = self.rebuild(&reader, &plan, progress).await?;
+        let (guard, scratch, restored) = self
+            .rebuild(&reader, &plan, RebuildPurpose::WorkingCopy, progress)
+            .await?;
         let _resources = reserve_backup_resources()?;
-        let mut replay = restored.database.resume_replay().await?;
-        if replay.index() != plan.last.index {
-            return Err(reject("no earlier backup can be replayed"));
+        let planning = async {
+            let mut replay = restored.database.resume_replay().await?;
+            if replay.index() != plan.last.index {
+                return Err(reject("no earlier backup can be replayed"));
+            }
+            replay.begin_undo(selected, request.options.clone());
+            self.plan_at_present(caller, reader, replay, progress).await
+        };
+        match planning.await {
+            Ok((replay, (report, script))) => Ok(PlannedUndo {
+                replay,
+                report,
+                script,
+                scratch,
+                _guard: guard,
+            }),
+            Err(_) if scratch.is_exhausted() => Err(advise_table_restore(first)),
+            Err(error) => Err(error),
         }
-        replay.begin_undo(selected, request.options.clone());
+    }
+
+    /// Continues `replay`, which has begun an undo, to the present. Returns it with the report and the script.
+    async fn plan_at_present(
+        &self,
+        caller: &Caller,
+        mut reader: Reader<'_>,
+        replay: ArchiveReplay,
+        progress: &Progress,
+    ) -> Result<(ArchiveReplay, (UndoReport, Option<TemporaryFile>)), Error> {
         // Segments may have been compacted during the download.
         reader.reload().await?;
         let replay = replay_archive(&reader, replay, u64::MAX, progress).await?;
@@ -205,14 +245,7 @@ impl Backups {
             }
             Ok((report, script))
         };
-        let (replay, (report, script)) = run_on_copy(replay, plan).await?;
-        Ok(PlannedUndo {
-            replay,
-            report,
-            script,
-            _dir: dir,
-            _guard: guard,
-        })
+        run_on_copy(replay, plan).await
     }
 
     /// Waits until this node has applied every acknowledged write, and returns its applied index.
@@ -253,6 +286,15 @@ impl Backups {
         }
         Ok(replay)
     }
+}
+
+/// Returns the error for an undo whose rows do not fit on the disk. `first` is the first of its entries.
+fn advise_table_restore(first: u64) -> Error {
+    fail(format!(
+        "not enough disk space for this undo, so nothing was changed; undoing many rows needs up to eight times their \
+         size; free some disk space, or run `quorlite restore tables TABLE --before {first}`, which needs less, but \
+         discards the table's later changes unless you add `--suffix _old`"
+    ))
 }
 
 /// Returns the indexes of `entries`, which must be in the cluster's current log. That log ends at the index `present`.

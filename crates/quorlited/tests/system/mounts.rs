@@ -303,3 +303,61 @@ async fn deleting_rows_turns_disk_full_into_disk_low() {
     wait_for_problem("disk_full", "disk_low").await;
     server.stop().await;
 }
+
+/// Runs a recovery task, and returns the last line of its response, which has the result or the error.
+async fn run_task(server: &TestServer, target: &str) -> String {
+    let response = server.post(target, "").await;
+    response.body.lines().last().unwrap().to_owned()
+}
+
+/// Executes `sql`, and returns its log index.
+async fn write_entry(server: &TestServer, sql: &str) -> u64 {
+    let response = server.post("/db/execute?raft_index", &json!([sql]).to_string()).await;
+    assert!(!response.body.contains("error"), "{response:?}");
+    response.json()["raft_index"].as_u64().unwrap()
+}
+
+/// Above the watermark, the volume has room for one more copy of the database, but not for two.
+#[tokio::test]
+async fn recovery_needs_one_copy_and_a_large_undo_stops_above_the_watermark() {
+    let storage = tempfile::tempdir().unwrap();
+    let config = storage.path().join("backup.json");
+    let location = json!({"dir": storage.path().join("backups"), "name": "db"});
+    let settings = json!({"type": "file", "interval": "24h", "continuous": true, "no_compress": true, "sub": location});
+    std::fs::write(&config, settings.to_string()).unwrap();
+    let (_temp_dir, server) = start_on_small_volume(&["-auto-backup", config.to_str().unwrap()]).await;
+    write_entry(
+        &server,
+        "CREATE TABLE file(data); CREATE TABLE pet(id INTEGER PRIMARY KEY)",
+    )
+    .await;
+    for _ in 0..42 {
+        write_entry(&server, "INSERT INTO file VALUES(zeroblob(1000000))").await;
+    }
+    assert!(server.post("/snapshot", "").await.status < 300);
+    run_task(&server, "/quorlite/backups").await;
+    write_entry(&server, "INSERT INTO pet VALUES(1), (2), (3), (4)").await;
+
+    let small = write_entry(&server, "DELETE FROM pet").await;
+    for task in [
+        format!("/quorlite/undo?entry={small}"),
+        format!("/quorlite/restore/tables?tables=pet&suffix=_old&at={}", small - 1),
+    ] {
+        let result = run_task(&server, &task).await;
+        assert!(!result.contains(r#""error""#), "{task}: {result}");
+    }
+    let counts = server.get("/db/query?q=SELECT+count(*)+FROM+pet,pet_old").await;
+    assert!(counts.body.contains("[[16]]"), "{counts:?}");
+    let drill = run_task(&server, "/quorlite/backups/verify").await;
+    assert!(drill.contains(r#""is_valid":true"#), "{drill}");
+
+    let large = write_entry(&server, "DELETE FROM file").await;
+    let refusal = run_task(&server, &format!("/quorlite/undo?entry={large}")).await;
+    assert!(
+        refusal.contains(&format!("restore tables TABLE --before {large}")),
+        "{refusal}"
+    );
+    assert!(!server.log().contains("disk_full"), "{}", server.log());
+    write_entry(&server, "INSERT INTO pet VALUES(5)").await;
+    server.stop().await;
+}

@@ -7,6 +7,8 @@ use std::cell::Cell;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use crate::disk::floor::{fits_above_floor, measure_free_bytes};
+
 /// Bytes that a thread may append to files between two free space checks.
 const SPACE_CHECK_INTERVAL_BYTES: u64 = 1 << 20;
 
@@ -52,7 +54,8 @@ pub fn try_claim_space(dir: &Path, bytes: u64) -> bool {
         return true;
     }
     let reserved = RESERVED_BYTES.load(Ordering::Relaxed);
-    let has_space = reserved == 0 || measure_free_bytes(dir) >= reserved.saturating_add(bytes);
+    let has_space =
+        fits_above_floor(dir, bytes) && (reserved == 0 || measure_free_bytes(dir) >= reserved.saturating_add(bytes));
     if has_space {
         UNCHECKED_BYTES_LEFT.set(SPACE_CHECK_INTERVAL_BYTES);
     }
@@ -68,6 +71,9 @@ pub fn reserve_for_wal(wal_bytes: u64) -> u64 {
 /// Returns by how many bytes a WAL in `dir` may grow before the next call. It has `wal_bytes` bytes, and its checkpoint
 /// needs `checkpoint_bytes`.
 pub(crate) fn measure_wal_allowance(dir: &Path, wal_bytes: u64, checkpoint_bytes: u64) -> u64 {
+    if !fits_above_floor(dir, checkpoint_bytes) {
+        return 0;
+    }
     let surplus = measure_free_bytes(dir).saturating_sub(checkpoint_bytes + reserve_for_wal(wal_bytes));
     // Each new byte can also add a byte to the checkpoint and to the reserve.
     (surplus / 3).min(SPACE_CHECK_INTERVAL_BYTES)
@@ -76,10 +82,5 @@ pub(crate) fn measure_wal_allowance(dir: &Path, wal_bytes: u64, checkpoint_bytes
 /// Returns whether a checkpoint that grows the database file in `dir` by `bytes` can complete by using the reserve. It
 /// may then do so, because nothing else releases the space of the WAL.
 pub(crate) fn fits_checkpoint(dir: &Path, bytes: u64) -> bool {
-    measure_free_bytes(dir) >= bytes + CHECKPOINT_SPARE_BYTES
-}
-
-fn measure_free_bytes(dir: &Path) -> u64 {
-    // If `statvfs` fails, allow the write. The write itself will fail if the disk is full.
-    rustix::fs::statvfs(dir).map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+    fits_above_floor(dir, bytes) && measure_free_bytes(dir) >= bytes + CHECKPOINT_SPARE_BYTES
 }

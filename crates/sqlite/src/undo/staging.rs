@@ -5,7 +5,7 @@ use std::path::Path;
 
 use protocol::rows::CellRef;
 
-use crate::disk::{TemporaryFile, create_unlinked_file};
+use crate::disk::{FloorWriter, TemporaryFile, create_unlinked_file};
 use crate::error::Error;
 use crate::undo::history::History;
 use crate::undo::journal::Event;
@@ -31,8 +31,9 @@ pub(super) fn write_script(
     purpose: Purpose,
     database: &Path,
 ) -> Result<TemporaryFile, Error> {
-    let mut file = create_unlinked_file(database.parent().unwrap_or(Path::new(""))).map_err(to_error)?;
-    let mut buffer = BufWriter::new(&mut *file);
+    let dir = database.parent().unwrap_or(Path::new(""));
+    let mut file = create_unlinked_file(dir).map_err(to_error)?;
+    let mut buffer = BufWriter::new(FloorWriter::new(dir, &mut *file));
     let output = &mut RestoreScriptWriter::begin(&mut buffer, &script.schema.encoding).map_err(to_error)?;
     write_statements(output, &script.create_stages(&history.guarded))?;
     for target in &script.targets {

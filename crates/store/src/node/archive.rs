@@ -887,6 +887,21 @@ impl ArchiveReplay {
         Ok(bytes)
     }
 
+    /// Ends the replay, and returns the path of its database file, which then needs no WAL. Unlike [`Self::save_database`],
+    /// this needs no space for a copy, but the file includes Quorlite's internal tables. This call blocks.
+    pub fn close(self) -> Result<PathBuf, Error> {
+        let index = self.index();
+        let Self { databases, applier, .. } = self;
+        // This waits for a checkpoint in the background, which would block the final checkpoint.
+        drop(applier);
+        let path = databases.path();
+        let database = ReplicaDatabase::open(&path, databases.options())?;
+        match database.writer().open_checkpointer()?.finish(index)? {
+            Some(progress) if !progress.is_blocked_by_reader() => Ok(path),
+            Some(_) | None => Err(Error::Archive("the replayed database is still in use".to_owned())),
+        }
+    }
+
     /// Opens a snapshot of the replayed database for a backup, like [`BackupSource::begin_backup`]. This call blocks.
     pub fn begin_backup(
         &self,

@@ -1,7 +1,7 @@
 //! The files in the data directory of an open node: their disk usage, and closing them.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -10,6 +10,7 @@ use apply::read_pause::ReadLength;
 use net::BoxFuture;
 use parking_lot::Mutex;
 use raft_log::Log;
+use sqlite::disk::SpaceFloor;
 use tracing::warn;
 
 use crate::database::Databases;
@@ -25,6 +26,10 @@ use crate::node::disk_space::ReclaimableSpace;
 use crate::node::log_space::LogSpace;
 use crate::node::snapshots::Snapshots;
 use crate::recovery::identity::DirectoryLock;
+
+/// The distance that a scratch directory keeps from the disk watermark. It allows for the bytes that SQLite appends
+/// between two checks of the free space, and for the node's own writes in the meantime.
+const SCRATCH_MARGIN_BYTES: u64 = 16 << 20;
 
 /// What an open node owns exclusively, and releases at shutdown.
 pub(super) struct Resources {
@@ -43,6 +48,7 @@ pub struct Storage {
     log: Log,
     pub(crate) databases: Arc<Databases>,
     runner: Runner,
+    disk_watermark: u64,
     flush_thread: Mutex<Option<JoinHandle<()>>>,
     lock: Mutex<Option<DirectoryLock>>,
 }
@@ -58,6 +64,7 @@ impl Storage {
             log: components.log.clone(),
             databases: components.databases.clone(),
             runner: components.environment.runner,
+            disk_watermark: components.config.disk_watermark,
             flush_thread: Mutex::new(resources.flush_thread),
             lock: Mutex::new(Some(resources.lock)),
         }
@@ -67,6 +74,11 @@ impl Storage {
     /// that is required to accept writes. This includes the space that the log releases as the disk fills up.
     pub fn disk_headroom_bytes(&self) -> u64 {
         self.log_space.headroom_after_compaction()
+    }
+
+    /// Stops the files below `dir` from growing before the node has to reject writes, until the result is dropped.
+    pub fn protect_watermark_from(&self, dir: &Path) -> SpaceFloor {
+        SpaceFloor::install(dir, self.disk_watermark.saturating_add(SCRATCH_MARGIN_BYTES))
     }
 
     /// Releases as much of the log's disk space as possible, and waits for that. Keeps the entries that the database, a

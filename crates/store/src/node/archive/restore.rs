@@ -4,6 +4,7 @@ use std::io::{BufWriter, Seek as _, Write as _};
 use std::time::Duration;
 
 use common::responses::recovery::TableRestorePlan;
+use sqlite::disk::FloorWriter;
 use sqlite::transfer::table_restore::TableRestore;
 use sqlite::{QueryCancelToken, SnapshotLimits, TemporaryFile};
 
@@ -62,8 +63,10 @@ impl PreparedTableRestore {
     /// restore was prepared. This call blocks.
     pub fn write_script(&self, past: &ArchiveReplay, cancel: &QueryCancelToken) -> Result<TemporaryFile, Error> {
         let to_error = || Error::io("could not write the restore script to a temporary file");
-        let mut file = sqlite::create_unlinked_file(past.databases.current().db_dir()).map_err(to_error())?;
-        let mut output = BufWriter::new(&mut *file);
+        let generation = past.databases.current();
+        let dir = generation.db_dir();
+        let mut file = sqlite::create_unlinked_file(dir).map_err(to_error())?;
+        let mut output = BufWriter::new(FloorWriter::new(dir, &mut *file));
         self.restore.write_script(&mut output, cancel)?;
         output.flush().map_err(to_error())?;
         drop(output);
