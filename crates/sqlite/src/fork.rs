@@ -42,30 +42,31 @@ use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags, ffi};
 use sql_syntax::Setting;
 
-use crate::accounting::{self, MemoryScope, ReadDenial};
+use crate::accounting::{MemoryScope, ReadDenial};
 use crate::clock::MonotonicClock;
-use crate::disk;
 use crate::error::Error;
 use crate::ffi::fork_snapshot::{ForkSnapshot, Protection, SELECT_PAGE};
-use crate::ffi::fork_vfs;
 use crate::ffi::head::{Head, PendingPages};
 use crate::ffi::statement::{CachedConnection, ControlStatement, SqlError};
-use crate::ffi::vfs::{self, VfsClock};
+use crate::ffi::vfs::VfsClock;
+use crate::ffi::{fork_vfs, vfs};
 use crate::generations::Generation;
 use crate::interrupt::Interrupt;
 use crate::limits::SqlLimits;
-use crate::open::{self, DatabaseOptions, READER_BUSY_TIMEOUT};
+use crate::open::{DatabaseOptions, READER_BUSY_TIMEOUT};
 use crate::read::authorizer::describe_prepared;
 use crate::read::pool::ReaderPool;
 use crate::read::profiles::StatementProfiles;
 use crate::statistics::recorder::StatementRecorder;
-use crate::system_tables;
-use crate::write::alter_column::AlterColumn;
-use crate::write::context::{EnabledSettings, Finality, StatementFlags, WriterContext, WriterMode};
+use crate::write::ddl::alter_column::AlterColumn;
 use crate::write::engine::Engine;
-use crate::write::results::RowSpool;
-use crate::write::transaction::{self, ForkStatementResult, TimedStatement, TransactionRun};
-use crate::write::writer::{self, DatabaseWriter};
+use crate::write::engine::context::{EnabledSettings, Finality, StatementFlags, WriterContext, WriterMode};
+use crate::write::interactive::run;
+use crate::write::interactive::run::{ForkStatementResult, TimedStatement, TransactionRun};
+use crate::write::statement::results::RowSpool;
+use crate::write::writer;
+use crate::write::writer::DatabaseWriter;
+use crate::{accounting, disk, open, system_tables};
 
 mod dry_run;
 mod inline;
@@ -760,7 +761,7 @@ impl Fork {
     pub fn check_deferred_foreign_keys(&self) -> Result<(), SqlError> {
         let violation = self.connection.as_ref().and_then(|connection| {
             let connection = connection.cached_connection.connection();
-            transaction::deferred_violation_error(connection)
+            run::deferred_violation_error(connection)
         });
         violation.map_or(Ok(()), Err)
     }

@@ -11,8 +11,8 @@ use crate::error::Error;
 use crate::ffi::vfs::ClockGuard;
 use crate::fork::{Fork, ForkError};
 use crate::system_tables::ReplicaState;
-use crate::write::context::{Finality, StatementFlags, WriterMode};
 use crate::write::engine::Engine;
+use crate::write::engine::context::{Finality, StatementFlags, WriterMode};
 use crate::write::execute::{AttemptOutcome, EntryExecutor, RetryState, SavepointPolicy};
 
 impl Fork {

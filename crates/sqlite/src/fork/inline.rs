@@ -16,11 +16,12 @@ use rusqlite::ffi;
 use crate::error::Error;
 use crate::fork::{Fork, ForkConnection, ForkError, ForkOptions, ForkPool};
 use crate::limits::INLINE_VALUE_BYTES_MAX;
-use crate::open::{self, LengthLimits};
+use crate::open;
+use crate::open::LengthLimits;
 use crate::read::inline::{INLINE_TIME_LIMIT, has_only_bounded_steps};
 use crate::read::profiles::CostProfile;
 use crate::statistics::recorder::StatementRecorder;
-use crate::write::transaction::ForkStatementResult;
+use crate::write::interactive::run::ForkStatementResult;
 
 /// Opcodes that repeat instructions, run a trigger or a foreign key action, or delete all rows of a table.
 const LOOP_OPCODES: [&str; 6] = ["Next", "Prev", "SorterNext", "Yield", "Program", "Clear"];

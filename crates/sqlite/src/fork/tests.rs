@@ -13,9 +13,9 @@ use crate::disk;
 use crate::generations::GenerationStore;
 use crate::open::DatabaseOptions;
 use crate::read::pool::{ReaderPool, ReaderPoolOptions};
-use crate::write::commit::{ReplayOutcome, ValidationOutcome};
 use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
-use crate::write::transaction::ForkStatementResult;
+use crate::write::interactive::replay::{ReplayOutcome, ValidationOutcome};
+use crate::write::interactive::run::ForkStatementResult;
 use crate::write::writer::DatabaseWriter;
 
 mod differential;

@@ -14,11 +14,12 @@ use crate::error::Error;
 use crate::extensions::{BuiltIn, Extensions, LocalExtension};
 use crate::fork::{ForkOptions, ForkPool};
 use crate::generations::{Generation, GenerationStore};
-use crate::open::{self, DatabaseOptions};
+use crate::open;
+use crate::open::DatabaseOptions;
 use crate::read::pool::{ReaderPool, ReaderPoolOptions};
-use crate::write::commit::ValidationOutcome;
-use crate::write::context::Finality;
+use crate::write::engine::context::Finality;
 use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
+use crate::write::interactive::replay::ValidationOutcome;
 use crate::write::writer::DatabaseWriter;
 
 /// Number of points at which each write is interrupted.

@@ -31,7 +31,6 @@ use rusqlite::Connection;
 use rusqlite::limits::Limit;
 use rusqlite::types::ValueRef;
 
-use crate::accounting;
 use crate::clock::MonotonicClock;
 use crate::disk::ScratchDir;
 use crate::error::Error;
@@ -39,7 +38,7 @@ use crate::ffi::connection::use_placeholder_collations;
 use crate::ffi::statement::{CachedConnection, to_sql_error};
 use crate::generations::Generation;
 use crate::identifier::quote_identifier;
-use crate::open::{self, DatabaseOptions};
+use crate::open::DatabaseOptions;
 use crate::read::monitor::QueryCancelToken;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
 use crate::transfer::table_restore::copy::{TextForm, copy_table, copy_table_as};
@@ -48,7 +47,8 @@ use crate::transfer::table_restore::schema::{
     list_objects, query_names, query_rows, quote_string, read_encoding,
 };
 use crate::transfer::table_restore::schema_check::check_schema;
-use crate::write::restore_script::RestoreScriptWriter;
+use crate::write::script::restore_script::RestoreScriptWriter;
+use crate::{accounting, open};
 
 #[cfg(test)]
 mod tests;

@@ -1,6 +1,7 @@
 //! Combines the statements of a [`Script`] with the rows of the journal, in the format of a table restore.
 
-use std::io::{self, BufWriter, Seek as _, Write as _};
+use std::io;
+use std::io::{BufWriter, Seek as _, Write as _};
 use std::path::Path;
 
 use protocol::rows::CellRef;
@@ -12,7 +13,7 @@ use crate::undo::journal::Event;
 use crate::undo::row::{Operation, select_cells};
 use crate::undo::schema::Table;
 use crate::undo::script::{CellRole, KeyEvent, KeyTable, Script, list_staged_columns, name_later_children, name_stage};
-use crate::write::restore_script::RestoreScriptWriter;
+use crate::write::script::restore_script::RestoreScriptWriter;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Purpose {

@@ -22,22 +22,23 @@ use rusqlite::{Connection, ffi};
 use sql_syntax::Setting;
 use tracing::debug;
 
-use crate::accounting;
-use crate::disk;
-use crate::error::{self, Error};
+use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::statement::{CachedConnection, CachedStatement, INTERNAL_STATEMENT_TAG, SqlError, to_sql_error};
-use crate::fts5_layout;
 use crate::identifier::quote_identifier;
 use crate::limits::{COMMITTED_STACK_BYTES_MAX, NESTED_STACK_BYTES_MAX, SQLITE_LENGTH_MAX};
 use crate::open::{LengthLimitGuard, LengthLimits};
 use crate::opened_tables::TableNames;
-use crate::system_tables;
-use crate::write::authorizer;
-use crate::write::context::{
+use crate::write::engine::context::{
     EnabledSettings, Finality, MODULE_PRAGMA_TABLES, StatementFlags, StatementPhase, VirtualTables, WriterContext,
 };
-use crate::write::schema_summary::{self, Definition, SchemaSummary};
+use crate::write::engine::schema_summary::{Definition, SchemaSummary};
+use crate::{accounting, disk, error, fts5_layout, system_tables};
+
+pub(crate) mod authorizer;
+pub(crate) mod context;
+pub(crate) mod properties;
+pub(crate) mod schema_summary;
 
 // These queries must not rely on LIKE being case-insensitive, because a request can enable `case_sensitive_like`.
 const SELECT_VIRTUAL_TABLES: &str = "SELECT lower(name), lower(sql) FROM sqlite_schema \
@@ -332,7 +333,7 @@ impl<'a> Engine<'a> {
     ///
     /// Without the reload, the connection could lose statistics after ALTER TABLE, or keep the statistics of a dropped
     /// index. The order in which SQLite iterates over tables would also depend on how many tables existed in the past.
-    /// [`super::schema_update`] skips the reload where it would change nothing.
+    /// [`crate::write::ddl::update`] skips the reload where it would change nothing.
     pub(crate) fn reload_schema(&self, flags: StatementFlags) -> Result<(), Error> {
         if flags.has_any(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS)) {
             self.context.schema_changed.store(true, Relaxed);

@@ -47,15 +47,18 @@ use sql_syntax::Setting;
 use xxhash_rust::xxh3::Xxh3Default;
 
 use crate::error::Error;
-use crate::ffi::connection::{self, RowidKind};
+use crate::ffi::connection;
+use crate::ffi::connection::RowidKind;
 use crate::ffi::statement::{CachedStatement, SqlError, StepStatus};
 use crate::limits::SqlLimits;
-use crate::system_tables::{self, ReplicaState};
+use crate::system_tables;
+use crate::system_tables::ReplicaState;
 use crate::values::{Bindings, truncate_error_for_reply};
-use crate::write::authorizer::DISALLOWED_PRAGMA_MESSAGE;
-use crate::write::context::{EnabledSettings, StatementFlags};
 use crate::write::engine::Engine;
-use crate::write::results::{CollectedRows, RowPolicy, RowSpool, put_rows_hash, rows_bytes};
+use crate::write::engine::authorizer::DISALLOWED_PRAGMA_MESSAGE;
+use crate::write::engine::context::{EnabledSettings, StatementFlags};
+use crate::write::engine::properties::{ReloadPoint, StatementProperties};
+use crate::write::statement::results::{CollectedRows, RowPolicy, RowSpool, put_rows_hash, rows_bytes};
 
 pub(super) const FOREIGN_KEY_FAILED_MESSAGE: &str = "FOREIGN KEY constraint failed";
 const MAX_ROWID_MESSAGE: &str =
@@ -190,39 +193,8 @@ pub(crate) struct EntryExecutor<'a> {
     pub(super) statement_rows: u64,
 }
 
-/// When the connection must be in the same state as a new connection; see [`super::schema_update`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ReloadPoint {
-    /// After each statement.
-    Statement,
-    /// At the end of the dump that is being loaded.
-    EndOfDump,
-}
-
 /// The result of a statement. Node failures are reported separately (invariant D4).
 pub(super) type StatementOutcome = Result<StatementOutput, StatementFailure>;
-
-/// What is known about a statement before it runs.
-#[derive(Clone, Copy)]
-pub(super) struct StatementProperties {
-    pub(super) flags: StatementFlags,
-    pub(super) is_explain: bool,
-    /// Whether SQLite reports that the statement makes no direct changes. Always true for EXPLAIN.
-    pub(super) is_read: bool,
-    /// Whether another statement follows in the same SQL string.
-    pub(super) has_more: bool,
-}
-
-impl StatementProperties {
-    /// Returns whether the statement's result can differ between nodes. A schema change does not count. DROP TABLE, for
-    /// example, reads root page numbers internally but does not return them to the client.
-    pub(super) fn is_node_local(self) -> bool {
-        let reads_local_state = self
-            .flags
-            .has_any(StatementFlags::NODE_LOCAL.union(StatementFlags::FTS_RANK));
-        self.is_explain || reads_local_state && !self.flags.has(StatementFlags::SCHEMA)
-    }
-}
 
 /// Manages the savepoints around the statements of a SQL string.
 pub(super) trait StatementScope {

@@ -15,9 +15,10 @@ use crate::ffi::connection;
 use crate::ffi::statement::SqlError;
 use crate::ffi::vfs::ClockGuard;
 use crate::values::{Bindings, ReportedCount};
-use crate::write::context::WriterContext;
 use crate::write::engine::Engine;
-use crate::write::writer::{self, DatabaseWriter};
+use crate::write::engine::context::WriterContext;
+use crate::write::writer;
+use crate::write::writer::DatabaseWriter;
 
 /// The bytecode of one statement on two connections. Each line has an opcode and the operands P1, P2, P3, P5 and P4.
 pub struct BytecodePair {

@@ -1,7 +1,7 @@
 //! Loads an SQL dump atomically, and emulates BEGIN, COMMIT and ROLLBACK inside a log entry.
 //!
 //! The whole dump runs inside one savepoint. Each statement runs like an ordinary write. The same applies to the
-//! [script of a table restore](super::restore_script).
+//! [script of a table restore](restore_script).
 //!
 //! Virtual tables need special handling. SQLite's shell dumps an FTS5 table by enabling `PRAGMA writable_schema`,
 //! inserting the table's row directly into `sqlite_schema`, and then creating its shadow tables as ordinary tables. The
@@ -34,15 +34,18 @@ use crate::limits::{SQLITE_LENGTH_MAX, SqlLimits};
 use crate::open::DatabaseOptions;
 use crate::system_tables::ReplicaState;
 use crate::vector_chunks;
-use crate::write::context::StatementFlags;
-use crate::write::dump_parser::{DumpDirective, DumpParser, DumpReadError, SEQUENCE_TABLE, SqliteTable};
 use crate::write::engine::Engine;
+use crate::write::engine::context::StatementFlags;
+use crate::write::engine::properties::ReloadPoint;
 use crate::write::execute::{
-    DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry, ReloadPoint, Savepoint,
-    SavepointPolicy, UnitOutcome,
+    DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry, Savepoint, SavepointPolicy,
+    UnitOutcome,
 };
-use crate::write::restore_script::{RestoreScriptError, RestoreScriptReader};
+use crate::write::script::dump_parser::{DumpDirective, DumpParser, DumpReadError, SEQUENCE_TABLE, SqliteTable};
+use crate::write::script::restore_script::{RestoreScriptError, RestoreScriptReader};
 
+mod dump_parser;
+pub(crate) mod restore_script;
 #[cfg(test)]
 mod tests;
 

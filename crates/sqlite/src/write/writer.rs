@@ -23,7 +23,8 @@
 //! * The log position that is reported as durable is read before the fsync starts, so the fsync always covers that
 //!   position.
 
-use std::io::{self, Read};
+use std::io;
+use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -36,33 +37,30 @@ use protocol::{Position, entry, fault};
 use rusqlite::Connection;
 use sql_syntax::Setting;
 
-use crate::allowlist;
-use crate::disk;
-use crate::error::{self, Error};
+use crate::error::Error;
 use crate::extensions::FillRandom;
-use crate::ffi::connection;
 use crate::ffi::database_lock::DatabaseLock;
 use crate::ffi::head::{CheckpointGauge, Commit, Head, WalPosition};
 use crate::ffi::statement::{CachedConnection, SqlError, StepStatus, to_sql_error};
-use crate::ffi::{functions, hooks, vfs};
+use crate::ffi::{connection, functions, hooks, vfs};
 use crate::flush_mark::FlushMark;
-use crate::integrity::{self, CheckDepth};
+use crate::integrity::CheckDepth;
 use crate::interrupt::{Interrupt, STEPS_PER_POLL};
 use crate::limits::SqlLimits;
-use crate::open::{self, DatabaseOptions};
+use crate::open::DatabaseOptions;
 use crate::row_changes::EncodedGroup;
 use crate::statistics::normalized;
-use crate::system_tables::{self, ReplicaState, SystemTableStatus};
-use crate::wal::{self, FileAccess, LastClosedBy, WalFloor};
-use crate::wal_validation;
-use crate::write::authorizer::{self, ATTACH_UNSUPPORTED_MESSAGE};
+use crate::system_tables::{ReplicaState, SystemTableStatus};
+use crate::wal::{FileAccess, LastClosedBy, WalFloor};
 use crate::write::checkpoint::{Checkpointer, WalFile};
-use crate::write::context::{EnabledSettings, Finality, StatementFlags, WriterContext, WriterMode};
-use crate::write::engine::Engine;
+use crate::write::engine::authorizer::ATTACH_UNSUPPORTED_MESSAGE;
+use crate::write::engine::context::{EnabledSettings, Finality, StatementFlags, WriterContext, WriterMode};
+use crate::write::engine::{Engine, authorizer};
 use crate::write::execute::{
     AttemptOutcome, EffectHash, EntryExecutor, ExecutedEntry, RetryState, SavepointPolicy, read_only_error,
 };
 use crate::write::script::{ScriptFormat, ScriptOutcome, ScriptRun};
+use crate::{allowlist, disk, error, integrity, open, system_tables, wal, wal_validation};
 
 #[cfg(test)]
 mod tests;

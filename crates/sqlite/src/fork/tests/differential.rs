@@ -10,7 +10,7 @@ use super::{TestClient, TestDatabase, dump_content, format_result, format_value}
 use crate::clock;
 use crate::ffi::connection;
 use crate::ffi::statement::{CachedConnection, SqlError, StepStatus};
-use crate::write::transaction::ForkStatementResult;
+use crate::write::interactive::run::ForkStatementResult;
 
 const TRANSACTIONS_PER_SEED: usize = 60;
 const SCHEMA: &[&str] = &[

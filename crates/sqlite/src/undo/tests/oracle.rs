@@ -13,7 +13,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::undo::UndoOptions;
 use crate::undo::tests::{Database, Entry, Plan};
-use crate::write::restore_script::{RestoreScriptReader, RestoreScriptWriter};
+use crate::write::script::restore_script::{RestoreScriptReader, RestoreScriptWriter};
 
 const VALUES: &[&str] = &[
     "NULL",

@@ -7,11 +7,12 @@ use rusqlite::Connection;
 
 use super::ScriptOutcome;
 use crate::limits::SqlLimits;
-use crate::open::{self, DatabaseOptions};
-use crate::system_tables::{self, ReplicaState};
-use crate::write::context::Finality;
+use crate::open::DatabaseOptions;
+use crate::system_tables::ReplicaState;
+use crate::write::engine::context::Finality;
 use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
 use crate::write::writer::DatabaseWriter;
+use crate::{open, system_tables};
 
 struct Fixture {
     writer: DatabaseWriter,

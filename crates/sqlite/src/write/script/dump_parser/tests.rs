@@ -1,10 +1,11 @@
 //! Tests that dumps are split at the right statement boundaries, regardless of how the input is chunked.
 
-use std::io::{self, Read};
+use std::io;
+use std::io::Read;
 
 use proptest::prelude::*;
 
-use crate::write::dump_parser::{DumpDirective, DumpParser, DumpReadError};
+use crate::write::script::dump_parser::{DumpDirective, DumpParser, DumpReadError};
 
 /// A reader that returns at most `chunk_bytes` per call.
 struct ChunkedReader<'t> {

@@ -19,10 +19,10 @@ use protocol::rows::CellRef;
 
 use crate::error::Error;
 use crate::system_tables;
-use crate::write::context::StatementFlags;
 use crate::write::engine::Engine;
-use crate::write::execute::{ReloadPoint, StatementProperties};
-use crate::write::schema_summary::Definition;
+use crate::write::engine::context::StatementFlags;
+use crate::write::engine::properties::{ReloadPoint, StatementProperties};
+use crate::write::engine::schema_summary::Definition;
 
 const SELECT_LAST_ROWID: &str = "SELECT ifnull(max(rowid), 0) FROM main.sqlite_schema";
 
@@ -47,14 +47,14 @@ const LAZY_MODULES: [&str; 5] = ["carray", "json_each", "json_tree", "jsonb_each
 const IRREGULAR_CHANGE: StatementFlags = StatementFlags::TEMP.union(StatementFlags::ALTER_TABLE);
 
 /// Returns whether the lowercase `name` may be a module that a connection has only after using its table-valued function.
-pub(super) fn is_lazy_module(name: &str) -> bool {
+pub(crate) fn is_lazy_module(name: &str) -> bool {
     name.starts_with("pragma_") || LAZY_MODULES.contains(&name)
 }
 
 impl Engine<'_> {
     /// Updates the connection after a statement has succeeded. Does nothing unless the statement has changed the schema
     /// or the planner statistics.
-    pub(super) fn update_schema(&self, info: StatementProperties, point: ReloadPoint) -> Result<(), Error> {
+    pub(crate) fn update_schema(&self, info: StatementProperties, point: ReloadPoint) -> Result<(), Error> {
         let flags = info.flags;
         if !flags.has_any(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS)) {
             return Ok(());
@@ -79,7 +79,7 @@ impl Engine<'_> {
     }
 
     /// Reloads the schema if the statement may have changed the schema or the planner statistics.
-    pub(super) fn reload_after_statement(&self, info: StatementProperties) -> Result<(), Error> {
+    pub(crate) fn reload_after_statement(&self, info: StatementProperties) -> Result<(), Error> {
         // SQLite does not increment the schema version when the planner statistics change. Increment it here, because
         // other connections would otherwise keep using the old statistics.
         if info.flags.has(StatementFlags::STATISTICS) && !info.is_read {
@@ -89,7 +89,7 @@ impl Engine<'_> {
     }
 
     /// Carries out what has been postponed for the statements of a dump, which had `flags`.
-    pub(super) fn finish_postponed_reload(&self, flags: StatementFlags) -> Result<(), Error> {
+    pub(crate) fn finish_postponed_reload(&self, flags: StatementFlags) -> Result<(), Error> {
         if flags.has(StatementFlags::STATISTICS) {
             self.increment_schema_version()?;
         }

@@ -12,10 +12,11 @@ use crate::error::Error;
 use crate::ffi::statement::SqlError;
 use crate::fts5_layout::find_module_name;
 use crate::identifier::quote_identifier;
-use crate::open::{self, DatabaseOptions};
-use crate::write::context::StatementFlags;
+use crate::open;
+use crate::open::DatabaseOptions;
+use crate::write::ddl::update::is_lazy_module;
 use crate::write::engine::Engine;
-use crate::write::schema_update::is_lazy_module;
+use crate::write::engine::context::StatementFlags;
 
 const SELECT_STORED_TABLES: &str =
     "SELECT name FROM sqlite_schema WHERE type='table' AND rootpage>0 AND name<>'sqlite_sequence'";
@@ -26,7 +27,7 @@ impl Engine<'_> {
     /// # Errors
     ///
     /// Returns [`Error::Unrepeatable`] if one of them is unusable.
-    pub(super) fn check_shadow_tables(&self, names: &[String], options: &DatabaseOptions) -> Result<(), Error> {
+    pub(crate) fn check_shadow_tables(&self, names: &[String], options: &DatabaseOptions) -> Result<(), Error> {
         let tables = self.read_table_definitions(StatementFlags::default())?;
         for name in names.iter().filter(|name| self.context.is_virtual_table(name)) {
             let Some(definition) = tables.get(name) else { continue };

@@ -10,9 +10,9 @@ use crate::fts5_layout::Fts5Tables;
 use crate::identifier::quote_identifier;
 use crate::row_changes::is_captured_table;
 use crate::row_hash::RowDigest;
-use crate::write::context::StatementFlags;
+use crate::write::engine::context::StatementFlags;
+use crate::write::engine::properties::StatementProperties;
 use crate::write::engine::{Engine, TableDefinitions};
-use crate::write::execute::StatementProperties;
 
 #[cfg(test)]
 mod tests;
@@ -32,7 +32,7 @@ fn is_create_table_as(sql: &str) -> bool {
 
 /// The state that is saved before a statement changes the schema, so that the statement's effects can be determined or
 /// discarded afterward.
-pub(super) struct SchemaChange {
+pub(crate) struct SchemaChange {
     flags: StatementFlags,
     tables_before: TableDefinitions,
     /// Whether the change feed includes the statement.
@@ -46,7 +46,7 @@ pub(super) struct SchemaChange {
 impl SchemaChange {
     /// Returns the current definitions of the tables, for comparing them before and after the statement. Returns none for
     /// an ordinary CREATE statement, which the SQL describes completely.
-    pub(super) fn read_tables(&self, engine: &Engine<'_>) -> Result<TableDefinitions, Error> {
+    pub(crate) fn read_tables(&self, engine: &Engine<'_>) -> Result<TableDefinitions, Error> {
         let only_creates =
             self.flags.has(StatementFlags::CREATES_OBJECT) && !self.flags.has(StatementFlags::ALTER_TABLE);
         if only_creates && !self.is_create_table_as {
@@ -57,7 +57,7 @@ impl SchemaChange {
     }
 
     /// Returns the names and definitions of the `tables` that did not exist before the statement.
-    pub(super) fn new_tables<'t>(
+    pub(crate) fn new_tables<'t>(
         &'t self,
         tables: &'t TableDefinitions,
     ) -> impl Iterator<Item = (&'t String, &'t String)> {
@@ -73,7 +73,7 @@ impl Engine<'_> {
     ///
     /// Returns the saved state if the statement's effect on the schema must be inspected afterward, because the
     /// statement is captured, creates rows that are hashed, or is an ALTER TABLE. Returns `None` otherwise.
-    pub(super) fn begin_schema_change(
+    pub(crate) fn begin_schema_change(
         &self,
         info: StatementProperties,
         sql: &str,
@@ -104,12 +104,12 @@ impl Engine<'_> {
     }
 
     /// Discards what [`Self::begin_schema_change`] recorded for a statement that failed.
-    pub(super) fn discard_schema_change(&self, change: &SchemaChange) {
+    pub(crate) fn discard_schema_change(&self, change: &SchemaChange) {
         self.context.callbacks.row_changes.truncate(change.spool_bytes);
     }
 
     /// Records how a successful statement affected each table. `tables` contains the definitions after the statement.
-    pub(super) fn capture_schema_change(&self, change: &SchemaChange, tables: &TableDefinitions) -> Result<(), Error> {
+    pub(crate) fn capture_schema_change(&self, change: &SchemaChange, tables: &TableDefinitions) -> Result<(), Error> {
         if change.is_create_table_as {
             let mut new_tables = change.new_tables(tables);
             return new_tables.try_for_each(|(table, definition)| self.record_new_table(table, definition));
@@ -193,7 +193,7 @@ impl Engine<'_> {
 
     /// Caches the column names of the shadow tables before COMMIT. Virtual tables can modify rows in their shadow
     /// tables during COMMIT, when the schema can no longer be queried.
-    pub(super) fn cache_shadow_table_columns(&self) -> Result<(), Error> {
+    pub(crate) fn cache_shadow_table_columns(&self) -> Result<(), Error> {
         let row_changes = &self.context.callbacks.row_changes;
         if !row_changes.is_enabled() {
             return Ok(());

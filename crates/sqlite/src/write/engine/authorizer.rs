@@ -12,11 +12,10 @@ use rusqlite::ffi;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization, TransactionOperation};
 use sql_syntax::{PragmaClass, Setting};
 
-use crate::allowlist::{self, AllowedOn};
-use crate::fts5_layout;
+use crate::allowlist::AllowedOn;
 use crate::opened_tables::OpenedTables;
-use crate::system_tables;
-use crate::write::context::{StatementFlags, StatementPhase, WriterContext, WriterMode, is_reserved_name};
+use crate::write::engine::context::{StatementFlags, StatementPhase, WriterContext, WriterMode, is_reserved_name};
+use crate::{allowlist, fts5_layout, system_tables};
 
 #[cfg(test)]
 mod tests;
@@ -24,7 +23,7 @@ mod tests;
 pub(crate) const ATTACH_UNSUPPORTED_MESSAGE: &str = "ATTACH, DETACH and VACUUM INTO are not supported";
 const TEMP_UNSUPPORTED_MESSAGE: &str = "TEMP views, TEMP virtual tables and TEMP triggers on permanent tables are not supported; use a TEMP table, or \
      omit TEMP";
-pub(super) const RESERVED_NAME_MESSAGE: &str =
+pub(crate) const RESERVED_NAME_MESSAGE: &str =
     "this name is reserved for Quorlite's internal tables; choose another name";
 const SYSTEM_TABLE_MESSAGE: &str = "table sqlite_quorlite is reserved for Quorlite and cannot be used in a write";
 const SAVEPOINT_NEEDS_TRANSACTION_MESSAGE: &str = "SAVEPOINT, RELEASE and ROLLBACK TO require an interactive transaction; a single request is rolled back as a \
@@ -84,7 +83,7 @@ pub(crate) fn authorize(context: &WriterContext, action: &AuthContext<'_>) -> Au
 
 /// Authorizes reading the tables that a statement's bytecode opens, including tables that SQLite does not report to the
 /// authorizer callback. Returns the error message if access to a table is denied.
-pub(super) fn authorize_opened_tables(
+pub(crate) fn authorize_opened_tables(
     context: &WriterContext,
     opened: &OpenedTables,
     sql: &str,
@@ -485,7 +484,7 @@ enum PragmaForm {
     Table,
 }
 
-pub(super) const DISALLOWED_PRAGMA_MESSAGE: &str = "disallowed pragma";
+pub(crate) const DISALLOWED_PRAGMA_MESSAGE: &str = "disallowed pragma";
 const TIMEOUT_PRAGMA_MESSAGE: &str = "PRAGMA db_timeout takes a number of milliseconds, and must be sent on its own through a driver or the shell; in \
      the HTTP API, use the db_timeout parameter";
 const NODE_LOCAL_PRAGMA_MESSAGE: &str =

@@ -1,4 +1,4 @@
-//! Executes the statements of an interactive transaction, first in a fork and then again at its [commit](super::commit).
+//! Executes the statements of an interactive transaction, first in a fork and then again at its [commit](super::replay).
 //!
 //! The client runs its statements in a fork (a private copy-on-write view of the database). Each execution of a statement
 //! is summarized in two ways:
@@ -38,14 +38,15 @@ use crate::ffi::statement::SqlError;
 use crate::ffi::vfs::ClockGuard;
 use crate::limits::SqlLimits;
 use crate::system_tables::ReplicaState;
-use crate::write::context::{StatementFlags, WriterMode};
 use crate::write::engine::Engine;
+use crate::write::engine::context::{StatementFlags, WriterMode};
+use crate::write::engine::properties::StatementProperties;
 use crate::write::execute::{
-    EntryExecutor, FOREIGN_KEY_FAILED_MESSAGE, SavepointPolicy, StatementFailure, StatementOutcome,
-    StatementProperties, StatementScope, UNIT_SAVEPOINT, read_only_error,
+    EntryExecutor, FOREIGN_KEY_FAILED_MESSAGE, SavepointPolicy, StatementFailure, StatementOutcome, StatementScope,
+    UNIT_SAVEPOINT, read_only_error,
 };
-use crate::write::results::{RowPolicy, RowSpool, put_rows_hash};
 use crate::write::script::NESTED_BEGIN_MESSAGE;
+use crate::write::statement::results::{RowPolicy, RowSpool, put_rows_hash};
 
 const COMMIT_NOT_SEPARATE_MESSAGE: &str =
     "COMMIT and ROLLBACK cannot be combined with other statements in an interactive transaction; send them separately";
@@ -107,7 +108,7 @@ pub(crate) struct TimedStatement<'a> {
 
 impl<'a> TimedStatement<'a> {
     /// Returns a statement of a log entry, or `None` if it has no text.
-    pub(super) fn from_entry(statement: &'a TransactionStatement) -> Option<Self> {
+    pub(crate) fn from_entry(statement: &'a TransactionStatement) -> Option<Self> {
         Some(Self {
             text: statement.statement.as_ref()?,
             kind: statement.kind(),
@@ -179,7 +180,7 @@ impl TransactionRun {
     }
 
     /// Like [`Self::new`], for a replay at commit, whose rows no client receives.
-    pub(super) fn for_replay(transaction: &TransactionCommit, version: ClusterVersion) -> Self {
+    pub(crate) fn for_replay(transaction: &TransactionCommit, version: ClusterVersion) -> Self {
         Self {
             row_policy: RowPolicy::Omit,
             withholds_hidden_rowids: transaction.withholds_hidden_rowids,
@@ -188,11 +189,11 @@ impl TransactionRun {
     }
 
     /// Returns the union of the flags of all statements so far.
-    pub(super) fn flags(&self) -> StatementFlags {
+    pub(crate) fn flags(&self) -> StatementFlags {
         self.flags
     }
 
-    pub(super) fn set_counters(&mut self, counters: SessionCounters) {
+    pub(crate) fn set_counters(&mut self, counters: SessionCounters) {
         self.counters = counters;
     }
 

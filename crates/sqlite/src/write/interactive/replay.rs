@@ -1,7 +1,7 @@
 //! Commits an interactive transaction: the leader validates it, and the other replicas follow the leader's verdict.
 //!
 //! The leader replays the statements, and commits only if each result has the digest of the result that the client
-//! received in its [fork](super::transaction). For example, if the client read a balance of 100 and another write has
+//! received in its [fork](super::run). For example, if the client read a balance of 100 and another write has
 //! since changed the balance to 90, the replayed SELECT has a different digest, and the verdict is a conflict.
 //!
 //! ```text
@@ -27,12 +27,12 @@ use sql_syntax::Setting;
 
 use crate::error::Error;
 use crate::limits::SqlLimits;
-use crate::write::context::{StatementFlags, WriterMode};
 use crate::write::engine::Engine;
+use crate::write::engine::context::{StatementFlags, WriterMode};
 use crate::write::execute::{
     DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, ExecutedEntry, FinishedEntry, RetryState,
 };
-use crate::write::transaction::{TimedStatement, TransactionRun, deferred_violation_error};
+use crate::write::interactive::run::{TimedStatement, TransactionRun, deferred_violation_error};
 use crate::write::writer::DatabaseWriter;
 
 const CONFLICT_MESSAGE: &str = "database is locked: a concurrent write changed data that this transaction read, so the transaction was rolled \

@@ -15,8 +15,9 @@ use std::sync::atomic::Ordering::Relaxed;
 use crate::callback_state::{CallbackState, WriteGuard};
 use crate::error::Error;
 use crate::ffi::statement::SqlError;
-use crate::write::context::{StatementFlags, WriterMode};
-use crate::write::execute::{EntryExecutor, StatementProperties};
+use crate::write::engine::context::{StatementFlags, WriterMode};
+use crate::write::engine::properties::StatementProperties;
+use crate::write::execute::EntryExecutor;
 
 const UNREPEATABLE_CHECK_MESSAGE: &str = "ALTER TABLE cannot add a CHECK constraint that calls random(), changes(), sqlite_version() or a similar \
      function, because its result can differ between nodes";
@@ -35,7 +36,7 @@ const REPLACED_FUNCTIONS: &[&str] = &[
 
 impl<'a> EntryExecutor<'a> {
     /// Returns the flags of the statement `sql`, for which the authorizer has collected `flags`.
-    pub(super) fn correct_flags(&self, flags: StatementFlags, sql: &str) -> Result<StatementFlags, SqlError> {
+    pub(crate) fn correct_flags(&self, flags: StatementFlags, sql: &str) -> Result<StatementFlags, SqlError> {
         if flags.has(StatementFlags::ALTER_TABLE) && has_unrepeatable_check(sql) {
             return Err(SqlError::new(UNREPEATABLE_CHECK_MESSAGE));
         }
@@ -59,7 +60,7 @@ impl<'a> EntryExecutor<'a> {
     }
 
     /// Removes what earlier statements have left on the connection, before the statement with `info` runs.
-    pub(super) fn clear_history(&self, info: StatementProperties) -> Result<(), SqlError> {
+    pub(crate) fn clear_history(&self, info: StatementProperties) -> Result<(), SqlError> {
         self.engine.context.callbacks.changes.store(self.changes, Relaxed);
         // ALTER COLUMN is not prepared, which would have cleared the reason.
         self.engine.context.take_denial_reason();
@@ -70,7 +71,7 @@ impl<'a> EntryExecutor<'a> {
     }
 
     /// Makes the functions and PRAGMAs that describe the build fail until the guard is dropped, unless `info` is a read.
-    pub(super) fn guard_write(&self, info: StatementProperties) -> Option<WriteGuard<'a>> {
+    pub(crate) fn guard_write(&self, info: StatementProperties) -> Option<WriteGuard<'a>> {
         let callbacks: &'a CallbackState = &self.engine.context.callbacks;
         (!info.is_read).then(|| callbacks.begin_write())
     }
@@ -78,7 +79,7 @@ impl<'a> EntryExecutor<'a> {
     /// Reloads the schema if a virtual table has changed the schema or its own configuration while the statement with
     /// `flags` ran. A later rollback then reloads it too. FTS5 would otherwise keep e.g. `secure-delete` enabled, but only
     /// until the next restart. The inner error is the statement's.
-    pub(super) fn reload_after_hidden_change(&self, flags: StatementFlags) -> Result<Result<(), SqlError>, Error> {
+    pub(crate) fn reload_after_hidden_change(&self, flags: StatementFlags) -> Result<Result<(), SqlError>, Error> {
         if !self.has_hidden_schema_change(flags) {
             return Ok(Ok(()));
         }
@@ -86,13 +87,13 @@ impl<'a> EntryExecutor<'a> {
     }
 
     /// Returns whether a function or a virtual table may have changed the schema while the statement with `flags` ran.
-    pub(super) fn has_hidden_schema_change(&self, flags: StatementFlags) -> bool {
+    pub(crate) fn has_hidden_schema_change(&self, flags: StatementFlags) -> bool {
         !flags.has(StatementFlags::SCHEMA) && self.engine.context.has_flags(StatementFlags::SCHEMA)
     }
 
     /// Reloads the schema if an earlier statement has needed an unknown collation. A view with such a collation fails only
     /// on its first use, because SQLite caches its columns in spite of the error.
-    pub(super) fn reload_after_missing_collation(&self) -> Result<Result<(), SqlError>, Error> {
+    pub(crate) fn reload_after_missing_collation(&self) -> Result<Result<(), SqlError>, Error> {
         let has_missed = &self.engine.context.callbacks.has_missed_collation;
         if !has_missed.load(Relaxed) {
             return Ok(Ok(()));

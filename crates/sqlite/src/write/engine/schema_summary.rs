@@ -4,7 +4,7 @@
 //! is instead built whenever the schema is reloaded, and extended with the definitions that a CREATE statement adds.
 //!
 //! After a DROP in a dump, the summary still includes the dropped definitions until the dump ends; see
-//! [`super::schema_update`].
+//! [`crate::write::ddl::update`].
 
 use std::collections::BTreeSet;
 
@@ -13,43 +13,43 @@ use crate::{fts5_layout, system_tables};
 
 /// A summary of the definitions in the main schema.
 #[derive(Default)]
-pub(super) struct SchemaSummary {
+pub(crate) struct SchemaSummary {
     /// The largest rowid in `sqlite_schema`. SQLite gives a new definition a larger one.
-    pub(super) last_rowid: i64,
-    pub(super) cost: SchemaCost,
+    pub(crate) last_rowid: i64,
+    pub(crate) cost: SchemaCost,
     /// Whether an index or a generated column may use LIKE.
-    pub(super) uses_like: bool,
+    pub(crate) uses_like: bool,
     /// Whether a table may have a `DEFERRABLE INITIALLY DEFERRED` foreign key.
-    pub(super) has_deferred_foreign_keys: bool,
+    pub(crate) has_deferred_foreign_keys: bool,
     /// Whether the schema has FTS3 or FTS4 tables. What these modules write at commit depends on transaction boundaries,
     /// and replicas batch entries differently, so each entry needs its own transaction.
-    pub(super) has_fts3_or_fts4_tables: bool,
+    pub(crate) has_fts3_or_fts4_tables: bool,
     /// Whether a table may have a foreign key that references a system table.
-    pub(super) may_reference_system_table: bool,
+    pub(crate) may_reference_system_table: bool,
     /// Whether an index, a trigger or a foreign key may depend on a layout table of FTS5.
-    pub(super) may_depend_on_layout: bool,
+    pub(crate) may_depend_on_layout: bool,
     /// Which of SQLite's statistics tables exist, in lowercase.
-    pub(super) statistics_tables: BTreeSet<String>,
+    pub(crate) statistics_tables: BTreeSet<String>,
     /// Whether a virtual table could not be connected, e.g. because its content table does not exist yet.
-    pub(super) has_unconnected_virtual_table: bool,
+    pub(crate) has_unconnected_virtual_table: bool,
     /// The lowercase names of the registered virtual table modules. Read on first use.
-    pub(super) modules: Option<BTreeSet<String>>,
+    pub(crate) modules: Option<BTreeSet<String>>,
 }
 
 /// A row of `sqlite_schema`. All text is lowercase.
-pub(super) struct Definition<'r> {
-    pub(super) rowid: i64,
+pub(crate) struct Definition<'r> {
+    pub(crate) rowid: i64,
     /// `table`, `index`, `view` or `trigger`.
-    pub(super) kind: &'r str,
-    pub(super) name: &'r str,
-    pub(super) table: &'r str,
+    pub(crate) kind: &'r str,
+    pub(crate) name: &'r str,
+    pub(crate) table: &'r str,
     /// Empty for an index that implements a constraint.
-    pub(super) sql: &'r str,
+    pub(crate) sql: &'r str,
 }
 
 impl SchemaSummary {
     /// Adds `definition` to the summary.
-    pub(super) fn add(&mut self, definition: &Definition<'_>) {
+    pub(crate) fn add(&mut self, definition: &Definition<'_>) {
         let Definition { kind, name, sql, .. } = *definition;
         self.last_rowid = self.last_rowid.max(definition.rowid);
         self.cost.add_definition(kind, sql);
@@ -72,7 +72,7 @@ impl SchemaSummary {
 
 /// Returns whether the lowercase definition `sql` of an object of type `kind` may use LIKE in an index or a generated
 /// column.
-pub(super) fn uses_like(kind: &str, sql: &str) -> bool {
+pub(crate) fn uses_like(kind: &str, sql: &str) -> bool {
     let has = |word| sql_syntax::contains_word(sql, word);
     matches!(kind, "table" | "index") && sql.contains("like") && has("LIKE") && (kind == "index" || has("AS"))
 }

@@ -75,10 +75,10 @@ pub(crate) enum RowPolicy {
 pub(crate) struct CollectedRows {
     buffer: RowBuffer,
     /// Whether the columns include their source tables.
-    pub(super) qualifies_columns: bool,
+    pub(crate) qualifies_columns: bool,
     /// Whether the statement belongs to an interactive transaction.
-    pub(super) is_in_transaction: bool,
-    pub(super) spool: Option<Arc<dyn RowSpool>>,
+    pub(crate) is_in_transaction: bool,
+    pub(crate) spool: Option<Arc<dyn RowSpool>>,
     has_columns: bool,
     has_rows: bool,
 }

@@ -20,11 +20,11 @@ use crate::open::DatabaseOptions;
 use crate::opened_tables::TableNames;
 use crate::row_hash::is_unhashed_shadow_table;
 use crate::statistics::recorder::StatementRecorder;
-use crate::write::schema_summary::SchemaSummary;
+use crate::write::engine::schema_summary::SchemaSummary;
 
 /// The table-valued functions for the PRAGMAs that SQLite and its virtual table modules run internally while a
 /// statement executes. A user statement must not read these functions.
-pub(super) const MODULE_PRAGMA_TABLES: [&str; 3] = ["pragma_data_version", "pragma_page_size", "pragma_quick_check"];
+pub(crate) const MODULE_PRAGMA_TABLES: [&str; 3] = ["pragma_data_version", "pragma_page_size", "pragma_quick_check"];
 
 /// A bit set of enabled [`Setting`]s.
 ///
@@ -62,32 +62,32 @@ impl EnabledSettings {
 const INTERNAL_PRAGMA_TABLES: [&str; 3] = ["pragma_foreign_key_list", "pragma_table_list", "pragma_table_xinfo"];
 
 /// Returns whether `name` is reserved, so that a user statement may not use it for a table, view or index.
-pub(super) fn is_reserved_name(name: &str) -> bool {
+pub(crate) fn is_reserved_name(name: &str) -> bool {
     let mut reserved = INTERNAL_PRAGMA_TABLES.iter().chain(&MODULE_PRAGMA_TABLES);
     reserved.any(|table| name.eq_ignore_ascii_case(table))
 }
 
 /// The virtual tables in the schema. All names and definitions are lowercase, except in `shadow_candidates`.
 #[derive(Default)]
-pub(super) struct VirtualTables {
+pub(crate) struct VirtualTables {
     /// `CREATE VIRTUAL TABLE` statements by table name.
-    pub(super) definitions: BTreeMap<String, String>,
+    pub(crate) definitions: BTreeMap<String, String>,
     /// Tables whose names suggest that they are shadow tables, e.g. `notes_data` for `notes`.
-    pub(super) shadow_candidates: BTreeSet<String>,
+    pub(crate) shadow_candidates: BTreeSet<String>,
     /// Tables that SQLite confirms to be shadow tables.
-    pub(super) shadow_tables: BTreeSet<String>,
-    pub(super) fts5_tables: Fts5Tables,
+    pub(crate) shadow_tables: BTreeSet<String>,
+    pub(crate) fts5_tables: Fts5Tables,
 }
 
 impl VirtualTables {
     /// Returns whether `table` starts with the name of a virtual table followed by an underscore.
-    pub(super) fn may_be_shadow_table(&self, table: &str) -> bool {
+    pub(crate) fn may_be_shadow_table(&self, table: &str) -> bool {
         let mut prefixes = table.match_indices('_').map(|(end, _)| &table[..end]);
         prefixes.any(|name| self.definitions.contains_key(name))
     }
 
     /// Returns the names of the tables that the row hash leaves out.
-    pub(super) fn list_unhashed_tables(&self) -> BTreeSet<Vec<u8>> {
+    pub(crate) fn list_unhashed_tables(&self) -> BTreeSet<Vec<u8>> {
         let is_unhashed = |table: &str| {
             table.match_indices('_').any(|(end, _)| {
                 let definition = self.definitions.get(&table[..end]);
@@ -103,7 +103,7 @@ impl VirtualTables {
 
     /// Returns whether `other` has the same virtual tables and shadow table candidates. If so, its shadow tables are
     /// the same too, and the slow query for them can be skipped.
-    pub(super) fn has_same_shadow_candidates(&self, other: &Self) -> bool {
+    pub(crate) fn has_same_shadow_candidates(&self, other: &Self) -> bool {
         self.definitions == other.definitions && self.shadow_candidates == other.shadow_candidates
     }
 }
@@ -194,16 +194,16 @@ pub(crate) struct WriterContext {
     flags: AtomicU32,
     /// Why the authorizer denied the statement. Replaces SQLite's generic `not authorized` message.
     denial_reason: Mutex<Option<&'static str>>,
-    pub(super) schema: Mutex<SchemaSummary>,
+    pub(crate) schema: Mutex<SchemaSummary>,
     /// How often the schema has been reloaded. The count wraps around.
-    pub(super) reload_count: AtomicU32,
+    pub(crate) reload_count: AtomicU32,
     /// Whether foreign key enforcement was switched on at any point during the writer's current transaction, e.g. by a
     /// PRAGMA.
     pub(crate) has_enforced_foreign_keys: AtomicBool,
-    pub(super) virtual_tables: Mutex<VirtualTables>,
+    pub(crate) virtual_tables: Mutex<VirtualTables>,
     /// The tables to which a user statement may be denied access. Used to recognize these tables in a statement's
     /// bytecode.
-    pub(super) restricted_tables: Mutex<TableNames>,
+    pub(crate) restricted_tables: Mutex<TableNames>,
     pub(crate) interrupt: Interrupt,
     pub(crate) callbacks: Arc<CallbackState>,
     pub(crate) recorder: Mutex<StatementRecorder>,
@@ -386,7 +386,7 @@ impl WriterContext {
         EnabledSettings(self.settings.load(Relaxed))
     }
 
-    pub(super) fn set_settings(&self, settings: EnabledSettings) {
+    pub(crate) fn set_settings(&self, settings: EnabledSettings) {
         self.settings.store(settings.0, Relaxed);
     }
 
@@ -402,7 +402,7 @@ impl WriterContext {
     }
 
     /// Calls `prepare`, which prepares a user statement. Returns its result and the flags that the authorizer collected.
-    pub(super) fn collect_flags<T>(&self, prepare: impl FnOnce() -> T) -> (T, StatementFlags) {
+    pub(crate) fn collect_flags<T>(&self, prepare: impl FnOnce() -> T) -> (T, StatementFlags) {
         debug_assert!(
             self.phase() != StatementPhase::Preparing,
             "another statement is collecting its flags"
@@ -438,7 +438,7 @@ impl WriterContext {
     }
 
     /// Returns whether `table` stores the layout of an FTS5 index.
-    pub(super) fn is_layout_table(&self, table: &str) -> bool {
+    pub(crate) fn is_layout_table(&self, table: &str) -> bool {
         self.virtual_tables.lock().fts5_tables.is_layout_table(table)
     }
 

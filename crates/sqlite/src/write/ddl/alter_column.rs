@@ -42,8 +42,8 @@ use crate::error::Error;
 use crate::ffi::statement::SqlError;
 use crate::identifier::quote_identifier;
 use crate::integrity;
-use crate::write::context::{EnabledSettings, StatementFlags};
 use crate::write::engine::Engine;
+use crate::write::engine::context::{EnabledSettings, StatementFlags};
 
 pub(crate) use self::syntax::AlterColumn;
 
