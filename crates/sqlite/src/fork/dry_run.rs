@@ -12,7 +12,8 @@ use crate::ffi::vfs::ClockGuard;
 use crate::fork::{Fork, ForkError};
 use crate::system_tables::ReplicaState;
 use crate::write::engine::Engine;
-use crate::write::engine::context::{Finality, StatementFlags, WriterMode};
+use crate::write::engine::context::{Finality, WriterMode};
+use crate::write::engine::properties::StatementFlags;
 use crate::write::execute::{AttemptOutcome, EntryExecutor, RetryState, SavepointPolicy};
 
 impl Fork {

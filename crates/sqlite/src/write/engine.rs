@@ -30,8 +30,9 @@ use crate::limits::{COMMITTED_STACK_BYTES_MAX, NESTED_STACK_BYTES_MAX, SQLITE_LE
 use crate::open::{LengthLimitGuard, LengthLimits};
 use crate::opened_tables::TableNames;
 use crate::write::engine::context::{
-    EnabledSettings, Finality, MODULE_PRAGMA_TABLES, StatementFlags, StatementPhase, VirtualTables, WriterContext,
+    EnabledSettings, Finality, MODULE_PRAGMA_TABLES, StatementPhase, VirtualTables, WriterContext,
 };
+use crate::write::engine::properties::StatementFlags;
 use crate::write::engine::schema_summary::{Definition, SchemaSummary};
 use crate::{accounting, disk, error, fts5_layout, system_tables};
 
@@ -91,7 +92,7 @@ impl<'a> Engine<'a> {
         });
         // SQLite carries out `PRAGMA defer_foreign_keys` while preparing it, but expires the statements that were
         // compiled with the old setting only if the PRAGMA then runs, which it does not under EXPLAIN (invariant D3).
-        if flags.has(StatementFlags::DEFERS_FOREIGN_KEYS) {
+        if flags.contains(StatementFlags::DEFERS_FOREIGN_KEYS) {
             self.context.has_deferring_statements.store(true, Relaxed);
             self.cached_connection.clear_cache();
         }
@@ -107,15 +108,13 @@ impl<'a> Engine<'a> {
                 return self.prepare(sql);
             }
             // A cache hit does not call the authorizer, so the flags are stored in the cached statement's tag.
-            Some(flags) => StatementFlags(flags),
+            Some(flags) => StatementFlags::from_bits_retain(flags),
             None => {
-                statement.set_tag(flags.0);
+                statement.set_tag(flags.bits());
                 // Do not cache statements that the authorizer must see every time. The authorizer also turns a user's
                 // COMMIT into a no-op, which must not be reused for an internal COMMIT.
-                let uncacheable = StatementFlags::PRAGMA
-                    .union(StatementFlags::DROP_TABLE)
-                    .union(StatementFlags::SAVEPOINT);
-                if flags.has_any(uncacheable) || flags.is_transaction_control() {
+                let uncacheable = StatementFlags::PRAGMA | StatementFlags::DROP_TABLE | StatementFlags::SAVEPOINT;
+                if flags.intersects(uncacheable) || flags.is_transaction_control() {
                     statement.exclude_from_cache();
                 }
                 flags
@@ -185,7 +184,7 @@ impl<'a> Engine<'a> {
     /// Forces virtual tables to write out the changes that they buffer in memory, by opening a savepoint. Does nothing
     /// unless `flags` show that a virtual table was used. The inner error is a virtual table's error.
     pub(crate) fn flush_virtual_tables(&self, flags: StatementFlags) -> Result<Result<(), SqlError>, Error> {
-        if !flags.has(StatementFlags::VIRTUAL) {
+        if !flags.contains(StatementFlags::VIRTUAL) {
             return Ok(Ok(()));
         }
         // FTS3 flushes with an INSERT of its own, which resets the last rowid.
@@ -225,7 +224,7 @@ impl<'a> Engine<'a> {
 
     /// Returns the definition of each table by name. Reads the TEMP schema if `flags` has [`StatementFlags::TEMP`].
     pub(crate) fn read_table_definitions(&self, flags: StatementFlags) -> Result<TableDefinitions, Error> {
-        let sql = if flags.has(StatementFlags::TEMP) {
+        let sql = if flags.contains(StatementFlags::TEMP) {
             "SELECT name, sql FROM sqlite_temp_schema WHERE type='table'"
         } else {
             "SELECT name, sql FROM sqlite_schema WHERE type='table'"
@@ -335,7 +334,7 @@ impl<'a> Engine<'a> {
     /// index. The order in which SQLite iterates over tables would also depend on how many tables existed in the past.
     /// [`crate::write::ddl::update`] skips the reload where it would change nothing.
     pub(crate) fn reload_schema(&self, flags: StatementFlags) -> Result<(), Error> {
-        if flags.has_any(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS)) {
+        if flags.intersects(StatementFlags::SCHEMA | StatementFlags::STATISTICS) {
             self.context.schema_changed.store(true, Relaxed);
             self.cached_connection.clear_cache();
             self.context.reload_count.fetch_add(1, Relaxed);
@@ -352,7 +351,7 @@ impl<'a> Engine<'a> {
             self.context.has_rolled_back_fts3.store(true, Relaxed);
         }
         if self.context.schema_changed.load(Relaxed) {
-            self.reload_schema(flags.union(StatementFlags::SCHEMA))
+            self.reload_schema(flags | StatementFlags::SCHEMA)
         } else {
             self.reload_schema(flags)
         }
@@ -360,7 +359,7 @@ impl<'a> Engine<'a> {
 
     /// Returns whether statements with `flags` may have used an FTS3 or FTS4 table.
     pub(super) fn may_have_used_fts3(&self, flags: StatementFlags) -> bool {
-        flags.has(StatementFlags::VIRTUAL) && self.context.schema.lock().has_fts3_or_fts4_tables
+        flags.contains(StatementFlags::VIRTUAL) && self.context.schema.lock().has_fts3_or_fts4_tables
     }
 
     /// Returns a statement error if the `wanted` settings enable `case_sensitive_like` while the schema uses LIKE.
@@ -375,7 +374,7 @@ impl<'a> Engine<'a> {
         flags: StatementFlags,
     ) -> Result<Option<SqlError>, Error> {
         let is_forbidden = wanted.has(Setting::CaseSensitiveLike)
-            && (flags.has(StatementFlags::CHANGES_SCHEMA_WITH_LIKE) || self.schema_uses_like()?);
+            && (flags.contains(StatementFlags::CHANGES_SCHEMA_WITH_LIKE) || self.schema_uses_like()?);
         Ok(is_forbidden.then(|| SqlError::new(LIKE_IN_SCHEMA_MESSAGE)))
     }
 
@@ -554,7 +553,7 @@ impl<'a> Engine<'a> {
 
     /// Returns a statement error if statements with `flags` have made the schema depend on the layout of an FTS5 index.
     pub(super) fn check_layout_dependencies(&self, flags: StatementFlags) -> Result<Option<SqlError>, Error> {
-        if !flags.has(StatementFlags::SCHEMA)
+        if !flags.contains(StatementFlags::SCHEMA)
             || !self.context.schema.lock().may_depend_on_layout
             || self.context.virtual_tables.lock().fts5_tables.is_empty()
         {
@@ -571,11 +570,7 @@ impl<'a> Engine<'a> {
     /// Checks the schema after statements with `flags` have run. Returns a statement error if the schema is now too
     /// large, or if a new view is nested too deeply.
     pub(crate) fn check_schema(&self, flags: StatementFlags) -> Result<Option<SqlError>, Error> {
-        if !flags.has_any(
-            StatementFlags::SCHEMA
-                .union(StatementFlags::CREATE_VIEW)
-                .union(StatementFlags::STATISTICS),
-        ) {
+        if !flags.intersects(StatementFlags::SCHEMA | StatementFlags::CREATE_VIEW | StatementFlags::STATISTICS) {
             return Ok(None);
         }
         self.run_internal_operation("check the schema", |cached_connection| {
@@ -584,7 +579,7 @@ impl<'a> Engine<'a> {
             if let Err(message) = cost.check_size(connection).map_err(to_sql_error)? {
                 return Ok(Some(SqlError::new(message)));
             }
-            let view = if flags.has(StatementFlags::CREATE_VIEW) {
+            let view = if flags.contains(StatementFlags::CREATE_VIEW) {
                 cost.find_too_deep_view(connection).map_err(to_sql_error)?
             } else {
                 None
@@ -596,7 +591,7 @@ impl<'a> Engine<'a> {
 
     /// Checks that this node has enough memory for the schema after statements with `flags` have run.
     pub(crate) fn check_schema_memory(&self, flags: StatementFlags) -> Result<(), Error> {
-        if !flags.has_any(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS)) {
+        if !flags.intersects(StatementFlags::SCHEMA | StatementFlags::STATISTICS) {
             return Ok(());
         }
         self.run_internal_operation("check the schema", |cached_connection| {

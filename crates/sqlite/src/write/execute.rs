@@ -56,8 +56,8 @@ use crate::system_tables::ReplicaState;
 use crate::values::{Bindings, truncate_error_for_reply};
 use crate::write::engine::Engine;
 use crate::write::engine::authorizer::DISALLOWED_PRAGMA_MESSAGE;
-use crate::write::engine::context::{EnabledSettings, StatementFlags};
-use crate::write::engine::properties::{ReloadPoint, StatementProperties};
+use crate::write::engine::context::EnabledSettings;
+use crate::write::engine::properties::{ReloadPoint, StatementFlags, StatementProperties};
 use crate::write::statement::results::{CollectedRows, RowPolicy, RowSpool, put_rows_hash, rows_bytes};
 
 pub(super) const FOREIGN_KEY_FAILED_MESSAGE: &str = "FOREIGN KEY constraint failed";
@@ -241,7 +241,7 @@ impl StatementScope for UnitSavepoint {
         executor: &EntryExecutor<'_>,
         info: StatementProperties,
     ) -> Result<Option<SqlError>, Error> {
-        self.flags = self.flags.union(info.flags);
+        self.flags |= info.flags;
         self.is_multi_statement |= info.has_more;
         let is_needed =
             executor.savepoint_policy == SavepointPolicy::Always || info.flags.needs_savepoint() || info.has_more;
@@ -444,7 +444,7 @@ impl<'a> EntryExecutor<'a> {
                 .release_savepoint(&ENTRY_SAVEPOINT, self.flags)?
                 .map(WriteReply::from),
         };
-        if atomic && self.flags.has(StatementFlags::DEFERS_FOREIGN_KEYS) {
+        if atomic && self.flags.contains(StatementFlags::DEFERS_FOREIGN_KEYS) {
             self.engine.run_internal(DEFER_FOREIGN_KEYS_OFF)?;
         }
         if self.request.session.is_some_and(|session| !session.is_last_request) && self.has_temp_table()? {
@@ -474,7 +474,7 @@ impl<'a> EntryExecutor<'a> {
 
     /// Discards the TEMP tables that the statements so far have created, without changing the counters.
     fn discard_temp_tables(&mut self) -> Result<(), Error> {
-        if self.flags.has(StatementFlags::TEMP) {
+        if self.flags.contains(StatementFlags::TEMP) {
             let counters = self.counters();
             self.engine.clear_temp_schema()?;
             self.set_counters(counters);
@@ -491,7 +491,7 @@ impl<'a> EntryExecutor<'a> {
 
     /// Returns whether the statements so far have created a TEMP table and not dropped it.
     pub(super) fn has_temp_table(&self) -> Result<bool, Error> {
-        if !self.flags.has(StatementFlags::TEMP) || self.engine.is_autocommit() {
+        if !self.flags.contains(StatementFlags::TEMP) || self.engine.is_autocommit() {
             return Ok(false);
         }
         let tables = self.engine.read_table_definitions(StatementFlags::TEMP)?;
@@ -699,7 +699,7 @@ impl<'a> EntryExecutor<'a> {
         // failed statement may also have left rows behind; see `should_keep_changes`. Without a savepoint, the only way to
         // revert them is to roll back the batch and retry.
         let should_keep_changes = self.should_keep_changes(&result, savepoint.flags);
-        let is_dml = savepoint.flags.has(StatementFlags::DML) && !savepoint.flags.has(StatementFlags::SCHEMA);
+        let is_dml = savepoint.flags.contains(StatementFlags::DML) && !savepoint.flags.contains(StatementFlags::SCHEMA);
         let has_no_savepoint =
             self.savepoint_policy == SavepointPolicy::AsNeeded && !in_savepoint && !savepoint.is_open;
         if has_no_savepoint && (violation.is_some() || self.reply_truncated || is_dml && !should_keep_changes) {
@@ -727,7 +727,7 @@ impl<'a> EntryExecutor<'a> {
         }
         if !in_savepoint {
             self.is_in_transaction = false;
-            if self.flags.has(StatementFlags::DEFERS_FOREIGN_KEYS) {
+            if self.flags.contains(StatementFlags::DEFERS_FOREIGN_KEYS) {
                 self.engine.run_internal(DEFER_FOREIGN_KEYS_OFF)?;
             }
         }
@@ -754,7 +754,7 @@ impl<'a> EntryExecutor<'a> {
             let error = &failure.error;
             error.primary_code() == SQLITE_CONSTRAINT
                 && ![SQLITE_CONSTRAINT_DATATYPE, SQLITE_CONSTRAINT_FOREIGNKEY].contains(&error.code)
-                && !flags.has(StatementFlags::SCHEMA)
+                && !flags.contains(StatementFlags::SCHEMA)
         };
         !self.reply_truncated && outcome.as_ref().err().is_none_or(may_keep_rows)
     }
@@ -800,18 +800,18 @@ impl<'a> EntryExecutor<'a> {
         flags: StatementFlags,
         bindings: &mut Bindings<'a>,
     ) -> StatementOutcome {
-        if flags.has(StatementFlags::FTS_RANK.union(StatementFlags::DML))
-            || flags.has(StatementFlags::FTS_RANK.union(StatementFlags::SCHEMA))
+        if flags.contains(StatementFlags::FTS_RANK | StatementFlags::DML)
+            || flags.contains(StatementFlags::FTS_RANK | StatementFlags::SCHEMA)
         {
             return Err(SqlError::new(FTS_RANK_IN_WRITE_MESSAGE).into());
         }
-        if flags.has(StatementFlags::READS_CHANGE_COUNT) {
+        if flags.contains(StatementFlags::READS_CHANGE_COUNT) {
             self.engine.reset_change_count()?;
         }
         let context = self.engine.context;
         context.callbacks.changes.store(self.changes, Relaxed);
         let explain = statement.is_explain();
-        let is_dml = flags.has(StatementFlags::DML) && !flags.has(StatementFlags::SCHEMA) && !explain;
+        let is_dml = flags.contains(StatementFlags::DML) && !flags.contains(StatementFlags::SCHEMA) && !explain;
         let has_columns = statement.column_count() > 0;
         let collects_rows = match self.kind {
             RequestKind::Execute => is_dml && has_columns && !self.is_queued_batch(),
@@ -898,7 +898,10 @@ impl<'a> EntryExecutor<'a> {
     /// Returns an error if a statement writes although `PRAGMA query_only` is on. As in rqlite, a request without a
     /// session cannot set that PRAGMA.
     pub(super) fn check_query_only(&self, info: StatementProperties) -> Option<SqlError> {
-        if info.flags.has(StatementFlags::SETS_QUERY_ONLY) && self.request.session.is_none() && !self.is_interactive() {
+        if info.flags.contains(StatementFlags::SETS_QUERY_ONLY)
+            && self.request.session.is_none()
+            && !self.is_interactive()
+        {
             return Some(SqlError::with_code(SQLITE_AUTH, DISALLOWED_PRAGMA_MESSAGE));
         }
         (!info.is_read && self.engine.context.settings().has(Setting::QueryOnly)).then(read_only_error)
@@ -939,7 +942,7 @@ impl<'a> EntryExecutor<'a> {
         // When foreign keys are enforced, DROP TABLE first deletes the table's rows and adds them to `total_changes()`.
         // Its result still reports the previous statement's `changes()`, so `self.changes` must not be reset for a
         // schema change.
-        if !flags.has(StatementFlags::SCHEMA) {
+        if !flags.contains(StatementFlags::SCHEMA) {
             self.changes = 0;
         }
     }
@@ -955,7 +958,7 @@ impl<'a> EntryExecutor<'a> {
         if context.callbacks.max_rowid_used.load(Relaxed) {
             return Ok(Some(SqlError::new(MAX_ROWID_MESSAGE)));
         }
-        if flags.has(StatementFlags::ADDS_FOREIGN_KEY) && self.engine.references_system_table()? {
+        if flags.contains(StatementFlags::ADDS_FOREIGN_KEY) && self.engine.references_system_table()? {
             return Ok(Some(SqlError::new(system_tables::FOREIGN_KEY_MESSAGE)));
         }
         if let Some(error) = self.engine.check_layout_dependencies(flags)? {
@@ -994,7 +997,7 @@ impl<'a> EntryExecutor<'a> {
         let has_deferred = connection::has_deferred_violations(self.engine.connection());
         fault!(DeferredForeignKey, let has_deferred = false);
         if has_deferred {
-            self.flags = self.flags.union(StatementFlags::DEFERS_FOREIGN_KEYS);
+            self.flags |= StatementFlags::DEFERS_FOREIGN_KEYS;
         }
     }
 

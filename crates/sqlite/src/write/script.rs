@@ -35,8 +35,7 @@ use crate::open::DatabaseOptions;
 use crate::system_tables::ReplicaState;
 use crate::vector_chunks;
 use crate::write::engine::Engine;
-use crate::write::engine::context::StatementFlags;
-use crate::write::engine::properties::ReloadPoint;
+use crate::write::engine::properties::{ReloadPoint, StatementFlags};
 use crate::write::execute::{
     DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry, Savepoint, SavepointPolicy,
     UnitOutcome,
@@ -175,11 +174,11 @@ impl<'a> ScriptRun<'a> {
                 self.engine.run_internal(ENTRY_SAVEPOINT.rollback)?;
                 self.engine.run_internal(ENTRY_SAVEPOINT.release)?;
                 self.engine
-                    .reload_schema(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS))?;
+                    .reload_schema(StatementFlags::SCHEMA | StatementFlags::STATISTICS)?;
                 Some(error)
             }
         };
-        if self.flags.has(StatementFlags::DEFERS_FOREIGN_KEYS) {
+        if self.flags.contains(StatementFlags::DEFERS_FOREIGN_KEYS) {
             self.engine.run_internal(DEFER_FOREIGN_KEYS_OFF)?;
         }
         Ok(ScriptOutcome::Done(self.build_result(error)))
@@ -314,7 +313,7 @@ impl<'a> ScriptRun<'a> {
             // `.recover` inserts rows in no particular order. It writes this PRAGMA after BEGIN, where the PRAGMA would
             // have no effect, and relies on foreign keys being off by default.
             DumpDirective::ForeignKeysOff if self.is_schema_writable => {
-                self.flags = self.flags.union(StatementFlags::DEFERS_FOREIGN_KEYS);
+                self.flags |= StatementFlags::DEFERS_FOREIGN_KEYS;
                 let settings = self.engine.context.settings();
                 self.engine.apply_settings(settings.with(Setting::ForeignKeys, false))?;
             }
@@ -338,7 +337,7 @@ impl<'a> ScriptRun<'a> {
             connection.run_statement(&format!("CREATE TABLE main.{name}({columns})"), &[])
         });
         engine.set_schema_writable(false).and(created)?;
-        self.flags = self.flags.union(StatementFlags::SCHEMA);
+        self.flags |= StatementFlags::SCHEMA;
         engine.reload_schema(StatementFlags::SCHEMA)
     }
 
@@ -384,7 +383,7 @@ impl<'a> ScriptRun<'a> {
             return Err(invalid_row());
         }
         let callbacks = &self.engine.context.callbacks;
-        if flags.has(StatementFlags::READS_CHANGE_COUNT) {
+        if flags.contains(StatementFlags::READS_CHANGE_COUNT) {
             return Err(invalid_row());
         }
         callbacks.seed_random(self.seed);
@@ -450,7 +449,7 @@ impl<'a> ScriptRun<'a> {
             return Ok(Err(error));
         }
         self.engine.reload_schema(StatementFlags::SCHEMA)?;
-        self.flags = self.flags.union(StatementFlags::SCHEMA);
+        self.flags |= StatementFlags::SCHEMA;
         Ok(self.engine.check_layout_dependencies(self.flags)?.map_or(Ok(()), Err))
     }
 
@@ -581,18 +580,18 @@ impl EntryExecutor<'_> {
     /// its log entry.
     pub(super) fn emulate_transaction_control(&mut self, flags: StatementFlags) -> Result<Option<SqlError>, Error> {
         let fail = |reason: &str| Ok(Some(SqlError::new(reason)));
-        match (flags.has(StatementFlags::BEGIN), self.is_in_transaction) {
+        match (flags.contains(StatementFlags::BEGIN), self.is_in_transaction) {
             (true, true) => return fail(NESTED_BEGIN_MESSAGE),
             (true, false) => {
                 self.engine.run_internal(TRANSACTION_SAVEPOINT.open)?;
                 self.is_in_transaction = true;
                 return Ok(None);
             }
-            (false, false) if flags.has(StatementFlags::COMMIT) => return fail(NOTHING_TO_COMMIT_MESSAGE),
+            (false, false) if flags.contains(StatementFlags::COMMIT) => return fail(NOTHING_TO_COMMIT_MESSAGE),
             (false, false) => return fail(NOTHING_TO_ROLL_BACK_MESSAGE),
             (false, true) => self.is_in_transaction = false,
         }
-        if flags.has(StatementFlags::COMMIT) {
+        if flags.contains(StatementFlags::COMMIT) {
             return self.release_savepoint(&TRANSACTION_SAVEPOINT, self.flags);
         }
         // Unlike `rollback_savepoint`, leave `max_rowid_used` set. The row with the maximum rowid may have been stored

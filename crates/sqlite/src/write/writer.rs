@@ -54,7 +54,8 @@ use crate::system_tables::{ReplicaState, SystemTableStatus};
 use crate::wal::{FileAccess, LastClosedBy, WalFloor};
 use crate::write::checkpoint::{Checkpointer, WalFile};
 use crate::write::engine::authorizer::ATTACH_UNSUPPORTED_MESSAGE;
-use crate::write::engine::context::{EnabledSettings, Finality, StatementFlags, WriterContext, WriterMode};
+use crate::write::engine::context::{EnabledSettings, Finality, WriterContext, WriterMode};
+use crate::write::engine::properties::StatementFlags;
 use crate::write::engine::{Engine, authorizer};
 use crate::write::execute::{
     AttemptOutcome, EffectHash, EntryExecutor, ExecutedEntry, RetryState, SavepointPolicy, read_only_error,
@@ -686,7 +687,7 @@ impl DatabaseWriter {
         self.settings = self.committed_settings;
         self.reopen_if_needed()?;
         self.engine()
-            .reload_schema(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS))
+            .reload_schema(StatementFlags::SCHEMA | StatementFlags::STATISTICS)
     }
 
     /// Fsyncs the WAL and truncates it after the last committed frame. Uncommitted frames can be left by a power loss,
@@ -972,7 +973,7 @@ impl DatabaseWriter {
             Err(Error::CorruptDatabase { .. }) => {}
             checked => checked?,
         }
-        engine.reload_schema(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS))?;
+        engine.reload_schema(StatementFlags::SCHEMA | StatementFlags::STATISTICS)?;
         Ok(result.map_err(|mut error| {
             if let Some(reason) = self.context.take_denial_reason() {
                 error.message = reason.to_owned();

@@ -43,7 +43,8 @@ use crate::ffi::statement::SqlError;
 use crate::identifier::quote_identifier;
 use crate::integrity;
 use crate::write::engine::Engine;
-use crate::write::engine::context::{EnabledSettings, StatementFlags};
+use crate::write::engine::context::EnabledSettings;
+use crate::write::engine::properties::StatementFlags;
 
 pub(crate) use self::syntax::AlterColumn;
 

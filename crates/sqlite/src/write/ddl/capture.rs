@@ -10,8 +10,7 @@ use crate::fts5_layout::Fts5Tables;
 use crate::identifier::quote_identifier;
 use crate::row_changes::is_captured_table;
 use crate::row_hash::RowDigest;
-use crate::write::engine::context::StatementFlags;
-use crate::write::engine::properties::StatementProperties;
+use crate::write::engine::properties::{StatementFlags, StatementProperties};
 use crate::write::engine::{Engine, TableDefinitions};
 
 #[cfg(test)]
@@ -48,7 +47,7 @@ impl SchemaChange {
     /// an ordinary CREATE statement, which the SQL describes completely.
     pub(crate) fn read_tables(&self, engine: &Engine<'_>) -> Result<TableDefinitions, Error> {
         let only_creates =
-            self.flags.has(StatementFlags::CREATES_OBJECT) && !self.flags.has(StatementFlags::ALTER_TABLE);
+            self.flags.contains(StatementFlags::CREATES_OBJECT) && !self.flags.contains(StatementFlags::ALTER_TABLE);
         if only_creates && !self.is_create_table_as {
             Ok(TableDefinitions::new())
         } else {
@@ -80,13 +79,13 @@ impl Engine<'_> {
     ) -> Result<Option<SchemaChange>, Error> {
         let row_changes = &self.context.callbacks.row_changes;
         let flags = info.flags;
-        if !flags.has(StatementFlags::SCHEMA) || info.is_explain {
+        if !flags.contains(StatementFlags::SCHEMA) || info.is_explain {
             return Ok(None);
         }
-        let is_captured = row_changes.is_enabled() && !flags.has(StatementFlags::TEMP);
-        let is_create_table_as = !flags.has(StatementFlags::TEMP) && is_create_table_as(sql);
+        let is_captured = row_changes.is_enabled() && !flags.contains(StatementFlags::TEMP);
+        let is_create_table_as = !flags.contains(StatementFlags::TEMP) && is_create_table_as(sql);
         let is_hashed = is_create_table_as && self.context.callbacks.row_hash.lock().is_started();
-        if !is_captured && !is_hashed && !flags.has(StatementFlags::ALTER_TABLE) {
+        if !is_captured && !is_hashed && !flags.contains(StatementFlags::ALTER_TABLE) {
             return Ok(None);
         }
         let mut change = SchemaChange {
@@ -139,7 +138,7 @@ impl Engine<'_> {
                 mark(table, ChangeKind::Redefined);
             }
         }
-        if change.flags.has(StatementFlags::ALTER_TABLE) {
+        if change.flags.contains(StatementFlags::ALTER_TABLE) {
             for (table, _) in change.new_tables(tables) {
                 mark(table, ChangeKind::Renamed);
             }

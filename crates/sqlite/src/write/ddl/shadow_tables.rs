@@ -16,7 +16,7 @@ use crate::open;
 use crate::open::DatabaseOptions;
 use crate::write::ddl::update::is_lazy_module;
 use crate::write::engine::Engine;
-use crate::write::engine::context::StatementFlags;
+use crate::write::engine::properties::StatementFlags;
 
 const SELECT_STORED_TABLES: &str =
     "SELECT name FROM sqlite_schema WHERE type='table' AND rootpage>0 AND name<>'sqlite_sequence'";

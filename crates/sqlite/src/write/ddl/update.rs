@@ -20,8 +20,7 @@ use protocol::rows::CellRef;
 use crate::error::Error;
 use crate::system_tables;
 use crate::write::engine::Engine;
-use crate::write::engine::context::StatementFlags;
-use crate::write::engine::properties::{ReloadPoint, StatementProperties};
+use crate::write::engine::properties::{ReloadPoint, StatementFlags, StatementProperties};
 use crate::write::engine::schema_summary::Definition;
 
 const SELECT_LAST_ROWID: &str = "SELECT ifnull(max(rowid), 0) FROM main.sqlite_schema";
@@ -56,20 +55,20 @@ impl Engine<'_> {
     /// or the planner statistics.
     pub(crate) fn update_schema(&self, info: StatementProperties, point: ReloadPoint) -> Result<(), Error> {
         let flags = info.flags;
-        if !flags.has_any(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS)) {
+        if !flags.intersects(StatementFlags::SCHEMA | StatementFlags::STATISTICS) {
             return Ok(());
         }
         self.context.schema_changed.store(true, Relaxed);
         let is_dump = point == ReloadPoint::EndOfDump;
-        let is_up_to_date = if info.is_explain || flags.has_any(IRREGULAR_CHANGE) {
+        let is_up_to_date = if info.is_explain || flags.intersects(IRREGULAR_CHANGE) {
             false
-        } else if !flags.has(StatementFlags::SCHEMA) {
+        } else if !flags.contains(StatementFlags::SCHEMA) {
             is_dump
-        } else if flags.has(StatementFlags::CREATES_OBJECT) {
-            !flags.has(StatementFlags::STATISTICS) && self.add_new_definitions(point)?
+        } else if flags.contains(StatementFlags::CREATES_OBJECT) {
+            !flags.contains(StatementFlags::STATISTICS) && self.add_new_definitions(point)?
         } else {
             // DROP also deletes the object's statistics.
-            flags.has(StatementFlags::DROPS_OBJECT) && is_dump && self.forget_dropped_definitions()?
+            flags.contains(StatementFlags::DROPS_OBJECT) && is_dump && self.forget_dropped_definitions()?
         };
         if is_up_to_date {
             Ok(())
@@ -82,7 +81,7 @@ impl Engine<'_> {
     pub(crate) fn reload_after_statement(&self, info: StatementProperties) -> Result<(), Error> {
         // SQLite does not increment the schema version when the planner statistics change. Increment it here, because
         // other connections would otherwise keep using the old statistics.
-        if info.flags.has(StatementFlags::STATISTICS) && !info.is_read {
+        if info.flags.contains(StatementFlags::STATISTICS) && !info.is_read {
             self.increment_schema_version()?;
         }
         self.reload_schema(info.flags)
@@ -90,7 +89,7 @@ impl Engine<'_> {
 
     /// Carries out what has been postponed for the statements of a dump, which had `flags`.
     pub(crate) fn finish_postponed_reload(&self, flags: StatementFlags) -> Result<(), Error> {
-        if flags.has(StatementFlags::STATISTICS) {
+        if flags.contains(StatementFlags::STATISTICS) {
             self.increment_schema_version()?;
         }
         self.reload_schema(flags)

@@ -14,7 +14,8 @@ use sql_syntax::{PragmaClass, Setting};
 
 use crate::allowlist::AllowedOn;
 use crate::opened_tables::OpenedTables;
-use crate::write::engine::context::{StatementFlags, StatementPhase, WriterContext, WriterMode, is_reserved_name};
+use crate::write::engine::context::{StatementPhase, WriterContext, WriterMode, is_reserved_name};
+use crate::write::engine::properties::StatementFlags;
 use crate::{allowlist, fts5_layout, system_tables};
 
 #[cfg(test)]
@@ -169,7 +170,7 @@ fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Resul
 /// Authorizes an action that changes the schema, and returns its flags. Returns `None` for DROP TABLE, which
 /// [`authorize_drop_table`] handles, and for actions that do not change the schema.
 fn authorize_schema_change(request: &AuthContext<'_>) -> Result<Option<StatementFlags>, &'static str> {
-    let unsplittable_ddl = StatementFlags::SCHEMA.union(StatementFlags::MAY_REWRITE_ROWS);
+    let unsplittable_ddl = StatementFlags::SCHEMA | StatementFlags::MAY_REWRITE_ROWS;
     let is_temp = match request.action {
         // For DROP COLUMN, SQLite puts the column name in `request.database_name`, so take the database name from the
         // action instead.
@@ -187,15 +188,15 @@ fn authorize_schema_change(request: &AuthContext<'_>) -> Result<Option<Statement
             return Err(UNSUPPORTED_MODULE_MESSAGE);
         }
         AuthAction::CreateTable { .. } | AuthAction::CreateTempTable { .. } => {
-            StatementFlags::SCHEMA.union(StatementFlags::ADDS_FOREIGN_KEY)
+            StatementFlags::SCHEMA | StatementFlags::ADDS_FOREIGN_KEY
         }
-        AuthAction::AlterTable { .. } => unsplittable_ddl
-            .union(StatementFlags::ADDS_FOREIGN_KEY)
-            .union(StatementFlags::ALTER_TABLE),
-        AuthAction::Analyze { .. } => unsplittable_ddl.union(StatementFlags::STATISTICS),
-        AuthAction::CreateView { .. } => unsplittable_ddl.union(StatementFlags::CREATE_VIEW),
+        AuthAction::AlterTable { .. } => {
+            unsplittable_ddl | StatementFlags::ADDS_FOREIGN_KEY | StatementFlags::ALTER_TABLE
+        }
+        AuthAction::Analyze { .. } => unsplittable_ddl | StatementFlags::STATISTICS,
+        AuthAction::CreateView { .. } => unsplittable_ddl | StatementFlags::CREATE_VIEW,
         AuthAction::CreateTrigger { .. } | AuthAction::CreateTempTrigger { .. } => {
-            unsplittable_ddl.union(StatementFlags::CREATE_TRIGGER)
+            unsplittable_ddl | StatementFlags::CREATE_TRIGGER
         }
         AuthAction::CreateIndex { .. }
         | AuthAction::CreateTempIndex { .. }
@@ -210,21 +211,18 @@ fn authorize_schema_change(request: &AuthContext<'_>) -> Result<Option<Statement
         | AuthAction::Reindex { .. } => unsplittable_ddl,
         _ => return Ok(None),
     };
-    let flags = flags.union(match request.action {
-        AuthAction::CreateTable { .. }
-        | AuthAction::CreateIndex { .. }
-        | AuthAction::CreateView { .. }
-        | AuthAction::CreateTrigger { .. } => StatementFlags::CREATES_OBJECT,
-        AuthAction::DropIndex { .. } | AuthAction::DropView { .. } | AuthAction::DropTrigger { .. } => {
-            StatementFlags::DROPS_OBJECT
-        }
-        _ => StatementFlags::default(),
-    });
-    Ok(Some(if is_temp {
-        flags.union(StatementFlags::TEMP)
-    } else {
-        flags
-    }))
+    let flags = flags
+        | match request.action {
+            AuthAction::CreateTable { .. }
+            | AuthAction::CreateIndex { .. }
+            | AuthAction::CreateView { .. }
+            | AuthAction::CreateTrigger { .. } => StatementFlags::CREATES_OBJECT,
+            AuthAction::DropIndex { .. } | AuthAction::DropView { .. } | AuthAction::DropTrigger { .. } => {
+                StatementFlags::DROPS_OBJECT
+            }
+            _ => StatementFlags::default(),
+        };
+    Ok(Some(if is_temp { flags | StatementFlags::TEMP } else { flags }))
 }
 
 /// Returns the name of the table, view or index that an action creates. These objects share one namespace.
@@ -319,12 +317,12 @@ fn authorize_write(context: &WriterContext, request: &AuthContext<'_>, table: &s
 /// Authorizes DROP TABLE. Some tools drop every table they find, so dropping a system table or `sqlite_sequence` is a
 /// no-op instead of an error.
 fn authorize_drop_table(context: &WriterContext, table: &str) -> Authorization {
-    context.add_flags(StatementFlags::SCHEMA.union(StatementFlags::MAY_REWRITE_ROWS));
+    context.add_flags(StatementFlags::SCHEMA | StatementFlags::MAY_REWRITE_ROWS);
     if system_tables::is_system_table(table) || table.eq_ignore_ascii_case("sqlite_sequence") {
         return Authorization::Ignore;
     }
     if context.phase() == StatementPhase::Preparing {
-        context.add_flags(StatementFlags::DROP_TABLE.union(StatementFlags::DROPS_OBJECT));
+        context.add_flags(StatementFlags::DROP_TABLE | StatementFlags::DROPS_OBJECT);
         context.callbacks.dropped_table.set_table(table);
     }
     Authorization::Allow

@@ -20,6 +20,7 @@ use crate::open::DatabaseOptions;
 use crate::opened_tables::TableNames;
 use crate::row_hash::is_unhashed_shadow_table;
 use crate::statistics::recorder::StatementRecorder;
+use crate::write::engine::properties::StatementFlags;
 use crate::write::engine::schema_summary::SchemaSummary;
 
 /// The table-valued functions for the PRAGMAs that SQLite and its virtual table modules run internally while a
@@ -211,111 +212,6 @@ pub(crate) struct WriterContext {
     pub(crate) read_disk_budget: Option<Arc<dyn ReadDiskBudget>>,
 }
 
-/// Properties of a statement, collected by the authorizer while the statement is prepared.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct StatementFlags(pub(crate) u32);
-
-impl StatementFlags {
-    /// The statement is INSERT, UPDATE or DELETE, and therefore updates `changes()`, unless [`Self::SCHEMA`] is also
-    /// set.
-    pub(crate) const DML: Self = Self(1);
-    /// The statement changes the schema.
-    pub(crate) const SCHEMA: Self = Self(1 << 1);
-    /// The statement changes the planner's statistics.
-    pub(crate) const STATISTICS: Self = Self(1 << 2);
-    /// The statement calls `changes()` or `total_changes()`.
-    pub(crate) const READS_CHANGE_COUNT: Self = Self(1 << 3);
-    /// The statement accesses a virtual table.
-    pub(crate) const VIRTUAL: Self = Self(1 << 4);
-    /// The statement may defer foreign key checks, e.g. by setting `defer_foreign_keys`.
-    pub(crate) const DEFERS_FOREIGN_KEYS: Self = Self(1 << 5);
-    /// The statement may add a foreign key to the schema.
-    pub(crate) const ADDS_FOREIGN_KEY: Self = Self(1 << 6);
-    /// The statement is a schema change other than CREATE TABLE, or is ANALYZE or REINDEX. Such a statement may
-    /// rewrite existing rows, so the length limit for values does not apply. CREATE TABLE is excluded because `CREATE
-    /// TABLE … AS` runs an arbitrary query.
-    pub(crate) const MAY_REWRITE_ROWS: Self = Self(1 << 7);
-    /// The statement is a PRAGMA. Some PRAGMAs take effect while being prepared, so the statement is never cached.
-    pub(crate) const PRAGMA: Self = Self(1 << 8);
-    /// The statement computes an FTS5 rank.
-    pub(crate) const FTS_RANK: Self = Self(1 << 9);
-    /// The statement is ALTER TABLE. SQLite may query `pragma_quick_check` as part of ALTER TABLE, so the authorizer
-    /// allows that table-valued function when this flag is set.
-    pub(crate) const ALTER_TABLE: Self = Self(1 << 10);
-    /// The statement is BEGIN.
-    pub(crate) const BEGIN: Self = Self(1 << 11);
-    /// The statement is COMMIT or END.
-    pub(crate) const COMMIT: Self = Self(1 << 12);
-    /// The statement is ROLLBACK.
-    pub(crate) const ROLLBACK: Self = Self(1 << 13);
-    /// The statement is a PRAGMA that changes a [`Setting`].
-    pub(crate) const CHANGES_SETTING: Self = Self(1 << 14);
-    /// The statement is DROP TABLE.
-    pub(crate) const DROP_TABLE: Self = Self(1 << 15);
-    /// The statement is `PRAGMA write_lock`.
-    pub(crate) const WRITE_LOCK: Self = Self(1 << 16);
-    /// The statement is CREATE VIEW.
-    pub(crate) const CREATE_VIEW: Self = Self(1 << 17);
-    /// The statement is SAVEPOINT, RELEASE or ROLLBACK TO.
-    pub(crate) const SAVEPOINT: Self = Self(1 << 18);
-    /// The statement is ROLLBACK TO.
-    pub(crate) const ROLLBACK_TO: Self = Self(1 << 19);
-    /// If the statement succeeds, its result may differ between nodes.
-    pub(crate) const NODE_LOCAL: Self = Self(1 << 20);
-    /// The statement changes the TEMP schema instead of the main schema.
-    pub(crate) const TEMP: Self = Self(1 << 21);
-    /// The statement or one of its triggers contains a query, and can therefore contain a join.
-    pub(crate) const SELECT: Self = Self(1 << 22);
-    /// The statement is CREATE TRIGGER.
-    pub(crate) const CREATE_TRIGGER: Self = Self(1 << 23);
-    /// The statement changes a schema in which an index or a generated column uses LIKE. Set when the statement runs.
-    pub(crate) const CHANGES_SCHEMA_WITH_LIKE: Self = Self(1 << 24);
-    /// The statement creates a table, an index, a view or a trigger, but not a virtual table.
-    pub(crate) const CREATES_OBJECT: Self = Self(1 << 25);
-    /// The statement drops a table, an index, a view or a trigger, but not a virtual table.
-    pub(crate) const DROPS_OBJECT: Self = Self(1 << 26);
-    /// The statement is `PRAGMA query_only`, with a value.
-    pub(crate) const SETS_QUERY_ONLY: Self = Self(1 << 27);
-    /// The statement runs `integrity_check` or `quick_check` in a read-only transaction.
-    pub(crate) const CHECKS_INTEGRITY: Self = Self(1 << 28);
-    /// The statement can fire a trigger, or uses a view.
-    pub(crate) const TRIGGER_OR_VIEW: Self = Self(1 << 31);
-
-    /// Returns whether all flags in `other` are set.
-    pub(crate) fn has(self, other: Self) -> bool {
-        self.0 & other.0 == other.0
-    }
-
-    pub(crate) const fn union(self, other: Self) -> Self {
-        Self(self.0 | other.0)
-    }
-
-    pub(crate) const fn without(self, other: Self) -> Self {
-        Self(self.0 & !other.0)
-    }
-
-    /// Returns whether any flag in `other` is set.
-    pub(crate) fn has_any(self, other: Self) -> bool {
-        self.0 & other.0 != 0
-    }
-
-    /// Returns whether the statement always needs a savepoint, because SQLite's automatic rollback of a failed
-    /// statement would not revert all of the statement's effects.
-    pub(crate) fn needs_savepoint(self) -> bool {
-        self.has_any(
-            Self::VIRTUAL
-                .union(Self::BEGIN)
-                .union(Self::DROP_TABLE)
-                .union(Self::ALTER_TABLE),
-        )
-    }
-
-    /// Returns whether the statement is BEGIN, COMMIT or ROLLBACK.
-    pub(crate) fn is_transaction_control(self) -> bool {
-        self.has_any(Self::BEGIN.union(Self::COMMIT).union(Self::ROLLBACK))
-    }
-}
-
 impl WriterContext {
     pub(crate) fn new(options: &DatabaseOptions, mode: WriterMode) -> Self {
         let settings = EnabledSettings::default().with(Setting::ForeignKeys, options.foreign_keys);
@@ -410,17 +306,17 @@ impl WriterContext {
         self.flags.store(0, Relaxed);
         *self.denial_reason.lock() = None;
         let prepared = self.run_in_phase(StatementPhase::Preparing, prepare);
-        (prepared, StatementFlags(self.flags.load(Relaxed)))
+        (prepared, StatementFlags::from_bits_retain(self.flags.load(Relaxed)))
     }
 
     /// Sets `flags` for the statement being prepared.
     pub(crate) fn add_flags(&self, flags: StatementFlags) {
-        self.flags.fetch_or(flags.0, Relaxed);
+        self.flags.fetch_or(flags.bits(), Relaxed);
     }
 
     /// Returns whether `flags` are set for the statement being prepared.
     pub(crate) fn has_flags(&self, flags: StatementFlags) -> bool {
-        StatementFlags(self.flags.load(Relaxed)).has(flags)
+        StatementFlags::from_bits_retain(self.flags.load(Relaxed)).contains(flags)
     }
 
     pub(crate) fn set_denial_reason(&self, reason: &'static str) {

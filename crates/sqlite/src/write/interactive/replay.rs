@@ -28,7 +28,8 @@ use sql_syntax::Setting;
 use crate::error::Error;
 use crate::limits::SqlLimits;
 use crate::write::engine::Engine;
-use crate::write::engine::context::{StatementFlags, WriterMode};
+use crate::write::engine::context::WriterMode;
+use crate::write::engine::properties::StatementFlags;
 use crate::write::execute::{
     DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, ExecutedEntry, FinishedEntry, RetryState,
 };
@@ -90,7 +91,7 @@ impl DatabaseWriter {
             let verdict = TransactionVerdict {
                 is_committed,
                 statements,
-                has_dml: flags.has(StatementFlags::DML),
+                has_dml: flags.contains(StatementFlags::DML),
                 ..TransactionVerdict::default()
             };
             let executed = self.record_commit_counters(transaction, &verdict);
@@ -98,7 +99,7 @@ impl DatabaseWriter {
         }
         // A virtual table can keep state in memory that a rollback to a savepoint does not reset. For example, FTS4
         // would merge segments at the next commit because of rows that no other replica has ever inserted.
-        let may_leave_traces = flags.has_any(StatementFlags::VIRTUAL.union(StatementFlags::SCHEMA));
+        let may_leave_traces = flags.intersects(StatementFlags::VIRTUAL | StatementFlags::SCHEMA);
         let executed = self.make_conflict_result(replay.conflict_cause);
         if self.engine().is_autocommit() || may_leave_traces {
             return Ok(ValidationOutcome::RolledBack(self.make_retry_state(executed)));
@@ -271,7 +272,7 @@ impl<'a> Replay<'a> {
             engine.context.callbacks.max_rowid_used.store(false, Relaxed);
             engine.reload_schema_after_rollback(flags)?;
         }
-        if flags.has(StatementFlags::DEFERS_FOREIGN_KEYS) {
+        if flags.contains(StatementFlags::DEFERS_FOREIGN_KEYS) {
             engine.run_internal(DEFER_FOREIGN_KEYS_OFF)?;
         }
         Ok(is_committed)

@@ -39,8 +39,8 @@ use crate::ffi::vfs::ClockGuard;
 use crate::limits::SqlLimits;
 use crate::system_tables::ReplicaState;
 use crate::write::engine::Engine;
-use crate::write::engine::context::{StatementFlags, WriterMode};
-use crate::write::engine::properties::StatementProperties;
+use crate::write::engine::context::WriterMode;
+use crate::write::engine::properties::{StatementFlags, StatementProperties};
 use crate::write::execute::{
     EntryExecutor, FOREIGN_KEY_FAILED_MESSAGE, SavepointPolicy, StatementFailure, StatementOutcome, StatementScope,
     UNIT_SAVEPOINT, read_only_error,
@@ -369,10 +369,10 @@ impl StatementScope for ExecutionSummary {
         let mut outcome = violation.map_or(outcome, |error| Err(error.into()));
         let has_effect = if info.is_read {
             // Even with EXPLAIN, a PRAGMA can take effect.
-            has_changed || info.flags.has(StatementFlags::PRAGMA) || !is_query(info) && outcome.is_ok()
+            has_changed || info.flags.contains(StatementFlags::PRAGMA) || !is_query(info) && outcome.is_ok()
         } else {
             // SQLite does not count the rows that a trigger has written before `OR FAIL` or `RAISE(FAIL)`.
-            let may_have_written = has_changed || info.flags.has(StatementFlags::TRIGGER_OR_VIEW);
+            let may_have_written = has_changed || info.flags.contains(StatementFlags::TRIGGER_OR_VIEW);
             if outcome.is_ok() || may_have_written {
                 end_write_savepoint(executor, info, &mut outcome)?
             } else {
@@ -417,7 +417,7 @@ fn disallowed_statement_error(flags: StatementFlags, is_explain: bool, is_forbid
     }
     let is_control = flags.is_transaction_control() && !is_explain;
     is_control.then(|| {
-        SqlError::new(if flags.has(StatementFlags::BEGIN) {
+        SqlError::new(if flags.contains(StatementFlags::BEGIN) {
             NESTED_BEGIN_MESSAGE
         } else {
             COMMIT_NOT_SEPARATE_MESSAGE
@@ -435,8 +435,8 @@ fn is_query(
         ..
     }: StatementProperties,
 ) -> bool {
-    let side_effects = StatementFlags::PRAGMA.union(StatementFlags::SAVEPOINT);
-    is_explain || is_read && !flags.has_any(side_effects) && !flags.is_transaction_control()
+    let side_effects = StatementFlags::PRAGMA | StatementFlags::SAVEPOINT;
+    is_explain || is_read && !flags.intersects(side_effects) && !flags.is_transaction_control()
 }
 
 impl ExecutionSummary {
@@ -444,7 +444,7 @@ impl ExecutionSummary {
     fn record_statement(&mut self, info: StatementProperties) {
         self.must_replay |= !is_query(info);
         self.has_written |= !info.is_read;
-        self.requests_lock |= info.flags.has(StatementFlags::WRITE_LOCK) && !info.is_explain;
+        self.requests_lock |= info.flags.contains(StatementFlags::WRITE_LOCK) && !info.is_explain;
         self.is_node_local = info.is_node_local();
         self.requires_unchanged |= self.is_node_local;
     }
@@ -456,11 +456,11 @@ impl ExecutionSummary {
         let context = executor.engine.context;
         // Rolling back any write sets `has_rolled_back_fts3` if an earlier statement may have used such a table.
         let affects_virtual_table =
-            info.flags.has(StatementFlags::VIRTUAL) || executor.engine.may_have_used_fts3(executor.flags);
+            info.flags.contains(StatementFlags::VIRTUAL) || executor.engine.may_have_used_fts3(executor.flags);
         !info.is_read && affects_virtual_table
             || info
                 .flags
-                .has_any(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS))
+                .intersects(StatementFlags::SCHEMA | StatementFlags::STATISTICS)
             || context.reload_count.load(Relaxed) != self.reloads_before
             || context.callbacks.has_missed_collation.load(Relaxed)
     }
@@ -478,7 +478,7 @@ impl ExecutionSummary {
         effect.error_code = outcome
             .as_ref()
             .map_or_else(|failure| failure.error.primary_code(), |_| 0);
-        if !info.is_read && info.flags.has(StatementFlags::DML) && !info.flags.has(StatementFlags::SCHEMA) {
+        if !info.is_read && info.flags.contains(StatementFlags::DML) && !info.flags.contains(StatementFlags::SCHEMA) {
             effect.row_count = effect.row_count.wrapping_add_signed(changes);
         }
     }

@@ -15,8 +15,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use crate::callback_state::{CallbackState, WriteGuard};
 use crate::error::Error;
 use crate::ffi::statement::SqlError;
-use crate::write::engine::context::{StatementFlags, WriterMode};
-use crate::write::engine::properties::StatementProperties;
+use crate::write::engine::context::WriterMode;
+use crate::write::engine::properties::{StatementFlags, StatementProperties};
 use crate::write::execute::EntryExecutor;
 
 const UNREPEATABLE_CHECK_MESSAGE: &str = "ALTER TABLE cannot add a CHECK constraint that calls random(), changes(), sqlite_version() or a similar \
@@ -37,15 +37,15 @@ const REPLACED_FUNCTIONS: &[&str] = &[
 impl<'a> EntryExecutor<'a> {
     /// Returns the flags of the statement `sql`, for which the authorizer has collected `flags`.
     pub(crate) fn correct_flags(&self, flags: StatementFlags, sql: &str) -> Result<StatementFlags, SqlError> {
-        if flags.has(StatementFlags::ALTER_TABLE) && has_unrepeatable_check(sql) {
+        if flags.contains(StatementFlags::ALTER_TABLE) && has_unrepeatable_check(sql) {
             return Err(SqlError::new(UNREPEATABLE_CHECK_MESSAGE));
         }
         // SQLite reports ANALYZE once per ordinary table, and so possibly never. Only the text identifies it then.
         let verb = sql_syntax::tokenize(sql).find(|word| *word != ";");
         if verb.is_some_and(|verb| verb.eq_ignore_ascii_case("ANALYZE")) {
             // Whether SQLite clears the statistics with a nested DELETE depends on the connection's hooks.
-            let flags = flags.without(StatementFlags::DML);
-            return Ok(flags.union(StatementFlags::SCHEMA).union(StatementFlags::STATISTICS));
+            let flags = flags.difference(StatementFlags::DML);
+            return Ok(flags | StatementFlags::SCHEMA | StatementFlags::STATISTICS);
         }
         Ok(flags)
     }
@@ -53,7 +53,7 @@ impl<'a> EntryExecutor<'a> {
     /// Returns whether a statement could observe a `changes()` that an unrelated statement has left on the connection. A
     /// CHECK constraint, or a view that a virtual table reads, can call that function without the authorizer.
     fn has_stale_change_count(&self, info: StatementProperties) -> bool {
-        let has_hidden_calls = !info.is_read || info.flags.has(StatementFlags::VIRTUAL);
+        let has_hidden_calls = !info.is_read || info.flags.contains(StatementFlags::VIRTUAL);
         has_hidden_calls
             && ![0, self.changes].contains(&self.engine.changes())
             && self.engine.context.mode() != WriterMode::ReadOnlyTransaction
@@ -88,7 +88,7 @@ impl<'a> EntryExecutor<'a> {
 
     /// Returns whether a function or a virtual table may have changed the schema while the statement with `flags` ran.
     pub(crate) fn has_hidden_schema_change(&self, flags: StatementFlags) -> bool {
-        !flags.has(StatementFlags::SCHEMA) && self.engine.context.has_flags(StatementFlags::SCHEMA)
+        !flags.contains(StatementFlags::SCHEMA) && self.engine.context.has_flags(StatementFlags::SCHEMA)
     }
 
     /// Reloads the schema if an earlier statement has needed an unknown collation. A view with such a collation fails only

@@ -21,8 +21,8 @@ use crate::statistics::recorder::Sample;
 use crate::values::{Bindings, ReportedCount};
 use crate::write::ddl::alter_column::AlterColumn;
 use crate::write::engine::authorizer::RESERVED_NAME_MESSAGE;
-use crate::write::engine::context::{StatementFlags, is_reserved_name};
-use crate::write::engine::properties::StatementProperties;
+use crate::write::engine::context::is_reserved_name;
+use crate::write::engine::properties::{StatementFlags, StatementProperties};
 use crate::write::execute::{EntryExecutor, StatementFailure, StatementOutcome, StatementOutput, StatementScope};
 
 /// A statement that is ready to run.
@@ -57,7 +57,7 @@ impl<'a> EntryExecutor<'a> {
                 Err(error) => {
                     // `PRAGMA defer_foreign_keys=ON x` takes effect before its syntax error, and must be reset too.
                     if self.engine.context.has_flags(StatementFlags::DEFERS_FOREIGN_KEYS) {
-                        self.flags = self.flags.union(StatementFlags::DEFERS_FOREIGN_KEYS);
+                        self.flags |= StatementFlags::DEFERS_FOREIGN_KEYS;
                     }
                     return self.classify_failure(self.count_as_invalid(error));
                 }
@@ -152,7 +152,7 @@ impl<'a> EntryExecutor<'a> {
             return Ok(Err(error));
         }
         let prepared = self.prepare_program(sql);
-        if !matches!(&prepared, Ok((_, flags, _)) if flags.has(StatementFlags::CHECKS_INTEGRITY)) {
+        if !matches!(&prepared, Ok((_, flags, _)) if flags.contains(StatementFlags::CHECKS_INTEGRITY)) {
             return Ok(prepared);
         }
         drop(prepared);
@@ -183,16 +183,16 @@ impl<'a> EntryExecutor<'a> {
     ) -> Result<StatementOutcome, Error> {
         let engine = self.engine;
         let flags = info.flags;
-        self.flags = self.flags.union(flags);
+        self.flags |= flags;
         self.track_node_local_result(info);
-        if flags.has(StatementFlags::SCHEMA) && engine.schema_uses_like()? {
-            self.flags = self.flags.union(StatementFlags::CHANGES_SCHEMA_WITH_LIKE);
+        if flags.contains(StatementFlags::SCHEMA) && engine.schema_uses_like()? {
+            self.flags |= StatementFlags::CHANGES_SCHEMA_WITH_LIKE;
         }
         self.reply_truncated = false;
         // Before a schema change or BEGIN, make virtual tables write out the changes that they have buffered for
         // earlier statements. Those changes must be captured under the old schema. They must also be written before the
         // next savepoint opens, so that a rollback to that savepoint does not discard them.
-        if flags.has_any(StatementFlags::SCHEMA.union(StatementFlags::BEGIN))
+        if flags.intersects(StatementFlags::SCHEMA | StatementFlags::BEGIN)
             && let Err(error) = engine.flush_virtual_tables(self.flags)?
         {
             return Ok(Err(error.into()));
@@ -203,7 +203,7 @@ impl<'a> EntryExecutor<'a> {
         let schema_change = engine.begin_schema_change(info, sql)?;
         // A schema change may have to rewrite rows that exceed the normal length limit.
         let length_guard = flags
-            .has(StatementFlags::MAY_REWRITE_ROWS)
+            .contains(StatementFlags::MAY_REWRITE_ROWS)
             .then(|| engine.allow_long_values());
         let length_guard = length_guard.transpose()?;
         let write_guard = self.guard_write(info);
@@ -213,7 +213,7 @@ impl<'a> EntryExecutor<'a> {
                 .run(&engine)?
                 .map(|()| StatementOutput::empty())
                 .map_err(StatementFailure::from),
-            Program::Sqlite(statement) if flags.has(StatementFlags::DROP_TABLE) => {
+            Program::Sqlite(statement) if flags.contains(StatementFlags::DROP_TABLE) => {
                 self.drop_table(statement, flags, bindings)
             }
             Program::Sqlite(statement) => self.run_statement(statement, flags, bindings),
@@ -229,7 +229,7 @@ impl<'a> EntryExecutor<'a> {
                 // SQLite does not pass the new name in ALTER TABLE … RENAME to the authorizer, so check for reserved
                 // names here. Returning early is safe, because the caller's [`StatementScope`] reloads the schema when
                 // it rolls back.
-                if flags.has(StatementFlags::ALTER_TABLE)
+                if flags.contains(StatementFlags::ALTER_TABLE)
                     && change.new_tables(&tables).any(|(name, _)| is_reserved_name(name))
                 {
                     return Ok(Err(SqlError::new(RESERVED_NAME_MESSAGE).into()));
@@ -261,7 +261,7 @@ impl<'a> EntryExecutor<'a> {
     /// COMMIT, ROLLBACK and PRAGMAs that change a setting into no-ops, because their effect must not outlast the log
     /// entry. Returns the error that SQLite would return, if any.
     fn emulate_statement(&mut self, flags: StatementFlags) -> Result<Option<SqlError>, Error> {
-        if flags.has(StatementFlags::CHANGES_SETTING) {
+        if flags.contains(StatementFlags::CHANGES_SETTING) {
             let mut wanted = self.engine.context.requested_settings();
             // As in SQLite, `PRAGMA foreign_keys` has no effect inside a transaction.
             if self.is_in_transaction {
@@ -273,7 +273,7 @@ impl<'a> EntryExecutor<'a> {
             }
             self.engine.apply_settings(wanted)?;
         }
-        if flags.has(StatementFlags::ROLLBACK_TO) {
+        if flags.contains(StatementFlags::ROLLBACK_TO) {
             self.engine.reload_schema_after_rollback(self.flags)?;
         }
         if flags.is_transaction_control() {
