@@ -60,8 +60,10 @@ use crate::read::profiles::StatementProfiles;
 use crate::statistics::recorder::StatementRecorder;
 use crate::write::ddl::alter_column::AlterColumn;
 use crate::write::engine::Engine;
-use crate::write::engine::context::{EnabledSettings, Finality, WriterContext, WriterMode};
+use crate::write::engine::authorizer_state::{Finality, WriterMode};
+use crate::write::engine::context::WriterContext;
 use crate::write::engine::properties::StatementFlags;
+use crate::write::engine::settings::EnabledSettings;
 use crate::write::interactive::run;
 use crate::write::interactive::run::{ForkStatementResult, TimedStatement, TransactionRun};
 use crate::write::statement::results::RowSpool;
@@ -273,7 +275,7 @@ impl ForkPool {
             let mut unneeded = Vec::new();
             let mut spare_modes = Vec::new();
             for position in (0..state.idle_min).rev() {
-                let mode = state.idle[position].context.mode();
+                let mode = state.idle[position].context.authorizer.mode();
                 if spare_modes.contains(&mode) {
                     unneeded.push(state.idle.remove(position));
                 } else {
@@ -301,7 +303,10 @@ impl ForkPool {
         loop {
             let idle = {
                 let mut state = self.state.lock();
-                let position = state.idle.iter().rposition(|idle| idle.context.mode() == mode)?;
+                let position = state
+                    .idle
+                    .iter()
+                    .rposition(|idle| idle.context.authorizer.mode() == mode)?;
                 let idle = state.idle.remove(position);
                 state.idle_min = state.idle_min.min(state.idle.len());
                 idle
@@ -406,17 +411,17 @@ impl ForkConnection {
         if self.schema_version != Some(schema_version) {
             engine.reload_schema(StatementFlags::SCHEMA)?;
         }
-        self.context.schema_changed.store(false, Ordering::Relaxed);
+        self.context.history.begin_fork_transaction();
         self.schema_version = Some(schema_version);
         Ok(())
     }
 
     /// Rolls back the transaction and releases the snapshot. Returns false if the connection cannot be reused.
     fn roll_back(&mut self, snapshot: &ForkSnapshot) -> bool {
-        if self.context.schema_changed.load(Ordering::Relaxed) {
+        if self.context.history.has_changed_schema() {
             self.schema_version = None;
         }
-        if self.context.has_deferring_statements.swap(false, Ordering::Relaxed) {
+        if self.context.history.take_deferring_statements_flag() {
             self.cached_connection.clear_cache();
         }
         let is_rolled_back = matches!(self.engine().try_rollback(), Ok(true));
@@ -427,7 +432,7 @@ impl ForkConnection {
         fork_vfs::attach_snapshot(self.cached_connection.connection(), None);
         // A virtual table may have cached data that is later discarded.
         let has_only_published_data = snapshot.unpublished_read_index().is_none() && !snapshot.is_discarded();
-        has_only_published_data && self.reader.is_some() && !self.context.has_replaced_like.load(Ordering::Relaxed)
+        has_only_published_data && self.reader.is_some() && !self.context.history.has_replaced_like()
     }
 }
 
@@ -715,6 +720,7 @@ impl Fork {
             Err(_) if AlterColumn::parse(text).is_some() => Ok(StatementDescription::default()),
             Err(error) => Err(connection
                 .context
+                .authorizer
                 .take_denial_reason()
                 .map_or(error, |reason| SqlError::with_code(ffi::SQLITE_AUTH, reason))),
         };

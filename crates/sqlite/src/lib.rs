@@ -102,7 +102,7 @@ pub use crate::transfer::dump::{Dump, DumpProgress};
 pub use crate::transfer::receiver::{DatabaseReceiver, StreamDigest, StreamSummary};
 pub use crate::transfer::stream::{DatabaseStream, JournalMode, PendingLoad};
 pub use crate::write::checkpoint::Checkpointer;
-pub use crate::write::engine::context::Finality;
+pub use crate::write::engine::authorizer_state::Finality;
 pub use crate::write::execute::{AttemptOutcome, ExecutedEntry, RetryState, SavepointPolicy};
 pub use crate::write::idempotency::{StoredKey, StoredReply, StoredWindow};
 pub use crate::write::interactive::replay::{ReplayOutcome, ValidationOutcome};

@@ -12,7 +12,7 @@ use crate::ffi::vfs::ClockGuard;
 use crate::fork::{Fork, ForkError};
 use crate::system_tables::ReplicaState;
 use crate::write::engine::Engine;
-use crate::write::engine::context::{Finality, WriterMode};
+use crate::write::engine::authorizer_state::{Finality, WriterMode};
 use crate::write::engine::properties::StatementFlags;
 use crate::write::execute::{AttemptOutcome, EntryExecutor, RetryState, SavepointPolicy};
 
@@ -33,7 +33,10 @@ impl Fork {
 
     fn execute_request(&self, engine: Engine<'_>, request: &WriteRequest) -> Result<WriteReply, Error> {
         let _clock = ClockGuard::bind(request.clock_us);
-        engine.context.set_mode(WriterMode::Request(Finality::Tentative));
+        engine
+            .context
+            .authorizer
+            .set_mode(WriterMode::Request(Finality::Tentative));
         let settings = engine.context.settings();
         let mut retry_state = RetryState::default();
         while !self.snapshot.is_aborted() {

@@ -6,7 +6,6 @@
 //! A statement in a fork is therefore short only if its bytecode contains no loop, which is true of lookups and changes
 //! by a unique key, and of single-row inserts. A statement that encounters a large value is rerun on another thread.
 
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use protocol::error::SqlError;
@@ -59,7 +58,7 @@ impl Fork {
         let connection = self.connection.as_ref()?;
         connection.discard_stale_profiles();
         // After a schema change, any statement that fails makes the connection parse the schema again.
-        let has_changed_schema = connection.context.schema_changed.load(Ordering::Relaxed);
+        let has_changed_schema = connection.context.history.has_changed_schema();
         if has_changed_schema
             || self.execution_time > TRANSACTION_TIME_MAX
             || !connection.profiles.is_short(&statement.sql)

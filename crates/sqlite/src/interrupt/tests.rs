@@ -17,7 +17,7 @@ use crate::generations::{Generation, GenerationStore};
 use crate::open;
 use crate::open::DatabaseOptions;
 use crate::read::pool::{ReaderPool, ReaderPoolOptions};
-use crate::write::engine::context::Finality;
+use crate::write::engine::authorizer_state::Finality;
 use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
 use crate::write::interactive::replay::ValidationOutcome;
 use crate::write::writer::DatabaseWriter;

@@ -29,17 +29,22 @@ use crate::identifier::quote_identifier;
 use crate::limits::{COMMITTED_STACK_BYTES_MAX, NESTED_STACK_BYTES_MAX, SQLITE_LENGTH_MAX};
 use crate::open::{LengthLimitGuard, LengthLimits};
 use crate::opened_tables::TableNames;
-use crate::write::engine::context::{
-    EnabledSettings, Finality, MODULE_PRAGMA_TABLES, StatementPhase, VirtualTables, WriterContext,
-};
+use crate::write::engine::authorizer_state::{Finality, StatementPhase};
+use crate::write::engine::context::{MODULE_PRAGMA_TABLES, WriterContext};
 use crate::write::engine::properties::StatementFlags;
+use crate::write::engine::schema_cache::VirtualTables;
 use crate::write::engine::schema_summary::{Definition, SchemaSummary};
+use crate::write::engine::settings::EnabledSettings;
 use crate::{accounting, disk, error, fts5_layout, system_tables};
 
 pub(crate) mod authorizer;
+pub(crate) mod authorizer_state;
 pub(crate) mod context;
+pub(crate) mod history;
 pub(crate) mod properties;
+pub(crate) mod schema_cache;
 pub(crate) mod schema_summary;
+pub(crate) mod settings;
 
 // These queries must not rely on LIKE being case-insensitive, because a request can enable `case_sensitive_like`.
 const SELECT_VIRTUAL_TABLES: &str = "SELECT lower(name), lower(sql) FROM sqlite_schema \
@@ -81,10 +86,11 @@ impl<'a> Engine<'a> {
         if self.context.interrupt.is_requested() {
             return Err(SqlError::with_code(ffi::SQLITE_INTERRUPT, "interrupted"));
         }
-        let (prepared, flags) = self.context.collect_flags(|| {
+        let (prepared, flags) = self.context.authorizer.collect_flags(|| {
             let (mut statement, tail) = self.cached_connection.prepare(sql)?;
             if let Some(statement) = statement.as_mut()
-                && (self.context.has_flags(StatementFlags::SELECT) || self.context.has_flags(StatementFlags::VIRTUAL))
+                && (self.context.authorizer.has_flags(StatementFlags::SELECT)
+                    || self.context.authorizer.has_flags(StatementFlags::VIRTUAL))
             {
                 self.authorize_opened_tables(statement, &sql[..sql.len() - tail.len()])?;
             }
@@ -93,7 +99,7 @@ impl<'a> Engine<'a> {
         // SQLite carries out `PRAGMA defer_foreign_keys` while preparing it, but expires the statements that were
         // compiled with the old setting only if the PRAGMA then runs, which it does not under EXPLAIN (invariant D3).
         if flags.contains(StatementFlags::DEFERS_FOREIGN_KEYS) {
-            self.context.has_deferring_statements.store(true, Relaxed);
+            self.context.history.record_deferring_statement();
             self.cached_connection.clear_cache();
         }
         let (statement, tail) = prepared?;
@@ -126,8 +132,8 @@ impl<'a> Engine<'a> {
     /// Checks access to the tables that the bytecode of a newly prepared statement opens. This catches reads that
     /// SQLite does not report to the authorizer, such as the columns compared by `JOIN ... USING`.
     fn authorize_opened_tables(&self, statement: &mut CachedStatement<'_>, sql: &str) -> Result<(), SqlError> {
-        let restricted_tables = self.context.restricted_tables.lock();
-        if !restricted_tables.may_hide_tables(sql) && !self.context.has_flags(StatementFlags::NODE_LOCAL) {
+        let restricted_tables = self.context.schema.restricted_tables();
+        if !restricted_tables.may_hide_tables(sql) && !self.context.authorizer.has_flags(StatementFlags::NODE_LOCAL) {
             return Ok(());
         }
         let opened = restricted_tables.opened_by(statement)?;
@@ -323,6 +329,7 @@ impl<'a> Engine<'a> {
     /// Runs `operation` with the authorizer disabled.
     pub(crate) fn without_authorizer<T>(&self, operation: impl FnOnce(&CachedConnection) -> T) -> T {
         self.context
+            .authorizer
             .run_in_phase(StatementPhase::Internal, || operation(self.cached_connection))
     }
 
@@ -335,9 +342,9 @@ impl<'a> Engine<'a> {
     /// [`crate::write::ddl::update`] skips the reload where it would change nothing.
     pub(crate) fn reload_schema(&self, flags: StatementFlags) -> Result<(), Error> {
         if flags.intersects(StatementFlags::SCHEMA | StatementFlags::STATISTICS) {
-            self.context.schema_changed.store(true, Relaxed);
+            self.context.history.record_schema_change();
             self.cached_connection.clear_cache();
-            self.context.reload_count.fetch_add(1, Relaxed);
+            self.context.schema.count_reload();
             self.run_internal("PRAGMA writable_schema=RESET")?;
             self.scan_schema()?;
         }
@@ -348,9 +355,9 @@ impl<'a> Engine<'a> {
     /// rollback if any statement in the transaction changed the schema, even a statement in an earlier log entry.
     pub(crate) fn reload_schema_after_rollback(&self, flags: StatementFlags) -> Result<(), Error> {
         if self.may_have_used_fts3(flags) {
-            self.context.has_rolled_back_fts3.store(true, Relaxed);
+            self.context.history.record_fts3_rollback();
         }
-        if self.context.schema_changed.load(Relaxed) {
+        if self.context.history.has_changed_schema() {
             self.reload_schema(flags | StatementFlags::SCHEMA)
         } else {
             self.reload_schema(flags)
@@ -359,7 +366,7 @@ impl<'a> Engine<'a> {
 
     /// Returns whether statements with `flags` may have used an FTS3 or FTS4 table.
     pub(super) fn may_have_used_fts3(&self, flags: StatementFlags) -> bool {
-        flags.contains(StatementFlags::VIRTUAL) && self.context.schema.lock().has_fts3_or_fts4_tables
+        flags.contains(StatementFlags::VIRTUAL) && self.context.schema.summary().has_fts3_or_fts4_tables
     }
 
     /// Returns a statement error if the `wanted` settings enable `case_sensitive_like` while the schema uses LIKE.
@@ -380,7 +387,7 @@ impl<'a> Engine<'a> {
 
     /// Returns whether an index or a generated column may use LIKE.
     pub(crate) fn schema_uses_like(&self) -> Result<bool, Error> {
-        let mut uses_like = self.context.schema.lock().uses_like;
+        let mut uses_like = self.context.schema.summary().uses_like;
         if self.has_temp_database() {
             self.run_internal_operation("read the schema", |cached_connection| {
                 cached_connection.for_each_row(SELECT_TEMP_DEFINITIONS, &[], |row| {
@@ -397,9 +404,9 @@ impl<'a> Engine<'a> {
     /// Applies the `wanted` settings to the connection.
     pub(crate) fn apply_settings(&self, wanted: EnabledSettings) -> Result<(), Error> {
         let current = self.context.settings();
-        self.context
-            .has_enforced_foreign_keys
-            .fetch_or(wanted.has(Setting::ForeignKeys), Relaxed);
+        if wanted.has(Setting::ForeignKeys) {
+            self.context.history.record_foreign_key_enforcement();
+        }
         if current == wanted {
             return Ok(());
         }
@@ -407,9 +414,9 @@ impl<'a> Engine<'a> {
         // running it. A compilation error would then be reported as a runtime error here, but as a prepare error on a
         // replica that has not cached the statement (invariant D3).
         self.cached_connection.clear_cache();
-        self.context
-            .has_replaced_like
-            .fetch_or(wanted.has(Setting::CaseSensitiveLike), Relaxed);
+        if wanted.has(Setting::CaseSensitiveLike) {
+            self.context.history.record_replaced_like();
+        }
         for setting in Setting::ALL {
             let on = wanted.has(setting);
             if current.has(setting) != on {
@@ -448,7 +455,7 @@ impl<'a> Engine<'a> {
     /// point, and the authorizer would mistake those statements for part of the user's statement.
     pub(crate) fn scan_schema(&self) -> Result<(), Error> {
         self.context.callbacks.row_changes.invalidate_columns();
-        *self.context.restricted_tables.lock() =
+        *self.context.schema.restricted_tables() =
             self.run_internal_operation("read the schema", |cached_connection| {
                 TableNames::load(cached_connection, system_tables::is_system_table, &MODULE_PRAGMA_TABLES)
             })?;
@@ -480,7 +487,7 @@ impl<'a> Engine<'a> {
                 }
             }
         });
-        *self.context.schema.lock() = summary;
+        *self.context.schema.summary() = summary;
         if !found.definitions.is_empty() {
             self.run_internal_operation("read the names of tables", |cached_connection| {
                 cached_connection.for_each_row(SELECT_TABLE_NAMES, &[], |row| {
@@ -493,7 +500,7 @@ impl<'a> Engine<'a> {
                 })
             })?;
         }
-        if self.context.virtual_tables.lock().has_same_shadow_candidates(&found) {
+        if self.context.schema.virtual_tables().has_same_shadow_candidates(&found) {
             return Ok(());
         }
         if !found.shadow_candidates.is_empty() {
@@ -507,7 +514,7 @@ impl<'a> Engine<'a> {
             })?;
         }
         self.context.callbacks.row_hash.lock().unhashed_tables = found.list_unhashed_tables();
-        *self.context.virtual_tables.lock() = found;
+        *self.context.schema.virtual_tables() = found;
         Ok(())
     }
 
@@ -539,7 +546,7 @@ impl<'a> Engine<'a> {
     /// Returns whether any foreign key references a system table. Such a key could prevent Quorlite from
     /// deleting rows in the referenced table.
     pub(crate) fn references_system_table(&self) -> Result<bool, Error> {
-        if !self.context.schema.lock().may_reference_system_table {
+        if !self.context.schema.summary().may_reference_system_table {
             return Ok(false);
         }
         let mut found = false;
@@ -554,8 +561,8 @@ impl<'a> Engine<'a> {
     /// Returns a statement error if statements with `flags` have made the schema depend on the layout of an FTS5 index.
     pub(super) fn check_layout_dependencies(&self, flags: StatementFlags) -> Result<Option<SqlError>, Error> {
         if !flags.contains(StatementFlags::SCHEMA)
-            || !self.context.schema.lock().may_depend_on_layout
-            || self.context.virtual_tables.lock().fts5_tables.is_empty()
+            || !self.context.schema.summary().may_depend_on_layout
+            || self.context.schema.virtual_tables().fts5_tables.is_empty()
         {
             return Ok(None);
         }
@@ -563,7 +570,7 @@ impl<'a> Engine<'a> {
             fts5_layout::find_dependency(self.connection()).map_err(to_sql_error)
         })?;
         // Only another definition or a reload can add a dependency, so the query need not run until then.
-        self.context.schema.lock().may_depend_on_layout = message.is_some();
+        self.context.schema.summary().may_depend_on_layout = message.is_some();
         Ok(message.map(SqlError::new))
     }
 
@@ -575,7 +582,7 @@ impl<'a> Engine<'a> {
         }
         self.run_internal_operation("check the schema", |cached_connection| {
             let connection = cached_connection.connection();
-            let cost = &mut self.context.schema.lock().cost;
+            let cost = &mut self.context.schema.summary().cost;
             if let Err(message) = cost.check_size(connection).map_err(to_sql_error)? {
                 return Ok(Some(SqlError::new(message)));
             }
@@ -715,12 +722,12 @@ impl<'a> Engine<'a> {
 
     /// Returns whether the running statements are not in the log, so that they can still be failed.
     pub(crate) fn is_tentative(&self) -> bool {
-        self.context.mode().finality() == Finality::Tentative
+        self.context.authorizer.mode().finality() == Finality::Tentative
     }
 
     /// Returns the stack limit for the nested statements of the running write.
     pub(crate) fn stack_bytes_max(&self) -> u64 {
-        match self.context.mode().finality() {
+        match self.context.authorizer.mode().finality() {
             Finality::Tentative => NESTED_STACK_BYTES_MAX,
             Finality::Committed => COMMITTED_STACK_BYTES_MAX,
         }

@@ -56,8 +56,8 @@ use crate::system_tables::ReplicaState;
 use crate::values::{Bindings, truncate_error_for_reply};
 use crate::write::engine::Engine;
 use crate::write::engine::authorizer::DISALLOWED_PRAGMA_MESSAGE;
-use crate::write::engine::context::EnabledSettings;
 use crate::write::engine::properties::{ReloadPoint, StatementFlags, StatementProperties};
+use crate::write::engine::settings::EnabledSettings;
 use crate::write::statement::results::{CollectedRows, RowPolicy, RowSpool, put_rows_hash, rows_bytes};
 
 pub(super) const FOREIGN_KEY_FAILED_MESSAGE: &str = "FOREIGN KEY constraint failed";
@@ -892,7 +892,7 @@ impl<'a> EntryExecutor<'a> {
 
     /// Returns whether the statements belong to an interactive transaction.
     fn is_interactive(&self) -> bool {
-        self.engine.context.mode().is_interactive()
+        self.engine.context.authorizer.mode().is_interactive()
     }
 
     /// Returns an error if a statement writes although `PRAGMA query_only` is on. As in rqlite, a request without a
@@ -923,7 +923,7 @@ impl<'a> EntryExecutor<'a> {
             return Err(Error::Unrepeatable(failure.error));
         }
         let context = self.engine.context;
-        if let Some(reason) = context.take_denial_reason() {
+        if let Some(reason) = context.authorizer.take_denial_reason() {
             failure.error.message = reason.to_owned();
         }
         #[cfg(all(debug_assertions, feature = "mutations"))]

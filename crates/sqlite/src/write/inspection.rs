@@ -6,7 +6,6 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 
 use protocol::request::Statement;
 
@@ -46,14 +45,14 @@ pub fn describe_bytecode(
 ) -> Result<Option<BytecodePair>, Error> {
     let engine = writer.engine();
     let will_clear_cache = engine.has_temp_database()
-        || engine.context.has_replaced_like.load(Relaxed)
-        || engine.context.has_rolled_back_fts3.load(Relaxed);
+        || engine.context.history.has_replaced_like()
+        || engine.context.history.has_rolled_back_fts3();
     if will_clear_cache || !engine.cached_connection.has_cached_user_statement(&statement.sql) {
         return Ok(None);
     }
 
     let options = writer.options();
-    let context = Arc::new(WriterContext::new(options, engine.context.mode()));
+    let context = Arc::new(WriterContext::new(options, engine.context.authorizer.mode()));
     let cached_connection = writer::open_write_connection(writer.path(), options, writer.head(), &context, None)?;
     let new_engine = Engine {
         cached_connection: &cached_connection,

@@ -512,7 +512,7 @@ impl<'a> ScriptRun<'a> {
     /// dump with the statement's error, using the authorizer's denial reason as the message if there is one.
     fn classify_failure(&self, mut error: SqlError) -> DumpStepResult {
         self.engine.check_node_failure(&error)?;
-        if let Some(reason) = self.engine.context.take_denial_reason() {
+        if let Some(reason) = self.engine.context.authorizer.take_denial_reason() {
             error.message = reason.to_owned();
         }
         Ok(Err(error))

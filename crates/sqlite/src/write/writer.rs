@@ -54,8 +54,10 @@ use crate::system_tables::{ReplicaState, SystemTableStatus};
 use crate::wal::{FileAccess, LastClosedBy, WalFloor};
 use crate::write::checkpoint::{Checkpointer, WalFile};
 use crate::write::engine::authorizer::ATTACH_UNSUPPORTED_MESSAGE;
-use crate::write::engine::context::{EnabledSettings, Finality, WriterContext, WriterMode};
+use crate::write::engine::authorizer_state::{Finality, WriterMode};
+use crate::write::engine::context::WriterContext;
 use crate::write::engine::properties::StatementFlags;
+use crate::write::engine::settings::EnabledSettings;
 use crate::write::engine::{Engine, authorizer};
 use crate::write::execute::{
     AttemptOutcome, EffectHash, EntryExecutor, ExecutedEntry, RetryState, SavepointPolicy, read_only_error,
@@ -346,12 +348,10 @@ impl DatabaseWriter {
         connection::reset_spill_count(self.cached_connection.connection());
         let engine = self.engine();
         engine.close_temp_database()?;
-        if self.context.has_rolled_back_fts3.load(Relaxed) {
+        if self.context.history.has_rolled_back_fts3() {
             engine.reload_schema(StatementFlags::SCHEMA)?;
-            self.context.has_rolled_back_fts3.store(false, Relaxed);
         }
-        self.context.schema_changed.store(false, Relaxed);
-        self.context.has_enforced_foreign_keys.store(false, Relaxed);
+        self.context.history.begin_write_transaction();
         // Restoring the settings after the previous entry may have failed because the disk was full.
         self.restore_settings()?;
         engine.run_internal("BEGIN IMMEDIATE")
@@ -367,7 +367,7 @@ impl DatabaseWriter {
     /// [`RetryState::take_unrepeatable_failure`].
     pub fn set_finality(&mut self, finality: Finality) {
         fault!(QuarantineOnStatementCorruption, return);
-        self.context.set_mode(WriterMode::Request(finality));
+        self.context.authorizer.set_mode(WriterMode::Request(finality));
     }
 
     /// Counts the tentative writes since the last call in the statement statistics.
@@ -387,7 +387,7 @@ impl DatabaseWriter {
 
     /// Returns whether the current or last transaction ran a schema statement, such as REINDEX or DROP INDEX.
     pub fn has_changed_schema(&self) -> bool {
-        self.context.schema_changed.load(Relaxed)
+        self.context.history.has_changed_schema()
     }
 
     /// Checks that no statement has left the transaction in a state in which [`Self::commit`] cannot write.
@@ -711,7 +711,7 @@ impl DatabaseWriter {
         self.context.needs_own_transaction()
             || self.state.version != self.committed.version
             || self.engine().has_temp_database()
-            || self.context.has_replaced_like.load(Relaxed)
+            || self.context.history.has_replaced_like()
     }
 
     /// Fsyncs the WAL if necessary. Returns the position of the last entry that is now durable in the database, i.e.
@@ -940,7 +940,7 @@ impl DatabaseWriter {
     /// `PRAGMA case_sensitive_like` has replaced its LIKE function, which cannot be reverted on an open connection.
     /// Closing the old connection undoes its transaction.
     fn reopen_if_needed(&mut self) -> Result<(), Error> {
-        if !self.needs_reopen && !self.context.has_replaced_like.load(Relaxed) {
+        if !self.needs_reopen && !self.context.history.has_replaced_like() {
             return Ok(());
         }
         let opened = open_write_connection(&self.path, &self.options, &self.head, &self.context, self.wal_bytes_max);
@@ -948,7 +948,7 @@ impl DatabaseWriter {
             opened.map_err(|error| disk::take_exhaustion_error_or("reopen the write connection", error))?;
         self.engine().apply_settings(self.settings)?;
         self.engine().scan_schema()?;
-        self.context.has_replaced_like.store(false, Relaxed);
+        self.context.history.record_reopen();
         self.needs_reopen = false;
         Ok(())
     }
@@ -962,6 +962,7 @@ impl DatabaseWriter {
         let length_guard = engine.allow_long_values()?;
         let result = self
             .context
+            .authorizer
             .run_in_mode(WriterMode::Vacuum, || run_vacuum_statement(engine, sql));
         drop(length_guard);
         // The leader cannot try a VACUUM in advance, so corruption may be found on every replica. The VACUUM then only
@@ -975,7 +976,7 @@ impl DatabaseWriter {
         }
         engine.reload_schema(StatementFlags::SCHEMA | StatementFlags::STATISTICS)?;
         Ok(result.map_err(|mut error| {
-            if let Some(reason) = self.context.take_denial_reason() {
+            if let Some(reason) = self.context.authorizer.take_denial_reason() {
                 error.message = reason.to_owned();
             }
             error
@@ -1080,7 +1081,7 @@ pub(crate) fn install_callbacks(
     let random = Arc::clone(&context.callbacks);
     let random: FillRandom = Arc::new(move |bytes| random.fill_random(bytes));
     hooks::install_collation_hook(connection, &context.callbacks);
-    if context.mode() == WriterMode::ReadOnlyTransaction {
+    if context.authorizer.mode() == WriterMode::ReadOnlyTransaction {
         options.extensions.install(connection)?;
     } else {
         options.extensions.install_for_writes(connection, &random)?;
@@ -1089,8 +1090,8 @@ pub(crate) fn install_callbacks(
     functions::install_build_functions(connection, &context.callbacks)
         .map_err(|error| disk::take_exhaustion_error_or("register the SQL functions", error))?;
     hooks::install_update_hook(connection, &context.callbacks);
-    allowlist::remove_forbidden_modules(connection, context.mode().role());
-    if context.mode() != WriterMode::ReadOnlyTransaction {
+    allowlist::remove_forbidden_modules(connection, context.authorizer.mode().role());
+    if context.authorizer.mode() != WriterMode::ReadOnlyTransaction {
         connection::hide(connection, connection::Hideable::DatabasePaths)
             .map_err(Error::sqlite("configure the writer"))?;
     }

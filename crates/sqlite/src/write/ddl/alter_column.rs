@@ -43,8 +43,8 @@ use crate::ffi::statement::SqlError;
 use crate::identifier::quote_identifier;
 use crate::integrity;
 use crate::write::engine::Engine;
-use crate::write::engine::context::EnabledSettings;
 use crate::write::engine::properties::StatementFlags;
+use crate::write::engine::settings::EnabledSettings;
 
 pub(crate) use self::syntax::AlterColumn;
 
@@ -193,7 +193,10 @@ impl<'e, 'c> Table<'e, 'c> {
         })?;
         let (name, sql) = found.ok_or_else(|| SqlError::new(format!("no such table: {name}")))?;
         let context = engine.context;
-        if name.starts_with("sqlite_") || context.is_virtual_table(&name) || context.is_shadow_table(&name) {
+        if name.starts_with("sqlite_")
+            || context.schema.is_virtual_table(&name)
+            || context.schema.is_shadow_table(&name)
+        {
             return Err(SqlError::new(format!("table {name} may not be altered")).into());
         }
         Ok(Self {

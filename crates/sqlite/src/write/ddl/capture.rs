@@ -122,7 +122,7 @@ impl Engine<'_> {
             new_fts5_tables.add_if_fts5(table, definition);
         }
         let mark = |table: &str, kind| {
-            let is_layout = self.context.is_layout_table(table) || new_fts5_tables.is_layout_table(table);
+            let is_layout = self.context.schema.is_layout_table(table) || new_fts5_tables.is_layout_table(table);
             if is_captured_table(table.as_bytes()) && !is_layout {
                 self.context.callbacks.row_changes.add_row(
                     table.as_bytes(),
@@ -197,7 +197,7 @@ impl Engine<'_> {
         if !row_changes.is_enabled() {
             return Ok(());
         }
-        let candidates = self.context.virtual_tables.lock().shadow_candidates.clone();
+        let candidates = self.context.schema.virtual_tables().shadow_candidates.clone();
         let tables = candidates.iter().map(String::as_bytes);
         tables
             .filter(|table| !row_changes.has_columns(table))

@@ -29,7 +29,7 @@ impl Engine<'_> {
     /// Returns [`Error::Unrepeatable`] if one of them is unusable.
     pub(crate) fn check_shadow_tables(&self, names: &[String], options: &DatabaseOptions) -> Result<(), Error> {
         let tables = self.read_table_definitions(StatementFlags::default())?;
-        for name in names.iter().filter(|name| self.context.is_virtual_table(name)) {
+        for name in names.iter().filter(|name| self.context.schema.is_virtual_table(name)) {
             let Some(definition) = tables.get(name) else { continue };
             let Some(required) = list_required_tables(name, definition, options)? else {
                 continue;

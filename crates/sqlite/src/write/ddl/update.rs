@@ -13,7 +13,6 @@
 //! Until then, as in SQLite, rows that the dump inserts into `sqlite_stat1` do not affect query plans.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::Ordering::Relaxed;
 
 use protocol::rows::CellRef;
 
@@ -58,7 +57,7 @@ impl Engine<'_> {
         if !flags.intersects(StatementFlags::SCHEMA | StatementFlags::STATISTICS) {
             return Ok(());
         }
-        self.context.schema_changed.store(true, Relaxed);
+        self.context.history.record_schema_change();
         let is_dump = point == ReloadPoint::EndOfDump;
         let is_up_to_date = if info.is_explain || flags.intersects(IRREGULAR_CHANGE) {
             false
@@ -100,7 +99,7 @@ impl Engine<'_> {
     fn add_new_definitions(&self, point: ReloadPoint) -> Result<bool, Error> {
         self.cached_connection.clear_cache();
         self.context.callbacks.row_changes.invalidate_columns();
-        let Some(first_rowid) = self.context.schema.lock().last_rowid.checked_add(1) else {
+        let Some(first_rowid) = self.context.schema.summary().last_rowid.checked_add(1) else {
             return Ok(false);
         };
         let mut added = Vec::new();
@@ -121,7 +120,7 @@ impl Engine<'_> {
             if self.needs_reload_for(&definition, point)? {
                 return Ok(false);
             }
-            self.context.schema.lock().add(&definition);
+            self.context.schema.summary().add(&definition);
         }
         Ok(true)
     }
@@ -154,8 +153,8 @@ impl Engine<'_> {
 
     /// Returns whether `definition` may change which virtual, shadow or system tables a statement can reach.
     fn affects_authorization(&self, definition: &Definition<'_>) -> bool {
-        let virtual_tables = self.context.virtual_tables.lock();
-        let restricted_tables = self.context.restricted_tables.lock();
+        let virtual_tables = self.context.schema.virtual_tables();
+        let restricted_tables = self.context.schema.restricted_tables();
         let affects_hidden_reads = if restricted_tables.schema_may_hide_tables() {
             // A virtual table may read a view, whose program can change with any new object.
             !virtual_tables.definitions.is_empty()
@@ -164,7 +163,7 @@ impl Engine<'_> {
             matches!(definition.kind, "view" | "trigger") && words.iter().any(|word| definition.sql.contains(word))
         };
         affects_hidden_reads
-            || self.context.schema.lock().has_unconnected_virtual_table
+            || self.context.schema.summary().has_unconnected_virtual_table
             || definition.sql.starts_with("create virtual table")
             || virtual_tables.may_be_shadow_table(definition.table)
             || system_tables::is_system_table(definition.table)
@@ -175,7 +174,7 @@ impl Engine<'_> {
         if is_lazy_module(name) {
             return Ok(true);
         }
-        if let Some(modules) = &self.context.schema.lock().modules {
+        if let Some(modules) = &self.context.schema.summary().modules {
             return Ok(modules.contains(name));
         }
         let mut modules = BTreeSet::new();
@@ -186,7 +185,7 @@ impl Engine<'_> {
                 }
             })
         })?;
-        Ok(self.context.schema.lock().modules.insert(modules).contains(name))
+        Ok(self.context.schema.summary().modules.insert(modules).contains(name))
     }
 
     /// Returns whether a new connection may load statistics for the object `name` or for its `table`. Statistics can be
@@ -196,7 +195,13 @@ impl Engine<'_> {
         let is_comparable = ![name, table].concat().contains(char::REPLACEMENT_CHARACTER);
         let names = [name, table].map(|name| CellRef::Text(name.as_bytes()));
         SELECT_STATISTICS.into_iter().any(|(statistics_table, query)| {
-            if !self.context.schema.lock().statistics_tables.contains(statistics_table) {
+            if !self
+                .context
+                .schema
+                .summary()
+                .statistics_tables
+                .contains(statistics_table)
+            {
                 return false;
             }
             let mut is_found = !is_comparable;
@@ -210,7 +215,7 @@ impl Engine<'_> {
     /// Updates what a DROP statement in a dump has made invalid. Returns false if the schema must be reloaded instead.
     fn forget_dropped_definitions(&self) -> Result<bool, Error> {
         // Whether a dropped definition uses LIKE decides whether a later PRAGMA fails.
-        if self.context.schema.lock().uses_like || !self.context.virtual_tables.lock().definitions.is_empty() {
+        if self.context.schema.summary().uses_like || !self.context.schema.virtual_tables().definitions.is_empty() {
             return Ok(false);
         }
         self.cached_connection.clear_cache();
@@ -218,12 +223,12 @@ impl Engine<'_> {
         self.run_internal_operation("read the schema", |cached_connection| {
             // With `auto_vacuum`, SQLite moves the root page of another table into the freed page.
             self.context
-                .restricted_tables
-                .lock()
+                .schema
+                .restricted_tables()
                 .reload_root_pages(cached_connection, system_tables::is_system_table)?;
             cached_connection.for_each_row(SELECT_LAST_ROWID, &[], |row| {
                 if let [CellRef::Integer(rowid)] = row {
-                    self.context.schema.lock().last_rowid = *rowid;
+                    self.context.schema.summary().last_rowid = *rowid;
                 }
             })
         })?;

@@ -14,7 +14,8 @@ use sql_syntax::{PragmaClass, Setting};
 
 use crate::allowlist::AllowedOn;
 use crate::opened_tables::OpenedTables;
-use crate::write::engine::context::{StatementPhase, WriterContext, WriterMode, is_reserved_name};
+use crate::write::engine::authorizer_state::{StatementPhase, WriterMode};
+use crate::write::engine::context::{WriterContext, is_reserved_name};
 use crate::write::engine::properties::StatementFlags;
 use crate::{allowlist, fts5_layout, system_tables};
 
@@ -64,19 +65,19 @@ const BUILD_PRAGMAS: &[&str] = &["collation_list", "function_list", "pragma_list
 /// The authorizer callback. Allows, ignores or denies one action. If a denial has a specific error message, stores that
 /// message in `context`.
 pub(crate) fn authorize(context: &WriterContext, action: &AuthContext<'_>) -> Authorization {
-    if context.phase() == StatementPhase::Internal {
+    if context.authorizer.phase() == StatementPhase::Internal {
         return Authorization::Allow;
     }
     if system_tables::is_visibility_check(&action.action) {
         return Authorization::Ignore;
     }
     if action.accessor.is_some() {
-        context.add_flags(StatementFlags::TRIGGER_OR_VIEW);
+        context.authorizer.add_flags(StatementFlags::TRIGGER_OR_VIEW);
     }
     match authorize_action(context, action) {
         Ok(authorization) => authorization,
         Err(reason) => {
-            context.set_denial_reason(reason);
+            context.authorizer.set_denial_reason(reason);
             Authorization::Deny
         }
     }
@@ -96,7 +97,8 @@ pub(crate) fn authorize_opened_tables(
             .trim_matches(['"', '`', '[', ']'])
             .eq_ignore_ascii_case("rootpage")
     };
-    let names_root_pages = context.has_flags(StatementFlags::NODE_LOCAL) && sql_syntax::tokenize(sql).any(is_root_page);
+    let names_root_pages =
+        context.authorizer.has_flags(StatementFlags::NODE_LOCAL) && sql_syntax::tokenize(sql).any(is_root_page);
     // DROP TABLE can run a user's triggers through foreign key actions.
     if opened.trigger_reads_root_pages || (opened.reads_root_pages || names_root_pages) && !may_read_root_pages(context)
     {
@@ -117,24 +119,27 @@ pub(crate) fn authorize_opened_tables(
 /// Returns whether the statement may read `sqlite_schema.rootpage`. SQLite does so internally for VACUUM and for schema
 /// statements such as DROP, and a read-only transaction is never replayed.
 fn may_read_root_pages(context: &WriterContext) -> bool {
-    context.has_flags(StatementFlags::MAY_REWRITE_ROWS)
-        || matches!(context.mode(), WriterMode::Vacuum | WriterMode::ReadOnlyTransaction)
+    context.authorizer.has_flags(StatementFlags::MAY_REWRITE_ROWS)
+        || matches!(
+            context.authorizer.mode(),
+            WriterMode::Vacuum | WriterMode::ReadOnlyTransaction
+        )
 }
 
 /// Returns whether the connection may use a function or table that is `allowed_on` some connections.
 fn is_allowed_here(context: &WriterContext, allowed_on: AllowedOn) -> bool {
-    allowed_on == AllowedOn::Both || allowed_on == context.mode().role()
+    allowed_on == AllowedOn::Both || allowed_on == context.authorizer.mode().role()
 }
 
 fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Result<Authorization, &'static str> {
-    let is_vacuuming = context.mode() == WriterMode::Vacuum;
+    let is_vacuuming = context.authorizer.mode() == WriterMode::Vacuum;
     check_system_tables(context, &request.action, request.database_name)?;
     check_fts5_layout(context, &request.action)?;
     if let Some(flags) = authorize_schema_change(request)? {
         if !is_vacuuming && created_object_name(&request.action).is_some_and(is_reserved_name) {
             return Err(RESERVED_NAME_MESSAGE);
         }
-        context.add_flags(flags);
+        context.authorizer.add_flags(flags);
         return Ok(Authorization::Allow);
     }
     match request.action {
@@ -145,7 +150,7 @@ fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Resul
             table_name,
             column_name,
         } => return authorize_read(context, table_name, column_name),
-        AuthAction::Select => context.add_flags(StatementFlags::SELECT),
+        AuthAction::Select => context.authorizer.add_flags(StatementFlags::SELECT),
         AuthAction::Recursive => {}
         AuthAction::Function { function_name } => return Ok(authorize_function(context, function_name)),
         AuthAction::Pragma {
@@ -245,7 +250,7 @@ fn check_system_tables(
     action: &AuthAction<'_>,
     database: Option<&str>,
 ) -> Result<(), &'static str> {
-    let is_vacuuming = context.mode() == WriterMode::Vacuum;
+    let is_vacuuming = context.authorizer.mode() == WriterMode::Vacuum;
     let is_allowed = match *action {
         AuthAction::Read { table_name, .. } if system_tables::is_system_table(table_name) => is_vacuuming,
         AuthAction::Insert { table_name }
@@ -263,14 +268,17 @@ fn check_system_tables(
 /// Denies reading the layout of an FTS5 index in any statement that replicas may execute, except for VACUUM.
 fn check_fts5_layout(context: &WriterContext, action: &AuthAction<'_>) -> Result<(), &'static str> {
     if fts5_layout::is_layout_read(action)
-        && !matches!(context.mode(), WriterMode::Vacuum | WriterMode::ReadOnlyTransaction)
+        && !matches!(
+            context.authorizer.mode(),
+            WriterMode::Vacuum | WriterMode::ReadOnlyTransaction
+        )
     {
         return Err(LAYOUT_READ_MESSAGE);
     }
     // Checking the schema afterward would be too late, because the rows determine whether CREATE INDEX fails.
     if let AuthAction::CreateIndex { table_name, .. } = action
-        && context.phase() == StatementPhase::Preparing
-        && context.is_layout_table(table_name)
+        && context.authorizer.phase() == StatementPhase::Preparing
+        && context.schema.is_layout_table(table_name)
     {
         return Err(LAYOUT_INDEX_MESSAGE);
     }
@@ -280,36 +288,41 @@ fn check_fts5_layout(context: &WriterContext, action: &AuthAction<'_>) -> Result
 fn authorize_write(context: &WriterContext, request: &AuthContext<'_>, table: &str) -> Result<(), &'static str> {
     // FTS5 is changing its configuration; see `reload_after_hidden_change`. The reload also makes it prepare this statement
     // again for the next change.
-    if context.phase() == StatementPhase::Running && table.ends_with("_config") && context.is_shadow_table(table) {
-        context.add_flags(StatementFlags::SCHEMA);
+    if context.authorizer.phase() == StatementPhase::Running
+        && table.ends_with("_config")
+        && context.schema.is_shadow_table(table)
+    {
+        context.authorizer.add_flags(StatementFlags::SCHEMA);
     }
     context.callbacks.row_changes.record_write(table, request.accessor);
     // Do not collect flags from the statements that a virtual table module prepares internally.
     let is_temp = request.database_name == Some("temp");
-    if context.phase() != StatementPhase::Preparing || !is_temp && context.is_shadow_table(table) {
+    if context.authorizer.phase() != StatementPhase::Preparing || !is_temp && context.schema.is_shadow_table(table) {
         return Ok(());
     }
     // A trigger must be in the same database as its table, so that a TEMP trigger ends with its table. SQLite reveals
     // both databases only as writes to their schema tables, e.g. for `CREATE TRIGGER temp.name … ON main.t`.
-    if context.has_flags(StatementFlags::CREATE_TRIGGER) && is_temp != context.has_flags(StatementFlags::TEMP) {
+    if context.authorizer.has_flags(StatementFlags::CREATE_TRIGGER)
+        && is_temp != context.authorizer.has_flags(StatementFlags::TEMP)
+    {
         return Err(TEMP_UNSUPPORTED_MESSAGE);
     }
     if SCHEMA_TABLE_NAMES.iter().any(|name| table.eq_ignore_ascii_case(name)) {
         // A write to the schema table is the only action that SQLite reports for CREATE VIRTUAL TABLE IF NOT EXISTS
         // when the table exists. That statement must not be treated as DML.
-        context.add_flags(StatementFlags::SCHEMA);
+        context.authorizer.add_flags(StatementFlags::SCHEMA);
         return Ok(());
     }
-    if context.is_virtual_table(table) {
-        context.add_flags(StatementFlags::VIRTUAL);
+    if context.schema.is_virtual_table(table) {
+        context.authorizer.add_flags(StatementFlags::VIRTUAL);
     }
     if strip_prefix_ignore_case(table, "sqlite_stat").is_some() {
-        context.add_flags(StatementFlags::STATISTICS);
+        context.authorizer.add_flags(StatementFlags::STATISTICS);
     }
     // `accessor` names the trigger that performs the action, if any. Rows modified by a trigger do not count toward
     // `changes()`, so only the statement's own writes set the `DML` flag.
     if request.accessor.is_none() {
-        context.add_flags(StatementFlags::DML);
+        context.authorizer.add_flags(StatementFlags::DML);
     }
     Ok(())
 }
@@ -317,12 +330,16 @@ fn authorize_write(context: &WriterContext, request: &AuthContext<'_>, table: &s
 /// Authorizes DROP TABLE. Some tools drop every table they find, so dropping a system table or `sqlite_sequence` is a
 /// no-op instead of an error.
 fn authorize_drop_table(context: &WriterContext, table: &str) -> Authorization {
-    context.add_flags(StatementFlags::SCHEMA | StatementFlags::MAY_REWRITE_ROWS);
+    context
+        .authorizer
+        .add_flags(StatementFlags::SCHEMA | StatementFlags::MAY_REWRITE_ROWS);
     if system_tables::is_system_table(table) || table.eq_ignore_ascii_case("sqlite_sequence") {
         return Authorization::Ignore;
     }
-    if context.phase() == StatementPhase::Preparing {
-        context.add_flags(StatementFlags::DROP_TABLE | StatementFlags::DROPS_OBJECT);
+    if context.authorizer.phase() == StatementPhase::Preparing {
+        context
+            .authorizer
+            .add_flags(StatementFlags::DROP_TABLE | StatementFlags::DROPS_OBJECT);
         context.callbacks.dropped_table.set_table(table);
     }
     Authorization::Allow
@@ -331,7 +348,7 @@ fn authorize_drop_table(context: &WriterContext, table: &str) -> Authorization {
 /// Turns BEGIN, COMMIT and ROLLBACK into no-ops. The log entry already runs in a transaction, so the executor emulates
 /// these statements with savepoints.
 fn authorize_transaction(context: &WriterContext, operation: TransactionOperation) -> Authorization {
-    context.add_flags(match operation {
+    context.authorizer.add_flags(match operation {
         TransactionOperation::Begin => StatementFlags::BEGIN,
         TransactionOperation::Rollback => StatementFlags::ROLLBACK,
         _ => StatementFlags::COMMIT,
@@ -349,15 +366,15 @@ fn authorize_savepoint(context: &WriterContext, action: &AuthAction<'_>) -> Resu
     else {
         return Ok(());
     };
-    if !context.mode().is_interactive() {
+    if !context.authorizer.mode().is_interactive() {
         return Err(SAVEPOINT_NEEDS_TRANSACTION_MESSAGE);
     }
     if strip_prefix_ignore_case(savepoint_name, "quorlite_").is_some() {
         return Err(RESERVED_SAVEPOINT_MESSAGE);
     }
-    context.add_flags(StatementFlags::SAVEPOINT);
+    context.authorizer.add_flags(StatementFlags::SAVEPOINT);
     if *operation == TransactionOperation::Rollback {
-        context.add_flags(StatementFlags::ROLLBACK_TO);
+        context.authorizer.add_flags(StatementFlags::ROLLBACK_TO);
     }
     Ok(())
 }
@@ -367,8 +384,8 @@ fn authorize_read(context: &WriterContext, table: &str, column: &str) -> Result<
     if let Some(name) = strip_prefix_ignore_case(table, "pragma_")
         && PragmaClass::of(name).is_some()
     {
-        if name.eq_ignore_ascii_case(ALTER_TABLE_PRAGMA) && context.has_flags(StatementFlags::ALTER_TABLE)
-            || name.eq_ignore_ascii_case(DATABASE_LIST_PRAGMA) && context.phase() == StatementPhase::Running
+        if name.eq_ignore_ascii_case(ALTER_TABLE_PRAGMA) && context.authorizer.has_flags(StatementFlags::ALTER_TABLE)
+            || name.eq_ignore_ascii_case(DATABASE_LIST_PRAGMA) && context.authorizer.phase() == StatementPhase::Running
         {
             return Ok(Authorization::Allow);
         }
@@ -381,20 +398,22 @@ fn authorize_read(context: &WriterContext, table: &str, column: &str) -> Result<
     }
     if column.eq_ignore_ascii_case("rootpage") && SCHEMA_TABLE_NAMES.iter().any(|name| table.eq_ignore_ascii_case(name))
     {
-        context.add_flags(StatementFlags::NODE_LOCAL);
+        context.authorizer.add_flags(StatementFlags::NODE_LOCAL);
         // Even a query must not see the value, which could determine whether the query fails, its error message, or how
         // many random numbers it consumes. Return NULL, so that `SELECT * FROM sqlite_schema` still works. A write that
         // is being prepared keeps the column, so that `authorize_opened_tables` rejects the write if it uses the value.
-        let is_write = context.has_flags(StatementFlags::DML) || context.has_flags(StatementFlags::SCHEMA);
-        let keeps_column = may_read_root_pages(context) || is_write && context.phase() == StatementPhase::Preparing;
+        let is_write =
+            context.authorizer.has_flags(StatementFlags::DML) || context.authorizer.has_flags(StatementFlags::SCHEMA);
+        let keeps_column =
+            may_read_root_pages(context) || is_write && context.authorizer.phase() == StatementPhase::Preparing;
         if !keeps_column {
             return Ok(Authorization::Ignore);
         }
     }
-    if context.phase() == StatementPhase::Preparing && context.is_virtual_table(table) {
-        context.add_flags(StatementFlags::VIRTUAL);
+    if context.authorizer.phase() == StatementPhase::Preparing && context.schema.is_virtual_table(table) {
+        context.authorizer.add_flags(StatementFlags::VIRTUAL);
         if column.eq_ignore_ascii_case("rank") {
-            context.add_flags(StatementFlags::FTS_RANK);
+            context.authorizer.add_flags(StatementFlags::FTS_RANK);
         }
     }
     Ok(Authorization::Allow)
@@ -405,16 +424,16 @@ fn authorize_function(context: &WriterContext, name: &str) -> Authorization {
         return Authorization::Deny;
     }
     if name.eq_ignore_ascii_case("bm25") {
-        context.add_flags(StatementFlags::FTS_RANK);
+        context.authorizer.add_flags(StatementFlags::FTS_RANK);
     }
     if name.eq_ignore_ascii_case("changes") || name.eq_ignore_ascii_case("total_changes") {
-        context.add_flags(StatementFlags::READS_CHANGE_COUNT);
+        context.authorizer.add_flags(StatementFlags::READS_CHANGE_COUNT);
     }
     Authorization::Allow
 }
 
 fn authorize_pragma(context: &WriterContext, name: &str, value: Option<&str>) -> Result<Authorization, &'static str> {
-    let form = if context.phase() == StatementPhase::Preparing {
+    let form = if context.authorizer.phase() == StatementPhase::Preparing {
         PragmaForm::Statement
     } else {
         let is_module_read = VIRTUAL_TABLE_PRAGMAS
@@ -429,8 +448,8 @@ fn authorize_pragma(context: &WriterContext, name: &str, value: Option<&str>) ->
         }
         PragmaForm::Table
     };
-    context.add_flags(StatementFlags::PRAGMA);
-    context.add_flags(match (PragmaClass::of(name), value) {
+    context.authorizer.add_flags(StatementFlags::PRAGMA);
+    context.authorizer.add_flags(match (PragmaClass::of(name), value) {
         (Some(PragmaClass::DeferForeignKeys), _) => StatementFlags::DEFERS_FOREIGN_KEYS,
         (Some(PragmaClass::WriteLock), _) => StatementFlags::WRITE_LOCK,
         (Some(PragmaClass::QueryOnly), Some(_)) => StatementFlags::SETS_QUERY_ONLY,
@@ -441,13 +460,15 @@ fn authorize_pragma(context: &WriterContext, name: &str, value: Option<&str>) ->
         PragmaDecision::Allow => Ok(Authorization::Allow),
         PragmaDecision::Ignore => Ok(Authorization::Ignore),
         PragmaDecision::Set(setting, on) => {
-            context.add_flags(StatementFlags::CHANGES_SETTING);
+            context.authorizer.add_flags(StatementFlags::CHANGES_SETTING);
             if setting == Setting::ForeignKeys {
                 // While foreign keys are off, SQLite does not decrement its count of deferred violations when a
                 // statement fixes one. This flag makes the executor reset the count afterward.
-                context.add_flags(StatementFlags::DEFERS_FOREIGN_KEYS);
+                context.authorizer.add_flags(StatementFlags::DEFERS_FOREIGN_KEYS);
             }
-            context.request_setting(setting, on);
+            context
+                .authorizer
+                .request_settings(context.settings().with(setting, on));
             Ok(Authorization::Ignore)
         }
         PragmaDecision::Deny(reason) => Err(reason),
@@ -507,11 +528,11 @@ fn has_node_local_value(class: PragmaClass) -> bool {
 
 /// Like [`decide_pragma`], but also lets a read-only transaction read what differs between nodes.
 fn decide_pragma_in_mode(context: &WriterContext, name: &str, value: Option<&str>, form: PragmaForm) -> PragmaDecision {
-    if context.mode() != WriterMode::ReadOnlyTransaction {
+    if context.authorizer.mode() != WriterMode::ReadOnlyTransaction {
         return decide_pragma(name, value, form);
     }
     if sql_syntax::is_one_of(name, &["integrity_check", "quick_check"]) {
-        context.add_flags(StatementFlags::CHECKS_INTEGRITY);
+        context.authorizer.add_flags(StatementFlags::CHECKS_INTEGRITY);
     }
     match (PragmaClass::of(name), value) {
         (Some(PragmaClass::Check), _) | (Some(PragmaClass::Setting | PragmaClass::QueryOnly), None) => {

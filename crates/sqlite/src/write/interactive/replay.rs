@@ -28,7 +28,7 @@ use sql_syntax::Setting;
 use crate::error::Error;
 use crate::limits::SqlLimits;
 use crate::write::engine::Engine;
-use crate::write::engine::context::WriterMode;
+use crate::write::engine::authorizer_state::WriterMode;
 use crate::write::engine::properties::StatementFlags;
 use crate::write::execute::{
     DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, ExecutedEntry, FinishedEntry, RetryState,
@@ -246,8 +246,8 @@ impl<'a> Replay<'a> {
             let all_match = execute(self)?;
             self.end_savepoint(all_match)
         };
-        let mode = WriterMode::Transaction(engine.context.mode().finality());
-        let is_committed = engine.context.run_in_mode(mode, || {
+        let mode = WriterMode::Transaction(engine.context.authorizer.mode().finality());
+        let is_committed = engine.context.authorizer.run_in_mode(mode, || {
             engine
                 .cached_connection
                 .with_memory_limit(bytes_max, engine.stack_bytes_max(), run_in_savepoint)

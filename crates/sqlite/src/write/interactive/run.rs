@@ -39,7 +39,7 @@ use crate::ffi::vfs::ClockGuard;
 use crate::limits::SqlLimits;
 use crate::system_tables::ReplicaState;
 use crate::write::engine::Engine;
-use crate::write::engine::context::WriterMode;
+use crate::write::engine::authorizer_state::WriterMode;
 use crate::write::engine::properties::{StatementFlags, StatementProperties};
 use crate::write::execute::{
     EntryExecutor, FOREIGN_KEY_FAILED_MESSAGE, SavepointPolicy, StatementFailure, StatementOutcome, StatementScope,
@@ -252,7 +252,7 @@ impl TransactionRun {
         let is_prepare_error = result.error().is_some_and(|error| error.is_prepare_error);
         // `PRAGMA defer_foreign_keys=ON x` takes effect before its syntax error, and an unknown collation causes a reload
         // of the schema. A replica prepares one statement more than it executes, so it must execute all earlier ones.
-        let has_prepare_effect = engine.context.has_flags(StatementFlags::DEFERS_FOREIGN_KEYS)
+        let has_prepare_effect = engine.context.authorizer.has_flags(StatementFlags::DEFERS_FOREIGN_KEYS)
             || engine.context.callbacks.has_missed_collation.load(Relaxed);
         if is_prepare_error && has_prepare_effect {
             summary.extend_effect();
@@ -339,7 +339,7 @@ impl StatementScope for ExecutionSummary {
         if !info.is_read {
             executor.engine.run_internal(UNIT_SAVEPOINT.open)?;
         }
-        self.reloads_before = executor.engine.context.reload_count.load(Relaxed);
+        self.reloads_before = executor.engine.context.schema.reload_count();
         self.total_changes_before = executor.engine.total_changes();
         Ok(None)
     }
@@ -360,7 +360,7 @@ impl StatementScope for ExecutionSummary {
         }
         let violation = match &outcome {
             // The commit would discard the changes.
-            _ if has_changed && executor.engine.context.mode() == WriterMode::ReadOnlyTransaction => {
+            _ if has_changed && executor.engine.context.authorizer.mode() == WriterMode::ReadOnlyTransaction => {
                 Some(read_only_error())
             }
             Ok(_) => executor.validate_success(info.flags, true)?,
@@ -461,7 +461,7 @@ impl ExecutionSummary {
             || info
                 .flags
                 .intersects(StatementFlags::SCHEMA | StatementFlags::STATISTICS)
-            || context.reload_count.load(Relaxed) != self.reloads_before
+            || context.schema.reload_count() != self.reloads_before
             || context.callbacks.has_missed_collation.load(Relaxed)
     }
 

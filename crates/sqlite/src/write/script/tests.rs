@@ -9,7 +9,7 @@ use super::ScriptOutcome;
 use crate::limits::SqlLimits;
 use crate::open::DatabaseOptions;
 use crate::system_tables::ReplicaState;
-use crate::write::engine::context::Finality;
+use crate::write::engine::authorizer_state::Finality;
 use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
 use crate::write::writer::DatabaseWriter;
 use crate::{open, system_tables};

@@ -15,7 +15,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use crate::callback_state::{CallbackState, WriteGuard};
 use crate::error::Error;
 use crate::ffi::statement::SqlError;
-use crate::write::engine::context::WriterMode;
+use crate::write::engine::authorizer_state::WriterMode;
 use crate::write::engine::properties::{StatementFlags, StatementProperties};
 use crate::write::execute::EntryExecutor;
 
@@ -56,14 +56,14 @@ impl<'a> EntryExecutor<'a> {
         let has_hidden_calls = !info.is_read || info.flags.contains(StatementFlags::VIRTUAL);
         has_hidden_calls
             && ![0, self.changes].contains(&self.engine.changes())
-            && self.engine.context.mode() != WriterMode::ReadOnlyTransaction
+            && self.engine.context.authorizer.mode() != WriterMode::ReadOnlyTransaction
     }
 
     /// Removes what earlier statements have left on the connection, before the statement with `info` runs.
     pub(crate) fn clear_history(&self, info: StatementProperties) -> Result<(), SqlError> {
         self.engine.context.callbacks.changes.store(self.changes, Relaxed);
         // ALTER COLUMN is not prepared, which would have cleared the reason.
-        self.engine.context.take_denial_reason();
+        self.engine.context.authorizer.take_denial_reason();
         if self.has_stale_change_count(info) {
             self.engine.reset_change_count()?;
         }
@@ -88,7 +88,7 @@ impl<'a> EntryExecutor<'a> {
 
     /// Returns whether a function or a virtual table may have changed the schema while the statement with `flags` ran.
     pub(crate) fn has_hidden_schema_change(&self, flags: StatementFlags) -> bool {
-        !flags.contains(StatementFlags::SCHEMA) && self.engine.context.has_flags(StatementFlags::SCHEMA)
+        !flags.contains(StatementFlags::SCHEMA) && self.engine.context.authorizer.has_flags(StatementFlags::SCHEMA)
     }
 
     /// Reloads the schema if an earlier statement has needed an unknown collation. A view with such a collation fails only

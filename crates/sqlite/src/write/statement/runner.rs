@@ -56,7 +56,12 @@ impl<'a> EntryExecutor<'a> {
                 Ok(prepared) => prepared,
                 Err(error) => {
                     // `PRAGMA defer_foreign_keys=ON x` takes effect before its syntax error, and must be reset too.
-                    if self.engine.context.has_flags(StatementFlags::DEFERS_FOREIGN_KEYS) {
+                    if self
+                        .engine
+                        .context
+                        .authorizer
+                        .has_flags(StatementFlags::DEFERS_FOREIGN_KEYS)
+                    {
                         self.flags |= StatementFlags::DEFERS_FOREIGN_KEYS;
                     }
                     return self.classify_failure(self.count_as_invalid(error));
@@ -262,7 +267,7 @@ impl<'a> EntryExecutor<'a> {
     /// entry. Returns the error that SQLite would return, if any.
     fn emulate_statement(&mut self, flags: StatementFlags) -> Result<Option<SqlError>, Error> {
         if flags.contains(StatementFlags::CHANGES_SETTING) {
-            let mut wanted = self.engine.context.requested_settings();
+            let mut wanted = self.engine.context.authorizer.requested_settings();
             // As in SQLite, `PRAGMA foreign_keys` has no effect inside a transaction.
             if self.is_in_transaction {
                 let is_enforced = self.engine.context.settings().has(Setting::ForeignKeys);

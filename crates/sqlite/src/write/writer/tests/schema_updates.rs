@@ -1,9 +1,6 @@
 //! Tests that schema statements rarely reload the schema, and still leave the connection like a new one (invariant D3).
 
-use std::sync::atomic::Ordering::Relaxed;
-
 use super::Fixture;
-
 use crate::write::inspection;
 use crate::write::script::ScriptOutcome;
 
@@ -78,7 +75,7 @@ impl Fixture {
     }
 
     fn reload_count(&self) -> u32 {
-        self.writer.engine().context.reload_count.load(Relaxed)
+        self.writer.engine().context.schema.reload_count()
     }
 
     /// Loads `dump`, and returns the formatted result.
