@@ -59,6 +59,7 @@ use crate::read::pool::ReaderPool;
 use crate::read::profiles::StatementProfiles;
 use crate::statistics::recorder::StatementRecorder;
 use crate::write::ddl::alter_column::AlterColumn;
+use crate::write::ddl::reload::reload_schema;
 use crate::write::engine::Engine;
 use crate::write::engine::authorizer_state::{Finality, WriterMode};
 use crate::write::engine::context::WriterContext;
@@ -409,7 +410,7 @@ impl ForkConnection {
         engine.apply_settings(EnabledSettings::default().with(Setting::ForeignKeys, options.foreign_keys))?;
         engine.run_internal("BEGIN")?;
         if self.schema_version != Some(schema_version) {
-            engine.reload_schema(StatementFlags::SCHEMA)?;
+            reload_schema(engine, StatementFlags::SCHEMA)?;
         }
         self.context.history.begin_fork_transaction();
         self.schema_version = Some(schema_version);

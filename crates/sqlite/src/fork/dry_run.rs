@@ -11,6 +11,7 @@ use crate::error::Error;
 use crate::ffi::vfs::ClockGuard;
 use crate::fork::{Fork, ForkError};
 use crate::system_tables::ReplicaState;
+use crate::write::ddl::reload::reload_schema;
 use crate::write::engine::Engine;
 use crate::write::engine::authorizer_state::{Finality, WriterMode};
 use crate::write::engine::properties::StatementFlags;
@@ -57,7 +58,7 @@ impl Fork {
             }
             engine.apply_settings(settings)?;
             engine.run_internal("BEGIN")?;
-            engine.reload_schema(StatementFlags::SCHEMA)?;
+            reload_schema(engine, StatementFlags::SCHEMA)?;
         }
         Err(Error::Interrupted)
     }

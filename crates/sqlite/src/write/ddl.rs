@@ -2,8 +2,19 @@
 //!
 //! SQLite parses the schema once per connection, and then updates its parsed copy. That copy can differ from what a new
 //! connection would load, and a replica that has restarted must behave like one that has not (invariant D3).
+//!
+//! | Module | Subject |
+//! | --- | --- |
+//! | [`alter_column`] | libSQL's `ALTER COLUMN`, which SQLite does not have |
+//! | [`shadow_tables`], [`checks`] | Schemas that must be rejected |
+//! | [`capture`] | Schema changes in the change feed and the row hash |
+//! | [`update`], [`reload`] | The parsed schema after a statement |
+//! | [`catalog`] | `sqlite_schema` |
 
 pub(crate) mod alter_column;
 pub(crate) mod capture;
+pub(crate) mod catalog;
+pub(crate) mod checks;
+pub(crate) mod reload;
 pub(crate) mod shadow_tables;
 pub(crate) mod update;

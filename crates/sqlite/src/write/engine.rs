@@ -13,7 +13,6 @@
 //! statement, and no replica executes that statement again. A committed entry therefore contains only statements that
 //! found no corruption on the leader, and a replica on which one of them does has a bad copy.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 
 use protocol::rows::CellRef;
@@ -24,18 +23,14 @@ use tracing::debug;
 
 use crate::error::Error;
 use crate::ffi::connection;
-use crate::ffi::statement::{CachedConnection, CachedStatement, INTERNAL_STATEMENT_TAG, SqlError, to_sql_error};
-use crate::identifier::quote_identifier;
+use crate::ffi::statement::{CachedConnection, CachedStatement, INTERNAL_STATEMENT_TAG, SqlError};
 use crate::limits::{COMMITTED_STACK_BYTES_MAX, NESTED_STACK_BYTES_MAX, SQLITE_LENGTH_MAX};
 use crate::open::{LengthLimitGuard, LengthLimits};
-use crate::opened_tables::TableNames;
 use crate::write::engine::authorizer_state::{Finality, StatementPhase};
-use crate::write::engine::context::{MODULE_PRAGMA_TABLES, WriterContext};
+use crate::write::engine::context::WriterContext;
 use crate::write::engine::properties::StatementFlags;
-use crate::write::engine::schema_cache::VirtualTables;
-use crate::write::engine::schema_summary::{Definition, SchemaSummary};
 use crate::write::engine::settings::EnabledSettings;
-use crate::{accounting, disk, error, fts5_layout, system_tables};
+use crate::{disk, error, system_tables};
 
 pub(crate) mod authorizer;
 pub(crate) mod authorizer_state;
@@ -46,23 +41,8 @@ pub(crate) mod schema_cache;
 pub(crate) mod schema_summary;
 pub(crate) mod settings;
 
-// These queries must not rely on LIKE being case-insensitive, because a request can enable `case_sensitive_like`.
-const SELECT_VIRTUAL_TABLES: &str = "SELECT lower(name), lower(sql) FROM sqlite_schema \
-                              WHERE type='table' AND lower(substr(sql, 1, 20))='create virtual table'";
-const SELECT_TABLE_NAMES: &str = "SELECT name FROM sqlite_schema WHERE type='table'";
-const SELECT_SHADOW_TABLES: &str = "SELECT lower(name) FROM pragma_table_list WHERE schema='main' AND type='shadow'";
-const SELECT_PARENT_TABLES: &str =
-    "SELECT f.\"table\" FROM sqlite_schema AS s, pragma_foreign_key_list(s.name, 'main') AS f WHERE s.type='table'";
-const SELECT_DEFINITIONS: &str =
-    "SELECT rowid, lower(type), lower(name), lower(tbl_name), lower(sql) FROM main.sqlite_schema WHERE rowid>=?1";
-const SELECT_TEMP_DEFINITIONS: &str = "SELECT type, lower(sql) FROM sqlite_temp_schema";
-const LIKE_IN_SCHEMA_MESSAGE: &str =
-    "PRAGMA case_sensitive_like cannot be enabled, because an index or a generated column uses LIKE; use GLOB instead";
 /// A DELETE that matches no rows. Running it resets the connection's `changes()` to zero.
 const RESET_CHANGES_SQL: &str = "DELETE FROM sqlite_quorlite_windows WHERE incarnation IS NULL";
-
-/// `CREATE TABLE` statements by table name.
-pub(crate) type TableDefinitions = BTreeMap<String, String>;
 
 /// A borrowed write connection, together with the state that it shares with SQLite's callbacks.
 #[derive(Clone, Copy)]
@@ -187,23 +167,6 @@ impl<'a> Engine<'a> {
         Ok(Err(error))
     }
 
-    /// Forces virtual tables to write out the changes that they buffer in memory, by opening a savepoint. Does nothing
-    /// unless `flags` show that a virtual table was used. The inner error is a virtual table's error.
-    pub(crate) fn flush_virtual_tables(&self, flags: StatementFlags) -> Result<Result<(), SqlError>, Error> {
-        if !flags.contains(StatementFlags::VIRTUAL) {
-            return Ok(Ok(()));
-        }
-        // FTS3 flushes with an INSERT of its own, which resets the last rowid.
-        let last_rowid = self.last_rowid();
-        let result = self.try_run_internal("SAVEPOINT quorlite_flush")?;
-        connection::set_last_insert_rowid(self.connection(), last_rowid);
-        if result.is_ok() {
-            self.run_internal("RELEASE quorlite_flush")?;
-            self.capture_column_names()?;
-        }
-        Ok(result)
-    }
-
     /// Allows or forbids internal writes to `sqlite_schema` and the schema version.
     pub(crate) fn set_schema_writable(&self, is_writable: bool) -> Result<(), Error> {
         for (setting, is_on) in [
@@ -216,74 +179,9 @@ impl<'a> Engine<'a> {
         Ok(())
     }
 
-    /// Increments the schema version, so that other connections reload the schema and the planner's statistics.
-    pub(crate) fn increment_schema_version(&self) -> Result<(), Error> {
-        self.set_schema_writable(true)?;
-        let result = self.run_internal_operation("increment the schema version", |cached_connection| {
-            // The version is a 32-bit integer that can wrap around.
-            let next = cached_connection.schema_version()?.wrapping_add(1);
-            let sql = format!("PRAGMA schema_version={next}");
-            self.connection().execute_batch(&sql).map_err(to_sql_error)
-        });
-        self.set_schema_writable(false).and(result)
-    }
-
-    /// Returns the definition of each table by name. Reads the TEMP schema if `flags` has [`StatementFlags::TEMP`].
-    pub(crate) fn read_table_definitions(&self, flags: StatementFlags) -> Result<TableDefinitions, Error> {
-        let sql = if flags.contains(StatementFlags::TEMP) {
-            "SELECT name, sql FROM sqlite_temp_schema WHERE type='table'"
-        } else {
-            "SELECT name, sql FROM sqlite_schema WHERE type='table'"
-        };
-        let mut tables = TableDefinitions::new();
-        self.run_internal_operation("read the schema", |cached_connection| {
-            cached_connection.for_each_row(sql, &[], |row| {
-                if let [CellRef::Text(name), CellRef::Text(sql)] = row {
-                    let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
-                    tables.insert(text(name), text(sql));
-                }
-            })
-        })?;
-        Ok(tables)
-    }
-
     /// Returns whether SQLite has opened the connection's TEMP database.
     pub(crate) fn has_temp_database(&self) -> bool {
         connection::has_temp_database(self.connection())
-    }
-
-    /// Closes the TEMP database, which discards all TEMP tables. Must be called outside a transaction.
-    ///
-    /// DROP TABLE would not be enough, because it cannot remove `temp.sqlite_sequence`. That table would then hide the
-    /// real `sqlite_sequence` on every replica that has not restarted (invariant D3).
-    pub(crate) fn close_temp_database(&self) -> Result<(), Error> {
-        debug_assert!(
-            self.is_autocommit() || !self.has_temp_database(),
-            "SQLite cannot close the TEMP database in a transaction"
-        );
-        if !self.has_temp_database() {
-            return Ok(());
-        }
-        self.run_internal_operation("discard the TEMP tables", |_| {
-            // SQLite closes the TEMP database whenever this setting changes.
-            let sql = "PRAGMA temp_store=FILE; PRAGMA temp_store=DEFAULT";
-            self.connection().execute_batch(sql).map_err(to_sql_error)
-        })?;
-        self.reload_schema(StatementFlags::SCHEMA)
-    }
-
-    /// Discards all TEMP tables inside a transaction, where [`Self::close_temp_database`] cannot be used. Their pages
-    /// remain allocated until the TEMP database is closed.
-    ///
-    /// DROP TABLE would run foreign key actions, which can fail, and cannot remove `temp.sqlite_sequence`.
-    pub(crate) fn clear_temp_schema(&self) -> Result<(), Error> {
-        if !self.has_temp_database() || self.read_table_definitions(StatementFlags::TEMP)?.is_empty() {
-            return Ok(());
-        }
-        self.set_schema_writable(true)?;
-        let deleted = self.run_internal("DELETE FROM sqlite_temp_schema");
-        self.set_schema_writable(false).and(deleted)?;
-        self.reload_schema(StatementFlags::SCHEMA)
     }
 
     /// Runs `operation` with the authorizer disabled, and treats any error as a node failure. `what` names the
@@ -333,74 +231,6 @@ impl<'a> Engine<'a> {
             .run_in_phase(StatementPhase::Internal, || operation(self.cached_connection))
     }
 
-    /// Reloads the schema if a statement with `flags` changed the schema or the planner statistics, so that this
-    /// connection has the same state as a newly opened connection. A replica that has restarted then behaves like a
-    /// replica that has not (invariant D3).
-    ///
-    /// Without the reload, the connection could lose statistics after ALTER TABLE, or keep the statistics of a dropped
-    /// index. The order in which SQLite iterates over tables would also depend on how many tables existed in the past.
-    /// [`crate::write::ddl::update`] skips the reload where it would change nothing.
-    pub(crate) fn reload_schema(&self, flags: StatementFlags) -> Result<(), Error> {
-        if flags.intersects(StatementFlags::SCHEMA | StatementFlags::STATISTICS) {
-            self.context.history.record_schema_change();
-            self.cached_connection.clear_cache();
-            self.context.schema.count_reload();
-            self.run_internal("PRAGMA writable_schema=RESET")?;
-            self.scan_schema()?;
-        }
-        Ok(())
-    }
-
-    /// Reloads the schema, if necessary, after a rollback to a savepoint. SQLite discards its parsed schema on such a
-    /// rollback if any statement in the transaction changed the schema, even a statement in an earlier log entry.
-    pub(crate) fn reload_schema_after_rollback(&self, flags: StatementFlags) -> Result<(), Error> {
-        if self.may_have_used_fts3(flags) {
-            self.context.history.record_fts3_rollback();
-        }
-        if self.context.history.has_changed_schema() {
-            self.reload_schema(flags | StatementFlags::SCHEMA)
-        } else {
-            self.reload_schema(flags)
-        }
-    }
-
-    /// Returns whether statements with `flags` may have used an FTS3 or FTS4 table.
-    pub(super) fn may_have_used_fts3(&self, flags: StatementFlags) -> bool {
-        flags.contains(StatementFlags::VIRTUAL) && self.context.schema.summary().has_fts3_or_fts4_tables
-    }
-
-    /// Returns a statement error if the `wanted` settings enable `case_sensitive_like` while the schema uses LIKE.
-    /// `flags` are the flags of the statements that have run so far.
-    ///
-    /// `PRAGMA case_sensitive_like` replaces LIKE with a function that is not allowed in an index or a generated
-    /// column. SQLite would then fail to reload a schema that uses LIKE in either of them. An index that the current
-    /// entry has dropped still counts, because a rollback would restore the index.
-    pub(crate) fn check_settings(
-        &self,
-        wanted: EnabledSettings,
-        flags: StatementFlags,
-    ) -> Result<Option<SqlError>, Error> {
-        let is_forbidden = wanted.has(Setting::CaseSensitiveLike)
-            && (flags.contains(StatementFlags::CHANGES_SCHEMA_WITH_LIKE) || self.schema_uses_like()?);
-        Ok(is_forbidden.then(|| SqlError::new(LIKE_IN_SCHEMA_MESSAGE)))
-    }
-
-    /// Returns whether an index or a generated column may use LIKE.
-    pub(crate) fn schema_uses_like(&self) -> Result<bool, Error> {
-        let mut uses_like = self.context.schema.summary().uses_like;
-        if self.has_temp_database() {
-            self.run_internal_operation("read the schema", |cached_connection| {
-                cached_connection.for_each_row(SELECT_TEMP_DEFINITIONS, &[], |row| {
-                    if let [CellRef::Text(kind), CellRef::Text(sql)] = row {
-                        uses_like |=
-                            schema_summary::uses_like(&String::from_utf8_lossy(kind), &String::from_utf8_lossy(sql));
-                    }
-                })
-            })?;
-        }
-        Ok(uses_like)
-    }
-
     /// Applies the `wanted` settings to the connection.
     pub(crate) fn apply_settings(&self, wanted: EnabledSettings) -> Result<(), Error> {
         let current = self.context.settings();
@@ -446,167 +276,6 @@ impl<'a> Engine<'a> {
             (Setting::LegacyAlterTable, false) => "PRAGMA legacy_alter_table=OFF",
             (Setting::RecursiveTriggers, true) => "PRAGMA recursive_triggers=ON",
             (Setting::RecursiveTriggers, false) => "PRAGMA recursive_triggers=OFF",
-        })
-    }
-
-    /// Summarizes the schema, scans it for virtual tables and shadow tables, and connects the virtual tables.
-    ///
-    /// SQLite normally connects a virtual table on first use. The table's module prepares its own statements at that
-    /// point, and the authorizer would mistake those statements for part of the user's statement.
-    pub(crate) fn scan_schema(&self) -> Result<(), Error> {
-        self.context.callbacks.row_changes.invalidate_columns();
-        *self.context.schema.restricted_tables() =
-            self.run_internal_operation("read the schema", |cached_connection| {
-                TableNames::load(cached_connection, system_tables::is_system_table, &MODULE_PRAGMA_TABLES)
-            })?;
-        let mut found = VirtualTables::default();
-        self.run_internal_operation("read the schema", |cached_connection| {
-            cached_connection.for_each_row(SELECT_VIRTUAL_TABLES, &[], |row| {
-                if let [CellRef::Text(name), CellRef::Text(sql)] = row {
-                    let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
-                    found.fts5_tables.add_if_fts5(&text(name), &text(sql));
-                    found.definitions.insert(text(name), text(sql));
-                }
-            })
-        })?;
-        let is_fts3_or_fts4 = |sql: &String| sql.contains("fts3") || sql.contains("fts4");
-        let mut summary = SchemaSummary {
-            last_rowid: i64::MIN,
-            has_fts3_or_fts4_tables: found.definitions.values().any(is_fts3_or_fts4),
-            ..SchemaSummary::default()
-        };
-        self.for_each_definition(i64::MIN, |definition| summary.add(definition))?;
-        self.without_authorizer(|cached_connection| {
-            for name in found.definitions.keys() {
-                // Preparing a query connects the virtual table. Errors, e.g. from a missing module, can be ignored
-                // here, because user statements on that table will fail too.
-                let sql = format!("SELECT 1 FROM main.{}", quote_identifier(name));
-                match cached_connection.prepare(&sql) {
-                    Ok((Some(mut statement), _)) => statement.exclude_from_cache(),
-                    _ => summary.has_unconnected_virtual_table = true,
-                }
-            }
-        });
-        *self.context.schema.summary() = summary;
-        if !found.definitions.is_empty() {
-            self.run_internal_operation("read the names of tables", |cached_connection| {
-                cached_connection.for_each_row(SELECT_TABLE_NAMES, &[], |row| {
-                    if let [CellRef::Text(name)] = row {
-                        let name = String::from_utf8_lossy(name);
-                        if found.may_be_shadow_table(&name.to_ascii_lowercase()) {
-                            found.shadow_candidates.insert(name.into_owned());
-                        }
-                    }
-                })
-            })?;
-        }
-        if self.context.schema.virtual_tables().has_same_shadow_candidates(&found) {
-            return Ok(());
-        }
-        if !found.shadow_candidates.is_empty() {
-            // This query expands every view in the schema and can take 100 ms, so it runs only when needed.
-            self.run_internal_operation("read the shadow tables", |cached_connection| {
-                cached_connection.for_each_row(SELECT_SHADOW_TABLES, &[], |row| {
-                    if let [CellRef::Text(name)] = row {
-                        found.shadow_tables.insert(String::from_utf8_lossy(name).into_owned());
-                    }
-                })
-            })?;
-        }
-        self.context.callbacks.row_hash.lock().unhashed_tables = found.list_unhashed_tables();
-        *self.context.schema.virtual_tables() = found;
-        Ok(())
-    }
-
-    /// Calls `on_definition` for each row of `sqlite_schema` whose rowid is at least `first_rowid`.
-    pub(super) fn for_each_definition(
-        &self,
-        first_rowid: i64,
-        mut on_definition: impl FnMut(&Definition<'_>),
-    ) -> Result<(), Error> {
-        self.run_internal_operation("read the schema", |cached_connection| {
-            cached_connection.for_each_row(SELECT_DEFINITIONS, &[CellRef::Integer(first_rowid)], |row| {
-                if let &[CellRef::Integer(rowid), kind, name, table, sql] = row {
-                    let [kind, name, table, sql] = &[kind, name, table, sql].map(|cell| match cell {
-                        CellRef::Text(text) => String::from_utf8_lossy(text),
-                        _ => "".into(),
-                    });
-                    on_definition(&Definition {
-                        rowid,
-                        kind,
-                        name,
-                        table,
-                        sql,
-                    });
-                }
-            })
-        })
-    }
-
-    /// Returns whether any foreign key references a system table. Such a key could prevent Quorlite from
-    /// deleting rows in the referenced table.
-    pub(crate) fn references_system_table(&self) -> Result<bool, Error> {
-        if !self.context.schema.summary().may_reference_system_table {
-            return Ok(false);
-        }
-        let mut found = false;
-        self.run_internal_operation("read the foreign keys", |cached_connection| {
-            cached_connection.for_each_row(SELECT_PARENT_TABLES, &[], |row| {
-                found |= matches!(row, [CellRef::Text(parent)] if system_tables::is_system_table(parent));
-            })
-        })?;
-        Ok(found)
-    }
-
-    /// Returns a statement error if statements with `flags` have made the schema depend on the layout of an FTS5 index.
-    pub(super) fn check_layout_dependencies(&self, flags: StatementFlags) -> Result<Option<SqlError>, Error> {
-        if !flags.contains(StatementFlags::SCHEMA)
-            || !self.context.schema.summary().may_depend_on_layout
-            || self.context.schema.virtual_tables().fts5_tables.is_empty()
-        {
-            return Ok(None);
-        }
-        let message = self.run_internal_operation("check the schema", |_| {
-            fts5_layout::find_dependency(self.connection()).map_err(to_sql_error)
-        })?;
-        // Only another definition or a reload can add a dependency, so the query need not run until then.
-        self.context.schema.summary().may_depend_on_layout = message.is_some();
-        Ok(message.map(SqlError::new))
-    }
-
-    /// Checks the schema after statements with `flags` have run. Returns a statement error if the schema is now too
-    /// large, or if a new view is nested too deeply.
-    pub(crate) fn check_schema(&self, flags: StatementFlags) -> Result<Option<SqlError>, Error> {
-        if !flags.intersects(StatementFlags::SCHEMA | StatementFlags::CREATE_VIEW | StatementFlags::STATISTICS) {
-            return Ok(None);
-        }
-        self.run_internal_operation("check the schema", |cached_connection| {
-            let connection = cached_connection.connection();
-            let cost = &mut self.context.schema.summary().cost;
-            if let Err(message) = cost.check_size(connection).map_err(to_sql_error)? {
-                return Ok(Some(SqlError::new(message)));
-            }
-            let view = if flags.contains(StatementFlags::CREATE_VIEW) {
-                cost.find_too_deep_view(connection).map_err(to_sql_error)?
-            } else {
-                None
-            };
-            let message = |view| format!("view {view} is nested too deeply: reduce the number of nested views");
-            Ok(view.map(message).map(SqlError::new))
-        })
-    }
-
-    /// Checks that this node has enough memory for the schema after statements with `flags` have run.
-    pub(crate) fn check_schema_memory(&self, flags: StatementFlags) -> Result<(), Error> {
-        if !flags.intersects(StatementFlags::SCHEMA | StatementFlags::STATISTICS) {
-            return Ok(());
-        }
-        self.run_internal_operation("check the schema", |cached_connection| {
-            if accounting::check_schema_memory(connection::schema_bytes(cached_connection.connection())) {
-                Ok(())
-            } else {
-                Err(SqlError::with_code(ffi::SQLITE_NOMEM, "out of memory"))
-            }
         })
     }
 

@@ -54,6 +54,12 @@ use crate::limits::SqlLimits;
 use crate::system_tables;
 use crate::system_tables::ReplicaState;
 use crate::values::{Bindings, truncate_error_for_reply};
+use crate::write::ddl::capture::flush_virtual_tables;
+use crate::write::ddl::catalog::read_table_definitions;
+use crate::write::ddl::checks::{
+    check_layout_dependencies, check_schema, check_schema_memory, references_system_table,
+};
+use crate::write::ddl::reload::{clear_temp_schema, reload_schema_after_rollback};
 use crate::write::engine::Engine;
 use crate::write::engine::authorizer::DISALLOWED_PRAGMA_MESSAGE;
 use crate::write::engine::properties::{ReloadPoint, StatementFlags, StatementProperties};
@@ -261,7 +267,7 @@ impl StatementScope for UnitSavepoint {
         // The unit is validated at its end, but its later statements could use a foreign key and then drop it.
         if info.has_more
             && outcome.is_ok()
-            && let Some(error) = executor.engine.check_layout_dependencies(info.flags)?
+            && let Some(error) = check_layout_dependencies(executor.engine, info.flags)?
         {
             return Ok(Err(error.into()));
         }
@@ -476,7 +482,7 @@ impl<'a> EntryExecutor<'a> {
     fn discard_temp_tables(&mut self) -> Result<(), Error> {
         if self.flags.contains(StatementFlags::TEMP) {
             let counters = self.counters();
-            self.engine.clear_temp_schema()?;
+            clear_temp_schema(self.engine)?;
             self.set_counters(counters);
         }
         Ok(())
@@ -494,7 +500,7 @@ impl<'a> EntryExecutor<'a> {
         if !self.flags.contains(StatementFlags::TEMP) || self.engine.is_autocommit() {
             return Ok(false);
         }
-        let tables = self.engine.read_table_definitions(StatementFlags::TEMP)?;
+        let tables = read_table_definitions(self.engine, StatementFlags::TEMP)?;
         // SQLite's own tables, such as `sqlite_sequence`, cannot be dropped.
         Ok(tables.keys().any(|name| !name.starts_with("sqlite_")))
     }
@@ -958,18 +964,18 @@ impl<'a> EntryExecutor<'a> {
         if context.callbacks.max_rowid_used.load(Relaxed) {
             return Ok(Some(SqlError::new(MAX_ROWID_MESSAGE)));
         }
-        if flags.contains(StatementFlags::ADDS_FOREIGN_KEY) && self.engine.references_system_table()? {
+        if flags.contains(StatementFlags::ADDS_FOREIGN_KEY) && references_system_table(self.engine)? {
             return Ok(Some(SqlError::new(system_tables::FOREIGN_KEY_MESSAGE)));
         }
-        if let Some(error) = self.engine.check_layout_dependencies(flags)? {
+        if let Some(error) = check_layout_dependencies(self.engine, flags)? {
             return Ok(Some(error));
         }
-        if let Some(error) = self.engine.check_schema(flags)? {
+        if let Some(error) = check_schema(self.engine, flags)? {
             return Ok(Some(error));
         }
         // Measuring the memory visits the whole schema. During a dump, the memory limit of the write applies anyway.
         if self.reload_point == ReloadPoint::Statement {
-            self.engine.check_schema_memory(flags)?;
+            check_schema_memory(self.engine, flags)?;
         }
         if in_savepoint {
             return Ok(None);
@@ -1016,7 +1022,7 @@ impl<'a> EntryExecutor<'a> {
     ) -> Result<Option<SqlError>, Error> {
         let violation = match self.deferred_violation_error() {
             Some(error) => Some(error),
-            None => self.engine.flush_virtual_tables(flags)?.err(),
+            None => flush_virtual_tables(self.engine, flags)?.err(),
         };
         if let Some(error) = violation {
             self.rollback_savepoint(savepoint, flags)?;
@@ -1031,7 +1037,7 @@ impl<'a> EntryExecutor<'a> {
         self.engine.run_internal(savepoint.rollback)?;
         self.engine.run_internal(savepoint.release)?;
         self.engine.context.callbacks.max_rowid_used.store(false, Relaxed);
-        self.engine.reload_schema_after_rollback(flags)
+        reload_schema_after_rollback(self.engine, flags)
     }
 }
 

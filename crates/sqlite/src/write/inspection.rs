@@ -14,6 +14,7 @@ use crate::ffi::connection;
 use crate::ffi::statement::SqlError;
 use crate::ffi::vfs::ClockGuard;
 use crate::values::{Bindings, ReportedCount};
+use crate::write::ddl::reload::scan_schema;
 use crate::write::engine::Engine;
 use crate::write::engine::context::WriterContext;
 use crate::write::writer;
@@ -59,7 +60,7 @@ pub fn describe_bytecode(
         context: &context,
     };
     new_engine.apply_settings(engine.context.settings())?;
-    new_engine.scan_schema()?;
+    scan_schema(new_engine)?;
 
     let _clock = ClockGuard::bind(clock_us);
     let Ok(cached) = bind_and_describe(engine, statement) else {

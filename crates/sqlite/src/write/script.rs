@@ -34,6 +34,12 @@ use crate::limits::{SQLITE_LENGTH_MAX, SqlLimits};
 use crate::open::DatabaseOptions;
 use crate::system_tables::ReplicaState;
 use crate::vector_chunks;
+use crate::write::ddl::capture::flush_virtual_tables;
+use crate::write::ddl::catalog::{increment_schema_version, read_table_definitions};
+use crate::write::ddl::checks::{check_layout_dependencies, check_schema_memory};
+use crate::write::ddl::reload::{reload_schema, reload_schema_after_rollback};
+use crate::write::ddl::shadow_tables::check_shadow_tables;
+use crate::write::ddl::update::finish_postponed_reload;
 use crate::write::engine::Engine;
 use crate::write::engine::properties::{ReloadPoint, StatementFlags};
 use crate::write::execute::{
@@ -173,8 +179,7 @@ impl<'a> ScriptRun<'a> {
             Err(error) => {
                 self.engine.run_internal(ENTRY_SAVEPOINT.rollback)?;
                 self.engine.run_internal(ENTRY_SAVEPOINT.release)?;
-                self.engine
-                    .reload_schema(StatementFlags::SCHEMA | StatementFlags::STATISTICS)?;
+                reload_schema(self.engine, StatementFlags::SCHEMA | StatementFlags::STATISTICS)?;
                 Some(error)
             }
         };
@@ -338,7 +343,7 @@ impl<'a> ScriptRun<'a> {
         });
         engine.set_schema_writable(false).and(created)?;
         self.flags |= StatementFlags::SCHEMA;
-        engine.reload_schema(StatementFlags::SCHEMA)
+        reload_schema(engine, StatementFlags::SCHEMA)
     }
 
     /// Validates a row that the dump inserts into `sqlite_schema`, and queues it for [`Self::restore_virtual_tables`].
@@ -438,7 +443,7 @@ impl<'a> ScriptRun<'a> {
                 .push(String::from_utf8_lossy(name).into_owned());
         }
         self.engine.set_schema_writable(false)?;
-        self.engine.increment_schema_version()?;
+        increment_schema_version(self.engine)?;
         self.engine.run_internal("PRAGMA writable_schema=RESET")?;
         // Force SQLite to parse the new schema. An error here is caused by the dump, not by the node.
         let read = self.engine.without_authorizer(|cached_connection| {
@@ -448,16 +453,16 @@ impl<'a> ScriptRun<'a> {
         if let Err(error) = read {
             return Ok(Err(error));
         }
-        self.engine.reload_schema(StatementFlags::SCHEMA)?;
+        reload_schema(self.engine, StatementFlags::SCHEMA)?;
         self.flags |= StatementFlags::SCHEMA;
-        Ok(self.engine.check_layout_dependencies(self.flags)?.map_or(Ok(()), Err))
+        Ok(check_layout_dependencies(self.engine, self.flags)?.map_or(Ok(()), Err))
     }
 
     /// Restores the rowids in the [chunk tables](vector_chunks) of the queued virtual tables, because a dump from SQLite's
     /// shell or from an earlier build omits them.
     fn restore_chunk_rowids(&mut self) -> DumpStepResult {
         let last_result = self.last_result.take();
-        for (table, definition) in &self.engine.read_table_definitions(StatementFlags::default())? {
+        for (table, definition) in &read_table_definitions(self.engine, StatementFlags::default())? {
             let is_queued = |owner: &str| {
                 self.pending_virtual_tables
                     .iter()
@@ -494,16 +499,15 @@ impl<'a> ScriptRun<'a> {
         if let Some(error) = executor.validate_success(self.flags, false)? {
             return Ok(Err(error));
         }
-        if let Err(error) = self.engine.flush_virtual_tables(self.flags)? {
+        if let Err(error) = flush_virtual_tables(self.engine, self.flags)? {
             return Ok(Err(error));
         }
-        self.engine.finish_postponed_reload(self.flags)?;
+        finish_postponed_reload(self.engine, self.flags)?;
         if self.engine.is_tentative() {
-            self.engine
-                .check_shadow_tables(&self.restored_virtual_tables, self.options)?;
+            check_shadow_tables(self.engine, &self.restored_virtual_tables, self.options)?;
         }
         // The reload may have added statistics to the schema.
-        self.engine.check_schema_memory(self.flags)?;
+        check_schema_memory(self.engine, self.flags)?;
         self.engine.run_internal(ENTRY_SAVEPOINT.release)?;
         Ok(Ok(()))
     }
@@ -598,7 +602,7 @@ impl EntryExecutor<'_> {
         // before this transaction began, and would then survive the rollback.
         self.engine.run_internal(TRANSACTION_SAVEPOINT.rollback)?;
         self.engine.run_internal(TRANSACTION_SAVEPOINT.release)?;
-        self.engine.reload_schema_after_rollback(self.flags)?;
+        reload_schema_after_rollback(self.engine, self.flags)?;
         Ok(None)
     }
 }

@@ -53,6 +53,9 @@ use crate::statistics::normalized;
 use crate::system_tables::{ReplicaState, SystemTableStatus};
 use crate::wal::{FileAccess, LastClosedBy, WalFloor};
 use crate::write::checkpoint::{Checkpointer, WalFile};
+use crate::write::ddl::capture::cache_shadow_table_columns;
+use crate::write::ddl::checks::{check_settings, references_system_table};
+use crate::write::ddl::reload::{close_temp_database, reload_schema, scan_schema};
 use crate::write::engine::authorizer::ATTACH_UNSUPPORTED_MESSAGE;
 use crate::write::engine::authorizer_state::{Finality, WriterMode};
 use crate::write::engine::context::WriterContext;
@@ -193,8 +196,8 @@ impl DatabaseWriter {
             durable_position: None,
             last_closed,
         };
-        writer.engine().scan_schema()?;
-        writer.references_system_table = writer.engine().references_system_table()?;
+        scan_schema(writer.engine())?;
+        writer.references_system_table = references_system_table(writer.engine())?;
         Ok(writer)
     }
 
@@ -347,9 +350,9 @@ impl DatabaseWriter {
         self.head.observe_checkpoints();
         connection::reset_spill_count(self.cached_connection.connection());
         let engine = self.engine();
-        engine.close_temp_database()?;
+        close_temp_database(engine)?;
         if self.context.history.has_rolled_back_fts3() {
-            engine.reload_schema(StatementFlags::SCHEMA)?;
+            reload_schema(engine, StatementFlags::SCHEMA)?;
         }
         self.context.history.begin_write_transaction();
         // Restoring the settings after the previous entry may have failed because the disk was full.
@@ -455,7 +458,7 @@ impl DatabaseWriter {
         let mut wanted = self.settings;
         if let Some(session) = &request.session {
             wanted = wanted.overridden_by(session);
-            if let Some(error) = engine.check_settings(wanted, StatementFlags::default())? {
+            if let Some(error) = check_settings(engine, wanted, StatementFlags::default())? {
                 let reply = error.into();
                 let effect = self.state.effect;
                 return Ok(AttemptOutcome::Done(ExecutedEntry {
@@ -614,7 +617,7 @@ impl DatabaseWriter {
         engine.run_internal_operation("write sqlite_quorlite", |cached_connection| {
             system_tables::write_state(cached_connection, &self.state)
         })?;
-        engine.cache_shadow_table_columns()?;
+        cache_shadow_table_columns(engine)?;
         let commit = || engine.try_commit();
         if let Err(error) = hooks::with_commit_hook(engine.connection(), || before_commit(self), commit)? {
             return Ok(Err(error));
@@ -686,8 +689,7 @@ impl DatabaseWriter {
         self.state = self.committed.clone();
         self.settings = self.committed_settings;
         self.reopen_if_needed()?;
-        self.engine()
-            .reload_schema(StatementFlags::SCHEMA | StatementFlags::STATISTICS)
+        reload_schema(self.engine(), StatementFlags::SCHEMA | StatementFlags::STATISTICS)
     }
 
     /// Fsyncs the WAL and truncates it after the last committed frame. Uncommitted frames can be left by a power loss,
@@ -947,7 +949,7 @@ impl DatabaseWriter {
         self.cached_connection =
             opened.map_err(|error| disk::take_exhaustion_error_or("reopen the write connection", error))?;
         self.engine().apply_settings(self.settings)?;
-        self.engine().scan_schema()?;
+        scan_schema(self.engine())?;
         self.context.history.record_reopen();
         self.needs_reopen = false;
         Ok(())
@@ -958,7 +960,7 @@ impl DatabaseWriter {
         let engine = self.engine();
         // Discard the TEMP tables first. If a TEMP table had the same name as an ordinary table, VACUUM would recreate
         // the ordinary table's indexes on the TEMP table.
-        engine.close_temp_database()?;
+        close_temp_database(engine)?;
         let length_guard = engine.allow_long_values()?;
         let result = self
             .context
@@ -974,7 +976,7 @@ impl DatabaseWriter {
             Err(Error::CorruptDatabase { .. }) => {}
             checked => checked?,
         }
-        engine.reload_schema(StatementFlags::SCHEMA | StatementFlags::STATISTICS)?;
+        reload_schema(engine, StatementFlags::SCHEMA | StatementFlags::STATISTICS)?;
         Ok(result.map_err(|mut error| {
             if let Some(reason) = self.context.authorizer.take_denial_reason() {
                 error.message = reason.to_owned();

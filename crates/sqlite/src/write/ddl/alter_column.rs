@@ -42,6 +42,8 @@ use crate::error::Error;
 use crate::ffi::statement::SqlError;
 use crate::identifier::quote_identifier;
 use crate::integrity;
+use crate::write::ddl::catalog::{increment_schema_version, read_table_definitions};
+use crate::write::ddl::reload::reload_schema;
 use crate::write::engine::Engine;
 use crate::write::engine::properties::StatementFlags;
 use crate::write::engine::settings::EnabledSettings;
@@ -71,7 +73,7 @@ impl AlterColumn<'_> {
     /// Updates the schema and, where necessary, the rows. The caller must roll back on failure.
     ///
     /// The outer error is a node failure, and the inner error is the statement's result.
-    pub(crate) fn run(&self, engine: &Engine<'_>) -> Result<Result<(), SqlError>, Error> {
+    pub(crate) fn run(&self, engine: Engine<'_>) -> Result<Result<(), SqlError>, Error> {
         let settings = engine.context.settings();
         let result = match self.try_run(engine) {
             Err(AlterError::Node(error)) => Err(error),
@@ -82,7 +84,7 @@ impl AlterColumn<'_> {
         result.and_then(|result| restored.map(|()| result))
     }
 
-    fn try_run(&self, engine: &Engine<'_>) -> Result<(), AlterError> {
+    fn try_run(&self, engine: Engine<'_>) -> Result<(), AlterError> {
         let table = Table::find(engine, self)?;
         let old = table.read_structure()?;
         let position = old
@@ -159,8 +161,8 @@ impl From<SqlError> for AlterError {
 }
 
 /// The table being altered.
-struct Table<'e, 'c> {
-    engine: &'e Engine<'c>,
+struct Table<'e> {
+    engine: Engine<'e>,
     /// The name as stored in the schema.
     name: String,
     quoted_name: String,
@@ -168,11 +170,11 @@ struct Table<'e, 'c> {
     original_sql: String,
 }
 
-impl<'e, 'c> Table<'e, 'c> {
+impl<'e> Table<'e> {
     /// Looks up the table that `change` names, and checks that it is an ordinary table that users may alter.
-    fn find(engine: &'e Engine<'c>, change: &AlterColumn<'_>) -> Result<Self, AlterError> {
+    fn find(engine: Engine<'e>, change: &AlterColumn<'_>) -> Result<Self, AlterError> {
         let name = change.table.as_str();
-        let temp_tables = engine.read_table_definitions(StatementFlags::TEMP)?;
+        let temp_tables = read_table_definitions(engine, StatementFlags::TEMP)?;
         if temp_tables.keys().any(|table| table.eq_ignore_ascii_case(name)) {
             return Err(SqlError::new(TEMP_TABLE_MESSAGE).into());
         }
@@ -227,7 +229,7 @@ impl<'e, 'c> Table<'e, 'c> {
         if !engine.is_autocommit() {
             engine.run_internal("ROLLBACK TO quorlite_trial")?;
             engine.run_internal("RELEASE quorlite_trial")?;
-            engine.reload_schema(StatementFlags::SCHEMA)?;
+            reload_schema(engine, StatementFlags::SCHEMA)?;
         }
         Ok(structure?)
     }
@@ -244,8 +246,8 @@ impl<'e, 'c> Table<'e, 'c> {
         let edited = self.engine.run_internal_with_values(sql, values);
         self.engine.set_schema_writable(false)?;
         edited?;
-        self.engine.increment_schema_version()?;
-        self.engine.reload_schema(StatementFlags::SCHEMA)
+        increment_schema_version(self.engine)?;
+        reload_schema(self.engine, StatementFlags::SCHEMA)
     }
 
     /// Makes every row store its value for `column`.

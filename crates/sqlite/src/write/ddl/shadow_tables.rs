@@ -14,6 +14,7 @@ use crate::fts5_layout::find_module_name;
 use crate::identifier::quote_identifier;
 use crate::open;
 use crate::open::DatabaseOptions;
+use crate::write::ddl::catalog::read_table_definitions;
 use crate::write::ddl::update::is_lazy_module;
 use crate::write::engine::Engine;
 use crate::write::engine::properties::StatementFlags;
@@ -21,35 +22,37 @@ use crate::write::engine::properties::StatementFlags;
 const SELECT_STORED_TABLES: &str =
     "SELECT name FROM sqlite_schema WHERE type='table' AND rootpage>0 AND name<>'sqlite_sequence'";
 
-impl Engine<'_> {
-    /// Checks the virtual tables called `names`, unless the dump has dropped them again.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::Unrepeatable`] if one of them is unusable.
-    pub(crate) fn check_shadow_tables(&self, names: &[String], options: &DatabaseOptions) -> Result<(), Error> {
-        let tables = self.read_table_definitions(StatementFlags::default())?;
-        for name in names.iter().filter(|name| self.context.schema.is_virtual_table(name)) {
-            let Some(definition) = tables.get(name) else { continue };
-            let Some(required) = list_required_tables(name, definition, options)? else {
-                continue;
-            };
-            let is_missing = |shadow: &&String| !tables.keys().any(|table| table.eq_ignore_ascii_case(shadow));
-            if let Some(missing) = required.iter().find(is_missing) {
-                return Err(unusable_table_error(
-                    name,
-                    &format!("its shadow table {missing} is missing"),
-                ));
-            }
-            let sql = format!("PRAGMA main.table_info({})", quote_identifier(name));
-            // The PRAGMA connects the table, which fails e.g. if the rows with its configuration are missing.
-            if let Err(error) = self.without_authorizer(|connection| connection.run_statement(&sql, &[])) {
-                self.check_node_failure(&error)?;
-                return Err(unusable_table_error(name, &error.message));
-            }
+/// Checks the virtual tables called `names`, unless the dump has dropped them again.
+///
+/// # Errors
+///
+/// Returns [`Error::Unrepeatable`] if one of them is unusable.
+pub(crate) fn check_shadow_tables(
+    engine: Engine<'_>,
+    names: &[String],
+    options: &DatabaseOptions,
+) -> Result<(), Error> {
+    let tables = read_table_definitions(engine, StatementFlags::default())?;
+    for name in names.iter().filter(|name| engine.context.schema.is_virtual_table(name)) {
+        let Some(definition) = tables.get(name) else { continue };
+        let Some(required) = list_required_tables(name, definition, options)? else {
+            continue;
+        };
+        let is_missing = |shadow: &&String| !tables.keys().any(|table| table.eq_ignore_ascii_case(shadow));
+        if let Some(missing) = required.iter().find(is_missing) {
+            return Err(unusable_table_error(
+                name,
+                &format!("its shadow table {missing} is missing"),
+            ));
         }
-        Ok(())
+        let sql = format!("PRAGMA main.table_info({})", quote_identifier(name));
+        // The PRAGMA connects the table, which fails e.g. if the rows with its configuration are missing.
+        if let Err(error) = engine.without_authorizer(|connection| connection.run_statement(&sql, &[])) {
+            engine.check_node_failure(&error)?;
+            return Err(unusable_table_error(name, &error.message));
+        }
     }
+    Ok(())
 }
 
 /// Returns the shadow tables of the virtual table `name`, or `None` if they are unknown, e.g. because the table needs an

@@ -27,6 +27,8 @@ use sql_syntax::Setting;
 
 use crate::error::Error;
 use crate::limits::SqlLimits;
+use crate::write::ddl::capture::flush_virtual_tables;
+use crate::write::ddl::reload::reload_schema_after_rollback;
 use crate::write::engine::Engine;
 use crate::write::engine::authorizer_state::WriterMode;
 use crate::write::engine::properties::StatementFlags;
@@ -263,14 +265,14 @@ impl<'a> Replay<'a> {
         }
         let is_committed = all_match
             && deferred_violation_error(engine.connection()).is_none()
-            && engine.flush_virtual_tables(flags)?.is_ok();
+            && flush_virtual_tables(engine, flags)?.is_ok();
         if is_committed {
             engine.run_internal(ENTRY_SAVEPOINT.release)?;
         } else {
             engine.run_internal(ENTRY_SAVEPOINT.rollback)?;
             engine.run_internal(ENTRY_SAVEPOINT.release)?;
             engine.context.callbacks.max_rowid_used.store(false, Relaxed);
-            engine.reload_schema_after_rollback(flags)?;
+            reload_schema_after_rollback(engine, flags)?;
         }
         if flags.contains(StatementFlags::DEFERS_FOREIGN_KEYS) {
             engine.run_internal(DEFER_FOREIGN_KEYS_OFF)?;

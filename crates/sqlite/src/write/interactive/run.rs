@@ -38,6 +38,8 @@ use crate::ffi::statement::SqlError;
 use crate::ffi::vfs::ClockGuard;
 use crate::limits::SqlLimits;
 use crate::system_tables::ReplicaState;
+use crate::write::ddl::capture::flush_virtual_tables;
+use crate::write::ddl::reload::may_have_used_fts3;
 use crate::write::engine::Engine;
 use crate::write::engine::authorizer_state::WriterMode;
 use crate::write::engine::properties::{StatementFlags, StatementProperties};
@@ -399,7 +401,7 @@ fn end_write_savepoint(
     outcome: &mut StatementOutcome,
 ) -> Result<bool, Error> {
     if executor.should_keep_changes(outcome, info.flags) {
-        match executor.engine.flush_virtual_tables(info.flags)? {
+        match flush_virtual_tables(executor.engine, info.flags)? {
             Ok(()) => return executor.engine.run_internal(UNIT_SAVEPOINT.release).map(|()| true),
             Err(error) => *outcome = Err(error.into()),
         }
@@ -456,7 +458,7 @@ impl ExecutionSummary {
         let context = executor.engine.context;
         // Rolling back any write sets `has_rolled_back_fts3` if an earlier statement may have used such a table.
         let affects_virtual_table =
-            info.flags.contains(StatementFlags::VIRTUAL) || executor.engine.may_have_used_fts3(executor.flags);
+            info.flags.contains(StatementFlags::VIRTUAL) || may_have_used_fts3(executor.engine, executor.flags);
         !info.is_read && affects_virtual_table
             || info
                 .flags

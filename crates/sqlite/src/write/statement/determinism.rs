@@ -15,6 +15,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use crate::callback_state::{CallbackState, WriteGuard};
 use crate::error::Error;
 use crate::ffi::statement::SqlError;
+use crate::write::ddl::capture::flush_virtual_tables;
+use crate::write::ddl::reload::reload_schema;
 use crate::write::engine::authorizer_state::WriterMode;
 use crate::write::engine::properties::{StatementFlags, StatementProperties};
 use crate::write::execute::EntryExecutor;
@@ -104,8 +106,8 @@ impl<'a> EntryExecutor<'a> {
     }
 
     fn flush_and_reload(&self) -> Result<Result<(), SqlError>, Error> {
-        let flushed = self.engine.flush_virtual_tables(self.flags)?;
-        self.engine.reload_schema(StatementFlags::SCHEMA)?;
+        let flushed = flush_virtual_tables(self.engine, self.flags)?;
+        reload_schema(self.engine, StatementFlags::SCHEMA)?;
         Ok(flushed)
     }
 }

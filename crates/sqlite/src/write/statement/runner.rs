@@ -20,6 +20,12 @@ use crate::ffi::statement::{CachedStatement, SqlError};
 use crate::statistics::recorder::Sample;
 use crate::values::{Bindings, ReportedCount};
 use crate::write::ddl::alter_column::AlterColumn;
+use crate::write::ddl::capture::{
+    begin_schema_change, capture_column_names, capture_schema_change, discard_schema_change, flush_virtual_tables,
+};
+use crate::write::ddl::checks::{check_settings, schema_uses_like};
+use crate::write::ddl::reload::{reload_schema, reload_schema_after_rollback};
+use crate::write::ddl::update::{reload_after_statement, update_schema};
 use crate::write::engine::authorizer::RESERVED_NAME_MESSAGE;
 use crate::write::engine::context::is_reserved_name;
 use crate::write::engine::properties::{StatementFlags, StatementProperties};
@@ -163,7 +169,7 @@ impl<'a> EntryExecutor<'a> {
         drop(prepared);
         // FTS5 would compare the table with the index structure that it cached in an earlier transaction, and report a
         // false mismatch. A reload disconnects all virtual tables, which discards that cache.
-        self.engine.reload_schema(StatementFlags::SCHEMA)?;
+        reload_schema(self.engine, StatementFlags::SCHEMA)?;
         Ok(self.prepare_program(sql))
     }
 
@@ -190,7 +196,7 @@ impl<'a> EntryExecutor<'a> {
         let flags = info.flags;
         self.flags |= flags;
         self.track_node_local_result(info);
-        if flags.contains(StatementFlags::SCHEMA) && engine.schema_uses_like()? {
+        if flags.contains(StatementFlags::SCHEMA) && schema_uses_like(engine)? {
             self.flags |= StatementFlags::CHANGES_SCHEMA_WITH_LIKE;
         }
         self.reply_truncated = false;
@@ -198,14 +204,14 @@ impl<'a> EntryExecutor<'a> {
         // earlier statements. Those changes must be captured under the old schema. They must also be written before the
         // next savepoint opens, so that a rollback to that savepoint does not discard them.
         if flags.intersects(StatementFlags::SCHEMA | StatementFlags::BEGIN)
-            && let Err(error) = engine.flush_virtual_tables(self.flags)?
+            && let Err(error) = flush_virtual_tables(engine, self.flags)?
         {
             return Ok(Err(error.into()));
         }
         if let Err(error) = self.clear_history(info) {
             return Ok(Err(error.into()));
         }
-        let schema_change = engine.begin_schema_change(info, sql)?;
+        let schema_change = begin_schema_change(engine, info, sql)?;
         // A schema change may have to rewrite rows that exceed the normal length limit.
         let length_guard = flags
             .contains(StatementFlags::MAY_REWRITE_ROWS)
@@ -215,7 +221,7 @@ impl<'a> EntryExecutor<'a> {
         let mut outcome = match program {
             Program::Empty => Ok(StatementOutput::empty()),
             Program::AlterColumn(change) => change
-                .run(&engine)?
+                .run(engine)?
                 .map(|()| StatementOutput::empty())
                 .map_err(StatementFailure::from),
             Program::Sqlite(statement) if flags.contains(StatementFlags::DROP_TABLE) => {
@@ -230,7 +236,7 @@ impl<'a> EntryExecutor<'a> {
         }
         match schema_change {
             Some(change) if outcome.is_ok() => {
-                let tables = change.read_tables(&engine)?;
+                let tables = change.read_tables(engine)?;
                 // SQLite does not pass the new name in ALTER TABLE … RENAME to the authorizer, so check for reserved
                 // names here. Returning early is safe, because the caller's [`StatementScope`] reloads the schema when
                 // it rolls back.
@@ -239,12 +245,12 @@ impl<'a> EntryExecutor<'a> {
                 {
                     return Ok(Err(SqlError::new(RESERVED_NAME_MESSAGE).into()));
                 }
-                engine.capture_schema_change(&change, &tables)?;
+                capture_schema_change(engine, &change, &tables)?;
             }
-            Some(change) => engine.discard_schema_change(&change),
+            Some(change) => discard_schema_change(engine, &change),
             None => {}
         }
-        engine.capture_column_names()?;
+        capture_column_names(engine)?;
         if let Err(error) = self.reload_after_hidden_change(flags)? {
             outcome = Err(error.into());
         }
@@ -256,8 +262,8 @@ impl<'a> EntryExecutor<'a> {
         }
         self.flag_deferred_violations();
         match outcome {
-            Ok(_) => engine.update_schema(info, self.reload_point)?,
-            Err(_) => engine.reload_after_statement(info)?,
+            Ok(_) => update_schema(engine, info, self.reload_point)?,
+            Err(_) => reload_after_statement(engine, info)?,
         }
         Ok(outcome)
     }
@@ -273,13 +279,13 @@ impl<'a> EntryExecutor<'a> {
                 let is_enforced = self.engine.context.settings().has(Setting::ForeignKeys);
                 wanted = wanted.with(Setting::ForeignKeys, is_enforced);
             }
-            if let Some(error) = self.engine.check_settings(wanted, self.flags)? {
+            if let Some(error) = check_settings(self.engine, wanted, self.flags)? {
                 return Ok(Some(error));
             }
             self.engine.apply_settings(wanted)?;
         }
         if flags.contains(StatementFlags::ROLLBACK_TO) {
-            self.engine.reload_schema_after_rollback(self.flags)?;
+            reload_schema_after_rollback(self.engine, self.flags)?;
         }
         if flags.is_transaction_control() {
             self.emulate_transaction_control(flags)
