@@ -65,9 +65,9 @@ use crate::write::engine::authorizer_state::{Finality, WriterMode};
 use crate::write::engine::context::WriterContext;
 use crate::write::engine::properties::StatementFlags;
 use crate::write::engine::settings::EnabledSettings;
-use crate::write::interactive::run;
 use crate::write::interactive::run::{ForkStatementResult, TimedStatement, TransactionRun};
 use crate::write::statement::results::RowSpool;
+use crate::write::statement::validation::deferred_violation_error;
 use crate::write::writer;
 use crate::write::writer::DatabaseWriter;
 use crate::{accounting, disk, open, system_tables};
@@ -220,7 +220,7 @@ impl ForkPool {
         state.snapshots.retain(|(known, _)| known.strong_count() > 0);
         state.snapshots.push((Arc::downgrade(&snapshot), (self.clock)()));
         drop(state);
-        let mut run = TransactionRun::new(options.counters, snapshot.version, options.is_read_only);
+        let mut run = TransactionRun::new(options.counters, options.is_read_only);
         run.is_measured = true;
         run.withholds_hidden_rowids = options.withholds_hidden_rowids;
         Ok(Fork {
@@ -499,7 +499,7 @@ fn take_snapshot(
         .map_err(convert_error)?;
     // The version was valid when the writer opened the database.
     let invalid_state = || SqlError::with_code(ffi::SQLITE_CORRUPT, "sqlite_quorlite is malformed");
-    let version = version.ok_or_else(invalid_state).map_err(convert_error)?;
+    version.ok_or_else(invalid_state).map_err(convert_error)?;
     let mut page_bytes = 0;
     let mut declared_bytes = None;
     let mut schema_version = [0; 4];
@@ -525,7 +525,6 @@ fn take_snapshot(
         protection: Mutex::new(Protection::None),
         interrupt,
         applied_index: applied,
-        version,
         content_id: last_commit.map_or(content_id, |commit| commit.content_id),
         page_bytes,
         page_count: last_commit.map_or(page_count, |commit| commit.page_count().into()),
@@ -769,7 +768,7 @@ impl Fork {
     pub fn check_deferred_foreign_keys(&self) -> Result<(), SqlError> {
         let violation = self.connection.as_ref().and_then(|connection| {
             let connection = connection.cached_connection.connection();
-            run::deferred_violation_error(connection)
+            deferred_violation_error(connection)
         });
         violation.map_or(Ok(()), Err)
     }
@@ -777,7 +776,7 @@ impl Fork {
     /// Returns the client session's values of `last_insert_rowid()`, `changes()` and `total_changes()` after the last
     /// statement. They never contain a withheld rowid, which can still change.
     pub fn counters(&self) -> SessionCounters {
-        self.run.counters().without_withheld_rowid()
+        self.run.session.counters().without_withheld_rowid()
     }
 
     /// Returns a handle that can abort the fork from any thread.

@@ -129,6 +129,12 @@ impl ReplicaState {
         }
     }
 
+    pub(crate) fn set_counters(&mut self, counters: SessionCounters) {
+        self.last_rowid = counters.last_insert_rowid;
+        self.changes = counters.changes;
+        self.total_changes = counters.total_changes;
+    }
+
     /// Advances the replicated clock for an entry that was proposed at `clock_us` (microseconds since the Unix epoch).
     /// If `clock_us` is far behind the replicated clock, the clock can move backward; see [`clock::next_timestamp`].
     pub fn advance_clock(&mut self, clock_us: i64) {

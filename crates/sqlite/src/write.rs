@@ -4,14 +4,15 @@
 //! `script` loads an SQL dump, and `commit` replays an interactive transaction. All three run their statements
 //! through the loop in `statement`.
 
+pub(crate) mod attempt;
 pub(crate) mod checkpoint;
 pub(crate) mod ddl;
 pub(crate) mod engine;
-pub(crate) mod execute;
 pub(crate) mod idempotency;
 pub mod inspection;
 pub(crate) mod interactive;
 mod recording;
+pub(crate) mod request;
 pub(crate) mod script;
 pub(crate) mod statement;
 pub mod writer;

@@ -15,7 +15,8 @@ use crate::limits::SqlLimits;
 use crate::open::{DatabaseOptions, open_reader};
 use crate::read::monitor::QueryCancelToken;
 use crate::read::reader::{QueryOptions, Reader};
-use crate::write::execute::{RetryState, SavepointPolicy};
+use crate::write::attempt::RetryState;
+use crate::write::statement::unit::SavepointPolicy;
 use crate::write::writer::DatabaseWriter;
 
 /// Functions that exist only with `SQLITE_DEBUG`, which the `sanitizers` group defines.

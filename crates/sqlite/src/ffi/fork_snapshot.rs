@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use protocol::rows::CellRef;
-use protocol::version::ClusterVersion;
 
-use crate::disk::{self, FailureCause, LocalFailure};
+use crate::disk;
+use crate::disk::{FailureCause, LocalFailure};
 use crate::ffi::head::PendingPages;
 use crate::ffi::statement::{CachedConnection, ControlStatement};
 use crate::interrupt::Interrupt;
@@ -26,8 +26,6 @@ pub(crate) struct ForkSnapshot {
     pub(crate) pending: Option<PendingPages>,
     /// The index of the last log entry that had been published when the snapshot was taken.
     pub(crate) applied_index: u64,
-    /// The cluster version as of `applied_index`.
-    pub(crate) version: ClusterVersion,
     /// See [`crate::ReplicaState::content_id`].
     pub(crate) content_id: u64,
     pub(crate) page_bytes: usize,

@@ -1,21 +1,22 @@
 //! Dry runs, which execute an ordinary write request in a fork and discard its changes.
 //!
-//! A dry run uses the writer's executor instead of the rules of an interactive transaction. For example, it honors
+//! A dry run follows the rules of a request instead of those of an interactive transaction. For example, it honors
 //! `PRAGMA foreign_keys=OFF` and row count conditions, and it rejects SAVEPOINT, exactly as the real request would.
 
-use protocol::request::{WriteReply, WriteRequest};
+use protocol::request::{SessionCounters, WriteReply, WriteRequest};
 
 use crate::accounting::MemoryScope;
 use crate::disk;
 use crate::error::Error;
 use crate::ffi::vfs::ClockGuard;
 use crate::fork::{Fork, ForkError};
-use crate::system_tables::ReplicaState;
+use crate::write::attempt::{AttemptOutcome, RetryState};
 use crate::write::ddl::reload::reload_schema;
 use crate::write::engine::Engine;
 use crate::write::engine::authorizer_state::{Finality, WriterMode};
 use crate::write::engine::properties::StatementFlags;
-use crate::write::execute::{AttemptOutcome, EntryExecutor, RetryState, SavepointPolicy};
+use crate::write::request::RequestAttempt;
+use crate::write::statement::unit::SavepointPolicy;
 
 impl Fork {
     /// Executes `request` in this fork, which must be unused, and returns the reply that the writer would produce.
@@ -41,12 +42,16 @@ impl Fork {
         let settings = engine.context.settings();
         let mut retry_state = RetryState::default();
         while !self.snapshot.is_aborted() {
-            let mut state = ReplicaState {
-                version: self.snapshot.version,
-                ..ReplicaState::default()
+            let attempt = RequestAttempt {
+                request,
+                limits: &self.limits,
+                counters: SessionCounters::default(),
+                effect: 0,
+                savepoint_policy: SavepointPolicy::Always,
+                retry_state,
             };
-            let executor = EntryExecutor::new(engine, &mut state, request, SavepointPolicy::Always, &self.limits);
-            retry_state = match executor.run(retry_state)? {
+            let (outcome, _) = attempt.run(engine)?;
+            retry_state = match outcome {
                 AttemptOutcome::Done(executed) => return Ok(executed.reply),
                 AttemptOutcome::RolledBack(retry_state) => retry_state,
                 AttemptOutcome::NeedsSavepoints => unreachable!("every statement already ran in a savepoint"),

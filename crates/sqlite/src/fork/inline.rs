@@ -71,7 +71,7 @@ impl Fork {
             ..limits
         };
         open::set_length_limits(connection.cached_connection.connection(), inline_limits).ok()?;
-        let before = self.run.clone();
+        let before = self.run.session.duplicate();
         let outcome = self.execute(statement, kind, clock_us, seed);
         if let Err(error) = open::set_length_limits(self.connection.as_ref()?.cached_connection.connection(), limits) {
             self.has_ended = true;
@@ -86,7 +86,7 @@ impl Fork {
         match outcome {
             // The statement has been rolled back to its savepoint, like any statement that fails.
             Ok(output) if !output.ended_transaction && output.result.error().is_some_and(needs_rerun) => {
-                self.run = before;
+                self.run.session = before;
                 self.with_recorder(StatementRecorder::discard);
                 None
             }

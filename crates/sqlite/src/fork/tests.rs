@@ -13,9 +13,10 @@ use crate::disk;
 use crate::generations::GenerationStore;
 use crate::open::DatabaseOptions;
 use crate::read::pool::{ReaderPool, ReaderPoolOptions};
-use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
+use crate::write::attempt::{AttemptOutcome, RetryState};
 use crate::write::interactive::replay::{ReplayOutcome, ValidationOutcome};
 use crate::write::interactive::run::ForkStatementResult;
+use crate::write::statement::unit::SavepointPolicy;
 use crate::write::writer::DatabaseWriter;
 
 mod differential;

@@ -17,9 +17,10 @@ use crate::generations::{Generation, GenerationStore};
 use crate::open;
 use crate::open::DatabaseOptions;
 use crate::read::pool::{ReaderPool, ReaderPoolOptions};
+use crate::write::attempt::{AttemptOutcome, RetryState};
 use crate::write::engine::authorizer_state::Finality;
-use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
 use crate::write::interactive::replay::ValidationOutcome;
+use crate::write::statement::unit::SavepointPolicy;
 use crate::write::writer::DatabaseWriter;
 
 /// Number of points at which each write is interrupted.

@@ -11,13 +11,15 @@ use protocol::request::{Statement, WriteRequest};
 use tempfile::TempDir;
 
 use crate::error::Error;
-use crate::open::{self, DatabaseOptions};
-use crate::system_tables::{self, ReplicaState};
+use crate::open::DatabaseOptions;
+use crate::system_tables::ReplicaState;
 use crate::transfer::table_restore::schema::query_names;
 use crate::undo::{EntryEffect, Undo, UndoOptions};
-use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
+use crate::write::attempt::{AttemptOutcome, RetryState};
 use crate::write::script::ScriptOutcome;
+use crate::write::statement::unit::SavepointPolicy;
 use crate::write::writer::DatabaseWriter;
+use crate::{open, system_tables};
 
 /// What a test can apply.
 #[derive(Clone)]

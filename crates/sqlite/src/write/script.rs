@@ -1,4 +1,4 @@
-//! Loads an SQL dump atomically, and emulates BEGIN, COMMIT and ROLLBACK inside a log entry.
+//! Loads an SQL dump atomically.
 //!
 //! The whole dump runs inside one savepoint. Each statement runs like an ordinary write. The same applies to the
 //! [script of a table restore](restore_script).
@@ -17,10 +17,9 @@
 //!   schema, the dump is rolled back.
 
 use std::io::Read;
+use std::time::Instant;
 
-use protocol::request::{
-    OutcomeKind, RequestKind, Statement as Text, StatementResult, WriteCounters, WriteReply, WriteRequest,
-};
+use protocol::request::{OutcomeKind, RequestKind, Statement as Text, StatementResult, WriteCounters, WriteReply};
 use protocol::rows::CellRef;
 use rusqlite::ffi::{SQLITE_ERROR, SQLITE_TOOBIG};
 use sql_syntax::Setting;
@@ -33,21 +32,26 @@ use crate::identifier::quote_identifier;
 use crate::limits::{SQLITE_LENGTH_MAX, SqlLimits};
 use crate::open::DatabaseOptions;
 use crate::system_tables::ReplicaState;
+use crate::values::truncate_error_for_reply;
 use crate::vector_chunks;
+use crate::write::attempt::ExecutedEntry;
 use crate::write::ddl::capture::flush_virtual_tables;
 use crate::write::ddl::catalog::{increment_schema_version, read_table_definitions};
 use crate::write::ddl::checks::{check_layout_dependencies, check_schema_memory};
-use crate::write::ddl::reload::{reload_schema, reload_schema_after_rollback};
+use crate::write::ddl::reload::reload_schema;
 use crate::write::ddl::shadow_tables::check_shadow_tables;
 use crate::write::ddl::update::finish_postponed_reload;
 use crate::write::engine::Engine;
 use crate::write::engine::properties::{ReloadPoint, StatementFlags};
-use crate::write::execute::{
-    DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry, Savepoint, SavepointPolicy,
-    UnitOutcome,
-};
 use crate::write::script::dump_parser::{DumpDirective, DumpParser, DumpReadError, SEQUENCE_TABLE, SqliteTable};
 use crate::write::script::restore_script::{RestoreScriptError, RestoreScriptReader};
+use crate::write::statement::effect_hash::EffectHash;
+use crate::write::statement::options::RunOptions;
+use crate::write::statement::runner::StatementRunner;
+use crate::write::statement::savepoint::{Savepoint, SavepointKind};
+use crate::write::statement::session::SessionState;
+use crate::write::statement::unit::{UnitOutcome, UnitSavepoint, run_unit, validate_complete_write};
+use crate::write::statement::validation::stop_deferring_foreign_keys;
 
 mod dump_parser;
 pub(crate) mod restore_script;
@@ -66,11 +70,6 @@ const SCHEMA_NOT_WRITABLE_MESSAGE: &str = "table sqlite_master may not be modifi
 const INVALID_SCHEMA_ROW_MESSAGE: &str = "only virtual table definitions can be inserted into sqlite_schema";
 const MALFORMED_RESTORE_SCRIPT_MESSAGE: &str = "the script of the table restore is malformed";
 const ENCODING_CHANGED_MESSAGE: &str = "the database was replaced during the table restore; repeat the restore";
-
-// These three messages match SQLite's.
-pub(super) const NESTED_BEGIN_MESSAGE: &str = "cannot start a transaction within a transaction";
-const NOTHING_TO_COMMIT_MESSAGE: &str = "cannot commit - no transaction is active";
-const NOTHING_TO_ROLL_BACK_MESSAGE: &str = "cannot rollback - no transaction is active";
 
 const INSERT_SCHEMA_ROW: &str = "INSERT INTO sqlite_schema(type, name, tbl_name, rootpage, sql) \
                                  SELECT 'table', ?1, ?1, 0, ?2 \
@@ -100,9 +99,9 @@ pub(crate) struct ScriptRun<'a> {
     options: &'a DatabaseOptions,
     limits: &'a SqlLimits,
     seed: u64,
-    /// The [`EffectHash`] value before the dump, which is restored if the dump fails.
-    initial_effect: u64,
-    is_in_transaction: bool,
+    session: SessionState,
+    /// The effect hash, including the statements so far.
+    effect: u64,
     is_schema_writable: bool,
     /// Names and definitions of the virtual tables that have not been inserted into the schema yet.
     pending_virtual_tables: Vec<(Vec<u8>, Vec<u8>)>,
@@ -110,8 +109,6 @@ pub(crate) struct ScriptRun<'a> {
     restored_virtual_tables: Vec<String>,
     /// Covers every row that has been added to `pending_virtual_tables`.
     virtual_table_memory: MemoryCharge,
-    /// The union of the flags of all statements so far.
-    flags: StatementFlags,
     /// The result of the last statement, which becomes the result of the dump.
     last_result: Option<StatementResult>,
 }
@@ -134,24 +131,23 @@ impl<'a> ScriptRun<'a> {
     ) -> Self {
         Self {
             engine,
-            initial_effect: state.effect,
+            session: SessionState::new(state.counters()),
+            effect: state.effect,
             state,
             options,
             limits,
             seed,
-            is_in_transaction: false,
             is_schema_writable: false,
             pending_virtual_tables: Vec::new(),
             restored_virtual_tables: Vec::new(),
             virtual_table_memory: MemoryCharge::default(),
-            flags: StatementFlags::default(),
             last_result: None,
         }
     }
 
     /// Executes all of `script` inside the writer's transaction.
     pub(crate) fn run(mut self, script: &mut dyn Read, format: ScriptFormat) -> Result<ScriptOutcome, Error> {
-        self.engine.run_internal(ENTRY_SAVEPOINT.open)?;
+        let savepoint = Savepoint::open(self.engine, SavepointKind::Entry)?;
         let length_guard = self.engine.allow_long_values()?;
         let result = match format {
             ScriptFormat::Sql => {
@@ -168,25 +164,20 @@ impl<'a> ScriptRun<'a> {
         };
         drop(length_guard);
         let result = match result {
-            Ok(()) => self.validate_and_release()?,
+            Ok(()) => self.validate_dump()?,
             Err(error) => Err(error),
         };
-        let error = match result {
-            Ok(()) => None,
-            Err(error) if self.engine.is_autocommit() => {
-                return Ok(ScriptOutcome::RolledBack(self.build_result(Some(error))));
-            }
-            Err(error) => {
-                self.engine.run_internal(ENTRY_SAVEPOINT.rollback)?;
-                self.engine.run_internal(ENTRY_SAVEPOINT.release)?;
+        self.state.set_counters(self.session.counters());
+        match &result {
+            Ok(()) => savepoint.release(self.engine)?,
+            Err(_) if self.engine.is_autocommit() => return Ok(ScriptOutcome::RolledBack(self.build_result(result))),
+            Err(_) => {
+                savepoint.rollback_database(self.engine)?;
                 reload_schema(self.engine, StatementFlags::SCHEMA | StatementFlags::STATISTICS)?;
-                Some(error)
             }
-        };
-        if self.flags.contains(StatementFlags::DEFERS_FOREIGN_KEYS) {
-            self.engine.run_internal(DEFER_FOREIGN_KEYS_OFF)?;
         }
-        Ok(ScriptOutcome::Done(self.build_result(error)))
+        stop_deferring_foreign_keys(self.engine, self.session.flags())?;
+        Ok(ScriptOutcome::Done(self.build_result(result)))
     }
 
     fn run_statements(&mut self, text: &mut dyn Read) -> DumpStepResult {
@@ -214,7 +205,7 @@ impl<'a> ScriptRun<'a> {
                 None => {
                     let mut copy_memory = MemoryCharge::default();
                     copy_memory.grow(sql.len())?;
-                    self.run_statement(Text::new(sql))?
+                    self.run_statement(&Text::new(sql))?
                 }
                 Some(directive) => {
                     self.last_result = Some(StatementResult::new(self.current_counters_outcome()));
@@ -226,7 +217,7 @@ impl<'a> ScriptRun<'a> {
                 return Ok(Err(error));
             }
         }
-        if self.is_in_transaction {
+        if self.session.has_open_transaction() {
             return abort_dump(TRUNCATED_DUMP_MESSAGE);
         }
         self.restore_virtual_tables()
@@ -239,11 +230,11 @@ impl<'a> ScriptRun<'a> {
         }
         while let Some(statement) = reader.next_statement()? {
             self.seed = self.seed.wrapping_add(1);
-            if let Err(error) = self.run_statement(statement).map_err(RestoreScriptError::Local)? {
+            if let Err(error) = self.run_statement(&statement).map_err(RestoreScriptError::Local)? {
                 return Ok(Err(error));
             }
         }
-        if self.is_in_transaction {
+        if self.session.has_open_transaction() {
             return Err(RestoreScriptError::Malformed);
         }
         Ok(Ok(()))
@@ -261,41 +252,32 @@ impl<'a> ScriptRun<'a> {
     }
 
     /// Executes one statement as an ordinary write.
-    fn run_statement(&mut self, statement: Text) -> DumpStepResult {
+    fn run_statement(&mut self, statement: &Text) -> DumpStepResult {
         if sql_syntax::begins_with(&statement.sql, &["ROLLBACK"]) {
             self.take_pending_virtual_tables();
         }
-        let request = WriteRequest {
-            statements: vec![statement],
-            kind: RequestKind::Execute.into(),
-            seed: self.seed,
-            ..WriteRequest::default()
+        let options = RunOptions {
+            reload_point: ReloadPoint::EndOfDump,
+            ..RunOptions::for_write(self.engine, RequestKind::Execute, self.limits)
         };
-        let mut executor = EntryExecutor::new(
-            self.engine,
-            self.state,
-            &request,
-            SavepointPolicy::AsNeeded,
-            self.limits,
-        );
-        executor.flags = self.flags;
-        executor.is_in_transaction = self.is_in_transaction;
-        executor.reload_point = ReloadPoint::EndOfDump;
-        let unit = executor.run_unit(&request.statements[0], true)?;
-        executor.store_counters();
-        self.flags = executor.flags;
-        self.is_in_transaction = executor.is_in_transaction;
-        let effect = executor.effect_hash.finish();
-        let outcome = match unit {
-            UnitOutcome::RolledBack(unit_result) => Some(unit_result.outcome),
-            UnitOutcome::NeedsSavepoints => return abort_dump(""),
-            UnitOutcome::Done | UnitOutcome::Failed => executor.outcomes.pop(),
+        let started_at = Instant::now();
+        let mut runner = StatementRunner::new(self.engine, &options, &mut self.session, self.seed);
+        let outcome = run_unit(&mut runner, statement, UnitSavepoint::Enclosing)?;
+        runner.finish();
+        let executed = match outcome {
+            UnitOutcome::Finished(executed) => executed,
+            UnitOutcome::RolledBack(executed) => {
+                return Ok(executed.outcome.map(drop).map_err(|failure| failure.error));
+            }
+            UnitOutcome::NeedsSavepoints => unreachable!("the dump's savepoint encloses every statement"),
         };
-        if let Some(error) = outcome.as_ref().and_then(StatementResult::error) {
-            return Ok(Err(error.clone()));
+        let mut effect_hash = EffectHash::new(self.effect);
+        match &executed.outcome {
+            Ok(output) => effect_hash.add_output(output),
+            Err(failure) => return Ok(Err(truncate_error_for_reply(failure.error.clone(), 1))),
         }
-        self.state.effect = effect;
-        self.last_result = outcome;
+        self.effect = effect_hash.finish();
+        self.last_result = Some(executed.into_timed_result(started_at));
         Ok(Ok(()))
     }
 
@@ -313,16 +295,16 @@ impl<'a> ScriptRun<'a> {
             DumpDirective::CreateSqliteTable(table) => self.create_sqlite_table(table)?,
             DumpDirective::ClearSequences => {
                 self.create_sqlite_table(SEQUENCE_TABLE)?;
-                return self.run_statement(Text::new(sql));
+                return self.run_statement(&Text::new(sql));
             }
             // `.recover` inserts rows in no particular order. It writes this PRAGMA after BEGIN, where the PRAGMA would
             // have no effect, and relies on foreign keys being off by default.
             DumpDirective::ForeignKeysOff if self.is_schema_writable => {
-                self.flags |= StatementFlags::DEFERS_FOREIGN_KEYS;
+                self.session.add_flags(StatementFlags::DEFERS_FOREIGN_KEYS);
                 let settings = self.engine.context.settings();
                 self.engine.apply_settings(settings.with(Setting::ForeignKeys, false))?;
             }
-            DumpDirective::ForeignKeysOff => return self.run_statement(Text::new(sql)),
+            DumpDirective::ForeignKeysOff => return self.run_statement(&Text::new(sql)),
         }
         Ok(Ok(()))
     }
@@ -342,7 +324,7 @@ impl<'a> ScriptRun<'a> {
             connection.run_statement(&format!("CREATE TABLE main.{name}({columns})"), &[])
         });
         engine.set_schema_writable(false).and(created)?;
-        self.flags |= StatementFlags::SCHEMA;
+        self.session.add_flags(StatementFlags::SCHEMA);
         reload_schema(engine, StatementFlags::SCHEMA)
     }
 
@@ -392,7 +374,7 @@ impl<'a> ScriptRun<'a> {
             return Err(invalid_row());
         }
         callbacks.seed_random(self.seed);
-        connection::set_last_insert_rowid(self.engine.connection(), self.state.last_rowid);
+        connection::set_last_insert_rowid(self.engine.connection(), self.session.counters().last_insert_rowid);
         let _write_guard = callbacks.begin_write();
         let mut execution = statement.begin();
         self.engine.begin_statement();
@@ -454,8 +436,8 @@ impl<'a> ScriptRun<'a> {
             return Ok(Err(error));
         }
         reload_schema(self.engine, StatementFlags::SCHEMA)?;
-        self.flags |= StatementFlags::SCHEMA;
-        Ok(check_layout_dependencies(self.engine, self.flags)?.map_or(Ok(()), Err))
+        self.session.add_flags(StatementFlags::SCHEMA);
+        Ok(check_layout_dependencies(self.engine, self.session.flags())?.map_or(Ok(()), Err))
     }
 
     /// Restores the rowids in the [chunk tables](vector_chunks) of the queued virtual tables, because a dump from SQLite's
@@ -476,7 +458,7 @@ impl<'a> ScriptRun<'a> {
             for rowid in ["-rowid", "rowid"] {
                 self.seed = self.seed.wrapping_add(1);
                 let sql = format!("UPDATE main.{table} SET _rowid_={rowid} WHERE _rowid_<>rowid");
-                if let Err(error) = self.run_statement(Text::new(&sql))? {
+                if let Err(error) = self.run_statement(&Text::new(&sql))? {
                     return Ok(Err(error));
                 }
             }
@@ -485,30 +467,24 @@ impl<'a> ScriptRun<'a> {
         Ok(Ok(()))
     }
 
-    /// Runs the end-of-write checks, e.g. for deferred foreign keys, after the dump's last statement. Releases the
-    /// dump's savepoint if the checks pass.
-    fn validate_and_release(&mut self) -> DumpStepResult {
-        let request = WriteRequest::default();
-        let executor = EntryExecutor::new(
-            self.engine,
-            self.state,
-            &request,
-            SavepointPolicy::AsNeeded,
-            self.limits,
-        );
-        if let Some(error) = executor.validate_success(self.flags, false)? {
+    /// Runs the end-of-write checks, e.g. for deferred foreign keys, after the dump's last statement.
+    fn validate_dump(&mut self) -> DumpStepResult {
+        let flags = self.session.flags();
+        // The runner also resets the seed and the counters, which the writes of virtual tables can still read.
+        let options = RunOptions::for_write(self.engine, RequestKind::Execute, self.limits);
+        let runner = StatementRunner::new(self.engine, &options, &mut self.session, 0);
+        if let Some(error) = validate_complete_write(&runner, flags)? {
             return Ok(Err(error));
         }
-        if let Err(error) = flush_virtual_tables(self.engine, self.flags)? {
+        if let Err(error) = flush_virtual_tables(self.engine, flags)? {
             return Ok(Err(error));
         }
-        finish_postponed_reload(self.engine, self.flags)?;
+        finish_postponed_reload(self.engine, flags)?;
         if self.engine.is_tentative() {
             check_shadow_tables(self.engine, &self.restored_virtual_tables, self.options)?;
         }
         // The reload may have added statistics to the schema.
-        check_schema_memory(self.engine, self.flags)?;
-        self.engine.run_internal(ENTRY_SAVEPOINT.release)?;
+        check_schema_memory(self.engine, flags)?;
         Ok(Ok(()))
     }
 
@@ -523,20 +499,19 @@ impl<'a> ScriptRun<'a> {
     }
 
     fn current_counters_outcome(&self) -> OutcomeKind {
-        OutcomeKind::Changes(WriteCounters::from(self.state.counters()))
+        OutcomeKind::Changes(WriteCounters::from(self.session.counters()))
     }
 
-    fn build_result(&mut self, error: Option<SqlError>) -> ExecutedEntry {
-        let Some(error) = error else {
+    fn build_result(self, result: Result<(), SqlError>) -> ExecutedEntry {
+        let Err(error) = result else {
             return ExecutedEntry {
                 has_node_local_rows: false,
-                reply: build_reply(self.last_result.take()),
-                effect: self.state.effect,
+                reply: build_reply(self.last_result),
+                effect: self.effect,
             };
         };
-        let mut effect_hash = EffectHash::new(self.initial_effect);
+        let mut effect_hash = EffectHash::new(self.state.effect);
         effect_hash.add_error(error.primary_code());
-        self.state.effect = self.initial_effect;
         ExecutedEntry {
             has_node_local_rows: false,
             reply: build_reply(Some(StatementResult::new(OutcomeKind::Error(error)))),
@@ -564,45 +539,4 @@ fn is_reserved_name(name: &[u8]) -> bool {
     let head = b"sqlite_";
     name.get(..head.len())
         .is_some_and(|start| start.eq_ignore_ascii_case(head))
-}
-
-/// The savepoint that emulates a user's transaction inside an entry.
-const TRANSACTION_SAVEPOINT: Savepoint = Savepoint {
-    open: "SAVEPOINT quorlite_transaction",
-    rollback: "ROLLBACK TO quorlite_transaction",
-    release: "RELEASE quorlite_transaction",
-};
-
-impl EntryExecutor<'_> {
-    /// Emulates BEGIN, COMMIT or ROLLBACK with a savepoint, because the log entry already runs in a transaction.
-    /// Returns the error that SQLite would return, if any.
-    ///
-    /// `BEGIN; …; COMMIT` can appear in one SQL string, or span the strings of an atomic request. If any statement
-    /// fails, the whole string or atomic request is rolled back.
-    ///
-    /// Invariant: a transaction ends in the string or atomic request where it began, so a transaction never outlives
-    /// its log entry.
-    pub(super) fn emulate_transaction_control(&mut self, flags: StatementFlags) -> Result<Option<SqlError>, Error> {
-        let fail = |reason: &str| Ok(Some(SqlError::new(reason)));
-        match (flags.contains(StatementFlags::BEGIN), self.is_in_transaction) {
-            (true, true) => return fail(NESTED_BEGIN_MESSAGE),
-            (true, false) => {
-                self.engine.run_internal(TRANSACTION_SAVEPOINT.open)?;
-                self.is_in_transaction = true;
-                return Ok(None);
-            }
-            (false, false) if flags.contains(StatementFlags::COMMIT) => return fail(NOTHING_TO_COMMIT_MESSAGE),
-            (false, false) => return fail(NOTHING_TO_ROLL_BACK_MESSAGE),
-            (false, true) => self.is_in_transaction = false,
-        }
-        if flags.contains(StatementFlags::COMMIT) {
-            return self.release_savepoint(&TRANSACTION_SAVEPOINT, self.flags);
-        }
-        // Unlike `rollback_savepoint`, leave `max_rowid_used` set. The row with the maximum rowid may have been stored
-        // before this transaction began, and would then survive the rollback.
-        self.engine.run_internal(TRANSACTION_SAVEPOINT.rollback)?;
-        self.engine.run_internal(TRANSACTION_SAVEPOINT.release)?;
-        reload_schema_after_rollback(self.engine, self.flags)?;
-        Ok(None)
-    }
 }

@@ -52,6 +52,7 @@ use crate::row_changes::EncodedGroup;
 use crate::statistics::normalized;
 use crate::system_tables::{ReplicaState, SystemTableStatus};
 use crate::wal::{FileAccess, LastClosedBy, WalFloor};
+use crate::write::attempt::{AttemptOutcome, ExecutedEntry, RetryState};
 use crate::write::checkpoint::{Checkpointer, WalFile};
 use crate::write::ddl::capture::cache_shadow_table_columns;
 use crate::write::ddl::checks::{check_settings, references_system_table};
@@ -62,10 +63,11 @@ use crate::write::engine::context::WriterContext;
 use crate::write::engine::properties::StatementFlags;
 use crate::write::engine::settings::EnabledSettings;
 use crate::write::engine::{Engine, authorizer};
-use crate::write::execute::{
-    AttemptOutcome, EffectHash, EntryExecutor, ExecutedEntry, RetryState, SavepointPolicy, read_only_error,
-};
+use crate::write::request::RequestAttempt;
 use crate::write::script::{ScriptFormat, ScriptOutcome, ScriptRun};
+use crate::write::statement::effect_hash::EffectHash;
+use crate::write::statement::outcome::read_only_error;
+use crate::write::statement::unit::SavepointPolicy;
 use crate::{allowlist, disk, error, integrity, open, system_tables, wal, wal_validation};
 
 #[cfg(test)]
@@ -448,9 +450,9 @@ impl DatabaseWriter {
         );
         self.state.advance_clock(request.clock_us);
         let clock_us = self.state.clock_us;
-        fault!(LocalClock, let clock_us = clock_us + i64::from(crate::write::execute::local_random() as u32));
+        fault!(LocalClock, let clock_us = clock_us + i64::from(crate::write::statement::determinism::local_random() as u32));
         let _clock = vfs::ClockGuard::bind(clock_us);
-        fault!(is_diverging(&self.path), let request = &WriteRequest { seed: crate::write::execute::local_random(), ..request.clone() });
+        fault!(is_diverging(&self.path), let request = &WriteRequest { seed: crate::write::statement::determinism::local_random(), ..request.clone() });
         let engine = Engine {
             cached_connection: &self.cached_connection,
             context: &self.context,
@@ -469,13 +471,22 @@ impl DatabaseWriter {
             }
         }
         engine.apply_settings(wanted)?;
+        let attempt = RequestAttempt {
+            request,
+            limits: &self.limits,
+            counters: self.state.counters(),
+            effect: self.state.effect,
+            savepoint_policy,
+            retry_state,
+        };
         let outcome =
             self.cached_connection
                 .with_memory_limit(self.limits.entry_memory_max, engine.stack_bytes_max(), || {
-                    EntryExecutor::new(engine, &mut self.state, request, savepoint_policy, &self.limits)
-                        .run(retry_state)
+                    attempt.run(engine)
                 });
-        self.finish_write(outcome)
+        let (outcome, counters) = self.finish_write(outcome)?;
+        self.state.set_counters(counters);
+        Ok(outcome)
     }
 
     /// Runs an SQL dump atomically in the current transaction, and advances the clock and counters in [`Self::state`].

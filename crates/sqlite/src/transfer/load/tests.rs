@@ -8,16 +8,17 @@ use protocol::request::{RequestKind, Statement, WriteRequest};
 use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 
-use crate::disk;
 use crate::error::Error;
 use crate::generations::{GenerationStore, PendingGeneration};
-use crate::open::{self, DatabaseOptions};
-use crate::system_tables::{self, ReplicaState};
+use crate::open::DatabaseOptions;
+use crate::system_tables::ReplicaState;
 use crate::transfer::load::{DatabaseUpload, adopt, is_database, link_or_copy, validate};
 use crate::transfer::staging::StoredLoad;
-use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
+use crate::write::attempt::{AttemptOutcome, RetryState};
 use crate::write::idempotency::{StoredKey, StoredReply};
+use crate::write::statement::unit::SavepointPolicy;
 use crate::write::writer::DatabaseWriter;
+use crate::{disk, open, system_tables};
 
 struct Fixture {
     dir: tempfile::TempDir,

@@ -71,3 +71,13 @@ pub(crate) fn increment_schema_version(engine: Engine<'_>) -> Result<(), Error> 
     });
     engine.set_schema_writable(false).and(result)
 }
+
+/// Returns whether statements with `flags` have created a TEMP table and not dropped it.
+pub(crate) fn has_temp_table(engine: Engine<'_>, flags: StatementFlags) -> Result<bool, Error> {
+    if !flags.contains(StatementFlags::TEMP) || engine.is_autocommit() {
+        return Ok(false);
+    }
+    let tables = read_table_definitions(engine, StatementFlags::TEMP)?;
+    // SQLite's own tables, such as `sqlite_sequence`, cannot be dropped.
+    Ok(tables.keys().any(|name| !name.starts_with("sqlite_")))
+}

@@ -17,8 +17,6 @@
 //!
 //! Invariant: whatever only the leader executes leaves no trace in its database or its connection (invariant D3).
 
-use std::sync::atomic::Ordering::Relaxed;
-
 use protocol::entry::{ConflictCause, StatementRecord, TransactionCommit, TransactionVerdict};
 use protocol::fault;
 use protocol::request::{REPLY_NOT_KEPT, RowidState, WriteCounters, WriteReply};
@@ -27,15 +25,15 @@ use sql_syntax::Setting;
 
 use crate::error::Error;
 use crate::limits::SqlLimits;
+use crate::write::attempt::{ExecutedEntry, FinishedEntry, RetryState};
 use crate::write::ddl::capture::flush_virtual_tables;
-use crate::write::ddl::reload::reload_schema_after_rollback;
 use crate::write::engine::Engine;
 use crate::write::engine::authorizer_state::WriterMode;
 use crate::write::engine::properties::StatementFlags;
-use crate::write::execute::{
-    DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, ExecutedEntry, FinishedEntry, RetryState,
-};
-use crate::write::interactive::run::{TimedStatement, TransactionRun, deferred_violation_error};
+use crate::write::interactive::run::{TimedStatement, TransactionRun};
+use crate::write::statement::effect_hash::EffectHash;
+use crate::write::statement::savepoint::{Savepoint, SavepointKind};
+use crate::write::statement::validation::{deferred_violation_error, stop_deferring_foreign_keys};
 use crate::write::writer::DatabaseWriter;
 
 const CONFLICT_MESSAGE: &str = "database is locked: a concurrent write changed data that this transaction read, so the transaction was rolled \
@@ -88,7 +86,7 @@ impl DatabaseWriter {
         let mut replay = Replay::new(self, transaction);
         let mut statements = Vec::new();
         let is_committed = replay.run_atomically(|replay| replay.compare_digests(is_unchanged, &mut statements))?;
-        let flags = replay.run.flags();
+        let flags = replay.run.session.flags();
         if is_committed {
             let verdict = TransactionVerdict {
                 is_committed,
@@ -230,7 +228,7 @@ impl<'a> Replay<'a> {
             engine: writer.engine(),
             limits: writer.limits(),
             transaction,
-            run: TransactionRun::for_replay(transaction, writer.state().version),
+            run: TransactionRun::for_replay(transaction),
             conflict_cause: ConflictCause::ChangedData,
         }
     }
@@ -244,9 +242,9 @@ impl<'a> Replay<'a> {
         engine.apply_settings(settings.with(Setting::ForeignKeys, self.transaction.foreign_keys))?;
         let bytes_max = self.limits.entry_memory_max;
         let run_in_savepoint = || {
-            engine.run_internal(ENTRY_SAVEPOINT.open)?;
+            let savepoint = Savepoint::open(engine, SavepointKind::Entry)?;
             let all_match = execute(self)?;
-            self.end_savepoint(all_match)
+            self.end_savepoint(savepoint, all_match)
         };
         let mode = WriterMode::Transaction(engine.context.authorizer.mode().finality());
         let is_committed = engine.context.authorizer.run_in_mode(mode, || {
@@ -257,9 +255,9 @@ impl<'a> Replay<'a> {
         self.writer.finish_write(is_committed)
     }
 
-    fn end_savepoint(&self, all_match: bool) -> Result<bool, Error> {
+    fn end_savepoint(&self, savepoint: Savepoint, all_match: bool) -> Result<bool, Error> {
         let engine = self.engine;
-        let flags = self.run.flags();
+        let flags = self.run.session.flags();
         if engine.is_autocommit() {
             return Ok(false);
         }
@@ -267,16 +265,11 @@ impl<'a> Replay<'a> {
             && deferred_violation_error(engine.connection()).is_none()
             && flush_virtual_tables(engine, flags)?.is_ok();
         if is_committed {
-            engine.run_internal(ENTRY_SAVEPOINT.release)?;
+            savepoint.release(engine)?;
         } else {
-            engine.run_internal(ENTRY_SAVEPOINT.rollback)?;
-            engine.run_internal(ENTRY_SAVEPOINT.release)?;
-            engine.context.callbacks.max_rowid_used.store(false, Relaxed);
-            reload_schema_after_rollback(engine, flags)?;
+            savepoint.rollback(engine, flags)?;
         }
-        if flags.contains(StatementFlags::DEFERS_FOREIGN_KEYS) {
-            engine.run_internal(DEFER_FOREIGN_KEYS_OFF)?;
-        }
+        stop_deferring_foreign_keys(engine, flags)?;
         Ok(is_committed)
     }
 
@@ -305,7 +298,7 @@ impl<'a> Replay<'a> {
                 has_base_data &= !outcome.has_written;
                 effect = outcome.effect;
             }
-            let counters = self.run.counters();
+            let counters = self.run.session.counters();
             records.push(StatementRecord { effect, counters });
         }
         Ok(true)
@@ -324,7 +317,7 @@ impl<'a> Replay<'a> {
                 }
             }
             // Even a skipped statement can change the counters, which later statements can store.
-            self.run.set_counters(record.counters);
+            self.run.session.set_counters(record.counters);
         }
         Ok(records.len() == self.transaction.statements.len())
     }

@@ -24,31 +24,27 @@ use std::time::Instant;
 
 use prost::Message;
 use protocol::entry::{StatementEffect, TransactionCommit, TransactionStatement};
-use protocol::request::{
-    OutcomeKind, RequestKind, RowidState, SessionCounters, Statement as Text, StatementResult, WriteRequest,
-};
-use protocol::version::ClusterVersion;
-use rusqlite::Connection;
-use rusqlite::ffi::SQLITE_CONSTRAINT_FOREIGNKEY;
+use protocol::request::{OutcomeKind, RequestKind, RowidState, SessionCounters, Statement as Text, StatementResult};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::error::Error;
-use crate::ffi::connection;
 use crate::ffi::statement::SqlError;
 use crate::ffi::vfs::ClockGuard;
 use crate::limits::SqlLimits;
-use crate::system_tables::ReplicaState;
 use crate::write::ddl::capture::flush_virtual_tables;
+use crate::write::ddl::catalog::has_temp_table;
 use crate::write::ddl::reload::may_have_used_fts3;
 use crate::write::engine::Engine;
 use crate::write::engine::authorizer_state::WriterMode;
 use crate::write::engine::properties::{StatementFlags, StatementProperties};
-use crate::write::execute::{
-    EntryExecutor, FOREIGN_KEY_FAILED_MESSAGE, SavepointPolicy, StatementFailure, StatementOutcome, StatementScope,
-    UNIT_SAVEPOINT, read_only_error,
-};
-use crate::write::script::NESTED_BEGIN_MESSAGE;
+use crate::write::statement::determinism::has_hidden_schema_change;
+use crate::write::statement::options::RunOptions;
+use crate::write::statement::outcome::{ExecutedStatement, read_only_error};
 use crate::write::statement::results::{RowPolicy, RowSpool, put_rows_hash};
+use crate::write::statement::runner::{StatementRunner, StatementScope};
+use crate::write::statement::savepoint::{Savepoint, SavepointKind};
+use crate::write::statement::session::{NESTED_BEGIN_MESSAGE, SessionState};
+use crate::write::statement::validation::{check_max_rowid, validate_success};
 
 const COMMIT_NOT_SEPARATE_MESSAGE: &str =
     "COMMIT and ROLLBACK cannot be combined with other statements in an interactive transaction; send them separately";
@@ -122,15 +118,10 @@ impl<'a> TimedStatement<'a> {
 }
 
 /// The state that a transaction keeps between statements.
-#[derive(Clone)]
 pub(crate) struct TransactionRun {
-    /// Holds the cluster version. The other fields are unused.
-    state: ReplicaState,
-    counters: SessionCounters,
+    pub(crate) session: SessionState,
     /// See [`TransactionCommit::withholds_hidden_rowids`].
     pub(crate) withholds_hidden_rowids: bool,
-    /// The union of the flags of all statements so far.
-    flags: StatementFlags,
     is_read_only: bool,
     /// Whether the statements count toward the statement statistics, which they do not in a replay.
     pub(crate) is_measured: bool,
@@ -143,6 +134,8 @@ pub(crate) struct TransactionRun {
 #[derive(Default)]
 struct ExecutionSummary {
     is_read_only: bool,
+    /// The savepoint around the running statement, if it is a write.
+    savepoint: Option<Savepoint>,
     /// Set if the SQL string must be replayed during apply even if the database is unchanged, e.g. because it writes or
     /// changes a setting.
     must_replay: bool,
@@ -165,15 +158,10 @@ struct ExecutionSummary {
 
 impl TransactionRun {
     /// Creates the state of a transaction that has just begun.
-    pub(crate) fn new(counters: SessionCounters, version: ClusterVersion, is_read_only: bool) -> Self {
+    pub(crate) fn new(counters: SessionCounters, is_read_only: bool) -> Self {
         Self {
-            state: ReplicaState {
-                version,
-                ..ReplicaState::default()
-            },
-            counters,
+            session: SessionState::new(counters),
             withholds_hidden_rowids: false,
-            flags: StatementFlags::default(),
             is_read_only,
             is_measured: false,
             row_policy: RowPolicy::Require,
@@ -182,26 +170,12 @@ impl TransactionRun {
     }
 
     /// Like [`Self::new`], for a replay at commit, whose rows no client receives.
-    pub(crate) fn for_replay(transaction: &TransactionCommit, version: ClusterVersion) -> Self {
+    pub(crate) fn for_replay(transaction: &TransactionCommit) -> Self {
         Self {
             row_policy: RowPolicy::Omit,
             withholds_hidden_rowids: transaction.withholds_hidden_rowids,
-            ..Self::new(transaction.initial_counters(), version, false)
+            ..Self::new(transaction.initial_counters(), false)
         }
-    }
-
-    /// Returns the union of the flags of all statements so far.
-    pub(crate) fn flags(&self) -> StatementFlags {
-        self.flags
-    }
-
-    pub(crate) fn set_counters(&mut self, counters: SessionCounters) {
-        self.counters = counters;
-    }
-
-    /// Returns the session's change counters after the last statement.
-    pub(crate) fn counters(&self) -> SessionCounters {
-        self.counters
     }
 
     /// Executes one SQL string in the transaction that is open on `engine`.
@@ -217,40 +191,22 @@ impl TransactionRun {
     ) -> Result<ForkStatementResult, Error> {
         let _clock = ClockGuard::bind(statement.clock_us);
         let started_at = Instant::now();
-        let request = WriteRequest {
-            kind: statement.kind.into(),
-            seed: statement.seed,
-            ..WriteRequest::default()
-        };
-        let mut executor = EntryExecutor::new(engine, &mut self.state, &request, SavepointPolicy::Always, limits);
-        executor.set_counters(self.counters);
-        if self.withholds_hidden_rowids {
-            executor.hidden_rowid_state = RowidState::Withheld;
-        }
-        executor.flags = self.flags;
-        executor.is_in_transaction = true;
-        executor.is_measured = self.is_measured;
-        executor.row_policy = self.row_policy;
-        // The reply size limit bounds the work of a replay, and a read-only transaction is never replayed.
-        if self.is_read_only {
-            executor.reply_bytes_left = u64::MAX;
-            executor.row_spool.clone_from(&self.row_spool);
-        }
+        let options = self.make_options(engine, statement.kind, limits);
         let mut summary = ExecutionSummary {
             is_read_only: self.is_read_only || statement.kind == RequestKind::Query,
             statements_max: statement.statements_max,
             ..ExecutionSummary::default()
         };
-        let outcome = executor.run_statements(statement.text, &mut summary)?;
-        if let Some(spool) = &executor.row_spool {
+        let mut runner = StatementRunner::new(engine, &options, &mut self.session, statement.seed);
+        let executed = runner.run(statement.text, &mut summary)?;
+        if let Some(spool) = &options.row_spool {
             spool.end_result();
         }
-        self.counters = executor.counters();
-        self.flags = executor.flags;
-        let has_temp_table = executor.has_temp_table()?;
-        let is_node_local = summary.is_node_local && outcome.is_ok();
-        let mut result =
-            StatementResult::new(outcome.map_or_else(StatementFailure::into_outcome, |output| output.outcome));
+        runner.finish();
+        let has_temp_table = has_temp_table(engine, self.session.flags())?;
+        let is_node_local = summary.is_node_local && executed.outcome.is_ok();
+        let inserted_rowid = executed.inserted_rowid;
+        let mut result = StatementResult::new(executed.into_result_kind());
         let is_prepare_error = result.error().is_some_and(|error| error.is_prepare_error);
         // `PRAGMA defer_foreign_keys=ON x` takes effect before its syntax error, and an unknown collation causes a reload
         // of the schema. A replica prepares one statement more than it executes, so it must execute all earlier ones.
@@ -259,11 +215,11 @@ impl TransactionRun {
         if is_prepare_error && has_prepare_effect {
             summary.extend_effect();
         }
-        let digest = result_digest(&result, self.counters, is_node_local);
+        let digest = result_digest(&result, self.session.counters(), is_node_local);
         result.has_temp_table = has_temp_table;
         result.elapsed_ns = u64::try_from(started_at.elapsed().as_nanos()).unwrap_or(u64::MAX);
         Ok(ForkStatementResult {
-            revealed_rowid: executor.inserted_rowid.filter(|_| can_reveal_rowid(&result)),
+            revealed_rowid: inserted_rowid.filter(|_| can_reveal_rowid(&result)),
             result,
             digest,
             effect: summary.effect,
@@ -273,6 +229,24 @@ impl TransactionRun {
             requests_lock: summary.requests_lock,
             ended_transaction: engine.is_autocommit(),
         })
+    }
+
+    fn make_options(&self, engine: Engine<'_>, kind: RequestKind, limits: &SqlLimits) -> RunOptions {
+        let mut options = RunOptions {
+            row_policy: self.row_policy,
+            can_set_query_only: true,
+            is_measured: self.is_measured,
+            ..RunOptions::for_write(engine, kind, limits)
+        };
+        if self.withholds_hidden_rowids {
+            options.hidden_rowid_state = RowidState::Withheld;
+        }
+        // The reply size limit bounds the work of a replay, and a read-only transaction is never replayed.
+        if self.is_read_only {
+            options.reply_bytes_max = u64::MAX;
+            options.row_spool.clone_from(&self.row_spool);
+        }
+        options
     }
 }
 
@@ -311,12 +285,6 @@ fn result_digest(result: &StatementResult, counters: SessionCounters, is_node_lo
     hash.digest128().to_le_bytes()
 }
 
-/// Returns the error that COMMIT would fail with if a deferred foreign key is currently violated.
-pub(crate) fn deferred_violation_error(connection: &Connection) -> Option<SqlError> {
-    connection::has_deferred_violations(connection)
-        .then(|| SqlError::with_code(SQLITE_CONSTRAINT_FOREIGNKEY, FOREIGN_KEY_FAILED_MESSAGE))
-}
-
 /// In an interactive transaction, each write runs inside its own savepoint and is validated on its own.
 impl StatementScope for ExecutionSummary {
     /// Ignores a trailing comment, because its empty result would otherwise replace the last statement's result.
@@ -324,11 +292,7 @@ impl StatementScope for ExecutionSummary {
         sql_syntax::tokenize(tail).any(|word| ![";", "\0"].contains(&word))
     }
 
-    fn begin_statement(
-        &mut self,
-        executor: &EntryExecutor<'_>,
-        info: StatementProperties,
-    ) -> Result<Option<SqlError>, Error> {
+    fn begin_statement(&mut self, engine: Engine<'_>, info: StatementProperties) -> Result<Option<SqlError>, Error> {
         if self.statements_max == Some(self.statement_count) {
             return Ok(Some(SqlError::new(SKIPPED_MESSAGE)));
         }
@@ -339,74 +303,81 @@ impl StatementScope for ExecutionSummary {
             return Ok(Some(error));
         }
         if !info.is_read {
-            executor.engine.run_internal(UNIT_SAVEPOINT.open)?;
+            self.savepoint = Some(Savepoint::open(engine, SavepointKind::Unit)?);
         }
-        self.reloads_before = executor.engine.context.schema.reload_count();
-        self.total_changes_before = executor.engine.total_changes();
+        self.reloads_before = engine.context.schema.reload_count();
+        self.total_changes_before = engine.total_changes();
         Ok(None)
     }
 
     fn end_statement(
         &mut self,
-        executor: &EntryExecutor<'_>,
+        runner: &StatementRunner<'_>,
         info: StatementProperties,
-        outcome: StatementOutcome,
-    ) -> Result<StatementOutcome, Error> {
+        executed: &mut ExecutedStatement,
+    ) -> Result<(), Error> {
+        let engine = runner.engine();
+        let savepoint = self.savepoint.take();
         // Even a SELECT can change rows or the schema, through a function or a virtual table.
-        let has_changed = executor.engine.total_changes() != self.total_changes_before
-            || info.is_read && executor.has_hidden_schema_change(info.flags);
+        let has_changed = engine.total_changes() != self.total_changes_before
+            || info.is_read && has_hidden_schema_change(engine, info.flags);
         self.must_replay |= has_changed;
         self.has_written |= has_changed;
-        if executor.engine.is_autocommit() {
-            return Ok(outcome);
+        if engine.is_autocommit() {
+            return Ok(());
         }
-        let violation = match &outcome {
+        let violation = match executed.outcome {
             // The commit would discard the changes.
-            _ if has_changed && executor.engine.context.authorizer.mode() == WriterMode::ReadOnlyTransaction => {
+            _ if has_changed && engine.context.authorizer.mode() == WriterMode::ReadOnlyTransaction => {
                 Some(read_only_error())
             }
-            Ok(_) => executor.validate_success(info.flags, true)?,
-            Err(_) => executor.validate_partial_write(true),
+            Ok(_) => validate_success(engine, info.flags, runner.options().reload_point)?,
+            Err(_) => check_max_rowid(engine),
         };
-        let mut outcome = violation.map_or(outcome, |error| Err(error.into()));
-        let has_effect = if info.is_read {
+        if let Some(error) = violation {
+            executed.fail(error);
+        }
+        let has_succeeded = executed.outcome.is_ok();
+        // SQLite does not count the rows that a trigger has written before `OR FAIL` or `RAISE(FAIL)`.
+        let may_have_written = has_changed || info.flags.contains(StatementFlags::TRIGGER_OR_VIEW);
+        let has_effect = match savepoint {
             // Even with EXPLAIN, a PRAGMA can take effect.
-            has_changed || info.flags.contains(StatementFlags::PRAGMA) || !is_query(info) && outcome.is_ok()
-        } else {
-            // SQLite does not count the rows that a trigger has written before `OR FAIL` or `RAISE(FAIL)`.
-            let may_have_written = has_changed || info.flags.contains(StatementFlags::TRIGGER_OR_VIEW);
-            if outcome.is_ok() || may_have_written {
-                end_write_savepoint(executor, info, &mut outcome)?
-            } else {
+            None => has_changed || info.flags.contains(StatementFlags::PRAGMA) || !is_query(info) && has_succeeded,
+            Some(savepoint) if has_succeeded || may_have_written => {
+                end_write_savepoint(runner, savepoint, info, executed)?
+            }
+            Some(savepoint) => {
                 // Replicas may skip this statement, so do not rely on SQLite to have undone it.
-                executor.rollback_savepoint(&UNIT_SAVEPOINT, executor.flags)?;
+                savepoint.rollback(engine, runner.flags())?;
                 false
             }
         };
         // The rollback itself can leave traces, so this check must follow it.
-        let has_effect = has_effect || self.may_have_left_traces(executor, info);
+        let has_effect = has_effect || self.may_have_left_traces(runner, info);
         // A replica does not decide again whether the leader's last statement had an effect.
         if has_effect || self.statements_max == Some(self.statement_count) {
-            self.record_effect(executor.changes, info, &outcome);
+            self.record_effect(runner.counters().changes, info, executed);
         }
-        Ok(outcome)
+        Ok(())
     }
 }
 
-/// Releases or rolls back the savepoint around a write, and returns whether it was released. Replaces `outcome` if a
+/// Releases or rolls back the savepoint around a write, and returns whether it was released. Fails `executed` if a
 /// virtual table cannot write its changes.
 fn end_write_savepoint(
-    executor: &EntryExecutor<'_>,
+    runner: &StatementRunner<'_>,
+    savepoint: Savepoint,
     info: StatementProperties,
-    outcome: &mut StatementOutcome,
+    executed: &mut ExecutedStatement,
 ) -> Result<bool, Error> {
-    if executor.should_keep_changes(outcome, info.flags) {
-        match flush_virtual_tables(executor.engine, info.flags)? {
-            Ok(()) => return executor.engine.run_internal(UNIT_SAVEPOINT.release).map(|()| true),
-            Err(error) => *outcome = Err(error.into()),
+    let engine = runner.engine();
+    if executed.should_keep_changes(info.flags) {
+        match flush_virtual_tables(engine, info.flags)? {
+            Ok(()) => return savepoint.release(engine).map(|()| true),
+            Err(error) => executed.fail(error),
         }
     }
-    executor.rollback_savepoint(&UNIT_SAVEPOINT, executor.flags)?;
+    savepoint.rollback(engine, runner.flags())?;
     Ok(false)
 }
 
@@ -454,11 +425,11 @@ impl ExecutionSummary {
     /// Returns whether the statement that has just ended can affect later statements even if it has changed no row. For
     /// example, FTS4 counts the pages that it has written, also those that were rolled back, in order to decide when to
     /// merge its segments. A reload of the schema resets that count.
-    fn may_have_left_traces(&self, executor: &EntryExecutor<'_>, info: StatementProperties) -> bool {
-        let context = executor.engine.context;
+    fn may_have_left_traces(&self, runner: &StatementRunner<'_>, info: StatementProperties) -> bool {
+        let context = runner.engine().context;
         // Rolling back any write sets `has_rolled_back_fts3` if an earlier statement may have used such a table.
         let affects_virtual_table =
-            info.flags.contains(StatementFlags::VIRTUAL) || may_have_used_fts3(executor.engine, executor.flags);
+            info.flags.contains(StatementFlags::VIRTUAL) || may_have_used_fts3(runner.engine(), runner.flags());
         !info.is_read && affects_virtual_table
             || info
                 .flags
@@ -475,11 +446,9 @@ impl ExecutionSummary {
     }
 
     /// Adds the statement that has just ended to the effect. `changes` is the value of `changes()` after it.
-    fn record_effect(&mut self, changes: i64, info: StatementProperties, outcome: &StatementOutcome) {
+    fn record_effect(&mut self, changes: i64, info: StatementProperties, executed: &ExecutedStatement) {
         let effect = self.extend_effect();
-        effect.error_code = outcome
-            .as_ref()
-            .map_or_else(|failure| failure.error.primary_code(), |_| 0);
+        effect.error_code = executed.error().map_or(0, SqlError::primary_code);
         if !info.is_read && info.flags.contains(StatementFlags::DML) && !info.flags.contains(StatementFlags::SCHEMA) {
             effect.row_count = effect.row_count.wrapping_add_signed(changes);
         }

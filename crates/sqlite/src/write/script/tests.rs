@@ -9,8 +9,10 @@ use super::ScriptOutcome;
 use crate::limits::SqlLimits;
 use crate::open::DatabaseOptions;
 use crate::system_tables::ReplicaState;
+use crate::write::attempt::{AttemptOutcome, RetryState};
 use crate::write::engine::authorizer_state::Finality;
-use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
+use crate::write::statement::session;
+use crate::write::statement::unit::SavepointPolicy;
 use crate::write::writer::DatabaseWriter;
 use crate::{open, system_tables};
 
@@ -238,9 +240,9 @@ fn transactions_inside_a_dump_commit_and_roll_back() {
         "BEGIN; CREATE TABLE a(x); COMMIT; BEGIN; CREATE TABLE b(x); ROLLBACK; BEGIN EXCLUSIVE; CREATE TABLE c(x); END";
     assert_eq!(db.load(text), "0/0");
     assert_eq!(db.table_names(), "a c");
-    assert_eq!(db.load("BEGIN; BEGIN"), super::NESTED_BEGIN_MESSAGE);
-    assert_eq!(db.load("COMMIT"), super::NOTHING_TO_COMMIT_MESSAGE);
-    assert_eq!(db.load("ROLLBACK"), super::NOTHING_TO_ROLL_BACK_MESSAGE);
+    assert_eq!(db.load("BEGIN; BEGIN"), session::NESTED_BEGIN_MESSAGE);
+    assert_eq!(db.load("COMMIT"), session::NOTHING_TO_COMMIT_MESSAGE);
+    assert_eq!(db.load("ROLLBACK"), session::NOTHING_TO_ROLL_BACK_MESSAGE);
     assert!(db.load("SAVEPOINT x").starts_with("SAVEPOINT"));
 }
 

@@ -71,14 +71,57 @@ pub(crate) enum RowPolicy {
     Omit,
 }
 
+/// How much of a reply the statements so far have used.
+pub(super) struct ReplyBudget {
+    /// What is left of the reply size limit.
+    bytes_left: u64,
+    /// The memory that the rows of the finished results use, in bytes.
+    rows_bytes: usize,
+    has_node_local_result: bool,
+}
+
+impl ReplyBudget {
+    pub(super) fn new(bytes_max: u64) -> Self {
+        Self {
+            bytes_left: bytes_max,
+            rows_bytes: 0,
+            has_node_local_result: false,
+        }
+    }
+
+    /// Creates the buffer for the rows of the next statement.
+    pub(super) fn begin_rows(&self, policy: RowPolicy) -> CollectedRows {
+        CollectedRows::new(policy, self.rows_bytes)
+    }
+
+    /// Returns what is left of the reply size limit, for [`CollectedRows::append`].
+    pub(super) fn bytes_left_mut(&mut self) -> &mut u64 {
+        &mut self.bytes_left
+    }
+
+    /// Records that `result` stays in memory until the reply is complete.
+    pub(super) fn add_result(&mut self, result: &StatementResult) {
+        self.rows_bytes += rows_bytes(result);
+    }
+
+    /// Returns whether the result of any statement so far can differ between nodes.
+    pub(super) fn has_node_local_result(&self) -> bool {
+        self.has_node_local_result
+    }
+
+    pub(super) fn record_node_local_result(&mut self) {
+        self.has_node_local_result = true;
+    }
+}
+
 /// The columns and rows that one statement has returned so far.
 pub(crate) struct CollectedRows {
     buffer: RowBuffer,
     /// Whether the columns include their source tables.
-    pub(crate) qualifies_columns: bool,
+    pub(super) qualifies_columns: bool,
     /// Whether the statement belongs to an interactive transaction.
-    pub(crate) is_in_transaction: bool,
-    pub(crate) spool: Option<Arc<dyn RowSpool>>,
+    pub(super) is_in_transaction: bool,
+    pub(super) spool: Option<Arc<dyn RowSpool>>,
     has_columns: bool,
     has_rows: bool,
 }

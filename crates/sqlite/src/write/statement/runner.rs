@@ -8,14 +8,17 @@
 //! second statement of `INSERT …; UPDATE …` fails, an ordinary write also rolls back the INSERT, and an interactive
 //! transaction keeps it.
 
-use std::cell::OnceCell;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
-use protocol::request::Statement as Text;
+use protocol::fault;
+use protocol::request::{SessionCounters, Statement as Text, StatementResult};
+use rusqlite::ffi::SQLITE_AUTH;
 use sql_syntax::Setting;
 
 use crate::disk::ReadDiskScope;
 use crate::error::Error;
+use crate::ffi::connection;
 use crate::ffi::statement::{CachedStatement, SqlError};
 use crate::statistics::recorder::Sample;
 use crate::values::{Bindings, ReportedCount};
@@ -26,10 +29,53 @@ use crate::write::ddl::capture::{
 use crate::write::ddl::checks::{check_settings, schema_uses_like};
 use crate::write::ddl::reload::{reload_schema, reload_schema_after_rollback};
 use crate::write::ddl::update::{reload_after_statement, update_schema};
-use crate::write::engine::authorizer::RESERVED_NAME_MESSAGE;
+use crate::write::engine::Engine;
+use crate::write::engine::authorizer::{DISALLOWED_PRAGMA_MESSAGE, RESERVED_NAME_MESSAGE};
 use crate::write::engine::context::is_reserved_name;
 use crate::write::engine::properties::{StatementFlags, StatementProperties};
-use crate::write::execute::{EntryExecutor, StatementFailure, StatementOutcome, StatementOutput, StatementScope};
+use crate::write::statement::counters::ChangeCounters;
+use crate::write::statement::determinism;
+use crate::write::statement::execution::StatementExecution;
+use crate::write::statement::options::RunOptions;
+use crate::write::statement::outcome::{ExecutedStatement, StatementFailure, read_only_error};
+use crate::write::statement::results::ReplyBudget;
+use crate::write::statement::session::SessionState;
+
+/// Manages the savepoints around the statements of a SQL string.
+pub(crate) trait StatementScope {
+    /// Returns whether `tail`, the SQL after a statement, must be executed too.
+    fn has_statement(tail: &str) -> bool;
+
+    /// Called before a statement runs. Returns an error to reject the statement, in which case [`Self::end_statement`]
+    /// is not called.
+    fn begin_statement(&mut self, engine: Engine<'_>, info: StatementProperties) -> Result<Option<SqlError>, Error>;
+
+    /// Called after a statement has run. Can replace the statement's result with an error.
+    fn end_statement(
+        &mut self,
+        runner: &StatementRunner<'_>,
+        info: StatementProperties,
+        executed: &mut ExecutedStatement,
+    ) -> Result<(), Error>;
+}
+
+/// Executes SQL strings that share one random seed and one reply size limit, inside an open SQLite transaction.
+///
+/// In every method, an [`Error`] is a node failure, and a statement's own error is part of the result (invariant D4).
+pub(crate) struct StatementRunner<'a> {
+    engine: Engine<'a>,
+    options: &'a RunOptions,
+    session: &'a mut SessionState,
+    counters: ChangeCounters<'a>,
+    budget: ReplyBudget,
+}
+
+/// What the statements of one SQL string share.
+struct SqlInput<'t> {
+    bindings: Bindings<'t>,
+    /// See [`Text::qualifies_columns`].
+    qualifies_columns: bool,
+}
 
 /// A statement that is ready to run.
 enum Program<'c, 'q> {
@@ -42,127 +88,159 @@ enum Program<'c, 'q> {
 /// A program, its flags and the remaining SQL.
 type PreparedProgram<'c, 'q> = (Program<'c, 'q>, StatementFlags, &'q str);
 
-impl<'a> EntryExecutor<'a> {
-    /// Executes the statements of `text` in order until one fails. Returns the result of the last statement executed.
-    pub(in crate::write) fn run_statements<S: StatementScope>(
-        &mut self,
-        text: &'a Text,
-        scope: &mut S,
-    ) -> Result<StatementOutcome, Error> {
-        let mut bindings = match Bindings::new(&text.parameters, ReportedCount::Supplied) {
-            Ok(bindings) => bindings,
-            Err(error) => return Ok(Err(self.count_as_invalid(error))),
-        };
-        self.qualifies_columns = text.qualifies_columns;
-        let nul_terminated = OnceCell::new();
-        // SQLite stops parsing at the first NUL.
-        let mut rest = text.sql.split('\0').next().unwrap_or_default();
-        loop {
-            let (mut program, flags, tail) = match self.prepare_for_execution(rest)? {
-                Ok(prepared) => prepared,
-                Err(error) => {
-                    // `PRAGMA defer_foreign_keys=ON x` takes effect before its syntax error, and must be reset too.
-                    if self
-                        .engine
-                        .context
-                        .authorizer
-                        .has_flags(StatementFlags::DEFERS_FOREIGN_KEYS)
-                    {
-                        self.flags |= StatementFlags::DEFERS_FOREIGN_KEYS;
-                    }
-                    return self.classify_failure(self.count_as_invalid(error));
-                }
-            };
-            let (is_explain, is_readonly) = match &program {
-                Program::Empty => (false, true),
-                Program::Sqlite(statement) => (statement.is_explain(), statement.is_readonly()),
-                Program::AlterColumn(_) => (false, false),
-            };
-            let info = StatementProperties {
-                flags,
-                is_explain,
-                is_read: is_explain || is_readonly,
-                has_more: S::has_statement(tail),
-            };
-            let started_at = self.is_measured.then(Instant::now);
-            self.has_more_statements = info.has_more;
-            let rejection = match self.check_query_only(info) {
-                None => scope.begin_statement(self, info)?,
-                rejection => rejection,
-            };
-            if let Some(error) = rejection {
-                self.record_sample(&mut program, started_at, Some(&error));
-                return Ok(Err(error.into()));
-            }
-            let sql = &rest[..rest.len() - tail.len()];
-            let disk_budget = self.engine.context.read_disk_budget.as_ref();
-            let _disk_scope = disk_budget.filter(|_| info.is_read).map(ReadDiskScope::begin);
-            let outcome = self.run_program(&mut program, info, sql, &mut bindings)?;
-            self.record_sample(
-                &mut program,
-                started_at,
-                outcome.as_ref().err().map(|failure| &failure.error),
-            );
-            // Return the statement to the cache now, because `scope` may roll back next, which can clear that cache.
-            drop(program);
-            match scope.end_statement(self, info, outcome)? {
-                Err(failure) => {
-                    self.count_as_failed();
-                    return self.classify_failure(failure);
-                }
-                Ok(output) if !info.has_more => return Ok(Ok(output)),
-                // NUL-terminate the remaining SQL after the first statement. Without a terminator, SQLite would copy
-                // all of the remaining SQL each time it prepares a statement.
-                Ok(_) if nul_terminated.get().is_none() => rest = nul_terminated.get_or_init(|| format!("{tail}\0")),
-                Ok(_) => rest = tail,
-            }
+impl<'a> StatementRunner<'a> {
+    /// Seeds the random number generator, and loads the counters of `session` into the connection.
+    pub(crate) fn new(engine: Engine<'a>, options: &'a RunOptions, session: &'a mut SessionState, seed: u64) -> Self {
+        fault!(LocalRandom, let seed = seed ^ determinism::local_random());
+        engine.context.callbacks.seed_random(seed);
+        engine.context.callbacks.max_rowid_used.store(false, Relaxed);
+        Self {
+            engine,
+            options,
+            counters: ChangeCounters::load(engine, session.counters()),
+            session,
+            budget: ReplyBudget::new(options.reply_bytes_max),
         }
     }
 
-    /// Records the execution of `program` for the statement statistics, unless `started_at` is `None`.
-    fn record_sample(&mut self, program: &mut Program<'_, '_>, started_at: Option<Instant>, error: Option<&SqlError>) {
-        // Reset both values even if this execution is not counted, so that they are not attributed to the next one.
-        let rows = std::mem::take(&mut self.statement_rows);
-        let mut statement = match program {
-            Program::Sqlite(statement) => Some(statement),
-            Program::Empty | Program::AlterColumn(_) => None,
-        };
-        let is_full_scan = statement
-            .as_mut()
-            .is_some_and(|statement| statement.take_full_scan_flag());
-        let Some(started_at) = started_at else { return };
-        let sample = Sample {
-            elapsed: started_at.elapsed(),
-            rows: if error.is_some() { 0 } else { rows },
-            is_error: error.is_some(),
-            is_full_scan,
-        };
-        let normalized = statement.and_then(CachedStatement::normalized);
-        self.engine.context.recorder.lock().record(normalized, sample);
+    /// Stores the counters in the session.
+    pub(crate) fn finish(self) {
+        self.session.set_counters(self.counters.read());
     }
 
-    /// Counts a statement that failed with `error` before it could run.
-    fn count_as_invalid(&self, error: SqlError) -> StatementFailure {
-        if self.is_measured && !self.engine.context.interrupt.is_requested() {
-            self.engine.context.recorder.lock().record_invalid_statement();
-        }
-        error.into()
+    pub(crate) fn engine(&self) -> Engine<'a> {
+        self.engine
     }
 
-    /// Counts the last statement as an error, even if SQLite has executed it successfully.
+    pub(crate) fn options(&self) -> &'a RunOptions {
+        self.options
+    }
+
+    /// Returns the union of the flags of the session's statements so far.
+    pub(crate) fn flags(&self) -> StatementFlags {
+        self.session.flags()
+    }
+
+    /// See [`SessionState::has_open_transaction`].
+    pub(crate) fn has_open_transaction(&self) -> bool {
+        self.session.has_open_transaction()
+    }
+
+    /// See [`SessionState::forget_transaction`].
+    pub(super) fn forget_transaction(&mut self) {
+        self.session.forget_transaction();
+    }
+
+    /// Returns the present values of `last_insert_rowid()`, `changes()` and `total_changes()`.
+    pub(crate) fn counters(&self) -> SessionCounters {
+        self.counters.read()
+    }
+
+    pub(crate) fn set_counters(&mut self, counters: SessionCounters) {
+        self.counters = ChangeCounters::load(self.engine, counters);
+    }
+
+    /// See [`ChangeCounters::revert_change_count`].
+    pub(super) fn revert_change_count(&mut self, flags: StatementFlags) {
+        self.counters.revert_change_count(flags);
+    }
+
+    /// Records that `result` is part of the reply, so that later rows must share the memory with it.
+    pub(crate) fn add_to_reply(&mut self, result: &StatementResult) {
+        self.budget.add_result(result);
+    }
+
+    /// Returns whether the result of any statement so far can differ between nodes.
+    pub(crate) fn has_node_local_result(&self) -> bool {
+        self.budget.has_node_local_result()
+    }
+
+    /// Counts the last statement as an error in the statement statistics, even if SQLite has executed it successfully.
     pub(crate) fn count_as_failed(&self) {
-        if self.is_measured {
+        if self.options.is_measured {
             self.engine.context.recorder.lock().mark_last_as_failed();
         }
     }
 
-    /// Like [`Self::prepare_program`], but first reloads the schema if the statement is an integrity check. The outer
-    /// error is a node failure.
+    /// Executes the statements of `text` in order until one fails, and returns the last statement that was executed.
+    pub(crate) fn run(&mut self, text: &Text, scope: &mut impl StatementScope) -> Result<ExecutedStatement, Error> {
+        let mut input = match Bindings::new(&text.parameters, ReportedCount::Supplied) {
+            Ok(bindings) => SqlInput {
+                bindings,
+                qualifies_columns: text.qualifies_columns,
+            },
+            Err(error) => return Ok(self.count_as_invalid(error)),
+        };
+        // SQLite stops parsing at the first NUL.
+        let sql = text.sql.split('\0').next().unwrap_or_default();
+        let (mut last, tail) = self.run_first_statement(sql, &mut input, scope)?;
+        // NUL-terminate the remaining SQL. Without a terminator, SQLite would copy all of the remaining SQL each time it
+        // prepares a statement.
+        let terminated_tail = tail.map(|tail| format!("{tail}\0"));
+        let mut rest = terminated_tail.as_deref();
+        while let Some(sql) = rest {
+            let (mut executed, tail) = self.run_first_statement(sql, &mut input, scope)?;
+            executed.follow(&last);
+            last = executed;
+            rest = tail;
+        }
+        Ok(last)
+    }
+
+    /// Executes the first statement in `sql`. Also returns the remaining SQL, if it must be executed too.
+    fn run_first_statement<'q, S: StatementScope>(
+        &mut self,
+        sql: &'q str,
+        input: &mut SqlInput<'_>,
+        scope: &mut S,
+    ) -> Result<(ExecutedStatement, Option<&'q str>), Error> {
+        let (mut program, flags, tail) = match self.prepare_for_execution(sql)? {
+            Ok(prepared) => prepared,
+            Err(error) => return Ok((self.fail_to_prepare(error)?, None)),
+        };
+        let (is_explain, is_readonly) = match &program {
+            Program::Empty => (false, true),
+            Program::Sqlite(statement) => (statement.is_explain(), statement.is_readonly()),
+            Program::AlterColumn(_) => (false, false),
+        };
+        let info = StatementProperties {
+            flags,
+            is_explain,
+            is_read: is_explain || is_readonly,
+            has_more: S::has_statement(tail),
+        };
+        let started_at = self.options.is_measured.then(Instant::now);
+        let rejection = match self.check_query_only(info) {
+            None => scope.begin_statement(self.engine, info)?,
+            rejection => rejection,
+        };
+        if let Some(error) = rejection {
+            let rejected = ExecutedStatement::failed(error);
+            self.record_sample(&mut program, started_at, &rejected);
+            return Ok((rejected, None));
+        }
+
+        let disk_budget = self.engine.context.read_disk_budget.as_ref();
+        let _disk_scope = disk_budget.filter(|_| info.is_read).map(ReadDiskScope::begin);
+        let mut executed = self.run_program(&mut program, info, &sql[..sql.len() - tail.len()], input)?;
+        self.record_sample(&mut program, started_at, &executed);
+        // Return the statement to the cache now, because `scope` may roll back next, which can clear that cache.
+        drop(program);
+        scope.end_statement(self, info, &mut executed)?;
+        if executed.outcome.is_ok() {
+            return Ok((executed, info.has_more.then_some(tail)));
+        }
+        self.count_as_failed();
+        self.classify_failure(&mut executed)?;
+        Ok((executed, None))
+    }
+
+    /// Like [`prepare_program`], but first reloads the schema if the statement could otherwise depend on earlier ones.
     fn prepare_for_execution<'q>(&self, sql: &'q str) -> Result<Result<PreparedProgram<'a, 'q>, SqlError>, Error> {
-        if let Err(error) = self.reload_after_missing_collation()? {
+        if let Err(error) = determinism::reload_after_missing_collation(self.engine, self.flags())? {
             return Ok(Err(error));
         }
-        let prepared = self.prepare_program(sql);
+        let prepared = prepare_program(self.engine, sql);
         if !matches!(&prepared, Ok((_, flags, _)) if flags.contains(StatementFlags::CHECKS_INTEGRITY)) {
             return Ok(prepared);
         }
@@ -170,17 +248,31 @@ impl<'a> EntryExecutor<'a> {
         // FTS5 would compare the table with the index structure that it cached in an earlier transaction, and report a
         // false mismatch. A reload disconnects all virtual tables, which discards that cache.
         reload_schema(self.engine, StatementFlags::SCHEMA)?;
-        Ok(self.prepare_program(sql))
+        Ok(prepare_program(self.engine, sql))
     }
 
-    /// Prepares the first statement in `sql`.
-    fn prepare_program<'q>(&self, sql: &'q str) -> Result<PreparedProgram<'a, 'q>, SqlError> {
-        if let Some((change, tail)) = AlterColumn::parse(sql) {
-            return Ok((Program::AlterColumn(change), AlterColumn::FLAGS, tail));
+    /// Returns the result of a statement that could not be prepared because of `error`.
+    fn fail_to_prepare(&mut self, error: SqlError) -> Result<ExecutedStatement, Error> {
+        // `PRAGMA defer_foreign_keys=ON x` takes effect before its syntax error, and must be reset too.
+        if self
+            .engine
+            .context
+            .authorizer
+            .has_flags(StatementFlags::DEFERS_FOREIGN_KEYS)
+        {
+            self.session.add_flags(StatementFlags::DEFERS_FOREIGN_KEYS);
         }
-        let (statement, flags, tail) = self.engine.prepare(sql)?;
-        let flags = self.correct_flags(flags, &sql[..sql.len() - tail.len()])?;
-        Ok((statement.map_or(Program::Empty, Program::Sqlite), flags, tail))
+        let mut failed = self.count_as_invalid(error);
+        self.classify_failure(&mut failed)?;
+        Ok(failed)
+    }
+
+    /// Returns an error if a statement writes although `PRAGMA query_only` is on, or may not set that PRAGMA.
+    fn check_query_only(&self, info: StatementProperties) -> Option<SqlError> {
+        if info.flags.contains(StatementFlags::SETS_QUERY_ONLY) && !self.options.can_set_query_only {
+            return Some(SqlError::with_code(SQLITE_AUTH, DISALLOWED_PRAGMA_MESSAGE));
+        }
+        (!info.is_read && self.engine.context.settings().has(Setting::QueryOnly)).then(read_only_error)
     }
 
     /// Runs one statement whose text is `sql`, and captures its changes. Updates the connection's schema afterward if
@@ -190,60 +282,28 @@ impl<'a> EntryExecutor<'a> {
         program: &mut Program<'_, '_>,
         info: StatementProperties,
         sql: &str,
-        bindings: &mut Bindings<'a>,
-    ) -> Result<StatementOutcome, Error> {
+        input: &mut SqlInput<'_>,
+    ) -> Result<ExecutedStatement, Error> {
         let engine = self.engine;
-        let flags = info.flags;
-        self.flags |= flags;
-        self.track_node_local_result(info);
-        if flags.contains(StatementFlags::SCHEMA) && schema_uses_like(engine)? {
-            self.flags |= StatementFlags::CHANGES_SCHEMA_WITH_LIKE;
-        }
-        self.reply_truncated = false;
-        // Before a schema change or BEGIN, make virtual tables write out the changes that they have buffered for
-        // earlier statements. Those changes must be captured under the old schema. They must also be written before the
-        // next savepoint opens, so that a rollback to that savepoint does not discard them.
-        if flags.intersects(StatementFlags::SCHEMA | StatementFlags::BEGIN)
-            && let Err(error) = flush_virtual_tables(engine, self.flags)?
-        {
-            return Ok(Err(error.into()));
-        }
-        if let Err(error) = self.clear_history(info) {
-            return Ok(Err(error.into()));
+        if let Err(error) = self.prepare_connection(info)? {
+            return Ok(ExecutedStatement::failed(error));
         }
         let schema_change = begin_schema_change(engine, info, sql)?;
-        // A schema change may have to rewrite rows that exceed the normal length limit.
-        let length_guard = flags
-            .contains(StatementFlags::MAY_REWRITE_ROWS)
-            .then(|| engine.allow_long_values());
-        let length_guard = length_guard.transpose()?;
-        let write_guard = self.guard_write(info);
-        let mut outcome = match program {
-            Program::Empty => Ok(StatementOutput::empty()),
-            Program::AlterColumn(change) => change
-                .run(engine)?
-                .map(|()| StatementOutput::empty())
-                .map_err(StatementFailure::from),
-            Program::Sqlite(statement) if flags.contains(StatementFlags::DROP_TABLE) => {
-                self.drop_table(statement, flags, bindings)
-            }
-            Program::Sqlite(statement) => self.run_statement(statement, flags, bindings),
-        };
-        drop(write_guard);
-        drop(length_guard);
+        let mut executed = self.execute_program(program, info, input)?;
         if engine.is_autocommit() {
-            return Ok(outcome);
+            return Ok(executed);
         }
         match schema_change {
-            Some(change) if outcome.is_ok() => {
+            Some(change) if executed.outcome.is_ok() => {
                 let tables = change.read_tables(engine)?;
                 // SQLite does not pass the new name in ALTER TABLE … RENAME to the authorizer, so check for reserved
                 // names here. Returning early is safe, because the caller's [`StatementScope`] reloads the schema when
                 // it rolls back.
-                if flags.contains(StatementFlags::ALTER_TABLE)
+                if info.flags.contains(StatementFlags::ALTER_TABLE)
                     && change.new_tables(&tables).any(|(name, _)| is_reserved_name(name))
                 {
-                    return Ok(Err(SqlError::new(RESERVED_NAME_MESSAGE).into()));
+                    executed.fail(SqlError::new(RESERVED_NAME_MESSAGE));
+                    return Ok(executed);
                 }
                 capture_schema_change(engine, &change, &tables)?;
             }
@@ -251,46 +311,174 @@ impl<'a> EntryExecutor<'a> {
             None => {}
         }
         capture_column_names(engine)?;
-        if let Err(error) = self.reload_after_hidden_change(flags)? {
-            outcome = Err(error.into());
+        if let Err(error) = determinism::reload_after_hidden_change(engine, info.flags, self.flags())? {
+            executed.fail(error);
         }
-        if outcome.is_ok()
+        if executed.outcome.is_ok()
             && !info.is_explain
-            && let Some(error) = self.emulate_statement(flags)?
+            && let Some(error) = self.emulate_statement(info.flags)?
         {
-            outcome = Err(error.into());
+            executed.fail(error);
         }
         self.flag_deferred_violations();
-        match outcome {
-            Ok(_) => update_schema(engine, info, self.reload_point)?,
+        match executed.outcome {
+            Ok(_) => update_schema(engine, info, self.options.reload_point)?,
             Err(_) => reload_after_statement(engine, info)?,
         }
-        Ok(outcome)
+        Ok(executed)
+    }
+
+    /// Records the statement that is about to run, and removes what earlier statements have left on the connection. The
+    /// inner error is the statement's.
+    fn prepare_connection(&mut self, info: StatementProperties) -> Result<Result<(), SqlError>, Error> {
+        let engine = self.engine;
+        self.session.add_flags(info.flags);
+        if info.is_node_local() {
+            self.budget.record_node_local_result();
+        }
+        if info.flags.contains(StatementFlags::SCHEMA) && schema_uses_like(engine)? {
+            self.session.add_flags(StatementFlags::CHANGES_SCHEMA_WITH_LIKE);
+        }
+        // Before a schema change or BEGIN, make virtual tables write out the changes that they have buffered for
+        // earlier statements. Those changes must be captured under the old schema. They must also be written before the
+        // next savepoint opens, so that a rollback to that savepoint does not discard them.
+        if info.flags.intersects(StatementFlags::SCHEMA | StatementFlags::BEGIN)
+            && let Err(error) = flush_virtual_tables(engine, self.flags())?
+        {
+            return Ok(Err(error));
+        }
+        Ok(determinism::clear_history(engine, info, self.counters.changes()))
+    }
+
+    fn execute_program(
+        &mut self,
+        program: &mut Program<'_, '_>,
+        info: StatementProperties,
+        input: &mut SqlInput<'_>,
+    ) -> Result<ExecutedStatement, Error> {
+        let engine = self.engine;
+        // A schema change may have to rewrite rows that exceed the normal length limit.
+        let may_rewrite_rows = info.flags.contains(StatementFlags::MAY_REWRITE_ROWS);
+        let _length_guard = may_rewrite_rows.then(|| engine.allow_long_values()).transpose()?;
+        let _write_guard = determinism::guard_write(engine, info);
+        Ok(match program {
+            Program::Empty => ExecutedStatement::empty(),
+            Program::AlterColumn(change) => match change.run(engine)? {
+                Ok(()) => ExecutedStatement::empty(),
+                Err(error) => ExecutedStatement::failed(error),
+            },
+            Program::Sqlite(statement) => {
+                let execution = StatementExecution {
+                    engine,
+                    options: self.options,
+                    counters: &mut self.counters,
+                    budget: &mut self.budget,
+                    info,
+                    qualifies_columns: input.qualifies_columns,
+                };
+                execution.run(statement, &mut input.bindings)
+            }
+        })
     }
 
     /// Carries out the effects of a successful statement that are not left to SQLite. The authorizer turns BEGIN,
     /// COMMIT, ROLLBACK and PRAGMAs that change a setting into no-ops, because their effect must not outlast the log
     /// entry. Returns the error that SQLite would return, if any.
     fn emulate_statement(&mut self, flags: StatementFlags) -> Result<Option<SqlError>, Error> {
+        let engine = self.engine;
         if flags.contains(StatementFlags::CHANGES_SETTING) {
-            let mut wanted = self.engine.context.authorizer.requested_settings();
+            let mut wanted = engine.context.authorizer.requested_settings();
             // As in SQLite, `PRAGMA foreign_keys` has no effect inside a transaction.
-            if self.is_in_transaction {
-                let is_enforced = self.engine.context.settings().has(Setting::ForeignKeys);
+            if self.has_open_transaction() || engine.context.authorizer.mode().is_interactive() {
+                let is_enforced = engine.context.settings().has(Setting::ForeignKeys);
                 wanted = wanted.with(Setting::ForeignKeys, is_enforced);
             }
-            if let Some(error) = check_settings(self.engine, wanted, self.flags)? {
+            if let Some(error) = check_settings(engine, wanted, self.flags())? {
                 return Ok(Some(error));
             }
-            self.engine.apply_settings(wanted)?;
+            engine.apply_settings(wanted)?;
         }
         if flags.contains(StatementFlags::ROLLBACK_TO) {
-            reload_schema_after_rollback(self.engine, self.flags)?;
+            reload_schema_after_rollback(engine, self.flags())?;
         }
         if flags.is_transaction_control() {
-            self.emulate_transaction_control(flags)
+            self.session.control_transaction(engine, flags)
         } else {
             Ok(None)
         }
     }
+
+    /// Sets the `DEFERS_FOREIGN_KEYS` flag if SQLite has counted any deferred foreign key violations. The flag causes
+    /// the count to be reset by the end of the entry, so that the count does not leak into the next entry of the batch.
+    /// A negative count cannot be detected here; see [`WriterContext::needs_own_transaction`].
+    ///
+    /// [`WriterContext::needs_own_transaction`]: crate::write::engine::context::WriterContext::needs_own_transaction
+    fn flag_deferred_violations(&mut self) {
+        let has_deferred = connection::has_deferred_violations(self.engine.connection());
+        fault!(DeferredForeignKey, let has_deferred = false);
+        if has_deferred {
+            self.session.add_flags(StatementFlags::DEFERS_FOREIGN_KEYS);
+        }
+    }
+
+    /// Fails if the error of `executed` is a node failure, such as a disk error (invariant D4). Otherwise gives that error
+    /// a more specific message if the authorizer caused it.
+    fn classify_failure(&self, executed: &mut ExecutedStatement) -> Result<(), Error> {
+        let Err(StatementFailure { error, .. }) = &mut executed.outcome else {
+            return Ok(());
+        };
+        self.engine.check_node_failure(error)?;
+        if executed.is_reply_truncated && self.has_node_local_result() && self.engine.is_tentative() {
+            return Err(Error::Unrepeatable(error.clone()));
+        }
+        if let Some(reason) = self.engine.context.authorizer.take_denial_reason() {
+            error.message = reason.to_owned();
+        }
+        #[cfg(all(debug_assertions, feature = "mutations"))]
+        {
+            let path = self.engine.connection().path().unwrap_or_default();
+            mutation::reword_if_upgraded(path.as_ref(), &mut error.message);
+        }
+        Ok(())
+    }
+
+    /// Records the execution of `program` for the statement statistics, unless `started_at` is `None`.
+    fn record_sample(&self, program: &mut Program<'_, '_>, started_at: Option<Instant>, executed: &ExecutedStatement) {
+        let mut statement = match program {
+            Program::Sqlite(statement) => Some(statement),
+            Program::Empty | Program::AlterColumn(_) => None,
+        };
+        // Reset the flag even if this execution is not counted, so that it is not attributed to the next one.
+        let is_full_scan = statement
+            .as_mut()
+            .is_some_and(|statement| statement.take_full_scan_flag());
+        let Some(started_at) = started_at else { return };
+        let is_error = executed.outcome.is_err();
+        let sample = Sample {
+            elapsed: started_at.elapsed(),
+            rows: if is_error { 0 } else { executed.row_count },
+            is_error,
+            is_full_scan,
+        };
+        let normalized = statement.and_then(CachedStatement::normalized);
+        self.engine.context.recorder.lock().record(normalized, sample);
+    }
+
+    /// Counts a statement that failed with `error` before it could run, and returns it.
+    fn count_as_invalid(&self, error: SqlError) -> ExecutedStatement {
+        if self.options.is_measured && !self.engine.context.interrupt.is_requested() {
+            self.engine.context.recorder.lock().record_invalid_statement();
+        }
+        ExecutedStatement::failed(error)
+    }
+}
+
+/// Prepares the first statement in `sql`.
+fn prepare_program<'c, 'q>(engine: Engine<'c>, sql: &'q str) -> Result<PreparedProgram<'c, 'q>, SqlError> {
+    if let Some((change, tail)) = AlterColumn::parse(sql) {
+        return Ok((Program::AlterColumn(change), AlterColumn::FLAGS, tail));
+    }
+    let (statement, flags, tail) = engine.prepare(sql)?;
+    let flags = determinism::correct_flags(flags, &sql[..sql.len() - tail.len()])?;
+    Ok((statement.map_or(Program::Empty, Program::Sqlite), flags, tail))
 }

@@ -8,7 +8,8 @@ use super::DatabaseWriter;
 use crate::error::Error;
 use crate::limits::SqlLimits;
 use crate::open::DatabaseOptions;
-use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
+use crate::write::attempt::{AttemptOutcome, RetryState};
+use crate::write::statement::unit::SavepointPolicy;
 
 mod alter_column;
 mod corruption;

@@ -5,7 +5,8 @@ use protocol::changes::{ChangeGroup, ChangeKind};
 use protocol::request::{Cell, RequestKind, Statement, Value, WriteRequest};
 
 use crate::open::DatabaseOptions;
-use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
+use crate::write::attempt::{AttemptOutcome, RetryState};
+use crate::write::statement::unit::SavepointPolicy;
 use crate::write::writer::DatabaseWriter;
 
 struct Fixture {

@@ -8,7 +8,8 @@ use rusqlite::functions::{Context, FunctionFlags};
 use super::{Fixture, make_write_request};
 use crate::error::Error;
 use crate::open;
-use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
+use crate::write::attempt::{AttemptOutcome, RetryState};
+use crate::write::statement::unit::SavepointPolicy;
 
 const ENDLESS_QUERY: &str =
     "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT sum(soundex(x)) FROM c";

@@ -4,7 +4,8 @@ use protocol::request::RequestKind;
 
 use super::{Fixture, format_reply, make_write_request};
 use crate::open::DatabaseOptions;
-use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
+use crate::write::attempt::{AttemptOutcome, RetryState};
+use crate::write::statement::unit::SavepointPolicy;
 use crate::write::writer::DatabaseWriter;
 
 /// Returns a database that enforces foreign keys, with one row in `parent` and one referencing row in `child`.
