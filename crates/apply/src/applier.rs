@@ -17,24 +17,23 @@ mod batch;
 mod entry;
 pub(crate) mod load;
 pub(crate) mod pipeline;
-mod result_check;
 
 use std::sync::Arc;
 
 use metrics::Counter;
-use protocol::Position;
 use protocol::error::SqlError;
-use protocol::fault;
+use protocol::{Position, fault};
 use sqlite::{Error, Finality};
 
 use crate::changes::ChangeWriter;
 use crate::changes::capture::ChangeCapture;
 use crate::checkpoint::{CheckpointOptions, Checkpoints, WalBudget};
 use crate::entry::as_load;
-use crate::hooks::{BatchGuard, ClockObserver, Mismatch, MismatchRecorder};
+use crate::hooks::{BatchGuard, ClockObserver, MismatchRecorder};
 use crate::publisher::{ExecutedEntries, Publication, Publisher};
 use crate::recovery_hints::RecoveryHints;
 use crate::replica::{LastApplied, ReplicaDatabase};
+use crate::result_check::ResultChecker;
 use crate::staging::{GenerationSwitch, Loads};
 use crate::state_hash::EffectHashes;
 use crate::status::ApplyStatus;
@@ -59,10 +58,7 @@ pub struct Applier {
     mispredicted_batches: Counter,
     recovery_hints: Option<RecoveryHints>,
     crash_guard: Option<Arc<dyn BatchGuard>>,
-    uncommitted_mismatches: Vec<Mismatch>,
-    /// See [`Mismatch::last_matched_index`].
-    last_matched_index: u64,
-    mismatch_recorder: Option<Arc<dyn MismatchRecorder>>,
+    results: ResultChecker,
 }
 
 /// What connects an [`Applier`] to the rest of a node. The default is a standalone applier, which only changes its
@@ -129,9 +125,7 @@ impl Applier {
             mispredicted_batches: parts.mispredicted_batches,
             recovery_hints: parts.recovery_hints,
             crash_guard: parts.crash_guard,
-            uncommitted_mismatches: Vec::new(),
-            last_matched_index: 0,
-            mismatch_recorder: parts.mismatch_recorder,
+            results: ResultChecker::new(parts.mismatch_recorder),
         };
         applier.changes.recover(&applier.database.writer);
         applier.announce_database();
@@ -187,7 +181,7 @@ impl Applier {
             Finality::Committed => State::Applying,
             Finality::Tentative => State::ExecutingAhead(ExecutedEntries::default()),
         };
-        self.uncommitted_mismatches.clear();
+        self.results.begin_transaction();
         self.changes.begin(&mut self.database.writer)?;
         self.database.writer.begin()
     }
@@ -212,7 +206,7 @@ impl Applier {
             Ok(publication) => publication,
             Err(error) => return Ok(SqliteCommitResult::Failed(error)),
         };
-        self.report_mismatches()?;
+        self.results.report_mismatches()?;
         self.publisher.publish(&publication)?;
         self.status.report_applied(&self.database);
         Ok(SqliteCommitResult::Committed)

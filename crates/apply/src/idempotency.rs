@@ -151,7 +151,7 @@ fn keys_complete_since(first: &StoredKey) -> u64 {
 impl IdempotencyKeys {
     /// Loads the windows and the range of client keys from the database.
     pub(crate) fn load(writer: &DatabaseWriter) -> Result<Self, Error> {
-        let windows = writer.windows()?;
+        let windows = writer.system_tables().windows()?;
         Ok(Self {
             known: read_known_keys(writer)?,
             known_pending: None,
@@ -202,7 +202,7 @@ impl IdempotencyKeys {
     pub(crate) fn make_room(&self, writer: &DatabaseWriter, key: Option<&IdempotencyKey>) -> Result<(), Error> {
         if let Some(KeyOrigin::Client(key)) = key_origin(key)
             && (1..DEFAULT_KEYS_BYTES_MAX).contains(&key.bytes_max)
-            && let Some(newest) = writer.last_key()?
+            && let Some(newest) = writer.system_tables().last_key()?
         {
             let limits = KeyLimits::of(key);
             evict_replies(writer, read_cumulative_reply_bytes(writer)?, &limits)?;
@@ -254,8 +254,8 @@ impl IdempotencyKeys {
     pub(crate) fn write_windows(&self, writer: &DatabaseWriter) -> Result<(), Error> {
         for key @ (incarnation, boot) in self.undo_log.keys() {
             match self.windows.get(key) {
-                Some(window) => writer.store_window(window)?,
-                None => writer.delete_window(*incarnation, *boot)?,
+                Some(window) => writer.system_tables_mut().store_window(window)?,
+                None => writer.system_tables_mut().delete_window(*incarnation, *boot)?,
             }
         }
         Ok(())
@@ -413,15 +413,15 @@ const KEY_REUSED_MESSAGE: &str = "this idempotency key was already used with a d
 
 /// Reads the range of stored client keys from the database.
 fn read_known_keys(writer: &DatabaseWriter) -> Result<KnownKeys, Error> {
-    let first = writer.first_key()?;
-    let last = writer.last_key()?;
+    let first = writer.system_tables().first_key()?;
+    let last = writer.system_tables().last_key()?;
     let known = first.zip(last).map(|(first, last)| KnownKeys::new(&first, &last));
     Ok(known.unwrap_or_default())
 }
 
 /// Checks whether the write with the client key `key` at log index `index` should run.
 fn check_client_key(writer: &DatabaseWriter, index: u64, key: &ClientKey) -> Result<KeyLookup, Error> {
-    let Some(stored) = writer.find_key(&key.key)? else {
+    let Some(stored) = writer.system_tables().find_key(&key.key)? else {
         return Ok(if may_have_been_evicted(writer, key)? {
             reject_write(index, KEY_TOO_OLD_MESSAGE, KEY_EXPIRED)
         } else {
@@ -431,7 +431,7 @@ fn check_client_key(writer: &DatabaseWriter, index: u64, key: &ClientKey) -> Res
     if stored.body_hash != key.body_hash {
         return Ok(reject_write(index, KEY_REUSED_MESSAGE, KEY_REUSED));
     }
-    let reply = writer.find_reply(stored.index)?;
+    let reply = writer.system_tables().find_reply(stored.index)?;
     Ok(match reply.as_deref().map(WriteReply::decode) {
         Some(Ok(reply)) if reply.attempt_id != key.attempt_id && key.is_single_attempt => {
             reject_write(index, KEY_REUSED_MESSAGE, KEY_REUSED)
@@ -472,7 +472,7 @@ fn store_client_key(
     reply: &WriteReply,
 ) -> Result<KnownKeys, Error> {
     let clock_us = writer.state().clock_us;
-    let last = writer.last_key()?.unwrap_or(StoredKey {
+    let last = writer.system_tables().last_key()?.unwrap_or(StoredKey {
         clock_us,
         ..StoredKey::default()
     });
@@ -501,8 +501,8 @@ fn store_client_key(
     // Evict first, so that the new rows can reuse the freed pages.
     evict_replies(writer, cumulative_bytes, &limits)?;
     let first = evict_keys(writer, &stored, &limits)?;
-    writer.store_key(&key.key, &stored)?;
-    writer.store_reply(
+    writer.system_tables_mut().store_key(&key.key, &stored)?;
+    writer.system_tables_mut().store_reply(
         StoredReply {
             index,
             cumulative_bytes,
@@ -515,15 +515,15 @@ fn store_client_key(
 /// Evicts the keys before `newest` that exceed `limits`, and returns the oldest remaining key. `newest` must be stored
 /// by the end of the entry.
 fn evict_keys(writer: &DatabaseWriter, newest: &StoredKey, limits: &KeyLimits) -> Result<StoredKey, Error> {
-    let mut first = writer.first_key()?.unwrap_or(*newest);
+    let mut first = writer.system_tables().first_key()?.unwrap_or(*newest);
     for _ in 0..EVICTIONS_PER_WRITE_MAX {
         let is_old = newest.age_us - first.age_us > limits.age_max_us;
         let is_within_limit = newest.number - first.number < limits.keys_max;
         if first == *newest || (is_within_limit && !is_old) {
             break;
         }
-        writer.delete_key(first.index)?;
-        first = writer.first_key()?.unwrap_or(*newest);
+        writer.system_tables_mut().delete_key(first.index)?;
+        first = writer.system_tables().first_key()?.unwrap_or(*newest);
     }
     Ok(first)
 }
@@ -543,15 +543,20 @@ fn encode_for_retry(reply: &WriteReply, bytes_max: usize) -> Vec<u8> {
 /// Returns the running total of reply sizes. Subtracting the totals of two rows gives the space that the replies between
 /// them use.
 fn read_cumulative_reply_bytes(writer: &DatabaseWriter) -> Result<u64, Error> {
-    Ok(writer.last_reply()?.map_or(0, |last| last.cumulative_bytes))
+    Ok(writer
+        .system_tables()
+        .last_reply()?
+        .map_or(0, |last| last.cumulative_bytes))
 }
 
 /// Evicts the replies that exceed `limits` once the running total has reached `cumulative_bytes`.
 fn evict_replies(writer: &DatabaseWriter, cumulative_bytes: u64, limits: &KeyLimits) -> Result<(), Error> {
     let bytes_max = limits.reply_bytes_max;
     for _ in 0..EVICTIONS_PER_WRITE_MAX {
-        match writer.first_reply()? {
-            Some(first) if cumulative_bytes - first.cumulative_bytes > bytes_max => writer.delete_reply(first.index)?,
+        match writer.system_tables().first_reply()? {
+            Some(first) if cumulative_bytes - first.cumulative_bytes > bytes_max => {
+                writer.system_tables_mut().delete_reply(first.index)?
+            }
             Some(_) | None => break,
         }
     }
@@ -564,7 +569,7 @@ fn may_have_been_evicted(writer: &DatabaseWriter, key: &ClientKey) -> Result<boo
     if key.since_index == 0 {
         return Ok(false);
     }
-    let first = writer.first_key()?;
+    let first = writer.system_tables().first_key()?;
     Ok(first.is_some_and(|first| key.since_index < keys_complete_since(&first)))
 }
 

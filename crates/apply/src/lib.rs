@@ -36,6 +36,7 @@ pub mod publisher;
 pub mod read_pause;
 pub mod recovery_hints;
 mod replica;
+mod result_check;
 mod settings;
 pub mod staging;
 pub mod state_hash;

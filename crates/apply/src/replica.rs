@@ -231,8 +231,8 @@ impl ReplicaDatabase {
     /// Deletes all client idempotency keys.
     pub(crate) fn delete_all_client_keys(&mut self) -> Result<(), Error> {
         self.writer.begin()?;
-        while let Some(first) = self.writer.first_key()? {
-            self.writer.delete_key(first.index)?;
+        while let Some(first) = self.writer.system_tables().first_key()? {
+            self.writer.system_tables_mut().delete_key(first.index)?;
         }
         self.writer.commit().map(drop)
     }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use protocol::entry::LoadChunk;
 use protocol::request::WriteReply;
-use sqlite::transfer::staging::{LoadFiles, StoredLoad};
-use sqlite::{DatabaseWriter, Error, Generation, PendingGeneration};
+use sqlite::transfer::staging::LoadFiles;
+use sqlite::{DatabaseWriter, Error, Generation, PendingGeneration, StoredLoad};
 
 use crate::replica::ReplicaDatabase;
 
@@ -75,7 +75,7 @@ impl Loads {
     /// startup and pass the chunks to [`Self::restage_chunk`].
     pub fn needs_recovery(&self, database: &ReplicaDatabase) -> Result<bool, Error> {
         let Some(storage) = &self.storage else { return Ok(false) };
-        Ok(!storage.files.is_empty()? || !database.writer.loads()?.is_empty())
+        Ok(!storage.files.is_empty()? || !database.writer.system_tables().loads()?.is_empty())
     }
 
     /// Rewrites an already applied chunk from the log to its staging file after a restart.
@@ -93,7 +93,7 @@ impl Loads {
     /// an earlier entry that still needs them.
     pub fn schedule_cleanup(&mut self, database: &ReplicaDatabase, pending_loads: &[u64]) -> Result<(), Error> {
         let Some(storage) = &self.storage else { return Ok(()) };
-        let known = database.writer.loads()?;
+        let known = database.writer.system_tables().loads()?;
         let applied = database.applied().position.map_or(0, |at| at.index);
         let is_needed = |load: &u64| pending_loads.contains(load) || known.iter().any(|active| active.id == *load);
         let left_over = storage.files.list()?.into_iter().filter(|load| !is_needed(load));
@@ -108,7 +108,7 @@ impl Loads {
         index: u64,
         chunk: &LoadChunk,
     ) -> Result<WriteReply, Error> {
-        let mut known = writer.loads()?;
+        let mut known = writer.system_tables().loads()?;
         let staged_bytes = known
             .iter()
             .find(|load| load.id == chunk.load_id)
@@ -127,7 +127,7 @@ impl Loads {
         if chunk_end(chunk) > staged_bytes {
             self.write_chunk(chunk)?;
         }
-        writer.save_load(&StoredLoad {
+        writer.system_tables_mut().save_load(&StoredLoad {
             id: chunk.load_id,
             bytes: chunk_end(chunk).max(staged_bytes),
             last_index: index,
@@ -144,7 +144,7 @@ impl Loads {
 
     /// Ends `load` at entry `index`, within the current transaction. Its staging file is deleted later.
     pub(crate) fn end(&mut self, writer: &DatabaseWriter, index: u64, load: u64) -> Result<(), Error> {
-        writer.delete_load(load)?;
+        writer.system_tables_mut().delete_load(load)?;
         // An earlier attempt at a lower index may have been discarded.
         self.obsolete.retain(|(known, _)| *known != load);
         self.obsolete.push((load, index));
@@ -167,7 +167,7 @@ impl Loads {
         if self.obsolete.is_empty() {
             return Ok(());
         }
-        let known = writer.loads()?;
+        let known = writer.system_tables().loads()?;
         let removable: Vec<_> = self.obsolete.extract_if(.., |(_, since)| *since <= index).collect();
         for (load, _) in removable {
             // Keep the file if a delayed duplicate of the first chunk has started the same load again.
@@ -210,13 +210,13 @@ impl Loads {
 impl ReplicaDatabase {
     /// Returns the number of bytes received for a load, or `None` if the load is not in progress.
     pub fn staged_bytes(&self, load: u64) -> Result<Option<u64>, Error> {
-        let loads = self.writer.loads()?;
+        let loads = self.writer.system_tables().loads()?;
         Ok(loads.iter().find(|known| known.id == load).map(|known| known.bytes))
     }
 
     /// Returns the loads in progress that have not received a chunk since entry `index`.
     pub fn loads_idle_since(&self, index: u64) -> Result<Vec<u64>, Error> {
-        let loads = self.writer.loads()?.into_iter();
+        let loads = self.writer.system_tables().loads()?.into_iter();
         Ok(loads
             .filter(|load| load.last_index <= index)
             .map(|load| load.id)
@@ -225,7 +225,12 @@ impl ReplicaDatabase {
 
     /// Returns whether any load in progress has received a chunk since entry `index`.
     pub fn has_chunks_after(&self, index: u64) -> Result<bool, Error> {
-        Ok(self.writer.loads()?.iter().any(|load| load.last_index > index))
+        Ok(self
+            .writer
+            .system_tables()
+            .loads()?
+            .iter()
+            .any(|load| load.last_index > index))
     }
 }
 

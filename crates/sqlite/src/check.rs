@@ -11,18 +11,17 @@ use std::{fs, io};
 
 use rusqlite::Connection;
 
-use crate::disk;
-use crate::error::{self, Error};
+use crate::error::Error;
 use crate::ffi::{connection, vfs};
 use crate::generations::GenerationStore;
 use crate::integrity::{
     CheckDepth, FULL_TEXT_REPAIR_HINT, STEPS_PER_PROGRESS_CALLBACK, check_integrity, is_fts5_corruption,
 };
-use crate::open;
-use crate::system_tables::{self, SystemTableStatus};
-use crate::transfer::staging::{self, StoredLoad};
-use crate::wal::{self, WalFrameReader};
-use crate::wal_validation;
+use crate::system_tables::SystemTableStatus;
+use crate::transfer::staging;
+use crate::wal::WalFrameReader;
+use crate::write::system_rows::StoredLoad;
+use crate::{disk, error, open, system_tables, wal, wal_validation};
 
 #[cfg(test)]
 mod tests {

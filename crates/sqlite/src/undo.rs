@@ -18,6 +18,7 @@
 
 mod history;
 mod journal;
+pub(crate) mod recording;
 mod rehearsal;
 mod row;
 mod schema;
@@ -32,16 +33,18 @@ use common::responses::undo::{ConflictGroup, ConflictKind, ConflictRow, Selected
 
 use crate::disk::TemporaryFile;
 use crate::error::Error;
-pub use crate::undo::history::EntryEffect;
 use crate::undo::history::{History, MIGRATIONS_TABLE, read_schema, refuse};
+use crate::undo::recording::{record_changes, take_recorded_changes, take_recorded_writes};
 use crate::undo::rehearsal::Rehearsal;
-pub use crate::undo::rehearsal::UndoOptions;
 use crate::undo::row::RaceOutcome;
 use crate::undo::schema::{KeyKind, Schema};
 use crate::undo::script::Script;
 use crate::undo::staging::{Purpose, write_script};
 use crate::undo::triggers::TriggerRules;
 use crate::write::writer::DatabaseWriter;
+
+pub use crate::undo::history::EntryEffect;
+pub use crate::undo::rehearsal::UndoOptions;
 
 #[cfg(test)]
 mod tests;
@@ -96,7 +99,7 @@ impl Undo {
         if self.history.selected.contains(&index) {
             return self.history.prepare_selected_entry(writer);
         }
-        writer.record_changes();
+        record_changes(writer);
         Ok(())
     }
 
@@ -117,7 +120,7 @@ impl Undo {
                 Ok(())
             }
             Phase::Planned(_) => self.history.add_later_entry(writer, index, effect),
-            Phase::Applied => writer.take_recorded_changes(|_, _| Ok(())),
+            Phase::Applied => take_recorded_changes(writer, |_, _| Ok(())),
         }
     }
 
@@ -140,7 +143,7 @@ impl Undo {
 
     fn add_selected_entry(&mut self, writer: &DatabaseWriter, index: u64, effect: &EntryEffect) -> Result<(), Error> {
         let excepted = &self.options.excepted;
-        let writes = writer.take_recorded_writes();
+        let writes = take_recorded_writes(writer);
         let rules = TriggerRules {
             schema: &self.history.schema,
             excepted,

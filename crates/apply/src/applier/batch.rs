@@ -271,7 +271,8 @@ impl Applier {
         let reply = match entry.action() {
             // The leader proposes a verdict only if its own commit has succeeded.
             Some(CommandAction::Transaction(transaction)) if entry.verdict().is_some() => {
-                self.add_mismatch(entry, MismatchCause::DroppedTransaction);
+                self.results
+                    .add_mismatch(entry, self.database.writer.state(), MismatchCause::DroppedTransaction);
                 self.database.writer.state_mut().advance_clock(transaction.clock_us);
                 let executed = self.database.writer.make_unreproduced_result();
                 self.database.finish_transaction(entry, transaction, executed)?

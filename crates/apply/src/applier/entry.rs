@@ -7,7 +7,7 @@ use protocol::request::{KeyOrigin, WriteReply, WriteRequest};
 use sqlite::{AttemptOutcome, Error, RetryState, SavepointPolicy};
 
 use crate::applier::{Applier, State};
-use crate::entry::{Entry, EntryBody, EntryOutcome, with_entry_index};
+use crate::entry::{Entry, EntryBody, EntryOutcome, EntryResult, with_entry_index};
 use crate::hooks::MismatchCause;
 use crate::idempotency::KeyLookup;
 
@@ -24,12 +24,38 @@ impl Applier {
         self.begin_result(entry);
         let outcome = self.apply_entry(entry, savepoint_policy, retry_state)?;
         if matches!(outcome, EntryOutcome::Dropped(_)) {
-            self.add_mismatch(entry, MismatchCause::DroppedTransaction);
+            self.results
+                .add_mismatch(entry, self.database.writer.state(), MismatchCause::DroppedTransaction);
         }
         if !matches!(outcome, EntryOutcome::Retry(..)) {
             self.check_result(entry);
         }
         Ok(outcome)
+    }
+
+    /// Prepares for [`Self::check_result`]. Rows are hashed only if the leader has hashed them too, because hashing needs
+    /// memory that an earlier release did not count when it accepted the entry.
+    pub(super) fn begin_result(&mut self, entry: &Entry) {
+        let writer = &mut self.database.writer;
+        writer.finish_row_hash();
+        if entry.leader_result().is_some_and(|result| result.row_hash.is_some()) {
+            writer.start_row_hash();
+        }
+    }
+
+    /// Returns the result of the entry that has just run.
+    pub(super) fn finish_result(&mut self) -> EntryResult {
+        let writer = &mut self.database.writer;
+        EntryResult {
+            effect_hash: writer.state().effect,
+            row_hash: writer.finish_row_hash(),
+        }
+    }
+
+    /// Compares the result of `entry`, which has just run, with the leader's.
+    pub(super) fn check_result(&mut self, entry: &Entry) {
+        let row_hash = self.database.writer.finish_row_hash();
+        self.results.check(entry, self.database.writer.state(), row_hash);
     }
 
     /// Applies one entry within the current transaction.

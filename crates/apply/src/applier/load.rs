@@ -175,7 +175,7 @@ impl Applier {
             self.database.record_restore(entry, restore);
         }
         self.database.record_load(entry);
-        self.database.writer.delete_load(load.load_id)?;
+        self.database.writer.system_tables_mut().delete_load(load.load_id)?;
         self.database.store_key(entry, load.key.as_ref(), &reply)?;
         self.set_applied(entry);
         let clock_us = self.database.writer.state().clock_us;

@@ -8,8 +8,7 @@ use protocol::version::ClusterVersion;
 
 use super::ReplicaState;
 use crate::open::DatabaseOptions;
-use crate::transfer::staging::StoredLoad;
-use crate::write::idempotency::{StoredKey, StoredReply, StoredWindow};
+use crate::write::system_rows::{StoredKey, StoredLoad, StoredReply, StoredWindow};
 use crate::write::writer::DatabaseWriter;
 
 /// Returns the state stored in the fixture.
@@ -70,12 +69,12 @@ fn frozen_format_of_system_tables() {
     fs::copy(fixture, &path).unwrap();
     let writer = DatabaseWriter::open(&path, &DatabaseOptions::default()).unwrap();
     assert_eq!(writer.state(), &fixture_state());
-    assert_eq!(writer.windows().unwrap(), [fixture_window()]);
-    assert_eq!(writer.find_key("a key").unwrap(), Some(fixture_key()));
-    assert_eq!(writer.find_key("another").unwrap(), None);
-    assert_eq!(writer.first_reply().unwrap(), Some(FIXTURE_REPLY));
-    assert_eq!(writer.find_reply(5).unwrap(), Some(vec![1, 2, 3]));
-    assert_eq!(writer.loads().unwrap(), [FIXTURE_LOAD]);
+    assert_eq!(writer.system_tables().windows().unwrap(), [fixture_window()]);
+    assert_eq!(writer.system_tables().find_key("a key").unwrap(), Some(fixture_key()));
+    assert_eq!(writer.system_tables().find_key("another").unwrap(), None);
+    assert_eq!(writer.system_tables().first_reply().unwrap(), Some(FIXTURE_REPLY));
+    assert_eq!(writer.system_tables().find_reply(5).unwrap(), Some(vec![1, 2, 3]));
+    assert_eq!(writer.system_tables().loads().unwrap(), [FIXTURE_LOAD]);
 }
 
 #[test]
@@ -103,10 +102,13 @@ fn write_fixture(fixture: &Path) {
     let mut writer = DatabaseWriter::open(&path, &DatabaseOptions::default()).unwrap();
     writer.begin().unwrap();
     *writer.state_mut() = fixture_state();
-    writer.store_key("a key", &fixture_key()).unwrap();
-    writer.store_reply(FIXTURE_REPLY, &[1, 2, 3]).unwrap();
-    writer.store_window(&fixture_window()).unwrap();
-    writer.save_load(&FIXTURE_LOAD).unwrap();
+    writer.system_tables_mut().store_key("a key", &fixture_key()).unwrap();
+    writer
+        .system_tables_mut()
+        .store_reply(FIXTURE_REPLY, &[1, 2, 3])
+        .unwrap();
+    writer.system_tables_mut().store_window(&fixture_window()).unwrap();
+    writer.system_tables_mut().save_load(&FIXTURE_LOAD).unwrap();
     writer.commit().unwrap().unwrap();
     let done = writer.checkpoint().unwrap().unwrap();
     assert_eq!(done.log_frames, done.backfilled);

@@ -1,70 +1,24 @@
-//! Staging files, which collect the chunks of a load as they are applied, and the system table that records their
-//! sizes.
+//! Staging files, which collect the chunks of a load as they are applied.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::fs::{self, File, OpenOptions};
-use std::io;
+use std::fs::{File, OpenOptions};
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use parking_lot::Mutex;
-use protocol::rows::CellRef;
 use rusqlite::Connection;
 
 use crate::disk;
 use crate::error::Error;
 use crate::ffi::platform;
-use crate::write::writer::DatabaseWriter;
+use crate::write::system_rows::{SELECT_LOADS, StoredLoad};
 
 #[cfg(test)]
 mod tests;
 
 /// File name prefix for loads in progress. It is followed by the load ID in hexadecimal.
 const STAGING_FILE_PREFIX: &str = "load-";
-
-const SELECT_LOADS: &str = "SELECT id, bytes, used FROM sqlite_quorlite_loads ORDER BY id";
-const UPSERT_LOAD: &str = "REPLACE INTO sqlite_quorlite_loads(id, bytes, used) VALUES(?1,?2,?3)";
-const DELETE_LOAD: &str = "DELETE FROM sqlite_quorlite_loads WHERE id=?1";
-
-/// A load in progress, as recorded in the database.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct StoredLoad {
-    /// The randomly generated load ID.
-    pub id: u64,
-    /// Number of bytes received.
-    pub bytes: u64,
-    /// The log index of the load's most recent chunk.
-    pub last_index: u64,
-}
-
-/// Tracking of loads in progress.
-impl DatabaseWriter {
-    /// Returns the loads in progress, including uncommitted changes from the current transaction.
-    pub fn loads(&self) -> Result<Vec<StoredLoad>, Error> {
-        let mut loads = Vec::new();
-        self.query_internal(SELECT_LOADS, &[], |row| {
-            if let [CellRef::Integer(id), CellRef::Integer(bytes), CellRef::Integer(used)] = *row {
-                loads.push(StoredLoad {
-                    id: id as u64,
-                    bytes: bytes as u64,
-                    last_index: used as u64,
-                });
-            }
-        })?;
-        Ok(loads)
-    }
-
-    /// Records the progress of a load in the current transaction.
-    pub fn save_load(&self, load: &StoredLoad) -> Result<(), Error> {
-        let values = [load.id, load.bytes, load.last_index].map(|number| CellRef::Integer(number as i64));
-        self.run_internal(UPSERT_LOAD, &values)
-    }
-
-    /// Deletes the record of a load in the current transaction.
-    pub fn delete_load(&self, id: u64) -> Result<(), Error> {
-        self.run_internal(DELETE_LOAD, &[CellRef::Integer(id as i64)])
-    }
-}
 
 /// The number of [`LoadFileGuard`]s that exist for each staging file, by path. Each guard represents a handle to the
 /// file that is open outside the applier, the component that applies log entries.
@@ -109,7 +63,7 @@ pub fn with_exclusive_access<T>(path: &Path, action: impl FnOnce(bool) -> T) -> 
 /// (docs/internals/design-decisions.md#load-databases-through-the-log-in-chunks).
 ///
 /// This type owns all files named `db/load-…`, regardless of their content. The database records how many bytes of each
-/// file are valid ([`StoredLoad`]), in the same transaction that applies the chunk. A file may be longer than the
+/// file are valid ([`StoredLoad`](crate::StoredLoad)), in the same transaction that applies the chunk. A file may be longer than the
 /// recorded length, but never shorter.
 ///
 /// A staging file normally becomes the database through a hard link, which is safe only if the file is not open

@@ -13,17 +13,19 @@ use std::path::Path;
 
 use protocol::Position;
 
-use crate::accounting;
 use crate::clock::MonotonicClock;
 use crate::disk::{IncrementalSync, ScratchDir, TemporaryFile};
 use crate::error::Error;
 use crate::generations::Generation;
-use crate::open::{self, DatabaseOptions};
+use crate::open::DatabaseOptions;
 use crate::read::monitor::QueryCancelToken;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits, read_page};
 use crate::system_tables::ReplicaState;
-use crate::transfer::staging::{self, LoadFileGuard, StoredLoad};
-use crate::transfer::strip::{self, StrippedPages};
+use crate::transfer::staging::LoadFileGuard;
+use crate::transfer::strip::StrippedPages;
+use crate::transfer::{staging, strip};
+use crate::write::system_rows::StoredLoad;
+use crate::{accounting, open};
 
 #[cfg(test)]
 mod tests;

@@ -9,6 +9,7 @@ use crate::error::Error;
 use crate::row_changes::TableWrite;
 use crate::transfer::table_restore::schema::{SchemaObject, contains_name, list_objects};
 use crate::undo::journal::{Event, Journal, Period};
+use crate::undo::recording::{restart_recording, take_recorded_changes};
 use crate::undo::row::{Operation, RaceOutcome, RowChange, read_rowid};
 use crate::undo::schema::{KeyKind, Schema, Table, list_definitions};
 use crate::write::writer::DatabaseWriter;
@@ -109,7 +110,7 @@ impl History {
             *self = Self::new(writer, self.selected.clone())?;
         }
         self.schema_version = read_schema_version(writer)?;
-        writer.restart_recording();
+        restart_recording(writer);
         Ok(())
     }
 
@@ -140,7 +141,7 @@ impl History {
             inverses: BTreeMap::new(),
         };
         let mut has_ddl = false;
-        writer.take_recorded_changes(|name, change| {
+        take_recorded_changes(writer, |name, change| {
             self.may_have_lost_data |= self.may_lose_data(name, &change);
             if has_ddl {
                 return Ok(());
@@ -300,7 +301,7 @@ impl History {
         self.add_effect(index, effect)?;
         let mut checksum = None::<u128>;
         let mut has_ddl = false;
-        writer.take_recorded_changes(|name, change| {
+        take_recorded_changes(writer, |name, change| {
             match change.kind() {
                 ChangeKind::Schema => has_ddl = true,
                 // A table that was dropped and created again can have the same definition, but has other rows.
@@ -375,7 +376,7 @@ impl History {
         }
         let mut renumbered = BTreeSet::new();
         let mut last_numbers = vec![0; self.schema.tables.len()];
-        writer.take_recorded_changes(|name, change| {
+        take_recorded_changes(writer, |name, change| {
             let Some(table) = self.schema.find_table(name) else {
                 return Ok(());
             };

@@ -11,6 +11,7 @@ use crate::error::Error;
 use crate::row_changes::TableWrite;
 use crate::transfer::table_restore::schema::{ObjectKind, SchemaObject, contains_name, unquote_name};
 use crate::undo::history::{UndoneEntry, refuse};
+use crate::undo::recording::list_writes;
 use crate::undo::row::Operation;
 use crate::undo::schema::{Schema, Table};
 use crate::undo::script::Target;
@@ -44,7 +45,7 @@ impl TriggerRules<'_> {
             return Ok(());
         }
         for operation in target.operations.clone() {
-            let writes = writer.list_writes(&format_probe(target, operation))?;
+            let writes = list_writes(writer, &format_probe(target, operation))?;
             let writes = writes.or_else(|error| refuse(format!("a trigger does not compile: {}", error.message)))?;
             let written_by_entries = self.list_written_by_entries(target.table, operation)?;
             let mut written_by_undo = BTreeSet::new();

@@ -31,7 +31,6 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use parking_lot::Mutex;
 use protocol::request::{OutcomeKind, StatementResult, WriteCounters, WriteReply, WriteRequest};
-use protocol::rows::CellRef;
 use protocol::version::ClusterVersion;
 use protocol::{Position, entry, fault};
 use rusqlite::Connection;
@@ -68,6 +67,7 @@ use crate::write::script::{ScriptFormat, ScriptOutcome, ScriptRun};
 use crate::write::statement::effect_hash::EffectHash;
 use crate::write::statement::outcome::read_only_error;
 use crate::write::statement::unit::SavepointPolicy;
+use crate::write::system_rows::{SystemTables, SystemTablesMut};
 use crate::{allowlist, disk, error, integrity, open, system_tables, wal, wal_validation};
 
 #[cfg(test)]
@@ -873,11 +873,6 @@ impl DatabaseWriter {
         committed.map(drop)
     }
 
-    /// Runs an internal statement. Any error is a node failure.
-    pub(crate) fn run_internal(&self, sql: &'static str, values: &[CellRef<'_>]) -> Result<(), Error> {
-        self.engine().run_internal_with_values(sql, values)
-    }
-
     /// Rebuilds all indexes, and commits durably if the database then passes the integrity check. Blocks until done.
     ///
     /// # Errors
@@ -902,17 +897,14 @@ impl DatabaseWriter {
         self.make_durable().map(drop)
     }
 
-    /// Runs an internal query and passes each row to `on_row`. Any error is a node failure.
-    pub(crate) fn query_internal(
-        &self,
-        sql: &'static str,
-        values: &[CellRef<'_>],
-        on_row: impl FnMut(&[CellRef<'_>]),
-    ) -> Result<(), Error> {
-        self.engine()
-            .run_internal_operation(format_args!("run `{sql}`"), |cached_connection| {
-                cached_connection.for_each_row(sql, values, on_row)
-            })
+    /// Returns the system tables for reading.
+    pub fn system_tables(&self) -> SystemTables<'_> {
+        SystemTables::new(self.engine())
+    }
+
+    /// Returns the system tables for changing them in the open transaction.
+    pub fn system_tables_mut(&self) -> SystemTablesMut<'_> {
+        SystemTablesMut::new(self.engine())
     }
 
     /// Calls `read` with the authorizer disabled. Its queries see the uncommitted changes of the current transaction.
@@ -934,7 +926,7 @@ impl DatabaseWriter {
     }
 
     /// Returns the settings that each entry starts with.
-    pub(super) fn settings(&self) -> EnabledSettings {
+    pub(crate) fn settings(&self) -> EnabledSettings {
         self.settings
     }
 
@@ -942,7 +934,7 @@ impl DatabaseWriter {
         &self.limits
     }
 
-    pub(super) fn engine(&self) -> Engine<'_> {
+    pub(crate) fn engine(&self) -> Engine<'_> {
         Engine {
             cached_connection: &self.cached_connection,
             context: &self.context,

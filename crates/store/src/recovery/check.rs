@@ -20,8 +20,7 @@ use raft_log::recovery::{CheckedSegment, LogCheckItem, LogCheckReport};
 use raft_log::{FsDisk, LogRecord};
 use sqlite::check::LoadFile;
 use sqlite::system_tables::{ReplicaState, SystemTableStatus};
-use sqlite::transfer::staging::StoredLoad;
-use sqlite::{DatabaseOptions, DatabaseWriter, check};
+use sqlite::{DatabaseOptions, DatabaseWriter, StoredLoad, check};
 
 use crate::error::Error;
 use crate::health::quarantine::Quarantine;

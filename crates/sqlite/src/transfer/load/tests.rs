@@ -13,10 +13,9 @@ use crate::generations::{GenerationStore, PendingGeneration};
 use crate::open::DatabaseOptions;
 use crate::system_tables::ReplicaState;
 use crate::transfer::load::{DatabaseUpload, adopt, is_database, link_or_copy, validate};
-use crate::transfer::staging::StoredLoad;
 use crate::write::attempt::{AttemptOutcome, RetryState};
-use crate::write::idempotency::{StoredKey, StoredReply};
 use crate::write::statement::unit::SavepointPolicy;
+use crate::write::system_rows::{StoredKey, StoredLoad, StoredReply};
 use crate::write::writer::DatabaseWriter;
 use crate::{disk, open, system_tables};
 
@@ -173,7 +172,7 @@ fn internal_tables_from_another_cluster_are_replaced() {
     let path = fixture.load_and_switch(&file).unwrap();
     let writer = DatabaseWriter::open(&path, &fixture.options).unwrap();
     assert_eq!(*writer.committed(), state_at_index_9());
-    assert_eq!(writer.find_reply(5).unwrap(), None);
+    assert_eq!(writer.system_tables().find_reply(5).unwrap(), None);
     let reader = open::open_reader(&path, &fixture.options).unwrap();
     assert_eq!(query_text(&reader, "PRAGMA integrity_check"), "ok");
 }
@@ -433,29 +432,29 @@ fn load_preserves_committed_and_uncommitted_idempotency_state() {
         cumulative_bytes: 5,
     };
     writer.begin().unwrap();
-    writer.store_key("before", &key(4)).unwrap();
-    writer.store_reply(reply, b"reply").unwrap();
+    writer.system_tables_mut().store_key("before", &key(4)).unwrap();
+    writer.system_tables_mut().store_reply(reply, b"reply").unwrap();
     writer.commit().unwrap().unwrap();
     let file = fixture.make_file(SETUP_SQL);
     let pending = fixture.upload_file(&file).unwrap();
     writer.begin().unwrap();
-    writer.store_key("this one", &key(11)).unwrap();
+    writer.system_tables_mut().store_key("this one", &key(11)).unwrap();
     let load = StoredLoad {
         id: u64::MAX,
         bytes: 7,
         last_index: 10,
     };
-    writer.save_load(&load).unwrap();
+    writer.system_tables_mut().save_load(&load).unwrap();
     writer.state_mut().applied = Some(Position { term: 3, index: 11 });
     writer.adopt(&pending.database(), &fixture.options).unwrap();
     drop(writer);
     let path = fixture.generations.switch(pending).unwrap().database();
     let writer = DatabaseWriter::open(&path, &fixture.options).unwrap();
     assert_eq!(writer.committed().applied, Some(Position { term: 3, index: 11 }));
-    assert_eq!(writer.find_key("before").unwrap(), Some(key(4)));
-    assert_eq!(writer.find_reply(4).unwrap().unwrap(), b"reply");
-    assert_eq!(writer.find_key("this one").unwrap().unwrap().index, 11);
-    assert_eq!(writer.loads().unwrap(), [load]);
+    assert_eq!(writer.system_tables().find_key("before").unwrap(), Some(key(4)));
+    assert_eq!(writer.system_tables().find_reply(4).unwrap().unwrap(), b"reply");
+    assert_eq!(writer.system_tables().find_key("this one").unwrap().unwrap().index, 11);
+    assert_eq!(writer.system_tables().loads().unwrap(), [load]);
 }
 
 /// A load reads every row of the current database's system tables. Only [`Error::CorruptDatabase`] makes the node

@@ -9,14 +9,14 @@ use protocol::request::{RequestKind, Statement, WriteRequest};
 use rusqlite::{Connection, OpenFlags};
 
 use super::Fixture;
-use crate::check;
-use crate::disk::{self, FaultAction, FileFaults};
+use crate::disk::{FaultAction, FileFaults};
 use crate::error::Error;
 use crate::ffi::vfs;
 use crate::open::DatabaseOptions;
 use crate::system_tables::has_corrupt_definition;
-use crate::write::idempotency::{StoredKey, StoredReply};
+use crate::write::system_rows::{StoredKey, StoredReply};
 use crate::write::writer::DatabaseWriter;
+use crate::{check, disk};
 
 /// Size of the WAL header, which is followed by frames. Each frame is a frame header and a page.
 const WAL_HEADER_BYTES: usize = 32;
@@ -553,6 +553,7 @@ fn bit_flip_in_a_system_table_definition_is_detected() {
     std::fs::write(&path, bytes).unwrap();
     let error = DatabaseWriter::open(&path, &fixture.options)
         .unwrap()
+        .system_tables()
         .find_reply(1)
         .unwrap_err();
     assert!(matches!(error, Error::CorruptDatabase { .. }), "{error}");
@@ -569,12 +570,17 @@ fn unexpected_key_in_a_system_table_is_reported_as_corruption() {
         index,
         ..StoredKey::default()
     };
-    writer.store_reply(StoredReply::default(), b"reply").unwrap();
-    writer.store_key("key", &key_at(1)).unwrap();
+    writer
+        .system_tables_mut()
+        .store_reply(StoredReply::default(), b"reply")
+        .unwrap();
+    writer.system_tables_mut().store_key("key", &key_at(1)).unwrap();
     for result in [
-        writer.store_reply(StoredReply::default(), b"same log index"),
-        writer.store_key("same log index", &key_at(1)),
-        writer.store_key("key", &key_at(2)),
+        writer
+            .system_tables_mut()
+            .store_reply(StoredReply::default(), b"same log index"),
+        writer.system_tables_mut().store_key("same log index", &key_at(1)),
+        writer.system_tables_mut().store_key("key", &key_at(2)),
     ] {
         assert!(matches!(result, Err(Error::CorruptDatabase { .. })), "{result:?}");
     }

@@ -14,8 +14,10 @@ fn clients_and_internal_code_do_not_share_cached_statements() {
     for _ in 0..2 {
         assert_eq!(db.request(COUNT_SQL), "[n: 0]");
         let mut is_complete = false;
-        let read = db.writer.query_internal(COUNT_SQL, &[], |row| {
-            is_complete = row == [CellRef::Integer(SYSTEM_ROW_COUNT)];
+        let read = db.writer.engine().without_authorizer(|connection| {
+            connection.for_each_row(COUNT_SQL, &[], |row| {
+                is_complete = row == [CellRef::Integer(SYSTEM_ROW_COUNT)];
+            })
         });
         read.unwrap();
         assert!(is_complete);

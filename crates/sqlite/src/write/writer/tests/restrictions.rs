@@ -28,7 +28,7 @@ fn system_tables_are_inaccessible() {
         // Identical to an internal statement that is already in the cache.
         "SELECT reply FROM sqlite_quorlite_replies WHERE idx=?1",
     ] {
-        db.writer.find_reply(1).unwrap();
+        db.writer.system_tables().find_reply(1).unwrap();
         assert!(db.execute(sql).starts_with('!'), "{sql}");
     }
     assert_eq!(db.execute("INSERT INTO t VALUES(1)"), "1/1");
@@ -352,7 +352,7 @@ fn corrupt_system_table_page_is_detected() {
         std::fs::remove_file(dir.path().join(name)).ok();
     }
     let writer = DatabaseWriter::open(&path, &options).unwrap();
-    let found = writer.find_key("k");
+    let found = writer.system_tables().find_key("k");
     assert!(matches!(found, Err(Error::CorruptDatabase { .. })), "{found:?}");
 }
 

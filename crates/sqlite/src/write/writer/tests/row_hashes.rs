@@ -2,6 +2,7 @@
 
 use super::Fixture;
 use crate::open::DatabaseOptions;
+use crate::undo::recording::record_changes;
 use crate::write::writer::DatabaseWriter;
 
 const SCHEMA: &str = "CREATE TABLE t(id INTEGER PRIMARY KEY, a UNIQUE, r REAL, v AS (a));
@@ -157,7 +158,7 @@ fn statements_that_a_virtual_table_keeps_follow_the_capture_setting() {
 #[test]
 fn rows_are_not_hashed_while_an_undo_records_them() {
     let mut db = Fixture::with_schema("UTF-8");
-    db.writer.record_changes();
+    record_changes(&mut db.writer);
     db.writer.start_row_hash();
     db.execute("DELETE FROM t");
     assert_eq!(db.writer.finish_row_hash(), None);

@@ -1,11 +1,13 @@
-//! Reads and writes the system tables that make retries safe. They store the clients' idempotency keys, the replies for
-//! those keys, and the sliding windows that record which forwarded writes have been applied ([`StoredWindow`]).
+//! Reads and writes the rows of the system tables, other than the replica's state.
+//!
+//! They store the clients' idempotency keys, the replies for those keys, the sliding windows that record which forwarded
+//! writes have been applied, and the loads in progress. The `apply` crate decides when they expire.
 
 use protocol::rows::CellRef;
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::error::Error;
-use crate::write::writer::DatabaseWriter;
+use crate::write::engine::Engine;
 
 const SELECT_KEY: &str = "SELECT idx, body, number, age_us, clock_us FROM sqlite_quorlite_keys WHERE hash=?1";
 const SELECT_FIRST_KEY: &str =
@@ -24,6 +26,9 @@ const SELECT_WINDOWS: &str = "SELECT incarnation, boot, used, highest, bits FROM
 const UPSERT_WINDOW: &str =
     "REPLACE INTO sqlite_quorlite_windows(incarnation, boot, used, highest, bits) VALUES(?1,?2,?3,?4,?5)";
 const DELETE_WINDOW: &str = "DELETE FROM sqlite_quorlite_windows WHERE incarnation=?1 AND boot=?2";
+pub(crate) const SELECT_LOADS: &str = "SELECT id, bytes, used FROM sqlite_quorlite_loads ORDER BY id";
+const UPSERT_LOAD: &str = "REPLACE INTO sqlite_quorlite_loads(id, bytes, used) VALUES(?1,?2,?3)";
+const DELETE_LOAD: &str = "DELETE FROM sqlite_quorlite_loads WHERE id=?1";
 
 /// The metadata stored with the hash of a client's idempotency key.
 ///
@@ -73,10 +78,35 @@ pub struct StoredWindow {
     pub bits: Vec<u8>,
 }
 
-/// Storage for idempotency keys and their replies. The `store` crate decides when they expire.
-///
-/// All changes are part of the writer's transaction, so a key is committed atomically with its write (invariant D2).
-impl DatabaseWriter {
+/// A load in progress, as recorded in the database.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StoredLoad {
+    /// The randomly generated load ID.
+    pub id: u64,
+    /// Number of bytes received.
+    pub bytes: u64,
+    /// The log index of the load's most recent chunk.
+    pub last_index: u64,
+}
+
+/// Reads the system tables on the write connection, including the changes of its open transaction. Any error is a node
+/// failure.
+#[derive(Clone, Copy)]
+pub struct SystemTables<'a> {
+    engine: Engine<'a>,
+}
+
+/// Changes the system tables inside a transaction, so that a key is committed atomically with its write (invariant D2).
+/// Any error is a node failure.
+pub struct SystemTablesMut<'a> {
+    engine: Engine<'a>,
+}
+
+impl<'a> SystemTables<'a> {
+    pub(super) fn new(engine: Engine<'a>) -> Self {
+        Self { engine }
+    }
+
     /// Looks up a client's idempotency key.
     pub fn find_key(&self, key: &str) -> Result<Option<StoredKey>, Error> {
         self.query_key(SELECT_KEY, &[CellRef::Blob(&hash_key(key))])
@@ -92,32 +122,10 @@ impl DatabaseWriter {
         self.query_key(SELECT_LAST_KEY, &[])
     }
 
-    /// Stores the hash of a client's key, which must not be stored already.
-    pub fn store_key(&self, key: &str, stored_key: &StoredKey) -> Result<(), Error> {
-        self.run_internal(
-            INSERT_KEY,
-            &[
-                CellRef::Integer(stored_key.index as i64),
-                CellRef::Blob(&hash_key(key)),
-                CellRef::Integer(stored_key.body_hash as i64),
-                CellRef::Integer(stored_key.number as i64),
-                CellRef::Integer(stored_key.age_us),
-                CellRef::Integer(stored_key.clock_us),
-            ],
-        )
-    }
-
-    /// Deletes the client idempotency key of the write that was applied at log index `index`, and that write's stored
-    /// reply.
-    pub fn delete_key(&self, index: u64) -> Result<(), Error> {
-        self.delete_reply(index)?;
-        self.run_internal(DELETE_KEY, &[CellRef::Integer(index as i64)])
-    }
-
     /// Returns the encoded reply for the write applied at `index`, if it is stored.
     pub fn find_reply(&self, index: u64) -> Result<Option<Vec<u8>>, Error> {
         let mut found = None;
-        self.query_internal(SELECT_REPLY, &[CellRef::Integer(index as i64)], |row| {
+        self.query(SELECT_REPLY, &[CellRef::Integer(index as i64)], |row| {
             if let [CellRef::Blob(bytes)] = *row {
                 found = Some(bytes.to_vec());
             }
@@ -135,27 +143,10 @@ impl DatabaseWriter {
         self.query_reply(SELECT_LAST_REPLY)
     }
 
-    /// Stores an encoded reply.
-    pub fn store_reply(&self, stored_reply: StoredReply, reply: &[u8]) -> Result<(), Error> {
-        let index = stored_reply.index as i64;
-        let cumulative_bytes = stored_reply.cumulative_bytes as i64;
-        let values = [
-            CellRef::Integer(index),
-            CellRef::Integer(cumulative_bytes),
-            CellRef::Blob(reply),
-        ];
-        self.run_internal(INSERT_REPLY, &values)
-    }
-
-    /// Deletes the reply for the write applied at `index`, if it is stored.
-    pub fn delete_reply(&self, index: u64) -> Result<(), Error> {
-        self.run_internal(DELETE_REPLY, &[CellRef::Integer(index as i64)])
-    }
-
     /// Returns the idempotency windows of all forwarding nodes, sorted by incarnation and series ID.
     pub fn windows(&self) -> Result<Vec<StoredWindow>, Error> {
         let mut windows = Vec::new();
-        self.query_internal(SELECT_WINDOWS, &[], |row| {
+        self.query(SELECT_WINDOWS, &[], |row| {
             let [
                 CellRef::Integer(incarnation),
                 CellRef::Integer(boot),
@@ -177,31 +168,24 @@ impl DatabaseWriter {
         Ok(windows)
     }
 
-    /// Stores a forwarding node's idempotency window, replacing the previous window of the same key series.
-    pub fn store_window(&self, window: &StoredWindow) -> Result<(), Error> {
-        self.run_internal(
-            UPSERT_WINDOW,
-            &[
-                CellRef::Integer(window.incarnation as i64),
-                CellRef::Integer(window.boot as i64),
-                CellRef::Integer(window.last_used_index as i64),
-                CellRef::Integer(window.highest as i64),
-                CellRef::Blob(&window.bits),
-            ],
-        )
-    }
-
-    /// Deletes the idempotency window of the key series that `incarnation` and `boot` identify.
-    pub fn delete_window(&self, incarnation: u64, boot: u64) -> Result<(), Error> {
-        self.run_internal(
-            DELETE_WINDOW,
-            &[CellRef::Integer(incarnation as i64), CellRef::Integer(boot as i64)],
-        )
+    /// Returns the loads in progress.
+    pub fn loads(&self) -> Result<Vec<StoredLoad>, Error> {
+        let mut loads = Vec::new();
+        self.query(SELECT_LOADS, &[], |row| {
+            if let [CellRef::Integer(id), CellRef::Integer(bytes), CellRef::Integer(used)] = *row {
+                loads.push(StoredLoad {
+                    id: id as u64,
+                    bytes: bytes as u64,
+                    last_index: used as u64,
+                });
+            }
+        })?;
+        Ok(loads)
     }
 
     fn query_key(&self, sql: &'static str, values: &[CellRef<'_>]) -> Result<Option<StoredKey>, Error> {
         let mut found = None;
-        self.query_internal(sql, values, |row| {
+        self.query(sql, values, |row| {
             let [
                 CellRef::Integer(index),
                 CellRef::Integer(body),
@@ -225,7 +209,7 @@ impl DatabaseWriter {
 
     fn query_reply(&self, sql: &'static str) -> Result<Option<StoredReply>, Error> {
         let mut found = None;
-        self.query_internal(sql, &[], |row| {
+        self.query(sql, &[], |row| {
             if let [CellRef::Integer(index), CellRef::Integer(cumulative_bytes)] = *row {
                 let index = index as u64;
                 let cumulative_bytes = cumulative_bytes as u64;
@@ -236,6 +220,100 @@ impl DatabaseWriter {
             }
         })?;
         Ok(found)
+    }
+
+    /// Runs an internal query, and passes each row to `on_row`.
+    fn query(
+        &self,
+        sql: &'static str,
+        values: &[CellRef<'_>],
+        on_row: impl FnMut(&[CellRef<'_>]),
+    ) -> Result<(), Error> {
+        self.engine
+            .run_internal_operation(format_args!("run `{sql}`"), |cached_connection| {
+                cached_connection.for_each_row(sql, values, on_row)
+            })
+    }
+}
+
+impl<'a> SystemTablesMut<'a> {
+    pub(super) fn new(engine: Engine<'a>) -> Self {
+        Self { engine }
+    }
+
+    /// Stores the hash of a client's key, which must not be stored already.
+    pub fn store_key(&self, key: &str, stored_key: &StoredKey) -> Result<(), Error> {
+        self.engine.run_internal_with_values(
+            INSERT_KEY,
+            &[
+                CellRef::Integer(stored_key.index as i64),
+                CellRef::Blob(&hash_key(key)),
+                CellRef::Integer(stored_key.body_hash as i64),
+                CellRef::Integer(stored_key.number as i64),
+                CellRef::Integer(stored_key.age_us),
+                CellRef::Integer(stored_key.clock_us),
+            ],
+        )
+    }
+
+    /// Deletes the client idempotency key of the write that was applied at log index `index`, and that write's stored
+    /// reply.
+    pub fn delete_key(&self, index: u64) -> Result<(), Error> {
+        self.delete_reply(index)?;
+        self.engine
+            .run_internal_with_values(DELETE_KEY, &[CellRef::Integer(index as i64)])
+    }
+
+    /// Stores an encoded reply.
+    pub fn store_reply(&self, stored_reply: StoredReply, reply: &[u8]) -> Result<(), Error> {
+        let index = stored_reply.index as i64;
+        let cumulative_bytes = stored_reply.cumulative_bytes as i64;
+        let values = [
+            CellRef::Integer(index),
+            CellRef::Integer(cumulative_bytes),
+            CellRef::Blob(reply),
+        ];
+        self.engine.run_internal_with_values(INSERT_REPLY, &values)
+    }
+
+    /// Deletes the reply for the write applied at `index`, if it is stored.
+    pub fn delete_reply(&self, index: u64) -> Result<(), Error> {
+        self.engine
+            .run_internal_with_values(DELETE_REPLY, &[CellRef::Integer(index as i64)])
+    }
+
+    /// Stores a forwarding node's idempotency window, replacing the previous window of the same key series.
+    pub fn store_window(&self, window: &StoredWindow) -> Result<(), Error> {
+        self.engine.run_internal_with_values(
+            UPSERT_WINDOW,
+            &[
+                CellRef::Integer(window.incarnation as i64),
+                CellRef::Integer(window.boot as i64),
+                CellRef::Integer(window.last_used_index as i64),
+                CellRef::Integer(window.highest as i64),
+                CellRef::Blob(&window.bits),
+            ],
+        )
+    }
+
+    /// Deletes the idempotency window of the key series that `incarnation` and `boot` identify.
+    pub fn delete_window(&self, incarnation: u64, boot: u64) -> Result<(), Error> {
+        self.engine.run_internal_with_values(
+            DELETE_WINDOW,
+            &[CellRef::Integer(incarnation as i64), CellRef::Integer(boot as i64)],
+        )
+    }
+
+    /// Records the progress of a load.
+    pub fn save_load(&self, load: &StoredLoad) -> Result<(), Error> {
+        let values = [load.id, load.bytes, load.last_index].map(|number| CellRef::Integer(number as i64));
+        self.engine.run_internal_with_values(UPSERT_LOAD, &values)
+    }
+
+    /// Deletes the record of a load.
+    pub fn delete_load(&self, id: u64) -> Result<(), Error> {
+        self.engine
+            .run_internal_with_values(DELETE_LOAD, &[CellRef::Integer(id as i64)])
     }
 }
 
