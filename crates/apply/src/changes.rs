@@ -33,18 +33,20 @@
 //!   current.
 
 use std::collections::VecDeque;
-use std::fs::{self, File};
-use std::io::{self, ErrorKind, Read};
+use std::fs::File;
+use std::io::{ErrorKind, Read};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
+use std::{fs, io};
 
 use parking_lot::Mutex;
 use prost::Message;
 use protocol::changes::ChangeGroup;
-use sqlite::{EncodedGroup, disk};
+use sqlite::EncodedGroup;
+use sqlite::storage::disk;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tracing::{info, warn};

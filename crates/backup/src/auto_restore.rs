@@ -20,7 +20,8 @@ mod own_location;
 
 use std::convert::Infallible;
 use std::fs::File;
-use std::io::{self, ErrorKind, Seek};
+use std::io;
+use std::io::{ErrorKind, Seek};
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
@@ -34,7 +35,7 @@ use protocol::history as wire;
 use protocol::request::ReadLevel;
 use service::Caller;
 use sqlite::DatabaseOptions;
-use sqlite::open::open_reader;
+use sqlite::connection::open::open_reader;
 use sqlite::system_tables::{SystemTableStatus, read_status};
 use store::Node;
 use store::error::WriteOutcome;

@@ -4,7 +4,8 @@
 //! a slow disk slows down the download.
 
 use std::fs::File;
-use std::io::{self, BufReader, Cursor, ErrorKind, Read};
+use std::io;
+use std::io::{BufReader, Cursor, ErrorKind, Read};
 use std::path::Path;
 
 use bytes::Bytes;
@@ -12,7 +13,7 @@ use common::pg_dump;
 use flate2::bufread::MultiGzDecoder;
 use futures_util::TryStreamExt;
 use ring::digest::{Context, SHA256};
-use sqlite::disk::FloorWriter;
+use sqlite::storage::disk::FloorWriter;
 use tokio::sync::mpsc;
 
 use crate::blocking::run_blocking;

@@ -4,7 +4,8 @@
 //! without that object. For example, it replaces a corrupt backup with an older backup and more of the log. It never
 //! settles for another state.
 
-use std::fs::{self, File};
+use std::fs;
+use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use common::responses::recovery::{Listing, RestorePoint};
@@ -13,8 +14,8 @@ use futures_util::stream::BoxStream;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use protocol::history::Timeline;
 use service::CancelOnDrop;
-use sqlite::disk::has_reached_floor;
-use sqlite::extensions::Extensions;
+use sqlite::connection::extensions::Extensions;
+use sqlite::storage::disk::has_reached_floor;
 use sqlite::transfer::load;
 use sqlite::{DatabaseOptions, QueryCancelToken};
 use store::environment::{Runner, THREADS_MAX};
@@ -28,15 +29,15 @@ use crate::blocking::run_blocking;
 use crate::catalog::{Catalog, CorruptObjects, DatabasePosition, Run};
 use crate::download::save_database;
 use crate::error::{Error, Rejection};
-use crate::listing;
 use crate::log::Access;
 use crate::names::{Backup, BackupKind, Segment};
-use crate::planner::{self, Plan, Planner};
+use crate::planner::{Plan, Planner};
 use crate::reports::{Detail, Progress, RestoreRequest};
 use crate::repository::{MISSING_REASON, Repository, Settings, expect_object};
 use crate::storage::encryption::EncryptionKey;
 use crate::target::{Selector, Target, format_qualified_index};
 use crate::timestamp::format_rfc3339;
+use crate::{listing, planner};
 
 /// Maximum number of log segments to prefetch. Most segments are small, so request latency dominates the download time.
 const PREFETCHED_SEGMENTS_MAX: u64 = THREADS_MAX.segment_downloads as u64;

@@ -11,7 +11,7 @@
 //!
 //! 1. Change the version of `libsqlite3-sys` or `sqlite-vec` in the workspace's `Cargo.toml`. The build fails if a
 //!    patch no longer applies.
-//! 2. Delete each patch whose test passes without it, and remove its name from `sqlite::patches`.
+//! 2. Delete each patch whose test passes without it, and remove its name from `sqlite::connection::patches`.
 //! 3. Review new calls of `sqlite3_randomness`. The unpatched calls produce only WAL salts, journal checksums,
 //!    temporary names, and `random()` in reads.
 //! 4. Read the diff between the releases. Look for changes to the order of WAL writes, the errors that roll back a

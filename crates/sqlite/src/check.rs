@@ -11,17 +11,20 @@ use std::{fs, io};
 
 use rusqlite::Connection;
 
+use crate::connection::open;
+use crate::durability::wal_validation;
 use crate::error::Error;
 use crate::ffi::{connection, vfs};
-use crate::generations::GenerationStore;
-use crate::integrity::{
+use crate::integrity::pages::{
     CheckDepth, FULL_TEXT_REPAIR_HINT, STEPS_PER_PROGRESS_CALLBACK, check_integrity, is_fts5_corruption,
 };
+use crate::storage::generations::GenerationStore;
+use crate::storage::wal::WalFrameReader;
+use crate::storage::{disk, wal};
 use crate::system_tables::SystemTableStatus;
 use crate::transfer::staging;
-use crate::wal::WalFrameReader;
 use crate::write::system_rows::StoredLoad;
-use crate::{disk, error, open, system_tables, wal, wal_validation};
+use crate::{error, system_tables};
 
 #[cfg(test)]
 mod tests {

@@ -5,7 +5,6 @@
 //! through the loop in `statement`.
 
 pub(crate) mod attempt;
-pub(crate) mod checkpoint;
 pub(crate) mod ddl;
 pub(crate) mod engine;
 pub mod inspection;

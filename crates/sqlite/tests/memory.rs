@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use protocol::request::{RequestKind, Statement, WriteRequest};
 use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
-use sqlite::open::open_reader;
+use sqlite::connection::open::open_reader;
 use sqlite::{
     AttemptOutcome, DatabaseOptions, DatabaseWriter, Extensions, QueryCancelToken, QueryOptions, Reader, RetryState,
     SavepointPolicy, SqlLimits,

@@ -21,7 +21,7 @@ use apply::ClockObserver;
 use metrics::Registry;
 use net::Dial;
 use parking_lot::Mutex;
-use sqlite::limits::STACK_BYTES;
+use sqlite::limits::sizes::STACK_BYTES;
 use sqlite::read::scheduler::{BackgroundWork, is_priority_lowered, lower_thread_priority};
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::JoinHandle;

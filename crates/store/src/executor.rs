@@ -19,7 +19,7 @@ use apply::publisher::Publisher;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use protocol::Position;
-use sqlite::limits::STACK_BYTES;
+use sqlite::limits::sizes::STACK_BYTES;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::environment::Runner;

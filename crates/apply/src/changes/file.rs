@@ -1,4 +1,4 @@
-//! Writes and fsyncs the segment files of the change log, subject to the fault injection of [`sqlite::disk`].
+//! Writes and fsyncs the segment files of the change log, subject to the fault injection of [`sqlite::storage::disk`].
 
 use std::fs::File;
 use std::io;
@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
-use sqlite::disk;
+use sqlite::storage::disk;
 
 /// A segment file that is open for writing. Cheap to clone.
 #[derive(Clone)]

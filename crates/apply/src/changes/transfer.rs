@@ -11,14 +11,14 @@
 //! Invariant: a failure to transfer changes never fails the snapshot. Missing changes appear as a gap.
 
 use std::collections::VecDeque;
-use std::fs::{self, File};
-use std::io;
+use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use bytes::Bytes;
 use prost::Message;
-use sqlite::disk;
+use sqlite::storage::disk;
 use tracing::warn;
 
 use crate::changes::file::SegmentFile;

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use service::transfer::check_disk_space;
 use service::{Error, FailureKind};
-use sqlite::disk::{SpaceFloor, has_reached_floor};
+use sqlite::storage::disk::{SpaceFloor, has_reached_floor};
 use store::Node;
 use tempfile::TempDir;
 

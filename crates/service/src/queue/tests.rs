@@ -8,15 +8,15 @@ use std::time::Duration;
 
 use auth::CallerIdentity;
 use protocol::request::Statement;
-use sqlite::disk::{self, FaultAction, FileFaults};
+use sqlite::storage::disk;
+use sqlite::storage::disk::{FaultAction, FileFaults};
 use store::Node;
 use tempfile::TempDir;
 use test_wait::Wait;
 
 use super::{QueueResult, QueuedWrite};
 use crate::testing::{NoPeers, TEST_TIMEOUT, open_node, test_options};
-use crate::{AccessControl, Ingress, flusher};
-use crate::{Caller, Service, SqlRequest};
+use crate::{AccessControl, Caller, Ingress, Service, SqlRequest, flusher};
 
 /// A disk that reports "disk full" when the WAL would grow beyond 1 MB. After `failures_left` such failures, writes
 /// succeed again.

@@ -10,17 +10,17 @@
 //! fast as the client accepts it. If the result does not fit in the file, the snapshot stays open while the file is
 //! sent.
 
-use std::io;
-use std::mem;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use std::{io, mem};
 
 use bytes::Bytes;
 use memory::Share;
 use protocol::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
 use sqlite::read::scheduler;
-use sqlite::{QueryCancelToken, QueryOptions, disk};
+use sqlite::storage::disk;
+use sqlite::{QueryCancelToken, QueryOptions};
 use store::environment::Runner;
 use store::{Node, ReadLength, SpillFile};
 use tokio::runtime::Handle;

@@ -22,13 +22,14 @@ use std::{ptr, slice};
 use protocol::request::RowidState;
 use rusqlite::{Connection, DEFAULT_NAME, LoadExtensionGuard, ffi};
 
-use crate::accounting;
-use crate::disk::{self, FailureCause, LocalFailure};
-use crate::error::{self, Error};
-use crate::ffi::file;
+use crate::error;
+use crate::error::Error;
 use crate::ffi::head::Head;
-use crate::ffi::platform;
-use crate::wal::index::{IndexRegion, REGION_BYTES, WalState, region_number};
+use crate::ffi::{file, platform};
+use crate::limits::accounting;
+use crate::storage::disk;
+use crate::storage::disk::{FailureCause, LocalFailure};
+use crate::storage::wal::index::{IndexRegion, REGION_BYTES, WalState, region_number};
 
 /// Progress of a checkpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -333,7 +334,7 @@ struct AllocatorMethods {
     size: AllocationSizeFn,
 }
 
-/// Wraps SQLite's allocator to enforce memory limits ([`crate::accounting`]) and to record failed allocations. A failed
+/// Wraps SQLite's allocator to enforce memory limits ([`crate::limits::accounting`]) and to record failed allocations. A failed
 /// allocation depends on the node, so it must be treated as a node failure and not as the statement's result (invariant
 /// D4).
 ///

@@ -16,9 +16,9 @@ use std::time::{Duration, Instant};
 use rusqlite::{Connection, OpenFlags, ffi};
 
 use crate::error::Error;
-use crate::ffi::connection;
-use crate::ffi::vfs::{self, VfsClock};
-use crate::wal::FileAccess;
+use crate::ffi::vfs::VfsClock;
+use crate::ffi::{connection, vfs};
+use crate::storage::wal::FileAccess;
 
 /// How long to wait for another program's exclusive lock, e.g. while it checkpoints the WAL on close. The progress of
 /// that program cannot be observed.

@@ -27,14 +27,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{io, ptr, slice};
 
-use rusqlite::ffi::{self, sqlite3_file, sqlite3_int64, sqlite3_io_methods};
+use rusqlite::ffi;
+use rusqlite::ffi::{sqlite3_file, sqlite3_int64, sqlite3_io_methods};
 
-use crate::disk::{self, FailureCause, FaultAction, FileFaults, LocalFailure};
 use crate::error::Error;
 use crate::ffi::head::{BACKFILL_LOCK, Head, LockRange};
-use crate::read_ahead;
-use crate::wal::index::{IndexRegion, WalState};
-use crate::wal::{self, WalFloor};
+use crate::storage::disk::{FailureCause, FaultAction, FileFaults, LocalFailure};
+use crate::storage::wal::WalFloor;
+use crate::storage::wal::index::{IndexRegion, WalState};
+use crate::storage::{disk, read_ahead, wal};
 
 /// Runs when a checkpoint has selected its frames, and before it copies them. An error fails the checkpoint.
 pub(crate) type BeforeCopy = Box<dyn Fn() -> Result<(), Error> + Send>;

@@ -6,11 +6,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use parking_lot::Mutex;
 use protocol::rows::CellRef;
 
-use crate::disk;
-use crate::disk::{FailureCause, LocalFailure};
 use crate::ffi::head::PendingPages;
 use crate::ffi::statement::{CachedConnection, ControlStatement};
-use crate::interrupt::Interrupt;
+use crate::limits::interrupt::Interrupt;
+use crate::storage::disk;
+use crate::storage::disk::{FailureCause, LocalFailure};
 
 pub(crate) const SELECT_PAGE: &str = "SELECT data FROM sqlite_dbpage WHERE pgno=?1";
 

@@ -23,15 +23,16 @@ use std::sync::Arc;
 use std::{io, ptr, slice};
 
 use parking_lot::Mutex;
-use rusqlite::Connection;
-use rusqlite::ffi::{self, sqlite3_file, sqlite3_int64, sqlite3_io_methods, sqlite3_vfs};
+use rusqlite::ffi::{sqlite3_file, sqlite3_int64, sqlite3_io_methods, sqlite3_vfs};
+use rusqlite::{Connection, ffi};
 
-use crate::disk::{self, FailureCause, LocalFailure, TemporaryFile};
 use crate::error::Error;
-use crate::ffi::connection;
 use crate::ffi::fork_snapshot::ForkSnapshot;
-use crate::ffi::vfs::{self, VfsClock};
-use crate::wal::index::{IndexHeader, IndexRegion};
+use crate::ffi::vfs::VfsClock;
+use crate::ffi::{connection, vfs};
+use crate::storage::disk;
+use crate::storage::disk::{FailureCause, LocalFailure, TemporaryFile};
+use crate::storage::wal::index::{IndexHeader, IndexRegion};
 
 /// The database file name that every fork uses.
 pub(crate) const DATABASE_NAME: &str = "quorlite-fork";

@@ -21,7 +21,7 @@ use rusqlite::functions::{Context, FunctionFlags};
 use rusqlite::{Connection, ffi};
 
 use self::trim::{CharacterSet, Span, is_continuation_byte};
-use crate::callback_state::CallbackState;
+use crate::callbacks::state::CallbackState;
 use crate::error::Error;
 
 #[cfg(test)]

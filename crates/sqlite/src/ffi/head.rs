@@ -40,21 +40,22 @@ use std::ffi::c_int;
 use std::fs::{File, OpenOptions};
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
-use std::ptr::{self, NonNull};
+use std::ptr::NonNull;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
-use std::{io, thread};
+use std::{io, ptr, thread};
 
 use parking_lot::{Mutex, MutexGuard};
 use protocol::fault;
 use rusqlite::{Connection, ffi};
 
-use crate::disk::{self, FileFaults};
 use crate::error::Error;
-use crate::wal::index::{IndexHeader, IndexRegion, REGION_BYTES, region_number};
-use crate::wal::write::{CHECKSUM_OFFSET, FrameHeader, WalWrite};
-use crate::wal::{FRAME_HEADER_BYTES, WAL_HEADER_BYTES};
+use crate::storage::disk;
+use crate::storage::disk::FileFaults;
+use crate::storage::wal::index::{IndexHeader, IndexRegion, REGION_BYTES, region_number};
+use crate::storage::wal::write::{CHECKSUM_OFFSET, FrameHeader, WalWrite};
+use crate::storage::wal::{FRAME_HEADER_BYTES, WAL_HEADER_BYTES};
 
 /// The first lock and the number of locks in a call to `xShmLock`.
 ///

@@ -9,10 +9,10 @@ use protocol::changes::{ChangeKind, ChangeRef};
 use protocol::rows::CellRef;
 use rusqlite::{Connection, ffi};
 
-use crate::callback_state::CallbackState;
+use crate::callbacks::row_changes::{RowChanges, is_captured_table};
+use crate::callbacks::row_hash::{RowDigest, RowHash};
+use crate::callbacks::state::CallbackState;
 use crate::ffi::connection::has_autoincrement;
-use crate::row_changes::{RowChanges, is_captured_table};
-use crate::row_hash::{RowDigest, RowHash};
 
 /// Installs the update hook. It reports the following to `context`: writes that use the largest possible rowid, and the
 /// rows modified in a table that is being dropped.

@@ -16,21 +16,22 @@
 use std::cell::{Cell, RefCell};
 use std::ffi::{CStr, CString, c_char, c_int};
 use std::marker::PhantomData;
-use std::ptr::{self, NonNull};
-use std::slice;
+use std::ptr::NonNull;
 use std::sync::Arc;
+use std::{ptr, slice};
 
 use hashlink::LruCache;
 use memory::{Reservation, Share};
 use protocol::rows::{CellRef, Columns};
 use rusqlite::{Connection, ffi};
 
-use crate::accounting::{self, MemoryScope};
-use crate::complexity;
-use crate::disk;
-use crate::error::{self, Error};
+use crate::error;
+use crate::error::Error;
 use crate::ffi::connection;
+use crate::limits::accounting::MemoryScope;
+use crate::limits::{accounting, complexity};
 use crate::statistics::normalized::{ColumnNames, NormalizedStatement};
+use crate::storage::disk;
 
 pub use protocol::error::SqlError;
 
@@ -785,7 +786,7 @@ impl RawStatement {
             // SAFETY: the column exists in the current row. Its bytes stay valid until the next step or reset. Stepping
             // and resetting both need `&mut self`, so neither can happen while the returned slice borrows `self`.
             // `sqlite3_column_value` returns an "unprotected" value, which means that the connection's mutex is not
-            // locked. Quorlite opens its connections without a mutex (`crate::open`), so such a value is as safe to use
+            // locked. Quorlite opens its connections without a mutex (`crate::connection::open`), so such a value is as safe to use
             // as a protected value.
             let cell = unsafe { read(ffi::sqlite3_column_value(self.pointer(), column)) };
             let Some(cell) = cell else {

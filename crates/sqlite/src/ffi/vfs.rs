@@ -18,20 +18,21 @@
 
 use std::cell::Cell;
 use std::ffi::{CStr, CString, OsStr, c_char, c_int, c_void};
-use std::fs::{self, File};
+use std::fs::File;
 use std::hash::{BuildHasher, RandomState};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
-use std::{io, ptr};
+use std::{fs, io, ptr};
 
 use parking_lot::Mutex;
 use rusqlite::ffi;
 
-use crate::disk::{self, FailureCause, FaultAction, LocalFailure};
 use crate::error::Error;
-use crate::ffi::connection;
-use crate::ffi::file::{self, TemporaryName};
+use crate::ffi::file::TemporaryName;
+use crate::ffi::{connection, file};
+use crate::storage::disk;
+use crate::storage::disk::{FailureCause, FaultAction, LocalFailure};
 
 /// The Unix epoch as a Julian day number, in milliseconds. SQLite represents the current time in this form.
 const UNIX_EPOCH_JULIAN_MS: i64 = 210_866_760_000_000;

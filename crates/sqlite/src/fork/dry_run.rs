@@ -5,11 +5,11 @@
 
 use protocol::request::{SessionCounters, WriteReply, WriteRequest};
 
-use crate::accounting::MemoryScope;
-use crate::disk;
 use crate::error::Error;
 use crate::ffi::vfs::ClockGuard;
 use crate::fork::{Fork, ForkError};
+use crate::limits::accounting::MemoryScope;
+use crate::storage::disk;
 use crate::write::attempt::{AttemptOutcome, RetryState};
 use crate::write::ddl::reload::reload_schema;
 use crate::write::engine::Engine;

@@ -12,11 +12,11 @@ use protocol::error::SqlError;
 use protocol::request::{RequestKind, Statement};
 use rusqlite::ffi;
 
+use crate::connection::open;
+use crate::connection::open::LengthLimits;
 use crate::error::Error;
 use crate::fork::{Fork, ForkConnection, ForkError, ForkOptions, ForkPool};
-use crate::limits::INLINE_VALUE_BYTES_MAX;
-use crate::open;
-use crate::open::LengthLimits;
+use crate::limits::sizes::INLINE_VALUE_BYTES_MAX;
 use crate::read::inline::{INLINE_TIME_LIMIT, has_only_bounded_steps};
 use crate::read::profiles::CostProfile;
 use crate::statistics::recorder::StatementRecorder;

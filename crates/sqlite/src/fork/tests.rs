@@ -9,10 +9,10 @@ use protocol::request::{OutcomeKind, RequestKind, SessionCounters, Statement, Va
 use rusqlite::Connection;
 
 use super::{Fork, ForkError, ForkOptions, ForkPool};
-use crate::disk;
-use crate::generations::GenerationStore;
-use crate::open::DatabaseOptions;
+use crate::connection::open::DatabaseOptions;
 use crate::read::pool::{ReaderPool, ReaderPoolOptions};
+use crate::storage::disk;
+use crate::storage::generations::GenerationStore;
 use crate::write::attempt::{AttemptOutcome, RetryState};
 use crate::write::interactive::replay::{ReplayOutcome, ValidationOutcome};
 use crate::write::interactive::run::ForkStatementResult;

@@ -19,10 +19,11 @@ use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
 use rusqlite::{Connection, ffi};
 use sql_syntax::PragmaClass;
 
-use crate::allowlist::{self, AllowedOn};
+use crate::connection::allowlist;
+use crate::connection::allowlist::AllowedOn;
+use crate::connection::opened_tables::TableNames;
 use crate::error::Error;
 use crate::ffi::statement::{CachedConnection, CachedStatement, SqlError, to_sql_error};
-use crate::opened_tables::TableNames;
 use crate::statistics::normalized;
 use crate::system_tables;
 

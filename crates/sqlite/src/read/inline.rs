@@ -25,9 +25,9 @@ use protocol::request;
 use protocol::rows::RowSink;
 use rusqlite::Connection;
 
-use crate::accounting::MemoryScope;
-use crate::allowlist;
+use crate::connection::allowlist;
 use crate::error::Error;
+use crate::limits::accounting::MemoryScope;
 use crate::read::monitor::{QueryLimits, STEPS_PER_PROGRESS_CALL, StepQuantum};
 use crate::read::profiles::{CostProfile, StatementProfiles};
 use crate::read::reader::{QueryOptions, Reader, ReadyStatement};

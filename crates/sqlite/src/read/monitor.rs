@@ -7,11 +7,11 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use rusqlite::Connection;
 
-use crate::accounting;
 use crate::clock::MonotonicClock;
-use crate::disk;
 use crate::error::Error;
+use crate::limits::accounting;
 use crate::read::scheduler;
+use crate::storage::disk;
 
 /// VM steps between progress handler calls. This many steps take a few microseconds, and the calls add about 1%
 /// overhead.

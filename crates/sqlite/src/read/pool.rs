@@ -28,17 +28,19 @@ use parking_lot::{Condvar, Mutex, RwLock};
 use protocol::request;
 use protocol::rows::RowSink;
 
-use crate::accounting::{self, MemoryScope};
 use crate::clock::MonotonicClock;
+use crate::connection::open;
+use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
-use crate::generations::Generation;
-use crate::open::{self, DatabaseOptions};
+use crate::limits::accounting;
+use crate::limits::accounting::MemoryScope;
 use crate::read::inline::InlineOutcome;
 use crate::read::monitor::{QueryCancelToken, RunningQueries};
 use crate::read::profiles::StatementProfiles;
 use crate::read::reader::{QueryOptions, Reader};
 use crate::read::scheduler::QueryScheduler;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
+use crate::storage::generations::Generation;
 
 #[cfg(test)]
 mod tests;

@@ -27,30 +27,34 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use protocol::fault;
-use protocol::request::{self, SessionContext, SessionCounters, StatementDescription};
+use protocol::request::{SessionContext, SessionCounters, StatementDescription};
 use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
+use protocol::{fault, request};
 use rusqlite::config::DbConfig;
 use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, ffi};
 use sql_syntax::Setting;
 
-use crate::accounting::{self, MemoryScope};
 use crate::clock::MonotonicClock;
-use crate::disk::{self, ReadDiskBudget, ReadDiskScope};
+use crate::connection::extensions::loading;
+use crate::connection::open::{DatabaseOptions, LengthLimitGuard, LengthLimits, READER_BUSY_TIMEOUT};
+use crate::connection::values::{Bindings, ReportedCount};
 use crate::error::Error;
-use crate::extensions::loading;
-use crate::ffi::connection::{self, RowidKind};
+use crate::ffi::connection;
+use crate::ffi::connection::RowidKind;
 use crate::ffi::statement::{CachedConnection, CachedStatement, ControlStatement, SqlError, StepStatus, to_sql_error};
-use crate::limits::INLINE_VALUE_BYTES_MAX;
-use crate::open::{DatabaseOptions, LengthLimitGuard, LengthLimits, READER_BUSY_TIMEOUT};
-use crate::read::authorizer::{self, DenyReason, PrepareError, ReadAuthorizer, SqlClass};
+use crate::limits::accounting;
+use crate::limits::accounting::MemoryScope;
+use crate::limits::sizes::INLINE_VALUE_BYTES_MAX;
+use crate::read::authorizer;
+use crate::read::authorizer::{DenyReason, PrepareError, ReadAuthorizer, SqlClass};
 use crate::read::monitor::{InterruptReason, QueryCancelToken, QueryLimits, QueryMonitor, RunningQueries};
 use crate::read::profiles::StatementProfiles;
 use crate::read::scheduler::QueryScheduler;
 use crate::statistics::recorder::{Sample, StatementRecorder};
-use crate::values::{Bindings, ReportedCount};
-use crate::wal::index::WalState;
+use crate::storage::disk;
+use crate::storage::disk::{ReadDiskBudget, ReadDiskScope};
+use crate::storage::wal::index::WalState;
 
 #[cfg(test)]
 pub(crate) mod tests {
@@ -151,7 +155,7 @@ impl From<SqlError> for StopReason {
 }
 
 impl Reader {
-    /// Wraps a connection from [`open_reader`](crate::open::open_reader).
+    /// Wraps a connection from [`open_reader`](crate::connection::open::open_reader).
     ///
     /// A statement is canceled if its snapshot stays open for longer than `age_max` (invariant D10). A statement cannot
     /// be canceled while its sink is blocking, so a sink must not block for longer than `age_max`.

@@ -7,14 +7,16 @@ use protocol::rows::CellRef;
 use rusqlite::Connection;
 
 use crate::clock::MonotonicClock;
+use crate::connection::open;
+use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::statement::{CachedConnection, SqlError, StepStatus};
-use crate::generations::Generation;
-use crate::open::{self, DatabaseOptions};
 use crate::read::monitor::{InterruptReason, QueryCancelToken, QueryLimits, QueryMonitor};
 use crate::read::reader;
-use crate::system_tables::{self, ReplicaState};
+use crate::storage::generations::Generation;
+use crate::system_tables;
+use crate::system_tables::ReplicaState;
 
 const SELECT_PAGE: &str = "SELECT data FROM sqlite_dbpage WHERE pgno=?1";
 

@@ -7,7 +7,7 @@ use protocol::Position;
 use protocol::version::ClusterVersion;
 
 use super::ReplicaState;
-use crate::open::DatabaseOptions;
+use crate::connection::open::DatabaseOptions;
 use crate::write::system_rows::{StoredKey, StoredLoad, StoredReply, StoredWindow};
 use crate::write::writer::DatabaseWriter;
 

@@ -31,18 +31,18 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use protocol::rows::CellRef;
 use sql_syntax::TokenKind;
 
-use crate::accounting;
 use crate::clock::MonotonicClock;
+use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::statement::{CachedStatement, SqlError};
-use crate::generations::Generation;
-use crate::identifier::quote_identifier;
-use crate::open::DatabaseOptions;
+use crate::limits::accounting;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
+use crate::schema::identifier::quote_identifier;
+use crate::schema::vector_chunks;
+use crate::storage::generations::Generation;
 use crate::system_tables::ReplicaState;
 use crate::transfer::strip;
-use crate::vector_chunks;
 use crate::write::script::defines_virtual_table;
 
 #[cfg(test)]

@@ -18,31 +18,34 @@
 //! * After `adopt`, the file is durable. It is identical to the received file, except for the two header bytes that
 //!   select the journal mode. All other changes are in its WAL.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs;
+use std::fs::{File, OpenOptions};
 use std::io::ErrorKind;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use common::sqlite_header::{self, HEADER_BYTES};
+use common::sqlite_header;
+use common::sqlite_header::HEADER_BYTES;
 use rusqlite::types::Value;
 use rusqlite::{Connection, ErrorCode};
 
-use crate::accounting;
-use crate::complexity;
-use crate::content_hash;
-use crate::disk::{self, IncrementalSync};
-use crate::error::{self, Error};
+use crate::connection::open;
+use crate::connection::open::DatabaseOptions;
+use crate::error::Error;
 use crate::ffi::connection;
-use crate::fts5_layout;
-use crate::generations::PendingGeneration;
-use crate::identifier::quote_identifier;
-use crate::integrity::{self, CheckDepth, FULL_TEXT_REPAIR_HINT, STEPS_PER_PROGRESS_CALLBACK};
-use crate::open::{self, DatabaseOptions};
-use crate::system_tables::{self, ReplicaState};
+use crate::integrity::pages::{CheckDepth, FULL_TEXT_REPAIR_HINT, STEPS_PER_PROGRESS_CALLBACK};
+use crate::integrity::{content_hash, pages};
+use crate::limits::{accounting, complexity};
+use crate::schema::fts5_layout;
+use crate::schema::identifier::quote_identifier;
+use crate::storage::disk::IncrementalSync;
+use crate::storage::generations::PendingGeneration;
+use crate::storage::{disk, wal};
+use crate::system_tables::ReplicaState;
 use crate::transfer::stream::{FORMAT_VERSIONS_OFFSET, JournalMode};
 use crate::transfer::strip;
-use crate::wal;
 use crate::write::writer::DatabaseWriter;
+use crate::{error, system_tables};
 
 #[cfg(test)]
 mod tests;
@@ -229,7 +232,7 @@ const CHECK_SCAN_NAME: &str = "checking the file";
 
 /// Runs the checks of [`validate`] that read the file's pages.
 fn check_content(connection: &Connection) -> Result<ValidatedFile, Error> {
-    let checked = integrity::check_integrity(connection, CheckDepth::Indexes, 1).map_err(|error| {
+    let checked = pages::check_integrity(connection, CheckDepth::Indexes, 1).map_err(|error| {
         match error.sqlite_error_code() {
             Some(ErrorCode::DatabaseCorrupt) => {
                 Error::InvalidDatabase(format!("{}; {REPAIR_HINT}", error::sqlite_message(&error)))
@@ -241,7 +244,7 @@ fn check_content(connection: &Connection) -> Result<ValidatedFile, Error> {
         return Err(accounting::scan_memory_error(CHECK_SCAN_NAME));
     }
     if let Some(problem) = checked.corruption.into_iter().next() {
-        let hint = match integrity::check_integrity(connection, CheckDepth::Pages, 1) {
+        let hint = match pages::check_integrity(connection, CheckDepth::Pages, 1) {
             Ok(pages) if pages.corruption.is_empty() => INDEX_REPAIR_HINT,
             Ok(_) | Err(_) => REPAIR_HINT,
         };
@@ -253,7 +256,7 @@ fn check_content(connection: &Connection) -> Result<ValidatedFile, Error> {
             problem,
             "a virtual table in the loaded database is inconsistent; {FULL_TEXT_REPAIR_HINT}"
         );
-        if integrity::is_fts5_corruption(&problem) {
+        if pages::is_fts5_corruption(&problem) {
             full_text_corruption = Some(format!("{problem}; {FULL_TEXT_REPAIR_HINT}"));
         }
     }

@@ -15,20 +15,24 @@
 //!   power failure has lost.
 //! * A file that could not be written or fsynced, or that has failed a check, is deleted (invariant D5).
 
-use std::fs::{self, File};
-use std::io::{self, Read, Write};
+use std::fs::File;
+use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use protocol::Position;
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::accounting;
-use crate::disk::{self, FileRemover, IncrementalSync};
+use crate::connection::open;
+use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
 use crate::ffi::connection;
-use crate::generations::PendingGeneration;
-use crate::integrity::{self, CheckDepth, STEPS_PER_PROGRESS_CALLBACK};
-use crate::open::{self, DatabaseOptions};
+use crate::integrity::pages;
+use crate::integrity::pages::{CheckDepth, STEPS_PER_PROGRESS_CALLBACK};
+use crate::limits::accounting;
+use crate::storage::disk;
+use crate::storage::disk::{FileRemover, IncrementalSync};
+use crate::storage::generations::PendingGeneration;
 use crate::system_tables;
 use crate::transfer::strip;
 
@@ -254,7 +258,7 @@ fn verify_database(
         let page_size = strip::query_number(&connection, "PRAGMA page_size")?;
         let on_progress = &mut |pages: u64| should_continue(pages.saturating_mul(page_size));
         let checked = connection::with_page_progress(&connection, STEPS_PER_PROGRESS_CALLBACK, on_progress, || {
-            integrity::check_integrity(&connection, CheckDepth::Pages, 1)
+            pages::check_integrity(&connection, CheckDepth::Pages, 1)
         });
         Ok((connection, checked.map_err(Error::sqlite("check a received database"))?))
     })?;

@@ -9,9 +9,9 @@ use std::{fs, io};
 use parking_lot::Mutex;
 use rusqlite::Connection;
 
-use crate::disk;
 use crate::error::Error;
 use crate::ffi::platform;
+use crate::storage::disk;
 use crate::write::system_rows::{SELECT_LOADS, StoredLoad};
 
 #[cfg(test)]

@@ -14,18 +14,19 @@ use std::path::Path;
 use protocol::Position;
 
 use crate::clock::MonotonicClock;
-use crate::disk::{IncrementalSync, ScratchDir, TemporaryFile};
+use crate::connection::open;
+use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
-use crate::generations::Generation;
-use crate::open::DatabaseOptions;
+use crate::limits::accounting;
 use crate::read::monitor::QueryCancelToken;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits, read_page};
+use crate::storage::disk::{IncrementalSync, ScratchDir, TemporaryFile};
+use crate::storage::generations::Generation;
 use crate::system_tables::ReplicaState;
 use crate::transfer::staging::LoadFileGuard;
 use crate::transfer::strip::StrippedPages;
 use crate::transfer::{staging, strip};
 use crate::write::system_rows::StoredLoad;
-use crate::{accounting, open};
 
 #[cfg(test)]
 mod tests;

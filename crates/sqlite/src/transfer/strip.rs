@@ -27,12 +27,14 @@ use protocol::rows::CellRef;
 use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 
-use crate::disk::ScratchDir;
+use crate::connection::open;
+use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
 use crate::ffi::statement::{CachedConnection, SqlError};
-use crate::open::{self, DatabaseOptions};
-use crate::read::snapshot::{self, SnapshotGuard};
-use crate::wal::{FRAME_HEADER_BYTES, WAL_HEADER_BYTES, read_u32_be};
+use crate::read::snapshot;
+use crate::read::snapshot::SnapshotGuard;
+use crate::storage::disk::ScratchDir;
+use crate::storage::wal::{FRAME_HEADER_BYTES, WAL_HEADER_BYTES, read_u32_be};
 
 #[cfg(test)]
 mod tests;

@@ -19,7 +19,6 @@
 //! The plan compares the two states on one read connection, to which the past state is attached. It is only a report.
 
 mod copy;
-pub(crate) mod schema;
 mod schema_check;
 
 use std::io::Write;
@@ -32,23 +31,24 @@ use rusqlite::limits::Limit;
 use rusqlite::types::ValueRef;
 
 use crate::clock::MonotonicClock;
-use crate::disk::ScratchDir;
+use crate::connection::open;
+use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
 use crate::ffi::connection::use_placeholder_collations;
 use crate::ffi::statement::{CachedConnection, to_sql_error};
-use crate::generations::Generation;
-use crate::identifier::quote_identifier;
-use crate::open::DatabaseOptions;
+use crate::limits::accounting;
 use crate::read::monitor::QueryCancelToken;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
-use crate::transfer::table_restore::copy::{TextForm, copy_table, copy_table_as};
-use crate::transfer::table_restore::schema::{
+use crate::schema::identifier::quote_identifier;
+use crate::schema::objects::{
     ObjectKind, SELECT_COLUMNS, SELECT_PRIMARY_KEY, SELECT_STORED_COLUMNS, contains_name, find_rowid_name,
     list_objects, query_names, query_rows, quote_string, read_encoding,
 };
+use crate::storage::disk::ScratchDir;
+use crate::storage::generations::Generation;
+use crate::transfer::table_restore::copy::{TextForm, copy_table, copy_table_as};
 use crate::transfer::table_restore::schema_check::check_schema;
 use crate::write::script::restore_script::RestoreScriptWriter;
-use crate::{accounting, open};
 
 #[cfg(test)]
 mod tests;

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use common::responses::undo::SelectedEntry;
 use protocol::changes::{Change, ChangeKind};
 
+use crate::callbacks::row_changes::TableWrite;
 use crate::error::Error;
-use crate::row_changes::TableWrite;
-use crate::transfer::table_restore::schema::{SchemaObject, contains_name, list_objects};
+use crate::schema::objects::{SchemaObject, contains_name, list_objects};
 use crate::undo::journal::{Event, Journal, Period};
 use crate::undo::recording::{restart_recording, take_recorded_changes};
 use crate::undo::row::{Operation, RaceOutcome, RowChange, read_rowid};

@@ -10,10 +10,10 @@ use protocol::request::Cell;
 use rusqlite::types::{FromSqlError, Value};
 use rusqlite::{Connection, OptionalExtension as _, Params, Row};
 
-use crate::disk::ScratchDir;
+use crate::connection::open;
 use crate::error::Error;
-use crate::interrupt::Interrupt;
-use crate::open;
+use crate::limits::interrupt::Interrupt;
+use crate::storage::disk::ScratchDir;
 use crate::undo::row::{
     Operation, RaceOutcome, RowChange, UndoRow, decode_conflict, encode_cells, hash_visible_cells, read_rowid,
 };

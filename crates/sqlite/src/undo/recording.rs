@@ -4,16 +4,17 @@
 //! available after the commit, and the authorizer notes which tables each statement and trigger writes.
 
 use std::collections::BTreeSet;
-use std::io::{self, Read as _};
+use std::io;
+use std::io::Read as _;
 
 use bytes::Bytes;
 use prost::Message as _;
 use protocol::changes::{Change, ChangeGroup};
 use sql_syntax::Setting;
 
+use crate::callbacks::row_changes::{RowChanges, TableWrite};
 use crate::error::Error;
 use crate::ffi::statement::SqlError;
-use crate::row_changes::{RowChanges, TableWrite};
 use crate::write::writer::DatabaseWriter;
 
 /// Starts or continues recording. Call this before every entry, because a change of the cluster settings can reset

@@ -9,7 +9,7 @@ use protocol::rows::{CellRef, encode_row};
 use rusqlite::types::FromSqlError;
 use xxhash_rust::xxh3::{xxh3_128, xxh3_128_with_seed};
 
-use crate::transfer::table_restore::schema::quote_string;
+use crate::schema::objects::quote_string;
 use crate::undo::schema::{ColumnSet, Table};
 
 /// Maximum number of characters of a value in a preview.

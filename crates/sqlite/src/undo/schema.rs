@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use rusqlite::Connection;
 
 use crate::ffi::connection::is_autoincrement_table;
-use crate::identifier::quote_identifier;
-use crate::transfer::table_restore::schema::{
+use crate::schema::identifier::quote_identifier;
+use crate::schema::objects::{
     ObjectKind, SELECT_PRIMARY_KEY, SchemaObject, find_rowid_name, list_objects, query_names, query_rows, read_encoding,
 };
 

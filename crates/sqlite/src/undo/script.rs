@@ -19,8 +19,8 @@ use std::collections::BTreeSet;
 
 use common::responses::undo::ConflictKind;
 
-use crate::identifier::quote_identifier;
-use crate::transfer::table_restore::schema::quote_string;
+use crate::schema::identifier::quote_identifier;
+use crate::schema::objects::quote_string;
 use crate::undo::row::Operation;
 use crate::undo::schema::{ColumnSet, ForeignKey, KeyKind, PLAIN_INDEX_PREFIX, Schema, Table, list_definitions};
 

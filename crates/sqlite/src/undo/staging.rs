@@ -6,8 +6,8 @@ use std::path::Path;
 
 use protocol::rows::CellRef;
 
-use crate::disk::{FloorWriter, TemporaryFile, create_unlinked_file};
 use crate::error::Error;
+use crate::storage::disk::{FloorWriter, TemporaryFile, create_unlinked_file};
 use crate::undo::history::History;
 use crate::undo::journal::Event;
 use crate::undo::row::{Operation, select_cells};

@@ -10,16 +10,17 @@ use common::responses::undo::{ConflictRow, UndoDetail, UndoReport};
 use protocol::request::{Statement, WriteRequest};
 use tempfile::TempDir;
 
+use crate::connection::open;
+use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
-use crate::open::DatabaseOptions;
+use crate::schema::objects::query_names;
+use crate::system_tables;
 use crate::system_tables::ReplicaState;
-use crate::transfer::table_restore::schema::query_names;
 use crate::undo::{EntryEffect, Undo, UndoOptions};
 use crate::write::attempt::{AttemptOutcome, RetryState};
 use crate::write::script::ScriptOutcome;
 use crate::write::statement::unit::SavepointPolicy;
 use crate::write::writer::DatabaseWriter;
-use crate::{open, system_tables};
 
 /// What a test can apply.
 #[derive(Clone)]

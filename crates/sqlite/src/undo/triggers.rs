@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 
 use sql_syntax::is_one_of;
 
+use crate::callbacks::row_changes::TableWrite;
 use crate::error::Error;
-use crate::row_changes::TableWrite;
-use crate::transfer::table_restore::schema::{ObjectKind, SchemaObject, contains_name, unquote_name};
+use crate::schema::objects::{ObjectKind, SchemaObject, contains_name, unquote_name};
 use crate::undo::history::{UndoneEntry, refuse};
 use crate::undo::recording::list_writes;
 use crate::undo::row::Operation;

@@ -21,16 +21,17 @@ use rusqlite::{Connection, ffi};
 use sql_syntax::Setting;
 use tracing::debug;
 
+use crate::connection::open::{LengthLimitGuard, LengthLimits};
 use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::statement::{CachedConnection, CachedStatement, INTERNAL_STATEMENT_TAG, SqlError};
-use crate::limits::{COMMITTED_STACK_BYTES_MAX, NESTED_STACK_BYTES_MAX, SQLITE_LENGTH_MAX};
-use crate::open::{LengthLimitGuard, LengthLimits};
+use crate::limits::sizes::{COMMITTED_STACK_BYTES_MAX, NESTED_STACK_BYTES_MAX, SQLITE_LENGTH_MAX};
+use crate::storage::disk;
 use crate::write::engine::authorizer_state::{Finality, StatementPhase};
 use crate::write::engine::context::WriterContext;
 use crate::write::engine::properties::StatementFlags;
 use crate::write::engine::settings::EnabledSettings;
-use crate::{disk, error, system_tables};
+use crate::{error, system_tables};
 
 pub(crate) mod authorizer;
 pub(crate) mod authorizer_state;

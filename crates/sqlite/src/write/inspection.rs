@@ -9,11 +9,11 @@ use std::sync::Arc;
 
 use protocol::request::Statement;
 
+use crate::connection::values::{Bindings, ReportedCount};
 use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::statement::SqlError;
 use crate::ffi::vfs::ClockGuard;
-use crate::values::{Bindings, ReportedCount};
 use crate::write::ddl::reload::scan_schema;
 use crate::write::engine::Engine;
 use crate::write::engine::context::WriterContext;

@@ -37,10 +37,10 @@ use protocol::request::{
     OutcomeKind, RecordedFailure, SessionCounters, Statement, StatementResult, WriteReply, WriteRequest,
 };
 
+use crate::connection::values::truncate_error_for_reply;
 use crate::error::Error;
 use crate::ffi::statement::SqlError;
-use crate::limits::SqlLimits;
-use crate::values::truncate_error_for_reply;
+use crate::limits::sizes::SqlLimits;
 use crate::write::attempt::{AttemptOutcome, ExecutedEntry, FinishedEntry, RetryState, RolledBackUnit};
 use crate::write::ddl::catalog::has_temp_table;
 use crate::write::ddl::reload::clear_temp_schema;

@@ -36,23 +36,27 @@ use protocol::{Position, entry, fault};
 use rusqlite::Connection;
 use sql_syntax::Setting;
 
+use crate::callbacks::row_changes::EncodedGroup;
+use crate::connection::extensions::FillRandom;
+use crate::connection::open::DatabaseOptions;
+use crate::connection::{allowlist, open};
+use crate::durability::checkpoint::{Checkpointer, WalFile};
+use crate::durability::flush_mark::FlushMark;
+use crate::durability::wal_validation;
 use crate::error::Error;
-use crate::extensions::FillRandom;
 use crate::ffi::database_lock::DatabaseLock;
 use crate::ffi::head::{CheckpointGauge, Commit, Head, WalPosition};
 use crate::ffi::statement::{CachedConnection, SqlError, StepStatus, to_sql_error};
 use crate::ffi::{connection, functions, hooks, vfs};
-use crate::flush_mark::FlushMark;
-use crate::integrity::CheckDepth;
-use crate::interrupt::{Interrupt, STEPS_PER_POLL};
-use crate::limits::SqlLimits;
-use crate::open::DatabaseOptions;
-use crate::row_changes::EncodedGroup;
+use crate::integrity::pages;
+use crate::integrity::pages::CheckDepth;
+use crate::limits::interrupt::{Interrupt, STEPS_PER_POLL};
+use crate::limits::sizes::SqlLimits;
 use crate::statistics::normalized;
+use crate::storage::wal::{FileAccess, LastClosedBy, WalFloor};
+use crate::storage::{disk, wal};
 use crate::system_tables::{ReplicaState, SystemTableStatus};
-use crate::wal::{FileAccess, LastClosedBy, WalFloor};
 use crate::write::attempt::{AttemptOutcome, ExecutedEntry, RetryState};
-use crate::write::checkpoint::{Checkpointer, WalFile};
 use crate::write::ddl::capture::cache_shadow_table_columns;
 use crate::write::ddl::checks::{check_settings, references_system_table};
 use crate::write::ddl::reload::{close_temp_database, reload_schema, scan_schema};
@@ -68,7 +72,7 @@ use crate::write::statement::effect_hash::EffectHash;
 use crate::write::statement::outcome::read_only_error;
 use crate::write::statement::unit::SavepointPolicy;
 use crate::write::system_rows::{SystemTables, SystemTablesMut};
-use crate::{allowlist, disk, error, integrity, open, system_tables, wal, wal_validation};
+use crate::{error, system_tables};
 
 #[cfg(test)]
 mod tests;
@@ -882,8 +886,8 @@ impl DatabaseWriter {
     pub fn rebuild_indexes(&mut self) -> Result<(), Error> {
         self.begin()?;
         let rebuilt = self.without_authorizer(|connection| {
-            integrity::reindex_all(connection)?;
-            integrity::check_integrity(connection, CheckDepth::Indexes, 1)
+            pages::reindex_all(connection)?;
+            pages::check_integrity(connection, CheckDepth::Indexes, 1)
         });
         let report = rebuilt.map_err(Error::sqlite("rebuild the indexes"))?;
         let failed = |message| Error::CorruptDatabase {

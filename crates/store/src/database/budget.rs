@@ -22,7 +22,7 @@ use std::time::Duration;
 
 use apply::checkpoint::WalBudget;
 use parking_lot::Mutex;
-use sqlite::disk::{ReadDiskBudget, ReadDiskClaim};
+use sqlite::storage::disk::{ReadDiskBudget, ReadDiskClaim};
 use sqlite::{Generation, QueryCancelToken};
 use tokio::time::Instant;
 use tracing::warn;

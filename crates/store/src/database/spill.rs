@@ -8,7 +8,7 @@ use std::io;
 use std::os::unix::fs::FileExt;
 
 use sqlite::TemporaryFile;
-use sqlite::disk::IncrementalSync;
+use sqlite::storage::disk::IncrementalSync;
 
 use crate::database::budget::DiskClaim;
 

@@ -147,7 +147,9 @@ impl DiskSpace {
     /// writes the frames.
     pub(crate) fn fits_small_write(&self, command_bytes: usize, wal_bytes: u64) -> bool {
         self.update();
-        let reserved = self.log_segment_bytes.max(sqlite::disk::reserve_for_wal(wal_bytes));
+        let reserved = self
+            .log_segment_bytes
+            .max(sqlite::storage::disk::reserve_for_wal(wal_bytes));
         self.free_bytes() >= reserved + SMALL_WRITE_BYTES_MAX + command_bytes as u64
     }
 

@@ -17,7 +17,7 @@ use std::path::PathBuf;
 
 use protocol::entry::{ClusterSettings, ExtensionId};
 use sqlite::Extensions;
-use sqlite::extensions::display_name;
+use sqlite::connection::extensions::display_name;
 
 use crate::config::{Config, EXTENSIONS_DIR};
 use crate::database::Databases;

@@ -10,7 +10,7 @@ use apply::read_pause::ReadLength;
 use net::BoxFuture;
 use parking_lot::Mutex;
 use raft_log::Log;
-use sqlite::disk::SpaceFloor;
+use sqlite::storage::disk::SpaceFloor;
 use tracing::warn;
 
 use crate::database::Databases;

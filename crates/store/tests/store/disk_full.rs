@@ -6,7 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use protocol::request::{ReadLevel, RequestKind, SessionCounters, Statement};
-use sqlite::disk::{self, FaultAction, FileFaults};
+use sqlite::storage::disk;
+use sqlite::storage::disk::{FaultAction, FileFaults};
 use store::config::Config;
 use store::member::RecoveryMember;
 use store::node::transaction::TransactionMode;

@@ -222,7 +222,7 @@ async fn fill_disk_during_apply(expected: Expected) {
     let disk = Arc::<SmallDisk>::default();
     let cluster = form_cluster(&["a", "b", "c"], |config| {
         if config.name == "c" {
-            sqlite::disk::install_faults(&config.dir, disk.clone());
+            sqlite::storage::disk::install_faults(&config.dir, disk.clone());
         }
     })
     .await;

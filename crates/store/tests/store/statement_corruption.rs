@@ -5,7 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use protocol::request::{ReadLevel, RequestKind, SessionCounters, Statement};
-use sqlite::disk::{self, FaultAction, FileFaults};
+use sqlite::storage::disk;
+use sqlite::storage::disk::{FaultAction, FileFaults};
 use store::node::transaction::TransactionMode;
 use store::problems::Problem;
 use store::{Error, Node};

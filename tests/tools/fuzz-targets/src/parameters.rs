@@ -12,7 +12,7 @@ use http_api::json::results::{ElementShape, ResponseStyle, ResponseTail, Results
 use protocol::request::{Cell, Parameter, Statement, Value};
 use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use rusqlite::Connection;
-use sqlite::values::{Bindings, NO_VALUES_HINT, ReportedCount};
+use sqlite::connection::values::{Bindings, NO_VALUES_HINT, ReportedCount};
 use sqlite::{CachedConnection, SqlError, StepStatus};
 
 use crate::body::is_equivalent_value;

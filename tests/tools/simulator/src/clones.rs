@@ -25,7 +25,8 @@ use tokio::time::timeout;
 
 use crate::clock::ProcessRandom;
 use crate::disk::{ProcessDisk, copy_disk};
-use crate::files::{self, MachineFiles, ProcessFiles};
+use crate::files;
+use crate::files::{MachineFiles, ProcessFiles};
 use crate::front::Frontend;
 use crate::machine::{Machine, format_error_chain};
 use crate::network::MachineId;
@@ -140,7 +141,7 @@ pub async fn run_clone_process(
         world.trace.clone(),
         poison,
     );
-    sqlite::disk::install_faults(dir.clone(), Arc::new(files));
+    sqlite::storage::disk::install_faults(dir.clone(), Arc::new(files));
     world.network.listen(CLONE_MACHINE, process.clone(), None);
     match open_clone_node(world, machine, &process, cloned, address, rng).await {
         Ok((node, front)) => {
@@ -166,7 +167,7 @@ pub async fn run_clone_process(
         }
     }
     world.trace.record_line(&name, "has exited");
-    sqlite::disk::remove_faults(&dir);
+    sqlite::storage::disk::remove_faults(&dir);
     // Removal can fail, because a task of the crashed process may still be writing to `dir`. Any remaining files are
     // removed at the end of the run.
     std::fs::remove_dir_all(&dir).ok();

@@ -23,7 +23,7 @@ use std::{fs, io};
 use image::FileImage;
 use mutation::Mutation;
 use parking_lot::Mutex;
-use sqlite::disk::{FaultAction, FileFaults};
+use sqlite::storage::disk::{FaultAction, FileFaults};
 use sqlite::transfer::staging;
 use xxhash_rust::xxh3::xxh3_64;
 

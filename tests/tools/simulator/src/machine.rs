@@ -27,21 +27,22 @@ use store::node::status::NodeStatus;
 use store::{Node, StopCause};
 use tokio::sync::watch;
 
-use crate::bit_rot::{self, CorruptionKind};
+use crate::bit_rot::CorruptionKind;
 use crate::clock::{MachineClock, ProcessRandom};
 use crate::clones::CloneRequest;
-use crate::corruption::{self, Corruption};
+use crate::corruption::Corruption;
 use crate::disk::{ProcessDisk, copy_disk};
 use crate::files::{MachineFiles, ProcessFiles};
 use crate::front::Frontend;
 use crate::network::MachineId;
 use crate::poison::PoisonTrigger;
 use crate::process::{CrashKind, SimProcess};
-use crate::release::{self, InstalledRelease};
+use crate::release::InstalledRelease;
 use crate::retained_changes::RetainedChanges;
 use crate::rng::SeededRng;
 use crate::world::World;
 use crate::write_budget::STARTS_MAX;
+use crate::{bit_rot, corruption, release};
 
 /// The time after which a leader removes an unreachable member. No fault keeps a member down for this long.
 pub const REAP_TIMEOUT: Duration = Duration::from_secs(600);
@@ -531,7 +532,7 @@ impl Machine {
             poison,
         );
         let files = Arc::new(files);
-        sqlite::disk::install_faults(dir.clone(), files.clone());
+        sqlite::storage::disk::install_faults(dir.clone(), files.clone());
         world.network.listen(self.id, process.clone(), None);
         let transport = world.network.transport(self.id, process.clone());
         let environment = Environment {
@@ -798,7 +799,7 @@ impl Machine {
                 // The process has crashed, so all of its I/O fails, and it does not matter if the shutdown times out.
                 let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, node.shutdown()).await;
             }
-            sqlite::disk::remove_faults(&dir);
+            sqlite::storage::disk::remove_faults(&dir);
         });
         let pause = if world.is_fault_phase() {
             self.state.lock().rng.millis(20, 2500)

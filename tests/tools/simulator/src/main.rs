@@ -11,7 +11,7 @@
 //!                         └─ clients ─► history ─► checker ─► invariant violations
 //! ```
 //!
-//! Faults are injected through the store's environment (`store::environment`) and SQLite's VFS (`sqlite::disk`), so the
+//! Faults are injected through the store's environment (`store::environment`) and SQLite's VFS (`sqlite::storage::disk`), so the
 //! simulator runs the same code as a real server.
 //!
 //! Two kinds of run differ from the default. A *mutation run* (`--mutate`) disables one safeguard in the production
@@ -57,10 +57,9 @@ mod write_budget;
 use std::process::ExitCode;
 
 use anyhow::Result;
+use arguments::SimArguments;
 use checkers::{checker, counts, history, linearizability, lists, rng, workload};
 use clap::Parser as _;
-
-use arguments::SimArguments;
 use explore::ExploreOptions;
 use plan::{SimPlan, SimWorkload};
 use run::OutputOptions;

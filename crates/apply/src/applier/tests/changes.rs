@@ -9,7 +9,8 @@ use std::time::Duration;
 use protocol::changes::{Change, ChangeGroup, ChangeKind};
 use protocol::entry::{CommandAction, SettingsChange};
 use protocol::request::{Cell, Value};
-use sqlite::disk::{self, FaultAction, FileFaults};
+use sqlite::storage::disk;
+use sqlite::storage::disk::{FaultAction, FileFaults};
 
 use super::{Entry, Fixture, command_entry, make_execute_request, make_write_entry};
 use crate::applier::ApplierParts;

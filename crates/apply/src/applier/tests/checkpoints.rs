@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use sqlite::disk::{self, FaultAction, FileFaults};
+use sqlite::storage::disk;
+use sqlite::storage::disk::{FaultAction, FileFaults};
 use sqlite::{
     ContentSnapshot, ForkOptions, ForkPool, MonotonicClock, QueryCancelToken, ReaderPool, ReaderPoolOptions,
     SnapshotLimits,

@@ -93,7 +93,7 @@ fn missing_extension_pauses_apply() {
     let mut fixture = Fixture::new();
     let library = ExtensionId {
         name: "rot13.so".to_owned(),
-        hashes: BTreeMap::from([(sqlite::extensions::platform(), "0f".to_owned())]),
+        hashes: BTreeMap::from([(sqlite::connection::extensions::platform(), "0f".to_owned())]),
     };
     let batch = [
         command_entry(1, initial_settings_action()),

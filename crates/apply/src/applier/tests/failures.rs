@@ -11,7 +11,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use chacha20::ChaCha8Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
 use parking_lot::Mutex;
-use sqlite::disk::{self, FaultAction, FileFaults};
+use sqlite::storage::disk;
+use sqlite::storage::disk::{FaultAction, FileFaults};
 use sqlite::{DatabaseOptions, Error};
 
 use super::{Entry, Fixture, make_execute_request, make_write_entry, without_timings};

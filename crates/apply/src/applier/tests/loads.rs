@@ -9,7 +9,8 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use protocol::entry::{ClusterSettings, CommandAction, LoadChunk, LoadEntry, LoadFormat, UndoRecord};
-use sqlite::disk::{self, FileFaults};
+use sqlite::storage::disk;
+use sqlite::storage::disk::FileFaults;
 use sqlite::{
     DatabaseOptions, DatabaseStream, Error, GenerationStore, JournalMode, PendingGeneration, QueryCancelToken,
     SnapshotLimits,

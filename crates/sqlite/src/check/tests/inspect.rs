@@ -9,13 +9,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use protocol::Position;
 use rusqlite::Connection;
 
-use crate::check::{self, DatabaseReport, inspect_database, inspect_dir};
-use crate::disk;
+use crate::check::{DatabaseReport, inspect_database, inspect_dir};
+use crate::connection::open;
+use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
-use crate::generations::GenerationStore;
-use crate::open::{self, DatabaseOptions};
-use crate::system_tables::{self, ReplicaState, SystemTableStatus};
-use crate::wal::{self, WalFloor};
+use crate::storage::generations::GenerationStore;
+use crate::storage::wal::WalFloor;
+use crate::storage::{disk, wal};
+use crate::system_tables::{ReplicaState, SystemTableStatus};
+use crate::{check, system_tables};
 
 const ROWS_PER_BATCH: u64 = 2000;
 
@@ -52,7 +54,7 @@ impl Fixture {
         let connection = open::open_writer(&fixture.path, &DatabaseOptions::default()).unwrap();
         connection.execute_batch("PRAGMA wal_checkpoint(TRUNCATE)").unwrap();
         drop(connection);
-        crate::wal::remove_floor(&fixture.path).unwrap();
+        crate::storage::wal::remove_floor(&fixture.path).unwrap();
         for suffix in ["-wal", "-shm"] {
             disk::remove_if_exists(&disk::sidecar_path(&fixture.path, suffix)).unwrap();
         }

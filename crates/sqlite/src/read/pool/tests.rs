@@ -10,12 +10,12 @@ use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use rusqlite::Connection;
 
 use super::{ReaderPool, ReaderPoolOptions};
+use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
 use crate::ffi::connection;
-use crate::generations::{Generation, GenerationStore};
-use crate::open::DatabaseOptions;
 use crate::read::monitor::QueryCancelToken;
 use crate::read::reader::{QueryOptions, Reader};
+use crate::storage::generations::{Generation, GenerationStore};
 
 struct LastValueSink(Option<i64>);
 
@@ -175,7 +175,7 @@ fn leases_are_send_and_pools_are_sync() {
     fn assert_sync<T: Sync>() {}
     assert_send::<super::ReaderLease>();
     assert_send::<Reader>();
-    assert_send::<crate::content_hash::ContentSnapshot>();
+    assert_send::<crate::integrity::content_hash::ContentSnapshot>();
     assert_send::<crate::transfer::stream::DatabaseStream>();
     assert_sync::<ReaderPool>();
 }

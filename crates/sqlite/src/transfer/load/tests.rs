@@ -8,16 +8,18 @@ use protocol::request::{RequestKind, Statement, WriteRequest};
 use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 
+use crate::connection::open;
+use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
-use crate::generations::{GenerationStore, PendingGeneration};
-use crate::open::DatabaseOptions;
+use crate::storage::disk;
+use crate::storage::generations::{GenerationStore, PendingGeneration};
+use crate::system_tables;
 use crate::system_tables::ReplicaState;
 use crate::transfer::load::{DatabaseUpload, adopt, is_database, link_or_copy, validate};
 use crate::write::attempt::{AttemptOutcome, RetryState};
 use crate::write::statement::unit::SavepointPolicy;
 use crate::write::system_rows::{StoredKey, StoredLoad, StoredReply};
 use crate::write::writer::DatabaseWriter;
-use crate::{disk, open, system_tables};
 
 struct Fixture {
     dir: tempfile::TempDir,

@@ -12,12 +12,13 @@ use rusqlite::Connection;
 
 use super::{DatabaseStream, JournalMode};
 use crate::clock::MonotonicClock;
+use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
-use crate::generations::GenerationStore;
-use crate::open::DatabaseOptions;
 use crate::read::monitor::QueryCancelToken;
 use crate::read::snapshot::SnapshotLimits;
-use crate::system_tables::{self, ReplicaState};
+use crate::storage::generations::GenerationStore;
+use crate::system_tables;
+use crate::system_tables::ReplicaState;
 use crate::transfer::receiver::{DatabaseReceiver, StreamDigest, StreamSummary};
 
 struct Fixture {

@@ -6,12 +6,13 @@ use std::time::{Duration, Instant};
 
 use rusqlite::Connection;
 
+use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
-use crate::generations::GenerationStore;
-use crate::open::DatabaseOptions;
 use crate::read::monitor::QueryCancelToken;
 use crate::read::snapshot::SnapshotLimits;
-use crate::system_tables::{self, ReplicaState};
+use crate::storage::generations::GenerationStore;
+use crate::system_tables;
+use crate::system_tables::ReplicaState;
 use crate::transfer::stream::{DatabaseStream, JournalMode};
 
 struct Fixture {

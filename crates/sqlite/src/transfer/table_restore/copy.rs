@@ -5,8 +5,8 @@ use rusqlite::Connection;
 
 use crate::error::Error;
 use crate::ffi::statement::{CachedConnection, SqlError, StepStatus, to_sql_error};
-use crate::identifier::quote_identifier;
-use crate::transfer::table_restore::schema::{
+use crate::schema::identifier::quote_identifier;
+use crate::schema::objects::{
     SELECT_COLUMNS, SELECT_PRIMARY_KEY, SELECT_STORED_COLUMNS, find_rowid_name, query_names, query_rows, quote_string,
 };
 

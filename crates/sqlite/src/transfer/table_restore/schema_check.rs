@@ -15,11 +15,12 @@ use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
 
+use crate::connection::open;
+use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
 use crate::ffi::statement::{CachedConnection, SqlError, to_sql_error};
-use crate::identifier::quote_identifier;
-use crate::open::{self, DatabaseOptions};
-use crate::transfer::table_restore::schema::{
+use crate::schema::identifier::quote_identifier;
+use crate::schema::objects::{
     ObjectKind, SELECT_STORED_COLUMNS, SchemaObject, contains_name, find_content_table, query_names, unquote_name,
 };
 

@@ -7,12 +7,13 @@ use common::responses::recovery::{TableChange, TableRestorePlan};
 use rusqlite::Connection;
 use rusqlite::config::DbConfig::SQLITE_DBCONFIG_DEFENSIVE;
 
+use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
-use crate::generations::GenerationStore;
-use crate::open::DatabaseOptions;
 use crate::read::monitor::QueryCancelToken;
 use crate::read::snapshot::SnapshotLimits;
-use crate::system_tables::{self, ReplicaState};
+use crate::storage::generations::GenerationStore;
+use crate::system_tables;
+use crate::system_tables::ReplicaState;
 use crate::transfer::table_restore::TableRestore;
 use crate::write::script::ScriptOutcome;
 use crate::write::writer::DatabaseWriter;

@@ -40,8 +40,8 @@ use self::structure::{Affinity, Storage, TableStructure};
 use self::syntax::ColumnText;
 use crate::error::Error;
 use crate::ffi::statement::SqlError;
-use crate::identifier::quote_identifier;
-use crate::integrity;
+use crate::integrity::pages;
+use crate::schema::identifier::quote_identifier;
 use crate::write::ddl::catalog::{increment_schema_version, read_table_definitions};
 use crate::write::ddl::reload::reload_schema;
 use crate::write::engine::Engine;
@@ -362,7 +362,7 @@ impl<'e> Table<'e> {
         })?;
         match first_problem.filter(|problem| problem != "ok") {
             None => Ok(()),
-            Some(problem) if integrity::is_value_problem(&problem) => Err(self.violation_error(&problem)),
+            Some(problem) if pages::is_value_problem(&problem) => Err(self.violation_error(&problem)),
             Some(problem) => Err(SqlError::with_code(SQLITE_CORRUPT, problem).into()),
         }
     }

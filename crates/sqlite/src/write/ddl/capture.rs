@@ -1,17 +1,17 @@
 //! Captures what SQLite's preupdate hook does not report: schema changes, column names, and the rows of a table that
-//! `CREATE TABLE … AS` creates. They are added to the buffer in [`crate::row_changes`], and the rows also to the
-//! [row hash](crate::row_hash).
+//! `CREATE TABLE … AS` creates. They are added to the buffer in [`crate::callbacks::row_changes`], and the rows also to the
+//! [row hash](crate::callbacks::row_hash).
 
 use protocol::changes::{ChangeKind, ChangeRef};
 use protocol::rows::CellRef;
 
+use crate::callbacks::row_changes::is_captured_table;
+use crate::callbacks::row_hash::RowDigest;
 use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::statement::SqlError;
-use crate::fts5_layout::Fts5Tables;
-use crate::identifier::quote_identifier;
-use crate::row_changes::is_captured_table;
-use crate::row_hash::RowDigest;
+use crate::schema::fts5_layout::Fts5Tables;
+use crate::schema::identifier::quote_identifier;
 use crate::write::ddl::catalog::{TableDefinitions, read_table_definitions};
 use crate::write::engine::Engine;
 use crate::write::engine::properties::{StatementFlags, StatementProperties};

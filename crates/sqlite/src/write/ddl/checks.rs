@@ -9,10 +9,12 @@ use sql_syntax::Setting;
 use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::statement::{SqlError, to_sql_error};
+use crate::limits::accounting;
+use crate::schema::fts5_layout;
+use crate::system_tables;
 use crate::write::engine::properties::StatementFlags;
 use crate::write::engine::settings::EnabledSettings;
 use crate::write::engine::{Engine, schema_summary};
-use crate::{accounting, fts5_layout, system_tables};
 
 const SELECT_PARENT_TABLES: &str =
     "SELECT f.\"table\" FROM sqlite_schema AS s, pragma_foreign_key_list(s.name, 'main') AS f WHERE s.type='table'";

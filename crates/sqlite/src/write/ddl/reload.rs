@@ -4,10 +4,10 @@
 
 use protocol::rows::CellRef;
 
+use crate::connection::opened_tables::TableNames;
 use crate::error::Error;
 use crate::ffi::statement::to_sql_error;
-use crate::identifier::quote_identifier;
-use crate::opened_tables::TableNames;
+use crate::schema::identifier::quote_identifier;
 use crate::system_tables;
 use crate::write::ddl::catalog::{for_each_definition, read_table_definitions};
 use crate::write::engine::Engine;

@@ -8,12 +8,12 @@
 
 use rusqlite::Connection;
 
+use crate::connection::open;
+use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
 use crate::ffi::statement::SqlError;
-use crate::fts5_layout::find_module_name;
-use crate::identifier::quote_identifier;
-use crate::open;
-use crate::open::DatabaseOptions;
+use crate::schema::fts5_layout::find_module_name;
+use crate::schema::identifier::quote_identifier;
 use crate::write::ddl::catalog::read_table_definitions;
 use crate::write::ddl::update::is_lazy_module;
 use crate::write::engine::Engine;

@@ -12,12 +12,14 @@ use rusqlite::ffi;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization, TransactionOperation};
 use sql_syntax::{PragmaClass, Setting};
 
-use crate::allowlist::AllowedOn;
-use crate::opened_tables::OpenedTables;
+use crate::connection::allowlist;
+use crate::connection::allowlist::AllowedOn;
+use crate::connection::opened_tables::OpenedTables;
+use crate::schema::fts5_layout;
+use crate::system_tables;
 use crate::write::engine::authorizer_state::{StatementPhase, WriterMode};
 use crate::write::engine::context::{WriterContext, is_reserved_name};
 use crate::write::engine::properties::StatementFlags;
-use crate::{allowlist, fts5_layout, system_tables};
 
 #[cfg(test)]
 mod tests;

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU8, AtomicU32};
 
 use parking_lot::Mutex;
 
-use crate::allowlist::AllowedOn;
+use crate::connection::allowlist::AllowedOn;
 use crate::write::engine::properties::StatementFlags;
 use crate::write::engine::settings::EnabledSettings;
 
@@ -52,7 +52,7 @@ impl WriterMode {
         matches!(self, Self::Transaction(_) | Self::ReadOnlyTransaction)
     }
 
-    /// Returns the role of the connection in [`crate::allowlist`].
+    /// Returns the role of the connection in [`crate::connection::allowlist`].
     pub(crate) fn role(self) -> AllowedOn {
         match self {
             Self::ReadOnlyTransaction => AllowedOn::Readers,

@@ -7,11 +7,11 @@ use std::sync::atomic::{AtomicBool, AtomicU8};
 use parking_lot::Mutex;
 use sql_syntax::Setting;
 
-use crate::callback_state::CallbackState;
-use crate::disk::ReadDiskBudget;
-use crate::interrupt::Interrupt;
-use crate::open::DatabaseOptions;
+use crate::callbacks::state::CallbackState;
+use crate::connection::open::DatabaseOptions;
+use crate::limits::interrupt::Interrupt;
 use crate::statistics::recorder::StatementRecorder;
+use crate::storage::disk::ReadDiskBudget;
 use crate::write::engine::authorizer_state::{AuthorizerState, WriterMode};
 use crate::write::engine::history::ConnectionHistory;
 use crate::write::engine::schema_cache::SchemaCache;

@@ -6,9 +6,9 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::fts5_layout::{Fts5Tables, find_module_name};
-use crate::opened_tables::TableNames;
-use crate::row_hash::is_unhashed_shadow_table;
+use crate::callbacks::row_hash::is_unhashed_shadow_table;
+use crate::connection::opened_tables::TableNames;
+use crate::schema::fts5_layout::{Fts5Tables, find_module_name};
 use crate::write::engine::schema_summary::SchemaSummary;
 
 /// The results of the last [scan](crate::write::ddl::reload::scan_schema) of the schema.

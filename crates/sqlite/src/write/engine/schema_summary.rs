@@ -8,8 +8,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::complexity::SchemaCost;
-use crate::{fts5_layout, system_tables};
+use crate::limits::complexity::SchemaCost;
+use crate::schema::fts5_layout;
+use crate::system_tables;
 
 /// A summary of the definitions in the main schema.
 #[derive(Default)]

@@ -24,7 +24,7 @@ use rusqlite::ffi::{SQLITE_ABORT, SQLITE_BUSY};
 use sql_syntax::Setting;
 
 use crate::error::Error;
-use crate::limits::SqlLimits;
+use crate::limits::sizes::SqlLimits;
 use crate::write::attempt::{ExecutedEntry, FinishedEntry, RetryState};
 use crate::write::ddl::capture::flush_virtual_tables;
 use crate::write::engine::Engine;

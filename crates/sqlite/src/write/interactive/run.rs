@@ -30,7 +30,7 @@ use xxhash_rust::xxh3::Xxh3;
 use crate::error::Error;
 use crate::ffi::statement::SqlError;
 use crate::ffi::vfs::ClockGuard;
-use crate::limits::SqlLimits;
+use crate::limits::sizes::SqlLimits;
 use crate::write::ddl::capture::flush_virtual_tables;
 use crate::write::ddl::catalog::has_temp_table;
 use crate::write::ddl::reload::may_have_used_fts3;

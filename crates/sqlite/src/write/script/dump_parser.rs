@@ -1,12 +1,13 @@
 //! Splits a SQL dump from any program into statements. Memory use is bounded by the longest statement, and
 //! counts toward the memory limit of the write that loads the dump.
 
-use std::io::{self, Read};
+use std::io;
+use std::io::Read;
 
 use sql_syntax::{Pragma, PragmaClass, SplitState, Tokens};
 
-use crate::accounting::MemoryCharge;
 use crate::error::Error;
+use crate::limits::accounting::MemoryCharge;
 
 #[cfg(test)]
 mod tests;

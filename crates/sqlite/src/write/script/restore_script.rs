@@ -12,13 +12,14 @@
 //!
 //! Numbers are little-endian. Text is sent as a BLOB in the database's encoding, which the SQL casts to TEXT.
 
-use std::io::{self, BufRead as _, BufReader, Read, Write};
+use std::io;
+use std::io::{BufRead as _, BufReader, Read, Write};
 
 use protocol::request::{Parameter, Statement, Value};
 use protocol::rows::CellRef;
 
-use crate::accounting::MemoryCharge;
 use crate::error::Error;
+use crate::limits::accounting::MemoryCharge;
 
 const NULL_TAG: u8 = 0;
 const INTEGER_TAG: u8 = 1;

@@ -6,15 +6,16 @@ use protocol::request::{OutcomeKind, RequestKind, Statement, WriteReply, WriteRe
 use rusqlite::Connection;
 
 use super::ScriptOutcome;
-use crate::limits::SqlLimits;
-use crate::open::DatabaseOptions;
+use crate::connection::open;
+use crate::connection::open::DatabaseOptions;
+use crate::limits::sizes::SqlLimits;
+use crate::system_tables;
 use crate::system_tables::ReplicaState;
 use crate::write::attempt::{AttemptOutcome, RetryState};
 use crate::write::engine::authorizer_state::Finality;
 use crate::write::statement::session;
 use crate::write::statement::unit::SavepointPolicy;
 use crate::write::writer::DatabaseWriter;
-use crate::{open, system_tables};
 
 struct Fixture {
     writer: DatabaseWriter,

@@ -12,7 +12,7 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 
-use crate::callback_state::WriteGuard;
+use crate::callbacks::state::WriteGuard;
 use crate::error::Error;
 use crate::ffi::statement::SqlError;
 use crate::write::ddl::capture::flush_virtual_tables;

@@ -4,8 +4,8 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use protocol::request::{OutcomeKind, RequestKind, ResultSet};
 
+use crate::connection::values::Bindings;
 use crate::ffi::statement::{CachedStatement, Execution, SqlError, StepStatus};
-use crate::values::Bindings;
 use crate::write::engine::Engine;
 use crate::write::engine::properties::{StatementFlags, StatementProperties};
 use crate::write::statement::counters::ChangeCounters;

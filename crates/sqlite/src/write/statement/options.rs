@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use protocol::request::{RequestKind, RowidState};
 
-use crate::limits::SqlLimits;
+use crate::limits::sizes::SqlLimits;
 use crate::write::engine::Engine;
 use crate::write::engine::properties::ReloadPoint;
 use crate::write::statement::results::{RowPolicy, RowSpool};

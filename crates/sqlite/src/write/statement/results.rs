@@ -22,8 +22,8 @@ use protocol::rows::{CellRef, encode_columns, encode_row};
 use rusqlite::ffi::SQLITE_TOOBIG;
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_128};
 
-use crate::accounting;
 use crate::ffi::statement::{Execution, SqlError};
+use crate::limits::accounting;
 
 /// The first rows of a reply need no reservation, up to this many bytes. Every node therefore has a small reply in
 /// full, however little memory is left.

@@ -16,12 +16,12 @@ use protocol::request::{SessionCounters, Statement as Text, StatementResult};
 use rusqlite::ffi::SQLITE_AUTH;
 use sql_syntax::Setting;
 
-use crate::disk::ReadDiskScope;
+use crate::connection::values::{Bindings, ReportedCount};
 use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::statement::{CachedStatement, SqlError};
 use crate::statistics::recorder::Sample;
-use crate::values::{Bindings, ReportedCount};
+use crate::storage::disk::ReadDiskScope;
 use crate::write::ddl::alter_column::AlterColumn;
 use crate::write::ddl::capture::{
     begin_schema_change, capture_column_names, capture_schema_change, discard_schema_change, flush_virtual_tables,

@@ -5,9 +5,9 @@ use std::path::Path;
 use protocol::request::{OutcomeKind, RequestKind, ResultSet, Statement, Value, WriteReply, WriteRequest};
 
 use super::DatabaseWriter;
+use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
-use crate::limits::SqlLimits;
-use crate::open::DatabaseOptions;
+use crate::limits::sizes::SqlLimits;
 use crate::write::attempt::{AttemptOutcome, RetryState};
 use crate::write::statement::unit::SavepointPolicy;
 

@@ -4,7 +4,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
-use sqlite::disk::ReadDiskBudget;
+use sqlite::storage::disk::ReadDiskBudget;
 use sqlite::{GenerationStore, QueryCancelToken};
 
 use super::{BUDGET_BYTES_MIN, DiskBudget};

@@ -22,7 +22,7 @@ use std::time::Duration;
 use apply::state_hash::{CORRUPT, HashKind, INTACT, NO_CORRUPT_INDEX, StateHash, StateHashes};
 use parking_lot::Mutex;
 use protocol::entry::VerifyEntry;
-use sqlite::limits::STACK_BYTES;
+use sqlite::limits::sizes::STACK_BYTES;
 use sqlite::read::scheduler::{BackgroundWork, lower_thread_priority};
 use sqlite::{
     ContentSnapshot, HashedPostings, IntegrityStatus, QueryCancelToken, ScanProgress, SnapshotHash, SnapshotLimits,

@@ -4,7 +4,7 @@ use std::io::{BufWriter, Seek as _, Write as _};
 use std::time::Duration;
 
 use common::responses::recovery::TableRestorePlan;
-use sqlite::disk::FloorWriter;
+use sqlite::storage::disk::FloorWriter;
 use sqlite::transfer::table_restore::TableRestore;
 use sqlite::{QueryCancelToken, SnapshotLimits, TemporaryFile};
 

@@ -19,7 +19,7 @@ use rusqlite::config::DbConfig;
 use rusqlite::functions::{Context, FunctionFlags};
 use rusqlite::types::ValueRef;
 use rusqlite::{Batch, Connection, Statement};
-use sqlite::values::NO_VALUES_HINT;
+use sqlite::connection::values::NO_VALUES_HINT;
 
 use crate::oracle::contents::DatabaseContents;
 use crate::oracle::model::unquote;

@@ -78,7 +78,10 @@ impl StandaloneReplica {
 
     /// Opens a read connection.
     pub fn open_reader(&self) -> Result<Connection> {
-        Ok(sqlite::open::open_reader(&self.generation.database(), &self.options)?)
+        Ok(sqlite::connection::open::open_reader(
+            &self.generation.database(),
+            &self.options,
+        )?)
     }
 
     /// Returns the hash of the whole database.

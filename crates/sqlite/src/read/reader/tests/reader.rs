@@ -10,11 +10,12 @@ use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use rusqlite::Connection;
 
 use crate::clock::MonotonicClock;
+use crate::connection::open;
+use crate::connection::open::DatabaseOptions;
+use crate::connection::values::NO_VALUES_HINT;
 use crate::error::Error;
-use crate::open::{self, DatabaseOptions};
 use crate::read::monitor::QueryCancelToken;
 use crate::read::reader::{QueryOptions, Reader};
-use crate::values::NO_VALUES_HINT;
 
 const ENDLESS_QUERY: &str = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n) SELECT max(i) FROM n";
 

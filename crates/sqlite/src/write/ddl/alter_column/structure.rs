@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use protocol::rows::CellRef;
 
 use crate::ffi::statement::{CachedConnection, SqlError, to_sql_error};
-use crate::identifier::quote_identifier;
+use crate::schema::identifier::quote_identifier;
 
 /// A table as SQLite has parsed it.
 pub(super) struct TableStructure {

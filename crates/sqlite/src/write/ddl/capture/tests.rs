@@ -4,7 +4,7 @@ use prost::Message;
 use protocol::changes::{ChangeGroup, ChangeKind};
 use protocol::request::{Cell, RequestKind, Statement, Value, WriteRequest};
 
-use crate::open::DatabaseOptions;
+use crate::connection::open::DatabaseOptions;
 use crate::write::attempt::{AttemptOutcome, RetryState};
 use crate::write::statement::unit::SavepointPolicy;
 use crate::write::writer::DatabaseWriter;

@@ -9,14 +9,15 @@ use protocol::request::{RequestKind, Statement, WriteRequest};
 use rusqlite::{Connection, OpenFlags};
 
 use super::Fixture;
-use crate::disk::{FaultAction, FileFaults};
+use crate::check;
+use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
 use crate::ffi::vfs;
-use crate::open::DatabaseOptions;
+use crate::storage::disk;
+use crate::storage::disk::{FaultAction, FileFaults};
 use crate::system_tables::has_corrupt_definition;
 use crate::write::system_rows::{StoredKey, StoredReply};
 use crate::write::writer::DatabaseWriter;
-use crate::{check, disk};
 
 /// Size of the WAL header, which is followed by frames. Each frame is a frame header and a page.
 const WAL_HEADER_BYTES: usize = 32;

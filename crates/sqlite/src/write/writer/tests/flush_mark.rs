@@ -10,10 +10,10 @@ use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 
 use super::Fixture;
-use crate::disk::{self, FaultAction, FileFaults};
+use crate::durability::flush_mark::{RewindLimits, RewindOutcome, rewind_wal};
 use crate::error::Error;
-use crate::flush_mark::{RewindLimits, RewindOutcome, rewind_wal};
-use crate::wal;
+use crate::storage::disk::{FaultAction, FileFaults};
+use crate::storage::{disk, wal};
 use crate::write::writer::DatabaseWriter;
 
 impl Fixture {

@@ -4,8 +4,8 @@ use protocol::request::RequestKind;
 use rusqlite::Connection;
 
 use super::{Fixture, format_reply, make_write_request};
-use crate::extensions::{BuiltIn, Extensions, LocalExtension};
-use crate::open::DatabaseOptions;
+use crate::connection::extensions::{BuiltIn, Extensions, LocalExtension};
+use crate::connection::open::DatabaseOptions;
 use crate::write::writer::DatabaseWriter;
 
 fn create_database() -> Fixture {

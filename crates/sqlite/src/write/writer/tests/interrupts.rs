@@ -6,8 +6,8 @@ use protocol::request::RequestKind;
 use rusqlite::functions::{Context, FunctionFlags};
 
 use super::{Fixture, make_write_request};
+use crate::connection::open;
 use crate::error::Error;
-use crate::open;
 use crate::write::attempt::{AttemptOutcome, RetryState};
 use crate::write::statement::unit::SavepointPolicy;
 

@@ -5,19 +5,19 @@
 //! spills, savepoints, rollbacks and auto-vacuum.
 
 use std::collections::VecDeque;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
+use std::{fs, thread};
 
 use parking_lot::Mutex;
 use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::disk::{self, FaultAction, FileFaults};
-use crate::open::DatabaseOptions;
+use crate::connection::open::DatabaseOptions;
+use crate::storage::disk;
+use crate::storage::disk::{FaultAction, FileFaults};
 use crate::write::writer::{DatabaseWriter, PendingCommit};
 
 const SCHEMA: &str = "CREATE TABLE meta(version, token); INSERT INTO meta VALUES(0, 0);

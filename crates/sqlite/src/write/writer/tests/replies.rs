@@ -3,7 +3,7 @@
 use protocol::request::{Parameter, RequestKind, RowCondition, Statement, Value};
 
 use super::{Fixture, format_reply, make_write_request, query_with_plain_sqlite};
-use crate::open::DatabaseOptions;
+use crate::connection::open::DatabaseOptions;
 
 #[test]
 fn non_dml_statements_report_the_previous_counters() {

@@ -3,10 +3,10 @@
 use protocol::request::RequestKind;
 
 use super::{Fixture, make_write_request};
+use crate::connection::extensions::{Extensions, Library, LocalExtension};
+use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
-use crate::extensions::{Extensions, Library, LocalExtension};
-use crate::limits::SqlLimits;
-use crate::open::DatabaseOptions;
+use crate::limits::sizes::SqlLimits;
 use crate::write::writer::DatabaseWriter;
 
 #[test]

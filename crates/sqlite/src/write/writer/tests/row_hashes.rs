@@ -1,7 +1,7 @@
 //! Tests that the row hash covers exactly the changes that an entry leaves behind.
 
 use super::Fixture;
-use crate::open::DatabaseOptions;
+use crate::connection::open::DatabaseOptions;
 use crate::undo::recording::record_changes;
 use crate::write::writer::DatabaseWriter;
 

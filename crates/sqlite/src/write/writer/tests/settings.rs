@@ -3,7 +3,7 @@
 use protocol::request::RequestKind;
 
 use super::{Fixture, format_reply, make_write_request};
-use crate::open::DatabaseOptions;
+use crate::connection::open::DatabaseOptions;
 use crate::write::attempt::{AttemptOutcome, RetryState};
 use crate::write::statement::unit::SavepointPolicy;
 use crate::write::writer::DatabaseWriter;

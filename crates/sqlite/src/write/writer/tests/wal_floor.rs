@@ -8,7 +8,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::Mutex;
 
 use super::Fixture;
-use crate::disk::{self, FaultAction, FileFaults};
+use crate::storage::disk;
+use crate::storage::disk::{FaultAction, FileFaults};
 
 const PAGE_BYTES: usize = 4096;
 /// Size of the WAL header, which is followed by frames. Each frame is a frame header and a page.

@@ -7,11 +7,11 @@ use std::fs;
 use rusqlite::{Connection, OpenFlags};
 
 use super::{Fixture, query_with_plain_sqlite};
-use crate::disk;
+use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
-use crate::ffi::connection;
-use crate::ffi::vfs::{self, VfsClock};
-use crate::open::DatabaseOptions;
+use crate::ffi::vfs::VfsClock;
+use crate::ffi::{connection, vfs};
+use crate::storage::disk;
 use crate::write::writer::DatabaseWriter;
 
 /// Returns an empty database with pages of `page_bytes` bytes.

@@ -1,0 +1,6 @@
+//! Reads and quotes the objects of a schema, and recognizes the shadow tables that need special treatment.
+
+pub(crate) mod fts5_layout;
+pub(crate) mod identifier;
+pub(crate) mod objects;
+pub(crate) mod vector_chunks;
