@@ -379,7 +379,7 @@ impl Applier {
     /// Treats a large WAL as if it had reached its hard limit, because a write needs its disk space. Returns whether the
     /// write should wait while [`Self::advance_checkpoint`] releases that space.
     pub fn reclaim_wal(&mut self) -> bool {
-        self.checkpoints.reclaim_wal(self.database.writer.wal_position())
+        self.checkpoints.reclaim_wal(self.database.writer.wal().position())
     }
 
     /// Starts a new change log segment if the active segment is old. The active segment is never deleted, so without

@@ -139,8 +139,8 @@ impl Checkpoints {
     pub(crate) fn new(options: CheckpointOptions, writer: &DatabaseWriter) -> Self {
         Self {
             options,
-            opened_at: writer.wal_position(),
-            frame_bytes: writer.wal_frame_bytes(),
+            opened_at: writer.wal().position(),
+            frame_bytes: writer.wal().frame_bytes(),
             cycle: WalCycle::default(),
             worker: Worker::Closed,
             outside_reader_at: None,
@@ -163,9 +163,11 @@ impl Checkpoints {
     /// call while the WAL grew by more than the checkpoint threshold without restarting. Unlike the node's own readers,
     /// they cannot be canceled.
     pub(crate) fn check_outside_readers(&mut self, writer: &DatabaseWriter) -> bool {
-        let end = writer.wal_position();
+        let end = writer.wal().position();
         let threshold = self.options.threshold_frames;
-        let found = (end.frames > threshold).then(|| writer.find_outside_reader()).flatten();
+        let found = (end.frames > threshold)
+            .then(|| writer.wal().find_outside_reader())
+            .flatten();
         let earlier = self.outside_reader_at.filter(|at| at.restarts == end.restarts);
         self.outside_reader_at = found.map(|found| earlier.unwrap_or(found));
         self.is_pinned_from_outside(end.frames)
@@ -211,7 +213,7 @@ impl Checkpoints {
     ///
     /// If there is no disk space for the database to grow, the frames stay in the WAL until a later attempt.
     pub(crate) fn advance(&mut self, writer: &mut DatabaseWriter, changes: Option<&ChangeLog>) -> Result<(), Error> {
-        let advanced = match self.prepare_copy(writer.wal_position()) {
+        let advanced = match self.prepare_copy(writer.wal().position()) {
             Ok(true) => self.copy_frames(writer, changes),
             other => other.map(drop),
         };
@@ -451,7 +453,7 @@ impl Checkpoints {
     }
 
     fn finish_checkpoint(&mut self, writer: &mut DatabaseWriter, changes: Option<&ChangeLog>) -> Result<(), Error> {
-        if writer.pending_frames().is_some() {
+        if writer.wal().pending_frames().is_some() {
             self.cycle.needs_empty_pipeline = true;
             return Ok(());
         }

@@ -144,7 +144,7 @@ impl ApplyStatus {
         let pauses = ClusterSettings::decode_pauses_writes(&database.writer.committed().settings);
         self.pauses_writes.store(pauses, Ordering::Relaxed);
         *self.interrupt.lock() = database.writer.interrupt_handle();
-        *self.checkpoint_gauge.lock() = database.writer.checkpoint_gauge();
+        *self.checkpoint_gauge.lock() = database.writer.wal().checkpoint_gauge();
         let index = database.writer.committed().applied.map_or(0, |at| at.index);
         self.opened_at_index.store(index, Ordering::Relaxed);
         self.report_schema_change(index);

@@ -1,5 +1,159 @@
 //! Makes commits durable, copies them from the WAL into the database file, and checks the WAL at startup.
 
+use std::path::Path;
+use std::sync::Arc;
+
+use protocol::{Position, fault};
+
+use crate::durability::checkpoint::WalFile;
+use crate::durability::flush_mark::FlushMark;
+use crate::error::Error;
+use crate::ffi::head::{CheckpointGauge, Head, WalPosition};
+use crate::storage::wal;
+use crate::storage::wal::WalFloor;
+
 pub(crate) mod checkpoint;
 pub(crate) mod flush_mark;
 pub(crate) mod wal_validation;
+
+/// The write-ahead log (WAL) of the write connection: where its commits end, and how many of them are durable.
+///
+/// Invariant: the caller reads the position that it passes to a sync before that sync starts, so the fsync always covers
+/// the position that is reported as durable.
+pub struct Wal {
+    head: Arc<Head>,
+    file: WalFile,
+    flush_mark: FlushMark,
+    page_bytes: u64,
+    /// The size to which SQLite truncates the file when the WAL restarts.
+    bytes_max: Option<u64>,
+    /// The position of the last applied entry whose effects are known to be fsynced.
+    durable_position: Option<Position>,
+}
+
+impl Wal {
+    /// Creates the state for the database at `path`, whose write connection commits to `head`.
+    pub(crate) fn new(path: &Path, head: Arc<Head>, page_bytes: u64) -> Self {
+        Self {
+            head,
+            file: WalFile::for_database(path),
+            flush_mark: FlushMark::for_database(path),
+            page_bytes,
+            bytes_max: None,
+            durable_position: None,
+        }
+    }
+
+    pub(crate) fn head(&self) -> &Arc<Head> {
+        &self.head
+    }
+
+    /// Returns where the last commit, which may be pending, ends.
+    pub fn position(&self) -> WalPosition {
+        self.head.position()
+    }
+
+    /// Returns the number of bytes in use after the last commit.
+    pub fn bytes(&self) -> u64 {
+        self.length_bytes(self.position().frames)
+    }
+
+    pub(crate) fn page_bytes(&self) -> u64 {
+        self.page_bytes
+    }
+
+    /// Returns the size of one frame, in bytes.
+    pub fn frame_bytes(&self) -> u64 {
+        self.page_bytes + wal::FRAME_HEADER_BYTES
+    }
+
+    /// Returns the length in bytes of a WAL that has `frames` frames.
+    pub(crate) fn length_bytes(&self, frames: u32) -> u64 {
+        wal::WAL_HEADER_BYTES + u64::from(frames) * self.frame_bytes()
+    }
+
+    /// Returns the number of frames that belong to pending commits, or `None` if no commit is pending.
+    pub fn pending_frames(&self) -> Option<u32> {
+        self.head.pending_frames()
+    }
+
+    /// If another process has a read transaction open, returns the position up to which the WAL has been checkpointed.
+    pub fn find_outside_reader(&self) -> Option<WalPosition> {
+        self.head.find_outside_reader()
+    }
+
+    /// Returns a gauge for the disk space that the next checkpoint needs.
+    pub fn checkpoint_gauge(&self) -> CheckpointGauge {
+        CheckpointGauge(Arc::downgrade(&self.head))
+    }
+
+    /// Returns the `journal_size_limit` that every write connection must have.
+    pub(crate) fn bytes_max(&self) -> Option<u64> {
+        self.bytes_max
+    }
+
+    /// Sets [`Self::bytes_max`] to the size of `frames` frames, and returns it.
+    pub(crate) fn set_size_limit(&mut self, frames: u32) -> u64 {
+        *self.bytes_max.insert(self.length_bytes(frames))
+    }
+
+    /// Starts writing the last commit to disk, without making it durable; see [`WalFile::start_writeback`].
+    pub(crate) fn start_writeback(&mut self) -> Result<(), Error> {
+        self.file.start_writeback(self.position().restarts, self.bytes())
+    }
+
+    /// Fsyncs the file, unless the entry at `published` is already durable. Returns the last durable position.
+    pub(crate) fn make_durable(&mut self, published: Option<Position>) -> Result<Option<Position>, Error> {
+        fault!(PurgeBeforeDurable, return Ok(published));
+        if published.is_none() || published > self.durable_position {
+            self.sync(published)?;
+        }
+        Ok(self.durable_position)
+    }
+
+    /// Fsyncs the file, in which the entry at `published` has been published.
+    fn sync(&mut self, published: Option<Position>) -> Result<(), Error> {
+        let end = self.head.published_header();
+        self.file.sync()?;
+        self.flush_mark.update(WalFloor {
+            salts: end.salts(),
+            frames: end.frames(),
+            applied_index: published.map_or(0, |at| at.index),
+        })?;
+        self.durable_position = published;
+        Ok(())
+    }
+
+    /// Returns whether the position of each fsync is recorded for [`crate::rewind_wal`].
+    pub fn has_flush_mark(&self) -> bool {
+        self.flush_mark.is_enabled()
+    }
+
+    /// Implements [`DatabaseWriter::enable_flush_mark`](crate::DatabaseWriter::enable_flush_mark).
+    pub(crate) fn enable_flush_mark(&mut self, published: Option<Position>) -> Result<(), Error> {
+        if !self.head.block_outside_checkpoints() {
+            return self.flush_mark.disable();
+        }
+        self.flush_mark.enable();
+        self.sync(published)
+    }
+
+    /// Removes the recorded position, so that [`crate::rewind_wal`] drops nothing. Does no I/O if there is none.
+    ///
+    /// # Errors
+    ///
+    /// Any error is fatal, because a failed fsync is never retried (invariant D5).
+    pub fn disable_flush_mark(&mut self) -> Result<(), Error> {
+        self.flush_mark.disable()
+    }
+
+    /// Releases the write lock, which a pending commit could otherwise keep. `read_published` returns the position of the
+    /// last published entry, which cannot advance anymore when it is called.
+    pub(crate) fn close(&mut self, read_published: impl FnOnce() -> Option<Position>) {
+        self.head.close();
+        // After an orderly stop, there is nothing to rewind.
+        if self.flush_mark.is_enabled() && self.durable_position == read_published() {
+            self.flush_mark.disable().ok();
+        }
+    }
+}

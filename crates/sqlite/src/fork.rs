@@ -166,7 +166,7 @@ impl ForkPool {
 
     /// Sets the writer whose pending commits a fork can include.
     pub fn set_writer(&self, writer: &DatabaseWriter) {
-        self.state.lock().head = Arc::downgrade(writer.head());
+        self.state.lock().head = Arc::downgrade(writer.wal().head());
     }
 
     /// Opens a fork of the current state of the database.

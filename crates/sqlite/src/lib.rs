@@ -53,6 +53,7 @@ pub use crate::clock::MonotonicClock;
 pub use crate::connection::extensions::{Extensions, LocalExtension};
 pub use crate::connection::open::DatabaseOptions;
 pub use crate::connection::patches::{MissingPatches, check_patches};
+pub use crate::durability::Wal;
 pub use crate::durability::checkpoint::Checkpointer;
 pub use crate::durability::flush_mark::{RewindLimits, RewindOutcome, rewind_wal};
 pub use crate::error::Error;

@@ -316,7 +316,7 @@ impl Applier {
             KeyLookup::New => {
                 let executed = self.database.writer.run_outside_transaction(write)?;
                 self.status.report_vacuum(write);
-                self.checkpoints.record_vacuum(self.database.writer.wal_position());
+                self.checkpoints.record_vacuum(self.database.writer.wal().position());
                 self.begin_transaction(Finality::Committed)?;
                 self.database.writer.state_mut().effect = executed.effect;
                 with_entry_index(executed.reply, entry)

@@ -145,7 +145,7 @@ impl Applier {
     /// Returns whether the pending commits must be published before the next transaction begins.
     pub fn needs_empty_pipeline(&self) -> bool {
         self.has_pending_commits()
-            && (self.database.writer.pending_frames() >= Some(PENDING_FRAMES_MAX)
+            && (self.database.writer.wal().pending_frames() >= Some(PENDING_FRAMES_MAX)
                 || self.checkpoints.needs_empty_pipeline()
                 || self.changes.needs_new_segment(&self.database.writer)
                 || self.publisher.pending_bytes() >= PENDING_BYTES_MAX.min(Share::Writes.limit() / 4))

@@ -93,7 +93,7 @@ impl Fixture {
     }
 
     fn wal_bytes(&mut self) -> u64 {
-        self.applier().database.writer.wal_bytes()
+        self.applier().database.writer.wal().bytes()
     }
 
     fn next_index(&self) -> u64 {

@@ -36,10 +36,10 @@ impl ChangeCapture {
     /// loss keeps its commit but not its changes.
     pub(crate) fn begin(&mut self, writer: &mut DatabaseWriter) -> Result<(), Error> {
         let Some(changes) = self.active_log(writer) else {
-            return writer.disable_flush_mark();
+            return writer.wal_mut().disable_flush_mark();
         };
-        changes.has_pending_commits = writer.pending_frames().is_some();
-        if !writer.has_flush_mark() {
+        changes.has_pending_commits = writer.wal().pending_frames().is_some();
+        if !writer.wal().has_flush_mark() {
             changes.log.flush()?;
             writer.enable_flush_mark()?;
         }

@@ -54,7 +54,7 @@ pub fn describe_bytecode(
 
     let options = writer.options();
     let context = Arc::new(WriterContext::new(options, engine.context.authorizer.mode()));
-    let cached_connection = writer::open_write_connection(writer.path(), options, writer.head(), &context, None)?;
+    let cached_connection = writer::open_write_connection(writer.path(), options, writer.wal().head(), &context, None)?;
     let new_engine = Engine {
         cached_connection: &cached_connection,
         context: &context,

@@ -20,8 +20,6 @@
 //! * User data and the `sqlite_quorlite` row, which holds the applied index, are committed together (invariant D2).
 //! * An error returned while applying an entry is a node failure, such as a disk error. A statement's own failure, such
 //!   as a constraint violation, is part of the reply instead (invariant D4).
-//! * The log position that is reported as durable is read before the fsync starts, so the fsync always covers that
-//!   position.
 
 use std::io;
 use std::io::Read;
@@ -40,12 +38,11 @@ use crate::callbacks::row_changes::EncodedGroup;
 use crate::connection::extensions::FillRandom;
 use crate::connection::open::DatabaseOptions;
 use crate::connection::{allowlist, open};
-use crate::durability::checkpoint::{Checkpointer, WalFile};
-use crate::durability::flush_mark::FlushMark;
-use crate::durability::wal_validation;
+use crate::durability::checkpoint::Checkpointer;
+use crate::durability::{Wal, wal_validation};
 use crate::error::Error;
 use crate::ffi::database_lock::DatabaseLock;
-use crate::ffi::head::{CheckpointGauge, Commit, Head, WalPosition};
+use crate::ffi::head::{Commit, Head};
 use crate::ffi::statement::{CachedConnection, SqlError, StepStatus, to_sql_error};
 use crate::ffi::{connection, functions, hooks, vfs};
 use crate::integrity::pages;
@@ -53,7 +50,7 @@ use crate::integrity::pages::CheckDepth;
 use crate::limits::interrupt::{Interrupt, STEPS_PER_POLL};
 use crate::limits::sizes::SqlLimits;
 use crate::statistics::normalized;
-use crate::storage::wal::{FileAccess, LastClosedBy, WalFloor};
+use crate::storage::wal::{FileAccess, LastClosedBy};
 use crate::storage::{disk, wal};
 use crate::system_tables::{ReplicaState, SystemTableStatus};
 use crate::write::attempt::{AttemptOutcome, ExecutedEntry, RetryState};
@@ -86,17 +83,12 @@ pub struct DatabaseWriter {
     // Declared before `context` so that the connection is dropped first. Its callbacks refer to the context.
     cached_connection: CachedConnection,
     context: Arc<WriterContext>,
-    head: Arc<Head>,
+    wal: Wal,
     /// Set after a commit was discarded or a rollback failed, until the connection has been reopened.
     needs_reopen: bool,
     options: DatabaseOptions,
     limits: SqlLimits,
     path: PathBuf,
-    wal: WalFile,
-    flush_mark: FlushMark,
-    /// See [`Self::set_wal_size_limit`].
-    wal_bytes_max: Option<u64>,
-    page_bytes: u64,
     /// The `sqlite_quorlite` row, including uncommitted changes.
     state: ReplicaState,
     /// The `sqlite_quorlite` row as of the last commit, which may be pending.
@@ -109,8 +101,6 @@ pub struct DatabaseWriter {
     /// Whether a foreign key referenced a system table when the database was opened. SQL cannot create such a key,
     /// but a loaded file can contain one.
     references_system_table: bool,
-    /// The position of the last applied entry whose effects are known to be fsynced.
-    durable_position: Option<Position>,
     last_closed: LastClosedBy,
 }
 
@@ -187,19 +177,14 @@ impl DatabaseWriter {
             references_system_table: false,
             cached_connection,
             context,
-            head,
+            wal: Wal::new(path, head, page_bytes as u64),
             needs_reopen: false,
             options: options.clone(),
             limits: options.limits,
             path: path.to_owned(),
-            wal: WalFile::for_database(path),
-            flush_mark: FlushMark::for_database(path),
-            wal_bytes_max: None,
-            page_bytes: page_bytes as u64,
             committed: state.clone(),
             published: Arc::new(Mutex::new((state.clone(), settings))),
             state,
-            durable_position: None,
             last_closed,
         };
         scan_schema(writer.engine())?;
@@ -213,11 +198,14 @@ impl DatabaseWriter {
     ///
     /// See [`Self::open`]. After an error, the writer cannot write anymore.
     pub fn reopen(&mut self) -> Result<(), Error> {
-        debug_assert!(self.pending_frames().is_none(), "reopening would lose a pending commit");
+        debug_assert!(
+            self.wal.pending_frames().is_none(),
+            "reopening would lose a pending commit"
+        );
         // A power loss can destroy one WAL frame and leave the later frames intact. Reapplying the entries rewrites the
         // lost frame, and SQLite's recovery would then treat the stale frames after it as committed.
         self.truncate_wal()?;
-        self.head.close();
+        self.wal.head().close();
         *self = Self::open(&self.path, &self.options)?;
         Ok(())
     }
@@ -267,12 +255,21 @@ impl DatabaseWriter {
 
     /// Returns the applied index as of the last published commit, or 0 if no entry has been applied.
     pub fn published_index(&self) -> u64 {
-        self.published.lock().0.applied.map_or(0, |at| at.index)
+        self.published_position().map_or(0, |at| at.index)
     }
 
-    /// Returns the number of WAL frames that belong to pending commits, or `None` if no commit is pending.
-    pub fn pending_frames(&self) -> Option<u32> {
-        self.head.pending_frames()
+    fn published_position(&self) -> Option<Position> {
+        self.published.lock().0.applied
+    }
+
+    /// Returns the write-ahead log.
+    pub fn wal(&self) -> &Wal {
+        &self.wal
+    }
+
+    /// Returns the write-ahead log for modification.
+    pub fn wal_mut(&mut self) -> &mut Wal {
+        &mut self.wal
     }
 
     /// Returns whether foreign keys are enforced at the start of each entry.
@@ -353,7 +350,7 @@ impl DatabaseWriter {
         disk::clear_failure();
         disk::begin_transaction();
         self.reopen_if_needed()?;
-        self.head.observe_checkpoints();
+        self.wal.head().observe_checkpoints();
         connection::reset_spill_count(self.cached_connection.connection());
         let engine = self.engine();
         close_temp_database(engine)?;
@@ -434,7 +431,7 @@ impl DatabaseWriter {
                     .pragma_query_value(None, pragma, |row| row.get::<_, i64>(0))
                     .map_err(to_sql_error)
             })?;
-        Ok(pages.unsigned_abs() * self.page_bytes)
+        Ok(pages.unsigned_abs() * self.wal.page_bytes())
     }
 
     /// Runs one write in the current transaction, and advances the clock and counters in [`Self::state`].
@@ -567,7 +564,7 @@ impl DatabaseWriter {
     /// run again, which is harmless. No commit may be pending.
     pub fn run_outside_transaction(&mut self, request: &WriteRequest) -> Result<ExecutedEntry, Error> {
         debug_assert!(
-            self.pending_frames().is_none(),
+            self.wal.pending_frames().is_none(),
             "VACUUM would publish a pending commit (D1)"
         );
         debug_assert!(self.engine().is_autocommit(), "VACUUM cannot run in a transaction");
@@ -587,7 +584,7 @@ impl DatabaseWriter {
                 Some(true) => Err(read_only_error()),
                 Some(false) | None => self.run_vacuum(&text.sql)?,
             };
-            self.head.publish(&self.record_commit()?)?;
+            self.wal.head().publish(&self.record_commit()?)?;
             match &result {
                 Err(error) if !error::is_corruption_code(error.code) => effect_hash.add_error(error.primary_code()),
                 // Corruption stays out of the hash. Otherwise a majority of corrupt replicas could outvote an intact
@@ -642,13 +639,12 @@ impl DatabaseWriter {
         disk::take_exhaustion();
         disk::check_failure("commit")?;
         let commit = self.record_commit()?;
-        self.wal
-            .start_writeback(self.wal_position().restarts, self.wal_bytes())?;
+        self.wal.start_writeback()?;
         self.context.callbacks.row_changes.record_commit();
         self.committed = self.state.clone();
         self.committed_settings = self.settings;
         Ok(Ok(PendingCommit {
-            head: Arc::clone(&self.head),
+            head: Arc::clone(self.wal.head()),
             commit,
             state: self.state.clone(),
             settings: self.settings,
@@ -658,11 +654,7 @@ impl DatabaseWriter {
 
     fn record_commit(&self) -> Result<Arc<Commit>, Error> {
         let index = self.state.applied.map_or(0, |at| at.index);
-        self.head.record_commit(index, self.state.content_id())
-    }
-
-    pub(crate) fn head(&self) -> &Arc<Head> {
-        &self.head
+        self.wal.head().record_commit(index, self.state.content_id())
     }
 
     /// Undoes the open transaction, if there is one, including its changes to the state and the settings. Pending commits
@@ -680,8 +672,8 @@ impl DatabaseWriter {
     /// afterward.
     pub fn discard_pending_commits(&mut self) -> Result<(), Error> {
         self.end_transaction()?;
-        if self.pending_frames().is_some() {
-            self.head.discard();
+        if self.wal.pending_frames().is_some() {
+            self.wal.head().discard();
             self.needs_reopen = true;
             (self.committed, self.committed_settings) = self.published.lock().clone();
         }
@@ -700,7 +692,7 @@ impl DatabaseWriter {
 
     /// Resets the head, the state and the connection to the last commit that is pending or published.
     fn return_to_last_commit(&mut self) -> Result<(), Error> {
-        self.needs_reopen |= self.head.discard_unrecorded();
+        self.needs_reopen |= self.wal.head().discard_unrecorded();
         self.state = self.committed.clone();
         self.settings = self.committed_settings;
         self.reopen_if_needed()?;
@@ -712,7 +704,7 @@ impl DatabaseWriter {
     pub fn truncate_wal(&mut self) -> Result<(), Error> {
         // Sync first. Otherwise a power loss could restore the header of an older WAL that had more frames.
         self.make_durable()?;
-        let bytes = self.wal_length(self.head.frames_to_keep());
+        let bytes = self.wal.length_bytes(self.wal.head().frames_to_keep());
         disk::clear_failure();
         if connection::truncate_wal(self.cached_connection.connection(), bytes) {
             return Ok(());
@@ -738,30 +730,7 @@ impl DatabaseWriter {
     ///
     /// Returns [`Error::NodeFailure`] or [`Error::Poisoned`]. A failed fsync is never retried (invariant D5).
     pub fn make_durable(&mut self) -> Result<Option<Position>, Error> {
-        let applied = self.published.lock().0.applied;
-        fault!(PurgeBeforeDurable, return Ok(applied));
-        if applied.is_none() || applied > self.durable_position {
-            self.sync_wal(applied)?;
-        }
-        Ok(self.durable_position)
-    }
-
-    /// Fsyncs the WAL, in which the entry at `applied` has been published.
-    fn sync_wal(&mut self, applied: Option<Position>) -> Result<(), Error> {
-        let end = self.head.published_header();
-        self.wal.sync()?;
-        self.flush_mark.update(WalFloor {
-            salts: end.salts(),
-            frames: end.frames(),
-            applied_index: applied.map_or(0, |at| at.index),
-        })?;
-        self.durable_position = applied;
-        Ok(())
-    }
-
-    /// Returns whether [`Self::enable_flush_mark`] is in effect.
-    pub fn has_flush_mark(&self) -> bool {
-        self.flush_mark.is_enabled()
+        self.wal.make_durable(self.published_position())
     }
 
     /// Fsyncs the WAL, and from now on records the position of each fsync for [`crate::rewind_wal`]. While another
@@ -771,21 +740,7 @@ impl DatabaseWriter {
     ///
     /// See [`Self::make_durable`].
     pub fn enable_flush_mark(&mut self) -> Result<(), Error> {
-        if !self.head.block_outside_checkpoints() {
-            return self.flush_mark.disable();
-        }
-        self.flush_mark.enable();
-        let applied = self.published.lock().0.applied;
-        self.sync_wal(applied)
-    }
-
-    /// Removes the recorded position, so that [`crate::rewind_wal`] drops nothing. Does no I/O if there is none.
-    ///
-    /// # Errors
-    ///
-    /// See [`Self::make_durable`].
-    pub fn disable_flush_mark(&mut self) -> Result<(), Error> {
-        self.flush_mark.disable()
+        self.wal.enable_flush_mark(self.published_position())
     }
 
     /// Opens a connection that checkpoints this database.
@@ -794,37 +749,7 @@ impl DatabaseWriter {
     ///
     /// [`Error::ResourceExhausted`] if file descriptors or disk space run out, and [`Error::Sqlite`] otherwise.
     pub fn open_checkpointer(&self) -> Result<Checkpointer, Error> {
-        Checkpointer::open(Arc::clone(&self.head), &self.path, &self.options)
-    }
-
-    /// Returns a gauge for the disk space that the next checkpoint needs.
-    pub fn checkpoint_gauge(&self) -> CheckpointGauge {
-        CheckpointGauge(Arc::downgrade(&self.head))
-    }
-
-    /// Returns the number of WAL bytes in use after the last commit.
-    pub fn wal_bytes(&self) -> u64 {
-        self.wal_length(self.wal_position().frames)
-    }
-
-    /// Returns where the last commit, which may be pending, ends in the WAL.
-    pub fn wal_position(&self) -> WalPosition {
-        self.head.position()
-    }
-
-    /// If another process has a read transaction open, returns the position up to which the WAL has been checkpointed.
-    pub fn find_outside_reader(&self) -> Option<WalPosition> {
-        self.head.find_outside_reader()
-    }
-
-    /// Returns the size of one WAL frame, in bytes.
-    pub fn wal_frame_bytes(&self) -> u64 {
-        self.page_bytes + wal::FRAME_HEADER_BYTES
-    }
-
-    /// Returns the length in bytes of a WAL that has `frames` frames.
-    fn wal_length(&self, frames: u32) -> u64 {
-        wal::WAL_HEADER_BYTES + u64::from(frames) * self.wal_frame_bytes()
+        Checkpointer::open(Arc::clone(self.wal.head()), &self.path, &self.options)
     }
 
     /// Replaces the progress handler with `on_step`, which SQLite calls at every virtual machine step.
@@ -843,8 +768,7 @@ impl DatabaseWriter {
     /// Makes SQLite truncate the WAL file to the size of `frames` frames whenever the WAL restarts. This is safe
     /// against power loss, because SQLite fsyncs the new WAL header first.
     pub fn set_wal_size_limit(&mut self, frames: u32) -> Result<(), Error> {
-        let bytes = self.wal_length(frames);
-        self.wal_bytes_max = Some(bytes);
+        let bytes = self.wal.set_size_limit(frames);
         self.engine()
             .run_internal_operation("limit the size of the WAL", |cached_connection| {
                 let connection = cached_connection.connection();
@@ -856,7 +780,7 @@ impl DatabaseWriter {
     /// the WAL without waiting for the next write. Must be called between batches, and no commit may be pending.
     pub fn restart_wal(&mut self) -> Result<(), Error> {
         debug_assert!(
-            self.pending_frames().is_none(),
+            self.wal.pending_frames().is_none(),
             "the WAL cannot restart while a commit is pending"
         );
         // SQLite does not write a page if a row is replaced with identical bytes, so first write a different row.
@@ -952,7 +876,13 @@ impl DatabaseWriter {
         if !self.needs_reopen && !self.context.history.has_replaced_like() {
             return Ok(());
         }
-        let opened = open_write_connection(&self.path, &self.options, &self.head, &self.context, self.wal_bytes_max);
+        let opened = open_write_connection(
+            &self.path,
+            &self.options,
+            self.wal.head(),
+            &self.context,
+            self.wal.bytes_max(),
+        );
         self.cached_connection =
             opened.map_err(|error| disk::take_exhaustion_error_or("reopen the write connection", error))?;
         self.engine().apply_settings(self.settings)?;
@@ -995,12 +925,7 @@ impl DatabaseWriter {
 
 impl Drop for DatabaseWriter {
     fn drop(&mut self) {
-        // Release the write lock now, because a `PendingCommit` can keep the head alive.
-        self.head.close();
-        // After an orderly stop, there is nothing to rewind. An older release would not maintain the mark.
-        if self.flush_mark.is_enabled() && self.durable_position == self.published.lock().0.applied {
-            self.flush_mark.disable().ok();
-        }
+        self.wal.close(|| self.published.lock().0.applied);
     }
 }
 

@@ -101,7 +101,7 @@ impl Checkpoints {
         let advance = move |applier: &mut Applier| {
             applier.check_outside_readers();
             applier.set_disk_space_low(headroom_bytes < WAL_HEADROOM_BYTES);
-            applier.set_wal_budget(budget.wal_budget(applier.database().writer().wal_bytes(), headroom_bytes));
+            applier.set_wal_budget(budget.wal_budget(applier.database().writer().wal().bytes(), headroom_bytes));
             applier.remove_obsolete_loads()?;
             applier.advance_checkpoint()
         };

@@ -116,7 +116,7 @@ fn gauge_reports_the_growth_of_the_next_checkpoint() {
     let mut fixture = Fixture::new();
     fixture.reopen_with_checkpoints(make_options(16, BackfillMode::Inline));
     fixture.execute("CREATE TABLE t(a)");
-    let gauge = fixture.applier().database().writer().checkpoint_gauge();
+    let gauge = fixture.applier().database().writer().wal().checkpoint_gauge();
     let reader = pin_snapshot(&fixture);
     fixture.execute("INSERT INTO t VALUES(zeroblob(2000000))");
     assert!((2_000_000..2_100_000).contains(&gauge.measure_bytes()));

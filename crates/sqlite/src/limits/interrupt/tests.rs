@@ -173,7 +173,7 @@ fn interrupt_at_any_point_undoes_only_the_open_transaction() {
             .run(&mut writer)
             .unwrap();
         let pending = writer.commit_pending(|_| {}).unwrap().unwrap();
-        let head_users = Arc::strong_count(writer.head());
+        let head_users = Arc::strong_count(writer.wal().head());
 
         for (number, write) in writes.iter().enumerate() {
             let (result, steps) = run_and_roll_back(&mut writer, write, u32::MAX);
@@ -192,7 +192,7 @@ fn interrupt_at_any_point_undoes_only_the_open_transaction() {
         }
         assert!(!writer.take_corruption_flag(), "{module}");
         assert_eq!(
-            Arc::strong_count(writer.head()),
+            Arc::strong_count(writer.wal().head()),
             head_users,
             "{module} leaked a connection"
         );

@@ -325,7 +325,7 @@ impl BatchBuilder {
             return self.execute_command(applier, item);
         }
         let is_vacuum = Batching::for_command(&item.command) == Batching::Unexecuted;
-        let wal_bytes = applier.database().writer().wal_bytes();
+        let wal_bytes = applier.database().writer().wal().bytes();
         if is_vacuum || !self.disk_space.fits_small_write(command_size(&item.command), wal_bytes) {
             return Err(self.disk_space.full_error());
         }

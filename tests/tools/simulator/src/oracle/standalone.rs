@@ -65,7 +65,7 @@ impl StandaloneReplica {
     /// Replaces the applier and its connection.
     pub fn restart(mut self) -> Result<Self> {
         let writer = self.applier.writer_mut();
-        if writer.wal_bytes() > RESTART_WAL_BYTES_MAX {
+        if writer.wal().bytes() > RESTART_WAL_BYTES_MAX {
             writer.open_checkpointer()?.finish(writer.published_index())?;
             writer.restart_wal()?;
         }

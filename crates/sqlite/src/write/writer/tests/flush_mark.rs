@@ -118,7 +118,7 @@ fn rewinding_empties_a_wal_that_has_restarted_since_the_last_fsync() {
     fixture.insert_through(5);
     fixture.writer.checkpoint().unwrap();
     fixture.insert_through(8);
-    assert_eq!(fixture.writer.wal_position().restarts, 1);
+    assert_eq!(fixture.writer.wal().position().restarts, 1);
     assert_eq!(fixture.rewind(2, |_| ()), (RewindOutcome::Rewound, 5));
 }
 
@@ -190,7 +190,7 @@ fn checkpoint_of_another_program_cannot_overtake_a_checkpoint_of_the_node() {
             fixture.insert_through(index);
             let progress = checkpointer.finish(index).unwrap();
             let floor = wal::read_floor(&wal::floor_path(&path)).unwrap();
-            let salts = fixture.writer.head.published_header().salts();
+            let salts = fixture.writer.wal().head().published_header().salts();
             let floor_frames = floor
                 .filter(|floor| floor.salts == salts)
                 .map_or(0, |floor| floor.frames);

@@ -51,7 +51,7 @@ fn rollback_after_an_interrupt_keeps_pending_commits() {
         db.writer.begin().unwrap();
         run(&mut db, &[&insert]).unwrap();
         let pending = db.writer.commit_pending(|_| {}).unwrap().unwrap();
-        let head_users = Arc::strong_count(db.writer.head());
+        let head_users = Arc::strong_count(db.writer.wal().head());
 
         db.writer.begin().unwrap();
         while !db.writer.is_large_transaction() {
@@ -61,7 +61,11 @@ fn rollback_after_an_interrupt_keeps_pending_commits() {
         assert!(run(&mut db, &[&insert, ENDLESS_QUERY]).is_err());
         db.writer.interrupt_handle().clear();
         db.writer.rollback().unwrap();
-        assert_eq!(Arc::strong_count(db.writer.head()), head_users, "a connection leaked");
+        assert_eq!(
+            Arc::strong_count(db.writer.wal().head()),
+            head_users,
+            "a connection leaked"
+        );
 
         pending.publish().unwrap();
         assert_eq!(db.execute(&insert), "2/1", "{module}");

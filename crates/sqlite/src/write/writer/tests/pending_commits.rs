@@ -238,7 +238,7 @@ fn check_recovery(page_bytes: usize, seed: u64, steps: usize) {
     workload.writer.make_durable().unwrap();
     let mut durable = 0;
     for step in 0..steps {
-        let before = workload.writer.wal_position();
+        let before = workload.writer.wal().position();
         let header_before = fs::read(&wal.path).unwrap()[..32].to_vec();
         match workload.random.below(100) {
             _ if wal.versions.lock().len() > 30 => drop(workload.writer.make_durable().unwrap()),
@@ -265,7 +265,7 @@ fn check_recovery(page_bytes: usize, seed: u64, steps: usize) {
         }
         let database = fs::read(&path).unwrap();
         let current = fs::read(&wal.path).unwrap();
-        let has_restarted = workload.writer.wal_position().restarts > before.restarts;
+        let has_restarted = workload.writer.wal().position().restarts > before.restarts;
         // SQLite also writes a new header if the WAL is empty.
         if before.frames > 0 {
             assert_eq!(
@@ -281,7 +281,7 @@ fn check_recovery(page_bytes: usize, seed: u64, steps: usize) {
         assert!(after_power_loss >= durable, "seed {seed}, step {step}");
     }
     disk::remove_faults(dir.path());
-    let restarts = workload.writer.wal_position().restarts;
+    let restarts = workload.writer.wal().position().restarts;
     assert!(restarts > 0, "seed {seed} never restarted the WAL");
 }
 
@@ -333,7 +333,7 @@ fn concurrent_readers_and_checkpoints_see_only_published_commits() {
             for step in 0..1200 {
                 may_checkpoint.store(step > 600, Ordering::Relaxed);
                 workload.execute();
-                frames_max = frames_max.max(workload.writer.wal_position().frames);
+                frames_max = frames_max.max(workload.writer.wal().position().frames);
                 match workload.random.below(40) {
                     0 => workload.discard(),
                     1..4 if step > 600 => {

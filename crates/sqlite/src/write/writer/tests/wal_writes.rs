@@ -29,7 +29,7 @@ fn create_database(page_bytes: usize) -> Fixture {
 fn only_whole_parts_of_uncommitted_frames_can_be_written() {
     for page_bytes in [512, 4096, 65536] {
         let db = create_database(page_bytes);
-        let head = db.writer.head();
+        let head = db.writer.wal().head();
         let frame_bytes = 24 + page_bytes;
         let next = 32 + head.position().frames as usize * frame_bytes;
         let check = |offset: usize, length| head.check_wal_write(offset as u64, &vec![1; length]);
@@ -62,7 +62,7 @@ fn only_whole_parts_of_uncommitted_frames_can_be_written() {
 fn wal_header_can_be_written_only_in_a_known_format_after_a_restart() {
     let mut db = Fixture::new();
     let header = fs::read(disk::sidecar_path(&db.path(), "-wal")).unwrap()[..32].to_vec();
-    assert!(db.writer.head().check_wal_write(0, &header).is_err());
+    assert!(db.writer.wal().head().check_wal_write(0, &header).is_err());
 
     // A transaction that spills the cache restarts the WAL, even if it is rolled back.
     db.execute("CREATE TABLE t(a)");
@@ -75,7 +75,7 @@ fn wal_header_can_be_written_only_in_a_known_format_after_a_restart() {
     spilled.unwrap();
     db.writer.rollback().unwrap();
 
-    let head = db.writer.head();
+    let head = db.writer.wal().head();
     assert_eq!(head.check_wal_write(0, &header), Ok(None));
     for (field, position) in [("magic", 0), ("version", 7), ("page size", 10)] {
         let mut other = header.clone();
@@ -94,7 +94,7 @@ fn commit_with_padding_frames_fails_and_cannot_be_recovered() {
         let uri = format!("file:{}?psow=0", db.path().display());
         let vfs = vfs::ensure_registered(&db.path(), VfsClock::Entry).unwrap();
         let padding = Connection::open_with_flags_and_vfs(uri, OpenFlags::default(), vfs.as_c_str()).unwrap();
-        connection::attach_head(&padding, db.writer.head()).unwrap();
+        connection::attach_head(&padding, db.writer.wal().head()).unwrap();
 
         let inserted = padding.execute_batch("PRAGMA synchronous=FULL; INSERT INTO t VALUES(1)");
         assert!(inserted.is_err(), "{page_bytes}");
