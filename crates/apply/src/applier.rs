@@ -1,36 +1,27 @@
-//! The [`Applier`] owns the database and the parts that must commit and roll back together with it: the change log,
-//! the staged loads and the effect hashes. It is always in one `State`:
+//! The [`Applier`] owns the database and everything that commits together with it. It makes them durable, and replaces
+//! the database after a snapshot or a load.
 //!
-//! | State | Event | Next state |
-//! | --- | --- | --- |
-//! | `Idle` | A transaction begins. | `Applying` for committed entries, `ExecutingAhead` for others |
-//! | `Applying` | The transaction commits, and is published. | `Idle` |
-//! | `ExecutingAhead` | The transaction commits, and remains pending. | `Idle` |
-//! | `Applying`, `ExecutingAhead` | `Applier::undo_transaction`, e.g. after a timeout | `Undoing` |
-//! | any | `Applier::discard_pending_commits`, e.g. after a leader change, or a committed entry fails | `Discarding` |
-//! | `Undoing`, `Discarding` | The rollback succeeds. Otherwise it is repeated before the next transaction. | `Idle` |
-//! | any | The database is replaced or reopened. | `Idle`, or `Stopped` if that fails |
-//!
-//! Those two methods are the only ways back.
+//! Entries run in transactions that borrow the applier. `batch` applies the entries that Raft has committed, and
+//! `pipeline` lets the leader execute entries before it proposes them. There are only two ways back:
+//! [`Applier::undo_transaction`], e.g. after a timeout, and [`Applier::discard_pending_commits`], e.g. after a leader
+//! change.
 
 mod batch;
-mod entry;
-pub(crate) mod load;
 pub(crate) mod pipeline;
 
 use std::sync::Arc;
 
 use metrics::Counter;
-use protocol::error::SqlError;
 use protocol::{Position, fault};
-use sqlite::{Error, Finality};
+use sqlite::Error;
 
 use crate::changes::ChangeWriter;
 use crate::changes::capture::ChangeCapture;
 use crate::checkpoint::{CheckpointOptions, Checkpoints, WalBudget};
 use crate::entry::as_load;
 use crate::hooks::{BatchGuard, ClockObserver, MismatchRecorder};
-use crate::publisher::{ExecutedEntries, Publication, Publisher};
+use crate::participants::Participants;
+use crate::publisher::Publisher;
 use crate::recovery_hints::RecoveryHints;
 use crate::replica::{LastApplied, ReplicaDatabase};
 use crate::result_check::ResultChecker;
@@ -41,24 +32,16 @@ use crate::status::ApplyStatus;
 #[cfg(test)]
 mod tests;
 
-/// Limit on the total size of buffered replies. Any entry can produce a large reply, so once this limit is reached, the
-/// buffered replies are delivered before more entries are applied.
-const REPLIES_BYTES_MAX: usize = 16 << 20;
-
 /// Applies committed entries. Owns this node's write connection and the state associated with it.
 pub struct Applier {
-    state: State,
     database: ReplicaDatabase,
     checkpoints: Checkpoints,
-    changes: ChangeCapture,
-    loads: Loads,
-    hashes: EffectHashes,
+    participants: Participants,
     publisher: Arc<Publisher>,
     status: Arc<ApplyStatus>,
     mispredicted_batches: Counter,
     recovery_hints: Option<RecoveryHints>,
     crash_guard: Option<Arc<dyn BatchGuard>>,
-    results: ResultChecker,
 }
 
 /// What connects an [`Applier`] to the rest of a node. The default is a standalone applier, which only changes its
@@ -87,47 +70,25 @@ pub struct ApplierParts {
     pub mispredicted_batches: Counter,
 }
 
-/// What the write connection is doing. The module documentation lists the transitions.
-enum State {
-    /// No transaction is open. Commits may be pending.
-    Idle,
-    /// A transaction is open for entries that Raft has committed.
-    Applying,
-    /// A transaction is open for these entries, which the leader has not proposed yet.
-    ExecutingAhead(ExecutedEntries),
-    /// The open transaction must be rolled back.
-    Undoing,
-    /// The open transaction, if any, must be rolled back, and all pending commits must be discarded.
-    Discarding,
-    /// The database could not be replaced or reopened. Only [`Applier::applied`] may be called.
-    Stopped,
-}
-
-/// The outcome of committing the open SQLite transaction. Unless it is `Committed`, the caller must undo the transaction.
-enum SqliteCommitResult {
-    Committed,
-    /// SQLite rejected the commit for a reason other than a node failure.
-    Failed(SqlError),
-}
-
 impl Applier {
     /// Creates the applier of `database`.
     pub fn new(database: ReplicaDatabase, parts: ApplierParts) -> Self {
         let mut applier = Self {
-            state: State::Idle,
             checkpoints: Checkpoints::new(parts.checkpoints, &database.writer),
             database,
-            changes: ChangeCapture::new(parts.changes),
-            loads: parts.loads,
-            hashes: parts.hashes,
+            participants: Participants::new(
+                ChangeCapture::new(parts.changes),
+                parts.loads,
+                parts.hashes,
+                ResultChecker::new(parts.mismatch_recorder),
+            ),
             publisher: Arc::new(Publisher::new(parts.status.clone(), parts.clock_observer)),
             status: parts.status,
             mispredicted_batches: parts.mispredicted_batches,
             recovery_hints: parts.recovery_hints,
             crash_guard: parts.crash_guard,
-            results: ResultChecker::new(parts.mismatch_recorder),
         };
-        applier.changes.recover(&applier.database.writer);
+        applier.participants.changes.recover(&applier.database.writer);
         applier.announce_database();
         applier
     }
@@ -137,9 +98,9 @@ impl Applier {
         &self.database
     }
 
-    /// Returns the write connection of a standalone applier. The caller must roll back any transaction that it begins.
+    /// Returns the write connection of a standalone applier.
     pub fn writer_mut(&mut self) -> &mut sqlite::DatabaseWriter {
-        debug_assert!(matches!(self.state, State::Idle), "a transaction is still open");
+        debug_assert!(self.participants.is_idle(), "a transaction must be undone first");
         &mut self.database.writer
     }
 
@@ -161,108 +122,21 @@ impl Applier {
 
     /// Returns whether the applier cannot be used anymore, because replacing or reopening the database has failed.
     pub fn is_stopped(&self) -> bool {
-        matches!(self.state, State::Stopped)
+        self.participants.is_stopped()
     }
 }
 
-/// Transactions, and the two ways back.
+/// The two ways back.
 impl Applier {
-    /// Begins a transaction for entries with the given `finality`. After an error, the caller must undo it.
-    fn begin_transaction(&mut self, finality: Finality) -> Result<(), Error> {
-        debug_assert!(
-            finality == Finality::Tentative || !self.has_pending_commits(),
-            "committed entries must not run on top of pending commits (D14)"
-        );
-        assert!(
-            matches!(self.state, State::Idle),
-            "the previous transaction should have ended"
-        );
-        self.state = match finality {
-            Finality::Committed => State::Applying,
-            Finality::Tentative => State::ExecutingAhead(ExecutedEntries::default()),
-        };
-        self.results.begin_transaction();
-        self.changes.begin(&mut self.database.writer)?;
-        self.database.writer.begin()
-    }
-
-    /// Undoes the open transaction and begins another of the same kind, in order to retry an entry.
-    fn restart_transaction(&mut self) -> Result<(), Error> {
-        let finality = match self.state {
-            State::ExecutingAhead(_) => Finality::Tentative,
-            _ => Finality::Committed,
-        };
-        self.undo_transaction()?;
-        self.begin_transaction(finality)
-    }
-
-    /// Commits and publishes a transaction whose entries Raft has committed.
-    fn commit(&mut self) -> Result<SqliteCommitResult, Error> {
-        debug_assert!(
-            matches!(self.state, State::Applying),
-            "only entries that Raft has committed may be published at once (D1)"
-        );
-        let publication = match self.commit_pending()? {
-            Ok(publication) => publication,
-            Err(error) => return Ok(SqliteCommitResult::Failed(error)),
-        };
-        self.results.report_mismatches()?;
-        self.publisher.publish(&publication)?;
-        self.status.report_applied(&self.database);
-        Ok(SqliteCommitResult::Committed)
-    }
-
-    /// Commits the transaction without publishing it. After either error, the caller must undo the transaction.
-    fn commit_pending(&mut self) -> Result<Result<Publication, SqlError>, Error> {
-        let ReplicaDatabase { writer, keys } = &mut self.database;
-        self.hashes.record_if_due(writer.state());
-        keys.write_windows(writer)?;
-        let previous_clock_us = writer.committed().clock_us;
-        let commit = match writer.commit_pending(|writer| self.changes.prepare_commit(writer))? {
-            Ok(commit) => commit,
-            Err(error) => return Ok(Err(error)),
-        };
-        keys.on_commit();
-        self.state = State::Idle;
-        Ok(Ok(Publication {
-            commit,
-            known_keys: keys.known_keys(),
-            has_changed_schema: writer.has_changed_schema(),
-            previous_clock_us,
-            hashes: self.hashes.commit(),
-            changes: self.changes.commit(writer),
-        }))
-    }
-
-    /// Undoes the open transaction, if there is one. Pending commits are kept, and their clients receive their results.
-    /// Also completes an earlier rollback of either kind that has failed.
+    /// Undoes a transaction that has ended without a commit, if there is one. Pending commits are kept, and their clients
+    /// receive their results. Also completes an earlier rollback of either kind that has failed.
     ///
     /// # Errors
     ///
     /// See [`Self::apply`]. If [`Error::is_retryable`] is true, the call can be repeated.
     pub fn undo_transaction(&mut self) -> Result<(), Error> {
-        match self.state {
-            State::Idle | State::Stopped => return Ok(()),
-            State::Applying | State::ExecutingAhead(_) | State::Undoing => {
-                // A failed attempt may have replaced the connection, which loses the count of its frames.
-                let may_have_written_frames =
-                    matches!(self.state, State::Undoing) || self.database.writer.is_large_transaction();
-                self.state = State::Undoing;
-                self.changes.rollback();
-                self.database.rollback()?;
-                if may_have_written_frames {
-                    self.truncate_wal()?;
-                }
-            }
-            State::Discarding => {
-                self.changes.discard_pending();
-                self.database.discard_pending_commits()?;
-                self.truncate_wal()?;
-            }
-        }
-        self.hashes.rollback();
-        self.state = State::Idle;
-        Ok(())
+        self.participants
+            .undo(&mut self.database.writer, &mut self.database.keys)
     }
 
     /// Like [`Self::undo_transaction`], but also discards all pending commits. If Raft commits their entries after all,
@@ -279,17 +153,10 @@ impl Applier {
                 .publish_without_entries(pending.iter().map(|it| &it.commit))?
         );
         if !pending.is_empty() {
-            self.state = State::Discarding;
+            self.participants.require_discard();
             self.mispredicted_batches.inc();
         }
         self.undo_transaction()
-    }
-
-    /// Removes the frames that a rollback has left in the WAL, because they may have filled the disk.
-    fn truncate_wal(&mut self) -> Result<(), Error> {
-        // Truncating fsyncs the WAL; see `make_durable`.
-        self.changes.flush()?;
-        self.database.writer.truncate_wal()
     }
 }
 
@@ -316,7 +183,7 @@ impl Applier {
     ///
     /// See [`Self::make_durable`].
     pub fn remove_obsolete_loads(&mut self) -> Result<(), Error> {
-        if !matches!(self.state, State::Idle) || !self.loads.has_obsolete() {
+        if !self.participants.is_idle() || !self.participants.loads.has_obsolete() {
             return Ok(());
         }
         let durable = self.sync_applied()?;
@@ -327,8 +194,8 @@ impl Applier {
     fn sync_applied(&mut self) -> Result<Option<Position>, Error> {
         // Once the database is durable, its entries are never reapplied. The load staging files and change log segments
         // that those entries wrote must therefore be fsynced first.
-        self.loads.flush()?;
-        self.changes.flush()?;
+        self.participants.loads.flush()?;
+        self.participants.changes.flush()?;
         self.database.writer.make_durable()
     }
 
@@ -337,7 +204,9 @@ impl Applier {
         if let Some(at) = durable
             && !self.publisher.has_pending_entry(|entry| as_load(entry).is_some())
         {
-            self.loads.remove_obsolete(&self.database.writer, at.index)?;
+            self.participants
+                .loads
+                .remove_obsolete(&self.database.writer, at.index)?;
         }
         Ok(())
     }
@@ -350,12 +219,12 @@ impl Applier {
     /// Any error is fatal, because a failed fsync must never be retried (invariant D5). Running out of disk space or
     /// memory only postpones the checkpoint and is not an error.
     pub fn advance_checkpoint(&mut self) -> Result<(), Error> {
-        self.changes.check_sync_failure()?;
-        if !matches!(self.state, State::Idle) {
+        self.participants.changes.check_sync_failure()?;
+        if !self.participants.is_idle() {
             return Ok(());
         }
         self.checkpoints
-            .advance(&mut self.database.writer, self.changes.log())?;
+            .advance(&mut self.database.writer, self.participants.changes.log())?;
         self.status.report_wal_oversized(self.checkpoints.is_wal_held());
         Ok(())
     }
@@ -385,10 +254,10 @@ impl Applier {
     /// Starts a new change log segment if the active segment is old. The active segment is never deleted, so without
     /// rotation its changes would not expire on an idle node.
     pub fn rotate_change_log_if_old(&mut self, now_us: i64) {
-        if matches!(self.state, State::Idle) && !self.has_pending_commits() {
-            self.changes.rotate_if_old(now_us);
+        if self.participants.is_idle() && !self.has_pending_commits() {
+            self.participants.changes.rotate_if_old(now_us);
         } else {
-            self.changes.schedule_rotation_if_old(now_us);
+            self.participants.changes.schedule_rotation_if_old(now_us);
         }
     }
 }
@@ -404,12 +273,12 @@ impl Applier {
     pub fn install_snapshot(&mut self, switch: impl FnOnce() -> Result<GenerationSwitch, Error>) -> Result<(), Error> {
         // The old database may be corrupt, so it is rolled back only if it remains in use.
         if !self.publisher.take_pending().is_empty() {
-            self.state = State::Discarding;
+            self.participants.require_discard();
         }
         // After a crash, the new database's applied index would make unpublished row changes look committed.
-        self.changes.discard_pending();
+        self.participants.changes.discard_pending();
         self.replace_database(switch)?;
-        self.changes.import_received(&self.database.writer);
+        self.participants.changes.import_received(&self.database.writer);
         Ok(())
     }
 
@@ -429,7 +298,7 @@ impl Applier {
     /// Calls `switch` to make a new database generation current, and then opens it. No commit may be pending.
     fn replace_database(&mut self, switch: impl FnOnce() -> Result<GenerationSwitch, Error>) -> Result<(), Error> {
         // The switch is durable, so the entries of the old database are never applied again.
-        self.changes.flush()?;
+        self.participants.changes.flush()?;
         let GenerationSwitch { current, previous } = switch()?;
         self.reopen_database(|database| {
             *database = ReplicaDatabase::open(&current.database(), database.writer.options())?;
@@ -445,13 +314,12 @@ impl Applier {
     /// Calls `reopen`, which closes the write connection and opens another. That also ends the open transaction.
     fn reopen_database(&mut self, reopen: impl FnOnce(&mut ReplicaDatabase) -> Result<(), Error>) -> Result<(), Error> {
         debug_assert!(!self.has_pending_commits(), "reopening would lose a pending commit");
-        self.state = State::Stopped;
+        self.participants.stop();
         self.checkpoints.close()?;
         reopen(&mut self.database).map_err(Error::into_fatal)?;
         self.checkpoints = Checkpoints::new(self.checkpoints.options().clone(), &self.database.writer);
-        self.hashes.rollback();
         self.announce_database();
-        self.state = State::Idle;
+        self.participants.resume();
         Ok(())
     }
 

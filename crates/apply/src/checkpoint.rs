@@ -32,9 +32,10 @@ mod limit;
 mod options;
 mod pauses;
 
-use std::mem;
-use std::thread::{self, JoinHandle};
+use std::thread::JoinHandle;
+use std::{mem, thread};
 
+use sqlite::write::maintenance;
 use sqlite::{CheckpointProgress, Checkpointer, DatabaseWriter, Error, WalPosition};
 use tracing::warn;
 
@@ -471,7 +472,7 @@ impl Checkpoints {
         let is_complete = progress.is_some_and(|progress| !progress.is_blocked_by_reader());
         let should_shrink = self.cycle.frames > frames_max || self.cycle.has_vacuum;
         if should_shrink && is_complete && !checkpointer.has_wal_readers() {
-            writer.restart_wal()?;
+            maintenance::restart_wal(writer)?;
             self.options.pause.end();
         } else {
             self.options.pause.record_failed_restart();

@@ -6,7 +6,8 @@ use bytes::Bytes;
 use protocol::Position;
 use protocol::entry::{Command, CommandAction, LoadEntry, TransactionVerdict};
 use protocol::request::{WriteReply, WriteRequest};
-use sqlite::{DatabaseWriter, RetryState, SavepointPolicy};
+use sqlite::write::vacuum;
+use sqlite::{RetryState, SavepointPolicy};
 
 /// A committed log entry.
 #[derive(Clone, Debug)]
@@ -90,7 +91,7 @@ impl Entry {
 pub(crate) fn runs_outside_transaction(entry: &Entry) -> bool {
     as_load(entry).is_some()
         || entry.action().is_some_and(reconfigures_connection)
-        || as_write(entry).is_some_and(DatabaseWriter::runs_outside_transaction)
+        || as_write(entry).is_some_and(vacuum::is_vacuum)
 }
 
 pub(crate) fn as_write(entry: &Entry) -> Option<&WriteRequest> {

@@ -48,8 +48,7 @@ use protocol::fault;
 use protocol::request::{
     ClientKey, ForwardKey, IdempotencyKey, KEY_EXPIRED, KEY_REUSED, KeyOrigin, REPLY_NOT_KEPT, WriteReply,
 };
-use sqlite::{DatabaseWriter, Error};
-use sqlite::{StoredKey, StoredReply, StoredWindow};
+use sqlite::{DatabaseWriter, Error, StoredKey, StoredReply, StoredWindow, SystemTables, WriteTransaction};
 
 /// Maximum size of a stored reply. A larger reply is stored [without its results](WriteReply::without_results).
 const STORED_REPLY_BYTES_MAX: usize = 16 * 1024;
@@ -153,7 +152,7 @@ impl IdempotencyKeys {
     pub(crate) fn load(writer: &DatabaseWriter) -> Result<Self, Error> {
         let windows = writer.system_tables().windows()?;
         Ok(Self {
-            known: read_known_keys(writer)?,
+            known: read_known_keys(writer.system_tables())?,
             known_pending: None,
             windows: windows
                 .into_iter()
@@ -183,13 +182,13 @@ impl IdempotencyKeys {
     /// Checks whether the write with `key` at log index `index` should run.
     pub(crate) fn check_key(
         &mut self,
-        writer: &DatabaseWriter,
+        tables: SystemTables<'_>,
         index: u64,
         key: Option<&IdempotencyKey>,
     ) -> Result<KeyLookup, Error> {
         match key_origin(key) {
             None => Ok(KeyLookup::New),
-            Some(KeyOrigin::Client(key)) => check_client_key(writer, index, key),
+            Some(KeyOrigin::Client(key)) => check_client_key(tables, index, key),
             Some(KeyOrigin::Forward(key)) => {
                 fault!(IgnoreForwardKey, return Ok(KeyLookup::New));
                 Ok(self.check_forward_key(index, key))
@@ -199,15 +198,19 @@ impl IdempotencyKeys {
 
     /// Evicts what exceeds a lowered size limit in `key`, before the statements of its write run. On a full disk, they
     /// could not allocate a page otherwise, and their failure would also undo any later eviction.
-    pub(crate) fn make_room(&self, writer: &DatabaseWriter, key: Option<&IdempotencyKey>) -> Result<(), Error> {
+    pub(crate) fn make_room(
+        &self,
+        write: &mut WriteTransaction<'_>,
+        key: Option<&IdempotencyKey>,
+    ) -> Result<(), Error> {
         if let Some(KeyOrigin::Client(key)) = key_origin(key)
             && (1..DEFAULT_KEYS_BYTES_MAX).contains(&key.bytes_max)
-            && let Some(newest) = writer.system_tables().last_key()?
+            && let Some(newest) = write.system_tables().last_key()?
         {
             let limits = KeyLimits::of(key);
-            evict_replies(writer, read_cumulative_reply_bytes(writer)?, &limits)?;
+            evict_replies(write, read_cumulative_reply_bytes(write.system_tables())?, &limits)?;
             // `store_key` follows in the same entry, and records the new range of keys.
-            evict_keys(writer, &newest, &limits)?;
+            evict_keys(write, &newest, &limits)?;
         }
         Ok(())
     }
@@ -215,7 +218,7 @@ impl IdempotencyKeys {
     /// Stores the key and the reply of a write that has run.
     pub(crate) fn store_key(
         &mut self,
-        writer: &DatabaseWriter,
+        write: &mut WriteTransaction<'_>,
         index: u64,
         key: Option<&IdempotencyKey>,
         reply: &WriteReply,
@@ -223,7 +226,7 @@ impl IdempotencyKeys {
         match key_origin(key) {
             None => Ok(()),
             Some(KeyOrigin::Client(key)) => {
-                self.known_pending = Some(store_client_key(writer, index, key, reply)?);
+                self.known_pending = Some(store_client_key(write, index, key, reply)?);
                 Ok(())
             }
             Some(KeyOrigin::Forward(key)) => {
@@ -251,11 +254,11 @@ impl IdempotencyKeys {
     }
 
     /// Writes the changed windows to the database within the current transaction.
-    pub(crate) fn write_windows(&self, writer: &DatabaseWriter) -> Result<(), Error> {
+    pub(crate) fn write_windows(&self, write: &mut WriteTransaction<'_>) -> Result<(), Error> {
         for key @ (incarnation, boot) in self.undo_log.keys() {
             match self.windows.get(key) {
-                Some(window) => writer.system_tables_mut().store_window(window)?,
-                None => writer.system_tables_mut().delete_window(*incarnation, *boot)?,
+                Some(window) => write.system_tables_mut().store_window(window)?,
+                None => write.system_tables_mut().delete_window(*incarnation, *boot)?,
             }
         }
         Ok(())
@@ -412,17 +415,17 @@ const EVICTIONS_PER_WRITE_MAX: usize = STORED_REPLY_BYTES_MAX / REPLY_OVERHEAD_B
 const KEY_REUSED_MESSAGE: &str = "this idempotency key was already used with a different request";
 
 /// Reads the range of stored client keys from the database.
-fn read_known_keys(writer: &DatabaseWriter) -> Result<KnownKeys, Error> {
-    let first = writer.system_tables().first_key()?;
-    let last = writer.system_tables().last_key()?;
+fn read_known_keys(tables: SystemTables<'_>) -> Result<KnownKeys, Error> {
+    let first = tables.first_key()?;
+    let last = tables.last_key()?;
     let known = first.zip(last).map(|(first, last)| KnownKeys::new(&first, &last));
     Ok(known.unwrap_or_default())
 }
 
 /// Checks whether the write with the client key `key` at log index `index` should run.
-fn check_client_key(writer: &DatabaseWriter, index: u64, key: &ClientKey) -> Result<KeyLookup, Error> {
-    let Some(stored) = writer.system_tables().find_key(&key.key)? else {
-        return Ok(if may_have_been_evicted(writer, key)? {
+fn check_client_key(tables: SystemTables<'_>, index: u64, key: &ClientKey) -> Result<KeyLookup, Error> {
+    let Some(stored) = tables.find_key(&key.key)? else {
+        return Ok(if may_have_been_evicted(tables, key)? {
             reject_write(index, KEY_TOO_OLD_MESSAGE, KEY_EXPIRED)
         } else {
             KeyLookup::New
@@ -431,7 +434,7 @@ fn check_client_key(writer: &DatabaseWriter, index: u64, key: &ClientKey) -> Res
     if stored.body_hash != key.body_hash {
         return Ok(reject_write(index, KEY_REUSED_MESSAGE, KEY_REUSED));
     }
-    let reply = writer.system_tables().find_reply(stored.index)?;
+    let reply = tables.find_reply(stored.index)?;
     Ok(match reply.as_deref().map(WriteReply::decode) {
         Some(Ok(reply)) if reply.attempt_id != key.attempt_id && key.is_single_attempt => {
             reject_write(index, KEY_REUSED_MESSAGE, KEY_REUSED)
@@ -466,13 +469,13 @@ impl KeyLimits {
 
 /// Stores a client key with the reply of its write, after evicting the keys and replies that they displace.
 fn store_client_key(
-    writer: &DatabaseWriter,
+    write: &mut WriteTransaction<'_>,
     index: u64,
     key: &ClientKey,
     reply: &WriteReply,
 ) -> Result<KnownKeys, Error> {
-    let clock_us = writer.state().clock_us;
-    let last = writer.system_tables().last_key()?.unwrap_or(StoredKey {
+    let clock_us = write.state().clock_us;
+    let last = write.system_tables().last_key()?.unwrap_or(StoredKey {
         clock_us,
         ..StoredKey::default()
     });
@@ -497,12 +500,13 @@ fn store_client_key(
         .unwrap_or(usize::MAX)
         .clamp(SMALL_REPLY_BYTES_MAX, STORED_REPLY_BYTES_MAX);
     let encoded = encode_for_retry(&reply, full_reply_bytes_max);
-    let cumulative_bytes = read_cumulative_reply_bytes(writer)? + encoded.len() as u64 + REPLY_OVERHEAD_BYTES;
+    let cumulative_bytes =
+        read_cumulative_reply_bytes(write.system_tables())? + encoded.len() as u64 + REPLY_OVERHEAD_BYTES;
     // Evict first, so that the new rows can reuse the freed pages.
-    evict_replies(writer, cumulative_bytes, &limits)?;
-    let first = evict_keys(writer, &stored, &limits)?;
-    writer.system_tables_mut().store_key(&key.key, &stored)?;
-    writer.system_tables_mut().store_reply(
+    evict_replies(write, cumulative_bytes, &limits)?;
+    let first = evict_keys(write, &stored, &limits)?;
+    write.system_tables_mut().store_key(&key.key, &stored)?;
+    write.system_tables_mut().store_reply(
         StoredReply {
             index,
             cumulative_bytes,
@@ -514,16 +518,16 @@ fn store_client_key(
 
 /// Evicts the keys before `newest` that exceed `limits`, and returns the oldest remaining key. `newest` must be stored
 /// by the end of the entry.
-fn evict_keys(writer: &DatabaseWriter, newest: &StoredKey, limits: &KeyLimits) -> Result<StoredKey, Error> {
-    let mut first = writer.system_tables().first_key()?.unwrap_or(*newest);
+fn evict_keys(write: &mut WriteTransaction<'_>, newest: &StoredKey, limits: &KeyLimits) -> Result<StoredKey, Error> {
+    let mut first = write.system_tables().first_key()?.unwrap_or(*newest);
     for _ in 0..EVICTIONS_PER_WRITE_MAX {
         let is_old = newest.age_us - first.age_us > limits.age_max_us;
         let is_within_limit = newest.number - first.number < limits.keys_max;
         if first == *newest || (is_within_limit && !is_old) {
             break;
         }
-        writer.system_tables_mut().delete_key(first.index)?;
-        first = writer.system_tables().first_key()?.unwrap_or(*newest);
+        write.system_tables_mut().delete_key(first.index)?;
+        first = write.system_tables().first_key()?.unwrap_or(*newest);
     }
     Ok(first)
 }
@@ -542,20 +546,17 @@ fn encode_for_retry(reply: &WriteReply, bytes_max: usize) -> Vec<u8> {
 
 /// Returns the running total of reply sizes. Subtracting the totals of two rows gives the space that the replies between
 /// them use.
-fn read_cumulative_reply_bytes(writer: &DatabaseWriter) -> Result<u64, Error> {
-    Ok(writer
-        .system_tables()
-        .last_reply()?
-        .map_or(0, |last| last.cumulative_bytes))
+fn read_cumulative_reply_bytes(tables: SystemTables<'_>) -> Result<u64, Error> {
+    Ok(tables.last_reply()?.map_or(0, |last| last.cumulative_bytes))
 }
 
 /// Evicts the replies that exceed `limits` once the running total has reached `cumulative_bytes`.
-fn evict_replies(writer: &DatabaseWriter, cumulative_bytes: u64, limits: &KeyLimits) -> Result<(), Error> {
+fn evict_replies(write: &mut WriteTransaction<'_>, cumulative_bytes: u64, limits: &KeyLimits) -> Result<(), Error> {
     let bytes_max = limits.reply_bytes_max;
     for _ in 0..EVICTIONS_PER_WRITE_MAX {
-        match writer.system_tables().first_reply()? {
+        match write.system_tables().first_reply()? {
             Some(first) if cumulative_bytes - first.cumulative_bytes > bytes_max => {
-                writer.system_tables_mut().delete_reply(first.index)?
+                write.system_tables_mut().delete_reply(first.index)?
             }
             Some(_) | None => break,
         }
@@ -565,11 +566,11 @@ fn evict_replies(writer: &DatabaseWriter, cumulative_bytes: u64, limits: &KeyLim
 
 /// Returns whether `key`, which is not stored, may have been stored earlier and then evicted. Always false if the write
 /// has no [`ClientKey::since_index`].
-fn may_have_been_evicted(writer: &DatabaseWriter, key: &ClientKey) -> Result<bool, Error> {
+fn may_have_been_evicted(tables: SystemTables<'_>, key: &ClientKey) -> Result<bool, Error> {
     if key.since_index == 0 {
         return Ok(false);
     }
-    let first = writer.system_tables().first_key()?;
+    let first = tables.first_key()?;
     Ok(first.is_some_and(|first| key.since_index < keys_complete_since(&first)))
 }
 

@@ -32,6 +32,7 @@ mod entry;
 mod hooks;
 mod idempotency;
 pub mod lineage;
+mod participants;
 pub mod publisher;
 pub mod read_pause;
 pub mod recovery_hints;
@@ -43,8 +44,7 @@ pub mod state_hash;
 mod status;
 mod transaction;
 
-pub use crate::applier::load::BOOT_FILE_HINT;
-pub use crate::applier::pipeline::{BatchStep, Batching};
+pub use crate::applier::pipeline::Batching;
 pub use crate::applier::{Applier, ApplierParts};
 #[cfg(all(debug_assertions, feature = "mutations"))]
 pub use crate::batch_listener::set_batch_listener;
@@ -54,3 +54,5 @@ pub use crate::idempotency::{DEFAULT_KEYS_BYTES_MAX, KnownKeys};
 pub use crate::replica::{LastApplied, ReplicaDatabase};
 pub use crate::staging::{GenerationSwitch, Generations};
 pub use crate::status::ApplyStatus;
+pub use crate::transaction::leader::LeaderTransaction;
+pub use crate::transaction::load::BOOT_FILE_HINT;

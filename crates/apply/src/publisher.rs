@@ -51,7 +51,6 @@ struct State {
 pub(crate) struct Publication {
     pub commit: PendingCommit,
     pub known_keys: KnownKeys,
-    pub has_changed_schema: bool,
     /// The timestamp of the previous commit, in microseconds since the Unix epoch.
     pub previous_clock_us: i64,
     pub hashes: PendingHashes,
@@ -173,7 +172,7 @@ impl Publisher {
         }
         self.status
             .report_published(&publication.commit, publication.known_keys);
-        if publication.has_changed_schema {
+        if publication.commit.has_changed_schema() {
             self.status.report_schema_change(index);
         }
         publication.hashes.publish();

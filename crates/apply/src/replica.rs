@@ -7,15 +7,10 @@ use std::path::Path;
 
 use bytes::Bytes;
 use protocol::Position;
-use protocol::entry::{ClusterSettings, SettingsChange};
-use protocol::history::{RestoreRecord, Timeline};
-use protocol::request::{IdempotencyKey, WriteReply};
-use sqlite::{DatabaseOptions, DatabaseWriter, Error};
+use protocol::entry::ClusterSettings;
+use sqlite::{DatabaseOptions, DatabaseWriter, Error, WriteTransaction};
 
-use crate::entry::Entry;
-use crate::idempotency::{IdempotencyKeys, KeyLookup, KnownKeys};
-use crate::lineage;
-use crate::settings::encode_settings;
+use crate::idempotency::{IdempotencyKeys, KnownKeys};
 
 /// The state as of the last entry that was applied and published.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -90,131 +85,19 @@ impl ReplicaDatabase {
     /// placeholder has the position and the membership, but none of the content.
     pub fn make_placeholder(mut self, at: Position, membership: Bytes, membership_at: Position) -> Result<(), Error> {
         debug_assert!(
-            self.writer.state().applied.is_none(),
+            self.writer.committed().applied.is_none(),
             "only an empty database can become a placeholder"
         );
-        self.writer.begin()?;
-        let state = self.writer.state_mut();
+        let mut transaction = WriteTransaction::begin(&mut self.writer)?;
+        let state = transaction.state_mut();
         state.applied = Some(at);
         state.membership = membership;
         state.membership_at = Some(membership_at);
-        self.writer.commit()?.map_err(|error| Error::NodeFailure {
+        transaction.commit_and_publish()?.map_err(|error| Error::NodeFailure {
             what: "create a placeholder database".to_owned(),
             message: error.message,
         })?;
         self.writer.make_durable().map(drop)
-    }
-
-    /// See [`DatabaseWriter::rollback`].
-    pub(crate) fn rollback(&mut self) -> Result<(), Error> {
-        self.keys
-            .on_rollback(self.writer.committed().applied.map_or(0, |at| at.index));
-        self.writer.rollback()
-    }
-
-    /// See [`DatabaseWriter::discard_pending_commits`].
-    pub(crate) fn discard_pending_commits(&mut self) -> Result<(), Error> {
-        self.writer.discard_pending_commits()?;
-        self.keys.reload(&self.writer)
-    }
-
-    pub(crate) fn lookup_key(&mut self, entry: &Entry, key: Option<&IdempotencyKey>) -> Result<KeyLookup, Error> {
-        self.keys.check_key(&self.writer, entry.position.index, key)
-    }
-
-    pub(crate) fn store_key(
-        &mut self,
-        entry: &Entry,
-        key: Option<&IdempotencyKey>,
-        reply: &WriteReply,
-    ) -> Result<(), Error> {
-        self.keys.store_key(&self.writer, entry.position.index, key, reply)
-    }
-
-    /// Initializes the cluster settings, unless an earlier entry has done so.
-    pub(crate) fn initialize_settings(&mut self, settings: &ClusterSettings) -> Result<WriteReply, Error> {
-        if self.writer.state().settings.is_empty() {
-            self.store_settings(settings)
-        } else {
-            Ok(WriteReply::default())
-        }
-    }
-
-    /// Updates individual settings. The new values take effect from the next entry.
-    pub(crate) fn change_settings(&mut self, entry: &Entry, change: &SettingsChange) -> Result<WriteReply, Error> {
-        let stored = ClusterSettings::decode_stored(&self.writer.state().settings);
-        // A repair is the only change that is proposed before the settings have been initialized. It must not
-        // initialize them.
-        if stored.is_none() && change.repaired_node.is_some() {
-            return Ok(WriteReply::default());
-        }
-        let mut settings = stored.unwrap_or_default();
-        // The clock stays at 0 until the first write, which shows that the database is empty.
-        if change.clock_us != 0 && self.writer.state().clock_us != 0 {
-            self.writer.state_mut().advance_clock(change.clock_us);
-        }
-        settings.foreign_keys = change.foreign_keys.unwrap_or(settings.foreign_keys);
-        if let Some(set) = &change.extensions {
-            settings.extensions = set.extensions.clone();
-        }
-        settings.auto_backups_off = change.auto_backups.map_or(settings.auto_backups_off, |on| !on);
-        settings.captures_changes = change.captures_changes.unwrap_or(settings.captures_changes);
-        settings.pauses_writes = change.pauses_writes.unwrap_or(settings.pauses_writes);
-        if let Some(start) = &change.begins_timeline {
-            lineage::begin_timeline(settings.lineage.get_or_insert_default(), start, entry.position);
-        }
-        if let (Some(node), Some(lineage)) = (change.repaired_node, &mut settings.lineage) {
-            lineage::record_repair(lineage, node, entry.position.index);
-        }
-        self.store_settings(&settings)
-    }
-
-    /// Adds the settings and the ancestry of a restore to the state that the restored file adopts. The settings take
-    /// effect when that file is opened, so a rejected file changes nothing.
-    pub(crate) fn record_restore(&mut self, entry: &Entry, restore: &RestoreRecord) {
-        let state = self.writer.state_mut();
-        let mut settings = ClusterSettings::decode_stored(&state.settings).unwrap_or_default();
-        settings.foreign_keys = restore.foreign_keys.unwrap_or(settings.foreign_keys);
-        let timeline = Timeline {
-            started_us: state.clock_us,
-            ..restore.timeline
-        };
-        lineage::begin_restore(settings.lineage.get_or_insert_default(), timeline, entry.position);
-        state.settings = encode_settings(&settings, &state.settings);
-    }
-
-    /// Records that the load `entry` has succeeded, which makes all planned undos stale.
-    pub(crate) fn record_load(&mut self, entry: &Entry) {
-        let state = self.writer.state_mut();
-        if let Some(mut settings) = ClusterSettings::decode_stored(&state.settings) {
-            settings.last_load_index = entry.position.index;
-            state.settings = encode_settings(&settings, &state.settings);
-        }
-    }
-
-    /// Returns whether a load has succeeded after the entry `index`.
-    pub(crate) fn has_loaded_after(&self, index: u64) -> bool {
-        let settings = ClusterSettings::decode_stored(&self.writer.state().settings);
-        settings.is_some_and(|settings| settings.last_load_index > index)
-    }
-
-    /// Ends the open timeline if `entry` begins a new term. A term begins with a blank entry, or with the membership
-    /// entry of a recovery.
-    pub(crate) fn end_timeline(&mut self, entry: &Entry) {
-        let state = self.writer.state_mut();
-        if let Some(mut settings) = ClusterSettings::decode_stored(&state.settings)
-            && let Some(lineage) = &mut settings.lineage
-            && lineage::end_timeline(lineage, entry.position)
-        {
-            state.settings = encode_settings(&settings, &state.settings);
-        }
-    }
-
-    fn store_settings(&mut self, settings: &ClusterSettings) -> Result<WriteReply, Error> {
-        let state = self.writer.state_mut();
-        state.settings = encode_settings(settings, &state.settings);
-        self.writer.set_foreign_key_enforcement(settings.foreign_keys)?;
-        Ok(WriteReply::default())
     }
 }
 
@@ -223,18 +106,18 @@ impl ReplicaDatabase {
 impl ReplicaDatabase {
     /// Resets the applied position to `before`, so that the last entry counts as not applied.
     pub fn rewind_applied(&mut self, before: Position) -> Result<(), Error> {
-        self.writer.begin()?;
-        self.writer.state_mut().applied = Some(before);
-        self.writer.commit().map(drop)
+        let mut transaction = WriteTransaction::begin(&mut self.writer)?;
+        transaction.state_mut().applied = Some(before);
+        transaction.commit_and_publish().map(drop)
     }
 
     /// Deletes all client idempotency keys.
     pub(crate) fn delete_all_client_keys(&mut self) -> Result<(), Error> {
-        self.writer.begin()?;
-        while let Some(first) = self.writer.system_tables().first_key()? {
-            self.writer.system_tables_mut().delete_key(first.index)?;
+        let mut transaction = WriteTransaction::begin(&mut self.writer)?;
+        while let Some(first) = transaction.system_tables().first_key()? {
+            transaction.system_tables_mut().delete_key(first.index)?;
         }
-        self.writer.commit().map(drop)
+        transaction.commit_and_publish().map(drop)
     }
 
     /// Keeps the data of entries that Raft did not commit.
@@ -248,9 +131,9 @@ impl ReplicaDatabase {
         let before = self.writer.published();
         self.writer.rollback()?;
         pending.try_for_each(sqlite::PendingCommit::publish)?;
-        self.writer.begin()?;
-        *self.writer.state_mut() = before;
-        self.writer.commit().map(drop)
+        let mut transaction = WriteTransaction::begin(&mut self.writer)?;
+        *transaction.state_mut() = before;
+        transaction.commit_and_publish().map(drop)
     }
 }
 

@@ -1,90 +1,102 @@
-//! Updates the stored cluster settings without dropping the fields that a newer release has added (invariant D11).
-//!
-//! prost skips unknown fields. If a node decoded the settings, changed them and encoded them again, as it does at each
-//! election, it would lose such a field, and its database would differ from the databases of the upgraded nodes.
-//!
-//! This module therefore compares the encodings of the known fields before and after the change, and keeps the stored
-//! bytes of every field that has not changed. The result is in the order of the tags, like the output of a release that
-//! knows all fields.
+//! Applies the entries that change the cluster settings, which are stored in the replica's state.
 
-use bytes::Bytes;
-use prost::Message;
-use prost::encoding::{self, DecodeContext, WireType};
-use protocol::entry::ClusterSettings;
+use protocol::entry::{ClusterSettings, SettingsChange};
+use protocol::history::{RestoreRecord, Timeline};
+use protocol::request::WriteReply;
+use sqlite::{Error, ReplicaState, WriteTransaction};
 
-/// The tag of [`ClusterSettings::lineage`]. The lineage is the only nested message that is modified in place; the others
-/// are added or removed as a whole.
-const LINEAGE_TAG: u32 = 7;
+use crate::entry::Entry;
+use crate::lineage;
+use crate::settings::encoding::encode_settings;
 
-/// Returns the encoding of `settings`, with the unknown fields of the `stored` encoding that it replaces.
-pub(crate) fn encode_settings(settings: &ClusterSettings, stored: &Bytes) -> Bytes {
-    let after = settings.encode_to_vec();
-    let merged = ClusterSettings::decode_stored(stored)
-        .and_then(|before| merge_message(stored, &before.encode_to_vec(), &after, Some(LINEAGE_TAG)));
-    merged.unwrap_or(after).into()
-}
+mod encoding;
 
-/// Applies the difference between `before` and `after` to `stored`. `before` is `stored` without its unknown fields. The
-/// field `nested_tag` is merged in the same way. Returns `None` if an encoding is invalid.
-fn merge_message(stored: &[u8], before: &[u8], after: &[u8], nested_tag: Option<u32>) -> Option<Vec<u8>> {
-    let (stored, before, after) = (split_fields(stored)?, split_fields(before)?, split_fields(after)?);
-    let mut merged = Vec::new();
-    for field in &after {
-        let has_same_tag = |other: &&Field<'_>| other.tag == field.tag;
-        let mut originals = before
-            .iter()
-            .filter(has_same_tag)
-            .zip(stored.iter().filter(has_same_tag));
-        let is_nested = nested_tag == Some(field.tag);
-        let bytes = match originals.find(|(known, _)| is_nested || known.bytes == field.bytes) {
-            Some((known, original)) if is_nested => {
-                let content = merge_message(original.content()?, known.content()?, field.content()?, None)?;
-                let mut bytes = Vec::new();
-                encoding::bytes::encode(field.tag, &content, &mut bytes);
-                bytes
-            }
-            Some((_, original)) => original.bytes.to_vec(),
-            None => field.bytes.to_vec(),
-        };
-        merged.push((field.tag, bytes));
-    }
-    let is_unknown = |field: &&Field<'_>| !before.iter().chain(&after).any(|known| known.tag == field.tag);
-    merged.extend(
-        stored
-            .iter()
-            .filter(is_unknown)
-            .map(|field| (field.tag, field.bytes.to_vec())),
-    );
-    // The sort is stable, so the elements of a repeated field keep their order.
-    merged.sort_by_key(|(tag, _)| *tag);
-    Some(merged.into_iter().flat_map(|(_, bytes)| bytes).collect())
-}
-
-/// One field of an encoded message, or one element of a repeated field.
-struct Field<'m> {
-    tag: u32,
-    /// The key and the value.
-    bytes: &'m [u8],
-}
-
-impl Field<'_> {
-    /// Returns the encoding of the message that this field contains.
-    fn content(&self) -> Option<&[u8]> {
-        let mut rest = self.bytes;
-        let (_, wire_type) = encoding::decode_key(&mut rest).ok()?;
-        encoding::decode_varint(&mut rest).ok()?;
-        (wire_type == WireType::LengthDelimited).then_some(rest)
+/// Initializes the cluster settings, unless an earlier entry has done so.
+pub(crate) fn initialize_settings(
+    write: &mut WriteTransaction<'_>,
+    settings: &ClusterSettings,
+) -> Result<WriteReply, Error> {
+    if write.state().settings.is_empty() {
+        store_settings(write, settings)
+    } else {
+        Ok(WriteReply::default())
     }
 }
 
-fn split_fields(mut rest: &[u8]) -> Option<Vec<Field<'_>>> {
-    let mut fields = Vec::new();
-    while !rest.is_empty() {
-        let start = rest;
-        let (tag, wire_type) = encoding::decode_key(&mut rest).ok()?;
-        encoding::skip_field(wire_type, tag, &mut rest, DecodeContext::default()).ok()?;
-        let bytes = &start[..start.len() - rest.len()];
-        fields.push(Field { tag, bytes });
+/// Updates individual settings. The new values take effect from the next entry.
+pub(crate) fn change_settings(
+    write: &mut WriteTransaction<'_>,
+    entry: &Entry,
+    change: &SettingsChange,
+) -> Result<WriteReply, Error> {
+    let stored = ClusterSettings::decode_stored(&write.state().settings);
+    // A repair is the only change that is proposed before the settings have been initialized. It must not
+    // initialize them.
+    if stored.is_none() && change.repaired_node.is_some() {
+        return Ok(WriteReply::default());
     }
-    Some(fields)
+    let mut settings = stored.unwrap_or_default();
+    // The clock stays at 0 until the first write, which shows that the database is empty.
+    if change.clock_us != 0 && write.state().clock_us != 0 {
+        write.state_mut().advance_clock(change.clock_us);
+    }
+    settings.foreign_keys = change.foreign_keys.unwrap_or(settings.foreign_keys);
+    if let Some(set) = &change.extensions {
+        settings.extensions = set.extensions.clone();
+    }
+    settings.auto_backups_off = change.auto_backups.map_or(settings.auto_backups_off, |on| !on);
+    settings.captures_changes = change.captures_changes.unwrap_or(settings.captures_changes);
+    settings.pauses_writes = change.pauses_writes.unwrap_or(settings.pauses_writes);
+    if let Some(start) = &change.begins_timeline {
+        lineage::begin_timeline(settings.lineage.get_or_insert_default(), start, entry.position);
+    }
+    if let (Some(node), Some(lineage)) = (change.repaired_node, &mut settings.lineage) {
+        lineage::record_repair(lineage, node, entry.position.index);
+    }
+    store_settings(write, &settings)
+}
+
+fn store_settings(write: &mut WriteTransaction<'_>, settings: &ClusterSettings) -> Result<WriteReply, Error> {
+    let state = write.state_mut();
+    state.settings = encode_settings(settings, &state.settings);
+    write.set_foreign_key_enforcement(settings.foreign_keys)?;
+    Ok(WriteReply::default())
+}
+
+/// Adds the settings and the ancestry of a restore to the state that the restored file adopts. The settings take
+/// effect when that file is opened, so a rejected file changes nothing.
+pub(crate) fn record_restore(state: &mut ReplicaState, entry: &Entry, restore: &RestoreRecord) {
+    let mut settings = ClusterSettings::decode_stored(&state.settings).unwrap_or_default();
+    settings.foreign_keys = restore.foreign_keys.unwrap_or(settings.foreign_keys);
+    let timeline = Timeline {
+        started_us: state.clock_us,
+        ..restore.timeline
+    };
+    lineage::begin_restore(settings.lineage.get_or_insert_default(), timeline, entry.position);
+    state.settings = encode_settings(&settings, &state.settings);
+}
+
+/// Records that the load `entry` has succeeded, which makes all planned undos stale.
+pub(crate) fn record_load(state: &mut ReplicaState, entry: &Entry) {
+    if let Some(mut settings) = ClusterSettings::decode_stored(&state.settings) {
+        settings.last_load_index = entry.position.index;
+        state.settings = encode_settings(&settings, &state.settings);
+    }
+}
+
+/// Returns whether a load has succeeded after the entry `index`.
+pub(crate) fn has_loaded_after(state: &ReplicaState, index: u64) -> bool {
+    let settings = ClusterSettings::decode_stored(&state.settings);
+    settings.is_some_and(|settings| settings.last_load_index > index)
+}
+
+/// Ends the open timeline if `entry` begins a new term. A term begins with a blank entry, or with the membership
+/// entry of a recovery.
+pub(crate) fn end_timeline(state: &mut ReplicaState, entry: &Entry) {
+    if let Some(mut settings) = ClusterSettings::decode_stored(&state.settings)
+        && let Some(lineage) = &mut settings.lineage
+        && lineage::end_timeline(lineage, entry.position)
+    {
+        state.settings = encode_settings(&settings, &state.settings);
+    }
 }

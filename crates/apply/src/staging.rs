@@ -6,7 +6,9 @@ use std::sync::Arc;
 use protocol::entry::LoadChunk;
 use protocol::request::WriteReply;
 use sqlite::transfer::staging::LoadFiles;
-use sqlite::{DatabaseWriter, Error, Generation, PendingGeneration, StoredLoad};
+use sqlite::{
+    DatabaseWriter, Error, Generation, PendingGeneration, ReplicaState, StoredLoad, SystemTables, WriteTransaction,
+};
 
 use crate::replica::ReplicaDatabase;
 
@@ -101,14 +103,14 @@ impl Loads {
         Ok(())
     }
 
-    /// Applies the chunk in entry `index` within the current transaction.
+    /// Applies the chunk in entry `index`.
     pub(crate) fn apply_chunk(
         &mut self,
-        writer: &DatabaseWriter,
+        write: &mut WriteTransaction<'_>,
         index: u64,
         chunk: &LoadChunk,
     ) -> Result<WriteReply, Error> {
-        let mut known = writer.system_tables().loads()?;
+        let mut known = write.system_tables().loads()?;
         let staged_bytes = known
             .iter()
             .find(|load| load.id == chunk.load_id)
@@ -120,14 +122,14 @@ impl Loads {
             known.sort_by_key(|load| load.last_index);
             let excess = (known.len() + 1).saturating_sub(LOADS_MAX);
             for load in &known[..excess] {
-                self.end(writer, index, load.id)?;
+                self.end(write, index, load.id)?;
             }
         }
         let staged_bytes = staged_bytes.unwrap_or(0);
         if chunk_end(chunk) > staged_bytes {
             self.write_chunk(chunk)?;
         }
-        writer.system_tables_mut().save_load(&StoredLoad {
+        write.system_tables_mut().save_load(&StoredLoad {
             id: chunk.load_id,
             bytes: chunk_end(chunk).max(staged_bytes),
             last_index: index,
@@ -142,9 +144,9 @@ impl Loads {
         storage.files.write(chunk.load_id, chunk.offset, &chunk.bytes)
     }
 
-    /// Ends `load` at entry `index`, within the current transaction. Its staging file is deleted later.
-    pub(crate) fn end(&mut self, writer: &DatabaseWriter, index: u64, load: u64) -> Result<(), Error> {
-        writer.system_tables_mut().delete_load(load)?;
+    /// Ends `load` at entry `index`. Its staging file is deleted later.
+    pub(crate) fn end(&mut self, write: &mut WriteTransaction<'_>, index: u64, load: u64) -> Result<(), Error> {
+        write.system_tables_mut().delete_load(load)?;
         // An earlier attempt at a lower index may have been discarded.
         self.obsolete.retain(|(known, _)| *known != load);
         self.obsolete.push((load, index));
@@ -200,18 +202,17 @@ impl Loads {
         self.storage.as_ref().map(|storage| Arc::clone(&storage.generations))
     }
 
-    /// Returns whether the cluster has exactly one node as of the current transaction.
-    pub(crate) fn is_single_node(&self, writer: &DatabaseWriter) -> bool {
+    /// Returns whether the cluster has exactly one node as of `state`.
+    pub(crate) fn is_single_node(&self, state: &ReplicaState) -> bool {
         self.generations()
-            .is_some_and(|generations| generations.is_single_node(&writer.state().membership))
+            .is_some_and(|generations| generations.is_single_node(&state.membership))
     }
 }
 
 impl ReplicaDatabase {
     /// Returns the number of bytes received for a load, or `None` if the load is not in progress.
     pub fn staged_bytes(&self, load: u64) -> Result<Option<u64>, Error> {
-        let loads = self.writer.system_tables().loads()?;
-        Ok(loads.iter().find(|known| known.id == load).map(|known| known.bytes))
+        find_staged_bytes(self.writer.system_tables(), load)
     }
 
     /// Returns the loads in progress that have not received a chunk since entry `index`.
@@ -232,6 +233,12 @@ impl ReplicaDatabase {
             .iter()
             .any(|load| load.last_index > index))
     }
+}
+
+/// Returns the number of bytes received for a load, or `None` if the load is not in progress.
+pub(crate) fn find_staged_bytes(tables: SystemTables<'_>, load: u64) -> Result<Option<u64>, Error> {
+    let loads = tables.loads()?;
+    Ok(loads.iter().find(|known| known.id == load).map(|known| known.bytes))
 }
 
 fn chunk_end(chunk: &LoadChunk) -> u64 {

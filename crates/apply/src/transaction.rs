@@ -1,115 +1,161 @@
-//! Applies the commit or abort of an interactive transaction.
+//! An [`ApplyTransaction`] runs entries in one SQLite transaction, and commits their idempotency keys, row changes and
+//! hashes together with their data (invariant D2).
 //!
-//! The `Transaction` entry (the commit) and the `Abort` entry both carry the transaction's idempotency key, so
-//! whichever comes first in the log decides the outcome. For example, if the response to a COMMIT is lost, an abort
-//! with the same key either returns the stored result of the COMMIT or guarantees that the COMMIT never takes effect.
-//!
-//! ```text
-//!  Transaction ──► key stored? ──yes──► return the stored outcome
-//!                      │ no
-//!                      ▼
-//!          validate (leader), or follow the verdict ──► committed, or a conflict with no effect
-//!
-//!  Abort ────────► key stored? ──yes──► return the stored outcome
-//!                      │ no
-//!                      └──► aborted: a later COMMIT with this key has no effect
-//! ```
+//! | Module | Subject |
+//! | --- | --- |
+//! | [`leader`] | A transaction of entries that are not in the log yet |
+//! | [`load`] | The final entry of a load |
+//! | [`entry`] | Every other entry |
+//! | [`interactive`] | The commit or abort of an interactive transaction |
 
-use protocol::entry::{AbortTransaction, TransactionCommit};
-use protocol::request::{ABORTED_CODE, IdempotencyKey, WriteReply};
-use sqlite::{Error, ExecutedEntry, ReplayOutcome, RetryState, SavepointPolicy, ValidationOutcome};
+use protocol::error::SqlError;
+use protocol::request::{IdempotencyKey, WriteReply};
+use sqlite::{DatabaseWriter, EntryOptions, EntryScope, Error, WriteTransaction};
 
-use crate::entry::{Entry, EntryOutcome, with_entry_index};
-use crate::idempotency::KeyLookup;
-use crate::replica::ReplicaDatabase;
+use crate::entry::{Entry, EntryBody};
+use crate::hooks::MismatchCause;
+use crate::idempotency::{IdempotencyKeys, KeyLookup};
+use crate::participants::Participants;
+use crate::publisher::Publication;
+use crate::status::ApplyStatus;
 
-const ABORTED_MESSAGE: &str = "the transaction was aborted before its COMMIT and had no effect";
+pub(crate) mod entry;
+pub(crate) mod interactive;
+pub(crate) mod leader;
+pub(crate) mod load;
 
-impl ReplicaDatabase {
-    /// Decides whether an interactive transaction commits, by replaying it within the current SQLite transaction.
-    pub(crate) fn validate_transaction(
-        &mut self,
-        entry: &Entry,
-        transaction: &TransactionCommit,
-        retry_state: RetryState,
-    ) -> Result<EntryOutcome, Error> {
-        if let KeyLookup::Resolved(reply) = self.lookup_key(entry, transaction.key.as_ref())? {
-            return Ok(EntryOutcome::Applied(reply));
-        }
-        self.keys.make_room(&self.writer, transaction.key.as_ref())?;
-        let is_unchanged = self.writer.state().content_id() == transaction.base;
-        match self
-            .writer
-            .validate_transaction(transaction, is_unchanged, retry_state)?
-        {
-            ValidationOutcome::Decided(executed, verdict) => {
-                let reply = self.finish_transaction(entry, transaction, executed)?;
-                Ok(EntryOutcome::Decided(reply, verdict))
-            }
-            ValidationOutcome::RolledBack(retry_state) => Ok(EntryOutcome::Retry(SavepointPolicy::Always, retry_state)),
-        }
-    }
+/// Limit on the total size of buffered replies. Any entry can produce a large reply, so once this limit is reached, the
+/// buffered replies are delivered before more entries are applied.
+pub(crate) const REPLIES_BYTES_MAX: usize = 16 << 20;
 
-    /// Applies an interactive transaction as the leader has decided.
-    pub(crate) fn follow_verdict(
-        &mut self,
-        entry: &Entry,
-        transaction: &TransactionCommit,
-        retry_state: RetryState,
-    ) -> Result<EntryOutcome, Error> {
-        // The leader records a verdict exactly if the key is new. Otherwise, the two nodes store different keys.
-        let outcome = match (self.lookup_key(entry, transaction.key.as_ref())?, entry.verdict()) {
-            (KeyLookup::New, Some(verdict)) => {
-                self.keys.make_room(&self.writer, transaction.key.as_ref())?;
-                self.writer.apply_verdict(transaction, verdict, retry_state)?
-            }
-            (KeyLookup::New, None) => ReplayOutcome::NotReproduced(self.writer.make_unreproduced_result()),
-            (KeyLookup::Resolved(reply), Some(_)) => return Ok(EntryOutcome::Dropped(reply)),
-            (KeyLookup::Resolved(reply), None) => return Ok(EntryOutcome::Applied(reply)),
-        };
-        Ok(match outcome {
-            ReplayOutcome::Reproduced(executed) => {
-                EntryOutcome::Applied(self.finish_transaction(entry, transaction, executed)?)
-            }
-            ReplayOutcome::NotReproduced(executed) => {
-                EntryOutcome::Dropped(self.finish_transaction(entry, transaction, executed)?)
-            }
-            ReplayOutcome::RolledBack(retry_state) => EntryOutcome::Retry(SavepointPolicy::Always, retry_state),
+/// An open transaction. Dropping it, e.g. after an error, leaves the rollback to [`Participants::undo`].
+pub(crate) struct ApplyTransaction<'a> {
+    write: WriteTransaction<'a>,
+    keys: &'a mut IdempotencyKeys,
+    participants: &'a mut Participants,
+    status: &'a ApplyStatus,
+}
+
+impl<'a> ApplyTransaction<'a> {
+    /// Begins a transaction, after undoing the previous one if it has not committed.
+    pub(crate) fn begin(
+        writer: &'a mut DatabaseWriter,
+        keys: &'a mut IdempotencyKeys,
+        participants: &'a mut Participants,
+        status: &'a ApplyStatus,
+    ) -> Result<Self, Error> {
+        participants.begin(writer, keys)?;
+        Ok(Self {
+            write: WriteTransaction::begin(writer)?,
+            keys,
+            participants,
+            status,
         })
     }
 
-    /// Records the effect hash and the outcome of a transaction, and returns the stored reply.
-    pub(crate) fn finish_transaction(
-        &mut self,
-        entry: &Entry,
-        transaction: &TransactionCommit,
-        executed: ExecutedEntry,
-    ) -> Result<WriteReply, Error> {
-        self.writer.state_mut().effect = executed.effect;
-        self.store_outcome(entry, transaction.key.as_ref(), executed.reply)
+    /// Undoes this transaction and begins another, in order to retry an entry.
+    pub(crate) fn restart(self) -> Result<Self, Error> {
+        Self::begin(self.write.abandon(), self.keys, self.participants, self.status)
     }
 
-    /// Aborts an interactive transaction by storing its key, so that a later COMMIT is treated as a duplicate.
-    pub(crate) fn apply_abort(&mut self, entry: &Entry, abort: &AbortTransaction) -> Result<EntryOutcome, Error> {
-        let reply = match self.lookup_key(entry, abort.key.as_ref())? {
-            KeyLookup::Resolved(reply) => reply,
-            KeyLookup::New => {
-                let reply = WriteReply::failed(ABORTED_MESSAGE, ABORTED_CODE);
-                self.store_outcome(entry, abort.key.as_ref(), reply)?
-            }
+    /// Undoes this transaction. Pending commits are kept.
+    pub(crate) fn rollback(self) -> Result<(), Error> {
+        self.participants.undo(self.write.abandon(), self.keys)
+    }
+
+    /// Commits the transaction, and returns what must become visible together with it.
+    ///
+    /// # Errors
+    ///
+    /// The outer error is a node failure. The inner error means that SQLite has rejected the commit, e.g. because of a
+    /// virtual table.
+    pub(crate) fn commit(mut self) -> Result<Result<Publication, SqlError>, Error> {
+        self.record_state_hash_if_due();
+        self.keys.write_windows(&mut self.write)?;
+        let previous_clock_us = self.write.writer().committed().clock_us;
+        let captures_changes = self.write.writer().captures_changes();
+        let changes = &mut self.participants.changes;
+        let commit = match self.write.commit_with_hook(|write| changes.prepare_commit(write))? {
+            Ok(commit) => commit,
+            Err(error) => return Ok(Err(error)),
         };
-        Ok(EntryOutcome::Applied(reply))
+        self.keys.on_commit();
+        self.participants.record_commit();
+        let index = commit.state().applied.map_or(0, |at| at.index);
+        Ok(Ok(Publication {
+            commit,
+            known_keys: self.keys.known_keys(),
+            previous_clock_us,
+            hashes: self.participants.hashes.commit(),
+            changes: captures_changes
+                .then(|| self.participants.changes.commit(index))
+                .flatten(),
+        }))
     }
 
-    /// Stores the outcome of a transaction under its idempotency key, and returns the stored reply.
-    fn store_outcome(
-        &mut self,
-        entry: &Entry,
-        key: Option<&IdempotencyKey>,
-        reply: WriteReply,
-    ) -> Result<WriteReply, Error> {
-        let reply = with_entry_index(reply, entry);
-        self.store_key(entry, key, &reply)?;
-        Ok(reply)
+    /// See [`WriteTransaction::must_commit`].
+    pub(crate) fn must_commit(&self) -> bool {
+        self.write.must_commit()
+    }
+
+    /// Records the state after the last entry, if replicas compare it.
+    pub(crate) fn record_state_hash_if_due(&mut self) {
+        self.participants.hashes.record_if_due(self.write.state());
+    }
+
+    /// Advances the applied position and the cluster version to `entry`. Panics unless `entry` directly
+    /// follows the last applied entry.
+    pub(crate) fn set_applied(&mut self, entry: &Entry) {
+        let index = entry.position.index;
+        self.participants.changes.collect(&self.write, index);
+        let state = self.write.state_mut();
+        if let Some(applied) = state.applied {
+            assert!(
+                index == applied.index + 1 && entry.position.term >= applied.term,
+                "entry {index} of term {} does not follow the last applied entry {} of term {}",
+                entry.position.term,
+                applied.index,
+                applied.term
+            );
+        }
+        state.applied = Some(entry.position);
+        if let EntryBody::Command(command) = &entry.body {
+            let Ok(version) = command.cluster_version() else {
+                unreachable!("entry {index} was decoded although its version is unsupported")
+            };
+            state.version = state.version.max(version);
+        }
+    }
+
+    /// Checks whether `entry`, which has the idempotency key `key`, should run.
+    pub(crate) fn lookup_key(&mut self, entry: &Entry, key: Option<&IdempotencyKey>) -> Result<KeyLookup, Error> {
+        self.keys
+            .check_key(self.write.system_tables(), entry.position.index, key)
+    }
+
+    fn store_key(&mut self, entry: &Entry, key: Option<&IdempotencyKey>, reply: &WriteReply) -> Result<(), Error> {
+        self.keys.store_key(&mut self.write, entry.position.index, key, reply)
+    }
+
+    /// Begins `entry`, which Raft has committed. Rows are hashed only if the leader has hashed them too, because hashing
+    /// needs memory that the leader has otherwise not counted when it accepted the entry.
+    fn begin_committed_entry(&mut self, entry: &Entry) -> EntryScope {
+        self.write.begin_entry(EntryOptions {
+            hashes_rows: entry.leader_result().is_some_and(|result| result.row_hash.is_some()),
+            ..EntryOptions::default()
+        })
+    }
+
+    /// Ends `entry`, and compares its result with the leader's.
+    fn check_result(&mut self, entry: &Entry, scope: EntryScope) {
+        self.participants
+            .results
+            .check(entry, self.write.state(), scope.finish());
+    }
+
+    /// Records that this node could not apply `entry`, an interactive transaction that the leader has committed.
+    fn report_dropped_transaction(&mut self, entry: &Entry) {
+        let results = &mut self.participants.results;
+        results.add_mismatch(entry, self.write.state(), MismatchCause::DroppedTransaction);
     }
 }

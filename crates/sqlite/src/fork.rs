@@ -12,7 +12,7 @@
 //! ```
 //!
 //! A fork never commits. Instead, the leader replays the transaction's statements
-//! ([`DatabaseWriter::validate_transaction`]), and appends them to the Raft log with its verdict.
+//! ([`crate::validate_transaction`]), and appends them to the Raft log with its verdict.
 //!
 //! A fork can also start at the *head*, which includes the leader's pending commits (`ffi::head`). Raft may still lose
 //! those commits, so the fork tracks which of their pages it reads. The caller must withhold each result until

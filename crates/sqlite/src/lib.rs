@@ -84,12 +84,16 @@ pub use crate::transfer::receiver::{DatabaseReceiver, StreamDigest, StreamSummar
 pub use crate::transfer::stream::{DatabaseStream, JournalMode, PendingLoad};
 pub use crate::write::attempt::{AttemptOutcome, ExecutedEntry, RetryState};
 pub use crate::write::engine::authorizer_state::Finality;
-pub use crate::write::interactive::replay::{ReplayOutcome, ValidationOutcome};
+pub use crate::write::entry_scope::{EntryOptions, EntryScope};
+pub use crate::write::interactive::replay::{
+    ReplayOutcome, ValidationOutcome, apply_verdict, make_unreproduced_result, validate_transaction,
+};
 pub use crate::write::interactive::run::ForkStatementResult;
 pub use crate::write::script::ScriptOutcome;
 pub use crate::write::statement::results::{RowSpool, UNRESERVED_ROWS_BYTES_MAX, reply_bytes, unreserved_result_bytes};
 pub use crate::write::statement::unit::SavepointPolicy;
 pub use crate::write::system_rows::{StoredKey, StoredLoad, StoredReply, StoredWindow, SystemTables, SystemTablesMut};
+pub use crate::write::transaction::WriteTransaction;
 pub use crate::write::writer::{DatabaseWriter, PendingCommit};
 
 /// Returns the version of the bundled SQLite, such as `3.55.0`.

@@ -200,7 +200,7 @@ impl Undo {
     }
 
     /// Finds the conflicts. Returns the preview without the entries' times and SQL, and unless conflicts prevent the undo, a
-    /// script for [`DatabaseWriter::run_restore_script`].
+    /// script for [`WriteTransaction::run_restore_script`](crate::WriteTransaction::run_restore_script).
     pub fn plan(&mut self, writer: &mut DatabaseWriter) -> Result<(UndoReport, Option<TemporaryFile>), Error> {
         if self.entries.len() < self.history.selected.len() {
             return refuse("the log has no such entry");

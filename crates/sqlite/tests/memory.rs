@@ -9,7 +9,7 @@ use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use sqlite::connection::open::open_reader;
 use sqlite::{
     AttemptOutcome, DatabaseOptions, DatabaseWriter, Extensions, QueryCancelToken, QueryOptions, Reader, RetryState,
-    SavepointPolicy, SqlLimits,
+    SavepointPolicy, SqlLimits, WriteTransaction,
 };
 
 /// Records the row count and the error of the last result.
@@ -91,8 +91,8 @@ fn out_of_memory_fails_a_read_and_is_retryable_for_a_write() {
         make_write_request("CREATE TABLE t AS SELECT hex(zeroblob(30000000)) a, hex(zeroblob(30000001)) b");
     let small_write = make_write_request("CREATE TABLE t AS SELECT hex(zeroblob(3000000)) a");
     let mut run = |write: &WriteRequest| {
-        writer.begin().unwrap();
-        let result = writer.run(write, SavepointPolicy::Always, RetryState::default());
+        let mut transaction = WriteTransaction::begin(&mut writer).unwrap();
+        let result = transaction.run(write, SavepointPolicy::Always, RetryState::default());
         let result =
             result.map(|summary| matches!(summary, AttemptOutcome::Done(result) if result.reply.error.is_none()));
         writer.rollback().unwrap();

@@ -14,18 +14,23 @@
 
 use std::slice;
 
-use protocol::entry::{ClusterSettings, CommandAction};
+use protocol::entry::{ClusterSettings, LoadEntry};
 use protocol::error::SqlError;
 use protocol::fault;
-use protocol::request::WriteReply;
-use sqlite::{Error, Finality, RetryState, SavepointPolicy, reply_bytes};
+use protocol::request::{WriteReply, WriteRequest};
+use sqlite::write::vacuum;
+use sqlite::{Error, RetryState, SavepointPolicy, reply_bytes};
 use tokio::time::Instant;
 
-use crate::applier::{Applier, REPLIES_BYTES_MAX, SqliteCommitResult, State};
+use crate::applier::Applier;
 use crate::entry::{Entry, EntryOutcome, as_load, as_write, runs_outside_transaction, with_entry_index};
-use crate::hooks::MismatchCause;
 use crate::idempotency::KeyLookup;
+use crate::participants::Participants;
+use crate::publisher::Publication;
 use crate::replica::ReplicaDatabase;
+use crate::transaction::entry::{apply_committed_entry, record_vacuum, skip_failed_entry};
+use crate::transaction::load::{LoadOutcome, LoadedDatabase, apply_committed_load, reject_load};
+use crate::transaction::{ApplyTransaction, REPLIES_BYTES_MAX};
 
 impl Applier {
     /// Applies `batch`, which must directly follow the last published entry, and returns one reply per entry. Any
@@ -73,14 +78,14 @@ impl Applier {
         self.publisher.take_failure().map_or(Ok(()), Err)?;
         self.checkpoints.is_executing_ahead = false;
         let started_at = Instant::now();
-        let applied = match self.apply_entries(batch, replies) {
+        let applied = match apply_entries(self, batch, replies) {
             Ok(()) => self.advance_checkpoint(),
             Err(error) => {
                 // Keep only the replies of entries that committed before the failure.
                 let through = self.applied().position;
                 let done = batch.iter().take_while(|entry| Some(entry.position) <= through);
                 replies.truncate(done.count());
-                self.recover_from(&error).and(Err(error))
+                recover_from(self, &error).and(Err(error))
             }
         };
         self.status.report_apply_time(started_at);
@@ -91,282 +96,344 @@ impl Applier {
         }
         applied
     }
+}
 
-    /// Returns to the last published commit after applying entries has failed with `error`.
-    fn recover_from(&mut self, error: &Error) -> Result<(), Error> {
-        if self.is_stopped() {
-            return Ok(());
-        }
-        // A commit is pending if it could not be published.
-        self.state = State::Discarding;
-        // After any other error, the node stops or replaces the database, which may be too corrupt to roll back.
-        if !error.is_retryable() && !matches!(error, Error::Interrupted) {
-            return Ok(());
-        }
-        match self.undo_transaction() {
-            // The rollback is repeated before the next batch, unless a resync replaces the database first.
-            Err(error) if error.is_retryable() || error.is_unreadable() => Ok(()),
-            result => result,
-        }
+/// Returns to the last published commit after applying entries has failed with `error`.
+fn recover_from(applier: &mut Applier, error: &Error) -> Result<(), Error> {
+    if applier.is_stopped() {
+        return Ok(());
     }
+    // A commit is pending if it could not be published.
+    applier.participants.require_discard();
+    // After any other error, the node stops or replaces the database, which may be too corrupt to roll back.
+    if !error.is_retryable() && !matches!(error, Error::Interrupted) {
+        return Ok(());
+    }
+    match applier.undo_transaction() {
+        // The rollback is repeated before the next batch, unless a resync replaces the database first.
+        Err(error) if error.is_retryable() || error.is_unreadable() => Ok(()),
+        result => result,
+    }
+}
 
-    fn apply_entries(&mut self, batch: &[Entry], replies: &mut Vec<WriteReply>) -> Result<(), Error> {
-        let mut rest = batch;
-        let mut bytes = 0;
-        while let Some(first) = rest.first()
-            && bytes < REPLIES_BYTES_MAX
+fn apply_entries(applier: &mut Applier, batch: &[Entry], replies: &mut Vec<WriteReply>) -> Result<(), Error> {
+    let mut rest = batch;
+    let mut bytes = 0;
+    while let Some(first) = rest.first()
+        && bytes < REPLIES_BYTES_MAX
+    {
+        let missing_extension = applier.database.writer.options().extensions.check_none_missing().err();
+        // While this node is missing an extension that the cluster has enabled, entries that access user data have
+        // to wait, but other entries (such as a settings change that disables the extension) can proceed. Entries
+        // are therefore checked one at a time.
+        let count_max = if missing_extension.is_some() { 1 } else { rest.len() };
+        if let Some(missing_extension) = missing_extension
+            && first.runs_client_sql()
         {
-            let missing_extension = self.database.writer.options().extensions.check_none_missing().err();
-            // While this node is missing an extension that the cluster has enabled, entries that access user data have
-            // to wait, but other entries (such as a settings change that disables the extension) can proceed. Entries
-            // are therefore checked one at a time.
-            let count_max = if missing_extension.is_some() { 1 } else { rest.len() };
-            if let Some(missing_extension) = missing_extension
-                && first.runs_client_sql()
-            {
-                return Err(missing_extension);
-            }
-            // After a crash, the crash guard limits the batch size and blocks any entry that keeps crashing the
-            // process.
-            let admitted_count = match &self.crash_guard {
-                Some(guard) => guard.allowed_batch_len(first.position.index, count_max)?,
-                None => count_max,
-            };
-            if runs_outside_transaction(first) {
-                replies.push(self.apply_outside_transaction(first)?);
-                rest = &rest[1..];
-                continue;
-            }
-            let shared = rest[..admitted_count]
-                .iter()
-                .take_while(|entry| !runs_outside_transaction(entry));
-            let shared_count = shared.count();
-            let applied_count = self.apply_in_shared_transaction(&rest[..shared_count], replies)?;
-            bytes += replies[replies.len() - applied_count..]
-                .iter()
-                .map(reply_bytes)
-                .sum::<usize>();
-            rest = &rest[applied_count..];
+            return Err(missing_extension);
         }
-        Ok(())
-    }
-
-    /// Applies a prefix of `entries`, in one transaction if possible, and returns the length of that prefix.
-    fn apply_in_shared_transaction(
-        &mut self,
-        entries: &[Entry],
-        replies: &mut Vec<WriteReply>,
-    ) -> Result<usize, Error> {
-        debug_assert!(
-            !entries.iter().any(runs_outside_transaction),
-            "an entry needs its own transaction"
-        );
-        let replies_start = replies.len();
-        let mut bytes = 0;
-        self.record_in_crash_guard(entries);
-        self.begin_transaction(Finality::Committed)?;
-        for (earlier_count, entry) in entries.iter().enumerate() {
-            match self.apply_committed_entry(entry, SavepointPolicy::AsNeeded, RetryState::default())? {
-                EntryOutcome::Applied(reply) | EntryOutcome::Decided(reply, _) | EntryOutcome::Dropped(reply) => {
-                    self.hashes.record_if_due(self.database.writer.state());
-                    bytes += reply_bytes(&reply);
-                    replies.push(reply);
-                }
-                EntryOutcome::Retry(savepoint_policy, retry_state) => {
-                    // The rollback also discards the earlier entries of this transaction. Reapply and commit those
-                    // entries one by one, so that another rollback by the current entry cannot discard them again.
-                    self.undo_transaction()?;
-                    replies.truncate(replies_start);
-                    for earlier in &entries[..earlier_count] {
-                        replies.push(self.apply_in_own_transaction(
-                            earlier,
-                            SavepointPolicy::Always,
-                            RetryState::default(),
-                        )?);
-                    }
-                    replies.push(self.apply_in_own_transaction(entry, savepoint_policy, retry_state)?);
-                    return Ok(earlier_count + 1);
-                }
-            }
-            if bytes >= REPLIES_BYTES_MAX || self.database.writer.needs_own_transaction() {
-                return self.commit_shared_transaction(&entries[..=earlier_count], replies_start, replies);
-            }
-        }
-        self.commit_shared_transaction(entries, replies_start, replies)
-    }
-
-    fn commit_shared_transaction(
-        &mut self,
-        entries: &[Entry],
-        replies_start: usize,
-        replies: &mut Vec<WriteReply>,
-    ) -> Result<usize, Error> {
-        debug_assert_eq!(
-            replies.len(),
-            replies_start + entries.len(),
-            "every entry needs one reply"
-        );
-        let committed = self.commit()?;
-        fault!(DeferredForeignKey, let committed = self.fail_whole_batch(committed, entries, replies)?);
-        if matches!(committed, SqliteCommitResult::Committed) {
-            return Ok(entries.len());
-        }
-        // Something failed only at commit time, e.g. a virtual table. Commit the entries separately to find out which
-        // entry is responsible.
-        self.undo_transaction()?;
-        replies.truncate(replies_start);
-        for entry in entries {
-            replies.push(self.apply_in_own_transaction(entry, SavepointPolicy::Always, RetryState::default())?);
-        }
-        Ok(entries.len())
-    }
-
-    /// Fault injection for the simulator: treats a failed commit as a failure of every entry in the batch instead of
-    /// retrying them separately. The replies to `entries` must be at the end of `replies`.
-    #[cfg(all(debug_assertions, feature = "mutations"))]
-    fn fail_whole_batch(
-        &mut self,
-        outcome: SqliteCommitResult,
-        entries: &[Entry],
-        replies: &mut Vec<WriteReply>,
-    ) -> Result<SqliteCommitResult, Error> {
-        let SqliteCommitResult::Failed(error) = outcome else {
-            return Ok(outcome);
+        // After a crash, the crash guard limits the batch size and blocks any entry that keeps crashing the
+        // process.
+        let admitted_count = match &applier.crash_guard {
+            Some(guard) => guard.allowed_batch_len(first.position.index, count_max)?,
+            None => count_max,
         };
-        replies.truncate(replies.len() - entries.len());
-        for entry in entries {
-            replies.push(self.apply_as_failed(entry, error.clone())?);
+        if runs_outside_transaction(first) {
+            replies.push(apply_outside_transaction(applier, first)?);
+            rest = &rest[1..];
+            continue;
         }
-        Ok(SqliteCommitResult::Committed)
+        let shared = rest[..admitted_count]
+            .iter()
+            .take_while(|entry| !runs_outside_transaction(entry));
+        let shared_count = shared.count();
+        let applied_count = apply_in_shared_transaction(applier, &rest[..shared_count], replies)?;
+        bytes += replies[replies.len() - applied_count..]
+            .iter()
+            .map(reply_bytes)
+            .sum::<usize>();
+        rest = &rest[applied_count..];
     }
+    Ok(())
+}
 
-    /// Applies one entry in its own transaction, retrying until it commits.
-    fn apply_in_own_transaction(
-        &mut self,
-        entry: &Entry,
-        mut savepoint_policy: SavepointPolicy,
-        mut retry_state: RetryState,
-    ) -> Result<WriteReply, Error> {
-        self.record_in_crash_guard(slice::from_ref(entry));
-        self.begin_transaction(Finality::Committed)?;
-        loop {
-            match self.apply_committed_entry(entry, savepoint_policy, retry_state)? {
-                EntryOutcome::Applied(reply) | EntryOutcome::Decided(reply, _) | EntryOutcome::Dropped(reply) => {
-                    return self.commit_entry(entry, reply);
-                }
-                EntryOutcome::Retry(next, next_state) => {
-                    savepoint_policy = next;
-                    retry_state = next_state;
-                }
+/// Applies a prefix of `entries`, in one transaction if possible, and returns the length of that prefix.
+fn apply_in_shared_transaction(
+    applier: &mut Applier,
+    entries: &[Entry],
+    replies: &mut Vec<WriteReply>,
+) -> Result<usize, Error> {
+    debug_assert!(
+        !entries.iter().any(runs_outside_transaction),
+        "an entry needs its own transaction"
+    );
+    let replies_start = replies.len();
+    let mut bytes = 0;
+    record_in_crash_guard(applier, entries);
+    let mut transaction = begin_transaction(applier)?;
+    for (earlier_count, entry) in entries.iter().enumerate() {
+        match apply_committed_entry(
+            &mut transaction,
+            entry,
+            SavepointPolicy::AsNeeded,
+            RetryState::default(),
+        )? {
+            EntryOutcome::Applied(reply) | EntryOutcome::Decided(reply, _) | EntryOutcome::Dropped(reply) => {
+                transaction.record_state_hash_if_due();
+                bytes += reply_bytes(&reply);
+                replies.push(reply);
             }
-            self.restart_transaction()?;
-        }
-    }
-
-    /// Marks an entry as applied after its transaction failed to commit. The entry has no effect.
-    fn apply_as_failed(&mut self, entry: &Entry, error: SqlError) -> Result<WriteReply, Error> {
-        self.restart_transaction()?;
-        self.begin_result(entry);
-        self.set_applied(entry);
-        let reply = match entry.action() {
-            // The leader proposes a verdict only if its own commit has succeeded.
-            Some(CommandAction::Transaction(transaction)) if entry.verdict().is_some() => {
-                self.results
-                    .add_mismatch(entry, self.database.writer.state(), MismatchCause::DroppedTransaction);
-                self.database.writer.state_mut().advance_clock(transaction.clock_us);
-                let executed = self.database.writer.make_unreproduced_result();
-                self.database.finish_transaction(entry, transaction, executed)?
+            EntryOutcome::Retry(savepoint_policy, retry_state) => {
+                // The rollback also discards the earlier entries of this transaction. Reapply and commit those
+                // entries one by one, so that another rollback by the current entry cannot discard them again.
+                transaction.rollback()?;
+                replies.truncate(replies_start);
+                apply_separately(applier, &entries[..earlier_count], replies)?;
+                replies.push(apply_in_own_transaction(applier, entry, savepoint_policy, retry_state)?);
+                return Ok(earlier_count + 1);
             }
-            _ => with_entry_index(WriteReply::from(error), entry),
-        };
-        self.check_result(entry);
-        match self.commit()? {
-            SqliteCommitResult::Committed => Ok(reply),
-            SqliteCommitResult::Failed(error) => Err(Error::NodeFailure {
-                what: format!("commit entry {}", entry.position.index),
-                message: error.message,
-            }),
+        }
+        if bytes >= REPLIES_BYTES_MAX || transaction.must_commit() {
+            break;
         }
     }
-
-    /// Applies an entry that cannot share a transaction: a load, a settings change that affects the connection, or a
-    /// write such as VACUUM. A VACUUM commits before the new applied index is stored, so a crash in between makes the
-    /// VACUUM run twice, which is harmless.
-    fn apply_outside_transaction(&mut self, entry: &Entry) -> Result<WriteReply, Error> {
-        self.record_in_crash_guard(slice::from_ref(entry));
-        self.status.report_applying(entry.position.index);
-        if let Some(load) = as_load(entry) {
-            return self.apply_load(entry, load);
+    let executed = &entries[..replies.len() - replies_start];
+    let committed = transaction.commit()?;
+    if let Ok(publication) = &committed {
+        publish(applier, publication)?;
+        return Ok(executed.len());
+    }
+    // Something failed only at commit time, e.g. a virtual table. Commit the entries separately to find out which entry
+    // is responsible.
+    applier.undo_transaction()?;
+    replies.truncate(replies_start);
+    fault!(
+        DeferredForeignKey,
+        if let Err(error) = &committed {
+            return fail_whole_batch(applier, executed, error, replies);
         }
-        let Some(write) = as_write(entry) else {
-            // Once capture is off, startup no longer notices that earlier changes are missing.
-            self.changes.flush()?;
-            let reply = self.apply_in_own_transaction(entry, SavepointPolicy::AsNeeded, RetryState::default())?;
-            self.reconfigure_connection()?;
-            return Ok(reply);
-        };
-        // The key lookup uses a transaction, which must end before the statement can run.
-        self.begin_transaction(Finality::Committed)?;
-        let lookup = self.database.lookup_key(entry, write.key.as_ref())?;
-        self.undo_transaction()?;
-        let reply = match lookup {
-            KeyLookup::Resolved(_) => {
-                return self.apply_in_own_transaction(entry, SavepointPolicy::AsNeeded, RetryState::default());
+    );
+    apply_separately(applier, executed, replies)?;
+    Ok(executed.len())
+}
+
+/// Fault injection for the simulator: treats a failed commit as a failure of every entry in the batch instead of
+/// retrying them separately.
+#[cfg(all(debug_assertions, feature = "mutations"))]
+fn fail_whole_batch(
+    applier: &mut Applier,
+    entries: &[Entry],
+    error: &SqlError,
+    replies: &mut Vec<WriteReply>,
+) -> Result<usize, Error> {
+    for entry in entries {
+        replies.push(apply_as_failed(applier, entry, error.clone())?);
+    }
+    Ok(entries.len())
+}
+
+/// Applies each of `entries` in its own transaction, after their shared transaction has been rolled back.
+fn apply_separately(applier: &mut Applier, entries: &[Entry], replies: &mut Vec<WriteReply>) -> Result<(), Error> {
+    for entry in entries {
+        replies.push(apply_in_own_transaction(
+            applier,
+            entry,
+            SavepointPolicy::Always,
+            RetryState::default(),
+        )?);
+    }
+    Ok(())
+}
+
+/// Applies one entry in its own transaction, retrying until it commits.
+fn apply_in_own_transaction(
+    applier: &mut Applier,
+    entry: &Entry,
+    mut savepoint_policy: SavepointPolicy,
+    mut retry_state: RetryState,
+) -> Result<WriteReply, Error> {
+    record_in_crash_guard(applier, slice::from_ref(entry));
+    let mut transaction = begin_transaction(applier)?;
+    loop {
+        match apply_committed_entry(&mut transaction, entry, savepoint_policy, retry_state)? {
+            EntryOutcome::Applied(reply) | EntryOutcome::Decided(reply, _) | EntryOutcome::Dropped(reply) => {
+                let committed = transaction.commit()?;
+                return publish_entry(applier, entry, reply, committed);
             }
-            KeyLookup::New => {
-                let executed = self.database.writer.run_outside_transaction(write)?;
-                self.status.report_vacuum(write);
-                self.checkpoints.record_vacuum(self.database.writer.wal().position());
-                self.begin_transaction(Finality::Committed)?;
-                self.database.writer.state_mut().effect = executed.effect;
-                with_entry_index(executed.reply, entry)
+            EntryOutcome::Retry(next_policy, next_state) => {
+                savepoint_policy = next_policy;
+                retry_state = next_state;
             }
-        };
-        self.database.store_key(entry, write.key.as_ref(), &reply)?;
-        self.set_applied(entry);
-        self.commit_entry(entry, reply)
+        }
+        transaction = transaction.restart()?;
     }
+}
 
-    /// Makes the connection match the cluster settings that the last entry has committed.
-    fn reconfigure_connection(&mut self) -> Result<(), Error> {
-        let settings = ClusterSettings::decode_stored(&self.database.writer.committed().settings);
-        // The next entry must run on a connection that has loaded exactly the enabled extensions.
-        let loaded = self.database.writer.options().extensions.enabled();
-        if !self.database.writer.captures_changes() {
-            self.changes.record_start(&self.database.writer);
-        }
-        if settings.as_ref().is_some_and(|settings| settings.extensions != loaded) {
-            // Reopening fsyncs the WAL; see `make_durable`.
-            self.changes.flush()?;
-            self.reopen_database(ReplicaDatabase::reopen)?;
-        }
-        let writer = &mut self.database.writer;
-        writer.set_change_capture(settings.is_some_and(|settings| settings.captures_changes));
-        self.changes.resume(writer);
-        self.status.report_applied(&self.database);
-        Ok(())
+/// Marks an entry as applied after its transaction failed to commit. The entry has no effect.
+fn apply_as_failed(applier: &mut Applier, entry: &Entry, error: SqlError) -> Result<WriteReply, Error> {
+    let mut transaction = begin_transaction(applier)?;
+    let reply = skip_failed_entry(&mut transaction, entry, error)?;
+    let publication = transaction.commit()?.map_err(|error| Error::NodeFailure {
+        what: format!("commit entry {}", entry.position.index),
+        message: error.message,
+    })?;
+    publish(applier, &publication)?;
+    Ok(reply)
+}
+
+/// Applies an entry that cannot share a transaction: a load, a VACUUM, or a settings change that affects the connection.
+fn apply_outside_transaction(applier: &mut Applier, entry: &Entry) -> Result<WriteReply, Error> {
+    record_in_crash_guard(applier, slice::from_ref(entry));
+    applier.status.report_applying(entry.position.index);
+    if let Some(load) = as_load(entry) {
+        return apply_load(applier, entry, load);
     }
-
-    /// Commits a transaction that contains only `entry`.
-    pub(super) fn commit_entry(&mut self, entry: &Entry, reply: WriteReply) -> Result<WriteReply, Error> {
-        debug_assert_eq!(
-            self.last_executed(),
-            Some(entry.position),
-            "an entry must commit together with its index (D2)"
-        );
-        match self.commit()? {
-            SqliteCommitResult::Committed => Ok(reply),
-            SqliteCommitResult::Failed(error) => self.apply_as_failed(entry, error),
-        }
+    if let Some(request) = as_write(entry) {
+        return apply_vacuum(applier, entry, request);
     }
+    // Once capture is off, startup no longer notices that earlier changes are missing.
+    applier.participants.changes.flush()?;
+    let reply = apply_in_own_transaction(applier, entry, SavepointPolicy::AsNeeded, RetryState::default())?;
+    reconfigure_connection(applier)?;
+    Ok(reply)
+}
 
-    /// Records in the crash guard that `entries` are about to be applied.
-    fn record_in_crash_guard(&self, entries: &[Entry]) {
-        if let Some(guard) = &self.crash_guard
-            && let [first, ..] = entries
-            && let [.., last] = entries
-        {
-            guard.begin_batch(first.position.index, last.position.index);
+/// Applies a VACUUM. It commits before the new applied index is stored, so a crash in between makes it run twice, which
+/// is harmless.
+fn apply_vacuum(applier: &mut Applier, entry: &Entry, request: &WriteRequest) -> Result<WriteReply, Error> {
+    // The key lookup uses a transaction, which must end before the statement can run.
+    let mut transaction = begin_transaction(applier)?;
+    let lookup = transaction.lookup_key(entry, request.key.as_ref())?;
+    transaction.rollback()?;
+    if let KeyLookup::Resolved(_) = lookup {
+        return apply_in_own_transaction(applier, entry, SavepointPolicy::AsNeeded, RetryState::default());
+    }
+    let executed = vacuum::run_vacuum(&mut applier.database.writer, request)?;
+    applier.status.report_vacuum(request);
+    applier
+        .checkpoints
+        .record_vacuum(applier.database.writer.wal().position());
+    let mut transaction = begin_transaction(applier)?;
+    let reply = record_vacuum(&mut transaction, entry, request.key.as_ref(), executed)?;
+    let committed = transaction.commit()?;
+    publish_entry(applier, entry, reply, committed)
+}
+
+/// Applies the final entry of a load.
+fn apply_load(applier: &mut Applier, entry: &Entry, load: &LoadEntry) -> Result<WriteReply, Error> {
+    let (transaction, reply) = match apply_committed_load(begin_transaction(applier)?, entry, load)? {
+        LoadOutcome::InTransaction(transaction, reply) => (transaction, reply),
+        LoadOutcome::InvalidFile(reason) => {
+            let mut transaction = begin_transaction(applier)?;
+            let reply = reject_load(&mut transaction, entry, load, reason)?;
+            (transaction, reply)
         }
+        LoadOutcome::Prepared(loaded) => {
+            install_loaded_database(applier, entry, load, loaded)?;
+            return Ok(with_entry_index(WriteReply::default(), entry));
+        }
+    };
+    let committed = transaction.commit()?;
+    publish_entry(applier, entry, reply, committed)
+}
+
+/// Replaces the database with the file of `load`, and resets the change feed.
+fn install_loaded_database(
+    applier: &mut Applier,
+    entry: &Entry,
+    load: &LoadEntry,
+    loaded: LoadedDatabase,
+) -> Result<(), Error> {
+    let LoadedDatabase {
+        generations,
+        pending,
+        clock_us,
+        lock: _lock,
+    } = loaded;
+    let index = entry.position.index;
+    applier
+        .participants
+        .changes
+        .prepare_reset(&applier.database.writer, index, clock_us);
+    applier.replace_database(|| generations.switch(pending))?;
+    let writer = &applier.database.writer;
+    let Participants {
+        changes, hashes, loads, ..
+    } = &mut applier.participants;
+    if writer.captures_changes()
+        && let Some(reset) = changes.commit(index)
+    {
+        reset.publish();
+    }
+    hashes.record_if_due(writer.committed());
+    hashes.commit().publish();
+    loads.remove_file(load.load_id).map_err(Error::into_fatal)
+}
+
+/// Makes the connection match the cluster settings that the last entry has committed.
+fn reconfigure_connection(applier: &mut Applier) -> Result<(), Error> {
+    let settings = ClusterSettings::decode_stored(&applier.database.writer.committed().settings);
+    // The next entry must run on a connection that has loaded exactly the enabled extensions.
+    let loaded = applier.database.writer.options().extensions.enabled();
+    if !applier.database.writer.captures_changes() {
+        applier.participants.changes.record_start(&applier.database.writer);
+    }
+    if settings.as_ref().is_some_and(|settings| settings.extensions != loaded) {
+        // Reopening fsyncs the WAL; see `make_durable`.
+        applier.participants.changes.flush()?;
+        applier.reopen_database(ReplicaDatabase::reopen)?;
+    }
+    let writer = &mut applier.database.writer;
+    writer.set_change_capture(settings.is_some_and(|settings| settings.captures_changes));
+    applier.participants.changes.resume(writer);
+    applier.status.report_applied(&applier.database);
+    Ok(())
+}
+
+/// Begins a transaction for entries that Raft has committed.
+fn begin_transaction(applier: &mut Applier) -> Result<ApplyTransaction<'_>, Error> {
+    debug_assert!(
+        !applier.has_pending_commits(),
+        "committed entries must not run on top of pending commits (D14)"
+    );
+    let ReplicaDatabase { writer, keys } = &mut applier.database;
+    ApplyTransaction::begin(writer, keys, &mut applier.participants, &applier.status)
+}
+
+/// Publishes the commit of a transaction that contains only `entry`, and returns `reply`. If SQLite has rejected that
+/// commit, the entry fails instead.
+fn publish_entry(
+    applier: &mut Applier,
+    entry: &Entry,
+    reply: WriteReply,
+    committed: Result<Publication, SqlError>,
+) -> Result<WriteReply, Error> {
+    let publication = match committed {
+        Ok(publication) => publication,
+        Err(error) => return apply_as_failed(applier, entry, error),
+    };
+    debug_assert_eq!(
+        publication.commit.state().applied,
+        Some(entry.position),
+        "an entry must commit together with its index (D2)"
+    );
+    publish(applier, &publication)?;
+    Ok(reply)
+}
+
+fn publish(applier: &mut Applier, publication: &Publication) -> Result<(), Error> {
+    applier.participants.results.report_mismatches()?;
+    applier.publisher.publish(publication)?;
+    applier.status.report_applied(&applier.database);
+    Ok(())
+}
+
+/// Records in the crash guard that `entries` are about to be applied.
+fn record_in_crash_guard(applier: &Applier, entries: &[Entry]) {
+    if let Some(guard) = &applier.crash_guard
+        && let [first, ..] = entries
+        && let [.., last] = entries
+    {
+        guard.begin_batch(first.position.index, last.position.index);
     }
 }

@@ -5,7 +5,7 @@
 //!                 └──► rollback                                              └──► discard_pending
 //! ```
 
-use sqlite::{DatabaseWriter, Error};
+use sqlite::{DatabaseWriter, Error, WriteTransaction};
 use tracing::warn;
 
 use crate::changes::{ChangeLog, ChangeWriter, EntryStamp, PendingChanges};
@@ -52,15 +52,15 @@ impl ChangeCapture {
     /// so the captured changes normally belong to the previously marked entry. A load, however, runs before it is
     /// marked, and is always alone in its transaction. If the current transaction has not marked any entry yet, the
     /// changes are therefore attributed to `next`.
-    pub(crate) fn collect(&mut self, writer: &DatabaseWriter, next: u64) {
+    pub(crate) fn collect(&mut self, write: &WriteTransaction<'_>, next: u64) {
         let Some(changes) = &mut self.0 else {
-            writer.take_changes(next, |_| Ok(())).ok();
+            write.take_changes(next, |_| Ok(())).ok();
             return;
         };
-        let before = last_committed(writer);
-        let applied = last_executed_index(writer);
+        let before = last_committed(write.writer());
+        let applied = last_executed_index(write);
         let entry = if applied == before.index { next } else { applied };
-        if let Err(error) = writer.take_changes(entry, |group| changes.append_group(before, entry, group)) {
+        if let Err(error) = write.take_changes(entry, |group| changes.append_group(before, entry, group)) {
             changes.discard_changes(&error);
         }
     }
@@ -75,17 +75,18 @@ impl ChangeCapture {
 
     /// Writes the remaining changes of the transaction. Must be called after its last row change, and before its commit
     /// takes effect.
-    pub(crate) fn prepare_commit(&mut self, writer: &DatabaseWriter) {
-        let through = last_executed_index(writer);
-        self.collect(writer, through);
-        if let Some(changes) = self.active_log(writer) {
-            changes.finish_batch(last_committed(writer), through);
+    pub(crate) fn prepare_commit(&mut self, write: &WriteTransaction<'_>) {
+        let through = last_executed_index(write);
+        self.collect(write, through);
+        if let Some(changes) = self.active_log(write.writer()) {
+            changes.finish_batch(last_committed(write.writer()), through);
         }
     }
 
-    /// Returns the changes of the transaction that has just committed, unless there are none to publish.
-    pub(crate) fn commit(&mut self, writer: &DatabaseWriter) -> Option<PendingChanges> {
-        self.active_log(writer)?.commit(last_committed(writer).index)
+    /// Returns the changes of the transaction that has just committed the entries through `index`, unless there are none
+    /// to publish. Capture must be on.
+    pub(crate) fn commit(&mut self, index: u64) -> Option<PendingChanges> {
+        self.0.as_mut()?.commit(index)
     }
 
     /// Removes the changes of the current transaction.
@@ -217,6 +218,6 @@ fn last_committed(writer: &DatabaseWriter) -> EntryStamp {
 }
 
 /// Returns the index of the last entry that is marked as applied, including those of the open transaction.
-fn last_executed_index(writer: &DatabaseWriter) -> u64 {
-    writer.state().applied.map_or(0, |at| at.index)
+fn last_executed_index(write: &WriteTransaction<'_>) -> u64 {
+    write.state().applied.map_or(0, |at| at.index)
 }

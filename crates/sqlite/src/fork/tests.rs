@@ -1,4 +1,4 @@
-//! End-to-end transaction tests. Statements run in a fork, and `DatabaseWriter::run_transaction` commits them.
+//! End-to-end transaction tests. Statements run in a fork, and `validate_transaction` commits them.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -14,9 +14,10 @@ use crate::read::pool::{ReaderPool, ReaderPoolOptions};
 use crate::storage::disk;
 use crate::storage::generations::GenerationStore;
 use crate::write::attempt::{AttemptOutcome, RetryState};
-use crate::write::interactive::replay::{ReplayOutcome, ValidationOutcome};
+use crate::write::interactive::replay::{ReplayOutcome, ValidationOutcome, apply_verdict, validate_transaction};
 use crate::write::interactive::run::ForkStatementResult;
 use crate::write::statement::unit::SavepointPolicy;
+use crate::write::transaction::WriteTransaction;
 use crate::write::writer::DatabaseWriter;
 
 mod differential;
@@ -107,10 +108,8 @@ impl TestDatabase {
             statements: vec![Statement::new(sql)],
             ..WriteRequest::default()
         };
-        self.writer.begin().unwrap();
-        let run = self
-            .writer
-            .run(&request, SavepointPolicy::Always, RetryState::default());
+        let mut transaction = WriteTransaction::begin(&mut self.writer).unwrap();
+        let run = transaction.run(&request, SavepointPolicy::Always, RetryState::default());
         let AttemptOutcome::Done(ran) = run.unwrap() else {
             panic!("{sql}");
         };
@@ -119,21 +118,10 @@ impl TestDatabase {
             "{sql}: {:?}",
             ran.reply
         );
-        self.commit_next_index(ran.effect);
+        commit_next_index(transaction, &mut self.index, ran.effect);
         if let Some(follower) = &mut self.follower {
             follower.apply_write(sql);
         }
-    }
-
-    fn commit_next_index(&mut self, effect: u64) {
-        self.index += 1;
-        let state = self.writer.state_mut();
-        state.effect = effect;
-        state.applied = Some(Position {
-            term: 1,
-            index: self.index,
-        });
-        self.writer.commit().unwrap().unwrap();
     }
 
     /// Applies a transaction's log entry, and returns whether the transaction committed. If `is_unchanged` is true, the
@@ -141,14 +129,10 @@ impl TestDatabase {
     fn apply_commit(&mut self, entry: &TransactionCommit, is_unchanged: bool) -> bool {
         let mut retry_state = RetryState::default();
         loop {
-            self.writer.begin().unwrap();
-            match self
-                .writer
-                .validate_transaction(entry, is_unchanged, retry_state)
-                .unwrap()
-            {
+            let mut transaction = WriteTransaction::begin(&mut self.writer).unwrap();
+            match validate_transaction(&mut transaction, entry, is_unchanged, retry_state).unwrap() {
                 ValidationOutcome::Decided(ran, verdict) => {
-                    self.commit_next_index(ran.effect);
+                    commit_next_index(transaction, &mut self.index, ran.effect);
                     self.replicate_verdict(entry, &verdict);
                     return verdict.is_committed;
                 }
@@ -160,13 +144,13 @@ impl TestDatabase {
 
     fn replicate_verdict(&mut self, entry: &TransactionCommit, verdict: &TransactionVerdict) {
         let Some(follower) = &mut self.follower else { return };
-        follower.writer.begin().unwrap();
-        let outcome = follower.writer.apply_verdict(entry, verdict, RetryState::default());
+        let mut transaction = WriteTransaction::begin(&mut follower.writer).unwrap();
+        let outcome = apply_verdict(&mut transaction, entry, verdict, RetryState::default());
         let ReplayOutcome::Reproduced(ran) = outcome.unwrap() else {
             panic!("the follower did not reproduce {entry:?}");
         };
-        follower.commit_next_index(ran.effect);
-        assert_eq!(follower.writer.state(), self.writer.state(), "{entry:?}");
+        commit_next_index(transaction, &mut follower.index, ran.effect);
+        assert_eq!(follower.writer.committed(), self.writer.committed(), "{entry:?}");
         let content = follower.dump_content();
         assert_eq!(content, self.dump_content(), "{entry:?}");
     }
@@ -175,6 +159,15 @@ impl TestDatabase {
     fn dump_content(&self) -> String {
         dump_content(&Connection::open(self.writer.path()).unwrap())
     }
+}
+
+/// Commits `transaction` as the entry after `index`, and advances that index.
+fn commit_next_index(mut transaction: WriteTransaction<'_>, index: &mut u64, effect: u64) {
+    *index += 1;
+    let state = transaction.state_mut();
+    state.effect = effect;
+    state.applied = Some(Position { term: 1, index: *index });
+    transaction.commit_and_publish().unwrap().unwrap();
 }
 
 impl TestClient {

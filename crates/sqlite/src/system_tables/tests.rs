@@ -9,6 +9,7 @@ use protocol::version::ClusterVersion;
 use super::ReplicaState;
 use crate::connection::open::DatabaseOptions;
 use crate::write::system_rows::{StoredKey, StoredLoad, StoredReply, StoredWindow};
+use crate::write::transaction::WriteTransaction;
 use crate::write::writer::DatabaseWriter;
 
 /// Returns the state stored in the fixture.
@@ -68,7 +69,7 @@ fn frozen_format_of_system_tables() {
     let path = dir.path().join("db.sqlite");
     fs::copy(fixture, &path).unwrap();
     let writer = DatabaseWriter::open(&path, &DatabaseOptions::default()).unwrap();
-    assert_eq!(writer.state(), &fixture_state());
+    assert_eq!(writer.committed(), &fixture_state());
     assert_eq!(writer.system_tables().windows().unwrap(), [fixture_window()]);
     assert_eq!(writer.system_tables().find_key("a key").unwrap(), Some(fixture_key()));
     assert_eq!(writer.system_tables().find_key("another").unwrap(), None);
@@ -100,16 +101,19 @@ fn write_fixture(fixture: &Path) {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("db.sqlite");
     let mut writer = DatabaseWriter::open(&path, &DatabaseOptions::default()).unwrap();
-    writer.begin().unwrap();
-    *writer.state_mut() = fixture_state();
-    writer.system_tables_mut().store_key("a key", &fixture_key()).unwrap();
-    writer
+    let mut transaction = WriteTransaction::begin(&mut writer).unwrap();
+    *transaction.state_mut() = fixture_state();
+    transaction
+        .system_tables_mut()
+        .store_key("a key", &fixture_key())
+        .unwrap();
+    transaction
         .system_tables_mut()
         .store_reply(FIXTURE_REPLY, &[1, 2, 3])
         .unwrap();
-    writer.system_tables_mut().store_window(&fixture_window()).unwrap();
-    writer.system_tables_mut().save_load(&FIXTURE_LOAD).unwrap();
-    writer.commit().unwrap().unwrap();
+    transaction.system_tables_mut().store_window(&fixture_window()).unwrap();
+    transaction.system_tables_mut().save_load(&FIXTURE_LOAD).unwrap();
+    transaction.commit_and_publish().unwrap().unwrap();
     let done = writer.checkpoint().unwrap().unwrap();
     assert_eq!(done.log_frames, done.backfilled);
     fs::create_dir_all(fixture.parent().unwrap()).unwrap();

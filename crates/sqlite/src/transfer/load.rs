@@ -373,33 +373,31 @@ fn open_for_validation(path: &Path, options: &DatabaseOptions) -> Result<Connect
     Ok(connection)
 }
 
-impl DatabaseWriter {
-    /// Turns the [validated](validate) file at `path` into a Quorlite database. Copies this database's replica state,
-    /// idempotency state and loads in progress into the file, including uncommitted changes from the current
-    /// transaction.
-    ///
-    /// All changes go to the file's WAL, so this call can be repeated if it is interrupted. The WAL floor (the number
-    /// of frames that must be intact at startup) is raised to cover the changes, so that the file is never opened
-    /// without them.
-    ///
-    /// The file and its WAL are fsynced before this returns, but the caller must fsync their directory. If the file was
-    /// already fsynced, the cost does not depend on its size.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::InvalidDatabase`] if the file's schema prevents the change, and [`Error::CorruptDatabase`] if
-    /// this database's system tables are corrupt. To retry after running out of disk space or memory, call
-    /// [`link_or_copy`] on the same file again, and then call this method again.
-    pub fn adopt(&self, path: &Path, options: &DatabaseOptions) -> Result<(), Error> {
-        disk::clear_failure();
-        self.without_authorizer(|current| adopt(path, self.state(), Some(current), options))
-            .map_err(|error| disk::take_exhaustion_error_or("prepare the loaded database for replication", error))
-    }
+/// Turns the [validated](validate) file at `path` into a Quorlite database. Stores `state` in the file, and copies
+/// the idempotency keys and the loads in progress of `writer`, including those of its open transaction.
+///
+/// All changes go to the file's WAL, so this call can be repeated if it is interrupted. The WAL floor (the number
+/// of frames that must be intact at startup) is raised to cover the changes, so that the file is never opened
+/// without them.
+///
+/// The file and its WAL are fsynced before this returns, but the caller must fsync their directory. If the file was
+/// already fsynced, the cost does not depend on its size.
+///
+/// # Errors
+///
+/// Returns [`Error::InvalidDatabase`] if the file's schema prevents the change, and [`Error::CorruptDatabase`] if
+/// the writer's system tables are corrupt. To retry after running out of disk space or memory, call
+/// [`link_or_copy`] on the same file again, and then call this function again.
+pub fn adopt(path: &Path, state: &ReplicaState, writer: &DatabaseWriter) -> Result<(), Error> {
+    disk::clear_failure();
+    writer
+        .without_authorizer(|current| create_system_tables(path, state, Some(current), writer.options()))
+        .map_err(|error| disk::take_exhaustion_error_or("prepare the loaded database for replication", error))
 }
 
-/// Implements [`DatabaseWriter::adopt`]. If `current` is given, the rows of [`PRESERVED_TABLES`] are copied from that
+/// Implements [`adopt`]. If `current` is given, the rows of [`PRESERVED_TABLES`] are copied from that
 /// database.
-pub(crate) fn adopt(
+pub(crate) fn create_system_tables(
     path: &Path,
     state: &ReplicaState,
     current: Option<&Connection>,

@@ -6,7 +6,7 @@ use std::fs::{File, OpenOptions};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use rusqlite::Connection;
 
 use crate::error::Error;
@@ -32,7 +32,7 @@ pub struct LoadFileGuard {
 }
 
 impl LoadFileGuard {
-    /// Marks the file at `path` as in use. Call this before opening the file. Blocks during [`with_exclusive_access`],
+    /// Marks the file at `path` as in use. Call this before opening the file. Blocks on a [`LoadFilesLock`],
     /// i.e. while any staging file is being installed as the database.
     pub fn acquire(path: &Path) -> Self {
         *OPEN_COUNTS.lock().entry(path.to_owned()).or_default() += 1;
@@ -52,11 +52,19 @@ impl Drop for LoadFileGuard {
     }
 }
 
-/// Calls `action` while preventing new [`LoadFileGuard`]s from being created. The argument passed to `action` is true
-/// if a guard for the file at `path` currently exists.
-pub fn with_exclusive_access<T>(path: &Path, action: impl FnOnce(bool) -> T) -> T {
-    let open_counts = OPEN_COUNTS.lock();
-    action(open_counts.contains_key(path))
+/// Prevents new [`LoadFileGuard`]s from being created, until this lock is dropped.
+pub struct LoadFilesLock(MutexGuard<'static, BTreeMap<PathBuf, usize>>);
+
+impl LoadFilesLock {
+    /// Takes the lock.
+    pub fn acquire() -> Self {
+        Self(OPEN_COUNTS.lock())
+    }
+
+    /// Returns whether a guard for the file at `path` exists.
+    pub fn is_in_use(&self, path: &Path) -> bool {
+        self.0.contains_key(path)
+    }
 }
 
 /// The staging files in which a node collects the chunks of each load

@@ -141,7 +141,7 @@ impl TableRestore {
         })
     }
 
-    /// Writes the script to `output`, for [`crate::DatabaseWriter::run_restore_script`]. The past state must not have
+    /// Writes the script to `output`, for [`WriteTransaction::run_restore_script`](crate::WriteTransaction::run_restore_script). The past state must not have
     /// changed. Blocks while it reads the tables.
     ///
     /// # Errors

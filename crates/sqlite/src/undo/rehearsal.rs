@@ -16,6 +16,7 @@ use crate::undo::script::{Script, Target, name_stage};
 use crate::undo::staging::{Purpose, write_script};
 use crate::undo::triggers::{TriggerRules, list_recomputed_tables};
 use crate::write::script::ScriptOutcome;
+use crate::write::transaction::WriteTransaction;
 use crate::write::writer::DatabaseWriter;
 
 /// Skipping a row can cause further conflicts, and each round runs the whole script. Two or three rounds are normal.
@@ -150,9 +151,9 @@ impl Rehearsal<'_> {
         }
         writer.set_change_capture(false);
         for _ in 0..ROUNDS_MAX {
-            writer.begin()?;
-            let tables = self.run_round(writer, script);
-            writer.rollback()?;
+            let mut transaction = WriteTransaction::begin(writer)?;
+            let tables = self.run_round(&mut transaction, script);
+            transaction.rollback()?;
             if let Some(tables) = tables? {
                 return Ok(tables);
             }
@@ -187,10 +188,14 @@ impl Rehearsal<'_> {
         Ok(warnings)
     }
 
-    /// Runs the script in the open transaction. Returns `None` if it found new conflicts.
-    fn run_round(&self, writer: &mut DatabaseWriter, script: &Script<'_>) -> Result<Option<Vec<UndoneTable>>, Error> {
-        let mut file = write_script(script, self.history, Purpose::Rehearsal, writer.path())?;
-        let outcome = writer.run_restore_script(&mut *file, writer.state().clock_us, 0)?;
+    /// Runs the script. Returns `None` if it found new conflicts.
+    fn run_round(
+        &self,
+        transaction: &mut WriteTransaction<'_>,
+        script: &Script<'_>,
+    ) -> Result<Option<Vec<UndoneTable>>, Error> {
+        let mut file = write_script(script, self.history, Purpose::Rehearsal, transaction.writer().path())?;
+        let outcome = transaction.run_restore_script(&mut *file, transaction.state().clock_us, 0)?;
         let (ScriptOutcome::Done(executed) | ScriptOutcome::RolledBack(executed)) = outcome;
         if let Some(error) = executed.reply.outcomes.iter().find_map(StatementResult::error) {
             return refuse(format!(
@@ -198,7 +203,7 @@ impl Rehearsal<'_> {
                 error.message
             ));
         }
-        writer.without_authorizer(|connection| {
+        transaction.writer().without_authorizer(|connection| {
             let mut has_new_conflicts = false;
             let mut tables = Vec::new();
             for target in &script.targets {

@@ -20,6 +20,8 @@ use crate::undo::{EntryEffect, Undo, UndoOptions};
 use crate::write::attempt::{AttemptOutcome, RetryState};
 use crate::write::script::ScriptOutcome;
 use crate::write::statement::unit::SavepointPolicy;
+use crate::write::transaction::WriteTransaction;
+use crate::write::vacuum;
 use crate::write::writer::DatabaseWriter;
 
 /// What a test can apply.
@@ -85,7 +87,7 @@ impl Database {
     fn run_entry(&mut self, entry: &Entry) -> Result<EntryEffect, String> {
         let writer = &mut self.writer;
         let seed = self.log.len() as u64;
-        let (executed, effect) = match entry {
+        let (transaction, executed, effect) = match entry {
             Entry::Sql(sql) => {
                 let request = WriteRequest {
                     statements: vec![Statement::new(sql)],
@@ -93,26 +95,26 @@ impl Database {
                     ..WriteRequest::default()
                 };
                 if sql == "VACUUM" {
-                    assert!(!writer.run_outside_transaction(&request).unwrap().reply.has_error());
+                    assert!(!vacuum::run_vacuum(writer, &request).unwrap().executed.reply.has_error());
                     return Ok(EntryEffect::Vacuum);
                 }
-                writer.begin().unwrap();
-                let outcome = writer.run(&request, SavepointPolicy::Always, RetryState::default());
+                let mut transaction = WriteTransaction::begin(writer).unwrap();
+                let outcome = transaction.run(&request, SavepointPolicy::Always, RetryState::default());
                 let AttemptOutcome::Done(executed) = outcome.unwrap() else {
                     panic!("{sql} was rolled back")
                 };
-                (executed, EntryEffect::Ordinary)
+                (transaction, executed, EntryEffect::Ordinary)
             }
             Entry::Undo { undone, script } => {
-                writer.begin().unwrap();
-                let outcome = writer.run_restore_script(&mut &script[..], 0, seed);
+                let mut transaction = WriteTransaction::begin(writer).unwrap();
+                let outcome = transaction.run_restore_script(&mut &script[..], 0, seed);
                 let ScriptOutcome::Done(executed) = outcome.unwrap() else {
                     panic!("the undo was rolled back")
                 };
-                (executed, EntryEffect::Undo(undone.clone()))
+                (transaction, executed, EntryEffect::Undo(undone.clone()))
             }
         };
-        writer.commit().unwrap().unwrap();
+        transaction.commit_and_publish().unwrap().unwrap();
         executed.reply.outcomes[0]
             .error()
             .map_or(Ok(effect), |error| Err(error.message.clone()))

@@ -19,7 +19,9 @@
 use std::io::Read;
 use std::time::Instant;
 
-use protocol::request::{OutcomeKind, RequestKind, Statement as Text, StatementResult, WriteCounters, WriteReply};
+use protocol::request::{
+    OutcomeKind, RequestKind, SessionCounters, Statement as Text, StatementResult, WriteCounters, WriteReply,
+};
 use protocol::rows::CellRef;
 use rusqlite::ffi::{SQLITE_ERROR, SQLITE_TOOBIG};
 use sql_syntax::Setting;
@@ -30,7 +32,7 @@ use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::statement::{SqlError, StepStatus, to_sql_error};
 use crate::limits::accounting::MemoryCharge;
-use crate::limits::sizes::{SQLITE_LENGTH_MAX, SqlLimits};
+use crate::limits::sizes::SQLITE_LENGTH_MAX;
 use crate::schema::identifier::quote_identifier;
 use crate::schema::vector_chunks;
 use crate::system_tables::ReplicaState;
@@ -95,11 +97,11 @@ pub(crate) enum ScriptFormat {
 /// The state of a dump that is being loaded.
 pub(crate) struct ScriptRun<'a> {
     engine: Engine<'a>,
-    state: &'a mut ReplicaState,
     options: &'a DatabaseOptions,
-    limits: &'a SqlLimits,
     seed: u64,
     session: SessionState,
+    /// The effect hash before the dump.
+    initial_effect: u64,
     /// The effect hash, including the statements so far.
     effect: u64,
     is_schema_writable: bool,
@@ -121,21 +123,14 @@ fn abort_dump(message: &str) -> DumpStepResult {
 }
 
 impl<'a> ScriptRun<'a> {
-    /// Creates a loader. The `n`th statement of the dump, counting from 1, uses the random seed `seed + n`.
-    pub(crate) fn new(
-        engine: Engine<'a>,
-        state: &'a mut ReplicaState,
-        options: &'a DatabaseOptions,
-        limits: &'a SqlLimits,
-        seed: u64,
-    ) -> Self {
+    /// Creates a loader for the entry that follows `state`. The `n`th statement of the dump, counting from 1, uses the random seed `seed + n`.
+    pub(crate) fn new(engine: Engine<'a>, state: &ReplicaState, options: &'a DatabaseOptions, seed: u64) -> Self {
         Self {
             engine,
             session: SessionState::new(state.counters()),
             effect: state.effect,
-            state,
+            initial_effect: state.effect,
             options,
-            limits,
             seed,
             is_schema_writable: false,
             pending_virtual_tables: Vec::new(),
@@ -145,8 +140,12 @@ impl<'a> ScriptRun<'a> {
         }
     }
 
-    /// Executes all of `script` inside the writer's transaction.
-    pub(crate) fn run(mut self, script: &mut dyn Read, format: ScriptFormat) -> Result<ScriptOutcome, Error> {
+    /// Executes all of `script` inside the writer's transaction. Also returns the counters for the next entry.
+    pub(crate) fn run(
+        mut self,
+        script: &mut dyn Read,
+        format: ScriptFormat,
+    ) -> Result<(ScriptOutcome, SessionCounters), Error> {
         let savepoint = Savepoint::open(self.engine, SavepointKind::Entry)?;
         let length_guard = self.engine.allow_long_values()?;
         let result = match format {
@@ -167,17 +166,19 @@ impl<'a> ScriptRun<'a> {
             Ok(()) => self.validate_dump()?,
             Err(error) => Err(error),
         };
-        self.state.set_counters(self.session.counters());
+        let counters = self.session.counters();
         match &result {
             Ok(()) => savepoint.release(self.engine)?,
-            Err(_) if self.engine.is_autocommit() => return Ok(ScriptOutcome::RolledBack(self.build_result(result))),
+            Err(_) if self.engine.is_autocommit() => {
+                return Ok((ScriptOutcome::RolledBack(self.build_result(result)), counters));
+            }
             Err(_) => {
                 savepoint.rollback_database(self.engine)?;
                 reload_schema(self.engine, StatementFlags::SCHEMA | StatementFlags::STATISTICS)?;
             }
         }
         stop_deferring_foreign_keys(self.engine, self.session.flags())?;
-        Ok(ScriptOutcome::Done(self.build_result(result)))
+        Ok((ScriptOutcome::Done(self.build_result(result)), counters))
     }
 
     fn run_statements(&mut self, text: &mut dyn Read) -> DumpStepResult {
@@ -258,7 +259,7 @@ impl<'a> ScriptRun<'a> {
         }
         let options = RunOptions {
             reload_point: ReloadPoint::EndOfDump,
-            ..RunOptions::for_write(self.engine, RequestKind::Execute, self.limits)
+            ..RunOptions::for_write(self.engine, RequestKind::Execute, &self.options.limits)
         };
         let started_at = Instant::now();
         let mut runner = StatementRunner::new(self.engine, &options, &mut self.session, self.seed);
@@ -471,7 +472,7 @@ impl<'a> ScriptRun<'a> {
     fn validate_dump(&mut self) -> DumpStepResult {
         let flags = self.session.flags();
         // The runner also resets the seed and the counters, which the writes of virtual tables can still read.
-        let options = RunOptions::for_write(self.engine, RequestKind::Execute, self.limits);
+        let options = RunOptions::for_write(self.engine, RequestKind::Execute, &self.options.limits);
         let runner = StatementRunner::new(self.engine, &options, &mut self.session, 0);
         if let Some(error) = validate_complete_write(&runner, flags)? {
             return Ok(Err(error));
@@ -510,7 +511,7 @@ impl<'a> ScriptRun<'a> {
                 effect: self.effect,
             };
         };
-        let mut effect_hash = EffectHash::new(self.state.effect);
+        let mut effect_hash = EffectHash::new(self.initial_effect);
         effect_hash.add_error(error.primary_code());
         ExecutedEntry {
             has_node_local_rows: false,

@@ -1,40 +1,26 @@
-//! Applies log entries on the database's only write connection.
+//! Owns the database's only write connection, and its state between transactions.
 //!
-//! A batch of entries runs in one SQLite transaction, which also stores the index of the last entry. For example, if
-//! the node crashes while applying entries 41 to 50, the database afterward contains either all ten and index 50, or
-//! none of them and index 40. Apply resumes from the stored index, so no entry takes effect twice.
+//! Entries run in a [`WriteTransaction`](super::transaction::WriteTransaction). Its commit is *pending* until it is
+//! published: only this connection sees it, and it does not survive a crash. See `ffi::head`.
 //!
 //! ```text
-//!  begin ──► run, run, run … ──► commit                          the whole batch
-//!               │
-//!               └─ retry ──► rollback ──► begin, run, commit     entry by entry, with savepoints
+//!  open transaction ──commit──► pending ──publish──► published ──make_durable──► durable
 //! ```
 //!
-//! A commit is *pending* until it is published: only this connection sees it, and it does not survive a crash. See
-//! `ffi::head`. There are two ways back: [`DatabaseWriter::rollback`] undoes the open transaction, and
+//! There are two ways back: [`DatabaseWriter::rollback`] undoes a transaction that has not committed, and
 //! [`DatabaseWriter::discard_pending_commits`] also discards every pending commit. Pending commits belong to the head and
 //! not to the connection, so a connection that cannot roll back is replaced without losing them.
-//!
-//! Invariants:
-//!
-//! * User data and the `sqlite_quorlite` row, which holds the applied index, are committed together (invariant D2).
-//! * An error returned while applying an entry is a node failure, such as a disk error. A statement's own failure, such
-//!   as a constraint violation, is part of the reply instead (invariant D4).
 
-use std::io;
-use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use parking_lot::Mutex;
-use protocol::request::{OutcomeKind, StatementResult, WriteCounters, WriteReply, WriteRequest};
 use protocol::version::ClusterVersion;
 use protocol::{Position, entry, fault};
 use rusqlite::Connection;
 use sql_syntax::Setting;
 
-use crate::callbacks::row_changes::EncodedGroup;
 use crate::connection::extensions::FillRandom;
 use crate::connection::open::DatabaseOptions;
 use crate::connection::{allowlist, open};
@@ -43,65 +29,58 @@ use crate::durability::{Wal, wal_validation};
 use crate::error::Error;
 use crate::ffi::database_lock::DatabaseLock;
 use crate::ffi::head::{Commit, Head};
-use crate::ffi::statement::{CachedConnection, SqlError, StepStatus, to_sql_error};
-use crate::ffi::{connection, functions, hooks, vfs};
-use crate::integrity::pages;
-use crate::integrity::pages::CheckDepth;
+use crate::ffi::statement::{CachedConnection, to_sql_error};
+use crate::ffi::{connection, functions, hooks};
 use crate::limits::interrupt::{Interrupt, STEPS_PER_POLL};
-use crate::limits::sizes::SqlLimits;
 use crate::statistics::normalized;
 use crate::storage::wal::{FileAccess, LastClosedBy};
 use crate::storage::{disk, wal};
+use crate::system_tables;
 use crate::system_tables::{ReplicaState, SystemTableStatus};
-use crate::write::attempt::{AttemptOutcome, ExecutedEntry, RetryState};
-use crate::write::ddl::capture::cache_shadow_table_columns;
-use crate::write::ddl::checks::{check_settings, references_system_table};
+use crate::write::ddl::checks::references_system_table;
 use crate::write::ddl::reload::{close_temp_database, reload_schema, scan_schema};
-use crate::write::engine::authorizer::ATTACH_UNSUPPORTED_MESSAGE;
 use crate::write::engine::authorizer_state::{Finality, WriterMode};
 use crate::write::engine::context::WriterContext;
 use crate::write::engine::properties::StatementFlags;
 use crate::write::engine::settings::EnabledSettings;
 use crate::write::engine::{Engine, authorizer};
-use crate::write::request::RequestAttempt;
-use crate::write::script::{ScriptFormat, ScriptOutcome, ScriptRun};
-use crate::write::statement::effect_hash::EffectHash;
-use crate::write::statement::outcome::read_only_error;
-use crate::write::statement::unit::SavepointPolicy;
-use crate::write::system_rows::{SystemTables, SystemTablesMut};
-use crate::{error, system_tables};
+use crate::write::system_rows::SystemTables;
 
 #[cfg(test)]
 mod tests;
 
 /// Capacity of the prepared statement cache. Each statement takes a few KiB.
 const CACHED_STATEMENTS_MAX: usize = 256;
-const VACUUM_IN_TRANSACTION_MESSAGE: &str = "cannot VACUUM from within a transaction";
-
 /// The connection that applies log entries. Each database has exactly one.
 pub struct DatabaseWriter {
     // Declared before `context` so that the connection is dropped first. Its callbacks refer to the context.
     cached_connection: CachedConnection,
     context: Arc<WriterContext>,
     wal: Wal,
+    /// Set from the beginning of a transaction until it has committed or has been rolled back. Outside of a
+    /// `WriteTransaction`, this means that the transaction has been abandoned, e.g. after an error.
+    needs_rollback: bool,
     /// Set after a commit was discarded or a rollback failed, until the connection has been reopened.
     needs_reopen: bool,
     options: DatabaseOptions,
-    limits: SqlLimits,
     path: PathBuf,
-    /// The `sqlite_quorlite` row, including uncommitted changes.
-    state: ReplicaState,
-    /// The `sqlite_quorlite` row as of the last commit, which may be pending.
-    committed: ReplicaState,
-    /// The `sqlite_quorlite` row and the settings as of the last published commit.
-    published: Arc<Mutex<(ReplicaState, EnabledSettings)>>,
-    /// The settings that each entry starts with, including uncommitted changes.
-    settings: EnabledSettings,
-    committed_settings: EnabledSettings,
+    /// The state as of the last commit, which may be pending.
+    committed: TransactionalState,
+    /// The state as of the last published commit.
+    published: Arc<Mutex<TransactionalState>>,
     /// Whether a foreign key referenced a system table when the database was opened. SQL cannot create such a key,
     /// but a loaded file can contain one.
     references_system_table: bool,
     last_closed: LastClosedBy,
+}
+
+/// The writer's state that commits and rolls back together with the data.
+#[derive(Clone)]
+pub(super) struct TransactionalState {
+    /// The `sqlite_quorlite` row.
+    pub(super) row: ReplicaState,
+    /// The settings that each entry starts with.
+    pub(super) settings: EnabledSettings,
 }
 
 /// A commit that readers and crash recovery cannot see yet.
@@ -109,20 +88,25 @@ pub struct DatabaseWriter {
 pub struct PendingCommit {
     head: Arc<Head>,
     commit: Arc<Commit>,
-    state: ReplicaState,
-    settings: EnabledSettings,
-    published: Arc<Mutex<(ReplicaState, EnabledSettings)>>,
+    state: TransactionalState,
+    published: Arc<Mutex<TransactionalState>>,
+    has_changed_schema: bool,
 }
 
 impl PendingCommit {
     /// Returns the `sqlite_quorlite` row as of this commit.
     pub fn state(&self) -> &ReplicaState {
-        &self.state
+        &self.state.row
+    }
+
+    /// Returns whether the transaction ran a schema statement, such as REINDEX or DROP INDEX.
+    pub fn has_changed_schema(&self) -> bool {
+        self.has_changed_schema
     }
 
     /// Returns whether foreign keys are enforced at the start of each entry after this commit.
     pub fn enforces_foreign_keys(&self) -> bool {
-        self.settings.has(Setting::ForeignKeys)
+        self.state.settings.has(Setting::ForeignKeys)
     }
 
     /// Makes the commit visible to readers and to crash recovery. It is not durable until
@@ -134,7 +118,7 @@ impl PendingCommit {
     /// Fails if the WAL cannot be written, in which case the commit remains pending, or if it has been discarded.
     pub fn publish(&self) -> Result<(), Error> {
         self.head.publish(&self.commit)?;
-        *self.published.lock() = (self.state.clone(), self.settings);
+        *self.published.lock() = self.state.clone();
         Ok(())
     }
 }
@@ -170,21 +154,21 @@ impl DatabaseWriter {
         let context = Arc::new(WriterContext::new(options, WriterMode::Request(Finality::Committed)));
         let cached_connection = open_write_connection(path, options, &head, &context, None)?;
         options.extensions.log_loaded();
-        let settings = context.settings();
+        let committed = TransactionalState {
+            row: state,
+            settings: context.settings(),
+        };
         let mut writer = Self {
-            settings,
-            committed_settings: settings,
-            references_system_table: false,
             cached_connection,
             context,
             wal: Wal::new(path, head, page_bytes as u64),
+            needs_rollback: false,
             needs_reopen: false,
             options: options.clone(),
-            limits: options.limits,
             path: path.to_owned(),
-            committed: state.clone(),
-            published: Arc::new(Mutex::new((state.clone(), settings))),
-            state,
+            published: Arc::new(Mutex::new(committed.clone())),
+            committed,
+            references_system_table: false,
             last_closed,
         };
         scan_schema(writer.engine())?;
@@ -233,33 +217,19 @@ impl DatabaseWriter {
         self.context.interrupt.clone()
     }
 
-    /// Returns the `sqlite_quorlite` row, including uncommitted changes.
-    pub fn state(&self) -> &ReplicaState {
-        &self.state
-    }
-
-    /// Returns the `sqlite_quorlite` row for modification. [`Self::commit`] writes the modified row to the database.
-    pub fn state_mut(&mut self) -> &mut ReplicaState {
-        &mut self.state
-    }
-
     /// Returns the `sqlite_quorlite` row as of the last commit, which may be pending.
     pub fn committed(&self) -> &ReplicaState {
-        &self.committed
+        &self.committed.row
     }
 
     /// Returns the `sqlite_quorlite` row as of the last published commit.
     pub fn published(&self) -> ReplicaState {
-        self.published.lock().0.clone()
+        self.published.lock().row.clone()
     }
 
     /// Returns the applied index as of the last published commit, or 0 if no entry has been applied.
     pub fn published_index(&self) -> u64 {
-        self.published_position().map_or(0, |at| at.index)
-    }
-
-    fn published_position(&self) -> Option<Position> {
-        self.published.lock().0.applied
+        self.published.lock().row.applied.map_or(0, |at| at.index)
     }
 
     /// Returns the write-ahead log.
@@ -274,29 +244,22 @@ impl DatabaseWriter {
 
     /// Returns whether foreign keys are enforced at the start of each entry.
     pub fn enforces_foreign_keys(&self) -> bool {
-        self.settings.has(Setting::ForeignKeys)
+        self.committed.settings.has(Setting::ForeignKeys)
     }
 
-    /// Enables or disables foreign key enforcement. Inside a transaction, the change commits or rolls back with the
-    /// transaction. Outside a transaction, no commit may be pending.
+    /// Enables or disables foreign key enforcement for subsequent transactions. No commit may be pending.
     pub fn set_foreign_key_enforcement(&mut self, on: bool) -> Result<(), Error> {
         fault!(OwnForeignKeys, return Ok(()));
-        self.settings = self.settings.with(Setting::ForeignKeys, on);
-        if self.engine().is_autocommit() {
-            self.committed_settings = self.settings;
-            self.published.lock().1 = self.settings;
-        }
-        self.engine().apply_settings(self.settings)
+        let settings = self.committed.settings.with(Setting::ForeignKeys, on);
+        self.committed.settings = settings;
+        self.published.lock().settings = settings;
+        self.engine().apply_settings(settings)
     }
 
-    /// Enables or disables change capture for subsequent entries. Must be called between transactions.
+    /// Enables or disables change capture for subsequent transactions.
     ///
     /// Clears the statement cache, because SQLite compiles some statements differently while changes are captured.
     pub fn set_change_capture(&mut self, is_on: bool) {
-        debug_assert!(
-            self.engine().is_autocommit(),
-            "change capture must cover whole transactions"
-        );
         let row_changes = &self.context.callbacks.row_changes;
         if row_changes.is_enabled() == is_on {
             return;
@@ -309,71 +272,6 @@ impl DatabaseWriter {
     /// Returns whether row changes are captured.
     pub fn captures_changes(&self) -> bool {
         self.context.callbacks.row_changes.is_enabled()
-    }
-
-    /// Drains the row changes captured since the last call, which belong to the entry at `index`, and passes them to
-    /// `on_group` as encoded [`protocol::changes::ChangeGroup`]s.
-    ///
-    /// # Errors
-    ///
-    /// Fails if changes were lost during capture or if `on_group` fails. The entry's effect on the database is kept.
-    pub fn take_changes(&self, index: u64, on_group: impl FnMut(EncodedGroup<'_>) -> io::Result<()>) -> io::Result<()> {
-        if self.context.callbacks.row_changes.is_enabled() {
-            self.context
-                .callbacks
-                .row_changes
-                .drain_groups(index, self.state.clock_us, on_group)
-        } else {
-            Ok(())
-        }
-    }
-
-    /// Starts the row hash of an entry, which summarizes the rows that the entry changes. A rollback restarts it.
-    ///
-    /// Does nothing while an undo records the changes, because a `DELETE` that has truncated its table on the leader then
-    /// deletes row by row.
-    pub fn start_row_hash(&mut self) {
-        let callbacks = &self.context.callbacks;
-        if !callbacks.row_changes.is_recording() {
-            callbacks.row_hash.lock().start();
-        }
-    }
-
-    /// Returns the row hash of the entry that has just run, or `None` if it was not [started](Self::start_row_hash). See
-    /// docs/internals/formats.md#row-hash.
-    pub fn finish_row_hash(&mut self) -> Option<u64> {
-        self.context.callbacks.row_hash.lock().finish()
-    }
-
-    /// Begins a transaction, after discarding any TEMP tables of the previous transaction.
-    pub fn begin(&mut self) -> Result<(), Error> {
-        disk::clear_failure();
-        disk::begin_transaction();
-        self.reopen_if_needed()?;
-        self.wal.head().observe_checkpoints();
-        connection::reset_spill_count(self.cached_connection.connection());
-        let engine = self.engine();
-        close_temp_database(engine)?;
-        if self.context.history.has_rolled_back_fts3() {
-            reload_schema(engine, StatementFlags::SCHEMA)?;
-        }
-        self.context.history.begin_write_transaction();
-        // Restoring the settings after the previous entry may have failed because the disk was full.
-        self.restore_settings()?;
-        engine.run_internal("BEGIN IMMEDIATE")
-    }
-
-    /// Sets the maximum memory that each subsequent write may use, in bytes.
-    pub fn set_memory_limit(&mut self, bytes_max: i64) {
-        self.limits.entry_memory_max = bytes_max;
-    }
-
-    /// Sets whether the subsequent writes are in the log. If a [`Finality::Tentative`] write finds corruption, it
-    /// fails with [`Error::Unrepeatable`], or [`Self::run`] requests a retry without the failed statement; see
-    /// [`RetryState::take_unrepeatable_failure`].
-    pub fn set_finality(&mut self, finality: Finality) {
-        fault!(QuarantineOnStatementCorruption, return);
-        self.context.authorizer.set_mode(WriterMode::Request(finality));
     }
 
     /// Counts the tentative writes since the last call in the statement statistics.
@@ -391,273 +289,68 @@ impl DatabaseWriter {
         self.context.has_seen_corruption.swap(false, Relaxed)
     }
 
-    /// Returns whether the current or last transaction ran a schema statement, such as REINDEX or DROP INDEX.
-    pub fn has_changed_schema(&self) -> bool {
-        self.context.history.has_changed_schema()
-    }
-
-    /// Checks that no statement has left the transaction in a state in which [`Self::commit`] cannot write.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::CorruptDatabase`] if SQLite has found corruption in this transaction.
-    pub fn check_writable(&self) -> Result<(), Error> {
-        self.engine().check_writable()
-    }
-
-    /// Returns whether the current transaction has outgrown the page cache and written pages to the WAL.
+    /// Returns whether the last transaction has outgrown the page cache and written pages to the WAL.
     pub fn is_large_transaction(&self) -> bool {
         connection::has_spilled(self.cached_connection.connection())
     }
 
     /// Returns the size of the database, including the changes of the current transaction, in bytes.
     pub fn file_bytes(&self) -> Result<u64, Error> {
-        self.measure_pages("page_count")
+        measure_pages(self, "page_count")
     }
 
     /// Returns the size of the database without its free pages, in bytes.
     pub fn used_bytes(&self) -> Result<u64, Error> {
-        Ok(self.file_bytes()?.saturating_sub(self.measure_pages("freelist_count")?))
+        Ok(self
+            .file_bytes()?
+            .saturating_sub(measure_pages(self, "freelist_count")?))
     }
 
-    /// Returns the size in bytes of the pages that `pragma` counts.
-    fn measure_pages(&self, pragma: &str) -> Result<u64, Error> {
+    /// Begins SQLite's transaction, after discarding any TEMP tables of the previous transaction. Returns the state that
+    /// the transaction starts with.
+    pub(super) fn begin_sqlite_transaction(&mut self) -> Result<TransactionalState, Error> {
+        self.roll_back_if_abandoned()?;
+        self.needs_rollback = true;
         disk::clear_failure();
-        let pages = self
-            .engine()
-            .run_internal_operation("measure the database", |cached_connection| {
-                let connection = cached_connection.connection();
-                connection
-                    .pragma_query_value(None, pragma, |row| row.get::<_, i64>(0))
-                    .map_err(to_sql_error)
-            })?;
-        Ok(pages.unsigned_abs() * self.wal.page_bytes())
-    }
-
-    /// Runs one write in the current transaction, and advances the clock and counters in [`Self::state`].
-    ///
-    /// # Errors
-    ///
-    /// Any error is a node failure, and the caller must stop applying entries.
-    pub fn run(
-        &mut self,
-        request: &WriteRequest,
-        savepoint_policy: SavepointPolicy,
-        retry_state: RetryState,
-    ) -> Result<AttemptOutcome, Error> {
-        debug_assert!(
-            !self.engine().is_autocommit(),
-            "statements would commit without the applied index (D2)"
-        );
-        self.state.advance_clock(request.clock_us);
-        let clock_us = self.state.clock_us;
-        fault!(LocalClock, let clock_us = clock_us + i64::from(crate::write::statement::determinism::local_random() as u32));
-        let _clock = vfs::ClockGuard::bind(clock_us);
-        fault!(is_diverging(&self.path), let request = &WriteRequest { seed: crate::write::statement::determinism::local_random(), ..request.clone() });
-        let engine = Engine {
-            cached_connection: &self.cached_connection,
-            context: &self.context,
-        };
-        let mut wanted = self.settings;
-        if let Some(session) = &request.session {
-            wanted = wanted.overridden_by(session);
-            if let Some(error) = check_settings(engine, wanted, StatementFlags::default())? {
-                let reply = error.into();
-                let effect = self.state.effect;
-                return Ok(AttemptOutcome::Done(ExecutedEntry {
-                    has_node_local_rows: false,
-                    reply,
-                    effect,
-                }));
-            }
+        disk::begin_transaction();
+        self.reopen_if_needed()?;
+        self.wal.head().observe_checkpoints();
+        connection::reset_spill_count(self.cached_connection.connection());
+        let engine = self.engine();
+        close_temp_database(engine)?;
+        if self.context.history.has_rolled_back_fts3() {
+            reload_schema(engine, StatementFlags::SCHEMA)?;
         }
-        engine.apply_settings(wanted)?;
-        let attempt = RequestAttempt {
-            request,
-            limits: &self.limits,
-            counters: self.state.counters(),
-            effect: self.state.effect,
-            savepoint_policy,
-            retry_state,
-        };
-        let outcome =
-            self.cached_connection
-                .with_memory_limit(self.limits.entry_memory_max, engine.stack_bytes_max(), || {
-                    attempt.run(engine)
-                });
-        let (outcome, counters) = self.finish_write(outcome)?;
-        self.state.set_counters(counters);
-        Ok(outcome)
+        self.context.history.begin_write_transaction();
+        // Restoring the settings after the previous entry may have failed because the disk was full.
+        self.restore_settings(self.committed.settings)?;
+        engine.run_internal("BEGIN IMMEDIATE")?;
+        Ok(self.committed.clone())
     }
 
-    /// Runs an SQL dump atomically in the current transaction, and advances the clock and counters in [`Self::state`].
-    /// Reads `text` one statement at a time, so memory use is bounded by the longest statement.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::NodeFailure`], or [`Error::Io`] if `text` cannot be read. The caller must stop applying
-    /// entries.
-    pub fn run_script(&mut self, text: &mut dyn Read, clock_us: i64, seed: u64) -> Result<ScriptOutcome, Error> {
-        self.run_script_in_format(text, ScriptFormat::Sql, clock_us, seed)
-    }
-
-    /// Like [`Self::run_script`], but for the script of a [table restore](crate::transfer::table_restore).
-    pub fn run_restore_script(
-        &mut self,
-        script: &mut dyn Read,
-        clock_us: i64,
-        seed: u64,
-    ) -> Result<ScriptOutcome, Error> {
-        self.run_script_in_format(script, ScriptFormat::TableRestore, clock_us, seed)
-    }
-
-    fn run_script_in_format(
-        &mut self,
-        script: &mut dyn Read,
-        format: ScriptFormat,
-        clock_us: i64,
-        seed: u64,
-    ) -> Result<ScriptOutcome, Error> {
-        debug_assert!(
-            !self.engine().is_autocommit(),
-            "statements would commit without the applied index (D2)"
-        );
-        self.state.advance_clock(clock_us);
-        let _clock = vfs::ClockGuard::bind(self.state.clock_us);
-        let engine = Engine {
-            cached_connection: &self.cached_connection,
-            context: &self.context,
-        };
-        engine.apply_settings(self.settings)?;
-        let run = || ScriptRun::new(engine, &mut self.state, &self.options, &self.limits, seed).run(script, format);
-        let outcome =
-            self.cached_connection
-                .with_memory_limit(self.limits.entry_memory_max, engine.stack_bytes_max(), run);
-        self.finish_write(outcome)
-    }
-
-    /// Restores the settings after a write has ended with `outcome`, and returns that outcome unless the write has been
-    /// interrupted.
-    pub(super) fn finish_write<T>(&self, outcome: Result<T, Error>) -> Result<T, Error> {
-        // Restore the settings on failure too: after running out of disk or memory, the batch is retried on this
-        // connection.
-        self.restore_settings()?;
-        let outcome = outcome?;
-        // Even a write that seems to have succeeded must not be committed. A virtual table may have ignored the error of
-        // a nested statement, or the interrupt may be waiting for the next statement.
-        self.engine().check_interrupt()?;
-        Ok(outcome)
-    }
-
-    /// Returns whether `request` is a single VACUUM, which cannot run inside a transaction.
-    pub fn runs_outside_transaction(request: &WriteRequest) -> bool {
-        let mut statements = request.statements.iter().filter(|text| !text.sql.is_empty());
-        match (statements.next(), statements.next()) {
-            (Some(text), None) => sql_syntax::begins_with(&text.sql, &["VACUUM"]),
-            (_, _) => false,
-        }
-    }
-
-    /// Runs a VACUUM request (see [`Self::runs_outside_transaction`]), and advances the clock in [`Self::state`].
-    ///
-    /// VACUUM commits and is published on its own, before the applied index is stored. After a crash it may therefore
-    /// run again, which is harmless. No commit may be pending.
-    pub fn run_outside_transaction(&mut self, request: &WriteRequest) -> Result<ExecutedEntry, Error> {
-        debug_assert!(
-            self.wal.pending_frames().is_none(),
-            "VACUUM would publish a pending commit (D1)"
-        );
-        debug_assert!(self.engine().is_autocommit(), "VACUUM cannot run in a transaction");
-        disk::clear_failure();
-        self.state.advance_clock(request.clock_us);
-        let mut effect_hash = EffectHash::new(self.state.effect);
-        let mut outcomes = Vec::new();
-        for text in request.statements.iter().filter(|text| !text.sql.is_empty()) {
-            let counters = request
-                .session
-                .map_or_else(|| self.state.counters(), |session| session.counters);
-            let changes = WriteCounters::from(counters);
-            let result = match request
-                .session
-                .and_then(|session| session.setting(Setting::QueryOnly.bit()))
-            {
-                Some(true) => Err(read_only_error()),
-                Some(false) | None => self.run_vacuum(&text.sql)?,
-            };
-            self.wal.head().publish(&self.record_commit()?)?;
-            match &result {
-                Err(error) if !error::is_corruption_code(error.code) => effect_hash.add_error(error.primary_code()),
-                // Corruption stays out of the hash. Otherwise a majority of corrupt replicas could outvote an intact
-                // replica before the verification has finished.
-                Ok(()) | Err(_) => effect_hash.add_changes(&changes),
-            }
-            let kind = result.map_or_else(OutcomeKind::Error, |()| OutcomeKind::Changes(changes));
-            outcomes.push(StatementResult::new(kind));
-        }
-        Ok(ExecutedEntry {
-            has_node_local_rows: false,
-            reply: WriteReply {
-                outcomes,
-                ..WriteReply::default()
-            },
-            effect: effect_hash.finish(),
+    /// Records that SQLite has committed a transaction that ended with `state`.
+    pub(super) fn record_commit(&mut self, state: TransactionalState) -> Result<PendingCommit, Error> {
+        let index = state.row.applied.map_or(0, |at| at.index);
+        let commit = self.wal.head().record_commit(index, state.row.content_id())?;
+        self.wal.start_writeback()?;
+        self.context.callbacks.row_changes.record_commit();
+        self.committed = state.clone();
+        self.needs_rollback = false;
+        Ok(PendingCommit {
+            head: Arc::clone(self.wal.head()),
+            commit,
+            state,
+            published: Arc::clone(&self.published),
+            has_changed_schema: self.context.history.has_changed_schema(),
         })
     }
 
-    /// Writes the `sqlite_quorlite` row, commits, and publishes the commit. No earlier commit may be pending. The commit
-    /// is not guaranteed to be durable until [`Self::make_durable`] is called.
-    ///
-    /// The inner error is a failure that SQLite detects only at commit, e.g. in a virtual table. The caller must then
-    /// roll back.
-    pub fn commit(&mut self) -> Result<Result<(), SqlError>, Error> {
-        match self.commit_pending(|_| {})? {
-            Ok(commit) => commit.publish().map(Ok),
-            Err(error) => Ok(Err(error)),
-        }
+    /// Rolls back a transaction that was dropped without a commit or a rollback.
+    pub(super) fn roll_back_if_abandoned(&mut self) -> Result<(), Error> {
+        if self.needs_rollback { self.rollback() } else { Ok(()) }
     }
 
-    /// Like [`Self::commit`], but leaves the commit pending.
-    ///
-    /// Calls `before_commit` after the transaction's last row change and before the commit takes effect. This is the
-    /// earliest time at which [`Self::take_changes`] is complete, because a virtual table can write during COMMIT, e.g.
-    /// for an FTS4 `automerge`. `before_commit` must not run SQL.
-    pub fn commit_pending(
-        &mut self,
-        before_commit: impl FnOnce(&Self),
-    ) -> Result<Result<PendingCommit, SqlError>, Error> {
-        let engine = self.engine();
-        engine.run_internal_operation("write sqlite_quorlite", |cached_connection| {
-            system_tables::write_state(cached_connection, &self.state)
-        })?;
-        cache_shadow_table_columns(engine)?;
-        let commit = || engine.try_commit();
-        if let Err(error) = hooks::with_commit_hook(engine.connection(), || before_commit(self), commit)? {
-            return Ok(Err(error));
-        }
-        // The commit succeeded, so SQLite recovered from any allocation or file creation that failed since the last
-        // write ended. Clear the recorded failure.
-        disk::take_exhaustion();
-        disk::check_failure("commit")?;
-        let commit = self.record_commit()?;
-        self.wal.start_writeback()?;
-        self.context.callbacks.row_changes.record_commit();
-        self.committed = self.state.clone();
-        self.committed_settings = self.settings;
-        Ok(Ok(PendingCommit {
-            head: Arc::clone(self.wal.head()),
-            commit,
-            state: self.state.clone(),
-            settings: self.settings,
-            published: Arc::clone(&self.published),
-        }))
-    }
-
-    fn record_commit(&self) -> Result<Arc<Commit>, Error> {
-        let index = self.state.applied.map_or(0, |at| at.index);
-        self.wal.head().record_commit(index, self.state.content_id())
-    }
-
-    /// Undoes the open transaction, if there is one, including its changes to the state and the settings. Pending commits
+    /// Undoes a transaction that has not committed, if there is one, e.g. because its commit has failed. Pending commits
     /// are kept. If ROLLBACK fails, closes the connection instead, and opens a new one on the same head.
     ///
     /// # Errors
@@ -675,7 +368,7 @@ impl DatabaseWriter {
         if self.wal.pending_frames().is_some() {
             self.wal.head().discard();
             self.needs_reopen = true;
-            (self.committed, self.committed_settings) = self.published.lock().clone();
+            self.committed = self.published.lock().clone();
         }
         self.return_to_last_commit()
     }
@@ -690,13 +383,13 @@ impl DatabaseWriter {
         Ok(())
     }
 
-    /// Resets the head, the state and the connection to the last commit that is pending or published.
+    /// Resets the head and the connection to the last commit that is pending or published.
     fn return_to_last_commit(&mut self) -> Result<(), Error> {
         self.needs_reopen |= self.wal.head().discard_unrecorded();
-        self.state = self.committed.clone();
-        self.settings = self.committed_settings;
         self.reopen_if_needed()?;
-        reload_schema(self.engine(), StatementFlags::SCHEMA | StatementFlags::STATISTICS)
+        reload_schema(self.engine(), StatementFlags::SCHEMA | StatementFlags::STATISTICS)?;
+        self.needs_rollback = false;
+        Ok(())
     }
 
     /// Fsyncs the WAL and truncates it after the last committed frame. Uncommitted frames can be left by a power loss,
@@ -712,17 +405,6 @@ impl DatabaseWriter {
         disk::check_failure("truncate the WAL")
     }
 
-    /// Returns whether the caller must commit before applying the next entry. If the schema has FTS3 or FTS4 tables or
-    /// enforced deferred foreign keys, an entry's effects could otherwise depend on how this replica batches entries,
-    /// which would violate determinism (invariant D3). The same is true after an entry has used TEMP tables or
-    /// `case_sensitive_like`, whose effects can be discarded only between transactions, or has raised the version.
-    pub fn needs_own_transaction(&self) -> bool {
-        self.context.needs_own_transaction()
-            || self.state.version != self.committed.version
-            || self.engine().has_temp_database()
-            || self.context.history.has_replaced_like()
-    }
-
     /// Fsyncs the WAL if necessary. Returns the position of the last entry that is now durable in the database, i.e.
     /// the last entry published before the fsync.
     ///
@@ -730,7 +412,8 @@ impl DatabaseWriter {
     ///
     /// Returns [`Error::NodeFailure`] or [`Error::Poisoned`]. A failed fsync is never retried (invariant D5).
     pub fn make_durable(&mut self) -> Result<Option<Position>, Error> {
-        self.wal.make_durable(self.published_position())
+        let published = self.published.lock().row.applied;
+        self.wal.make_durable(published)
     }
 
     /// Fsyncs the WAL, and from now on records the position of each fsync for [`crate::rewind_wal`]. While another
@@ -740,7 +423,8 @@ impl DatabaseWriter {
     ///
     /// See [`Self::make_durable`].
     pub fn enable_flush_mark(&mut self) -> Result<(), Error> {
-        self.wal.enable_flush_mark(self.published_position())
+        let published = self.published.lock().row.applied;
+        self.wal.enable_flush_mark(published)
     }
 
     /// Opens a connection that checkpoints this database.
@@ -750,19 +434,6 @@ impl DatabaseWriter {
     /// [`Error::ResourceExhausted`] if file descriptors or disk space run out, and [`Error::Sqlite`] otherwise.
     pub fn open_checkpointer(&self) -> Result<Checkpointer, Error> {
         Checkpointer::open(Arc::clone(self.wal.head()), &self.path, &self.options)
-    }
-
-    /// Replaces the progress handler with `on_step`, which SQLite calls at every virtual machine step.
-    #[cfg(test)]
-    pub(crate) fn observe_steps(&mut self, on_step: Option<impl FnMut() -> bool + Send + 'static>) {
-        let connection = self.cached_connection.connection_mut();
-        connection.progress_handler(1, on_step).unwrap();
-    }
-
-    /// Runs a checkpoint between two transactions.
-    #[cfg(test)]
-    pub(crate) fn checkpoint(&self) -> Result<Option<connection::CheckpointProgress>, Error> {
-        self.open_checkpointer()?.finish(self.published_index())
     }
 
     /// Makes SQLite truncate the WAL file to the size of `frames` frames whenever the WAL restarts. This is safe
@@ -776,63 +447,9 @@ impl DatabaseWriter {
             })?
     }
 
-    /// Commits a transaction that leaves the content unchanged. After a complete checkpoint, this makes SQLite restart
-    /// the WAL without waiting for the next write. Must be called between batches, and no commit may be pending.
-    pub fn restart_wal(&mut self) -> Result<(), Error> {
-        debug_assert!(
-            self.wal.pending_frames().is_none(),
-            "the WAL cannot restart while a commit is pending"
-        );
-        // SQLite does not write a page if a row is replaced with identical bytes, so first write a different row.
-        let different = ReplicaState {
-            effect: !self.state.effect,
-            ..self.state.clone()
-        };
-        let committed = self.begin().and_then(|()| {
-            self.engine()
-                .run_internal_operation("write sqlite_quorlite", |cached_connection| {
-                    system_tables::write_state(cached_connection, &different)
-                })?;
-            self.commit()
-        });
-        if !matches!(committed, Ok(Ok(()))) {
-            self.discard_pending_commits()?;
-        }
-        committed.map(drop)
-    }
-
-    /// Rebuilds all indexes, and commits durably if the database then passes the integrity check. Blocks until done.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::CorruptDatabase`] if corruption remains, or [`Error::Sqlite`]. The database is then unchanged, and the
-    /// writer must not be used again.
-    pub fn rebuild_indexes(&mut self) -> Result<(), Error> {
-        self.begin()?;
-        let rebuilt = self.without_authorizer(|connection| {
-            pages::reindex_all(connection)?;
-            pages::check_integrity(connection, CheckDepth::Indexes, 1)
-        });
-        let report = rebuilt.map_err(Error::sqlite("rebuild the indexes"))?;
-        let failed = |message| Error::CorruptDatabase {
-            what: "rebuild the indexes".to_owned(),
-            message,
-        };
-        if let Some(problem) = report.corruption.into_iter().next() {
-            return Err(failed(problem));
-        }
-        self.commit()?.map_err(|error| failed(error.message))?;
-        self.make_durable().map(drop)
-    }
-
-    /// Returns the system tables for reading.
+    /// Returns the system tables, including the changes of the open transaction.
     pub fn system_tables(&self) -> SystemTables<'_> {
         SystemTables::new(self.engine())
-    }
-
-    /// Returns the system tables for changing them in the open transaction.
-    pub fn system_tables_mut(&self) -> SystemTablesMut<'_> {
-        SystemTablesMut::new(self.engine())
     }
 
     /// Calls `read` with the authorizer disabled. Its queries see the uncommitted changes of the current transaction.
@@ -841,25 +458,25 @@ impl DatabaseWriter {
             .without_authorizer(|cached_connection| read(cached_connection.connection()))
     }
 
-    /// Resets the settings that an entry has changed, except for foreign key enforcement, which each entry sets for
-    /// itself. Changing a setting discards all prepared statements, and libSQL sessions enable foreign keys in every
+    /// Returns to `settings` after an entry has changed them, except for foreign key enforcement, which each entry sets
+    /// for itself. Changing a setting discards all prepared statements, and libSQL sessions enable foreign keys in every
     /// entry. No internal statement depends on that setting, unless a foreign key references a system table.
-    fn restore_settings(&self) -> Result<(), Error> {
+    pub(super) fn restore_settings(&self, settings: EnabledSettings) -> Result<(), Error> {
         if self.references_system_table {
-            return self.engine().apply_settings(self.settings);
+            return self.engine().apply_settings(settings);
         }
         let is_enforced = self.context.settings().has(Setting::ForeignKeys);
         self.engine()
-            .apply_settings(self.settings.with(Setting::ForeignKeys, is_enforced))
+            .apply_settings(settings.with(Setting::ForeignKeys, is_enforced))
     }
 
-    /// Returns the settings that each entry starts with.
+    /// Returns the settings that the next transaction starts with.
     pub(crate) fn settings(&self) -> EnabledSettings {
-        self.settings
+        self.committed.settings
     }
 
-    pub(super) fn limits(&self) -> &SqlLimits {
-        &self.limits
+    pub(super) fn context(&self) -> &Arc<WriterContext> {
+        &self.context
     }
 
     pub(crate) fn engine(&self) -> Engine<'_> {
@@ -885,69 +502,32 @@ impl DatabaseWriter {
         );
         self.cached_connection =
             opened.map_err(|error| disk::take_exhaustion_error_or("reopen the write connection", error))?;
-        self.engine().apply_settings(self.settings)?;
+        self.engine().apply_settings(self.committed.settings)?;
         scan_schema(self.engine())?;
         self.context.history.record_reopen();
         self.needs_reopen = false;
         Ok(())
     }
-
-    /// Runs VACUUM. The inner error is the statement's result.
-    fn run_vacuum(&self, sql: &str) -> Result<Result<(), SqlError>, Error> {
-        let engine = self.engine();
-        // Discard the TEMP tables first. If a TEMP table had the same name as an ordinary table, VACUUM would recreate
-        // the ordinary table's indexes on the TEMP table.
-        close_temp_database(engine)?;
-        let length_guard = engine.allow_long_values()?;
-        let result = self
-            .context
-            .authorizer
-            .run_in_mode(WriterMode::Vacuum, || run_vacuum_statement(engine, sql));
-        drop(length_guard);
-        // The leader cannot try a VACUUM in advance, so corruption may be found on every replica. The VACUUM then only
-        // fails, and the verification decides which replicas are quarantined.
-        match result
-            .as_ref()
-            .map_or_else(|error| engine.check_node_failure(error), |()| Ok(()))
-        {
-            Err(Error::CorruptDatabase { .. }) => {}
-            checked => checked?,
-        }
-        reload_schema(engine, StatementFlags::SCHEMA | StatementFlags::STATISTICS)?;
-        Ok(result.map_err(|mut error| {
-            if let Some(reason) = self.context.authorizer.take_denial_reason() {
-                error.message = reason.to_owned();
-            }
-            error
-        }))
-    }
 }
 
 impl Drop for DatabaseWriter {
     fn drop(&mut self) {
-        self.wal.close(|| self.published.lock().0.applied);
+        self.wal.close(|| self.published.lock().row.applied);
     }
 }
 
-/// Runs `sql`, a VACUUM statement, to completion. Fails if `sql` contains more than one statement.
-fn run_vacuum_statement(engine: Engine<'_>, sql: &str) -> Result<(), SqlError> {
-    // Reject VACUUM INTO without running it. SQLite evaluates the file name expression before it calls the authorizer,
-    // and that expression could run forever.
-    if sql_syntax::tokenize(sql).any(|word| word.eq_ignore_ascii_case("INTO")) {
-        return Err(SqlError::with_code(
-            rusqlite::ffi::SQLITE_AUTH,
-            ATTACH_UNSUPPORTED_MESSAGE,
-        ));
-    }
-    let (statement, _, tail) = engine.prepare(sql)?;
-    if !tail.trim().is_empty() {
-        return Err(SqlError::new(VACUUM_IN_TRANSACTION_MESSAGE));
-    }
-    if let Some(mut statement) = statement {
-        let mut execution = statement.begin();
-        while execution.step()? == StepStatus::Row {}
-    }
-    Ok(())
+/// Returns the size in bytes of the pages that `pragma` counts.
+fn measure_pages(writer: &DatabaseWriter, pragma: &str) -> Result<u64, Error> {
+    disk::clear_failure();
+    let pages = writer
+        .engine()
+        .run_internal_operation("measure the database", |cached_connection| {
+            let connection = cached_connection.connection();
+            connection
+                .pragma_query_value(None, pragma, |row| row.get::<_, i64>(0))
+                .map_err(to_sql_error)
+        })?;
+    Ok(pages.unsigned_abs() * writer.wal.page_bytes())
 }
 
 /// Validates the WAL of the database at `path` while no other program can delete it, and removes an obsolete WAL floor.

@@ -668,7 +668,7 @@ impl ArchiveReplay {
         let building = databases.begin_generation()?;
         let path = building.database();
         std::fs::rename(file, &path).map_err(Error::io(format!("could not write {}", path.display())))?;
-        empty.writer().adopt(&path, databases.options())?;
+        load::adopt(&path, empty.writer().committed(), empty.writer())?;
         drop(empty);
         databases.switch(building)?;
         drop(databases);

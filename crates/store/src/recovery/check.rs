@@ -20,6 +20,7 @@ use raft_log::recovery::{CheckedSegment, LogCheckItem, LogCheckReport};
 use raft_log::{FsDisk, LogRecord};
 use sqlite::check::LoadFile;
 use sqlite::system_tables::{ReplicaState, SystemTableStatus};
+use sqlite::write::maintenance;
 use sqlite::{DatabaseOptions, DatabaseWriter, StoredLoad, check};
 
 use crate::error::Error;
@@ -28,8 +29,9 @@ use crate::last_copy::LastCopyFile;
 use crate::member::NodeId;
 use crate::raft::codec;
 use crate::raft::state_machine::decode_apply_entry;
-use crate::recovery::identity::{self, NodeIdentity};
-use crate::recovery::{self, LogAndDatabase, invalid_data_dir};
+use crate::recovery;
+use crate::recovery::identity::NodeIdentity;
+use crate::recovery::{LogAndDatabase, identity, invalid_data_dir};
 
 /// The log's subdirectory in the data directory.
 const LOG_DIR: &str = "log";
@@ -225,7 +227,7 @@ pub fn rebuild_indexes(dir: &Path) -> Result<(), Error> {
         return Err(invalid_data_dir(dir, "does not contain a database"));
     };
     let mut writer = DatabaseWriter::open(&path, &DatabaseOptions::default())?;
-    Ok(writer.rebuild_indexes()?)
+    Ok(maintenance::rebuild_indexes(&mut writer)?)
 }
 
 /// The properties of the log that the database must be consistent with.

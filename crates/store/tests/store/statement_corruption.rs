@@ -7,6 +7,7 @@ use std::sync::Arc;
 use protocol::request::{ReadLevel, RequestKind, SessionCounters, Statement};
 use sqlite::storage::disk;
 use sqlite::storage::disk::{FaultAction, FileFaults};
+use sqlite::write::maintenance;
 use store::node::transaction::TransactionMode;
 use store::problems::Problem;
 use store::{Error, Node};
@@ -139,7 +140,7 @@ async fn corrupt_leader_is_quarantined_if_another_copy_is_intact() {
     let intact = restart_inline(&mut cluster, follower, |dir| {
         let path = dir.join("db/1/db.sqlite");
         let mut writer = sqlite::DatabaseWriter::open(&path, &sqlite::DatabaseOptions::default()).unwrap();
-        writer.rebuild_indexes().unwrap();
+        maintenance::rebuild_indexes(&mut writer).unwrap();
     })
     .await;
     assert_delete_fails(&leader).await;

@@ -436,7 +436,7 @@ fn imported_segment_may_overlap_the_local_segment() {
     let received = receiver.inner.generations.current().database().with_file_name(&name);
     std::fs::copy(sender.dir.join(name), received).unwrap();
     let applier = receiver.inner.applier();
-    applier.changes.import_received(&applier.database.writer);
+    applier.participants.changes.import_received(&applier.database.writer);
     for _ in 0..2 {
         assert_eq!(receiver.items_after(2), ["3:1", "5:2", "6:3"]);
         for after in 0..6 {
@@ -486,8 +486,8 @@ fn changes_of_a_pending_commit_are_visible_only_if_it_is_published() {
         let mut fixture = CaptureFixture::new();
         let applier = fixture.inner.applier();
         for index in 3..=5 {
-            applier.execute_ahead(make_insert_entry(index, 1), i64::MAX).unwrap();
-            applier.commit_ahead().unwrap();
+            let transaction = applier.execute_ahead(make_insert_entry(index, 1), i64::MAX).unwrap();
+            transaction.commit().unwrap();
         }
         // A rollback must keep the changes of the pending commits.
         applier.execute_ahead(make_insert_entry(6, 1), i64::MAX).unwrap();
@@ -509,8 +509,8 @@ fn changes_of_a_pending_commit_are_visible_only_if_it_is_published() {
 fn changes_of_a_pending_commit_are_removed_before_the_database_is_replaced() {
     let mut fixture = CaptureFixture::new();
     let applier = fixture.inner.applier();
-    applier.execute_ahead(make_insert_entry(3, 1), i64::MAX).unwrap();
-    applier.commit_ahead().unwrap();
+    let transaction = applier.execute_ahead(make_insert_entry(3, 1), i64::MAX).unwrap();
+    transaction.commit().unwrap();
     // Stop directly after the switch, as a crash would.
     applier.install_snapshot(|| Err(sqlite::Error::Busy)).unwrap_err();
     let (log, _) = ChangeLog::open(fixture.dir.clone(), CHANGE_LIMITS, 1000);

@@ -236,8 +236,8 @@ async fn discarding_a_commit_does_not_count_as_a_wal_restart() {
     fixture.execute("INSERT INTO t VALUES(zeroblob(2000000))");
     assert!(pause.is_active());
     let entry = make_write_entry(fixture.next_index(), make_execute_request(&["INSERT INTO t VALUES(1)"]));
-    fixture.applier().execute_ahead(entry, i64::MAX).unwrap();
-    fixture.applier().commit_ahead().unwrap();
+    let transaction = fixture.applier().execute_ahead(entry, i64::MAX).unwrap();
+    transaction.commit().unwrap();
     run_maintenance(&mut fixture).await;
 
     // The pause did not help, so another one may begin only after some progress or a restart.

@@ -15,7 +15,7 @@ use sqlite::DatabaseOptions;
 
 use super::{Entry, Fixture, ReplicaState, make_write_entry, make_write_request, with_key, without_timings};
 use crate::applier::Applier;
-use crate::applier::pipeline::{BatchStep, Batching};
+use crate::applier::pipeline::Batching;
 use crate::entry::EntryBody;
 
 const SEEDS: RangeInclusive<u64> = 1..=16;
@@ -246,18 +246,22 @@ fn apply_in_random_batches(entries: &[Entry], options: DatabaseOptions, plan: u6
 /// Executes and commits as many of `entries` as a leader could put in one batch.
 fn execute_ahead(applier: &mut Applier, entries: &[Entry]) {
     applier.discard_pending_commits().unwrap();
-    for entry in entries {
-        if !matches!(&entry.body, EntryBody::Command(command) if Batching::for_command(command) == Batching::Shared) {
-            break;
+    let is_shared = |entry: &&Entry| matches!(&entry.body, EntryBody::Command(command) if Batching::for_command(command) == Batching::Shared);
+    let mut entries = entries.iter().take_while(is_shared).cloned();
+    while let Some(first) = entries.next() {
+        let mut transaction = applier.execute_ahead(first, i64::MAX).unwrap();
+        while !transaction.is_full()
+            && let Some(entry) = entries.next()
+        {
+            transaction = match transaction.execute(entry, i64::MAX).unwrap() {
+                Some(transaction) => transaction,
+                None => return applier.undo_transaction().unwrap(),
+            };
         }
-        match applier.execute_ahead(entry.clone(), i64::MAX).unwrap() {
-            BatchStep::Executed => {}
-            BatchStep::EndsTransaction if applier.commit_ahead().unwrap() => {}
-            BatchStep::EndsTransaction | BatchStep::EndsBatch => break,
-            BatchStep::NeedsEmptyBatch => return applier.undo_transaction().unwrap(),
+        if !transaction.commit().unwrap() {
+            return applier.undo_transaction().unwrap();
         }
     }
-    applier.commit_ahead().unwrap();
 }
 
 fn assert_batching_is_unobservable(seed: u64, batch_max: usize, plan_count: u64) {

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use prost::Message;
 use protocol::entry::{ClusterSettings, Command, CommandAction, ExtensionId, SettingsChange};
 use protocol::history::{Lineage, Timeline};
+use sqlite::WriteTransaction;
 
 use super::{Entry, EntryBody, Fixture, Position, first_statement_error, make_execute_request, make_write_entry};
 
@@ -117,9 +118,9 @@ fn encode_with_unknown_fields(foreign_keys: bool, end_index: Option<u64>) -> Byt
 fn unknown_settings_survive_elections_and_changes() {
     let mut fixture = Fixture::new();
     let writer = &mut fixture.applier().database.writer;
-    writer.begin().unwrap();
-    writer.state_mut().settings = encode_with_unknown_fields(false, None);
-    writer.commit().unwrap().unwrap();
+    let mut transaction = WriteTransaction::begin(writer).unwrap();
+    transaction.state_mut().settings = encode_with_unknown_fields(false, None);
+    transaction.commit_and_publish().unwrap().unwrap();
     fixture.reopen();
 
     let change = CommandAction::ChangeSettings(SettingsChange {

@@ -407,7 +407,7 @@ fn failed_rollback_of_an_executed_write_is_completed_before_the_next_batch() {
     applier.undo_transaction().unwrap_err();
     disk.clear_failure();
     applier.undo_transaction().unwrap();
-    assert_eq!(applier.last_executed().map(|at| at.index), Some(1));
+    assert_eq!(applier.database.writer.committed().applied.map(|at| at.index), Some(1));
     applier.execute_ahead(make_insert_entry(2, 10), i64::MAX).unwrap();
     assert_eq!(faulty.apply(&[make_insert_entry(2, 10)]).unwrap(), 1);
 }

@@ -1,6 +1,7 @@
 //! Tests idempotency keys: what is stored, when it is evicted, and which retries are rejected.
 
 use protocol::request::{ClientKey, ForwardKey, KeyOrigin, RequestKind, WriteReply, WriteRequest};
+use sqlite::WriteTransaction;
 
 use super::{Fixture, make_execute_request, make_write_entry, make_write_request, with_key, without_timings};
 
@@ -173,7 +174,9 @@ fn write_forwarded_by_a_lagging_node_runs_once() {
             term: 1,
             index: index - 1,
         };
-        fixture.applier().database.writer.state_mut().applied = Some(before);
+        let mut transaction = WriteTransaction::begin(fixture.applier().writer_mut()).unwrap();
+        transaction.state_mut().applied = Some(before);
+        transaction.commit_and_publish().unwrap().unwrap();
         let reply = fixture
             .applier()
             .apply(&[make_write_entry(index, late())])

@@ -233,7 +233,7 @@ fn restart_keeps_staging_files_until_the_load_is_durable() {
     // Simulate a restart after the process was killed: all entries are applied, but nothing has been fsynced.
     reopen_with_loads(&mut fixture, dir.path());
     let applier = fixture.applier();
-    assert!(applier.loads.needs_recovery(&applier.database).unwrap());
+    assert!(applier.participants.loads.needs_recovery(&applier.database).unwrap());
     applier.make_durable().unwrap();
-    assert!(!applier.loads.needs_recovery(&applier.database).unwrap());
+    assert!(!applier.participants.loads.needs_recovery(&applier.database).unwrap());
 }

@@ -4,7 +4,6 @@ use protocol::request::{ForwardKey, KeyOrigin};
 use sqlite::Error;
 
 use super::{Entry, Fixture, make_execute_request, make_write_entry, with_key, without_timings};
-use crate::applier::pipeline::BatchStep;
 use crate::publisher::Remainder;
 
 const ENDLESS_INSERT: &str =
@@ -50,13 +49,9 @@ fn pending_commits_are_invisible_and_committed_log_takes_precedence() {
     for (log, commits_each_entry) in logs.iter().flat_map(|log| [(log, false), (log, true)]) {
         let mut leader = make_fixture();
         let before = leader.content_hash();
-        for entry in executed() {
-            leader.applier().execute_ahead(entry, i64::MAX).unwrap();
-            if commits_each_entry {
-                leader.applier().commit_ahead().unwrap();
-            }
+        for entries in executed().chunks(if commits_each_entry { 1 } else { 2 }) {
+            commit_ahead(&mut leader, entries);
         }
-        leader.applier().commit_ahead().unwrap();
         assert_eq!((leader.content_hash(), leader.next_index()), (before, 2));
         assert_applies_like_follower(&mut leader, log);
     }
@@ -66,10 +61,10 @@ fn pending_commits_are_invisible_and_committed_log_takes_precedence() {
 fn interrupted_batch_leaves_no_trace() {
     let mut leader = make_fixture();
     let applier = leader.applier();
-    applier.execute_ahead(make_insert(2, 1), i64::MAX).unwrap();
-    applier.interrupt_handle().request_after(20);
-    let result = applier.execute_ahead(make_entry(3, ENDLESS_INSERT), i64::MAX);
-    assert!(matches!(result, Err(Error::Interrupted)), "{result:?}");
+    let transaction = applier.execute_ahead(make_insert(2, 1), i64::MAX).unwrap();
+    transaction.writer().interrupt_handle().request_after(20);
+    let error = transaction.execute(make_entry(3, ENDLESS_INSERT), i64::MAX).err();
+    assert!(matches!(error, Some(Error::Interrupted)), "{error:?}");
     applier.interrupt_handle().clear();
     applier.undo_transaction().unwrap();
     assert_applies_like_follower(&mut leader, &[make_insert(2, 1), make_insert(3, 2)]);
@@ -80,16 +75,10 @@ fn entry_that_rolls_back_the_transaction_must_be_first_in_its_batch() {
     let conflict = |index| make_entry(index, "INSERT OR ROLLBACK INTO t VALUES(5), (5)");
     let mut leader = make_fixture();
     let applier = leader.applier();
-    applier.execute_ahead(make_insert(2, 1), i64::MAX).unwrap();
-    let step = applier.execute_ahead(conflict(3), i64::MAX).unwrap();
-    assert_eq!(step, BatchStep::NeedsEmptyBatch);
+    let transaction = applier.execute_ahead(make_insert(2, 1), i64::MAX).unwrap();
+    assert!(transaction.execute(conflict(3), i64::MAX).unwrap().is_none());
     applier.undo_transaction().unwrap();
-    assert_eq!(
-        applier.execute_ahead(conflict(2), i64::MAX).unwrap(),
-        BatchStep::Executed
-    );
-    applier.execute_ahead(make_insert(3, 1), i64::MAX).unwrap();
-    applier.commit_ahead().unwrap();
+    commit_ahead(&mut leader, &[conflict(2), make_insert(3, 1)]);
     assert_applies_like_follower(&mut leader, &[conflict(2), make_insert(3, 1)]);
 }
 
@@ -104,10 +93,12 @@ fn batch_whose_only_entry_failed_is_never_committed() {
 }
 
 fn commit_ahead(leader: &mut Fixture, entries: &[Entry]) {
-    for entry in entries {
-        leader.applier().execute_ahead(entry.clone(), i64::MAX).unwrap();
+    let mut transaction = leader.applier().execute_ahead(entries[0].clone(), i64::MAX).unwrap();
+    for entry in &entries[1..] {
+        assert!(!transaction.is_full());
+        transaction = transaction.execute(entry.clone(), i64::MAX).unwrap().unwrap();
     }
-    assert!(leader.applier().commit_ahead().unwrap());
+    assert!(transaction.commit().unwrap());
 }
 
 #[test]

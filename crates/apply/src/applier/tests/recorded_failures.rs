@@ -12,9 +12,9 @@ use super::{EntryBody, Fixture, make_write_entry, make_write_request};
 /// Executes `write` on `leader`, and applies the entry that it proposes on both replicas. Returns the leader's reply.
 fn replicate(leader: &mut Fixture, follower: &mut Fixture, write: WriteRequest) -> WriteReply {
     let mut entry = make_write_entry(leader.next_index(), write);
-    leader.applier().execute_ahead(entry.clone(), i64::MAX).unwrap();
-    let command = leader.applier().complete_last_command().unwrap();
-    leader.applier().commit_ahead().unwrap();
+    let mut transaction = leader.applier().execute_ahead(entry.clone(), i64::MAX).unwrap();
+    let command = transaction.complete_last_command().unwrap();
+    transaction.commit().unwrap();
     let decoded = protocol::entry::Command::from_bytes(command.to_bytes()).unwrap();
     assert!(matches!(decoded.action, Some(CommandAction::Write(_))));
     entry.body = EntryBody::Command(Arc::new(decoded));

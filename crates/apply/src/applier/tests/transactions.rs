@@ -109,9 +109,9 @@ impl Replicas {
     fn propose(&mut self, action: CommandAction) -> (Entry, WriteReply) {
         let mut entry = command_entry(self.leader.next_index(), action);
         let applier = self.leader.applier();
-        applier.execute_ahead(entry.clone(), i64::MAX).unwrap();
-        let command = applier.complete_last_command().unwrap();
-        assert!(applier.commit_ahead().unwrap());
+        let mut transaction = applier.execute_ahead(entry.clone(), i64::MAX).unwrap();
+        let command = transaction.complete_last_command().unwrap();
+        assert!(transaction.commit().unwrap());
         entry.body = EntryBody::Command(Arc::new(Command::from_bytes(command.to_bytes()).unwrap()));
         let reply = publish_or_apply(applier, std::slice::from_ref(&entry)).remove(0);
         (entry, reply)
@@ -130,8 +130,8 @@ impl Replicas {
         assert_eq!(error_codes(&follower.apply(entries).unwrap()), error_codes(replies));
         assert_eq!(self.mismatches.take(), []);
         assert_eq!(
-            follower.database.writer.state(),
-            self.leader.applier().database.writer.state()
+            follower.database.writer.committed(),
+            self.leader.applier().database.writer.committed()
         );
         assert_eq!(self.follower.content_hash(), self.leader.content_hash());
     }

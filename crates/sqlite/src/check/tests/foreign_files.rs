@@ -18,7 +18,7 @@ use crate::read::snapshot::SnapshotLimits;
 use crate::storage::generations::{Generation, GenerationStore};
 use crate::system_tables::ReplicaState;
 use crate::transfer::dump::Dump;
-use crate::transfer::load::{adopt, validate};
+use crate::transfer::load::{create_system_tables, validate};
 use crate::transfer::receiver::{DatabaseReceiver, StreamDigest, StreamSummary};
 use crate::transfer::stream::{DatabaseStream, JournalMode};
 
@@ -66,7 +66,7 @@ fn load_foreign_database() -> (tempfile::TempDir, GenerationStore) {
     let pending = generations.begin_generation().unwrap();
     create_foreign_database(&Connection::open(pending.database()).unwrap());
     validate(&pending.database(), &DatabaseOptions::default(), || true).unwrap();
-    adopt(
+    create_system_tables(
         &pending.database(),
         &ReplicaState::default(),
         None,

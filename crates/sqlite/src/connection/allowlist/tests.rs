@@ -17,6 +17,7 @@ use crate::read::monitor::QueryCancelToken;
 use crate::read::reader::{QueryOptions, Reader};
 use crate::write::attempt::RetryState;
 use crate::write::statement::unit::SavepointPolicy;
+use crate::write::transaction::WriteTransaction;
 use crate::write::writer::DatabaseWriter;
 
 /// Functions that exist only with `SQLITE_DEBUG`, which the `sanitizers` group defines.
@@ -169,8 +170,8 @@ fn all_functions_survive_extreme_arguments() {
             seed: 7,
             ..WriteRequest::default()
         };
-        writer.begin().unwrap();
-        writer
+        let mut transaction = WriteTransaction::begin(&mut writer).unwrap();
+        transaction
             .run(&write, SavepointPolicy::Always, RetryState::default())
             .unwrap();
         writer.rollback().unwrap();

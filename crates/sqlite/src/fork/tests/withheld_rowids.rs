@@ -85,7 +85,7 @@ fn hidden_rowid_changes_at_commit_together_with_its_copies() {
     );
     database.apply_write(OTHER_INSERTS);
     assert!(database.apply_commit(&client.entry, false));
-    assert_eq!(database.writer.state().last_rowid, 3);
+    assert_eq!(database.writer.committed().last_rowid, 3);
     let copies = "SELECT h.rowid, s.rowid, c.v FROM hidden h, search('mine') s, clustered c WHERE h.k = 'mine'";
     assert_eq!(database.begin_transaction().run(copies), "[3,3,3]");
 }
@@ -136,7 +136,7 @@ fn unknown_rowid_cannot_be_read_or_stored() {
     assert!(database.apply_commit(&client.entry, false));
     // Requests without a session continue with the previous rowid.
     database.apply_write("INSERT INTO keyed VALUES(last_insert_rowid() + 100, 0)");
-    assert_eq!(database.writer.state().last_rowid, 177);
+    assert_eq!(database.writer.committed().last_rowid, 177);
 }
 
 #[test]

@@ -14,6 +14,8 @@ use protocol::request::{Parameter, RequestKind, Statement, Value, WriteRequest};
 use super::failure_injection::{AllocationFault, with_fault};
 use crate::connection::extensions::{BuiltIn, LocalExtension};
 use crate::read::reader::tests::reader::run_query;
+use crate::write::entry_scope::EntryOptions;
+use crate::write::transaction::WriteTransaction;
 use crate::{
     AttemptOutcome, DatabaseOptions, DatabaseWriter, Error, Extensions, ForkError, ForkOptions, ForkPool,
     GenerationStore, QueryOptions, ReaderPool, ReaderPoolOptions, RetryState, SavepointPolicy,
@@ -30,6 +32,24 @@ struct TestDatabase {
     forks: ForkPool,
     _generations: GenerationStore,
     _dir: tempfile::TempDir,
+}
+
+fn run_write(transaction: &mut WriteTransaction<'_>, statement: &Statement) -> Outcome {
+    let request = WriteRequest {
+        statements: vec![statement.clone()],
+        kind: RequestKind::Request.into(),
+        ..WriteRequest::default()
+    };
+    let _scope = transaction.begin_entry(EntryOptions {
+        memory_bytes_max: Some(1 << 30),
+        ..EntryOptions::default()
+    });
+    match transaction.run(&request, SavepointPolicy::Always, RetryState::default()) {
+        Ok(AttemptOutcome::Done(executed)) => Some(format!("{:?}", executed.reply.outcomes[0].kind)),
+        Ok(_) => Some("rolled back".to_owned()),
+        Err(Error::OutOfMemory(_)) => None,
+        Err(error) => panic!("{}: {error}", statement.sql),
+    }
 }
 
 impl TestDatabase {
@@ -56,36 +76,19 @@ impl TestDatabase {
             _generations: generations,
             _dir: dir,
         };
-        let created = database.run_uncommitted(&Statement::new(schema)).unwrap();
+        let mut transaction = WriteTransaction::begin(&mut database.writer).unwrap();
+        let created = run_write(&mut transaction, &Statement::new(schema)).unwrap();
         assert!(!created.contains("SqlError"), "{created}");
-        database.writer.commit().unwrap().unwrap();
+        transaction.commit_and_publish().unwrap().unwrap();
         // Change capture adds the preupdate hook and the savepoint table to every write.
         database.writer.set_change_capture(true);
-        database.writer.set_memory_limit(1 << 30);
         database
     }
 
-    fn run_uncommitted(&mut self, statement: &Statement) -> Outcome {
-        let request = WriteRequest {
-            statements: vec![statement.clone()],
-            kind: RequestKind::Request.into(),
-            ..WriteRequest::default()
-        };
-        self.writer.begin().unwrap();
-        match self
-            .writer
-            .run(&request, SavepointPolicy::Always, RetryState::default())
-        {
-            Ok(AttemptOutcome::Done(executed)) => Some(format!("{:?}", executed.reply.outcomes[0].kind)),
-            Ok(_) => Some("rolled back".to_owned()),
-            Err(Error::OutOfMemory(_)) => None,
-            Err(error) => panic!("{}: {error}", statement.sql),
-        }
-    }
-
     fn write(&mut self, statement: &Statement) -> Outcome {
-        let outcome = self.run_uncommitted(statement);
-        self.writer.rollback().unwrap();
+        let mut transaction = WriteTransaction::begin(&mut self.writer).unwrap();
+        let outcome = run_write(&mut transaction, statement);
+        transaction.rollback().unwrap();
         outcome
     }
 

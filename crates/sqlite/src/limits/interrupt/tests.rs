@@ -19,8 +19,10 @@ use crate::read::pool::{ReaderPool, ReaderPoolOptions};
 use crate::storage::generations::{Generation, GenerationStore};
 use crate::write::attempt::{AttemptOutcome, RetryState};
 use crate::write::engine::authorizer_state::Finality;
-use crate::write::interactive::replay::ValidationOutcome;
+use crate::write::entry_scope::EntryOptions;
+use crate::write::interactive::replay::{ValidationOutcome, validate_transaction};
 use crate::write::statement::unit::SavepointPolicy;
+use crate::write::transaction::WriteTransaction;
 use crate::write::writer::DatabaseWriter;
 
 /// Number of points at which each write is interrupted.
@@ -87,11 +89,15 @@ impl Write {
     }
 
     /// Runs the write in a new transaction. Unless it returns an error, all of its statements must have succeeded.
-    fn run(&self, writer: &mut DatabaseWriter) -> Result<(), Error> {
-        writer.begin()?;
+    fn run<'w>(&self, writer: &'w mut DatabaseWriter, finality: Finality) -> Result<WriteTransaction<'w>, Error> {
+        let mut write = WriteTransaction::begin(writer)?;
+        let _scope = write.begin_entry(EntryOptions {
+            finality,
+            ..EntryOptions::default()
+        });
         match self {
             Self::Request(request) => {
-                let outcome = writer.run(request, SavepointPolicy::AsNeeded, RetryState::default())?;
+                let outcome = write.run(request, SavepointPolicy::AsNeeded, RetryState::default())?;
                 let AttemptOutcome::Done(executed) = outcome else {
                     panic!("{request:?} needs a retry");
                 };
@@ -100,14 +106,14 @@ impl Write {
                 assert!(!has_error, "{reply:?}");
             }
             Self::Transaction(transaction) => {
-                let outcome = writer.validate_transaction(transaction, false, RetryState::default())?;
+                let outcome = validate_transaction(&mut write, transaction, false, RetryState::default())?;
                 assert!(
                     matches!(outcome, ValidationOutcome::Decided(_, verdict) if verdict.is_committed),
                     "{transaction:?}"
                 );
             }
         }
-        Ok(())
+        Ok(write)
     }
 }
 
@@ -121,7 +127,12 @@ fn make_request(statements: &[&str]) -> WriteRequest {
 
 /// Runs `write`, requests an interrupt at virtual machine step `step`, and rolls back. Returns the result of the write
 /// and its number of steps.
-fn run_and_roll_back(writer: &mut DatabaseWriter, write: &Write, step: u32) -> (Result<(), Error>, u32) {
+fn run_and_roll_back(
+    writer: &mut DatabaseWriter,
+    write: &Write,
+    finality: Finality,
+    step: u32,
+) -> (Result<(), Error>, u32) {
     let steps = Arc::new(AtomicU32::new(0));
     let counter = Arc::clone(&steps);
     let interrupt = writer.interrupt_handle();
@@ -132,7 +143,7 @@ fn run_and_roll_back(writer: &mut DatabaseWriter, write: &Write, step: u32) -> (
         false
     };
     writer.observe_steps(Some(on_step));
-    let result = write.run(writer);
+    let result = write.run(writer, finality).map(drop);
     writer.observe_steps(None::<fn() -> bool>);
     writer.interrupt_handle().clear();
     writer.rollback().unwrap();
@@ -155,8 +166,10 @@ fn interrupt_at_any_point_undoes_only_the_open_transaction() {
             "CREATE VIRTUAL TABLE v USING {module}; CREATE TABLE t(a); CREATE TABLE pending(a);
              CREATE TRIGGER g AFTER INSERT ON t BEGIN {insert}; END; {insert}"
         );
-        Write::request(&[&schema]).run(&mut writer).unwrap();
-        writer.commit().unwrap().unwrap();
+        let transaction = Write::request(&[&schema])
+            .run(&mut writer, Finality::Committed)
+            .unwrap();
+        transaction.commit_and_publish().unwrap().unwrap();
         let delete = "DELETE FROM v WHERE rowid = 1";
         let with_savepoint = [insert, "SAVEPOINT s", delete, select, "ROLLBACK TO s", select];
         let writes = [
@@ -169,20 +182,20 @@ fn interrupt_at_any_point_undoes_only_the_open_transaction() {
             ]),
             Write::transaction(&generation, &options, &with_savepoint),
         ];
-        Write::request(&["INSERT INTO pending VALUES(1)"])
-            .run(&mut writer)
+        let transaction = Write::request(&["INSERT INTO pending VALUES(1)"])
+            .run(&mut writer, Finality::Committed)
             .unwrap();
-        let pending = writer.commit_pending(|_| {}).unwrap().unwrap();
+        let pending = transaction.commit().unwrap().unwrap();
         let head_users = Arc::strong_count(writer.wal().head());
 
         for (number, write) in writes.iter().enumerate() {
-            let (result, steps) = run_and_roll_back(&mut writer, write, u32::MAX);
+            let (result, steps) = run_and_roll_back(&mut writer, write, Finality::Committed, u32::MAX);
             result.unwrap();
             for point in 0..POINTS {
                 // A quarantined node also interrupts committed entries.
-                writer.set_finality([Finality::Tentative, Finality::Committed][point as usize % 2]);
+                let finality = [Finality::Tentative, Finality::Committed][point as usize % 2];
                 let step = steps * point / POINTS;
-                let (result, steps_run) = run_and_roll_back(&mut writer, write, step);
+                let (result, steps_run) = run_and_roll_back(&mut writer, write, finality, step);
                 // The number of steps varies slightly with what the connection has cached.
                 assert!(
                     matches!(result, Err(Error::Interrupted)) || steps_run <= step,
@@ -198,8 +211,8 @@ fn interrupt_at_any_point_undoes_only_the_open_transaction() {
         );
 
         pending.publish().unwrap();
-        Write::request(&[insert]).run(&mut writer).unwrap();
-        writer.commit().unwrap().unwrap();
+        let transaction = Write::request(&[insert]).run(&mut writer, Finality::Committed).unwrap();
+        transaction.commit_and_publish().unwrap().unwrap();
         let reader = open::open_reader(&generation.database(), &options).unwrap();
         let summary = "SELECT concat_ws(' ', (SELECT count(*) FROM v), (SELECT count(*) FROM t),
                        (SELECT count(*) FROM pending), (SELECT * FROM pragma_integrity_check))";

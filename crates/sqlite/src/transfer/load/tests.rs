@@ -15,10 +15,12 @@ use crate::storage::disk;
 use crate::storage::generations::{GenerationStore, PendingGeneration};
 use crate::system_tables;
 use crate::system_tables::ReplicaState;
-use crate::transfer::load::{DatabaseUpload, adopt, is_database, link_or_copy, validate};
+use crate::transfer::load::{DatabaseUpload, adopt, create_system_tables, is_database, link_or_copy, validate};
 use crate::write::attempt::{AttemptOutcome, RetryState};
+use crate::write::maintenance;
 use crate::write::statement::unit::SavepointPolicy;
 use crate::write::system_rows::{StoredKey, StoredLoad, StoredReply};
+use crate::write::transaction::WriteTransaction;
 use crate::write::writer::DatabaseWriter;
 
 struct Fixture {
@@ -65,7 +67,7 @@ impl Fixture {
     /// Loads a file as if the load were the log entry at index 9, and makes the file the current database.
     fn load_and_switch(&mut self, bytes: &[u8]) -> Result<PathBuf, Error> {
         let pending = self.upload_file(bytes)?;
-        adopt(&pending.database(), &state_at_index_9(), None, &self.options)?;
+        create_system_tables(&pending.database(), &state_at_index_9(), None, &self.options)?;
         Ok(self.generations.switch(pending).unwrap().database())
     }
 
@@ -95,16 +97,16 @@ fn apply_write(writer: &mut DatabaseWriter, sql: &str) {
         kind: RequestKind::Execute as i32,
         ..WriteRequest::default()
     };
-    writer.begin().unwrap();
-    let AttemptOutcome::Done(ran) = writer
+    let mut transaction = WriteTransaction::begin(writer).unwrap();
+    let AttemptOutcome::Done(ran) = transaction
         .run(&write, SavepointPolicy::AsNeeded, RetryState::default())
         .unwrap()
     else {
         panic!("not done");
     };
     assert!(!format!("{:?}", ran.reply).contains("Error"), "{:?}", ran.reply);
-    writer.state_mut().applied = Some(Position { term: 3, index: 10 });
-    writer.commit().unwrap().unwrap();
+    transaction.state_mut().applied = Some(Position { term: 3, index: 10 });
+    transaction.commit_and_publish().unwrap().unwrap();
 }
 
 fn query_text(connection: &Connection, sql: &str) -> String {
@@ -433,22 +435,22 @@ fn load_preserves_committed_and_uncommitted_idempotency_state() {
         index: 4,
         cumulative_bytes: 5,
     };
-    writer.begin().unwrap();
-    writer.system_tables_mut().store_key("before", &key(4)).unwrap();
-    writer.system_tables_mut().store_reply(reply, b"reply").unwrap();
-    writer.commit().unwrap().unwrap();
+    let mut transaction = WriteTransaction::begin(&mut writer).unwrap();
+    transaction.system_tables_mut().store_key("before", &key(4)).unwrap();
+    transaction.system_tables_mut().store_reply(reply, b"reply").unwrap();
+    transaction.commit_and_publish().unwrap().unwrap();
     let file = fixture.make_file(SETUP_SQL);
     let pending = fixture.upload_file(&file).unwrap();
-    writer.begin().unwrap();
-    writer.system_tables_mut().store_key("this one", &key(11)).unwrap();
+    let mut transaction = WriteTransaction::begin(&mut writer).unwrap();
+    transaction.system_tables_mut().store_key("this one", &key(11)).unwrap();
     let load = StoredLoad {
         id: u64::MAX,
         bytes: 7,
         last_index: 10,
     };
-    writer.system_tables_mut().save_load(&load).unwrap();
-    writer.state_mut().applied = Some(Position { term: 3, index: 11 });
-    writer.adopt(&pending.database(), &fixture.options).unwrap();
+    transaction.system_tables_mut().save_load(&load).unwrap();
+    transaction.state_mut().applied = Some(Position { term: 3, index: 11 });
+    adopt(&pending.database(), transaction.state(), transaction.writer()).unwrap();
     drop(writer);
     let path = fixture.generations.switch(pending).unwrap().database();
     let writer = DatabaseWriter::open(&path, &fixture.options).unwrap();
@@ -478,7 +480,7 @@ fn corrupt_system_table_is_reported_as_corruption_by_a_load() {
         fs::write(&path, corrupt).unwrap();
         let current = Connection::open(&path).unwrap();
         let pending = fixture.upload_file(&file).unwrap();
-        let result = adopt(
+        let result = create_system_tables(
             &pending.database(),
             &state_at_index_9(),
             Some(&current),
@@ -503,7 +505,7 @@ fn adoption_leaves_file_unchanged_and_is_repeatable() {
     for is_used in [false, false, true] {
         let pending = fixture.generations.begin_generation().unwrap();
         link_or_copy(&staged, &pending, is_used).unwrap();
-        adopt(&pending.database(), &state_at_index_9(), None, &fixture.options).unwrap();
+        create_system_tables(&pending.database(), &state_at_index_9(), None, &fixture.options).unwrap();
         let mut now = fs::read(&staged).unwrap();
         now[18..20].copy_from_slice(&foreign[18..20]);
         assert!(now == foreign, "only the journal mode bytes may change");
@@ -615,7 +617,7 @@ fn rebuild_indexes_repairs_the_active_database() {
     fs::write(&path, &bytes).unwrap();
 
     let mut writer = DatabaseWriter::open(&path, &fixture.options).unwrap();
-    writer.rebuild_indexes().unwrap();
+    maintenance::rebuild_indexes(&mut writer).unwrap();
     apply_write(&mut writer, "INSERT OR REPLACE INTO t(a) VALUES('row 50')");
     drop(writer);
     let reader = open::open_reader(&path, &fixture.options).unwrap();

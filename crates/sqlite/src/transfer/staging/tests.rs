@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::transfer::staging::{LoadFileGuard, LoadFiles, with_exclusive_access};
+use crate::transfer::staging::{LoadFileGuard, LoadFiles, LoadFilesLock};
 
 #[test]
 fn writing_chunks_is_idempotent() {
@@ -39,7 +39,7 @@ fn file_is_in_use_while_any_guard_exists() {
     let mut staging = LoadFiles::new(dir.path());
     staging.write(1, 0, b"owned").unwrap();
     let path = staging.path(1);
-    let is_used = || with_exclusive_access(&path, |is_used| is_used);
+    let is_used = || LoadFilesLock::acquire().is_in_use(&path);
     assert!(!is_used());
     let one = LoadFileGuard::acquire(&path);
     let other = LoadFileGuard::acquire(&path);

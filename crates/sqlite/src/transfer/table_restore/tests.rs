@@ -16,6 +16,7 @@ use crate::system_tables;
 use crate::system_tables::ReplicaState;
 use crate::transfer::table_restore::TableRestore;
 use crate::write::script::ScriptOutcome;
+use crate::write::transaction::WriteTransaction;
 use crate::write::writer::DatabaseWriter;
 
 const SHOP: &str = "
@@ -114,11 +115,11 @@ impl Fixture {
     /// Runs `script` on the current database, and returns its error message.
     fn run_script(&self, mut script: &[u8]) -> Option<String> {
         let mut writer = DatabaseWriter::open(&self.current.generations.current().database(), &options()).unwrap();
-        writer.begin().unwrap();
-        let ScriptOutcome::Done(executed) = writer.run_restore_script(&mut script, 0, 0).unwrap() else {
+        let mut transaction = WriteTransaction::begin(&mut writer).unwrap();
+        let ScriptOutcome::Done(executed) = transaction.run_restore_script(&mut script, 0, 0).unwrap() else {
             panic!("the script was rolled back");
         };
-        writer.commit().unwrap().unwrap();
+        transaction.commit_and_publish().unwrap().unwrap();
         executed.reply.outcomes[0].error().map(|error| error.message.clone())
     }
 

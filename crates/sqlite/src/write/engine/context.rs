@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicU8};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8};
 
 use parking_lot::Mutex;
 use sql_syntax::Setting;
@@ -40,6 +40,8 @@ pub(crate) struct WriterContext {
     pub(crate) history: ConnectionHistory,
     /// The settings that are active on the connection.
     settings: AtomicU8,
+    /// The memory that the running write may use, in bytes.
+    pub(crate) memory_bytes_max: AtomicI64,
     /// Set when SQLite has reported corruption on this connection.
     pub(crate) has_seen_corruption: AtomicBool,
     pub(crate) interrupt: Interrupt,
@@ -57,6 +59,7 @@ impl WriterContext {
             schema: SchemaCache::default(),
             history: ConnectionHistory::default(),
             settings: AtomicU8::new(settings.0),
+            memory_bytes_max: AtomicI64::new(options.limits.entry_memory_max),
             has_seen_corruption: AtomicBool::new(false),
             interrupt: Interrupt::default(),
             callbacks: Arc::new(CallbackState::new()),

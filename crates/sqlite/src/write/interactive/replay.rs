@@ -25,6 +25,7 @@ use sql_syntax::Setting;
 
 use crate::error::Error;
 use crate::limits::sizes::SqlLimits;
+use crate::system_tables::ReplicaState;
 use crate::write::attempt::{ExecutedEntry, FinishedEntry, RetryState};
 use crate::write::ddl::capture::flush_virtual_tables;
 use crate::write::engine::Engine;
@@ -34,14 +35,14 @@ use crate::write::interactive::run::{TimedStatement, TransactionRun};
 use crate::write::statement::effect_hash::EffectHash;
 use crate::write::statement::savepoint::{Savepoint, SavepointKind};
 use crate::write::statement::validation::{deferred_violation_error, stop_deferring_foreign_keys};
-use crate::write::writer::DatabaseWriter;
+use crate::write::transaction::WriteTransaction;
 
 const CONFLICT_MESSAGE: &str = "database is locked: a concurrent write changed data that this transaction read, so the transaction was rolled \
      back; retry the whole transaction";
 const NOT_REPRODUCED_MESSAGE: &str = "the outcome of this transaction is unknown, because the replicas disagree about it; check the data to see \
      whether it committed";
 
-/// The outcome of [`DatabaseWriter::validate_transaction`].
+/// The outcome of [`validate_transaction`].
 pub enum ValidationOutcome {
     /// The verdict has been reached. If it is a commit, the changes are part of the writer's transaction.
     Decided(ExecutedEntry, TransactionVerdict),
@@ -50,7 +51,7 @@ pub enum ValidationOutcome {
     RolledBack(RetryState),
 }
 
-/// The outcome of [`DatabaseWriter::apply_verdict`].
+/// The outcome of [`apply_verdict`].
 pub enum ReplayOutcome {
     /// The entry had the same effect as on the leader.
     Reproduced(ExecutedEntry),
@@ -60,142 +61,150 @@ pub enum ReplayOutcome {
     RolledBack(RetryState),
 }
 
-impl DatabaseWriter {
-    /// Replays an interactive transaction inside the writer's transaction, and compares each result with the result
-    /// that the client received. If `is_unchanged` is true, the database has not changed since
-    /// [`TransactionCommit::base`], and the queries before the transaction's first write are skipped.
-    ///
-    /// Advances the clock and counters in [`Self::state`].
-    ///
-    /// # Errors
-    ///
-    /// Any error is a node failure, and the caller must stop applying entries.
-    pub fn validate_transaction(
-        &mut self,
-        transaction: &TransactionCommit,
-        is_unchanged: bool,
-        retry_state: RetryState,
-    ) -> Result<ValidationOutcome, Error> {
-        self.state_mut().advance_clock(transaction.clock_us);
-        if let Some(finished) = retry_state.finished {
-            return Ok(decide_conflict(finished.executed));
-        }
-        if transaction.requires_unchanged_base && !is_unchanged {
-            return Ok(decide_conflict(self.make_conflict_result(ConflictCause::ChangedData)));
-        }
-        let mut replay = Replay::new(self, transaction);
-        let mut statements = Vec::new();
-        let is_committed = replay.run_atomically(|replay| replay.compare_digests(is_unchanged, &mut statements))?;
-        let flags = replay.run.session.flags();
-        if is_committed {
-            let verdict = TransactionVerdict {
-                is_committed,
-                statements,
-                has_dml: flags.contains(StatementFlags::DML),
-                ..TransactionVerdict::default()
-            };
-            let executed = self.record_commit_counters(transaction, &verdict);
-            return Ok(ValidationOutcome::Decided(executed, verdict));
-        }
-        // A virtual table can keep state in memory that a rollback to a savepoint does not reset. For example, FTS4
-        // would merge segments at the next commit because of rows that no other replica has ever inserted.
-        let may_leave_traces = flags.intersects(StatementFlags::VIRTUAL | StatementFlags::SCHEMA);
-        let executed = self.make_conflict_result(replay.conflict_cause);
-        if self.engine().is_autocommit() || may_leave_traces {
-            return Ok(ValidationOutcome::RolledBack(self.make_retry_state(executed)));
-        }
-        Ok(decide_conflict(executed))
+/// Replays an interactive transaction inside `write`, and compares each result with the result
+/// that the client received. If `is_unchanged` is true, the database has not changed since
+/// [`TransactionCommit::base`], and the queries before the transaction's first write are skipped.
+///
+/// Advances the clock and counters in [`WriteTransaction::state`].
+///
+/// # Errors
+///
+/// Any error is a node failure, and the caller must stop applying entries.
+pub fn validate_transaction(
+    write: &mut WriteTransaction<'_>,
+    transaction: &TransactionCommit,
+    is_unchanged: bool,
+    retry_state: RetryState,
+) -> Result<ValidationOutcome, Error> {
+    write.state_mut().advance_clock(transaction.clock_us);
+    if let Some(finished) = retry_state.finished {
+        return Ok(decide_conflict(finished.executed));
     }
-
-    /// Applies an interactive transaction according to the leader's `verdict`, inside the writer's transaction. Advances
-    /// the clock and counters in [`Self::state`].
-    ///
-    /// # Errors
-    ///
-    /// Any error is a node failure, and the caller must stop applying entries.
-    pub fn apply_verdict(
-        &mut self,
-        transaction: &TransactionCommit,
-        verdict: &TransactionVerdict,
-        retry_state: RetryState,
-    ) -> Result<ReplayOutcome, Error> {
-        self.state_mut().advance_clock(transaction.clock_us);
-        if let Some(finished) = retry_state.finished {
-            return Ok(ReplayOutcome::NotReproduced(finished.executed));
-        }
-        if !verdict.is_committed {
-            return Ok(ReplayOutcome::Reproduced(
-                self.make_conflict_result(verdict.conflict_cause()),
-            ));
-        }
-        if Replay::new(self, transaction).run_atomically(|replay| replay.repeat_effects(&verdict.statements))? {
-            return Ok(ReplayOutcome::Reproduced(
-                self.record_commit_counters(transaction, verdict),
-            ));
-        }
-        Ok(ReplayOutcome::RolledBack(
-            self.make_retry_state(self.make_unreproduced_result()),
-        ))
+    if transaction.requires_unchanged_base && !is_unchanged {
+        return Ok(decide_conflict(make_conflict_result(
+            write.state(),
+            ConflictCause::ChangedData,
+        )));
     }
-
-    /// Returns the result of a transaction that this replica could not apply as the leader did. Its effect hash differs
-    /// from the leader's, but is the same on all such replicas, so that they can form a majority.
-    pub fn make_unreproduced_result(&self) -> ExecutedEntry {
-        self.make_failed_result(SQLITE_ABORT, WriteReply::failed(NOT_REPRODUCED_MESSAGE, REPLY_NOT_KEPT))
+    let mut replay = Replay::new(write, transaction);
+    let mut statements = Vec::new();
+    let is_committed = replay.run_atomically(|replay| replay.compare_digests(is_unchanged, &mut statements))?;
+    let flags = replay.run.session.flags();
+    if is_committed {
+        let verdict = TransactionVerdict {
+            is_committed,
+            statements,
+            has_dml: flags.contains(StatementFlags::DML),
+            ..TransactionVerdict::default()
+        };
+        let executed = record_commit_counters(write.state_mut(), transaction, &verdict);
+        return Ok(ValidationOutcome::Decided(executed, verdict));
     }
-
-    fn make_conflict_result(&self, cause: ConflictCause) -> ExecutedEntry {
-        self.make_failed_result(SQLITE_BUSY, WriteReply::failed(CONFLICT_MESSAGE, cause.code()))
+    // A virtual table can keep state in memory that a rollback to a savepoint does not reset. For example, FTS4
+    // would merge segments at the next commit because of rows that no other replica has ever inserted.
+    let may_leave_traces = flags.intersects(StatementFlags::VIRTUAL | StatementFlags::SCHEMA);
+    let executed = make_conflict_result(write.state(), replay.conflict_cause);
+    if write.writer().engine().is_autocommit() || may_leave_traces {
+        return Ok(ValidationOutcome::RolledBack(make_retry_state(write.state(), executed)));
     }
+    Ok(decide_conflict(executed))
+}
 
-    fn make_failed_result(&self, code: i32, reply: WriteReply) -> ExecutedEntry {
-        let mut effect_hash = EffectHash::new(self.state().effect);
-        effect_hash.add_error(code);
-        ExecutedEntry {
-            has_node_local_rows: false,
-            reply,
-            effect: effect_hash.finish(),
-        }
+/// Applies an interactive transaction according to the leader's `verdict`, inside `write`. Advances
+/// the clock and counters in [`WriteTransaction::state`].
+///
+/// # Errors
+///
+/// Any error is a node failure, and the caller must stop applying entries.
+pub fn apply_verdict(
+    write: &mut WriteTransaction<'_>,
+    transaction: &TransactionCommit,
+    verdict: &TransactionVerdict,
+    retry_state: RetryState,
+) -> Result<ReplayOutcome, Error> {
+    write.state_mut().advance_clock(transaction.clock_us);
+    if let Some(finished) = retry_state.finished {
+        return Ok(ReplayOutcome::NotReproduced(finished.executed));
     }
-
-    /// Returns the state for a retry that executes nothing, and returns `executed`.
-    fn make_retry_state(&self, executed: ExecutedEntry) -> RetryState {
-        let counters = self.state().counters();
-        RetryState {
-            finished: Some(Box::new(FinishedEntry { executed, counters })),
-            ..RetryState::default()
-        }
+    if !verdict.is_committed {
+        return Ok(ReplayOutcome::Reproduced(make_conflict_result(
+            write.state(),
+            verdict.conflict_cause(),
+        )));
     }
+    if Replay::new(write, transaction).run_atomically(|replay| replay.repeat_effects(&verdict.statements))? {
+        return Ok(ReplayOutcome::Reproduced(record_commit_counters(
+            write.state_mut(),
+            transaction,
+            verdict,
+        )));
+    }
+    Ok(ReplayOutcome::RolledBack(make_retry_state(
+        write.state(),
+        make_unreproduced_result(write.state()),
+    )))
+}
 
-    /// Updates the replicated counters after a transaction has committed, and returns its result.
-    fn record_commit_counters(
-        &mut self,
-        transaction: &TransactionCommit,
-        verdict: &TransactionVerdict,
-    ) -> ExecutedEntry {
-        let before = transaction.initial_counters();
-        let after = verdict.statements.last().map_or(before, |last| last.counters);
-        let state = self.state_mut();
-        if verdict.has_dml {
-            if after.rowid_state() != RowidState::Unknown {
-                state.last_rowid = after.last_insert_rowid;
-            }
-            state.changes = after.changes;
+/// Returns the result of a transaction that this replica could not apply as the leader did. Its effect hash differs
+/// from the leader's, but is the same on all such replicas, so that they can form a majority.
+pub fn make_unreproduced_result(state: &ReplicaState) -> ExecutedEntry {
+    make_failed_result(
+        state,
+        SQLITE_ABORT,
+        WriteReply::failed(NOT_REPRODUCED_MESSAGE, REPLY_NOT_KEPT),
+    )
+}
+
+fn make_conflict_result(state: &ReplicaState, cause: ConflictCause) -> ExecutedEntry {
+    make_failed_result(state, SQLITE_BUSY, WriteReply::failed(CONFLICT_MESSAGE, cause.code()))
+}
+
+fn make_failed_result(state: &ReplicaState, code: i32, reply: WriteReply) -> ExecutedEntry {
+    let mut effect_hash = EffectHash::new(state.effect);
+    effect_hash.add_error(code);
+    ExecutedEntry {
+        has_node_local_rows: false,
+        reply,
+        effect: effect_hash.finish(),
+    }
+}
+
+/// Returns the state for a retry that executes nothing, and returns `executed`.
+fn make_retry_state(state: &ReplicaState, executed: ExecutedEntry) -> RetryState {
+    let counters = state.counters();
+    RetryState {
+        finished: Some(Box::new(FinishedEntry { executed, counters })),
+        ..RetryState::default()
+    }
+}
+
+/// Updates the replicated counters after a transaction has committed, and returns its result.
+fn record_commit_counters(
+    state: &mut ReplicaState,
+    transaction: &TransactionCommit,
+    verdict: &TransactionVerdict,
+) -> ExecutedEntry {
+    let before = transaction.initial_counters();
+    let after = verdict.statements.last().map_or(before, |last| last.counters);
+    if verdict.has_dml {
+        if after.rowid_state() != RowidState::Unknown {
+            state.last_rowid = after.last_insert_rowid;
         }
-        // Use wrapping arithmetic, because the client supplies the initial counters and they can have any value.
-        let added = after.total_changes.wrapping_sub(before.total_changes);
-        state.total_changes = state.total_changes.wrapping_add(added);
-        let mut effect_hash = EffectHash::new(state.effect);
-        effect_hash.add_changes(&WriteCounters {
-            last_insert_id: after.last_insert_rowid,
-            rows_affected: after.changes,
-            is_rowid_withheld: false,
-        });
-        ExecutedEntry {
-            has_node_local_rows: false,
-            reply: WriteReply::default(),
-            effect: effect_hash.finish(),
-        }
+        state.changes = after.changes;
+    }
+    // Use wrapping arithmetic, because the client supplies the initial counters and they can have any value.
+    let added = after.total_changes.wrapping_sub(before.total_changes);
+    state.total_changes = state.total_changes.wrapping_add(added);
+    let mut effect_hash = EffectHash::new(state.effect);
+    effect_hash.add_changes(&WriteCounters {
+        last_insert_id: after.last_insert_rowid,
+        rows_affected: after.changes,
+        is_rowid_withheld: false,
+    });
+    ExecutedEntry {
+        has_node_local_rows: false,
+        reply: WriteReply::default(),
+        effect: effect_hash.finish(),
     }
 }
 
@@ -212,7 +221,7 @@ fn decide_conflict(executed: ExecutedEntry) -> ValidationOutcome {
 
 /// One execution of a transaction's statements on the write connection.
 struct Replay<'a> {
-    writer: &'a DatabaseWriter,
+    write: &'a WriteTransaction<'a>,
     engine: Engine<'a>,
     limits: &'a SqlLimits,
     transaction: &'a TransactionCommit,
@@ -222,11 +231,11 @@ struct Replay<'a> {
 }
 
 impl<'a> Replay<'a> {
-    fn new(writer: &'a DatabaseWriter, transaction: &'a TransactionCommit) -> Self {
+    fn new(write: &'a WriteTransaction<'a>, transaction: &'a TransactionCommit) -> Self {
         Self {
-            writer,
-            engine: writer.engine(),
-            limits: writer.limits(),
+            write,
+            engine: write.writer().engine(),
+            limits: &write.writer().options().limits,
             transaction,
             run: TransactionRun::for_replay(transaction),
             conflict_cause: ConflictCause::ChangedData,
@@ -237,22 +246,18 @@ impl<'a> Replay<'a> {
     /// deferred foreign keys. Returns whether they were kept. If not, SQLite may have rolled back the writer's whole
     /// transaction.
     fn run_atomically(&mut self, execute: impl FnOnce(&mut Self) -> Result<bool, Error>) -> Result<bool, Error> {
-        let engine = self.engine;
-        let settings = self.writer.settings();
-        engine.apply_settings(settings.with(Setting::ForeignKeys, self.transaction.foreign_keys))?;
-        let bytes_max = self.limits.entry_memory_max;
-        let run_in_savepoint = || {
-            let savepoint = Savepoint::open(engine, SavepointKind::Entry)?;
-            let all_match = execute(self)?;
-            self.end_savepoint(savepoint, all_match)
-        };
-        let mode = WriterMode::Transaction(engine.context.authorizer.mode().finality());
-        let is_committed = engine.context.authorizer.run_in_mode(mode, || {
-            engine
-                .cached_connection
-                .with_memory_limit(bytes_max, engine.stack_bytes_max(), run_in_savepoint)
-        });
-        self.writer.finish_write(is_committed)
+        let write = self.write;
+        let settings = write
+            .settings()
+            .with(Setting::ForeignKeys, self.transaction.foreign_keys);
+        write.run_client_sql(settings, |engine| {
+            let authorizer = &engine.context.authorizer;
+            authorizer.run_in_mode(WriterMode::Transaction(authorizer.mode().finality()), || {
+                let savepoint = Savepoint::open(engine, SavepointKind::Entry)?;
+                let all_match = execute(self)?;
+                self.end_savepoint(savepoint, all_match)
+            })
+        })
     }
 
     fn end_savepoint(&self, savepoint: Savepoint, all_match: bool) -> Result<bool, Error> {

@@ -13,8 +13,10 @@ use crate::system_tables;
 use crate::system_tables::ReplicaState;
 use crate::write::attempt::{AttemptOutcome, RetryState};
 use crate::write::engine::authorizer_state::Finality;
+use crate::write::entry_scope::EntryOptions;
 use crate::write::statement::session;
 use crate::write::statement::unit::SavepointPolicy;
+use crate::write::transaction::WriteTransaction;
 use crate::write::writer::DatabaseWriter;
 
 struct Fixture {
@@ -36,17 +38,23 @@ impl Fixture {
 
     /// Loads a dump in its own transaction, as apply does.
     fn load(&mut self, text: &str) -> String {
-        self.writer.begin().unwrap();
-        let executed = match self.writer.run_script(&mut text.as_bytes(), 1_000_000, 7).unwrap() {
+        self.load_with(text, EntryOptions::default())
+    }
+
+    fn load_with(&mut self, text: &str, options: EntryOptions) -> String {
+        let mut transaction = WriteTransaction::begin(&mut self.writer).unwrap();
+        let scope = transaction.begin_entry(options);
+        let executed = match transaction.run_script(&mut text.as_bytes(), 1_000_000, 7).unwrap() {
             ScriptOutcome::Done(executed) => executed,
             ScriptOutcome::RolledBack(executed) => {
-                self.writer.rollback().unwrap();
-                self.writer.begin().unwrap();
+                transaction.rollback().unwrap();
+                transaction = WriteTransaction::begin(&mut self.writer).unwrap();
                 executed
             }
         };
-        self.writer.state_mut().effect = executed.effect;
-        self.writer.commit().unwrap().unwrap();
+        drop(scope);
+        transaction.state_mut().effect = executed.effect;
+        transaction.commit_and_publish().unwrap().unwrap();
         format_reply(&executed.reply)
     }
 
@@ -57,15 +65,14 @@ impl Fixture {
             kind: RequestKind::Execute.into(),
             ..WriteRequest::default()
         };
-        self.writer.begin().unwrap();
-        let AttemptOutcome::Done(executed) = self
-            .writer
+        let mut transaction = WriteTransaction::begin(&mut self.writer).unwrap();
+        let AttemptOutcome::Done(executed) = transaction
             .run(&write, SavepointPolicy::Always, RetryState::default())
             .unwrap()
         else {
             panic!("an attempt with savepoints should not need a retry");
         };
-        self.writer.commit().unwrap().unwrap();
+        transaction.commit_and_publish().unwrap().unwrap();
         format_reply(&executed.reply)
     }
 
@@ -272,7 +279,10 @@ fn leader_rejects_a_virtual_table_without_its_shadow_tables() {
         )
     };
     let mut db = Fixture::new();
-    db.writer.set_finality(Finality::Tentative);
+    let tentative = EntryOptions {
+        finality: Finality::Tentative,
+        ..EntryOptions::default()
+    };
     for (dump, expected) in [
         (without("notes_"), "shadow table notes_data is missing"),
         (without("notes_docsize"), "shadow table notes_docsize is missing"),
@@ -285,9 +295,9 @@ fn leader_rejects_a_virtual_table_without_its_shadow_tables() {
         (define("fts4(content=t)"), "x_segments is missing"),
         (define("json_each"), "is a table-valued function"),
     ] {
-        db.writer.begin().unwrap();
-        let error = db
-            .writer
+        let mut transaction = WriteTransaction::begin(&mut db.writer).unwrap();
+        let _scope = transaction.begin_entry(tentative);
+        let error = transaction
             .run_script(&mut dump.as_bytes(), 1_000_000, 7)
             .err()
             .expect(&dump);
@@ -300,8 +310,7 @@ fn leader_rejects_a_virtual_table_without_its_shadow_tables() {
         &define("from_an_extension"),
     ] {
         let mut db = Fixture::new();
-        db.writer.set_finality(Finality::Tentative);
-        assert!(!db.load(dump).starts_with('!'), "{dump}");
+        assert!(!db.load_with(dump, tentative).starts_with('!'), "{dump}");
     }
     // Only the leader checks a dump. A committed entry is final.
     assert!(!Fixture::new().load(&without("notes_")).starts_with('!'));
@@ -488,9 +497,9 @@ fn failed_dump_reports_the_line_number_and_is_rolled_back() {
 #[test]
 fn dump_with_invalid_utf8_is_rejected() {
     let mut db = Fixture::new();
-    db.writer.begin().unwrap();
+    let mut transaction = WriteTransaction::begin(&mut db.writer).unwrap();
     let text = b"CREATE TABLE t(a); \x1f\x8b\x08\xff";
-    let ScriptOutcome::Done(executed) = db.writer.run_script(&mut text.as_slice(), 0, 0).unwrap() else {
+    let ScriptOutcome::Done(executed) = transaction.run_script(&mut text.as_slice(), 0, 0).unwrap() else {
         panic!("the transaction should still be open");
     };
     assert_eq!(format_reply(&executed.reply), "string field contains invalid UTF-8");

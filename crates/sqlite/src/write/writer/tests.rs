@@ -7,9 +7,12 @@ use protocol::request::{OutcomeKind, RequestKind, ResultSet, Statement, Value, W
 use super::DatabaseWriter;
 use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
+use crate::ffi::connection;
 use crate::limits::sizes::SqlLimits;
 use crate::write::attempt::{AttemptOutcome, RetryState};
 use crate::write::statement::unit::SavepointPolicy;
+use crate::write::transaction::WriteTransaction;
+use crate::write::vacuum;
 
 mod alter_column;
 mod corruption;
@@ -28,6 +31,19 @@ mod settings;
 mod temp_tables;
 mod wal_floor;
 mod wal_writes;
+
+impl DatabaseWriter {
+    /// Replaces the progress handler with `on_step`, which SQLite calls at every virtual machine step.
+    pub(crate) fn observe_steps(&mut self, on_step: Option<impl FnMut() -> bool + Send + 'static>) {
+        let connection = self.cached_connection.connection_mut();
+        connection.progress_handler(1, on_step).unwrap();
+    }
+
+    /// Runs a checkpoint between two transactions.
+    pub(crate) fn checkpoint(&self) -> Result<Option<connection::CheckpointProgress>, Error> {
+        self.open_checkpointer()?.finish(self.published_index())
+    }
+}
 
 /// A database in a temporary directory.
 struct Fixture {
@@ -71,20 +87,17 @@ impl Fixture {
     }
 
     fn try_apply(&mut self, write: &WriteRequest) -> Result<WriteReply, Error> {
-        if DatabaseWriter::runs_outside_transaction(write) {
-            return Ok(self.writer.run_outside_transaction(write)?.reply);
+        if vacuum::is_vacuum(write) {
+            return Ok(vacuum::run_vacuum(&mut self.writer, write)?.executed.reply);
         }
         let mut savepoint_policy = SavepointPolicy::AsNeeded;
         let mut retry_state = RetryState::default();
         loop {
-            self.writer.begin()?;
-            match self
-                .writer
-                .run(write, savepoint_policy, std::mem::take(&mut retry_state))?
-            {
+            let mut transaction = WriteTransaction::begin(&mut self.writer)?;
+            match transaction.run(write, savepoint_policy, std::mem::take(&mut retry_state))? {
                 AttemptOutcome::Done(executed) => {
-                    self.writer.state_mut().effect = executed.effect;
-                    self.writer.commit()?.unwrap();
+                    transaction.state_mut().effect = executed.effect;
+                    transaction.commit_and_publish()?.unwrap();
                     return Ok(executed.reply);
                 }
                 AttemptOutcome::NeedsSavepoints => {

@@ -7,6 +7,7 @@ use apply::{Applier, Entry};
 use protocol::entry::{CommandAction, LoadFormat};
 use protocol::request::{WriteReply, WriteRequest};
 use sqlite::undo::{EntryEffect, Undo, UndoOptions};
+use sqlite::write::vacuum;
 use sqlite::{DatabaseWriter, Error};
 
 /// What lets an operator recognize a selected entry.
@@ -88,9 +89,7 @@ fn count_queued_requests(write: &WriteRequest) -> usize {
 
 fn find_effect(entry: &Entry, reply: &WriteReply) -> EntryEffect {
     match entry.action() {
-        Some(CommandAction::Write(write)) if DatabaseWriter::runs_outside_transaction(write) && !reply.has_error() => {
-            EntryEffect::Vacuum
-        }
+        Some(CommandAction::Write(write)) if vacuum::is_vacuum(write) && !reply.has_error() => EntryEffect::Vacuum,
         Some(CommandAction::Write(write)) if count_queued_requests(write) > 1 => EntryEffect::QueuedBatch,
         _ if reply.has_error() => EntryEffect::Ordinary,
         Some(CommandAction::Load(load)) => match (load.form(), &load.undo) {

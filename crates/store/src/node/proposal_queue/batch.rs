@@ -13,12 +13,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use apply::{Applier, Entry, EntryBody};
-use apply::{BatchStep, Batching, KnownKeys};
+use apply::{Applier, Batching, Entry, EntryBody, KnownKeys, LeaderTransaction};
 use protocol::entry::{ClusterSettings, Command, CommandAction};
 use protocol::request::KeyOrigin;
 use protocol::{Position, fault};
-use sqlite::Interrupt;
+use sqlite::{DatabaseWriter, Interrupt, ReplicaState};
 use tokio::time::Instant;
 
 use crate::database::budget::DiskBudget;
@@ -80,6 +79,81 @@ enum BatchAbort {
     Preempted,
     /// The last request fails with this error.
     Failed(Error),
+}
+
+/// What the next request of a batch runs on top of.
+#[expect(clippy::large_enum_variant, reason = "a box would cost an allocation per request")]
+enum BatchHead<'a> {
+    /// The last commit. A transaction begins only when a request is executed, which e.g. a VACUUM never is.
+    Committed(&'a mut Applier),
+    Open(LeaderTransaction<'a>),
+}
+
+/// How a batch continues after a request.
+enum BatchStep<'a> {
+    /// The transaction can take more requests.
+    Executed(BatchHead<'a>),
+    /// The request must be the last one in its transaction.
+    EndsTransaction(BatchHead<'a>),
+    /// The request must be the last one in its batch.
+    EndsBatch(BatchHead<'a>),
+    /// The request must run again as the first request of a batch; see [`LeaderTransaction::execute`].
+    NeedsEmptyBatch,
+}
+
+/// Why a transaction takes no more requests.
+enum TransactionEnd<'a> {
+    /// It must be committed, and another transaction can follow in the same batch.
+    Full(BatchHead<'a>),
+    /// It must be committed, and ends the batch.
+    LastInBatch(BatchHead<'a>),
+    Aborted(BatchAbort),
+}
+
+/// What the transactions of one attempt to fill a batch share.
+struct BatchProgress {
+    started_at: Instant,
+    interrupt: Interrupt,
+    /// The size of the requests so far.
+    bytes: usize,
+    count_max: usize,
+}
+
+impl BatchHead<'_> {
+    fn writer(&self) -> &DatabaseWriter {
+        match self {
+            Self::Committed(applier) => applier.database().writer(),
+            Self::Open(transaction) => transaction.writer(),
+        }
+    }
+
+    /// Returns the state after the last executed entry, which Raft may not have committed yet.
+    fn state(&self) -> &ReplicaState {
+        match self {
+            Self::Committed(applier) => applier.database().writer().committed(),
+            Self::Open(transaction) => transaction.state(),
+        }
+    }
+
+    /// Returns whether every executed entry has been published.
+    fn is_published(&self) -> bool {
+        matches!(self, Self::Committed(applier) if !applier.has_pending_commits())
+    }
+
+    /// Commits the open transaction, if there is one; see [`LeaderTransaction::commit`].
+    fn commit(self) -> Result<bool, sqlite::Error> {
+        match self {
+            Self::Committed(_) => Ok(true),
+            Self::Open(transaction) => transaction.commit(),
+        }
+    }
+
+    fn rollback(self) -> Result<(), sqlite::Error> {
+        match self {
+            Self::Committed(_) => Ok(()),
+            Self::Open(transaction) => transaction.rollback(),
+        }
+    }
 }
 
 impl BatchBuilder {
@@ -188,39 +262,67 @@ impl BatchBuilder {
             batch.items.len(),
             "the requests of an aborted transaction must have left the batch"
         );
-        let started_at = Instant::now();
-        let interrupt = applier.interrupt_handle();
-        let mut bytes = batch.items.iter().map(|item| command_size(&item.command)).sum();
+        let mut progress = BatchProgress {
+            started_at: Instant::now(),
+            interrupt: applier.interrupt_handle(),
+            bytes: batch.items.iter().map(|item| command_size(&item.command)).sum(),
+            count_max,
+        };
         batch.allows_pipelining = true;
         batch.is_full = true;
-        while batch.items.len() < count_max {
-            let Some(mut item) = self.start_next_request(applier, batch, &interrupt, &mut bytes) else {
+        loop {
+            let (head, is_last) = match self.fill_transaction(applier, batch, &mut progress)? {
+                TransactionEnd::Full(head) => (head, false),
+                TransactionEnd::LastInBatch(head) => (head, true),
+                TransactionEnd::Aborted(abort) => return Ok(Some(abort)),
+            };
+            let committed = head.commit();
+            if let Err(error) = committed.and_then(|is_accepted| record_commit(applier, batch, is_accepted)) {
+                return abort_unless_fatal(error.into()).map(Some);
+            }
+            if is_last || !batch.allows_pipelining || applier.needs_empty_pipeline() {
+                return Ok(None);
+            }
+        }
+    }
+
+    /// Executes requests in one transaction, and adds them to `batch`.
+    fn fill_transaction<'a>(
+        &self,
+        applier: &'a mut Applier,
+        batch: &mut Batch,
+        progress: &mut BatchProgress,
+    ) -> Result<TransactionEnd<'a>, sqlite::Error> {
+        let mut head = BatchHead::Committed(applier);
+        while batch.items.len() < progress.count_max {
+            let Some(mut item) = self.start_next_request(&head, batch, progress) else {
                 break;
             };
-            let step = self.execute(applier, &mut item);
+            let step = self.execute(head, &mut item);
             let interrupted = self.finish_running_request(item.position);
             let ticket = item.ticket;
             batch.allows_pipelining = Batching::for_command(&item.command) == Batching::Shared;
             batch.items.push(item);
             // Check for an interrupt before looking at the result, because SQLite may report any error after an
             // interrupt.
-            if interrupted.is_some() {
-                return Ok(interrupted);
+            if let Some(abort) = interrupted {
+                return Ok(TransactionEnd::Aborted(abort));
             }
-            match step {
-                Ok(BatchStep::NeedsEmptyBatch) => return Ok(Some(BatchAbort::Preempted)),
-                Ok(BatchStep::EndsBatch) => break,
-                Ok(_) if started_at.elapsed() >= BATCH_TIME_MAX => break,
-                Ok(BatchStep::Executed) => {}
-                Ok(BatchStep::EndsTransaction) => match commit(applier, batch) {
-                    Ok(()) if batch.allows_pipelining && !applier.needs_empty_pipeline() => {}
-                    Ok(()) => break,
-                    Err(error) => return abort_unless_fatal(error.into()),
-                },
-                Err(error) => return abort_unless_fatal(error).inspect_err(|fatal| self.count_as_crash(ticket, fatal)),
-            }
+            let is_late = progress.started_at.elapsed() >= BATCH_TIME_MAX;
+            head = match step {
+                Ok(BatchStep::Executed(head)) if !is_late => head,
+                Ok(BatchStep::EndsTransaction(head)) if !is_late => return Ok(TransactionEnd::Full(head)),
+                Ok(BatchStep::Executed(head) | BatchStep::EndsTransaction(head) | BatchStep::EndsBatch(head)) => {
+                    return Ok(TransactionEnd::LastInBatch(head));
+                }
+                Ok(BatchStep::NeedsEmptyBatch) => return Ok(TransactionEnd::Aborted(BatchAbort::Preempted)),
+                Err(error) => {
+                    let abort = abort_unless_fatal(error).inspect_err(|fatal| self.count_as_crash(ticket, fatal))?;
+                    return Ok(TransactionEnd::Aborted(abort));
+                }
+            };
         }
-        commit(applier, batch).map_or_else(|error| abort_unless_fatal(error.into()), |()| Ok(None))
+        Ok(TransactionEnd::LastInBatch(head))
     }
 
     /// Counts the failure that is about to stop this node as a crash of the running request, because the request might
@@ -233,13 +335,12 @@ impl BatchBuilder {
         self.queue.state.lock().complete(ticket, Err(stopped));
     }
 
-    /// Marks the next request as running, unless it cannot be added to `batch`, which already has `bytes` bytes.
+    /// Marks the next request as running, unless it cannot be added to `batch`.
     fn start_next_request(
         &self,
-        applier: &Applier,
+        head: &BatchHead<'_>,
         batch: &mut Batch,
-        interrupt: &Interrupt,
-        bytes: &mut usize,
+        progress: &mut BatchProgress,
     ) -> Option<BatchItem> {
         let mut state = self.queue.state.lock();
         let Some(ticket) = state.peek_unexpired() else {
@@ -249,12 +350,12 @@ impl BatchBuilder {
         let request = state.requests.get_mut(&ticket)?;
         let is_first = batch.items.is_empty();
         let is_shared = Batching::for_command(&request.command) == Batching::Shared;
-        if !is_shared && (!is_first || applier.has_pending_commits()) {
+        if !is_shared && (!is_first || !head.is_published()) {
             batch.allows_pipelining = false;
             return None;
         }
-        *bytes += request.bytes;
-        if !is_first && *bytes > BATCH_BYTES_MAX {
+        progress.bytes += request.bytes;
+        if !is_first && progress.bytes > BATCH_BYTES_MAX {
             return None;
         }
         let position = Position {
@@ -263,7 +364,7 @@ impl BatchBuilder {
         };
         let command = Arc::make_mut(&mut request.command);
         command.executed_at = Some(position);
-        command.stamp_version(applier.database().writer().state().version);
+        command.stamp_version(head.state().version);
         command.set_clock_us(self.environment.clock.now_us());
         debug_assert_eq!(request.phase, Phase::Waiting, "a request would run twice (D2)");
         request.phase = Phase::Running;
@@ -276,7 +377,7 @@ impl BatchBuilder {
         let time_max = request.options.execution_time_max.saturating_sub(request.executed_for);
         let running = RunningRequest {
             ticket,
-            interrupt: interrupt.clone(),
+            interrupt: progress.interrupt.clone(),
             started_at: Instant::now(),
             time_max: if is_first {
                 time_max
@@ -286,7 +387,7 @@ impl BatchBuilder {
             is_preemptible: !is_first,
         };
         if self.environment.runner == Runner::Inline {
-            interrupt.request_after(self.simulated_polls_max(&running));
+            progress.interrupt.request_after(self.simulated_polls_max(&running));
         }
         debug_assert!(state.running.is_none(), "only one request can run at a time");
         state.running = Some(running);
@@ -310,10 +411,10 @@ impl BatchBuilder {
 
     /// Executes a request. Below the disk watermark, a client's write must not grow the database file, and must safely
     /// fit in the remaining space.
-    fn execute(&self, applier: &mut Applier, item: &mut BatchItem) -> Result<BatchStep, Error> {
+    fn execute<'a>(&self, head: BatchHead<'a>, item: &mut BatchItem) -> Result<BatchStep<'a>, Error> {
         // The head includes a pause that is not committed yet, and that this request may have been queued behind.
-        let is_paused = ClusterSettings::decode_pauses_writes(&applier.database().writer().state().settings);
-        fault!(IgnorePendingPause, let is_paused = applier.applied().settings.is_some_and(|applied| applied.pauses_writes));
+        let is_paused = ClusterSettings::decode_pauses_writes(&head.state().settings);
+        fault!(IgnorePendingPause, let is_paused = ClusterSettings::decode_pauses_writes(&head.writer().published().settings));
         if is_paused && item.command.is_write() {
             return Err(Error::WritesPaused);
         }
@@ -322,37 +423,38 @@ impl BatchBuilder {
             Some(CommandAction::Write(_) | CommandAction::Transaction(_))
         );
         if !is_write || !self.disk_space.is_full() {
-            return self.execute_command(applier, item);
+            return self.execute_command(head, item);
         }
         let is_vacuum = Batching::for_command(&item.command) == Batching::Unexecuted;
-        let wal_bytes = applier.database().writer().wal().bytes();
+        let wal_bytes = head.writer().wal().bytes();
         if is_vacuum || !self.disk_space.fits_small_write(command_size(&item.command), wal_bytes) {
             return Err(self.disk_space.full_error());
         }
-        let bytes_before = applier.database().writer().file_bytes()?;
-        match self.execute_command(applier, item)? {
-            BatchStep::NeedsEmptyBatch => Ok(BatchStep::NeedsEmptyBatch),
-            _ if applier.database().writer().file_bytes()? > bytes_before => {
-                // The log may have released space in the meantime, which the write's own frames would hide.
-                applier.undo_transaction()?;
-                self.disk_space.update();
-                Err(self.disk_space.full_error())
-            }
-            _ => Ok(BatchStep::EndsBatch),
+        let bytes_before = head.writer().file_bytes()?;
+        let head = match self.execute_command(head, item)? {
+            BatchStep::Executed(head) | BatchStep::EndsTransaction(head) | BatchStep::EndsBatch(head) => head,
+            BatchStep::NeedsEmptyBatch => return Ok(BatchStep::NeedsEmptyBatch),
+        };
+        if head.writer().file_bytes()? > bytes_before {
+            // The log may have released space in the meantime, which the write's own frames would hide.
+            head.rollback()?;
+            self.disk_space.update();
+            return Err(self.disk_space.full_error());
         }
+        Ok(BatchStep::EndsBatch(head))
     }
 
-    fn execute_command(&self, applier: &mut Applier, item: &mut BatchItem) -> Result<BatchStep, Error> {
+    fn execute_command<'a>(&self, head: BatchHead<'a>, item: &mut BatchItem) -> Result<BatchStep<'a>, Error> {
         let batching = Batching::for_command(&item.command);
         fault!(ProposeWithoutExecuting, let batching = Batching::Unexecuted);
         if batching == Batching::Unexecuted {
             if matches!(item.command.action, Some(CommandAction::Write(_))) {
-                self.check_space_for_vacuum(applier)?;
+                self.check_space_for_vacuum(head.writer())?;
             }
-            return Ok(BatchStep::EndsBatch);
+            return Ok(BatchStep::EndsBatch(head));
         }
         debug_assert!(
-            batching == Batching::Shared || !applier.has_pending_commits(),
+            batching == Batching::Shared || head.is_published(),
             "the command needs an empty pipeline"
         );
         let guard = &self.environment.crash_guard;
@@ -362,31 +464,38 @@ impl BatchBuilder {
             position: item.position,
             body: EntryBody::Command(item.command.clone()),
         };
-        let step = applier.execute_ahead(entry, self.queue.quorum_memory_bytes.load(Ordering::Relaxed))?;
-        if step != BatchStep::NeedsEmptyBatch {
-            self.complete_command(applier, item);
+        let interrupt = head.writer().interrupt_handle();
+        let memory_bytes_max = self.queue.quorum_memory_bytes.load(Ordering::Relaxed);
+        let mut transaction = match head {
+            BatchHead::Committed(applier) => Some(applier.execute_ahead(entry, memory_bytes_max)?),
+            BatchHead::Open(transaction) => transaction.execute(entry, memory_bytes_max)?,
+        };
+        if let Some(transaction) = &mut transaction {
+            self.complete_command(transaction, item);
         }
-        applier.interrupt_handle().poll();
-        Ok(match batching {
-            Batching::Shared => step,
-            Batching::Alone | Batching::Unexecuted => BatchStep::EndsBatch,
+        interrupt.poll();
+        Ok(match transaction {
+            None => BatchStep::NeedsEmptyBatch,
+            Some(transaction) if batching != Batching::Shared => BatchStep::EndsBatch(BatchHead::Open(transaction)),
+            Some(transaction) if transaction.is_full() => BatchStep::EndsTransaction(BatchHead::Open(transaction)),
+            Some(transaction) => BatchStep::Executed(BatchHead::Open(transaction)),
         })
     }
 
     /// Replaces the command of `item`, which has just been executed, with the command that includes its result.
-    fn complete_command(&self, applier: &mut Applier, item: &mut BatchItem) {
+    fn complete_command(&self, transaction: &mut LeaderTransaction<'_>, item: &mut BatchItem) {
         let mut state = self.queue.state.lock();
         // Copying a large command is expensive, so the queue lends its reference, unless the applier has made a copy
         // already. Unlike a verdict or a recorded failure, the result is replaced if the request runs again.
         let mut lender = state.requests.get_mut(&item.ticket).filter(|request| {
-            let executed = applier.last_command();
+            let executed = transaction.last_command();
             executed.is_some_and(|executed| Arc::ptr_eq(executed, &request.command))
         });
         item.command = Arc::default();
         if let Some(request) = &mut lender {
             request.command = item.command.clone();
         }
-        let Some(completed) = applier.complete_last_command() else {
+        let Some(completed) = transaction.complete_last_command() else {
             unreachable!("an executed command is the last entry of the open transaction")
         };
         if let Some(request) = lender {
@@ -399,14 +508,15 @@ impl BatchBuilder {
     fn is_oversized_vacuum(&self, applier: &Applier, command: &Command) -> bool {
         Batching::for_command(command) == Batching::Unexecuted
             && matches!(command.action, Some(CommandAction::Write(_)))
-            && estimate_vacuum_bytes(applier).is_ok_and(|needed| needed > self.log_space.headroom_after_compaction())
+            && estimate_vacuum_bytes(applier.database().writer())
+                .is_ok_and(|needed| needed > self.log_space.headroom_after_compaction())
     }
 
     /// Checks that the free disk space is at least twice the size of the database. VACUUM builds a temporary copy of
     /// the database, and then writes that copy to the WAL. Unlike other writes, it cannot be executed before it is
     /// proposed, so a full disk would be detected too late.
-    fn check_space_for_vacuum(&self, applier: &Applier) -> Result<(), Error> {
-        let needed = estimate_vacuum_bytes(applier)?;
+    fn check_space_for_vacuum(&self, writer: &DatabaseWriter) -> Result<(), Error> {
+        let needed = estimate_vacuum_bytes(writer)?;
         let available = self.disk_space.headroom_bytes();
         if needed <= available {
             return Ok(());
@@ -442,9 +552,11 @@ impl BatchBuilder {
     }
 }
 
-/// Commits the open transaction, if there is one.
-fn commit(applier: &mut Applier, batch: &mut Batch) -> Result<(), sqlite::Error> {
-    if !applier.commit_ahead()? {
+/// Records that the transaction of the last requests in `batch` has ended. `is_accepted` is false if SQLite has rejected
+/// its commit.
+fn record_commit(applier: &mut Applier, batch: &mut Batch, is_accepted: bool) -> Result<(), sqlite::Error> {
+    if !is_accepted {
+        applier.undo_transaction()?;
         batch.allows_pipelining = false;
         for item in &mut batch.items[batch.committed_count..] {
             Arc::make_mut(&mut item.command).discard_hashes();
@@ -474,13 +586,13 @@ fn lower_key_limit(command: &mut Arc<Command>, known_keys: KnownKeys) -> bool {
     false
 }
 
-fn estimate_vacuum_bytes(applier: &Applier) -> Result<u64, sqlite::Error> {
-    Ok(2 * applier.database().writer().used_bytes()?)
+fn estimate_vacuum_bytes(writer: &DatabaseWriter) -> Result<u64, sqlite::Error> {
+    Ok(2 * writer.used_bytes()?)
 }
 
 /// Turns an error that concerns only the running request into that request's result, and returns any other error as a
 /// failure of this node.
-fn abort_unless_fatal(error: Error) -> Result<Option<BatchAbort>, sqlite::Error> {
+fn abort_unless_fatal(error: Error) -> Result<BatchAbort, sqlite::Error> {
     fault!(
         QuarantineOnStatementCorruption,
         if let Error::Sqlite(corrupt @ sqlite::Error::CorruptDatabase { .. }) = error {
@@ -501,5 +613,5 @@ fn abort_unless_fatal(error: Error) -> Result<Option<BatchAbort>, sqlite::Error>
         Error::Sqlite(fatal) => return Err(fatal),
         error => error,
     };
-    Ok(Some(BatchAbort::Failed(error)))
+    Ok(BatchAbort::Failed(error))
 }

@@ -9,7 +9,7 @@ use protocol::Position;
 use protocol::entry::{Command, CommandAction, TransactionCommit, TransactionStatement};
 use protocol::request::WriteReply;
 use rusqlite::Connection;
-use sqlite::write::inspection;
+use sqlite::write::{inspection, maintenance};
 use sqlite::{
     ContentSnapshot, DatabaseOptions, ForkOptions, ForkPool, Generation, GenerationStore, QueryCancelToken, ReaderPool,
     ReaderPoolOptions, SnapshotLimits,
@@ -67,7 +67,7 @@ impl StandaloneReplica {
         let writer = self.applier.writer_mut();
         if writer.wal().bytes() > RESTART_WAL_BYTES_MAX {
             writer.open_checkpointer()?.finish(writer.published_index())?;
-            writer.restart_wal()?;
+            maintenance::restart_wal(writer)?;
         }
         drop(self.applier);
         Ok(Self {
@@ -206,12 +206,12 @@ impl StandaloneReplica {
     fn propose(&mut self, action: CommandAction) -> Result<WriteReply> {
         let mut entry = make_entry(self.log.len() + 1, action);
         if matches!(&entry.body, EntryBody::Command(command) if Batching::for_command(command) == Batching::Shared) {
-            self.applier.execute_ahead(entry.clone(), i64::MAX)?;
-            let mut command = self
-                .applier
+            let mut transaction = self.applier.execute_ahead(entry.clone(), i64::MAX)?;
+            let mut command = transaction
                 .complete_last_command()
                 .context("the entry was not executed")?;
-            if !self.applier.commit_ahead()? {
+            if !transaction.commit()? {
+                self.applier.undo_transaction()?;
                 Arc::make_mut(&mut command).discard_hashes();
             }
             entry.body = EntryBody::Command(command);

@@ -19,6 +19,7 @@ use crate::system_tables;
 use crate::system_tables::ReplicaState;
 use crate::transfer::dump::Dump;
 use crate::write::script::ScriptOutcome;
+use crate::write::transaction::WriteTransaction;
 use crate::write::writer::DatabaseWriter;
 
 struct Fixture {
@@ -413,11 +414,11 @@ fn loading_a_dump_reproduces_the_content() {
     let generations = tempfile::tempdir().unwrap();
     let generations = GenerationStore::open(generations.path()).unwrap();
     let mut writer = DatabaseWriter::open(&generations.current().database(), &DatabaseOptions::default()).unwrap();
-    writer.begin().unwrap();
+    let mut transaction = WriteTransaction::begin(&mut writer).unwrap();
     let text = fixture.dump(&[]);
-    let result = writer.run_script(&mut text.as_bytes(), 0, 0).unwrap();
+    let result = transaction.run_script(&mut text.as_bytes(), 0, 0).unwrap();
     assert!(matches!(result, ScriptOutcome::Done(_)));
-    writer.commit().unwrap().unwrap();
+    transaction.commit_and_publish().unwrap().unwrap();
     assert_eq!(hash_content(&generations), hash_content(&fixture.generations));
 }
 

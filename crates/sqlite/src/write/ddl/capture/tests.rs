@@ -7,6 +7,7 @@ use protocol::request::{Cell, RequestKind, Statement, Value, WriteRequest};
 use crate::connection::open::DatabaseOptions;
 use crate::write::attempt::{AttemptOutcome, RetryState};
 use crate::write::statement::unit::SavepointPolicy;
+use crate::write::transaction::WriteTransaction;
 use crate::write::writer::DatabaseWriter;
 
 struct Fixture {
@@ -33,18 +34,18 @@ impl Fixture {
         };
         let mut policy = SavepointPolicy::AsNeeded;
         let mut state = RetryState::default();
-        loop {
-            self.writer.begin().unwrap();
-            match self.writer.run(&write, policy, std::mem::take(&mut state)).unwrap() {
-                AttemptOutcome::Done(_) => break,
+        let transaction = loop {
+            let mut transaction = WriteTransaction::begin(&mut self.writer).unwrap();
+            match transaction.run(&write, policy, std::mem::take(&mut state)).unwrap() {
+                AttemptOutcome::Done(_) => break transaction,
                 AttemptOutcome::NeedsSavepoints => {}
                 AttemptOutcome::RolledBack(retry_state) => state = retry_state,
             }
             policy = SavepointPolicy::Always;
-            self.writer.rollback().unwrap();
-        }
+            transaction.rollback().unwrap();
+        };
         let mut groups = Vec::new();
-        let taken = self.writer.take_changes(7, |mut group| {
+        let taken = transaction.take_changes(7, |mut group| {
             let length = group.limit();
             let mut bytes = Vec::new();
             assert_eq!(std::io::Read::read_to_end(&mut group, &mut bytes)? as u64, length);
@@ -52,7 +53,7 @@ impl Fixture {
             Ok(())
         });
         taken.unwrap();
-        self.writer.commit().unwrap().unwrap();
+        transaction.commit_and_publish().unwrap().unwrap();
         groups
     }
 
@@ -386,9 +387,9 @@ fn layout_of_a_full_text_index_is_not_captured() {
         INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)
         VALUES('table','d','d',0,'CREATE VIRTUAL TABLE d USING fts5(a)');
         CREATE TABLE d_data(id INTEGER PRIMARY KEY, block BLOB); INSERT INTO d_data VALUES(1, x'');";
-    db.writer.begin().unwrap();
-    db.writer.run_script(&mut dump.as_bytes(), 1, 7).unwrap();
-    db.writer.commit().unwrap().unwrap();
+    let mut transaction = WriteTransaction::begin(&mut db.writer).unwrap();
+    transaction.run_script(&mut dump.as_bytes(), 1, 7).unwrap();
+    transaction.commit_and_publish().unwrap().unwrap();
     let statements = [
         "CREATE VIRTUAL TABLE f USING fts5(a, content='', columnsize=0); INSERT INTO f(rowid, a) VALUES(1, 'one')",
         "ALTER TABLE f RENAME TO g; DROP TABLE g",

@@ -17,6 +17,7 @@ use crate::storage::disk;
 use crate::storage::disk::{FaultAction, FileFaults};
 use crate::system_tables::has_corrupt_definition;
 use crate::write::system_rows::{StoredKey, StoredReply};
+use crate::write::transaction::WriteTransaction;
 use crate::write::writer::DatabaseWriter;
 
 /// Size of the WAL header, which is followed by frames. Each frame is a frame header and a page.
@@ -146,7 +147,7 @@ fn apply_entry(fixture: &mut Fixture, index: u64) {
         seed: index,
         ..WriteRequest::default()
     };
-    fixture.writer.state_mut().applied = Some(Position { term: 1, index });
+    fixture.writer.committed.row.applied = Some(Position { term: 1, index });
     fixture.apply(&write);
 }
 
@@ -315,7 +316,7 @@ fn deleting_all_sidecar_files_after_a_partial_checkpoint_is_detected() {
     let path = fixture.path();
     let reader = Connection::open_with_flags(&path, OpenFlags::SQLITE_OPEN_READ_ONLY).unwrap();
     reader.execute_batch("BEGIN; SELECT * FROM t").unwrap();
-    fixture.writer.state_mut().applied.as_mut().unwrap().index += 1;
+    fixture.writer.committed.row.applied.as_mut().unwrap().index += 1;
     fixture.execute("CREATE TABLE later(a)");
     fixture.writer.checkpoint().unwrap();
     drop((reader, fixture.writer));
@@ -375,7 +376,7 @@ fn create_partially_checkpointed_database() -> (tempfile::TempDir, PathBuf) {
     let mut fixture = create_populated_database();
     fixture.execute("CREATE TABLE counter AS SELECT 0 AS value");
     fixture.writer.checkpoint().unwrap();
-    fixture.writer.state_mut().applied = Some(Position {
+    fixture.writer.committed.row.applied = Some(Position {
         term: 1,
         index: ENTRY_COUNT + 1,
     });
@@ -566,22 +567,22 @@ fn bit_flip_in_a_system_table_definition_is_detected() {
 fn unexpected_key_in_a_system_table_is_reported_as_corruption() {
     let mut fixture = create_populated_database();
     let writer = &mut fixture.writer;
-    writer.begin().unwrap();
+    let mut transaction = WriteTransaction::begin(writer).unwrap();
     let key_at = |index| StoredKey {
         index,
         ..StoredKey::default()
     };
-    writer
+    transaction
         .system_tables_mut()
         .store_reply(StoredReply::default(), b"reply")
         .unwrap();
-    writer.system_tables_mut().store_key("key", &key_at(1)).unwrap();
+    transaction.system_tables_mut().store_key("key", &key_at(1)).unwrap();
     for result in [
-        writer
+        transaction
             .system_tables_mut()
             .store_reply(StoredReply::default(), b"same log index"),
-        writer.system_tables_mut().store_key("same log index", &key_at(1)),
-        writer.system_tables_mut().store_key("key", &key_at(2)),
+        transaction.system_tables_mut().store_key("same log index", &key_at(1)),
+        transaction.system_tables_mut().store_key("key", &key_at(2)),
     ] {
         assert!(matches!(result, Err(Error::CorruptDatabase { .. })), "{result:?}");
     }

@@ -14,6 +14,7 @@ use crate::durability::flush_mark::{RewindLimits, RewindOutcome, rewind_wal};
 use crate::error::Error;
 use crate::storage::disk::{FaultAction, FileFaults};
 use crate::storage::{disk, wal};
+use crate::transfer::load;
 use crate::write::writer::DatabaseWriter;
 
 impl Fixture {
@@ -29,7 +30,7 @@ impl Fixture {
     /// Inserts one row for each entry up to `last_index`.
     fn insert_through(&mut self, last_index: u64) {
         for index in self.writer.published_index() + 1..=last_index {
-            self.writer.state_mut().applied = Some(Position { term: 1, index });
+            self.writer.committed.row.applied = Some(Position { term: 1, index });
             self.execute("INSERT INTO t VALUES(randomblob(3000))");
         }
     }
@@ -131,7 +132,7 @@ fn loaded_file_is_rewound_before_its_first_checkpoint() {
         .unwrap()
         .execute_batch("CREATE TABLE t(a)")
         .unwrap();
-    writer.adopt(&path, options).unwrap();
+    load::adopt(&path, writer.committed(), &writer).unwrap();
     let mut fixture = Fixture {
         writer: DatabaseWriter::open(&path, options).unwrap(),
         dir,

@@ -10,6 +10,7 @@ use crate::connection::open;
 use crate::error::Error;
 use crate::write::attempt::{AttemptOutcome, RetryState};
 use crate::write::statement::unit::SavepointPolicy;
+use crate::write::transaction::WriteTransaction;
 
 const ENDLESS_QUERY: &str =
     "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT sum(soundex(x)) FROM c";
@@ -17,9 +18,9 @@ const ENDLESS_QUERY: &str =
 /// Writes more than the page cache holds, so that the transaction has frames in the WAL.
 const LARGE_WRITE: &str = "INSERT INTO filler VALUES(zeroblob(900000))";
 
-fn run(db: &mut Fixture, statements: &[&str]) -> Result<AttemptOutcome, Error> {
+fn run(transaction: &mut WriteTransaction<'_>, statements: &[&str]) -> Result<AttemptOutcome, Error> {
     let write = make_write_request(RequestKind::Request, true, statements);
-    db.writer.run(&write, SavepointPolicy::AsNeeded, RetryState::default())
+    transaction.run(&write, SavepointPolicy::AsNeeded, RetryState::default())
 }
 
 /// Makes `soundex()` call `sqlite3_interrupt` while its statement is running, as a timer would.
@@ -48,17 +49,17 @@ fn rollback_after_an_interrupt_keeps_pending_commits() {
         install_interrupting_function(&db);
         let insert = format!("INSERT INTO place{values}");
 
-        db.writer.begin().unwrap();
-        run(&mut db, &[&insert]).unwrap();
-        let pending = db.writer.commit_pending(|_| {}).unwrap().unwrap();
+        let mut transaction = WriteTransaction::begin(&mut db.writer).unwrap();
+        run(&mut transaction, &[&insert]).unwrap();
+        let pending = transaction.commit().unwrap().unwrap();
         let head_users = Arc::strong_count(db.writer.wal().head());
 
-        db.writer.begin().unwrap();
-        while !db.writer.is_large_transaction() {
-            run(&mut db, &[LARGE_WRITE]).unwrap();
+        let mut transaction = WriteTransaction::begin(&mut db.writer).unwrap();
+        while !transaction.writer().is_large_transaction() {
+            run(&mut transaction, &[LARGE_WRITE]).unwrap();
         }
         // Both statements are in one atomic request, because a savepoint between them would close the BLOB handle.
-        assert!(run(&mut db, &[&insert, ENDLESS_QUERY]).is_err());
+        assert!(run(&mut transaction, &[&insert, ENDLESS_QUERY]).is_err());
         db.writer.interrupt_handle().clear();
         db.writer.rollback().unwrap();
         assert_eq!(
@@ -86,13 +87,15 @@ fn connection_that_replaces_an_interrupted_one_has_the_same_configuration() {
     db.writer.set_foreign_key_enforcement(true).unwrap();
     db.writer.set_change_capture(true);
     let read_configuration = |db: &mut Fixture| {
-        db.execute("INSERT INTO t VALUES(1)");
+        let mut transaction = WriteTransaction::begin(&mut db.writer).unwrap();
+        run(&mut transaction, &["INSERT INTO t VALUES(1)"]).unwrap();
         let mut groups = 0;
-        let taken = db.writer.take_changes(1, |_| {
+        let taken = transaction.take_changes(1, |_| {
             groups += 1;
             Ok(())
         });
         taken.unwrap();
+        transaction.commit_and_publish().unwrap().unwrap();
         let pragmas = "cache_size foreign_keys journal_size_limit recursive_triggers synchronous wal_autocheckpoint";
         let values = db.writer.without_authorizer(|connection| {
             let read = |pragma| connection.pragma_query_value(None, pragma, |row| row.get::<_, i64>(0));
@@ -104,13 +107,13 @@ fn connection_that_replaces_an_interrupted_one_has_the_same_configuration() {
     assert_eq!(before.0, 1);
 
     install_interrupting_function(&db);
-    db.writer.begin().unwrap();
+    let mut transaction = WriteTransaction::begin(&mut db.writer).unwrap();
     let statements = [
         "PRAGMA recursive_triggers=ON",
         "INSERT INTO place VALUES(1, 0, 1)",
         ENDLESS_QUERY,
     ];
-    assert!(matches!(run(&mut db, &statements), Err(Error::Interrupted)));
+    assert!(matches!(run(&mut transaction, &statements), Err(Error::Interrupted)));
     db.writer.interrupt_handle().clear();
     db.writer.rollback().unwrap();
     assert_eq!(
@@ -118,6 +121,5 @@ fn connection_that_replaces_an_interrupted_one_has_the_same_configuration() {
         "[a: A000]",
         "the connection was replaced"
     );
-    db.writer.take_changes(1, |_| Ok(())).unwrap();
     assert_eq!(read_configuration(&mut db), before);
 }

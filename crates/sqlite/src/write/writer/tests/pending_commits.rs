@@ -18,6 +18,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::connection::open::DatabaseOptions;
 use crate::storage::disk;
 use crate::storage::disk::{FaultAction, FileFaults};
+use crate::write::transaction::WriteTransaction;
 use crate::write::writer::{DatabaseWriter, PendingCommit};
 
 const SCHEMA: &str = "CREATE TABLE meta(version, token); INSERT INTO meta VALUES(0, 0);
@@ -93,8 +94,8 @@ impl Workload {
         let settings = format!("PRAGMA page_size={page_bytes}; PRAGMA auto_vacuum=FULL; PRAGMA journal_mode=WAL");
         Connection::open(path).unwrap().execute_batch(&settings).unwrap();
         let mut writer = DatabaseWriter::open(path, &DatabaseOptions::default()).unwrap();
-        begin_and_execute(&mut writer, SCHEMA);
-        writer.commit().unwrap().unwrap();
+        let transaction = begin_and_execute(&mut writer, SCHEMA);
+        transaction.commit_and_publish().unwrap().unwrap();
         let oracle = Connection::open_in_memory().unwrap();
         oracle.execute_batch(SCHEMA).unwrap();
         let history = History {
@@ -119,11 +120,11 @@ impl Workload {
             history.contents.len() + history.pending.len()
         };
         let sql = self.random.transaction(version);
-        begin_and_execute(&mut self.writer, &sql);
+        let transaction = begin_and_execute(&mut self.writer, &sql);
         if self.random.below(20) == 0 {
-            return self.writer.rollback().unwrap();
+            return transaction.rollback().unwrap();
         }
-        let commit = self.writer.commit_pending(|_| {}).unwrap().unwrap();
+        let commit = transaction.commit().unwrap().unwrap();
         self.history.lock().pending.push_back((commit, sql));
     }
 
@@ -137,12 +138,14 @@ impl Workload {
     }
 }
 
-fn begin_and_execute(writer: &mut DatabaseWriter, sql: &str) {
-    writer.begin().unwrap();
+fn begin_and_execute<'w>(writer: &'w mut DatabaseWriter, sql: &str) -> WriteTransaction<'w> {
+    let transaction = WriteTransaction::begin(writer).unwrap();
     let sql = format!("PRAGMA cache_size=10; {sql}");
-    writer
-        .without_authorizer(|connection| connection.execute_batch(&sql))
-        .unwrap();
+    let executed = transaction
+        .writer()
+        .without_authorizer(|connection| connection.execute_batch(&sql));
+    executed.unwrap();
+    transaction
 }
 
 fn read_content(connection: &Connection) -> String {

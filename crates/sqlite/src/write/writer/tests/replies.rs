@@ -247,7 +247,7 @@ fn vacuum_must_be_the_only_statement_and_preserves_system_tables() {
         "Text(\"ok\")"
     );
     let db = db.reopen();
-    assert_eq!(db.writer.state().last_rowid, 2);
+    assert_eq!(db.writer.committed().last_rowid, 2);
 }
 
 #[test]

@@ -7,6 +7,7 @@ use crate::connection::extensions::{Extensions, Library, LocalExtension};
 use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
 use crate::limits::sizes::SqlLimits;
+use crate::write::transaction::WriteTransaction;
 use crate::write::writer::DatabaseWriter;
 
 #[test]
@@ -202,11 +203,8 @@ fn schema_exceeding_node_memory_is_a_retryable_failure() {
     let table = |name: &str| format!("CREATE TABLE {name}({unique} UNIQUE, PRIMARY KEY({key})) WITHOUT ROWID");
     assert!(!db.execute(&table("first")).starts_with('!'));
     let second = make_write_request(RequestKind::Execute, false, &[&table("second")]);
-    db.writer.begin().unwrap();
-    let Err(error) = db
-        .writer
-        .run(&second, crate::SavepointPolicy::Always, crate::RetryState::default())
-    else {
+    let mut transaction = WriteTransaction::begin(&mut db.writer).unwrap();
+    let Err(error) = transaction.run(&second, crate::SavepointPolicy::Always, crate::RetryState::default()) else {
         panic!("the second table was created");
     };
     assert!(
@@ -608,14 +606,18 @@ fn unreported_corruption_is_detected_before_the_commit() {
         std::fs::remove_file(dir.path().join(name)).unwrap();
     }
     let mut writer = DatabaseWriter::open(&path, &options).unwrap();
-    writer.begin().unwrap();
-    writer.check_writable().unwrap();
-    writer
+    let transaction = WriteTransaction::begin(&mut writer).unwrap();
+    transaction.check_writable().unwrap();
+    transaction
+        .writer()
         .without_authorizer(|connection| connection.execute_batch("SELECT * FROM t"))
         .unwrap_err();
-    assert!(matches!(writer.check_writable(), Err(Error::CorruptDatabase { .. })));
-    assert!(writer.take_corruption_flag());
-    writer.rollback().unwrap();
-    writer.begin().unwrap();
-    writer.check_writable().unwrap();
+    assert!(matches!(
+        transaction.check_writable(),
+        Err(Error::CorruptDatabase { .. })
+    ));
+    assert!(transaction.writer().take_corruption_flag());
+    transaction.rollback().unwrap();
+    let transaction = WriteTransaction::begin(&mut writer).unwrap();
+    transaction.check_writable().unwrap();
 }

@@ -3,6 +3,7 @@
 use super::Fixture;
 use crate::connection::open::DatabaseOptions;
 use crate::undo::recording::record_changes;
+use crate::write::entry_scope::{EntryOptions, EntryScope};
 use crate::write::writer::DatabaseWriter;
 
 const SCHEMA: &str = "CREATE TABLE t(id INTEGER PRIMARY KEY, a UNIQUE, r REAL, v AS (a));
@@ -66,9 +67,17 @@ impl Fixture {
     }
 
     fn hash_rows(&mut self, sql: &str) -> u64 {
-        self.writer.start_row_hash();
+        self.try_hash_rows(sql).unwrap()
+    }
+
+    fn try_hash_rows(&mut self, sql: &str) -> Option<u64> {
+        let options = EntryOptions {
+            hashes_rows: true,
+            ..EntryOptions::default()
+        };
+        let scope = EntryScope::begin(self.writer.context(), options);
         self.execute(sql);
-        self.writer.finish_row_hash().unwrap()
+        scope.finish()
     }
 }
 
@@ -159,7 +168,5 @@ fn statements_that_a_virtual_table_keeps_follow_the_capture_setting() {
 fn rows_are_not_hashed_while_an_undo_records_them() {
     let mut db = Fixture::with_schema("UTF-8");
     record_changes(&mut db.writer);
-    db.writer.start_row_hash();
-    db.execute("DELETE FROM t");
-    assert_eq!(db.writer.finish_row_hash(), None);
+    assert_eq!(db.try_hash_rows("DELETE FROM t"), None);
 }

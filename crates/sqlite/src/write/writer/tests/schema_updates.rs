@@ -3,6 +3,7 @@
 use super::Fixture;
 use crate::write::inspection;
 use crate::write::script::ScriptOutcome;
+use crate::write::transaction::WriteTransaction;
 
 /// Queries that reveal the parsed schema: the order of SQLite's hash tables, the planner's estimates, the columns of
 /// views, and the tables that the authorizer protects.
@@ -80,11 +81,11 @@ impl Fixture {
 
     /// Loads `dump`, and returns the formatted result.
     fn load(&mut self, dump: &str) -> String {
-        self.writer.begin().unwrap();
-        let ScriptOutcome::Done(executed) = self.writer.run_script(&mut dump.as_bytes(), 1, 7).unwrap() else {
+        let mut transaction = WriteTransaction::begin(&mut self.writer).unwrap();
+        let ScriptOutcome::Done(executed) = transaction.run_script(&mut dump.as_bytes(), 1, 7).unwrap() else {
             panic!("the transaction was rolled back");
         };
-        self.writer.commit().unwrap().unwrap();
+        transaction.commit_and_publish().unwrap().unwrap();
         super::format_reply(&executed.reply)
     }
 }

@@ -6,6 +6,7 @@ use super::{Fixture, format_reply, make_write_request};
 use crate::connection::open::DatabaseOptions;
 use crate::write::attempt::{AttemptOutcome, RetryState};
 use crate::write::statement::unit::SavepointPolicy;
+use crate::write::transaction::WriteTransaction;
 use crate::write::writer::DatabaseWriter;
 
 /// Returns a database that enforces foreign keys, with one row in `parent` and one referencing row in `child`.
@@ -125,8 +126,13 @@ fn case_sensitive_like_does_not_affect_internal_queries() {
 fn case_sensitive_like_leaves_no_trace_on_the_connection() {
     let mut db = Fixture::new();
     db.execute("CREATE TABLE t(a)");
-    db.execute("PRAGMA case_sensitive_like=ON");
-    assert!(db.writer.needs_own_transaction());
+    let write = make_write_request(RequestKind::Execute, false, &["PRAGMA case_sensitive_like=ON"]);
+    let mut transaction = WriteTransaction::begin(&mut db.writer).unwrap();
+    transaction
+        .run(&write, SavepointPolicy::AsNeeded, RetryState::default())
+        .unwrap();
+    assert!(transaction.must_commit());
+    transaction.commit_and_publish().unwrap().unwrap();
     let result = db.execute("CREATE INDEX i ON t(a) WHERE a LIKE 'x%'");
     assert!(!result.starts_with('!'), "{result}");
     // Enabling `case_sensitive_like` must now fail, because SQLite could not reload a schema whose index uses LIKE.
@@ -291,10 +297,10 @@ fn repeated_schema_change_fails_in_the_same_way_as_after_a_restart() {
 fn deferring_foreign_keys_in_an_invalid_pragma_does_not_affect_the_next_entry() {
     let mut db = database_with_foreign_keys();
     // Both entries share a transaction, as they would in a batch.
-    db.writer.begin().unwrap();
+    let mut transaction = WriteTransaction::begin(&mut db.writer).unwrap();
     let replies = ["PRAGMA defer_foreign_keys=ON x", "PRAGMA defer_foreign_keys"].map(|sql| {
         let write = make_write_request(RequestKind::Request, true, &[sql]);
-        match db.writer.run(&write, SavepointPolicy::Always, RetryState::default()) {
+        match transaction.run(&write, SavepointPolicy::Always, RetryState::default()) {
             Ok(AttemptOutcome::Done(executed)) => format_reply(&executed.reply),
             _ => panic!("{sql}"),
         }

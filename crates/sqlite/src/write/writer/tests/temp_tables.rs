@@ -1,6 +1,7 @@
 //! Tests that TEMP tables last for exactly one log entry.
 
 use super::*;
+use crate::write::transaction::WriteTransaction;
 
 #[test]
 fn table_can_be_rebuilt_through_a_temp_table() {
@@ -25,14 +26,14 @@ fn temp_database_is_discarded_after_each_entry() {
         "CREATE TEMP TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO t VALUES(9); ANALYZE temp",
         "PRAGMA temp.user_version=3",
     ] {
-        db.writer.begin().unwrap();
-        assert!(!db.writer.needs_own_transaction());
+        let mut transaction = WriteTransaction::begin(&mut db.writer).unwrap();
+        assert!(!transaction.must_commit());
         let write = make_write_request(RequestKind::Execute, false, &[sql]);
-        db.writer
+        transaction
             .run(&write, SavepointPolicy::Always, RetryState::default())
             .unwrap();
-        assert!(db.writer.needs_own_transaction(), "{sql}");
-        db.writer.commit().unwrap().unwrap();
+        assert!(transaction.must_commit(), "{sql}");
+        transaction.commit_and_publish().unwrap().unwrap();
         assert_eq!(db.request("SELECT id, seq FROM t, sqlite_sequence"), "[id,seq: 4,4]");
         assert_eq!(db.request("SELECT name FROM sqlite_temp_schema"), "[name: ]");
         assert_eq!(db.request("PRAGMA temp.user_version"), "[user_version: 0]");

@@ -12,6 +12,7 @@ use crate::error::Error;
 use crate::ffi::vfs::VfsClock;
 use crate::ffi::{connection, vfs};
 use crate::storage::disk;
+use crate::write::transaction::WriteTransaction;
 use crate::write::writer::DatabaseWriter;
 
 /// Returns an empty database with pages of `page_bytes` bytes.
@@ -67,10 +68,10 @@ fn wal_header_can_be_written_only_in_a_known_format_after_a_restart() {
     // A transaction that spills the cache restarts the WAL, even if it is rolled back.
     db.execute("CREATE TABLE t(a)");
     db.writer.checkpoint().unwrap();
-    db.writer.begin().unwrap();
+    let transaction = WriteTransaction::begin(&mut db.writer).unwrap();
     let spill = "PRAGMA cache_size=10; INSERT INTO t VALUES(zeroblob(200000))";
-    let spilled = db
-        .writer
+    let spilled = transaction
+        .writer()
         .without_authorizer(|connection| connection.execute_batch(spill));
     spilled.unwrap();
     db.writer.rollback().unwrap();
