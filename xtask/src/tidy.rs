@@ -1,4 +1,4 @@
-//! Enforces repository rules that the compiler cannot: layering, import cycles, file headers and citations.
+//! Enforces repository rules that the compiler cannot: layering, import cycles, large types, headers and citations.
 //!
 //! Tidy never modifies a file, and it skips files that git ignores.
 //!
@@ -12,6 +12,7 @@ mod citations;
 mod code;
 mod cycles;
 mod finding;
+mod large_types;
 mod layers;
 mod sources;
 mod tree;
@@ -51,6 +52,7 @@ fn run_all_rules(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     findings.extend(citations::check(tree));
     findings.extend(cycles::check(tree));
+    findings.extend(large_types::check(tree));
     findings.extend(layers::check(tree));
     findings.extend(sources::check_module_declarations(tree));
     findings.extend(sources::check(tree));

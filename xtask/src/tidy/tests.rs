@@ -418,3 +418,35 @@ fn declarations_comments_tests_and_other_crates_do_not_form_import_cycles() {
     ]);
     assert_eq!(cycles, Vec::<String>::new());
 }
+
+/// Returns a source file in which the block that begins with `header` has `count` methods.
+fn make_impl(header: &str, count: usize) -> String {
+    let method = "    pub(crate) async fn method(&self) {\n        fn nested() {}\n    }\n";
+    format!("//! Subject.\n{header} {{\n{}}}\n", method.repeat(count))
+}
+
+#[test]
+fn methods_of_a_type_are_summed_over_its_files() {
+    let root = format!("{}mod more;\n", make_impl("impl Writer", 30));
+    let generic = "impl<F: Fn() -> Vec<u8>> crate::Writer<F>";
+    let make_files = |more| [("crates/a/src/lib.rs", root.as_str()), ("crates/a/src/more.rs", more)];
+    let fitting = make_impl(generic, 10);
+    assert_no_findings(&make_files(&fitting));
+    let of_a_trait = make_impl("impl Read for Writer", 11);
+    assert_no_findings(&make_files(&of_a_trait));
+    let excessive = make_impl(generic, 11);
+    assert_finding(
+        &make_files(&excessive),
+        "crates/a/src/lib.rs:2",
+        "`Writer` has 41 methods",
+    );
+}
+
+#[test]
+fn listed_count_of_methods_may_only_fall() {
+    let path = "tests/tools/simulator/src/main.rs";
+    assert_finding(&[(path, &make_impl("impl Grammar", 200))], path, "may have at most");
+    assert_finding(&[(path, &make_impl("impl Grammar", 41))], path, "lower its count");
+    assert_finding(&[(path, &make_impl("impl Grammar", 40))], path, "remove it");
+    assert_no_findings(&[("crates/service/src/lib.rs", &make_impl("impl Service", 200))]);
+}
