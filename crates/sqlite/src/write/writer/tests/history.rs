@@ -1,6 +1,6 @@
 //! Tests that no result depends on what the connection ran earlier, or on the build of SQLite.
 
-use protocol::request::RequestKind;
+use protocol::request::{Parameter, RequestKind, Value};
 use rusqlite::Connection;
 
 use super::{Fixture, format_reply, make_write_request};
@@ -201,6 +201,31 @@ fn plan_does_not_depend_on_the_clock() {
         let mut later = bill.clone();
         later.clock_us += 3_600_000_000;
         format_reply(&db.apply(&later))
+    });
+    assert_eq!(cached, new);
+}
+
+#[test]
+fn planner_does_not_call_a_function_that_fails_in_a_write() {
+    // SQLite compiles this statement again, while the write runs, if its parameter changes to or from 0 or 1.
+    let make_request = |value| {
+        let sql = "INSERT INTO t SELECT a FROM empty CROSS JOIN pair WHERE a = fts5_source_id() AND b = ?";
+        let mut request = make_write_request(RequestKind::Request, true, &[sql]);
+        request.statements[0].parameters = vec![Parameter::positional(Value::Integer(value))];
+        request
+    };
+    let [cached, new] = [false, true].map(|restarts| {
+        let mut db = create_database();
+        db.execute(
+            "CREATE TABLE empty(c); CREATE TABLE pair(a, b); CREATE INDEX by_a ON pair(a);
+             INSERT INTO pair VALUES('a', 1), ('b', 2), ('c', 3); ANALYZE",
+        );
+        db.apply(&make_request(5));
+        db.apply(&make_request(1));
+        if restarts {
+            db = db.reopen();
+        }
+        format_reply(&db.apply(&make_request(5)))
     });
     assert_eq!(cached, new);
 }
