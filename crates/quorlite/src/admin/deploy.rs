@@ -13,6 +13,7 @@
 //! * Data directories are never written, and a stopped node that has data is never started. An operator may have stopped
 //!   it for a recovery. A failed node is started only with a package that replaces its own, and that another node runs.
 //! * A voter starts with new backup settings only after they have passed a test on its host, which the host records.
+//!   If they fail, the host gets its previous settings back, so that an unplanned restart does not use them either.
 //! * A member receives new settings only while the cluster is healthy, so an invalid flag stops at most one member.
 
 mod diagnosis;
@@ -157,7 +158,7 @@ pub fn run_deploy_command(arguments: &DeployArguments) -> Result<ExitCode> {
     let result = deployment.apply(arguments).and_then(|()| deployment.finish_upgrade());
     let is_upgrade = had_pending_step || deployment.upgrade.changes_sqlite;
     let pause_warning = is_upgrade.then(|| deployment.describe_pause()).flatten();
-    let health = deployment.print_problems();
+    let report = deployment.print_problems();
     if let Err(error) = &result {
         print_lines(io::stderr(), [format!("Error: {error:#}")])?;
     }
@@ -169,12 +170,16 @@ pub fn run_deploy_command(arguments: &DeployArguments) -> Result<ExitCode> {
     if pause_warning.is_some() {
         return Ok(ExitCode::from(EXIT_ATTENTION));
     }
-    if health.context("the hosts are current, but the cluster's health is unknown")? == Health::Critical {
+    let report = report.context("the hosts are current, but the cluster's health is unknown")?;
+    if report.status == Health::Critical {
         print_lines(
             io::stderr(),
             ["Error: the hosts are current, but the cluster has a critical problem"],
         )?;
         return Ok(ExitCode::from(EXIT_ATTENTION));
+    }
+    if report.problems.is_empty() {
+        let _ = print_lines(io::stdout(), [format_health_report(&report)]);
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -353,7 +358,9 @@ impl<'d> Deployment<'d> {
         voters.retain(|id| members.iter().any(|member| member.voter && member.id == *id));
         if let Some(Member { id, .. }) = next_to_restart(members, &voters)
             && let Some(target) = self.targets.iter_mut().find(|target| target.host.name == *id)
-            && let Err(error) = target.install().and_then(|()| target.check_backups(self.timeout))
+            && let Err(error) = target
+                .install_for_check()
+                .and_then(|()| target.check_backups(self.timeout))
         {
             target.failure = Some(error);
             bail!("stopped at {id}");
@@ -541,7 +548,7 @@ impl<'d> Deployment<'d> {
             self.run_step(
                 |state| state == NodeState::Empty,
                 |target| {
-                    target.install()?;
+                    target.install_for_check()?;
                     target.check_backups(timeout)
                 },
             );
@@ -620,7 +627,7 @@ impl<'d> Deployment<'d> {
         if remaining.is_empty() {
             return Ok(());
         }
-        // Settings that have failed the check in an earlier run must not reach another host.
+        // Settings that an earlier run has installed without passing the check must not reach another host.
         for target in &mut self.targets {
             if remaining.contains(&target.host.name)
                 && target.is_installed()
@@ -683,18 +690,20 @@ impl<'d> Deployment<'d> {
         fallback
     }
 
-    /// Prints the cluster's problems, and returns its health if that is known.
-    fn print_problems(&self) -> Option<Health> {
+    /// Prints the cluster's problems, and returns its report if there is one. Does not announce a healthy cluster, because
+    /// the deployment may have failed nevertheless.
+    fn print_problems(&self) -> Option<HealthReport> {
         for target in self.targets.iter().filter(|target| target.find_deficiency().is_none()) {
             target.report("current");
         }
         let report = self.fetch_settled_report();
         let text = match &report {
+            Ok(report) if report.problems.is_empty() => String::new(),
             Ok(report) => format_health_report(report),
             Err(error) => format!("could not fetch the cluster's problems: {error}"),
         };
         let _ = print_lines(io::stdout(), text.lines());
-        report.ok().map(|report| report.status)
+        report.ok()
     }
 
     /// Fetches the cluster's problems. If they decide the exit status, gives critical problems some time to end.
@@ -770,16 +779,16 @@ fn start_node<'d>(
 }
 
 fn repair_node(target: &mut Target<'_>, timeout: Duration) -> Result<()> {
-    target.install()?;
+    target.install_for_check()?;
     target.check_backups(timeout)?;
     start_node(target, timeout, RemoteHost::restart_broken_node)
 }
 
 /// Installs and restarts one member, and returns the members once the cluster is healthy again.
 fn update_member(target: &mut Target<'_>, cluster: &RollingRestart<'_>, upgrade: &UpgradePlan) -> Result<Vec<Member>> {
-    target.install()?;
-    upgrade.check_restart(target)?;
+    target.install_for_check()?;
     target.check_backups(cluster.timeout)?;
+    upgrade.check_restart(target)?;
     // Another node may have failed during the installation.
     let members = cluster.wait_until_healthy(None)?;
     let remote = target.remote;

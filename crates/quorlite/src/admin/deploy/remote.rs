@@ -66,6 +66,8 @@ pub struct HostFacts {
     pub contents: BTreeMap<String, Vec<u8>>,
     /// The digest of the last backup settings that have passed `quorlited backup check`.
     pub checked_backup_digest: Option<String>,
+    /// Whether the host has kept its settings from before the last change, because the new settings are untested.
+    pub has_previous_files: bool,
     /// The error with which the process has exited, unless it has been started or stopped since.
     pub fatal_line: Option<String>,
     pub neighbors: Vec<Neighbor>,
@@ -106,6 +108,7 @@ impl HostFacts {
             files: BTreeMap::new(),
             contents: BTreeMap::new(),
             checked_backup_digest: None,
+            has_previous_files: false,
             fatal_line: None,
             neighbors: Vec::new(),
         };
@@ -119,6 +122,7 @@ impl HostFacts {
                 ["pending", "resume"] => facts.pending_step = Some(PendingStep::Resume),
                 ["pending", "backup"] => facts.pending_step = Some(PendingStep::Backup),
                 ["checked", digest] => facts.checked_backup_digest = Some(digest.to_owned()),
+                ["previous"] => facts.has_previous_files = true,
                 ["fatal", encoded] => {
                     let line = BASE64_STANDARD.decode(encoded)?;
                     facts.fatal_line = Some(String::from_utf8_lossy(&line).trim().to_owned());
@@ -190,10 +194,15 @@ impl RemoteHost<'_> {
         self.run(&command).context("could not install the package")
     }
 
-    /// Replaces each file atomically. Fails if the host no longer has the revision in `facts`.
-    pub fn change_files(self, facts: &HostFacts, changes: &[FileChange<'_>]) -> Result<HostFacts> {
+    /// Replaces each file atomically. Fails if the host no longer has the revision in `facts`. The host first
+    /// saves the files in `revertible` for [`Self::restore_previous_files`].
+    pub fn change_files(self, facts: &HostFacts, changes: &[FileChange<'_>], revertible: &[&str]) -> Result<HostFacts> {
         let revision = facts.checksum_of(REVISION_FILE).unwrap_or_default();
         let mut commands = format!("begin_files {}\n", quote(revision));
+        if !revertible.is_empty() {
+            let names = Vec::from_iter(revertible.iter().copied().map(quote));
+            commands += &format!("save_previous_files {}\n", names.join(" "));
+        }
         for change in changes {
             if change.keeps_old {
                 commands += &format!("keep_file {}\n", quote(change.name));
@@ -205,6 +214,13 @@ impl RemoteHost<'_> {
         }
         commands += "commit_files";
         self.run(&commands).context("could not copy the files")
+    }
+
+    /// Puts back the files that [`Self::change_files`] has saved. Fails if the host no longer has the revision in
+    /// `facts`.
+    pub fn restore_previous_files(self, facts: &HostFacts) -> Result<HostFacts> {
+        let revision = facts.checksum_of(REVISION_FILE).unwrap_or_default();
+        self.run(&format!("restore_previous_files {}", quote(revision)))
     }
 
     /// Runs `quorlited backup check` for the file `config`, and records `digest` if it passes.

@@ -11,6 +11,7 @@ private=/etc/quorlite-deploy/$unit
 backup_record=$private/backup-checked
 upgrade_record=$private/sqlite-upgrade
 staged=$private/staged
+previous=$private/previous
 package_sqlite=
 
 fail() {
@@ -75,6 +76,7 @@ inspect() {
   esac
   if [ -e "$settings" ]; then
     if [ -s "$backup_record" ]; then echo "fact checked $(cat "$backup_record")"; fi
+    if [ -d "$previous" ]; then echo "fact previous"; fi
     if [ -s "$upgrade_record" ]; then echo "fact pending $(cat "$upgrade_record")"; fi
   fi
   if [ -n "$package_sqlite" ]; then echo "fact package-sqlite $package_sqlite"; fi
@@ -200,9 +202,41 @@ commit_files() {
     mv -t . "$staged/revision"
     sync .
   fi
-  find "$staged" -type f -exec mv -t . {} +
+  find "$staged" ! -type d -exec mv -t . {} +
   rmdir "$staged"
   sync .
+}
+
+# save_previous_files NAME...: keeps the current state of these files, until the new settings pass their test or are
+# used.
+save_previous_files() {
+  rm -rf "$previous" "$previous.new"
+  mkdir -p "$previous.new/files" "$previous.new/absent"
+  for name; do
+    if [ -f "./$name" ] || [ -L "./$name" ]; then
+      # A link is saved as a link, so that its target is never copied into $settings.
+      cp --no-dereference --preserve "./$name" "$previous.new/files/"
+    else
+      touch "$previous.new/absent/$name"
+    fi
+  done
+  find "$previous.new" ! -type l -exec sync {} +
+  mv "$previous.new" "$previous"
+  sync "$private"
+}
+
+# restore_previous_files CHECKSUM: reverts the last change of the settings. The revision stays, because the users do
+# too.
+restore_previous_files() {
+  begin_files "$1"
+  find "$previous/files" ! -type d -exec cp --no-dereference --preserve -t "$staged" {} +
+  find "$staged" -type f -exec sync {} +
+  commit_files
+  for marker in "$previous"/absent/*; do
+    if [ -e "$marker" ]; then remove_file "${marker##*/}"; fi
+  done
+  sync .
+  rm -rf "$previous"
 }
 
 # check_backups SECONDS FILE DIGEST: tests the backup configuration FILE as the service would use it, including the
@@ -224,6 +258,7 @@ check_backups() {
     fail "$(grep -s '^failed: ' "$scratch/log" || cat "$scratch/errors")"
   create_private_directory
   echo "$digest" >"$backup_record"
+  rm -rf "$previous"
 }
 
 # record_pending_step [STEP]: durably replaces or deletes the record of an unfinished upgrade of SQLite.
@@ -241,6 +276,7 @@ record_pending_step() {
 
 # control_node SECONDS VERB
 control_node() {
+  rm -rf "$previous"
   timeout "$1" systemctl --quiet "$2" "$unit" 2>/dev/null || case $? in
     124) fail "it is still starting after $1 s; see \`journalctl -u $unit\`" ;;
     *) fail "it has exited; see \`journalctl -u $unit\`" ;;

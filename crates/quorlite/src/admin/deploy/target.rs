@@ -189,6 +189,7 @@ impl<'d> Target<'d> {
     }
 
     /// Tests a voter's installed backup settings on the host, unless the same settings have passed there before.
+    /// If they fail, puts the previous files back.
     pub fn check_backups(&mut self, timeout: Duration) -> Result<()> {
         debug_assert!(self.is_installed(), "the check would test outdated files");
         if self.skips_backup_check || !self.host.is_voter {
@@ -216,10 +217,26 @@ impl<'d> Target<'d> {
         self.report("checking the backup settings");
         match self.remote.check_backups(config, &digest, timeout) {
             Ok(facts) => self.update_facts(facts),
-            Err(error) => bail!(
-                "`quorlited backup check` did not pass ({error:#}); the settings are installed, so correct them before \
-                 the node next starts, or deploy with --skip-backup-check"
-            ),
+            Err(error) => {
+                let state = self.revert_settings();
+                bail!(
+                    "`quorlited backup check` did not pass ({error:#}); {state}; correct the settings and deploy again, \
+                     or deploy with --skip-backup-check"
+                )
+            }
+        }
+    }
+
+    /// Puts the previous settings back if the host has any, and describes with which settings the node would start.
+    fn revert_settings(&mut self) -> String {
+        const INSTALLED: &str = "the node would start with these settings";
+        if !self.facts.has_previous_files {
+            return INSTALLED.to_owned();
+        }
+        let restored = self.remote.restore_previous_files(&self.facts);
+        match restored.and_then(|facts| self.update_facts(facts)) {
+            Ok(()) => "the host has its previous settings again".to_owned(),
+            Err(error) => format!("{INSTALLED}, because the previous files could not be put back ({error:#})"),
         }
     }
 
@@ -344,13 +361,25 @@ impl<'d> Target<'d> {
         }
         let mut changes = self.list_changes();
         changes.retain(|change| CREDENTIAL_FILES.contains(&change.name));
-        self.apply_changes(&changes)
+        self.apply_changes(&changes, &[])
     }
 
     /// Installs the package, and then all files.
     pub fn install(&mut self) -> Result<()> {
         self.install_package()?;
-        self.apply_changes(&self.list_changes())
+        self.apply_changes(&self.list_changes(), &[])
+    }
+
+    /// Like [`Self::install`], but lets a failure of [`Self::check_backups`] revert the settings. The test needs the
+    /// installed files, because they can refer to each other by any path.
+    pub fn install_for_check(&mut self) -> Result<()> {
+        self.install_package()?;
+        let changes = self.list_changes();
+        let mut revertible = Vec::from_iter(changes.iter().map(|change| change.name));
+        // A host that has not been set up has no settings to return to.
+        let is_set_up = self.facts.files.contains_key(SERVICE_SETTINGS_FILE);
+        revertible.retain(|name| is_set_up && !CREDENTIAL_FILES.contains(name));
+        self.apply_changes(&changes, &revertible)
     }
 
     pub fn install_package(&mut self) -> Result<()> {
@@ -375,11 +404,11 @@ impl<'d> Target<'d> {
         Ok(())
     }
 
-    fn apply_changes(&mut self, changes: &[FileChange<'_>]) -> Result<()> {
+    fn apply_changes(&mut self, changes: &[FileChange<'_>], revertible: &[&str]) -> Result<()> {
         if changes.is_empty() {
             return Ok(());
         }
-        self.facts = self.remote.change_files(&self.facts, changes)?;
+        self.facts = self.remote.change_files(&self.facts, changes, revertible)?;
         let names = Vec::from_iter(changes.iter().map(|change| change.name));
         self.report(&format!("updated {}", names.join(", ")));
         if changes.iter().any(|change| change.keeps_old) {

@@ -23,6 +23,22 @@ hosts_with() {
 snapshot() {
   find "$PAGE"/machines/*/{etc,usr,pid} -printf '%p %C@\n' | sha256sum
 }
+
+mkdir killer
+cat >killer/ssh <<'END'
+#!/bin/bash
+script=$(cat)
+if grep -q "$KILL_PATTERN" <<<"$script"; then kill -9 $PPID; else exec "$PAGE/bin/ssh" "$@" <<<"$script"; fi
+END
+chmod +x killer/ssh
+
+# kill_deploy_before PATTERN ARG…: kills `quorlite deploy ARG…` when it sends a matching command to a host.
+kill_deploy_before() {
+  local status=0
+  KILL_PATTERN=$1 PATH=$PWD/killer:$PATH quorlite deploy "${@:2}" || status=$?
+  [ $status = 137 ]
+}
+
 exec 2>&1
 trap 'echo "failed: $BASH_COMMAND"' ERR
 "#;

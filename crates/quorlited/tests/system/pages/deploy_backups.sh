@@ -10,16 +10,38 @@ processes=$(cat "$PAGE"/machines/*/pid)
 fails_with 'could not write to' cluster >output
 grep 'db1.lan: flags: add -auto-backup$' output
 grep 'db1.lan: variables: add LOCATION$' output
+grep 'the host has its previous settings again' output
+if grep 'No problems found' output; then exit 1; fi
 
-# A second run reaches no other host with the settings, but delays no user.
+# A second run leaves the settings on no host either, but delays no user.
 quorlited user add cluster reports --perms query --token
 fails_with 'could not write to' cluster
 [ "$(hosts_with reports users.json)" = 'db1.lan db2.lan' ]
-reached=$(hosts_with auto-backup quorlited.conf)
-[[ $reached = db?.lan ]]
+[ -z "$(hosts_with auto-backup quorlited.conf)$(hosts_with LOCATION backup.json)" ]
 [ "$(cat "$PAGE"/machines/*/pid)" = "$processes" ]
 
-# The rollout continues once the check passes. Other tests cover the restart, so this test does not wait for it.
+# The rollout continues once the check passes.
 rm share
-grep --max-count=2 -oE 'checking the backup|restarting' <(quorlite deploy cluster "$reached") >output
-[ "$(xargs <output)" = 'checking the backup restarting' ]
+quorlite deploy cluster db1.lan >output
+[ "$(grep -oE 'checking the backup|restarting|No problems found' output | xargs)" = \
+  'checking the backup restarting No problems found' ]
+
+# The next run reverts the settings that an interrupted run has installed.
+settings=$PAGE/machines/db1.lan/etc/quorlite-clusters/shop
+working=$(cat "$settings"/{quorlited.conf,backup.json})
+sed -i 's#^LOCATION=.*#LOCATION=/proc/missing#' cluster/shared/quorlited.conf
+sed -i s/24h/12h/ cluster/shared/backup.json
+quorlited setup cluster
+kill_deploy_before '^check_backups [0-9]' cluster db1.lan --yes
+[ "$(hosts_with missing quorlited.conf)" = db1.lan ]
+previous=$PAGE/machines/db1.lan/etc/quorlite-deploy/quorlited@shop/previous
+[ -d "$previous" ]
+
+# The files are put back without writing through a link that the service user has created.
+cp "$settings/backup.json" protected
+ln -sf "$PWD/protected" "$settings/backup.json"
+fails_with 'the host has its previous settings again' cluster db1.lan --yes
+[ "$(cat "$settings"/{quorlited.conf,backup.json})" = "$working" ]
+[ ! -L "$settings/backup.json" ]
+grep 12h protected
+[ ! -e "$previous" ]

@@ -9,21 +9,6 @@ done
 printf '!<arch>\nServer: %s\n' "$PWD/next-server" >next.deb
 quorlite -e 'CREATE TABLE t(n); INSERT INTO t VALUES(1)'
 
-mkdir killer
-cat >killer/ssh <<'END'
-#!/bin/bash
-script=$(cat)
-if grep -q "$KILL_PATTERN" <<<"$script"; then kill -9 $PPID; else exec "$PAGE/bin/ssh" "$@" <<<"$script"; fi
-END
-chmod +x killer/ssh
-
-# kill_deploy_before PATTERN ARG…: kills `quorlite deploy ARG…` when it sends a matching command to a host.
-kill_deploy_before() {
-  local status=0
-  KILL_PATTERN=$1 PATH=$PWD/killer:$PATH quorlite deploy "${@:2}" || status=$?
-  [ $status = 137 ]
-}
-
 writes_are() { quorlite settings | grep -x "writes=$1"; }
 
 # ends_paused ARG…: checks that `quorlite deploy ARG…` updates its hosts, and warns that writes stay paused.
