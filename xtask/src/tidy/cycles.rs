@@ -6,7 +6,7 @@
 //! use its child or the child can use its parent, but not both.
 //!
 //! Imports are found by scanning for paths that start with `crate`, `super`, `self` or the name of a child module.
-//! Method calls do not count, because they need no import. Tests may import any module.
+//! Method calls do not count, because they need no import, and neither does `pub(in path)`. Tests may import any module.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -112,7 +112,8 @@ fn list_paths(code: &str) -> Vec<(usize, ModulePath<'_>)> {
     let mut paths = Vec::new();
     // A stack with the path prefix of each enclosing `::{` group, e.g. `a` while scanning the inside of `a::{b, c}`.
     let mut prefixes: Vec<ModulePath<'_>> = Vec::new();
-    for (index, mut rest) in code.lines().enumerate() {
+    for (index, line) in code.lines().enumerate() {
+        let mut rest = line;
         while let Some(start) = rest.find(|c| is_in_name(c) || c == '}') {
             let end = rest[start..].find(|c| !is_in_name(c) && c != ':');
             let (text, after) = rest[start..].split_at(end.unwrap_or(rest.len() - start));
@@ -123,10 +124,11 @@ fn list_paths(code: &str) -> Vec<(usize, ModulePath<'_>)> {
             }
             let mut path = prefixes.last().cloned().unwrap_or_default();
             let is_group_alias = rest[..start].trim().is_empty() && text == "as";
+            let is_visibility = line[..line.len() - rest.len() + start].ends_with("pub(in ");
             path.extend(text.trim_start_matches('*').split("::").filter(|name| !name.is_empty()));
             if text.ends_with("::") && after.starts_with('{') {
                 prefixes.push(path);
-            } else if path.len() > 1 && !is_group_alias {
+            } else if path.len() > 1 && !is_group_alias && !is_visibility {
                 paths.push((index + 1, path));
             }
             // In `a::{b as c}`, skip the alias `c`, which is not part of a path.

@@ -378,6 +378,14 @@ fn import_cycle_is_found_in_every_form_of_path() {
 }
 
 #[test]
+fn restricted_visibility_is_not_an_import() {
+    let parent = ("a.rs", "pub use b::B;");
+    assert!(find_cycles(&[parent, ("a/b.rs", "pub(in crate::a) struct B;")]).is_empty());
+    let child = ("a/b.rs", "pub(in crate::a) struct B(crate::a::A);");
+    assert_eq!(find_cycles(&[parent, child]).len(), 1);
+}
+
+#[test]
 fn import_cycle_is_found_at_every_level() {
     let between_directories = [
         ("a/x.rs", "use crate::b::y::Y;"),
