@@ -26,7 +26,8 @@ use crate::executor::Executor;
 use crate::health::ReplicaHealth;
 use crate::health::origin::DatabaseOrigin;
 use crate::member::NodeId;
-use crate::raft::{ClusterMembership, log_storage};
+use crate::raft::ClusterMembership;
+use crate::raft::log::storage;
 
 /// The recovery hint for a node that cannot use its data directory. The hint advises the operator to keep the files,
 /// because they may be the last copy of the data.
@@ -87,7 +88,7 @@ pub(crate) async fn reconcile(
         "could not make the database durable through entry {}",
         at.index
     )))?;
-    log_storage::purge(log, at)
+    storage::purge(log, at)
         .await
         .map_err(Error::io(format!("could not purge the log through entry {}", at.index)))
 }
@@ -164,7 +165,7 @@ async fn ensure_vote_is_current(
     at: Position,
     applied: &LastApplied,
 ) -> Result<(), Error> {
-    let vote_term = log_storage::voted_term(&log.status()).map_err(Error::io("could not read the vote"))?;
+    let vote_term = storage::voted_term(&log.status()).map_err(Error::io("could not read the vote"))?;
     if vote_term >= at.term {
         return Ok(());
     }
@@ -176,7 +177,7 @@ async fn ensure_vote_is_current(
         applied = at.term,
         "Raft log has lost fsynced data; continuing because this node is the only voter"
     );
-    log_storage::vote_for_self(log, id, at.term)
+    storage::vote_for_self(log, id, at.term)
         .await
         .map_err(Error::io(format!("could not save a vote in term {}", at.term)))
 }

@@ -12,7 +12,7 @@ use crate::health::verification::{VERIFICATION_FORMAT, VerificationRecord};
 use crate::last_copy::{LAST_COPY_FORMAT, LastCopyRecord};
 use crate::node::archive::ArchiveSegment;
 use crate::node::tasks::schedule::{LastRun, SCHEDULE_FORMAT};
-use crate::raft::evidence::{EVIDENCE_FORMAT, EvidenceRecord};
+use crate::raft::log::evidence::{EVIDENCE_FORMAT, EvidenceRecord};
 use crate::recovery::identity::{IDENTITY_FORMAT, NodeIdentity};
 
 #[test]

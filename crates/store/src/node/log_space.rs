@@ -36,7 +36,7 @@ use crate::node::disk_space::{DiskSpace, ReclaimableSpace};
 use crate::node::log_space::plan::{CompactionGoal, CompactionPlan, LogResources};
 use crate::node::snapshots::Snapshots;
 use crate::problems::{Finding, ProblemKind, ProblemList};
-use crate::raft::compaction::LogCompaction;
+use crate::raft::replication::compaction::LogCompaction;
 use crate::state::NodeState;
 
 /// The log's index may use this fraction of the memory limit.

@@ -18,9 +18,9 @@ use crate::node::components::Components;
 use crate::node::extensions;
 use crate::node::write_lock::WriteLock;
 use crate::raft::election::Elections;
+use crate::raft::election::successor::TransferReason;
+use crate::raft::election::transfer::LeadershipTransfers;
 use crate::raft::membership_changes::MembershipChanges;
-use crate::raft::successor::TransferReason;
-use crate::raft::transfer::LeadershipTransfers;
 use crate::raft::{RaftNode, control};
 use crate::recovery::identity::NodeIdentity;
 

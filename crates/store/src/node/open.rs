@@ -11,14 +11,15 @@
 //! Restart time depends on the number of entries after the applied index, not on the size of the database.
 
 use std::sync::Arc;
-use std::thread::{self, JoinHandle};
+use std::thread;
+use std::thread::JoinHandle;
 
-use apply::changes::{self, ChangeLimits, ChangeLog, ChangeWriter};
+use apply::changes::{ChangeLimits, ChangeLog, ChangeWriter};
 use apply::checkpoint::{BackfillMode, CheckpointOptions, DEFAULT_THRESHOLD_FRAMES};
 use apply::recovery_hints::RecoveryHints;
 use apply::staging::Loads;
 use apply::state_hash::EffectHashes;
-use apply::{Applier, ApplierParts, LastApplied, ReplicaDatabase};
+use apply::{Applier, ApplierParts, LastApplied, ReplicaDatabase, changes};
 use protocol::entry::ClusterSettings;
 use protocol::fault;
 use raft_log::{FlushStep, Flusher, Log};
@@ -43,9 +44,11 @@ use crate::node::storage::Resources;
 use crate::node::write_lock::WriteLock;
 use crate::node::{load, rewind};
 use crate::problems::ProblemList;
-use crate::raft::{ClusterMembership, Consensus, RaftParts, log_storage};
-use crate::recovery::identity::{self, NodeIdentity};
-use crate::recovery::{self, DatabaseRecovery, new_membership};
+use crate::raft::log::storage;
+use crate::raft::{ClusterMembership, Consensus, RaftParts};
+use crate::recovery;
+use crate::recovery::identity::NodeIdentity;
+use crate::recovery::{DatabaseRecovery, identity, new_membership};
 use crate::state::NodeState;
 
 /// Size of a SQLite WAL frame: a page of the default size plus the frame header.
@@ -346,7 +349,7 @@ async fn claim_identity(
     environment: &Environment,
 ) -> Result<NodeIdentity, Error> {
     let membership =
-        log_storage::last_membership(log, applied).map_err(Error::io("could not read the latest membership"))?;
+        storage::last_membership(log, applied).map_err(Error::io("could not read the latest membership"))?;
     let ids = [Some(identity.id), identity.former.as_ref().map(|former| former.id)];
     let is_own = |membership: &&ClusterMembership| ids.iter().flatten().any(|id| membership.contains(*id));
     let own = membership.as_ref().filter(is_own);
@@ -367,7 +370,7 @@ fn check_last_copy(
         log, databases, health, ..
     } = database_recovery;
     let membership =
-        log_storage::last_membership(log, applied).map_err(Error::io("could not read the latest membership"))?;
+        storage::last_membership(log, applied).map_err(Error::io("could not read the latest membership"))?;
     let own = membership.filter(|membership| !membership.has_other_voters(identity.id()));
     let release = || health.release_last_copy(&databases.current());
     LastCopyFile::new(&config.dir).check_start(own.as_ref().map(ClusterMembership::cluster_id), release)

@@ -24,7 +24,7 @@ use crate::node::read_metrics::ReadMetrics;
 use crate::node::writer::Writer;
 use crate::problems::{ProblemKind, ProblemList};
 use crate::raft::RaftNode;
-use crate::raft::read_index::ReadIndexes;
+use crate::raft::read::index::ReadIndexes;
 
 /// How long a read replica delays the response to a write until it has applied the write itself.
 const OWN_WRITE_WAIT_MAX: Duration = Duration::from_secs(1);

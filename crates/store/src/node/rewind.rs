@@ -7,8 +7,8 @@
 //! The change log also ends early for other reasons, e.g. after a full disk. Nothing is dropped unless the entries can be
 //! applied again, and the missing changes are then a gap.
 
-use apply::ReplicaDatabase;
-use apply::changes::{self, CHANGES_DIR};
+use apply::changes::CHANGES_DIR;
+use apply::{ReplicaDatabase, changes};
 use protocol::{Position, fault};
 use sqlite::{RewindLimits, RewindOutcome};
 use tracing::{info, warn};
@@ -17,8 +17,9 @@ use crate::config::Config;
 use crate::error::Error;
 use crate::last_copy::LastCopyFile;
 use crate::node::disk_space;
-use crate::raft::log_storage;
-use crate::recovery::{self, DatabaseRecovery};
+use crate::raft::log::storage;
+use crate::recovery;
+use crate::recovery::DatabaseRecovery;
 
 /// Returns `database`, after dropping its commits that were never made durable if some of their row changes are missing.
 pub(super) fn rewind_if_changes_are_missing(
@@ -79,7 +80,7 @@ fn find_obstacle(
     }
     // A node can apply an entry before its own log has flushed it. The leader then sends the entry again. In the other
     // cases, the database may be the only copy of the entry, or the evidence that `recovery::reconcile` needs.
-    let vote_term = log_storage::voted_term(&log.status()).map_err(Error::io("could not read the vote"))?;
+    let vote_term = storage::voted_term(&log.status()).map_err(Error::io("could not read the vote"))?;
     let has_other_voters =
         recovery::has_other_voters(*id, membership).map_err(Error::io("could not read the membership"))?;
     let is_explained_by_crash = vote_term >= at.term && log_term.is_none_or(|term| term < at.term);

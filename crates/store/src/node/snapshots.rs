@@ -15,7 +15,7 @@ use crate::error::Error;
 use crate::member::NodeId;
 use crate::node::components::Components;
 use crate::raft::RaftNode;
-use crate::raft::compaction::LogCompaction;
+use crate::raft::replication::compaction::LogCompaction;
 use crate::state::NodeState;
 
 #[cfg(test)]

@@ -34,8 +34,8 @@ use crate::node::proposal_queue::{
 };
 use crate::node::write_lock::{LOCK_TIMEOUT_ERROR, WriteAccess, WriteLock, WriteLockGuard, busy_deadline};
 use crate::node::write_pause::WritePause;
-use crate::raft::large_entries::SMALL_COMMAND_BYTES_MAX;
 use crate::raft::proposal::command_size;
+use crate::raft::replication::large_entries::SMALL_COMMAND_BYTES_MAX;
 use crate::raft::{RaftNode, control};
 use crate::state::NodeState;
 

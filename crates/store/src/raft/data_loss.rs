@@ -1,10 +1,10 @@
-//! Stops a node once [`log_check`](super::log_check) or the [`evidence`](super::evidence) shows that the node or its
-//! leader has lost entries.
+//! Stops a node once [`log::check`](crate::raft::log::check) or the [`evidence`](crate::raft::log::evidence) shows that
+//! the node or its leader has lost entries.
 
 use std::io;
 use std::sync::Arc;
 
-use crate::raft::log_check::LogLoss;
+use crate::raft::log::check::LogLoss;
 use crate::raft::node::RaftNode;
 use crate::raft::terms::TermStart;
 use crate::state::StopCause;

@@ -10,8 +10,9 @@ use parking_lot::RwLock;
 use crate::config::Config;
 use crate::environment::{Environment, Transport};
 use crate::member::{NodeId, Peer};
-use crate::raft::log_check::AckedIndexes;
-use crate::raft::messages::{self, StreamHeader};
+use crate::raft::log::check::AckedIndexes;
+use crate::raft::messages;
+use crate::raft::messages::StreamHeader;
 use crate::raft::proposal::Membership;
 use crate::raft::timeouts::Timeouts;
 

@@ -11,12 +11,17 @@
 //! ```
 //!
 //! A pre-vote checks whether the voters would grant a vote, without raising any term. A node that was partitioned
-//! therefore cannot depose a healthy leader (Raft dissertation, §9.6). [`pre_vote`](super::pre_vote) decides which of
+//! therefore cannot depose a healthy leader (Raft dissertation, §9.6). [`pre_vote`] decides which of
 //! the responses count.
 //!
 //! A random delay alone prevents split votes only if it is much longer than an election, and with 500 ms fsyncs an
 //! election takes seconds. Two more rules keep the delay short. A node that grants a pre-vote postpones its own
 //! campaign, and a node that has just voted denies pre-votes until that election has had time to finish.
+
+pub(super) mod heartbeats;
+pub(super) mod pre_vote;
+pub(crate) mod successor;
+pub(crate) mod transfer;
 
 use std::io;
 use std::sync::Arc;
@@ -36,16 +41,16 @@ use crate::environment::Random;
 use crate::events::{Event, EventKind};
 use crate::member::{Leadership, Peer};
 use crate::raft::codec::VoteMessage;
+use crate::raft::election::pre_vote::{Ballot, ElectionBasis, PreVote};
+use crate::raft::election::transfer::LeadershipTransfers;
 use crate::raft::errors::RaftStopped;
 use crate::raft::floors::Floors;
 use crate::raft::leadership::NO_CANDIDATE;
-use crate::raft::messages::{self, ControlRequestKind, ControlResponseKind, VoteRequestMessage, VoteResponseMessage};
+use crate::raft::messages::{ControlRequestKind, ControlResponseKind, VoteRequestMessage, VoteResponseMessage};
 use crate::raft::node::{RaftNode, ServerMetricsWatcher};
-use crate::raft::pre_vote::{Ballot, ElectionBasis, PreVote};
 use crate::raft::proposal::{RaftMetrics, TypeConfig};
 use crate::raft::startup::{Startup, StartupPhase};
-use crate::raft::transfer::LeadershipTransfers;
-use crate::raft::{control, heartbeats, membership};
+use crate::raft::{control, membership, messages};
 
 /// The range of the random delay doubles with each election that has no winner, up to this many times.
 const BACKOFF_DOUBLINGS_MAX: u32 = 3;

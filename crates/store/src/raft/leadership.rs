@@ -20,7 +20,7 @@ use crate::member::{LeaderState, Leadership, Peer};
 use crate::raft::codec::VoteMessage;
 use crate::raft::contact::PublishedLeadership;
 use crate::raft::errors::RaftStopped;
-use crate::raft::log_storage::SavedVote;
+use crate::raft::log::storage::SavedVote;
 use crate::raft::membership;
 use crate::raft::messages::TermReport;
 use crate::raft::node::RaftNode;

@@ -34,7 +34,7 @@ use crate::raft::errors::{convert_initialize_error, convert_write_error};
 use crate::raft::membership::{cluster_id, is_openraft_leader, match_index, peer};
 use crate::raft::node::{Raft, RaftNode};
 use crate::raft::proposal::{MemberRecord, Membership, RaftMetrics, TypeConfig};
-use crate::raft::read_index::ReadIndexes;
+use crate::raft::read::index::ReadIndexes;
 
 #[cfg(test)]
 mod tests;

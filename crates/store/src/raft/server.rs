@@ -14,8 +14,8 @@ use std::sync::atomic::Ordering;
 
 use apply::changes::ChangeLog;
 use bytes::Bytes;
-use futures_util::StreamExt;
-use futures_util::stream::{self, FuturesUnordered};
+use futures_util::stream::FuturesUnordered;
+use futures_util::{StreamExt, stream};
 use net::{Channel, Duplex};
 use protocol::entry::ExtensionSet;
 use tracing::debug;
@@ -25,19 +25,19 @@ use crate::environment::crash_guard::CrashGuard;
 use crate::health::report::HealthReport;
 use crate::member::NodeId;
 use crate::raft::codec::VoteMessage;
-use crate::raft::database_transfers::DatabaseTransfers;
 use crate::raft::dialer::stream_closed_error;
 use crate::raft::election::Elections;
+use crate::raft::election::transfer::LeadershipTransfers;
 use crate::raft::leadership::NO_CANDIDATE;
 use crate::raft::messages::{
-    self, AppendMessage, AppendResponse, ControlRequest, ControlRequestKind, ControlResponse, ControlResponseKind,
+    AppendMessage, AppendResponse, ControlRequest, ControlRequestKind, ControlResponse, ControlResponseKind,
     StreamHeader, TransferResponse,
 };
 use crate::raft::node::RaftNode;
 use crate::raft::proposal::{AppendRequest, AppendResult};
-use crate::raft::read_index::ReadIndexes;
-use crate::raft::transfer::LeadershipTransfers;
-use crate::raft::{control, data_loss, membership};
+use crate::raft::read::index::ReadIndexes;
+use crate::raft::replication::database_transfers::DatabaseTransfers;
+use crate::raft::{control, data_loss, membership, messages};
 
 /// Maximum number of requests from one control stream that are handled concurrently.
 const CONCURRENT_REQUESTS_MAX: usize = 64;

@@ -44,14 +44,14 @@ use crate::executor::Executor;
 use crate::health::ReplicaHealth;
 use crate::health::verification::scan;
 use crate::member::NodeId;
-use crate::raft::codec;
-use crate::raft::latency::WriteLatency;
-use crate::raft::log_storage::LogStorage;
+use crate::raft::log::latency::WriteLatency;
+use crate::raft::log::storage::LogStorage;
 use crate::raft::proposal::{
     LogId, ProposalReply, RaftEntry, Responder, SnapshotMeta, StoredMembership, TypeConfig, log_id, position,
 };
 use crate::raft::snapshot::outgoing::OutgoingTransfers;
-use crate::raft::snapshot::{self, Snapshot, SnapshotData};
+use crate::raft::snapshot::{Snapshot, SnapshotData};
+use crate::raft::{codec, snapshot};
 use crate::state::{ApplyRetryMode, NodeState, RetryBackoff};
 
 /// Maximum number of entries per SQLite transaction. Larger batches were slower in benchmarks, because each entry needs

@@ -47,9 +47,10 @@ use crate::environment::{Runner, open_log_disk};
 use crate::error::Error;
 use crate::last_copy::LastCopyFile;
 use crate::member::{ClusterMember, NodeId, Peer, RecoveryMember};
-use crate::raft::{ClusterMembership, log_storage};
-use crate::recovery::identity::{self, NodeIdentity};
-use crate::recovery::invalid_data_dir;
+use crate::raft::ClusterMembership;
+use crate::raft::log::storage;
+use crate::recovery::identity::NodeIdentity;
+use crate::recovery::{identity, invalid_data_dir};
 
 #[cfg(test)]
 mod tests;
@@ -77,7 +78,7 @@ pub(crate) async fn force_new_membership(
     config: &Config,
     quarantine: Option<String>,
 ) -> Result<NodeIdentity, Error> {
-    let last = log_storage::last_membership(log, applied).map_err(Error::io("could not read the last membership"))?;
+    let last = storage::last_membership(log, applied).map_err(Error::io("could not read the last membership"))?;
     let state = log.status();
     let (Some(members), Some(last), Some(end)) = (&config.recovery, last, state.last.or(state.purged)) else {
         warn!("skipping recovery because this node has never been part of a cluster");
@@ -111,13 +112,13 @@ pub(crate) async fn force_new_membership(
     // The log never truncates entries that it knows to be committed, so lower its commit index to the last kept entry
     // first. Saving the vote below also makes the lowered commit index durable.
     log.save_committed(state.committed.min(Some(last_kept)));
-    log_storage::vote_for_self(log, me, vote_term)
+    storage::vote_for_self(log, me, vote_term)
         .await
         .map_err(Error::io("could not save a vote"))?;
     let identity = identity.switch_after_recovery(me, &last, config)?;
     if last_kept != end {
         warn!(first = last_kept.index + 1, last = end.index, "discarding log entries");
-        log_storage::truncate_after(log, Some(last_kept))
+        storage::truncate_after(log, Some(last_kept))
             .await
             .map_err(Error::io("could not discard log entries"))?;
     }
@@ -125,7 +126,7 @@ pub(crate) async fn force_new_membership(
         term: entry_term,
         index: last_kept.index + 1,
     };
-    log_storage::append(log, make_membership_record(at, cluster, members)?)
+    storage::append(log, make_membership_record(at, cluster, members)?)
         .await
         .map_err(Error::io("could not write the new membership"))?;
     let members: Vec<&str> = members.iter().map(|member| member.name.as_str()).collect();
@@ -284,8 +285,8 @@ pub fn preview_recovery(dir: &Path, discard_from: Option<u64>) -> Result<Recover
     };
     // The flusher, which performs the log's queued writes, is never started, so no entries or votes are written.
     let (log, _flusher) = raft_log::open(open_log_disk(dir)?, options)?;
-    let last = log_storage::last_membership(&log, &database.applied())
-        .map_err(Error::io("could not read the last membership"))?;
+    let last =
+        storage::last_membership(&log, &database.applied()).map_err(Error::io("could not read the last membership"))?;
     let find_discarded = |index| {
         find_last_kept_entry(dir, &log, &database.applied(), index)?;
         let discarded = log.position_at(index).zip(log.status().last);

@@ -1,4 +1,4 @@
-//! Stores the node's [evidence](crate::raft::evidence) whenever it changes.
+//! Stores the node's [evidence](crate::raft::log::evidence) whenever it changes.
 
 use std::sync::Arc;
 

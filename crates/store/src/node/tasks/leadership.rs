@@ -5,7 +5,7 @@
 //!
 //! ```text
 //!  checks ──► own problem ──┐
-//!  health reports of peers ─┴─► raft::successor ───► transfer ── no progress ──► step down; the others hold an election
+//!  health reports of peers ─┴─► raft::election::successor ───► transfer ── no progress ──► step down; the others hold an election
 //! ```
 //!
 //! Leadership must not bounce when all voters have the same problem. Each node therefore reports whether it is healthy
@@ -34,10 +34,9 @@ use crate::node::disk_space::DiskSpace;
 use crate::node::membership::Membership;
 use crate::node::tasks::progress::LocalCondition;
 use crate::node::writer::Writer;
-use crate::raft::election::Elections;
-use crate::raft::election::RELUCTANT_ELECTION_TIMEOUTS;
-use crate::raft::successor::{PROBATION_TIME, Problem, TransferReason};
-use crate::raft::transfer::LeadershipTransfers;
+use crate::raft::election::successor::{PROBATION_TIME, Problem, TransferReason};
+use crate::raft::election::transfer::LeadershipTransfers;
+use crate::raft::election::{Elections, RELUCTANT_ELECTION_TIMEOUTS};
 use crate::raft::{RaftNode, RaftStatus, TransferKind};
 use crate::state::NodeState;
 

@@ -14,7 +14,7 @@ use crate::events::{Event, EventKind};
 use crate::health::ReplicaHealth;
 use crate::member::{ClusterMember, Peer};
 use crate::node::components::Components;
-use crate::raft::transfer::LeadershipTransfers;
+use crate::raft::election::transfer::LeadershipTransfers;
 use crate::raft::{RaftNode, RaftStatus};
 use crate::state::NodeState;
 

@@ -30,7 +30,7 @@ use crate::node::tasks::problem_checks::lock_saturation::LockSaturation;
 use crate::node::tasks::progress::{LocalCondition, ProgressMonitor};
 use crate::problems::{Finding, ProblemKind, ProblemList, Reporter};
 use crate::raft::election::Elections;
-use crate::raft::transfer::LeadershipTransfers;
+use crate::raft::election::transfer::LeadershipTransfers;
 use crate::raft::{RaftNode, RaftStatus};
 use crate::state::NodeState;
 

@@ -16,8 +16,8 @@ use crate::database::Databases;
 use crate::health::ReplicaHealth;
 use crate::node::components::Components;
 use crate::raft::RaftNode;
-use crate::raft::compaction::LogCompaction;
-use crate::raft::database_transfers::DatabaseTransfers;
+use crate::raft::replication::compaction::LogCompaction;
+use crate::raft::replication::database_transfers::DatabaseTransfers;
 
 #[cfg(test)]
 mod tests;

@@ -38,7 +38,8 @@ use crate::database::budget::DiskClaim;
 use crate::environment::Runner;
 use crate::member::NodeId;
 use crate::raft::dialer::AbortOnDrop;
-use crate::raft::snapshot::copy::{self, SharedCopy};
+use crate::raft::snapshot::copy;
+use crate::raft::snapshot::copy::SharedCopy;
 use crate::raft::status::RaftStatus;
 
 /// How long the copy and the log are kept for a receiver that is disconnected or makes no progress in the log. This is
@@ -74,7 +75,7 @@ pub(crate) struct OutgoingTransfers {
     /// See [`Self::retain_from`]. Not part of `state`, because every acknowledgment of a follower reads it.
     retain_from: watch::Sender<u64>,
     pub(super) sent_bytes: Counter,
-    /// Counts the transfers that replace a log entry; see [`crate::raft::large_entries`].
+    /// Counts the transfers that replace a log entry; see [`crate::raft::replication::large_entries`].
     pub(crate) withheld_entries: Counter,
 }
 

@@ -4,7 +4,8 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use apply::changes::transfer::{self, OutgoingChanges};
+use apply::changes::transfer;
+use apply::changes::transfer::OutgoingChanges;
 use bytes::Bytes;
 use net::Duplex;
 use sqlite::PendingLoad;
@@ -19,7 +20,7 @@ use crate::health::ReplicaHealth;
 use crate::jobs::{Job, JobKind, JobPhase};
 use crate::member::Peer;
 use crate::raft::codec::VoteMessage;
-use crate::raft::evidence::Evidence;
+use crate::raft::log::evidence::Evidence;
 use crate::raft::messages::{
     BulkFrameKind, InstallResponse, LoadDataChunk, ReceiverProgress, SnapshotHeader, StartRequest,
 };

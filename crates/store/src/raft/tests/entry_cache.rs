@@ -3,7 +3,7 @@
 use openraft::EntryPayload;
 use protocol::Position;
 
-use crate::raft::log_storage::EntryCache;
+use crate::raft::log::storage::EntryCache;
 use crate::raft::proposal::{LogId, RaftEntry, log_id};
 
 fn make_blank_entries(range: std::ops::Range<u64>) -> Vec<RaftEntry> {

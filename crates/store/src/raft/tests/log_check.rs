@@ -7,7 +7,7 @@ use openraft::impls::leader_id_std::LeaderId;
 use protocol::Position;
 use raft_log::LogStatus;
 
-use crate::raft::log_check::{AckedIndexes, LogConsistencyCheck, LogView, StartupLogExtent};
+use crate::raft::log::check::{AckedIndexes, LogConsistencyCheck, LogView, StartupLogExtent};
 use crate::raft::proposal::{AppendRequest, Vote, log_id};
 
 /// Term of the leader that replaces an entry.

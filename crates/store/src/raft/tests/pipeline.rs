@@ -17,9 +17,10 @@ use tokio::sync::mpsc;
 
 use crate::config::Config;
 use crate::raft::link::LinkStatus;
-use crate::raft::messages::{self, AppendResponse, AppendResponseKind};
-use crate::raft::network::{AppendPipeline, FollowerProgress};
+use crate::raft::messages;
+use crate::raft::messages::{AppendResponse, AppendResponseKind};
 use crate::raft::proposal::{RaftEntry, TypeConfig, Vote, log_id};
+use crate::raft::replication::network::{AppendPipeline, FollowerProgress};
 use crate::raft::snapshot::outgoing::OutgoingTransfers;
 use crate::raft::timeouts::Timeouts;
 

@@ -9,9 +9,9 @@ use crate::raft::cluster_membership::ClusterMembership;
 use crate::raft::floors::{Floor, Floors};
 use crate::raft::messages::TermReport;
 use crate::raft::proposal::{MemberRecord, Membership, StoredMembership};
-use crate::raft::read_confirmation::choose_read_index;
-use crate::raft::read_quorum::ReadQuorum;
-use crate::raft::read_rounds::RoundAssignments;
+use crate::raft::read::confirmation::choose_read_index;
+use crate::raft::read::quorum::ReadQuorum;
+use crate::raft::read::rounds::RoundAssignments;
 use crate::raft::terms::TermStart;
 
 const TERM: u64 = 5;

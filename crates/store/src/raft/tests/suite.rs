@@ -20,7 +20,7 @@ use crate::environment::{Runner, tests};
 use crate::executor::Executor;
 use crate::health::ReplicaHealth;
 use crate::member::NodeId;
-use crate::raft::log_storage::{DatabaseSync, LogStorage};
+use crate::raft::log::storage::{DatabaseSync, LogStorage};
 use crate::raft::proposal::{LogId, RaftEntry, SnapshotMeta, StoredMembership, TypeConfig, log_id, position};
 use crate::raft::snapshot::outgoing::OutgoingTransfers;
 use crate::raft::snapshot::{Snapshot, SnapshotData};

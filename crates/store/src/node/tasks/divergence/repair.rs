@@ -11,8 +11,8 @@ use crate::error::error_chain;
 use crate::health::ReplicaHealth;
 use crate::node::admission::Admission;
 use crate::node::components::Components;
-use crate::raft::database_transfers::DatabaseTransfers;
 use crate::raft::dialer::AbortOnDrop;
+use crate::raft::replication::database_transfers::DatabaseTransfers;
 use crate::raft::{RaftNode, control};
 
 /// Initial delay after a failed resync. It doubles with each further failure.

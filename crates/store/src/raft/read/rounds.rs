@@ -14,7 +14,7 @@ use tokio::sync::{Semaphore, oneshot};
 
 use crate::error::Error;
 use crate::member::Peer;
-use crate::raft::read_confirmation::ReadIndex;
+use crate::raft::read::confirmation::ReadIndex;
 use crate::supervisor::restart_on_panic;
 
 /// Maximum number of rounds in flight. A follower's rounds must leave room for its other requests among those that the
@@ -26,7 +26,7 @@ const ROUNDS_IN_FLIGHT_MAX: usize = 32;
 const ROUND_READS_MAX: usize = 65_536;
 
 /// Assigns reads of type `R` to rounds.
-pub(super) struct RoundAssignments<R> {
+pub(in crate::raft) struct RoundAssignments<R> {
     /// The reads of each unfinished round, by the round's number.
     reads: BTreeMap<u64, Vec<R>>,
     /// The round that new reads join. All earlier rounds have started.
@@ -34,7 +34,7 @@ pub(super) struct RoundAssignments<R> {
 }
 
 impl<R> RoundAssignments<R> {
-    pub(super) fn new() -> Self {
+    pub(in crate::raft) fn new() -> Self {
         Self {
             reads: BTreeMap::new(),
             next: 0,
@@ -42,7 +42,7 @@ impl<R> RoundAssignments<R> {
     }
 
     /// Adds a read to the next round. If it is that round's first read, returns the round, which the caller must run.
-    pub(super) fn add(&mut self, read: R) -> Option<u64> {
+    pub(in crate::raft) fn add(&mut self, read: R) -> Option<u64> {
         let round = self.next;
         fault!(CountEarlierKeepalive, let round = self.reads.keys().next().copied().unwrap_or(round));
         let is_new = !self.reads.contains_key(&round);
@@ -51,12 +51,12 @@ impl<R> RoundAssignments<R> {
     }
 
     /// Closes `round` to further reads. Call this before the round reads any state or sends any request.
-    pub(super) fn start(&mut self, round: u64) {
+    pub(in crate::raft) fn start(&mut self, round: u64) {
         self.next = self.next.max(round + 1);
     }
 
     /// Removes `round`, and returns the reads that its result serves.
-    pub(super) fn finish(&mut self, round: u64) -> Vec<R> {
+    pub(in crate::raft) fn finish(&mut self, round: u64) -> Vec<R> {
         self.reads.remove(&round).unwrap_or_default()
     }
 }
@@ -77,13 +77,13 @@ impl RoundAssignments<Waiter> {
 type Waiter = oneshot::Sender<Result<ReadIndex, RoundError>>;
 
 /// Obtains the read index for one round.
-pub(super) trait ReadIndexSource: Send + Sync + 'static {
+pub(in crate::raft) trait ReadIndexSource: Send + Sync + 'static {
     /// Runs one round, and returns a read index that was determined after this call started.
     fn obtain_read_index(&self) -> impl Future<Output = Result<ReadIndex, Error>> + Send;
 }
 
 /// Runs the rounds of one [`ReadIndexSource`].
-pub(super) struct ReadRounds<S> {
+pub(in crate::raft) struct ReadRounds<S> {
     source: S,
     /// Timeout for one round, so that stuck rounds do not delay later reads indefinitely.
     timeout: Duration,
@@ -92,7 +92,7 @@ pub(super) struct ReadRounds<S> {
 }
 
 impl<S: ReadIndexSource> ReadRounds<S> {
-    pub(super) fn new(source: S, timeout: Duration) -> Arc<Self> {
+    pub(in crate::raft) fn new(source: S, timeout: Duration) -> Arc<Self> {
         Arc::new(Self {
             source,
             timeout,
@@ -102,7 +102,7 @@ impl<S: ReadIndexSource> ReadRounds<S> {
     }
 
     /// Waits for the result of the next round.
-    pub(super) async fn wait_for_read_index(self: &Arc<Self>) -> Result<ReadIndex, Error> {
+    pub(in crate::raft) async fn wait_for_read_index(self: &Arc<Self>) -> Result<ReadIndex, Error> {
         let (tx, rx) = oneshot::channel();
         let new_round = {
             let mut assignments = self.assignments.lock();
@@ -144,7 +144,7 @@ impl<S: ReadIndexSource> ReadRounds<S> {
 }
 
 /// Runs `round`, and fails with [`Error::LeaderUnverified`] after `timeout`.
-pub(super) async fn limit_round(
+pub(in crate::raft) async fn limit_round(
     timeout: Duration,
     round: impl Future<Output = Result<ReadIndex, Error>>,
 ) -> Result<ReadIndex, Error> {

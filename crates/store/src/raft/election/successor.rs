@@ -14,7 +14,8 @@ use futures_util::stream::FuturesUnordered;
 
 use crate::health::report::{Fitness, HealthReport};
 use crate::member::Peer;
-use crate::raft::control::{self, APPLY_POLL_INTERVAL};
+use crate::raft::control;
+use crate::raft::control::APPLY_POLL_INTERVAL;
 use crate::raft::messages::TransferKind;
 use crate::raft::node::RaftNode;
 
@@ -173,13 +174,17 @@ fn choose_successor(reason: TransferReason, candidates: &[Candidate]) -> Option<
 }
 
 /// Returns whether [`find_successor`] may find a voter, according to the latest health reports.
-pub(super) fn may_have_successor(node: &RaftNode, reason: TransferReason) -> bool {
+pub(in crate::raft) fn may_have_successor(node: &RaftNode, reason: TransferReason) -> bool {
     choose_successor(reason, &list_candidates(node)).is_some()
 }
 
 /// Measures the apply lag of the voters for at most `time_max`, and returns the best successor. Returns `None` if no
 /// voter is eligible.
-pub(super) async fn find_successor(node: &RaftNode, reason: TransferReason, time_max: Duration) -> Option<Peer> {
+pub(in crate::raft) async fn find_successor(
+    node: &RaftNode,
+    reason: TransferReason,
+    time_max: Duration,
+) -> Option<Peer> {
     let committed = node.commit_index();
     let mut candidates = list_candidates(node);
     let measure = async |(place, candidate)| (place, measure_candidate(node, candidate, committed, time_max).await);

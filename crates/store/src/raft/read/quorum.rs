@@ -6,7 +6,7 @@
 //! follower are a quorum.
 //!
 //! A voter that has lost data may also have forgotten a vote. It does not count while its log is below its
-//! [floor](super::floors), as in an election.
+//! [floor](crate::raft::floors), as in an election.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +18,7 @@ use crate::raft::floors::Floors;
 use crate::raft::messages::TermReport;
 
 /// The confirmations for one set of reads.
-pub(super) struct ReadQuorum {
+pub(in crate::raft) struct ReadQuorum {
     term: u64,
     membership: ClusterMembership,
     floors: Floors,
@@ -29,7 +29,7 @@ impl ReadQuorum {
     /// Begins the count on the node `leader`, which was the leader of `term` after the reads began. `membership` is the
     /// latest one in its log. The `floors` should be older than the reports, because a log can only be compared with a
     /// floor that it had already reached.
-    pub(super) fn new(leader: u64, term: u64, membership: ClusterMembership, floors: Floors) -> Self {
+    pub(in crate::raft) fn new(leader: u64, term: u64, membership: ClusterMembership, floors: Floors) -> Self {
         Self {
             term,
             membership,
@@ -39,7 +39,7 @@ impl ReadQuorum {
     }
 
     /// Records a `report` that `member` has generated after the reads began. Returns whether it counts.
-    pub(super) fn record(&mut self, member: u64, report: TermReport) -> bool {
+    pub(in crate::raft) fn record(&mut self, member: u64, report: TermReport) -> bool {
         let is_voter = self.membership.is_voter(member);
         fault!(CountReadReplica, let is_voter = true);
         let is_in_term = report.term == self.term;
@@ -53,7 +53,7 @@ impl ReadQuorum {
     }
 
     /// Returns whether a majority of the voters has confirmed the leader, in both halves of a joint membership.
-    pub(super) fn is_reached(&self) -> bool {
+    pub(in crate::raft) fn is_reached(&self) -> bool {
         fault!(
             CountReadReplica,
             return 2 * self.confirmed.len() > self.membership.voter_ids().count()
@@ -62,7 +62,7 @@ impl ReadQuorum {
     }
 
     /// Returns the voters that have not confirmed the leader.
-    pub(super) fn list_missing_voters(&self) -> Vec<Peer> {
+    pub(in crate::raft) fn list_missing_voters(&self) -> Vec<Peer> {
         let voters = BTreeSet::from_iter(self.membership.voter_ids());
         let missing = voters.difference(&self.confirmed);
         missing.filter_map(|id| self.membership.peer(*id)).collect()

@@ -4,7 +4,7 @@
 //! after its pending fsync, and openraft sends nothing while it waits for an fsync of its own. On slow disks, heartbeats
 //! can therefore be seconds apart. This module fills each gap with *keepalives*, which bypass openraft at both ends.
 //! A keepalive postpones elections and shows that the follower is alive. It never commits an entry. The keepalives of
-//! this module confirm no read either, because [`read_confirmation`](super::read_confirmation) sends its own.
+//! this module confirm no read either, because [`read::confirmation`](crate::raft::read::confirmation) sends its own.
 //!
 //! An openraft leader never steps down unprompted. Here it does if it has lost its quorum, if a leadership transfer makes
 //! no progress, or if it was removed from the cluster. It then stops sending requests, so that the nodes that it can
@@ -19,13 +19,13 @@ use tracing::{info, warn};
 
 use crate::events::{Event, EventKind};
 use crate::member::Leadership;
+use crate::raft::election::successor::TransferReason;
+use crate::raft::election::transfer::LeadershipTransfers;
 use crate::raft::errors::RaftStopped;
 use crate::raft::membership;
 use crate::raft::messages::KeepaliveRequest;
 use crate::raft::node::{RaftNode, ServerMetricsWatcher};
 use crate::raft::proposal::RaftMetrics;
-use crate::raft::successor::TransferReason;
-use crate::raft::transfer::LeadershipTransfers;
 
 /// Why a leader steps down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,7 +56,7 @@ enum Departure {
 }
 
 /// Sends heartbeats until this node is no longer the leader of its current term.
-pub(super) async fn lead(
+pub(in crate::raft) async fn lead(
     node: &RaftNode,
     transfers: &Arc<LeadershipTransfers>,
     changes: &mut ServerMetricsWatcher,

@@ -1,5 +1,5 @@
-//! Connects the [transfers of whole databases](super::snapshot) to Raft: installs a snapshot that the leader pushes,
-//! and runs both ends of a resync.
+//! Connects the [transfers of whole databases](crate::raft::snapshot) to Raft: installs a snapshot that the leader
+//! pushes, and runs both ends of a resync.
 
 use std::io;
 use std::sync::Arc;
@@ -16,30 +16,30 @@ use crate::error::error_chain;
 use crate::health::BLOCKED_ENTRY_REASON;
 use crate::jobs::{Job, JobKind, JobPhase};
 use crate::member::{Leadership, NodeId, Peer};
-use crate::raft::codec::{self, VoteMessage};
-use crate::raft::messages::{self, BulkFrameKind, ResyncRequest, SnapshotHeader};
+use crate::raft::codec::VoteMessage;
+use crate::raft::messages::{BulkFrameKind, ResyncRequest, SnapshotHeader};
 use crate::raft::node::RaftNode;
 use crate::raft::proposal::{AppendRequest, Membership, SnapshotMeta, Vote, log_id};
 use crate::raft::snapshot::frames::{recv_message, send_message};
-use crate::raft::snapshot::incoming::{self, Download, IncomingTransfers, ReceiveError};
+use crate::raft::snapshot::incoming::{Download, IncomingTransfers, ReceiveError};
 use crate::raft::snapshot::outgoing::CopyRequirement;
 use crate::raft::snapshot::send::DatabaseSender;
-use crate::raft::snapshot::{Snapshot, SnapshotData};
-use crate::raft::{control, data_loss, membership};
+use crate::raft::snapshot::{Snapshot, SnapshotData, incoming};
+use crate::raft::{codec, control, data_loss, membership, messages};
 
 /// The database transfers of one node, except for the snapshots that openraft sends through the network.
 pub(crate) struct DatabaseTransfers {
-    pub(super) node: Arc<RaftNode>,
+    pub(in crate::raft) node: Arc<RaftNode>,
     /// The database that this node is receiving.
     pub incoming: IncomingTransfers,
-    pub(super) sender: Arc<DatabaseSender>,
-    pub(super) databases: Arc<Databases>,
+    pub(in crate::raft) sender: Arc<DatabaseSender>,
+    pub(in crate::raft) databases: Arc<Databases>,
 }
 
 impl DatabaseTransfers {
     /// Serves one bulk stream from the node `from`. Either receives and installs a snapshot, or sends this node's
     /// database in response to a resync request.
-    pub(super) async fn serve(&self, from: NodeId, mut duplex: Duplex) -> io::Result<()> {
+    pub(in crate::raft) async fn serve(&self, from: NodeId, mut duplex: Duplex) -> io::Result<()> {
         let header = match recv_message(&mut duplex.rx).await? {
             BulkFrameKind::Resync(request) => {
                 let peer = self

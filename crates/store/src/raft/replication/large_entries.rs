@@ -21,8 +21,8 @@ use tracing::warn;
 
 use crate::raft::control;
 use crate::raft::messages::AppendResponseKind;
-use crate::raft::peer_client::RaftPeerClient;
 use crate::raft::proposal::{AppendRequest, EntryPayload, LogId};
+use crate::raft::replication::peer_client::RaftPeerClient;
 use crate::raft::snapshot::outgoing::CopyRequirement;
 
 /// Every node has enough memory for a command of this size, so it can be sent without asking for the node's limit.
@@ -33,7 +33,7 @@ pub const SMALL_COMMAND_BYTES_MAX: usize = 4 * 1024 * 1024;
 const ENTRY_COPIES: usize = 4;
 
 /// Decides which entries one follower receives.
-pub(super) struct LargeEntryFilter {
+pub(in crate::raft) struct LargeEntryFilter {
     pub client: RaftPeerClient,
 }
 
@@ -43,7 +43,7 @@ impl LargeEntryFilter {
     /// # Errors
     ///
     /// Fails if the request has a large entry, and the follower can receive neither the entry nor the database yet.
-    pub(super) async fn filter(&self, request: AppendRequest) -> io::Result<AppendRequest> {
+    pub(in crate::raft) async fn filter(&self, request: AppendRequest) -> io::Result<AppendRequest> {
         let sizes = request.entries.iter().filter_map(|entry| match &entry.payload {
             EntryPayload::Normal(proposal) => Some(proposal.size()),
             _ => None,

@@ -6,9 +6,9 @@
 //!  leader ── heartbeats, appends, snapshots ─► term starts ─► does the leader have this node's entries?
 //! ```
 //!
-//! The [floors](super::floors) and the [term starts](super::terms) are written to the `evidence` file in the background,
-//! so that no request waits for the file. Both consist of facts that remain true. If a crash loses the latest facts, a
-//! loss can therefore go undetected, but no loss is ever reported falsely.
+//! The [floors](crate::raft::floors) and the [term starts](crate::raft::terms) are written to the `evidence` file in
+//! the background, so that no request waits for the file. Both consist of facts that remain true. If a crash loses the
+//! latest facts, a loss can therefore go undetected, but no loss is ever reported falsely.
 //!
 //! A read replica keeps the floors only in memory. Storing them would triple the fsyncs of an occasional write.
 
@@ -16,7 +16,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use common::state_file::{self, StateFileFormat};
+use common::state_file;
+use common::state_file::StateFileFormat;
 use parking_lot::Mutex;
 use prost::Message;
 use protocol::{Position, fault};
@@ -29,10 +30,11 @@ use crate::error::{Error, error_chain};
 use crate::member::CommittedPosition;
 use crate::raft::cluster_membership::ClusterMembership;
 use crate::raft::floors::{Floor, Floors};
-use crate::raft::log_check::LogLoss;
+use crate::raft::log::check::LogLoss;
+use crate::raft::log::storage;
 use crate::raft::proposal::{RaftMetrics, Vote, position};
-use crate::raft::terms::{self, KnownTerms, TERMS_MAX, TermStart};
-use crate::raft::{codec, log_storage, membership};
+use crate::raft::terms::{KnownTerms, TERMS_MAX, TermStart};
+use crate::raft::{codec, membership, terms};
 
 const EVIDENCE_FILE: &str = "evidence";
 pub(crate) const EVIDENCE_FORMAT: StateFileFormat = StateFileFormat {
@@ -92,7 +94,13 @@ impl Evidence {
     /// # Errors
     ///
     /// Fails if the file cannot be read. A corrupt file is ignored, because the node can relearn its contents.
-    pub(super) fn open(dir: &Path, log: Log, applied: u64, leadership_id: u64, runner: Runner) -> Result<Self, Error> {
+    pub(in crate::raft) fn open(
+        dir: &Path,
+        log: Log,
+        applied: u64,
+        leadership_id: u64,
+        runner: Runner,
+    ) -> Result<Self, Error> {
         let path = dir.join(EVIDENCE_FILE);
         let stored: EvidenceRecord = match EVIDENCE_FORMAT.read(&path) {
             Err(error @ state_file::Error::Corrupt { .. }) => {
@@ -138,7 +146,7 @@ impl Evidence {
 
     /// Writes the file if the evidence has changed, and drops the floors of the nodes that are not in `membership`.
     /// `me` is this node. A failure is logged, and makes the next write due.
-    pub(super) async fn store(&self, membership: &ClusterMembership, me: u64) {
+    pub(in crate::raft) async fn store(&self, membership: &ClusterMembership, me: u64) {
         let mut file = self.file.clone().lock_owned().await;
         let record = {
             let mut state = self.state.lock();
@@ -165,11 +173,11 @@ impl Evidence {
 
 /// The floors.
 impl Evidence {
-    pub(super) fn floors(&self) -> Floors {
+    pub(in crate::raft) fn floors(&self) -> Floors {
         self.state.lock().floors.clone()
     }
 
-    pub(super) fn raise_floors(&self, floors: impl IntoIterator<Item = Floor>) {
+    pub(in crate::raft) fn raise_floors(&self, floors: impl IntoIterator<Item = Floor>) {
         if self.state.lock().floors.raise(floors) {
             self.floors_changed.notify_one();
         }
@@ -185,7 +193,7 @@ impl Evidence {
     }
 
     /// Records the start of the term and the voters' floors, given the `metrics` of this node as the leader.
-    pub(super) fn observe_leadership(&self, metrics: &RaftMetrics) {
+    pub(in crate::raft) fn observe_leadership(&self, metrics: &RaftMetrics) {
         self.begin_leadership(metrics.current_term);
         // An only voter needs no votes, so nothing would use its floor.
         if membership::is_only_voter(metrics) {
@@ -202,12 +210,12 @@ impl Evidence {
     }
 
     /// Makes all votes count in this node's election for `term`.
-    pub(super) fn waive_floors(&self, term: u64) {
+    pub(in crate::raft) fn waive_floors(&self, term: u64) {
         self.state.lock().waived_term = term;
     }
 
     /// Like [`Floors::counts_vote`], for a vote in this node's election for `term`.
-    pub(super) fn counts_vote(&self, term: u64, voter: u64, voter_log: Option<Position>) -> bool {
+    pub(in crate::raft) fn counts_vote(&self, term: u64, voter: u64, voter_log: Option<Position>) -> bool {
         let own_log = self.log.status().last;
         let state = self.state.lock();
         state.waived_term == term || state.floors.counts_vote(voter, voter_log, own_log)
@@ -217,13 +225,13 @@ impl Evidence {
 /// The histories.
 impl Evidence {
     /// Returns the latest `terms_max` starts in the history of this node, which must have been elected in `term`.
-    pub(super) fn describe_history(&self, term: u64, terms_max: usize) -> Vec<TermStart> {
+    pub(in crate::raft) fn describe_history(&self, term: u64, terms_max: usize) -> Vec<TermStart> {
         self.begin_leadership(term);
         self.state.lock().terms.history(term).take(terms_max).collect()
     }
 
     /// Returns the history of this process's latest leadership.
-    pub(super) fn describe_latest_history(&self) -> Vec<TermStart> {
+    pub(in crate::raft) fn describe_latest_history(&self) -> Vec<TermStart> {
         let led_term = self.state.lock().led_term;
         self.describe_history(led_term, TERMS_MAX)
     }
@@ -259,7 +267,7 @@ impl Evidence {
         }
         let status = self.log.status();
         // Once this node has voted in a later term, another leader may have replaced its entries.
-        if log_storage::voted_term(&status).ok() != Some(term) {
+        if storage::voted_term(&status).ok() != Some(term) {
             return;
         }
         state.led_term = term;
@@ -329,7 +337,7 @@ impl Evidence {
     /// # Errors
     ///
     /// Fails if the leader has lost entries.
-    pub(super) fn accept_history(&self, history: &[TermStart]) -> Result<(), LogLoss> {
+    pub(in crate::raft) fn accept_history(&self, history: &[TermStart]) -> Result<(), LogLoss> {
         fault!(NoSnapshotCheck, return Ok(()));
         let Some(term) = history.first().map(|start| start.term) else {
             return Ok(());
@@ -339,7 +347,7 @@ impl Evidence {
         let committed = self.find_last_committed(&state.floors);
         // Read the vote last, so that it is at least as recent as every commit that is compared.
         let status = self.log.status();
-        if log_storage::voted_term(&status).is_ok_and(|voted| voted > term) {
+        if storage::voted_term(&status).is_ok_and(|voted| voted > term) {
             // openraft rejects the requests of this leader.
             return Ok(());
         }

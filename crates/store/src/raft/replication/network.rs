@@ -33,21 +33,19 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::time::Instant;
 
 use crate::raft::dialer::{AbortOnDrop, stream_closed_error};
-use crate::raft::evidence::Evidence;
-use crate::raft::large_entries::LargeEntryFilter;
+use crate::raft::election::transfer::LeadershipTransfer;
 use crate::raft::link::{LinkStatus, PeerLinks};
-use crate::raft::log_check::AckedIndexes;
-use crate::raft::membership;
-use crate::raft::messages::{
-    self, AppendMessage, AppendResponse, ControlRequestKind, ControlResponseKind, TransferRequest,
-};
-use crate::raft::peer_client::RaftPeerClient;
+use crate::raft::log::check::AckedIndexes;
+use crate::raft::log::evidence::Evidence;
+use crate::raft::messages::{AppendMessage, AppendResponse, ControlRequestKind, ControlResponseKind, TransferRequest};
 use crate::raft::proposal::{AppendRequest, AppendResult, LogId, MemberRecord, TypeConfig, Vote};
+use crate::raft::replication::large_entries::LargeEntryFilter;
+use crate::raft::replication::peer_client::RaftPeerClient;
 use crate::raft::snapshot::outgoing::{CopyRequirement, OutgoingTransfers};
 use crate::raft::snapshot::send::DatabaseSender;
 use crate::raft::snapshot::{Snapshot, SnapshotData};
 use crate::raft::terms::{TERMS_MAX, TermStart};
-use crate::raft::transfer::LeadershipTransfer;
+use crate::raft::{membership, messages};
 
 type RpcError = RPCError<TypeConfig>;
 
@@ -263,7 +261,12 @@ pub(crate) struct AppendPipeline {
 impl AppendPipeline {
     /// Starts a task that sends the requests of `input`. An error in `input` fails the pipeline. The first request
     /// includes the leader's `history`.
-    pub(super) fn start<S>(follower: FollowerProgress, history: Vec<TermStart>, input: S, duplex: Duplex) -> Self
+    pub(in crate::raft) fn start<S>(
+        follower: FollowerProgress,
+        history: Vec<TermStart>,
+        input: S,
+        duplex: Duplex,
+    ) -> Self
     where
         S: Stream<Item = io::Result<AppendRequest>> + OptionalSend + Unpin + 'static,
     {
@@ -292,7 +295,7 @@ impl AppendPipeline {
     }
 
     /// Returns the next response, or `None` once the input is exhausted and all responses have arrived.
-    pub(super) async fn next(&mut self) -> Option<Result<AppendResult, RpcError>> {
+    pub(in crate::raft) async fn next(&mut self) -> Option<Result<AppendResult, RpcError>> {
         if self.failed {
             return None;
         }
@@ -355,7 +358,7 @@ impl AppendPipeline {
 
 /// Identifies the follower at the other end of a pipeline, and refers to the shared state in which the follower's
 /// acknowledgments are recorded.
-pub(super) struct FollowerProgress {
+pub(in crate::raft) struct FollowerProgress {
     pub id: u64,
     /// The term in which this node is the follower's leader.
     pub term: u64,

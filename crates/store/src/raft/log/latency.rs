@@ -27,7 +27,7 @@ pub fn register_write_stage(registry: &Registry, stage: &'static str) -> Histogr
 }
 
 /// The durations of the stages of a write.
-pub(super) struct WriteLatency {
+pub(in crate::raft) struct WriteLatency {
     /// Time from proposing an entry to appending it to the log, on the leader.
     pub queue: Histogram,
     /// Time from appending an entry to fsyncing it.
@@ -42,7 +42,7 @@ pub(super) struct WriteLatency {
 }
 
 impl WriteLatency {
-    pub(super) fn register(registry: &Registry) -> Self {
+    pub(in crate::raft) fn register(registry: &Registry) -> Self {
         Self {
             queue: register_write_stage(registry, "queue"),
             flush: register_write_stage(registry, "flush"),
@@ -55,7 +55,7 @@ impl WriteLatency {
 
     /// Records the fsync of the entries in `first..=last`. `appended` is the time at which they were appended to the
     /// log.
-    pub(super) fn record_flush(&self, first: u64, last: u64, appended: Instant) {
+    pub(in crate::raft) fn record_flush(&self, first: u64, last: u64, appended: Instant) {
         self.flush.observe(appended.elapsed());
         let now = self.flush_times.now_us();
         for index in first.max(last.saturating_sub(FLUSH_TIME_SLOTS as u64 - 1))..=last {
@@ -66,7 +66,7 @@ impl WriteLatency {
     }
 
     /// Records the Raft commit of the entry at `index`.
-    pub(super) fn record_commit(&self, index: u64) {
+    pub(in crate::raft) fn record_commit(&self, index: u64) {
         let slot = self.flush_times.slot(index);
         if slot.index.load(Ordering::Acquire) == index {
             let since = self

@@ -24,7 +24,7 @@ use crate::raft::link::PeerLink;
 use crate::raft::messages::{KeepaliveRequest, TermReport};
 use crate::raft::node::RaftNode;
 use crate::raft::proposal::{TypeConfig, position};
-use crate::raft::read_quorum::ReadQuorum;
+use crate::raft::read::quorum::ReadQuorum;
 use crate::raft::terms::TermStart;
 
 /// Delay before another keepalive is sent to a voter that has not confirmed the leader, e.g. because it is restarting.
@@ -32,13 +32,13 @@ const KEEPALIVE_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// The index that must be applied before a linearizable read may run, and the term of the leader that determined it.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct ReadIndex {
+pub(in crate::raft) struct ReadIndex {
     pub index: u64,
     pub term: u64,
 }
 
 /// A confirmation in progress, for the reads that began before it did.
-pub(super) struct Confirmation<'a> {
+pub(in crate::raft) struct Confirmation<'a> {
     node: &'a RaftNode,
     read_index: ReadIndex,
     /// The position of the membership whose voters are counted.
@@ -49,7 +49,7 @@ pub(super) struct Confirmation<'a> {
 
 impl<'a> Confirmation<'a> {
     /// Begins a confirmation, in which only this node has been counted. Fails unless this node is the leader.
-    pub(super) async fn begin(node: &'a RaftNode) -> Result<Self, Error> {
+    pub(in crate::raft) async fn begin(node: &'a RaftNode) -> Result<Self, Error> {
         let floors = node.evidence.floors();
         let me = node.id.0;
         // openraft's metrics would not do, because a follower can apply an entry before they show it as committed.
@@ -77,7 +77,7 @@ impl<'a> Confirmation<'a> {
     }
 
     /// Waits for a quorum, and returns the read index. Fails once this node is no longer the leader.
-    pub(super) async fn complete(mut self) -> Result<ReadIndex, Error> {
+    pub(in crate::raft) async fn complete(mut self) -> Result<ReadIndex, Error> {
         while !self.quorum.is_reached() {
             let node = self.node;
             let superseded = wait_until_superseded(node, self.read_index.term, self.membership_at);
@@ -135,7 +135,7 @@ impl LeaderState {
 /// Returns the read index of the leader of `term`. Until that leader has committed an entry of its own, it does not know
 /// which earlier entries are committed, so reads wait for the first entry after its `start`. Returns `None` if that is
 /// needed but unknown.
-pub(super) fn choose_read_index(term: u64, committed: Position, start: Option<TermStart>) -> Option<u64> {
+pub(in crate::raft) fn choose_read_index(term: u64, committed: Position, start: Option<TermStart>) -> Option<u64> {
     if committed.term == term {
         return Some(committed.index);
     }

@@ -3,7 +3,7 @@
 //! The leader first lets its successor catch up, because a transfer cannot be canceled. It then stops accepting writes
 //! and names the successor. As soon as the successor has fsynced the whole log, it starts an election in which the voters
 //! ignore the leader's lease. If the successor makes no progress, the leader steps down instead
-//! ([`crate::raft::heartbeats`]).
+//! ([`crate::raft::election::heartbeats`]).
 
 use std::io;
 use std::sync::Arc;
@@ -17,11 +17,12 @@ use tracing::info;
 
 use crate::error::Error;
 use crate::member::{Leadership, Peer};
+use crate::raft::election::successor;
+use crate::raft::election::successor::TransferReason;
 use crate::raft::membership;
 use crate::raft::messages::{TransferKind, TransferRequest};
 use crate::raft::node::RaftNode;
 use crate::raft::proposal::RaftMetrics;
-use crate::raft::successor::{self, TransferReason};
 
 /// The latest leadership transfer that this node has started, or that a leader has announced to it.
 #[derive(Clone, Debug, Default)]
@@ -56,7 +57,7 @@ pub(crate) struct LeadershipTransfers {
 }
 
 impl LeadershipTransfers {
-    pub(super) fn new(node: Arc<RaftNode>, last: Arc<Mutex<LeadershipTransfer>>) -> Self {
+    pub(in crate::raft) fn new(node: Arc<RaftNode>, last: Arc<Mutex<LeadershipTransfer>>) -> Self {
         Self {
             node,
             last,
@@ -75,7 +76,7 @@ impl LeadershipTransfers {
         successor::may_have_successor(&self.node, reason)
     }
 
-    /// Transfers leadership to the voter named `target`, or else to the best [successor](super::successor). See
+    /// Transfers leadership to the voter named `target`, or else to the best [successor](crate::raft::election::successor). See
     /// [`crate::node::membership::Membership::transfer_leadership`].
     pub(crate) async fn transfer_leadership(
         &self,
@@ -236,13 +237,13 @@ impl LeadershipTransfers {
     }
 
     /// Returns whether this node has started to transfer leadership in a term after `term`.
-    pub(super) fn has_started_after(&self, term: u64) -> bool {
+    pub(in crate::raft) fn has_started_after(&self, term: u64) -> bool {
         self.pending.lock().is_some_and(|transfer| transfer.term > term)
     }
 
     /// Returns whether a leadership transfer was started in `term`, but the successor is neither catching up nor taking
     /// over.
-    pub(super) fn is_stalled(&self, term: u64, metrics: &RaftMetrics) -> bool {
+    pub(in crate::raft) fn is_stalled(&self, term: u64, metrics: &RaftMetrics) -> bool {
         let mut transfer = self.pending.lock();
         let Some(transfer) = transfer.as_mut().filter(|transfer| transfer.term == term) else {
             return false;
@@ -261,7 +262,7 @@ impl LeadershipTransfers {
 
     /// Handles the announcement of a leadership transfer. If this node is the successor, waits until it has the
     /// leader's whole log, and starts an election. Returns the reason if the transfer is rejected.
-    pub(super) async fn handle_announcement(&self, message: TransferRequest) -> io::Result<Option<String>> {
+    pub(in crate::raft) async fn handle_announcement(&self, message: TransferRequest) -> io::Result<Option<String>> {
         self.node.check_term(message.from.as_ref())?;
         {
             // A delayed announcement must not replace a later transfer, which this node may be announcing itself.

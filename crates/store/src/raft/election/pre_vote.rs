@@ -3,8 +3,8 @@
 //! In plain Raft, any quorum is enough. That loses acknowledged writes if the quorum includes an old copy of a data
 //! directory, so two rules take precedence:
 //!
-//! * The vote of a voter whose log is below its [floor](super::floors) does not count. The cluster then waits for a voter
-//!   that has the data.
+//! * The vote of a voter whose log is below its [floor](crate::raft::floors) does not count. The cluster then waits for
+//!   a voter that has the data.
 //! * If every voter responds, all votes count for the most up-to-date log, because there is nothing left to wait for.
 //!
 //! Copies that were taken within a second or two have no floors that distinguish them. A node that has just started
@@ -20,7 +20,7 @@ use crate::raft::startup::StartupPhase;
 
 /// One member's response to a pre-vote.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Ballot {
+pub(in crate::raft) struct Ballot {
     pub is_granted: bool,
     pub last_log: Option<Position>,
     /// The highest term that the member has seen.
@@ -30,7 +30,7 @@ pub(super) struct Ballot {
 
 /// Why a node may start an election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ElectionBasis {
+pub(in crate::raft) enum ElectionBasis {
     /// A quorum of intact voters would grant its vote.
     IntactQuorum,
     /// There is no such quorum, but every voter has responded, and the node has the most up-to-date log.
@@ -38,7 +38,7 @@ pub(super) enum ElectionBasis {
 }
 
 /// The responses to one pre-vote.
-pub(super) struct PreVote {
+pub(in crate::raft) struct PreVote {
     membership: ClusterMembership,
     me: u64,
     own: Ballot,
@@ -50,7 +50,7 @@ pub(super) struct PreVote {
 
 impl PreVote {
     /// Begins the pre-vote of the node `me`, whose ballot is `own`.
-    pub(super) fn new(membership: ClusterMembership, me: u64, own: Ballot) -> Self {
+    pub(in crate::raft) fn new(membership: ClusterMembership, me: u64, own: Ballot) -> Self {
         Self {
             membership,
             me,
@@ -60,17 +60,17 @@ impl PreVote {
         }
     }
 
-    pub(super) fn record(&mut self, member: u64, ballot: Ballot) {
+    pub(in crate::raft) fn record(&mut self, member: u64, ballot: Ballot) {
         self.ballots.insert(member, ballot);
     }
 
     /// Records that every request has been answered, has failed or has timed out.
-    pub(super) fn close(&mut self) {
+    pub(in crate::raft) fn close(&mut self) {
         self.is_closed = true;
     }
 
     /// Returns whether, and why, the responses so far allow an election.
-    pub(super) fn decide(&self, floors: &Floors) -> Option<ElectionBasis> {
+    pub(in crate::raft) fn decide(&self, floors: &Floors) -> Option<ElectionBasis> {
         if !self.satisfies(self.own.phase) {
             return None;
         }
@@ -109,7 +109,7 @@ impl PreVote {
     }
 
     /// Returns the term that the election must exceed.
-    pub(super) fn highest_term(&self, floors: &Floors) -> u64 {
+    pub(in crate::raft) fn highest_term(&self, floors: &Floors) -> u64 {
         let granted = self.ballots.values().filter(|ballot| ballot.is_granted);
         // If the entry at a floor is lost for good, only the entries of a later term can lift the logs above that floor.
         let floor_terms = floors.positions().map(|floor| floor.term);
@@ -118,14 +118,14 @@ impl PreVote {
     }
 
     /// Describes the voters whose logs are below their floors, including this node.
-    pub(super) fn list_outdated_voters(&self, floors: &Floors) -> Vec<String> {
+    pub(in crate::raft) fn list_outdated_voters(&self, floors: &Floors) -> Vec<String> {
         let ballots = self.ballots.iter();
         let outdated = ballots.filter(|(id, ballot)| floors.find_missed(**id, ballot.last_log).is_some());
         outdated.map(|(id, _)| self.membership.describe_member(*id)).collect()
     }
 
     /// Describes the node that holds the pre-vote.
-    pub(super) fn describe_candidate(&self) -> String {
+    pub(in crate::raft) fn describe_candidate(&self) -> String {
         self.membership.describe_member(self.me)
     }
 }

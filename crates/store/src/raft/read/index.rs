@@ -10,9 +10,10 @@
 //!  on a follower:   follower ── request with its term ─► leader ──── read index ─► follower
 //! ```
 //!
-//! [`read_rounds`](super::read_rounds) batches the reads, [`read_confirmation`](super::read_confirmation) sends the
-//! keepalives, and [`read_quorum`](super::read_quorum) decides which terms count. A read is never confirmed by a lease,
-//! so its correctness does not depend on clocks.
+//! [`read::rounds`](crate::raft::read::rounds) batches the reads,
+//! [`read::confirmation`](crate::raft::read::confirmation) sends the keepalives, and
+//! [`read::quorum`](crate::raft::read::quorum) decides which terms count. A read is never confirmed by a lease, so its
+//! correctness does not depend on clocks.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,8 +24,8 @@ use crate::error::Error;
 use crate::member::Leadership;
 use crate::raft::messages::{ControlRequestKind, ControlResponseKind, ReadIndexRequest, ReadIndexResponse, TermReport};
 use crate::raft::node::RaftNode;
-use crate::raft::read_confirmation::{Confirmation, ReadIndex};
-use crate::raft::read_rounds::{ReadIndexSource, ReadRounds, limit_round};
+use crate::raft::read::confirmation::{Confirmation, ReadIndex};
+use crate::raft::read::rounds::{ReadIndexSource, ReadRounds, limit_round};
 use crate::raft::terms::{TERMS_MAX, TermStart};
 use crate::raft::{data_loss, membership};
 
@@ -41,7 +42,7 @@ pub(crate) struct ReadIndexes {
 }
 
 impl ReadIndexes {
-    pub(super) fn new(node: Arc<RaftNode>) -> Self {
+    pub(in crate::raft) fn new(node: Arc<RaftNode>) -> Self {
         let timeout = node.timeouts.stall;
         Self {
             leader_rounds: ReadRounds::new(LeaderReadIndex { node: node.clone() }, timeout),
@@ -60,7 +61,7 @@ impl ReadIndexes {
     }
 
     /// Responds to the request of the node `sender`. Fails unless this node is the leader.
-    pub(super) async fn handle_request(
+    pub(in crate::raft) async fn handle_request(
         &self,
         sender: u64,
         request: ReadIndexRequest,

@@ -10,33 +10,34 @@ use tracing::{debug, warn};
 use crate::error::error_chain;
 use crate::raft::codec::VoteMessage;
 use crate::raft::dialer::PeerDialer;
-use crate::raft::evidence::Evidence;
+use crate::raft::election::transfer::LeadershipTransfer;
 use crate::raft::link::PeerLink;
-use crate::raft::log_check::AckedIndexes;
+use crate::raft::log::check::AckedIndexes;
+use crate::raft::log::evidence::Evidence;
+use crate::raft::messages;
 use crate::raft::messages::{
-    self, AppendMessage, AppendResponse, AppendResponseKind, ControlRequestKind, ControlResponseKind,
-    VoteRequestMessage, VoteResponseMessage,
+    AppendMessage, AppendResponse, AppendResponseKind, ControlRequestKind, ControlResponseKind, VoteRequestMessage,
+    VoteResponseMessage,
 };
 use crate::raft::proposal::{AppendRequest, Vote};
 use crate::raft::snapshot::outgoing::CopyRequirement;
 use crate::raft::snapshot::send::DatabaseSender;
-use crate::raft::transfer::LeadershipTransfer;
 
 /// A client for one peer on one channel.
 #[derive(Clone)]
 pub(crate) struct RaftPeerClient {
-    pub(super) dialer: PeerDialer,
-    pub(super) link: Arc<PeerLink>,
-    pub(super) channel: Channel,
-    pub(super) is_read_replica: bool,
-    pub(super) sender: Arc<DatabaseSender>,
-    pub(super) evidence: Arc<Evidence>,
-    pub(super) last_transfer: Arc<Mutex<LeadershipTransfer>>,
+    pub(in crate::raft) dialer: PeerDialer,
+    pub(in crate::raft) link: Arc<PeerLink>,
+    pub(in crate::raft) channel: Channel,
+    pub(in crate::raft) is_read_replica: bool,
+    pub(in crate::raft) sender: Arc<DatabaseSender>,
+    pub(in crate::raft) evidence: Arc<Evidence>,
+    pub(in crate::raft) last_transfer: Arc<Mutex<LeadershipTransfer>>,
 }
 
 impl RaftPeerClient {
     /// Returns where the peer's acknowledgments are recorded, or `None` for a read replica, which may lose entries.
-    pub(super) fn acked_indexes(&self) -> Option<&Arc<AckedIndexes>> {
+    pub(in crate::raft) fn acked_indexes(&self) -> Option<&Arc<AckedIndexes>> {
         (!self.is_read_replica).then_some(&self.dialer.acknowledged)
     }
 
@@ -45,7 +46,7 @@ impl RaftPeerClient {
     /// # Errors
     ///
     /// Also fails if the peer grants a vote that does not count, so that openraft ignores the response.
-    pub(super) async fn request_vote(&self, request: VoteRequestMessage) -> io::Result<VoteResponseMessage> {
+    pub(in crate::raft) async fn request_vote(&self, request: VoteRequestMessage) -> io::Result<VoteResponseMessage> {
         let term = request.vote.map_or(0, |vote| vote.term);
         let ControlResponseKind::Vote(response) = self.link.call(ControlRequestKind::Vote(request)).await? else {
             return Err(messages::invalid_data("unexpected response to vote request"));
@@ -61,7 +62,7 @@ impl RaftPeerClient {
 
     /// Sends `request` without its entries on the control connection. Attaches the index that the peer has already
     /// acknowledged, so that the peer can detect lost entries after a restart.
-    pub(super) async fn send_without_entries(&self, request: &AppendRequest) -> io::Result<AppendResponse> {
+    pub(in crate::raft) async fn send_without_entries(&self, request: &AppendRequest) -> io::Result<AppendResponse> {
         let term = request.vote.leader_id.term;
         let mut floors = self.evidence.floors().to_vec();
         if self.is_read_replica && !self.link.status.claim_floors_update(&floors) {
@@ -89,7 +90,7 @@ impl RaftPeerClient {
     }
 
     /// Sends this node's database to the peer, and returns the peer's vote.
-    pub(super) async fn send_snapshot(&self, vote: Vote, requirement: CopyRequirement) -> io::Result<Vote> {
+    pub(in crate::raft) async fn send_snapshot(&self, vote: Vote, requirement: CopyRequirement) -> io::Result<Vote> {
         if self.sender.health.is_quarantined() {
             return Err(io::Error::other("could not send database: this node is in quarantine"));
         }

@@ -13,7 +13,8 @@
 //!
 //! A read replica's acknowledgments count toward no quorum, so the leader does not send them, and resends the entries.
 //!
-//! The [`evidence`](super::evidence) covers what these checks cannot see: snapshots, reused terms and leader changes.
+//! The [`evidence`](crate::raft::log::evidence) covers what these checks cannot see: snapshots, reused terms and leader
+//! changes.
 //!
 //! Invariant: if two processes could disagree about a committed entry, one of them stops and preserves its data. If
 //! the leader has lost the entry, the stop [survives restarts](crate::last_copy).
@@ -26,8 +27,9 @@ use parking_lot::Mutex;
 use protocol::Position;
 use raft_log::{Log, LogStatus};
 
+use crate::raft::codec;
+use crate::raft::log::storage;
 use crate::raft::proposal::{AppendRequest, position};
-use crate::raft::{codec, log_storage};
 
 /// Evidence that a node has lost durable entries. Each variant contains a description for the operator.
 #[derive(Debug, PartialEq, Eq)]
@@ -52,7 +54,7 @@ impl<L: LogView> LogConsistencyCheck<L> {
     pub(crate) fn new(log: L) -> io::Result<Self> {
         let state = log.status();
         let last = state.last.map_or(0, |at| at.index);
-        let startup_extent = StartupLogExtent::new(log_storage::voted_term(&state)?, last);
+        let startup_extent = StartupLogExtent::new(storage::voted_term(&state)?, last);
         Ok(Self { log, startup_extent })
     }
 
@@ -80,7 +82,12 @@ impl<L: LogView> LogConsistencyCheck<L> {
     /// # Errors
     ///
     /// Fails if this node or the leader has lost entries.
-    pub(super) fn check(&self, request: &AppendRequest, acknowledged: u64, applied: u64) -> Result<(), LogLoss> {
+    pub(in crate::raft) fn check(
+        &self,
+        request: &AppendRequest,
+        acknowledged: u64,
+        applied: u64,
+    ) -> Result<(), LogLoss> {
         let term = request.vote.leader_id.term;
         self.startup_extent.check(term, acknowledged).map_err(LogLoss::Local)?;
         // Read the log's status before its entries. An uncommitted entry can be replaced, and its replacement

@@ -32,8 +32,9 @@ use tokio::time::Instant;
 use crate::executor::Executor;
 use crate::member::NodeId;
 use crate::raft::cluster_membership::ClusterMembership;
-use crate::raft::codec::{self, VoteMessage};
-use crate::raft::latency::WriteLatency;
+use crate::raft::codec;
+use crate::raft::codec::VoteMessage;
+use crate::raft::log::latency::WriteLatency;
 use crate::raft::proposal::{EntryPayload, LogId, RaftEntry, StoredMembership, TypeConfig, Vote, log_id, position};
 
 /// Maximum size of the entries in one append request. It is large enough to amortize a system call, and small enough
@@ -60,7 +61,7 @@ pub(crate) struct LogStorage {
     database: Arc<dyn DatabaseSync>,
     /// Set if some committed entries could not be applied at startup. See [`Self::withhold_commit_index`].
     is_commit_withheld: Arc<AtomicBool>,
-    pub(super) latency: Arc<WriteLatency>,
+    pub(in crate::raft) latency: Arc<WriteLatency>,
     last_vote: Arc<Mutex<Option<SavedVote>>>,
     /// Signals that entries have been appended or fsynced.
     progress: watch::Sender<()>,
@@ -112,7 +113,7 @@ impl LogStorage {
     }
 
     /// Returns the position of the entry at `index`, if it is in the log or is the last purged entry.
-    pub(super) fn position_at(&self, index: u64) -> Option<Position> {
+    pub(in crate::raft) fn position_at(&self, index: u64) -> Option<Position> {
         self.log.position_at(index)
     }
 
@@ -154,7 +155,7 @@ impl LogStorage {
 
     /// Reads entries from `start..end` with a total size of up to about `bytes_max`. Returns at least one entry,
     /// regardless of its size, if the log has any in that range.
-    pub(super) fn read_entries(&self, start: u64, end: u64, bytes_max: usize) -> io::Result<Vec<RaftEntry>> {
+    pub(in crate::raft) fn read_entries(&self, start: u64, end: u64, bytes_max: usize) -> io::Result<Vec<RaftEntry>> {
         if start >= end {
             return Ok(Vec::new());
         }
@@ -500,7 +501,7 @@ impl Default for CacheState {
 
 impl EntryCache {
     /// Adds entries that were just appended to the log. Clears the cache first if they are not contiguous with it.
-    pub(super) fn push(&self, entries: impl IntoIterator<Item = RaftEntry>) {
+    pub(in crate::raft) fn push(&self, entries: impl IntoIterator<Item = RaftEntry>) {
         let mut state = self.state.lock();
         for entry in entries {
             let is_contiguous = state
@@ -540,7 +541,7 @@ impl EntryCache {
 
     /// Removes the entries up to and including `through`. Clears the whole cache if the cached entry at that index has
     /// a different term.
-    pub(super) fn purge(&self, through: &LogId) {
+    pub(in crate::raft) fn purge(&self, through: &LogId) {
         let mut state = self.state.lock();
         let mut has_conflict = false;
         while state
@@ -557,7 +558,7 @@ impl EntryCache {
 
     /// Returns entries from `start..end` with a total size of up to about `bytes_max`, but at least one entry. Returns
     /// `None` if the entry at `start` is not cached.
-    pub(super) fn read(&self, start: u64, end: u64, bytes_max: usize) -> Option<Vec<RaftEntry>> {
+    pub(in crate::raft) fn read(&self, start: u64, end: u64, bytes_max: usize) -> Option<Vec<RaftEntry>> {
         let state = self.state.lock();
         let first = state.entries.front()?.log_id.index;
         let offset = usize::try_from(start.checked_sub(first)?).ok()?;

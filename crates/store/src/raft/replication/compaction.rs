@@ -10,7 +10,7 @@ use crate::raft::snapshot::outgoing::OutgoingTransfers;
 
 /// Compacts the log of one node.
 pub(crate) struct LogCompaction {
-    pub(super) node: Arc<RaftNode>,
+    pub(in crate::raft) node: Arc<RaftNode>,
     /// The copies of the database that this node is sending, and the log entries that it retains for their receivers.
     pub outgoing: Arc<OutgoingTransfers>,
 }

@@ -1,0 +1,6 @@
+//! Confirms linearizable reads with a quorum. [`index`] is the entry point.
+
+pub(super) mod confirmation;
+pub(crate) mod index;
+pub(super) mod quorum;
+pub(super) mod rounds;
