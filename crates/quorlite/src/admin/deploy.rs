@@ -25,10 +25,11 @@ mod target;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
-use std::io::{self, IsTerminal as _};
+use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
+use std::{io, mem};
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use common::responses::activity::{Health, HealthReport};
@@ -37,7 +38,7 @@ use common::setup_directory::{REVISION_FILE, SSH_USER_HINT};
 use crate::admin::deploy::diagnosis::{USERS_RELOAD_INTERVAL, wait_for_login, watch_start};
 use crate::admin::deploy::directory::{LocalFile, SetupDirectory};
 use crate::admin::deploy::remote::{HostFacts, NodeState, RemoteHost};
-use crate::admin::deploy::sqlite_upgrade::{RunningNode, UpgradePlan, UpgradeRecord, are_writes_paused};
+use crate::admin::deploy::sqlite_upgrade::{RunningNode, UpgradePlan, UpgradeRecord, UpgradeState, are_writes_paused};
 use crate::admin::deploy::target::Target;
 use crate::admin::node::wait_until_ready;
 use crate::admin::restart::{MismatchCheck, RollingRestart, next_to_restart, warn_about_downtime};
@@ -156,7 +157,7 @@ pub fn run_deploy_command(arguments: &DeployArguments) -> Result<ExitCode> {
     }
     let had_pending_step = deployment.has_pending_step();
     let result = deployment.apply(arguments).and_then(|()| deployment.finish_upgrade());
-    let is_upgrade = had_pending_step || deployment.upgrade.changes_sqlite;
+    let is_upgrade = had_pending_step || deployment.upgrade.changes_sqlite();
     let pause_warning = is_upgrade.then(|| deployment.describe_pause()).flatten();
     let report = deployment.print_problems();
     if let Err(error) = &result {
@@ -198,9 +199,7 @@ struct Deployment<'d> {
     directory: &'d SetupDirectory,
     timeout: Duration,
     mismatch_check: MismatchCheck,
-    upgrade: UpgradePlan,
-    /// Whether `upgrade` lacks the version of a running voter, e.g. because it rejected the administrator's new password.
-    is_plan_incomplete: bool,
+    upgrade: UpgradeState,
     /// The selected hosts that are reachable.
     targets: Vec<Target<'d>>,
     /// The other reachable hosts, which are not changed.
@@ -275,8 +274,7 @@ impl<'d> Deployment<'d> {
             directory,
             timeout: arguments.timeout,
             mismatch_check: arguments.mismatch_check,
-            upgrade: UpgradePlan::default(),
-            is_plan_incomplete: false,
+            upgrade: UpgradeState::Unneeded,
             targets,
             unselected,
             unreachable,
@@ -302,14 +300,25 @@ impl<'d> Deployment<'d> {
             ))
         });
         let running = BTreeMap::from_iter(reports.into_iter().flatten());
-        self.is_plan_incomplete = self.targets.iter().chain(&self.unselected).any(|target| {
+        let is_incomplete = self.targets.iter().chain(&self.unselected).any(|target| {
             target.host.is_voter
                 && target.facts.state == NodeState::Running
                 && !running.contains_key(target.remote.name)
         });
-        if running.is_empty() {
-            return;
-        }
+        let plan = if running.is_empty() {
+            mem::take(&mut self.upgrade).into_plan()
+        } else {
+            self.announce_upgrade(&running)
+        };
+        self.upgrade = if is_incomplete {
+            UpgradeState::Provisional(plan)
+        } else {
+            UpgradeState::Planned(plan)
+        };
+    }
+
+    /// Compares the package's version of SQLite with the nodes that are `running`, and prints the result.
+    fn announce_upgrade(&mut self, running: &BTreeMap<&str, RunningNode>) -> UpgradePlan {
         let version = self.targets.iter().find_map(|target| {
             let version = target.remote.find_sqlite_version(target.find_missing_package()?);
             version
@@ -321,17 +330,19 @@ impl<'d> Deployment<'d> {
         }
         let mut changed = Vec::from_iter(&self.targets);
         changed.retain(|target| self.starts_empty_nodes || target.facts.state != NodeState::Empty);
-        self.upgrade = UpgradePlan::announce(&changed, &running);
+        UpgradePlan::announce(&changed, running)
     }
 
     /// Plans again once the nodes have the new credentials, and fails unless the operator accepts any new risks.
     fn complete_plan(&mut self, arguments: &DeployArguments) -> Result<()> {
-        let accepted = self.upgrade.risks.clone();
+        let accepted = self.upgrade.risks().to_vec();
         self.plan_upgrade();
-        let mut risks = self.upgrade.risks.clone();
+        let mut risks = self.upgrade.risks().to_vec();
         risks.retain(|risk| !accepted.contains(risk));
         let is_new_voter = |target: &Target<'_>| target.host.is_voter && target.facts.state == NodeState::Empty;
-        if self.upgrade.running_versions.is_empty() && self.starts_empty_nodes && self.targets.iter().any(is_new_voter)
+        if self.upgrade.running_versions().next().is_none()
+            && self.starts_empty_nodes
+            && self.targets.iter().any(is_new_voter)
         {
             let risk = "no running voter reports its version of SQLite, and a new voter with another version can lose \
                         writes; deploy the running hosts first";
@@ -414,7 +425,7 @@ impl<'d> Deployment<'d> {
 
     /// Warns about the changes that can endanger data or lock out clients, and fails unless the operator accepts them.
     fn confirm_risks(&self, arguments: &DeployArguments) -> Result<()> {
-        let mut risks = self.upgrade.risks.clone();
+        let mut risks = self.upgrade.risks().to_vec();
         let mut replaced = BTreeSet::new();
         let mut hosts_by_risk = BTreeMap::<String, Vec<&str>>::new();
         for target in self.targets.iter().filter(|target| target.failure.is_none()) {
@@ -464,7 +475,7 @@ impl<'d> Deployment<'d> {
                 watch_start(target, |target| wait_for_login(target, timeout))
             },
         );
-        if self.is_plan_incomplete {
+        if matches!(self.upgrade, UpgradeState::Provisional(_)) {
             self.complete_plan(arguments)?;
         }
         // A cluster that cannot report its problems must remain repairable. Every restart repeats this check.
@@ -515,7 +526,8 @@ impl<'d> Deployment<'d> {
         // An upgrade of SQLite replaces all packages first, so only the version shows that a node still runs the old one.
         let mut versions = self.targets.iter().filter_map(Target::find_next_sqlite_version);
         self.targets.iter().chain(&self.unselected).any(Target::runs_package)
-            || (self.has_pending_step() && versions.any(|version| self.upgrade.running_versions.contains(version)))
+            || (self.has_pending_step()
+                && versions.any(|version| self.upgrade.running_versions().any(|old| old == version)))
     }
 
     /// Rolls back the nodes that an upgrade has broken. They cannot wait for a healthy cluster, as the members do.
@@ -641,7 +653,7 @@ impl<'d> Deployment<'d> {
         let cluster = self.prepare_restarts(&client);
         let mut members = cluster.wait_until_healthy(None)?;
         warn_about_downtime(&members)?;
-        if self.upgrade.changes_sqlite {
+        if self.upgrade.changes_sqlite() {
             let advice =
                 "a node that restarts now may change its version of SQLite, so correct the cause and deploy again";
             self.check_first_voter(&members, &remaining)
@@ -690,8 +702,8 @@ impl<'d> Deployment<'d> {
         fallback
     }
 
-    /// Prints the cluster's problems, and returns its report if there is one. Does not announce a healthy cluster, because
-    /// the deployment may have failed nevertheless.
+    /// Prints the cluster's problems, and returns its report if there is one. Does not announce a healthy cluster,
+    /// because the deployment may have failed nevertheless.
     fn print_problems(&self) -> Option<HealthReport> {
         for target in self.targets.iter().filter(|target| target.find_deficiency().is_none()) {
             target.report("current");
@@ -785,7 +797,7 @@ fn repair_node(target: &mut Target<'_>, timeout: Duration) -> Result<()> {
 }
 
 /// Installs and restarts one member, and returns the members once the cluster is healthy again.
-fn update_member(target: &mut Target<'_>, cluster: &RollingRestart<'_>, upgrade: &UpgradePlan) -> Result<Vec<Member>> {
+fn update_member(target: &mut Target<'_>, cluster: &RollingRestart<'_>, upgrade: &UpgradeState) -> Result<Vec<Member>> {
     target.install_for_check()?;
     target.check_backups(cluster.timeout)?;
     upgrade.check_restart(target)?;

@@ -45,15 +45,78 @@ impl RunningNode {
     }
 }
 
+/// What a deployment knows about its effect on the voters' versions of SQLite.
+#[derive(Default)]
+pub enum UpgradeState {
+    /// No voter receives a new program.
+    #[default]
+    Unneeded,
+    /// The plan lacks the version of a running voter, e.g. because the voter rejected the administrator's new password.
+    Provisional(UpgradePlan),
+    /// Every running voter has reported its version.
+    Planned(UpgradePlan),
+}
+
+impl UpgradeState {
+    fn plan(&self) -> Option<&UpgradePlan> {
+        match self {
+            Self::Unneeded => None,
+            Self::Provisional(plan) | Self::Planned(plan) => Some(plan),
+        }
+    }
+
+    /// Returns the plan, which is empty if none was needed.
+    pub fn into_plan(self) -> UpgradePlan {
+        match self {
+            Self::Unneeded => UpgradePlan::default(),
+            Self::Provisional(plan) | Self::Planned(plan) => plan,
+        }
+    }
+
+    /// Returns whether the deployment changes the SQLite of a running voter.
+    pub fn changes_sqlite(&self) -> bool {
+        self.plan().is_some_and(|plan| plan.changes_sqlite)
+    }
+
+    /// Returns what the operator has to confirm.
+    pub fn risks(&self) -> &[String] {
+        self.plan().map_or(&[], |plan| &plan.risks)
+    }
+
+    /// Returns the versions that the voters run before the deployment.
+    pub fn running_versions(&self) -> impl Iterator<Item = &str> {
+        self.plan()
+            .into_iter()
+            .flat_map(|plan| &plan.running_versions)
+            .map(String::as_str)
+    }
+
+    /// Fails if restarting `target` would change a voter's SQLite without a plan. That happens if a version was unknown
+    /// at first, e.g. because the package could not be inspected before its installation.
+    pub fn check_restart(&self, target: &Target<'_>) -> Result<()> {
+        if !self.changes_sqlite()
+            && target.host.is_voter
+            && let Some(installed) = &target.facts.installed_sqlite_version
+        {
+            let client = target.directory.connect(target.remote.name)?;
+            ensure!(
+                fetch_sqlite_version(&client, &client.url())? == *installed,
+                "the installed package changes SQLite to {installed}; repeat the command, which then pauses writes"
+            );
+        }
+        Ok(())
+    }
+}
+
 /// The effect of a deployment on the voters' versions of SQLite.
 #[derive(Default)]
 pub struct UpgradePlan {
     /// Whether the deployment changes the SQLite of a running voter.
-    pub changes_sqlite: bool,
+    changes_sqlite: bool,
     /// What the operator has to confirm.
-    pub risks: Vec<String>,
+    risks: Vec<String>,
     /// The versions that the voters run before the deployment.
-    pub running_versions: BTreeSet<String>,
+    running_versions: BTreeSet<String>,
 }
 
 impl UpgradePlan {
@@ -95,22 +158,6 @@ impl UpgradePlan {
             plan.risks.push(risk.to_owned());
         }
         plan
-    }
-
-    /// Fails if restarting `target` would change a voter's SQLite without a plan. That happens if a version was unknown
-    /// at first, e.g. because the package could not be inspected before its installation.
-    pub fn check_restart(&self, target: &Target<'_>) -> Result<()> {
-        if !self.changes_sqlite
-            && target.host.is_voter
-            && let Some(installed) = &target.facts.installed_sqlite_version
-        {
-            let client = target.directory.connect(target.remote.name)?;
-            ensure!(
-                fetch_sqlite_version(&client, &client.url())? == *installed,
-                "the installed package changes SQLite to {installed}; repeat the command, which then pauses writes"
-            );
-        }
-        Ok(())
     }
 }
 
