@@ -73,7 +73,7 @@ pub use crate::limits::sizes::SqlLimits;
 pub use crate::read::authorizer::{ForbiddenStatement, SqlClass};
 pub use crate::read::monitor::QueryCancelToken;
 pub use crate::read::pool::{ReaderLease, ReaderPool, ReaderPoolOptions};
-pub use crate::read::reader::{QueryOptions, Reader};
+pub use crate::read::reader::{QueryOptions, Reader, ReaderShared};
 pub use crate::read::snapshot::SnapshotLimits;
 pub use crate::storage::disk::{FileRemover, TemporaryFile, create_unlinked_file};
 pub use crate::storage::generations::{Generation, GenerationStore, PendingGeneration};

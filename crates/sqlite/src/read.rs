@@ -7,4 +7,5 @@ pub(crate) mod pool;
 pub(crate) mod profiles;
 pub(crate) mod reader;
 pub mod scheduler;
+mod session_settings;
 pub(crate) mod snapshot;

@@ -8,8 +8,8 @@ use protocol::request::{RequestKind, Statement, WriteRequest};
 use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use sqlite::connection::open::open_reader;
 use sqlite::{
-    AttemptOutcome, DatabaseOptions, DatabaseWriter, Extensions, QueryCancelToken, QueryOptions, Reader, RetryState,
-    SavepointPolicy, SqlLimits, WriteTransaction,
+    AttemptOutcome, DatabaseOptions, DatabaseWriter, Extensions, QueryCancelToken, QueryOptions, Reader, ReaderShared,
+    RetryState, SavepointPolicy, SqlLimits, WriteTransaction,
 };
 
 /// Records the row count and the error of the last result.
@@ -63,7 +63,13 @@ fn out_of_memory_fails_a_read_and_is_retryable_for_a_write() {
     };
     let mut writer = DatabaseWriter::open(&path, &options).unwrap();
     let connection = open_reader(&path, &options).unwrap();
-    let mut reader = Reader::new(connection, Arc::new(Instant::now), Duration::from_secs(60)).unwrap();
+    let mut reader = Reader::new(
+        connection,
+        Arc::new(Instant::now),
+        Duration::from_secs(60),
+        ReaderShared::default(),
+    )
+    .unwrap();
     let mut query = |sql: &str| {
         let mut summary = ResultSummary::default();
         let statements = [Statement::new(sql)];

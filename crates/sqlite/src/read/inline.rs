@@ -137,8 +137,10 @@ impl Reader {
                 // The sink is full, the query has exceeded its step or time budget, it has failed or encountered a large
                 // value, or it would have had to wait for a lock.
                 Ok(_) | Err(Error::Interrupted) => {
-                    if self.statement_profiles.is_short(&statement.sql) {
-                        self.statement_profiles.set_profile(&statement.sql, CostProfile::Long);
+                    if self.shared.statement_profiles.is_short(&statement.sql) {
+                        self.shared
+                            .statement_profiles
+                            .set_profile(&statement.sql, CostProfile::Long);
                     }
                     return Ok(InlineOutcome::Declined);
                 }
@@ -155,7 +157,7 @@ impl Reader {
             return;
         }
         if was_recompiled {
-            self.statement_profiles.remove_profile(ready.text);
+            self.shared.statement_profiles.remove_profile(ready.text);
             return;
         }
         // A statement that completed inline is still short, so its profile needs no update.
@@ -168,7 +170,8 @@ impl Reader {
             CostProfile::Long
         };
         let inspect = || has_only_bounded_steps(self.connection(), ready.text, |_, _, _| true);
-        self.statement_profiles
+        self.shared
+            .statement_profiles
             .record_run(ready.text, profile_from_steps, || self.authorizer.bypass(inspect));
     }
 }

@@ -37,7 +37,7 @@ use crate::limits::accounting::MemoryScope;
 use crate::read::inline::InlineOutcome;
 use crate::read::monitor::{QueryCancelToken, RunningQueries};
 use crate::read::profiles::StatementProfiles;
-use crate::read::reader::{QueryOptions, Reader};
+use crate::read::reader::{QueryOptions, Reader, ReaderShared};
 use crate::read::scheduler::QueryScheduler;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
 use crate::storage::generations::Generation;
@@ -314,18 +314,20 @@ impl ReaderPool {
     }
 
     fn open_reader(&self, pool: &GenerationPool) -> Result<Reader, Error> {
+        let shared = ReaderShared {
+            statement_profiles: Arc::clone(&pool.statement_profiles),
+            running_queries: Arc::clone(&pool.running_queries),
+            scheduler: Some(Arc::clone(&self.scheduler)),
+            disk_budget: self.database.read_disk_budget.clone(),
+            statistics: self.database.statistics.clone(),
+        };
         // Account for the memory of the schema, which each connection parses in full.
         let memory_scope = MemoryScope::for_read();
         let reader = open::open_reader(&pool.generation.database(), &self.database)
-            .and_then(|connection| Reader::new(connection, Arc::clone(&self.clock), self.options.read_age_max))
+            .and_then(|connection| Reader::new(connection, Arc::clone(&self.clock), self.options.read_age_max, shared))
             .map_err(accounting::busy_if_out_of_memory)?;
         reader.cached_connection.reserve_retained_memory(&memory_scope);
-        Ok(reader.with_shared_state(
-            Arc::clone(&pool.statement_profiles),
-            Arc::clone(&pool.running_queries),
-            Arc::clone(&self.scheduler),
-            &self.database,
-        ))
+        Ok(reader)
     }
 }
 

@@ -26,22 +26,17 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
-use protocol::request::{SessionContext, SessionCounters, StatementDescription};
+use protocol::request::{SessionContext, StatementDescription};
 use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use protocol::{fault, request};
-use rusqlite::config::DbConfig;
-use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, ffi};
-use sql_syntax::Setting;
 
 use crate::clock::MonotonicClock;
 use crate::connection::extensions::loading;
-use crate::connection::open::{DatabaseOptions, LengthLimitGuard, LengthLimits, READER_BUSY_TIMEOUT};
+use crate::connection::open::{LengthLimitGuard, LengthLimits, READER_BUSY_TIMEOUT};
 use crate::connection::values::{Bindings, ReportedCount};
 use crate::error::Error;
 use crate::ffi::connection;
-use crate::ffi::connection::RowidKind;
 use crate::ffi::statement::{CachedConnection, CachedStatement, ControlStatement, SqlError, StepStatus, to_sql_error};
 use crate::limits::accounting;
 use crate::limits::accounting::MemoryScope;
@@ -51,6 +46,8 @@ use crate::read::authorizer::{DenyReason, PrepareError, ReadAuthorizer, SqlClass
 use crate::read::monitor::{InterruptReason, QueryCancelToken, QueryLimits, QueryMonitor, RunningQueries};
 use crate::read::profiles::StatementProfiles;
 use crate::read::scheduler::QueryScheduler;
+use crate::read::session_settings::SessionSettings;
+use crate::statistics::StatementStatistics;
 use crate::statistics::recorder::{Sample, StatementRecorder};
 use crate::storage::disk;
 use crate::storage::disk::{ReadDiskBudget, ReadDiskScope};
@@ -90,12 +87,8 @@ pub struct Reader {
     pub(super) cached_connection: CachedConnection,
     pub(crate) monitor: Arc<QueryMonitor>,
     pub(crate) authorizer: Arc<ReadAuthorizer>,
-    pub(crate) statement_profiles: Arc<StatementProfiles>,
-    running_queries: Arc<RunningQueries>,
+    pub(super) shared: ReaderShared,
     pub(super) recorder: RefCell<StatementRecorder>,
-    /// `None` if this reader's queries are not time-sliced.
-    scheduler: Option<Arc<QueryScheduler>>,
-    disk_budget: Option<Arc<dyn ReadDiskBudget>>,
     open_snapshot: SnapshotReuse,
     /// The version of the schema that the connection and its authorizer have loaded, if any.
     schema_version: Cell<Option<i32>>,
@@ -103,13 +96,19 @@ pub struct Reader {
     busy_timeout: Duration,
     /// Maximum time to keep a snapshot open.
     age_max: Duration,
-    /// The values of `changes()` and `total_changes()` for the session whose query is running.
-    counters: Arc<Mutex<SessionCounters>>,
-    /// The session whose query is running.
-    session: SessionContext,
-    /// Whether the running query may have changed a setting, which then takes precedence over the session's value.
-    has_changed_settings: Cell<bool>,
-    is_like_case_sensitive: bool,
+    settings: SessionSettings,
+}
+
+/// The state that a reader shares with other readers. The default suits a reader outside a pool.
+#[derive(Default)]
+pub struct ReaderShared {
+    /// Shared by the readers of one database, like `running_queries`. The other fields are shared by the whole node.
+    pub(super) statement_profiles: Arc<StatementProfiles>,
+    pub(super) running_queries: Arc<RunningQueries>,
+    /// `None` if queries are not time-sliced.
+    pub(super) scheduler: Option<Arc<QueryScheduler>>,
+    pub(super) disk_budget: Option<Arc<dyn ReadDiskBudget>>,
+    pub(super) statistics: StatementStatistics,
 }
 
 /// Options for a query.
@@ -159,45 +158,27 @@ impl Reader {
     ///
     /// A statement is canceled if its snapshot stays open for longer than `age_max` (invariant D10). A statement cannot
     /// be canceled while its sink is blocking, so a sink must not block for longer than `age_max`.
-    pub fn new(mut connection: Connection, clock: MonotonicClock, age_max: Duration) -> Result<Self, Error> {
+    pub fn new(
+        mut connection: Connection,
+        clock: MonotonicClock,
+        age_max: Duration,
+        shared: ReaderShared,
+    ) -> Result<Self, Error> {
         let monitor = QueryMonitor::install(&mut connection, clock)?;
         let authorizer = ReadAuthorizer::install(&mut connection)?;
-        let counters = install_counter_functions(&connection)?;
+        let settings = SessionSettings::install(&connection)?;
         Ok(Self {
-            counters,
-            session: SessionContext::default(),
-            has_changed_settings: Cell::new(false),
-            is_like_case_sensitive: false,
+            settings,
             cached_connection: CachedConnection::for_reader(connection, CACHED_STATEMENTS_MAX),
             monitor,
             authorizer,
-            statement_profiles: Arc::default(),
-            running_queries: Arc::default(),
-            recorder: RefCell::default(),
-            scheduler: None,
-            disk_budget: None,
+            recorder: RefCell::new(StatementRecorder::new(shared.statistics.clone())),
+            shared,
             open_snapshot: SnapshotReuse::default(),
             schema_version: Cell::new(None),
             busy_timeout: READER_BUSY_TIMEOUT,
             age_max,
         })
-    }
-
-    /// Attaches the `statement_profiles` and `running_queries` shared by the database's readers, and the `scheduler`,
-    /// statistics and disk budget shared by all of the node's readers.
-    pub(crate) fn with_shared_state(
-        mut self,
-        statement_profiles: Arc<StatementProfiles>,
-        running_queries: Arc<RunningQueries>,
-        scheduler: Arc<QueryScheduler>,
-        options: &DatabaseOptions,
-    ) -> Self {
-        self.recorder = RefCell::new(StatementRecorder::new(options.statistics.clone()));
-        self.disk_budget.clone_from(&options.read_disk_budget);
-        self.statement_profiles = statement_profiles;
-        self.running_queries = running_queries;
-        self.scheduler = Some(scheduler);
-        self
     }
 
     /// Runs `statements` and streams their results to `sink`. Each SQL string produces one result, except that
@@ -220,10 +201,10 @@ impl Reader {
         cancel: &QueryCancelToken,
     ) -> Result<(), Error> {
         let memory_scope = MemoryScope::for_read();
-        let _listed = self.running_queries.add(cancel, self.monitor.now());
+        let _listed = self.shared.running_queries.add(cancel, self.monitor.now());
         // Wait until the scheduler lets this query run before taking a snapshot, so that the snapshot is not open
         // during the wait.
-        let permit = self.scheduler.as_ref().map(QueryScheduler::acquire);
+        let permit = self.shared.scheduler.as_ref().map(QueryScheduler::acquire);
         self.release_snapshot()?;
         self.set_busy_timeout(READER_BUSY_TIMEOUT)?;
         if let Some(tables) = &options.tables
@@ -274,8 +255,8 @@ impl Reader {
         cancel: &QueryCancelToken,
         work: impl FnOnce(&Self) -> T,
     ) -> Result<Result<T, SqlError>, Error> {
-        let _listed = self.running_queries.add(cancel, self.monitor.now());
-        let _permit = self.scheduler.as_ref().map(QueryScheduler::acquire);
+        let _listed = self.shared.running_queries.add(cancel, self.monitor.now());
+        let _permit = self.shared.scheduler.as_ref().map(QueryScheduler::acquire);
         self.begin_monitoring(deadline, cancel);
         let output = work(self);
         let reason = self.monitor.check();
@@ -352,7 +333,7 @@ impl Reader {
             if !options.transaction {
                 self.begin_monitoring(options.deadline, cancel);
             }
-            let _disk_scope = self.disk_budget.as_ref().map(ReadDiskScope::begin);
+            let _disk_scope = self.shared.disk_budget.as_ref().map(ReadDiskScope::begin);
             if self.run_and_report_result(statement, options, sink)?.is_break() {
                 break;
             }
@@ -401,50 +382,6 @@ impl Reader {
         Ok(())
     }
 
-    /// Applies the session state that can affect an ordinary query: the counters and `PRAGMA case_sensitive_like`.
-    fn apply_session(&mut self, session: &SessionContext) -> Result<(), Error> {
-        self.session = *session;
-        *self.counters.lock() = session.counters;
-        let connection = self.cached_connection.connection();
-        connection::set_last_insert_rowid(connection, session.counters.last_insert_rowid);
-        connection::swap_rowid_kind(connection, RowidKind::before_statement(session.counters.rowid_state()));
-        let is_case_sensitive = session.setting(Setting::CaseSensitiveLike.bit()).unwrap_or_default();
-        if self.is_like_case_sensitive != is_case_sensitive {
-            // Do not reuse this connection. `PRAGMA case_sensitive_like` permanently replaces LIKE with a function that
-            // is not allowed in an index, even if the PRAGMA is turned off again. The connection could then fail to
-            // parse a schema that has such an index.
-            self.authorizer.taint();
-            let pragma = format!("PRAGMA case_sensitive_like={is_case_sensitive}");
-            let result = self.authorizer.bypass(|| self.connection().execute_batch(&pragma));
-            result.map_err(Error::sqlite("apply the session's settings"))?;
-            self.is_like_case_sensitive = is_case_sensitive;
-        }
-        Ok(())
-    }
-
-    /// Applies the session's settings other than `case_sensitive_like`. In a query, only PRAGMAs and the plans of
-    /// writes depend on them. They are not applied for every query, because changing a setting invalidates all prepared
-    /// statements.
-    fn apply_pragma_settings(&self) -> rusqlite::Result<()> {
-        for setting in Setting::ALL {
-            let is_on = self.session.setting(setting.bit()).unwrap_or_default();
-            match setting {
-                // `query_only` is always on.
-                Setting::CaseSensitiveLike | Setting::QueryOnly => {}
-                // SQLite ignores `PRAGMA foreign_keys` inside a transaction, and every read runs in a transaction, so
-                // apply the setting through the C API instead.
-                Setting::ForeignKeys => {
-                    self.connection()
-                        .set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, is_on)?;
-                }
-                _ => self
-                    .connection()
-                    .execute_batch(&format!("PRAGMA {}={is_on}", setting.name()))?,
-            }
-        }
-        Ok(())
-    }
-
     /// Runs one SQL string and passes its result to `sink`.
     pub(crate) fn run_and_report_result(
         &mut self,
@@ -453,7 +390,8 @@ impl Reader {
         sink: &mut dyn RowSink,
     ) -> Result<ControlFlow<()>, Error> {
         disk::clear_failure();
-        self.apply_session(&options.session)?;
+        self.settings
+            .apply_session(self.cached_connection.connection(), &self.authorizer, &options.session)?;
         let started = self.monitor.now();
         let run = match self.monitor.check_at(started) {
             Some(reason) => Err(StopReason::Interrupted(reason)),
@@ -483,7 +421,7 @@ impl Reader {
                     return Ok(flow);
                 };
                 if matches!(failure, Error::CorruptDatabase { .. }) {
-                    self.statement_profiles.report_corruption();
+                    self.shared.statement_profiles.report_corruption();
                 }
                 Err(failure)
             }
@@ -504,7 +442,7 @@ impl Reader {
         }
         // Taking the snapshot may have revealed a schema change to this reader. Another reader may also have discarded
         // the statement's cost profile.
-        if self.monitor.is_inline() && !(self.has_schema() && self.statement_profiles.is_short(&statement.sql)) {
+        if self.monitor.is_inline() && !(self.has_schema() && self.shared.statement_profiles.is_short(&statement.sql)) {
             return Err(StopReason::Interrupted(InterruptReason::StepQuantum));
         }
         let (first, tail) = self.prepare_next(&statement.sql)?;
@@ -587,7 +525,7 @@ impl Reader {
             }
             self.cached_connection.clear_cache();
             self.authorizer.load_schema(&self.cached_connection)?;
-            self.statement_profiles.discard_if_stale(version);
+            self.shared.statement_profiles.discard_if_stale(version);
             self.schema_version.set(Some(version));
         }
         Ok(transaction)
@@ -667,15 +605,15 @@ impl Reader {
             return Ok((None, ""));
         }
         let mut prepared = self.authorizer.prepare(&self.cached_connection, sql);
-        if prepared.as_ref().is_ok_and(|prepared| prepared.uses_settings) && !self.has_changed_settings.get() {
+        if prepared.as_ref().is_ok_and(|prepared| prepared.uses_settings) && !self.settings.has_changed() {
             // The statement depends on the session's settings, which have not been applied yet. SQLite evaluates a
             // PRAGMA while preparing it, so apply the settings and then prepare the statement again.
             drop(prepared);
             self.authorizer
-                .bypass(|| self.apply_pragma_settings())
+                .bypass(|| self.settings.apply_pragma_settings(self.connection()))
                 .map_err(to_sql_error)?;
             prepared = self.authorizer.prepare(&self.cached_connection, sql);
-            self.has_changed_settings.set(self.authorizer.is_tainted());
+            self.settings.set_changed(self.authorizer.is_tainted());
         }
         if prepared.as_ref().is_ok_and(|prepared| prepared.checks_integrity) {
             drop(prepared);
@@ -739,24 +677,6 @@ impl Reader {
         };
         Ok(SqlError::with_code(ffi::SQLITE_INTERRUPT, message))
     }
-}
-
-/// Overrides `changes()` and `total_changes()` so that they read from a shared
-/// [`SessionCounters`], and returns that value for the caller to update.
-///
-/// The connection's own counters are meaningless, because many sessions share the connection and none of them writes
-/// through it.
-fn install_counter_functions(connection: &Connection) -> Result<Arc<Mutex<SessionCounters>>, Error> {
-    let counters = Arc::<Mutex<SessionCounters>>::default();
-    let install = |name: &str, read: fn(&SessionCounters) -> i64| {
-        let counters = Arc::clone(&counters);
-        let flags = FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_INNOCUOUS;
-        let result = connection.create_scalar_function(name, 0, flags, move |_| Ok(read(&counters.lock())));
-        result.map_err(Error::sqlite("install the counter functions"))
-    };
-    install("changes", |counters| counters.changes)?;
-    install("total_changes", |counters| counters.total_changes)?;
-    Ok(counters)
 }
 
 /// A read transaction that gives all statements in one SQL string the same snapshot.

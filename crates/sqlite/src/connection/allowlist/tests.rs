@@ -14,7 +14,7 @@ use crate::connection::allowlist::{AllowedOn, LINEAR_FUNCTIONS, OTHER_FUNCTIONS,
 use crate::connection::open::{DatabaseOptions, open_reader};
 use crate::limits::sizes::SqlLimits;
 use crate::read::monitor::QueryCancelToken;
-use crate::read::reader::{QueryOptions, Reader};
+use crate::read::reader::{QueryOptions, Reader, ReaderShared};
 use crate::write::attempt::RetryState;
 use crate::write::statement::unit::SavepointPolicy;
 use crate::write::transaction::WriteTransaction;
@@ -142,7 +142,13 @@ fn all_functions_survive_extreme_arguments() {
     let reader = open_reader(&path, &options).unwrap();
     reader.set_limit(Limit::SQLITE_LIMIT_LENGTH, 10_000_000).unwrap();
     let all = list_functions(&reader);
-    let mut reader = Reader::new(reader, Arc::new(Instant::now), Duration::from_secs(60)).unwrap();
+    let mut reader = Reader::new(
+        reader,
+        Arc::new(Instant::now),
+        Duration::from_secs(60),
+        ReaderShared::default(),
+    )
+    .unwrap();
     for (name, arguments) in all {
         let statements = build_calls(&name, arguments);
         let mut failures = ErrorCollector::default();
@@ -185,7 +191,13 @@ fn reader_cannot_access_raw_pages_or_stored_replies() {
     let options = DatabaseOptions::default();
     let _writer = DatabaseWriter::open(&path, &options).unwrap();
     let connection = open_reader(&path, &options).unwrap();
-    let mut reader = Reader::new(connection, Arc::new(Instant::now), Duration::from_secs(60)).unwrap();
+    let mut reader = Reader::new(
+        connection,
+        Arc::new(Instant::now),
+        Duration::from_secs(60),
+        ReaderShared::default(),
+    )
+    .unwrap();
     let mut query_error = |sql: &str| {
         let mut failures = ErrorCollector::default();
         let statements = [Statement::new(sql)];

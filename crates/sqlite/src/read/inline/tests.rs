@@ -27,7 +27,7 @@ fn try_inline(reader: &mut Reader, statements: &[Statement], options: &QueryOpti
         lines: Vec::new(),
         on_row: || ControlFlow::Continue(()),
     };
-    if !reader.statement_profiles.can_run_inline(statements, options) {
+    if !reader.shared.statement_profiles.can_run_inline(statements, options) {
         return None;
     }
     let outcome = reader.query_inline(statements, options, &mut sink).unwrap();

@@ -15,7 +15,7 @@ use crate::connection::open::DatabaseOptions;
 use crate::connection::values::NO_VALUES_HINT;
 use crate::error::Error;
 use crate::read::monitor::QueryCancelToken;
-use crate::read::reader::{QueryOptions, Reader};
+use crate::read::reader::{QueryOptions, Reader, ReaderShared};
 
 const ENDLESS_QUERY: &str = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n) SELECT max(i) FROM n";
 
@@ -58,7 +58,13 @@ impl Fixture {
 
     pub(crate) fn open_reader(&self) -> Reader {
         let connection = open::open_reader(&self.dir.path().join("db.sqlite"), &DatabaseOptions::default()).unwrap();
-        Reader::new(connection, self.clock(), Duration::from_secs(60)).unwrap()
+        Reader::new(
+            connection,
+            self.clock(),
+            Duration::from_secs(60),
+            ReaderShared::default(),
+        )
+        .unwrap()
     }
 }
 
@@ -478,7 +484,7 @@ fn deadline_interrupts_running_statement() {
     let clock_reads = AtomicU64::new(0);
     let clock: MonotonicClock =
         Arc::new(move || start + Duration::from_millis(clock_reads.fetch_add(1, Ordering::Relaxed)));
-    let mut reader = Reader::new(connection, clock, Duration::from_secs(60)).unwrap();
+    let mut reader = Reader::new(connection, clock, Duration::from_secs(60), ReaderShared::default()).unwrap();
     let options = QueryOptions {
         deadline: Some(start + Duration::from_millis(500)),
         ..QueryOptions::default()
