@@ -23,7 +23,8 @@
 use std::convert::Infallible;
 use std::fmt::Display;
 use std::fs::Permissions;
-use std::io::{self, Write};
+use std::io;
+use std::io::Write;
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -35,25 +36,24 @@ use auth::{AccessControl, AuditLog};
 use backup::status::BackupStatus;
 use backup::{AutoBackup, AutoRestore, Backups, Restore, Scheduler, UNARCHIVED_WRITES_WARNING};
 use cluster::diagnosis::{FormationPhase, LeaderWatch};
-use cluster::join::{self, JoinOptions};
-use cluster::registry::{self, Registry};
+use cluster::join::JoinOptions;
+use cluster::registry::Registry;
 use cluster::rejoin::ReplicaRejoin;
 use cluster::search_status::ClusterSearchStatus;
-use cluster::{Bootstrap, Formation, FormationPlan, PeerClient, PeerServer, SecretFile, split};
+use cluster::{Bootstrap, Formation, FormationPlan, PeerClient, PeerServer, SecretFile, join, registry, split};
 use discovery::DiscoveryBackend;
 use http_api::cdc_status::CdcStatus;
-use http_api::server::{self, ShutdownHandle};
-use http_api::{ApiOptions, ApiState, Backend, Phase};
+use http_api::server::ShutdownHandle;
+use http_api::{ApiOptions, ApiState, Backend, Phase, server};
 use net::{Channel, ClusterId, ClusterSecret, Duplex, NodeSecrets, TcpTransport, tls};
 use service::{Ingress, Service, VERSION, flusher};
-use store::StopCause;
 use store::environment::crash_guard::CrashGuard;
-use store::environment::{self, Environment, Random, Runner, open_log_disk};
-use store::error::error_chain;
+use store::environment::{Environment, Random, Runner, open_log_disk};
+use store::error::{DataDirError, error_chain};
 use store::member::Leadership;
 use store::node::{is_data_directory, reject_incompatible_dir};
 use store::supervisor::{restart_on_panic, stop_on_panic, wait_for_fatal_panic};
-use store::{Node, PageCacheBudget};
+use store::{Node, PageCacheBudget, StopCause, environment};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -65,11 +65,10 @@ use crate::commands::restore::IDENTITY_FILE;
 use crate::config::{Config, HttpConfig};
 use crate::problems::ProcessChecks;
 use crate::process::{
-    self, FileDescriptorBudget, SIGTERM, SecureRandom, ServiceState, ShutdownSignals, WallClock, detect_host_machine,
+    FileDescriptorBudget, SIGTERM, SecureRandom, ServiceState, ShutdownSignals, WallClock, detect_host_machine,
     raise_open_file_limit,
 };
-use crate::process_metrics;
-use crate::{allocator, extensions, logging};
+use crate::{allocator, extensions, logging, process, process_metrics};
 
 /// Timeout for closing the store at shutdown. Closing waits for the write that is being applied, and without a timeout
 /// a long-running write could delay the exit for hours.
@@ -293,7 +292,7 @@ async fn open_store(
     let has_peers_file = settings.recovery.is_some();
     let node = tokio::select! {
         opened = Node::open(settings, environment) => opened.map_err(|error| match error {
-            store::Error::LastCopy(_) => error.into(),
+            store::Error::DataDir(DataDirError::LastCopy(_)) => error.into(),
             _ => error_with_causes(error),
         })?,
         name = signals.next() => return Err(interrupted_error(name)),
@@ -326,7 +325,7 @@ impl From<StopCause> for StopReason {
     fn from(cause: StopCause) -> Self {
         Self::Failed(match cause {
             StopCause::Failure(reason) => anyhow!("node stopped to protect data: {reason}"),
-            StopCause::LastCopy(message) => store::Error::LastCopy(message).into(),
+            StopCause::LastCopy(message) => store::Error::DataDir(DataDirError::LastCopy(message)).into(),
         })
     }
 }
@@ -334,7 +333,10 @@ impl From<StopCause> for StopReason {
 /// Returns whether `error`, which [`run`] has returned, means that the node must not be restarted, because it may have the
 /// last copy of acknowledged writes.
 pub fn is_last_copy_error(error: &Error) -> bool {
-    matches!(error.downcast_ref(), Some(store::Error::LastCopy(_)))
+    matches!(
+        error.downcast_ref(),
+        Some(store::Error::DataDir(DataDirError::LastCopy(_)))
+    )
 }
 
 impl RunningServer {

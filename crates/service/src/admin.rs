@@ -6,6 +6,7 @@ use auth::Permission;
 use protocol::entry::SettingsChange;
 use protocol::request::{ReadLevel, WriteReply};
 use store::Node;
+use store::error::MembershipError;
 use store::member::RemovalPolicy;
 use store::node::ReadRequest;
 use tracing::info;
@@ -61,7 +62,9 @@ impl Service {
     pub fn resync(&self, caller: &Caller) -> Result<(), Error> {
         let result = match self.node().integrity().request_resync() {
             Ok(()) => Ok(()),
-            Err(store::Error::Membership(reason)) => Err(Error::new(FailureKind::Conflict, reason)),
+            Err(store::Error::Membership(MembershipError::Rejected(reason))) => {
+                Err(Error::new(FailureKind::Conflict, reason))
+            }
             Err(error) => Err(error.into()),
         };
         audit(self.access(), caller, "resync this node", &result);
@@ -285,7 +288,7 @@ async fn step_down(node: &Node, request: &StepDownRequest, timeout: Duration) ->
 /// the error also reaches a client that does not wait for the transfer.
 fn check_transfer_target(node: &Node, target: &str) -> Result<(), Error> {
     if node.peer().name == target {
-        return Err(store::Error::AlreadyLeader.into());
+        return Err(store::Error::Membership(MembershipError::AlreadyLeader).into());
     }
     match node
         .membership()
@@ -293,7 +296,7 @@ fn check_transfer_target(node: &Node, target: &str) -> Result<(), Error> {
         .iter()
         .find(|member| member.peer.name == target)
     {
-        None => Err(store::Error::UnknownNode.into()),
+        None => Err(store::Error::Membership(MembershipError::UnknownNode).into()),
         Some(member) if !member.voter => Err(Error::new(
             FailureKind::Rejected,
             format!("{target} is a read replica and cannot become the leader"),

@@ -7,7 +7,7 @@
 use std::fmt;
 
 use protocol::error::{SQLITE_FULL, SQLITE_INTERRUPT, SQLITE_TOOBIG, SqlError};
-use store::error::{TransactionLimit, WriteOutcome, error_chain};
+use store::error::{DiscardedWrite, TransactionError, TransactionLimit, WriteOutcome, error_chain};
 use store::member::Peer;
 
 #[cfg(test)]
@@ -218,18 +218,21 @@ impl From<store::Error> for Error {
         let kind = match &error {
             E::NotLeader { .. } => return FailureKind::NoLeader.into(),
             E::WritesPaused => FailureKind::WritesPaused,
-            E::NotOpen => FailureKind::NotOpen,
             E::NotReady => FailureKind::NotReady,
             E::Overloaded(_) | E::Restoring | E::Quarantined(_) | E::LeaderUnverified(_) => FailureKind::Busy,
             E::DiskFull { .. } | E::ApplyOutOfDiskSpace(_) => FailureKind::DiskFull,
             E::TooLarge { .. } => FailureKind::TooLarge,
-            E::TransactionConflict | E::TransactionBusy => FailureKind::TransactionConflict,
-            E::TransactionAborted(_) | E::TransactionExceedsLimit { .. } => FailureKind::TransactionAborted,
-            E::TransactionLost(_) => FailureKind::TransactionLost,
-            E::WriteTimeout => FailureKind::WriteTimeout,
-            E::WriteExceedsMemoryLimit(_) => FailureKind::WriteExceedsMemoryLimit,
-            E::WriteOutOfResources(_) | E::WriteOutOfDiskSpace(_) => FailureKind::WriteOutOfResources,
-            error if error.is_discarded_write() => FailureKind::WriteDiscarded,
+            E::Transaction(TransactionError::Conflict | TransactionError::Busy) => FailureKind::TransactionConflict,
+            E::Transaction(TransactionError::Aborted(_) | TransactionError::ExceedsLimit { .. }) => {
+                FailureKind::TransactionAborted
+            }
+            E::Transaction(TransactionError::Lost(_)) => FailureKind::TransactionLost,
+            E::Discarded(DiscardedWrite::Timeout) => FailureKind::WriteTimeout,
+            E::Discarded(DiscardedWrite::ExceedsMemoryLimit(_)) => FailureKind::WriteExceedsMemoryLimit,
+            E::Discarded(DiscardedWrite::OutOfResources(_) | DiscardedWrite::OutOfDiskSpace(_)) => {
+                FailureKind::WriteOutOfResources
+            }
+            E::Discarded(_) => FailureKind::WriteDiscarded,
             E::Sqlite(missing @ sqlite::Error::NoSuchTable { .. }) => {
                 return Self::new(FailureKind::NoSuchTable, missing.to_string());
             }
@@ -257,8 +260,8 @@ impl From<store::Error> for Error {
 fn find_sqlite_code(error: &store::Error) -> i32 {
     use store::Error as E;
     match error {
-        E::DiskFull { .. } | E::ApplyOutOfDiskSpace(_) | E::WriteOutOfDiskSpace(_) => SQLITE_FULL,
-        E::TransactionExceedsLimit { limit, .. } => match limit {
+        E::DiskFull { .. } | E::ApplyOutOfDiskSpace(_) | E::Discarded(DiscardedWrite::OutOfDiskSpace(_)) => SQLITE_FULL,
+        E::Transaction(TransactionError::ExceedsLimit { limit, .. }) => match limit {
             TransactionLimit::DiskSpace => SQLITE_FULL,
             TransactionLimit::Memory => SQLITE_INTERRUPT,
             TransactionLimit::Size => SQLITE_TOOBIG,

@@ -9,6 +9,7 @@ use metrics::{Histogram, Registry};
 use protocol::request::{RequestKind, Statement, WriteReply, WriteRequest};
 use sqlite::QueryOptions;
 use store::Node;
+use store::error::DiscardedWrite;
 use store::node::ReadRequest;
 use store::node::proposal_queue::WriteOptions;
 
@@ -16,8 +17,9 @@ use crate::body::ReadResults;
 use crate::caller::Caller;
 use crate::error::{Error, RouteError};
 use crate::message::{ReadConsistency, SqlRequest};
+use crate::read;
 use crate::read::query::{ConfirmedRead, ExecutionPath, classify_execution_path, now};
-use crate::read::{self, InspectionDeadlines, Reads, ResultEncoder, SlowQueryLog};
+use crate::read::{InspectionDeadlines, Reads, ResultEncoder, SlowQueryLog};
 use crate::revocation::PermissionWatch;
 
 /// How often a write whose permission was revoked is canceled again, because it could not be canceled yet.
@@ -89,7 +91,7 @@ impl SqlExecutor {
                 sql.statements = write.statements;
                 sql.key = write.key;
                 match (error, revocation) {
-                    (store::Error::WriteCanceled, Some(revocation)) => Err(revocation.into()),
+                    (store::Error::Discarded(DiscardedWrite::Canceled), Some(revocation)) => Err(revocation.into()),
                     (error, _) => Err(error.into()),
                 }
             }

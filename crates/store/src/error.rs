@@ -62,9 +62,6 @@ pub enum Error {
          nodes: {0}"
     )]
     QuarantinedDuringWrite(String),
-    /// The node is not open yet.
-    #[error("store not open")]
-    NotOpen,
     /// The node has not yet applied all entries that were committed when it started.
     #[error("store not ready")]
     NotReady,
@@ -81,18 +78,9 @@ pub enum Error {
     /// A read could not confirm leadership with a quorum.
     #[error("failed to verify leader: {0}")]
     LeaderUnverified(String),
-    /// A membership change was rejected.
-    #[error("{0}")]
-    Membership(String),
-    /// No member has the given name.
-    #[error("node not found in cluster")]
-    UnknownNode,
-    /// The target of a leadership transfer is already the leader.
-    #[error("cannot step down to the current Leader")]
-    AlreadyLeader,
-    /// There is no other node to transfer leadership to.
-    #[error("cannot find peer")]
-    NoPeer,
+    /// A membership change or a leadership transfer was rejected.
+    #[error(transparent)]
+    Membership(MembershipError),
     /// The request is too large for one log entry.
     #[error("request of {bytes} bytes is too large: the limit is {limit} bytes; split it into smaller requests")]
     TooLarge {
@@ -101,73 +89,15 @@ pub enum Error {
         /// Maximum request size, in bytes.
         limit: usize,
     },
-    /// The write exceeded its timeout on the leader and was discarded. The message matches rqlite's.
-    #[error("execute timeout")]
-    WriteTimeout,
-    /// The write was canceled before it was proposed.
-    #[error("write canceled; it had no effect")]
-    WriteCanceled,
-    /// The write exceeded the leader's memory limit for one write, and was discarded.
-    #[error("{0}; the write had no effect; split it into smaller writes, or give the nodes more memory")]
-    WriteExceedsMemoryLimit(String),
-    /// The leader's machine ran out of memory or file descriptors, possibly only temporarily, so the leader discarded the
-    /// write.
-    #[error("{0}; the write had no effect; split it into smaller writes, or give the nodes more memory")]
-    WriteOutOfResources(String),
-    /// The leader ran out of disk space while it executed the write, and discarded the write.
-    #[error("{0}; the write had no effect; split it into smaller writes, or give the nodes more disk space")]
-    WriteOutOfDiskSpace(String),
-    /// The leader discarded the write after an error that other replicas might not reproduce, e.g. because SQLite
-    /// reported corruption, and that could not be recorded as the result of one statement.
-    #[error("{0}; the write had no effect")]
-    WriteFailed(String),
-    /// The leader rejected the write without executing it, because the same write has recently caused two crashes.
-    #[error(
-        "this request has crashed the server twice, so it is rejected for 10 minutes and had no effect; change the \
-         statement, and report the crash"
-    )]
-    WriteCrashes,
-    /// The transaction read data that another client changed before the transaction's first write. The transaction is
-    /// rolled back.
-    #[error(
-        "database is locked: another client changed data that this transaction has read; retry the transaction from \
-         BEGIN"
-    )]
-    TransactionConflict,
-    /// The transaction was aborted for the given reason.
-    #[error("transaction aborted: {0}")]
-    TransactionAborted(String),
-    /// The transaction was aborted because it exceeded a limit, so it would fail again if it were repeated unchanged.
-    #[error("transaction aborted: {reason}")]
-    TransactionExceedsLimit {
-        /// The kind of limit.
-        limit: TransactionLimit,
-        /// The message that names the limit.
-        reason: String,
-    },
-    /// The transaction was aborted for the given reason, because this node lost leadership or entered quarantine. It is
-    /// likely to succeed if it runs again on another node.
-    #[error("transaction aborted: {0}")]
-    TransactionLost(String),
-    /// The transaction timed out waiting for the write lock, and is rolled back. This includes an ordinary write whose
-    /// busy timeout has expired.
-    #[error("database is locked: another transaction holds the write lock; try again")]
-    TransactionBusy,
-    /// Another process has locked the data directory.
-    #[error("data directory {0} is used by another process; stop that process or choose another directory")]
-    DataDirLocked(PathBuf),
-    /// The data directory contains files that this version cannot use or must not modify.
-    #[error("data directory {path}: {what}")]
-    InvalidDataDir {
-        /// The offending file or directory.
-        path: PathBuf,
-        /// The problem, and how to resolve it.
-        what: String,
-    },
-    /// The node may have the last copy of writes that its leader has lost, and does not run until an operator has
-    /// decided what to do with them.
-    #[error("{0}")]
-    LastCopy(String),
+    /// The leader discarded the write instead of proposing it, because of the write itself.
+    #[error(transparent)]
+    Discarded(DiscardedWrite),
+    /// An interactive transaction has ended without effect, or a write did not get the write lock.
+    #[error(transparent)]
+    Transaction(TransactionError),
+    /// The node cannot use its data directory.
+    #[error(transparent)]
+    DataDir(DataDirError),
     /// The node was shut down, or stopped itself to protect data. The outcome of a write is unknown.
     #[error("node stopped: {0}")]
     Stopped(String),
@@ -204,23 +134,12 @@ impl Error {
         }
     }
 
-    /// Returns whether the leader discarded the write instead of proposing it, because of the write itself.
-    pub fn is_discarded_write(&self) -> bool {
-        matches!(
-            self,
-            Self::WriteTimeout
-                | Self::WriteCanceled
-                | Self::WriteExceedsMemoryLimit(_)
-                | Self::WriteOutOfResources(_)
-                | Self::WriteOutOfDiskSpace(_)
-                | Self::WriteFailed(_)
-                | Self::WriteCrashes
-        )
-    }
-
     /// Returns whether a write was rejected or discarded for lack of disk space.
     pub fn is_disk_full(&self) -> bool {
-        matches!(self, Self::DiskFull { .. } | Self::WriteOutOfDiskSpace(_))
+        matches!(
+            self,
+            Self::DiskFull { .. } | Self::Discarded(DiscardedWrite::OutOfDiskSpace(_))
+        )
     }
 
     /// Returns what is known about the outcome of a write that failed with this error.
@@ -235,7 +154,6 @@ impl Error {
             | Self::DiskFull { .. }
             | Self::ApplyPaused(_)
             | Self::ApplyOutOfDiskSpace(_)
-            | Self::NotOpen
             | Self::Quarantined(_)
             | Self::LeaderUnverified(_)
             | Self::NotReady => WriteOutcome::NotAppended,
@@ -248,33 +166,117 @@ impl Error {
             | Self::Sqlite(_) => WriteOutcome::Unknown,
             Self::StaleRead
             | Self::ReadTimeout { .. }
-            | Self::Membership(_)
-            | Self::UnknownNode
-            | Self::AlreadyLeader
-            | Self::NoPeer
             | Self::TooLarge { .. }
-            | Self::WriteTimeout
-            | Self::WriteCanceled
-            | Self::WriteExceedsMemoryLimit(_)
-            | Self::WriteOutOfResources(_)
-            | Self::WriteOutOfDiskSpace(_)
-            | Self::WriteFailed(_)
-            | Self::WriteCrashes
-            | Self::TransactionConflict
-            | Self::TransactionAborted(_)
-            | Self::TransactionExceedsLimit { .. }
-            | Self::TransactionLost(_)
-            | Self::TransactionBusy
-            | Self::DataDirLocked(_)
-            | Self::LastCopy(_)
+            | Self::Discarded(_)
+            | Self::Transaction(_)
+            | Self::Membership(_)
+            | Self::DataDir(_)
             | Self::Archive(_)
-            | Self::ArchiveMismatch(_)
-            | Self::InvalidDataDir { .. } => WriteOutcome::Rejected,
+            | Self::ArchiveMismatch(_) => WriteOutcome::Rejected,
         }
     }
 }
 
-/// A limit that can end a transaction; see [`Error::TransactionExceedsLimit`].
+/// Why the leader discarded a write. The write had no effect.
+#[derive(Debug, thiserror::Error)]
+pub enum DiscardedWrite {
+    /// The write exceeded its timeout on the leader and was discarded. The message matches rqlite's.
+    #[error("execute timeout")]
+    Timeout,
+    /// The write was canceled before it was proposed.
+    #[error("write canceled; it had no effect")]
+    Canceled,
+    /// The write exceeded the leader's memory limit for one write, and was discarded.
+    #[error("{0}; the write had no effect; split it into smaller writes, or give the nodes more memory")]
+    ExceedsMemoryLimit(String),
+    /// The leader's machine ran out of memory or file descriptors, possibly only temporarily, so the leader discarded
+    /// the write.
+    #[error("{0}; the write had no effect; split it into smaller writes, or give the nodes more memory")]
+    OutOfResources(String),
+    /// The leader ran out of disk space while it executed the write, and discarded the write.
+    #[error("{0}; the write had no effect; split it into smaller writes, or give the nodes more disk space")]
+    OutOfDiskSpace(String),
+    /// The leader discarded the write after an error that other replicas might not reproduce, e.g. because SQLite
+    /// reported corruption, and that could not be recorded as the result of one statement.
+    #[error("{0}; the write had no effect")]
+    Failed(String),
+    /// The leader rejected the write without executing it, because the same write has recently caused two crashes.
+    #[error(
+        "this request has crashed the server twice, so it is rejected for 10 minutes and had no effect; change the \
+         statement, and report the crash"
+    )]
+    Crashes,
+}
+
+/// Why a transaction has ended without effect.
+#[derive(Debug, thiserror::Error)]
+pub enum TransactionError {
+    /// The transaction read data that another client changed before the transaction's first write. The transaction is
+    /// rolled back.
+    #[error(
+        "database is locked: another client changed data that this transaction has read; retry the transaction from \
+         BEGIN"
+    )]
+    Conflict,
+    /// The transaction was aborted for the given reason.
+    #[error("transaction aborted: {0}")]
+    Aborted(String),
+    /// The transaction was aborted because it exceeded a limit, so it would fail again if it were repeated unchanged.
+    #[error("transaction aborted: {reason}")]
+    ExceedsLimit {
+        /// The kind of limit.
+        limit: TransactionLimit,
+        /// The message that names the limit.
+        reason: String,
+    },
+    /// The transaction was aborted for the given reason, because this node lost leadership or entered quarantine. It is
+    /// likely to succeed if it runs again on another node.
+    #[error("transaction aborted: {0}")]
+    Lost(String),
+    /// The transaction timed out waiting for the write lock, and is rolled back. This includes an ordinary write whose
+    /// busy timeout has expired.
+    #[error("database is locked: another transaction holds the write lock; try again")]
+    Busy,
+}
+
+/// Why a membership change or a leadership transfer was rejected.
+#[derive(Debug, thiserror::Error)]
+pub enum MembershipError {
+    /// A membership change was rejected.
+    #[error("{0}")]
+    Rejected(String),
+    /// No member has the given name.
+    #[error("node not found in cluster")]
+    UnknownNode,
+    /// The target of a leadership transfer is already the leader.
+    #[error("cannot step down to the current Leader")]
+    AlreadyLeader,
+    /// There is no other node to transfer leadership to.
+    #[error("cannot find peer")]
+    NoPeer,
+}
+
+/// Why a node cannot use its data directory.
+#[derive(Debug, thiserror::Error)]
+pub enum DataDirError {
+    /// Another process has locked the data directory.
+    #[error("data directory {0} is used by another process; stop that process or choose another directory")]
+    Locked(PathBuf),
+    /// The data directory contains files that this version cannot use or must not modify.
+    #[error("data directory {path}: {what}")]
+    Invalid {
+        /// The offending file or directory.
+        path: PathBuf,
+        /// The problem, and how to resolve it.
+        what: String,
+    },
+    /// The node may have the last copy of writes that its leader has lost, and does not run until an operator has
+    /// decided what to do with them.
+    #[error("{0}")]
+    LastCopy(String),
+}
+
+/// A limit that can end a transaction; see [`TransactionError::ExceedsLimit`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TransactionLimit {
     /// The free disk space.
@@ -301,7 +303,9 @@ impl From<common::state_file::Error> for Error {
     fn from(error: common::state_file::Error) -> Self {
         match error {
             common::state_file::Error::Corrupt { path, what }
-            | common::state_file::Error::UnsupportedVersion { path, what } => Self::InvalidDataDir { path, what },
+            | common::state_file::Error::UnsupportedVersion { path, what } => {
+                Self::DataDir(DataDirError::Invalid { path, what })
+            }
             common::state_file::Error::Io { what, source } => Self::Io {
                 what: format!("could not {what}"),
                 source,

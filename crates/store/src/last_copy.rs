@@ -12,11 +12,12 @@
 
 use std::path::{Path, PathBuf};
 
-use common::state_file::{self, StateFileFormat};
+use common::state_file;
+use common::state_file::StateFileFormat;
 use prost::Message;
 
 use crate::config::Config;
-use crate::error::{Error, error_chain};
+use crate::error::{DataDirError, Error, error_chain};
 use crate::member::{NodeId, Peer};
 
 const LAST_COPY_FILE: &str = "last-copy";
@@ -75,7 +76,8 @@ impl LastCopyFile {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::LastCopy`] if the stop still applies, and [`Error::InvalidDataDir`] if the file is corrupt.
+    /// Returns [`DataDirError::LastCopy`] if the stop still applies, and [`DataDirError::Invalid`] if the file is
+    /// corrupt.
     pub(crate) fn check_start(
         &self,
         sole_voter_of: Option<u64>,
@@ -85,7 +87,7 @@ impl LastCopyFile {
             return Ok(());
         };
         if sole_voter_of.is_none_or(|id| id == record.cluster_id) {
-            return Err(Error::LastCopy(self.describe(&record)));
+            return Err(Error::DataDir(DataDirError::LastCopy(self.describe(&record))));
         }
         release()?;
         Ok(state_file::remove(&self.path())?)

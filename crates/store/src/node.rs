@@ -115,8 +115,8 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::DataDirLocked`] if another process is using the directory, and [`Error::InvalidDataDir`] if
-    /// this node cannot use its contents.
+    /// Returns [`DataDirError::Locked`](crate::error::DataDirError::Locked) if another process is using the directory,
+    /// and [`DataDirError::Invalid`](crate::error::DataDirError::Invalid) if this node cannot use its contents.
     pub fn open(config: Config, environment: Environment) -> BoxFuture<'static, Result<Self, Error>> {
         Box::pin(async move { Ok(Self::start(open::open_node(config, environment).await?).await) })
     }

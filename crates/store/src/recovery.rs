@@ -21,7 +21,7 @@ use protocol::Position;
 use tracing::{error, info, warn};
 
 use crate::database::Databases;
-use crate::error::{Error, error_chain};
+use crate::error::{DataDirError, Error, error_chain};
 use crate::executor::Executor;
 use crate::health::ReplicaHealth;
 use crate::health::origin::DatabaseOrigin;
@@ -58,7 +58,7 @@ const REJOIN_HINT: &str = "move the data directory to a safe place and rejoin th
 ///
 /// # Errors
 ///
-/// Returns [`Error::InvalidDataDir`] if a crash cannot explain the mismatch between the log and the database.
+/// Returns [`DataDirError::Invalid`] if a crash cannot explain the mismatch between the log and the database.
 pub(crate) async fn reconcile(
     dir: &Path,
     id: NodeId,
@@ -255,7 +255,7 @@ impl<'a> DatabaseRecovery<'a> {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::InvalidDataDir`] with recovery instructions if the node cannot continue without its database.
+    /// Returns [`DataDirError::Invalid`] with recovery instructions if the node cannot continue without its database.
     pub(crate) fn recover(&self, recovery_hints: &RecoveryHints, cause: &sqlite::Error) -> Result<(), Error> {
         let path = self.databases.path();
         let reject = |what: &str| invalid_data_dir(&path, format!("cannot be used: {}; {what}", error_chain(cause)));
@@ -332,8 +332,8 @@ fn only_voter_hint(database: &Path) -> String {
 
 /// Returns the error for files that prevent a node from starting.
 fn invalid_data_dir(path: &Path, what: impl Into<String>) -> Error {
-    Error::InvalidDataDir {
+    Error::DataDir(DataDirError::Invalid {
         path: path.to_owned(),
         what: what.into(),
-    }
+    })
 }

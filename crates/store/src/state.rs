@@ -109,7 +109,7 @@ pub enum StopCause {
     /// A failure after which the node may be restarted, e.g. a failed flush.
     Failure(String),
     /// The node may have the last copy of acknowledged writes. A restart fails with
-    /// [`Error::LastCopy`](crate::Error::LastCopy).
+    /// [`DataDirError::LastCopy`](crate::error::DataDirError::LastCopy).
     LastCopy(String),
 }
 

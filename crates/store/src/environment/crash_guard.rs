@@ -32,7 +32,8 @@ use std::io;
 use std::path::Path;
 
 use apply::BatchGuard;
-use common::state_file::{self, StateFileFormat};
+use common::state_file;
+use common::state_file::StateFileFormat;
 use parking_lot::Mutex;
 use prost::Message;
 use protocol::entry::{Command, CommandAction};
@@ -43,6 +44,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use crate::config::LOG_DIR;
 use crate::error;
+use crate::error::DiscardedWrite;
 
 #[cfg(test)]
 mod tests;
@@ -73,7 +75,7 @@ pub(crate) const CRASH_FORMAT: StateFileFormat = StateFileFormat {
 const CRASHES_MAX: u32 = 2;
 
 /// How long a crash counts against a request, in microseconds. Keep this in sync with the message of
-/// [`error::Error::WriteCrashes`].
+/// [`DiscardedWrite::Crashes`].
 const REQUEST_CRASH_AGE_MAX_US: u64 = 10 * 60 * 1_000_000;
 
 /// Maximum number of [`RequestCrash`] records. The oldest are dropped first.
@@ -221,7 +223,8 @@ impl CrashGuard {
     ///
     /// # Errors
     ///
-    /// Returns [`error::Error::InvalidDataDir`] if a newer version wrote the `crash` file.
+    /// Returns [`DataDirError::Invalid`](crate::error::DataDirError::Invalid) if a newer version wrote the `crash`
+    /// file.
     pub(crate) fn attach(
         &self,
         dir: &Path,
@@ -275,7 +278,7 @@ impl CrashGuard {
     ///
     /// # Errors
     ///
-    /// Returns [`error::Error::WriteCrashes`] if the request must not be executed.
+    /// Returns [`DiscardedWrite::Crashes`] if the request must not be executed.
     pub(crate) fn begin_request(
         &self,
         request: RequestFingerprint,
@@ -285,7 +288,7 @@ impl CrashGuard {
         let is_match =
             |crash: &&RequestCrash| [request.content, request.keyed].contains(&crash.hash) && crash.is_recent(now_us());
         if state.request_crashes.iter().filter(is_match).count() >= CRASHES_MAX as usize {
-            return Err(error::Error::WriteCrashes);
+            return Err(error::Error::Discarded(DiscardedWrite::Crashes));
         }
         state.write_activity([0, 0, request.content, request.keyed]);
         Ok(())

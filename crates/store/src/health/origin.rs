@@ -75,7 +75,7 @@ impl DatabaseOrigin {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::InvalidDataDir`] if a newer version wrote the file.
+    /// Returns [`DataDirError::Invalid`](crate::error::DataDirError::Invalid) if a newer version wrote the file.
     pub(super) fn read(dir: &Path) -> Result<OriginStatus, Error> {
         let path = dir.join(ORIGIN_FILE);
         Ok(match ORIGIN_FORMAT.read::<OriginRecord>(&path) {

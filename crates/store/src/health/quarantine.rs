@@ -3,12 +3,13 @@
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use common::state_file::{self, StateFileFormat};
+use common::state_file;
+use common::state_file::StateFileFormat;
 use parking_lot::Mutex;
 use prost::Message;
 use tracing::{error, info};
 
-use crate::error::Error;
+use crate::error::{DataDirError, Error};
 
 #[cfg(test)]
 mod tests;
@@ -62,7 +63,7 @@ impl Quarantine {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::InvalidDataDir`] if a newer version wrote the file.
+    /// Returns [`DataDirError::Invalid`] if a newer version wrote the file.
     pub(crate) fn open(dir: &Path, generation: u64) -> Result<Self, Error> {
         let path = dir.join(QUARANTINE_FILE);
         let (reason, persisted_generation) = match QUARANTINE_FORMAT.read::<QuarantineRecord>(&path) {
@@ -92,14 +93,14 @@ impl Quarantine {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::InvalidDataDir`] if the file is corrupt or a newer version wrote it.
+    /// Returns [`DataDirError::Invalid`] if the file is corrupt or a newer version wrote it.
     pub(crate) fn read_offline(dir: &Path) -> Result<Option<(u64, String)>, Error> {
         let path = dir.join(QUARANTINE_FILE);
         match QUARANTINE_FORMAT.read::<QuarantineRecord>(&path) {
-            Err(state_file::Error::Corrupt { path, what }) => Err(Error::InvalidDataDir {
+            Err(state_file::Error::Corrupt { path, what }) => Err(Error::DataDir(DataDirError::Invalid {
                 what: format!("{what}: the node will start in quarantine"),
                 path,
-            }),
+            })),
             read => Ok(read?.map(|record| (record.generation, record.reason))),
         }
     }

@@ -21,7 +21,7 @@ use sqlite::connection::extensions::display_name;
 
 use crate::config::{Config, EXTENSIONS_DIR};
 use crate::database::Databases;
-use crate::error::Error;
+use crate::error::{Error, MembershipError};
 
 #[cfg(test)]
 mod tests;
@@ -98,18 +98,18 @@ fn merge_extension_lists<'a>(lists: impl IntoIterator<Item = &'a [ExtensionId]>)
 ///
 /// # Errors
 ///
-/// Returns [`Error::Membership`] with both sets of extensions and a hint.
+/// Returns [`MembershipError::Rejected`] with both sets of extensions and a hint.
 pub(crate) fn check_joiner(extensions: &Extensions, joiner: &ClusterSettings) -> Result<(), Error> {
     let enabled = extensions.enabled();
     if merge_extension_lists([enabled.as_slice(), &joiner.extensions]).is_some() {
         return Ok(());
     }
-    Err(Error::Membership(format!(
+    Err(Error::Membership(MembershipError::Rejected(format!(
         "the cluster uses {}, but the joining node was started with {}; start it with the same -extensions and \
          -extensions-path",
         format_names(&enabled),
         format_names(&joiner.extensions)
-    )))
+    ))))
 }
 
 /// Formats the names of `extensions` for a message.

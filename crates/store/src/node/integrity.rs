@@ -9,7 +9,7 @@ use protocol::request::WriteReply;
 
 use crate::database::Databases;
 use crate::environment::Runner;
-use crate::error::Error;
+use crate::error::{Error, MembershipError};
 use crate::health::{REQUESTED_RESYNC_REASON, ReplicaHealth};
 use crate::node::components::Components;
 use crate::node::writer::Writer;
@@ -81,7 +81,7 @@ impl Integrity {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::Membership`] if there is no other voter outside quarantine to resync from.
+    /// Returns [`MembershipError::Rejected`] if there is no other voter outside quarantine to resync from.
     pub fn request_resync(&self) -> Result<(), Error> {
         let health = &self.health;
         let members = self.raft_node.membership().members();
@@ -90,7 +90,7 @@ impl Integrity {
             .filter(|member| member.is_active_voter() && member.peer.id != self.raft_node.id());
         if others.all(|member| health.peers().is_quarantined(member.peer.id)) {
             let message = "could not resync this node: no other voter has a usable database";
-            return Err(Error::Membership(message.to_owned()));
+            return Err(Error::Membership(MembershipError::Rejected(message.to_owned())));
         }
         let generation = self.databases.current().number();
         health.quarantine.enter(generation, REQUESTED_RESYNC_REASON);

@@ -29,7 +29,7 @@ use tracing::info;
 
 use crate::database::Databases;
 use crate::environment::{Clock, Random, Runner};
-use crate::error::Error;
+use crate::error::{Error, MembershipError};
 use crate::executor::Executor;
 use crate::member::Leadership;
 use crate::node::admission::Admission;
@@ -271,8 +271,8 @@ impl Loader {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::NotLeader`] or [`Error::Membership`] unless this node is the leader of a single-node cluster,
-    /// [`Error::Restoring`] if a restore from backup is pending, and [`Error::WritesPaused`] during a pause.
+    /// Returns [`Error::NotLeader`] or [`MembershipError::Rejected`] unless this node is the leader of a single-node
+    /// cluster, [`Error::Restoring`] if a restore from backup is pending, and [`Error::WritesPaused`] during a pause.
     pub fn begin_boot(&self) -> Result<PendingBoot, Error> {
         self.ensure_single_node_leader()?;
         self.writer.check_not_restoring()?;
@@ -316,7 +316,7 @@ impl Loader {
             };
             let reply = self.propose_load(request, timeout).await?;
             if let Some(failure) = reply.error {
-                return Err(Error::Membership(failure.message));
+                return Err(Error::Membership(MembershipError::Rejected(failure.message)));
             }
             info!(
                 bytes,
@@ -335,7 +335,9 @@ impl Loader {
     fn ensure_single_node_leader(&self) -> Result<(), Error> {
         self.raft_node.require_leadership(Leadership::Active)?;
         if self.raft_node.membership().members().len() > 1 {
-            return Err(Error::Membership(NOT_SINGLE_NODE_MESSAGE.to_owned()));
+            return Err(Error::Membership(MembershipError::Rejected(
+                NOT_SINGLE_NODE_MESSAGE.to_owned(),
+            )));
         }
         Ok(())
     }

@@ -70,7 +70,8 @@ impl Membership {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::Membership`] if this node already belongs to a cluster.
+    /// Returns [`MembershipError::Rejected`](crate::error::MembershipError::Rejected) if this node already belongs to a
+    /// cluster.
     pub fn initialize(&self, voters: Vec<Peer>) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             let cluster = self.random.next().max(1);
@@ -115,8 +116,9 @@ impl Membership {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::Membership`] if the node is the last voter, or if `policy` is [`RemovalPolicy::PreserveQuorum`]
-    /// and too few of the remaining voters are reachable, or none of them is outside quarantine.
+    /// Returns [`MembershipError::Rejected`](crate::error::MembershipError::Rejected) if the node is the last voter, or
+    /// if `policy` is [`RemovalPolicy::PreserveQuorum`] and too few of the remaining voters are reachable, or none of
+    /// them is outside quarantine.
     pub fn remove_member<'a>(&'a self, name: &'a str, policy: RemovalPolicy) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move { self.changes.remove_member(name, policy).await })
     }
@@ -141,7 +143,8 @@ impl Membership {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::Membership`] with a hint on how to fix the mismatch.
+    /// Returns [`MembershipError::Rejected`](crate::error::MembershipError::Rejected) with a hint on how to fix the
+    /// mismatch.
     pub fn check_joiner(&self, joiner: &ClusterSettings) -> Result<(), Error> {
         extensions::check_joiner(self.databases.extensions(), joiner)
     }
@@ -230,8 +233,11 @@ impl Membership {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::UnknownNode`], [`Error::AlreadyLeader`] or [`Error::NoPeer`] if there is no valid target, and
-    /// [`Error::Membership`] if a different voter took over or the transfer timed out.
+    /// Returns [`MembershipError::UnknownNode`](crate::error::MembershipError::UnknownNode),
+    /// [`MembershipError::AlreadyLeader`](crate::error::MembershipError::AlreadyLeader) or
+    /// [`MembershipError::NoPeer`](crate::error::MembershipError::NoPeer) if there is no valid target, and
+    /// [`MembershipError::Rejected`](crate::error::MembershipError::Rejected) if a different voter took over or the
+    /// transfer timed out.
     pub fn transfer_leadership<'a>(
         &'a self,
         target: Option<&'a str>,

@@ -44,7 +44,7 @@ use sqlite::Interrupt;
 use tokio::sync::{Notify, oneshot, watch};
 use tokio::time::{Instant, timeout_at};
 
-use crate::error::Error;
+use crate::error::{DiscardedWrite, Error};
 use crate::node::active_write::ActiveWrite;
 use crate::node::write_lock::WriteAccess;
 use crate::raft::proposal::COMMAND_BYTES_MAX;
@@ -64,7 +64,7 @@ pub struct WriteOptions {
     /// [`Writer::execution_time_max`](super::writer::Writer::execution_time_max).
     pub execution_time_max: Duration,
     /// The client's limit on the wait for the write lock. When it expires, the write fails with
-    /// [`Error::TransactionBusy`].
+    /// [`TransactionError::Busy`](crate::error::TransactionError::Busy).
     pub busy_timeout_ms: Option<u32>,
     /// An arbitrary number that is the same for all requests of one client. Clients are served round-robin.
     pub client_id: u64,
@@ -334,7 +334,10 @@ impl QueuedRequest<'_> {
 impl Drop for QueuedRequest<'_> {
     fn drop(&mut self) {
         if self.cancels_on_drop {
-            self.queue.state.lock().complete(self.ticket, Err(Error::WriteCanceled));
+            self.queue
+                .state
+                .lock()
+                .complete(self.ticket, Err(Error::Discarded(DiscardedWrite::Canceled)));
         }
     }
 }

@@ -31,12 +31,12 @@ use apply::read_pause::ReadLength;
 use memory::{Exhausted, Reservation, Share};
 use net::BoxFuture;
 use prost::Message;
-use protocol::entry::{self, AbortTransaction, Command, CommandAction, ConflictCause, TransactionStatement};
-use protocol::fault;
+use protocol::entry::{AbortTransaction, Command, CommandAction, ConflictCause, TransactionStatement};
 use protocol::request::{
     IdempotencyKey, OutcomeKind, ReadLevel, ReplyOutcome, RequestKind, SessionCounters, Statement,
     StatementDescription, StatementResult, WriteReply,
 };
+use protocol::{entry, fault};
 use raft_log::Log;
 use sqlite::{
     Fork, ForkError, ForkHandle, ForkOptions, ForkStatementResult, RowSpool, SqlError, unreserved_result_bytes,
@@ -46,7 +46,7 @@ use tokio::time::Instant;
 use crate::config::TransactionLimits;
 use crate::database::Databases;
 use crate::environment::{Clock, Random, Runner};
-use crate::error::{Error, TransactionLimit, WriteOutcome};
+use crate::error::{DiscardedWrite, Error, TransactionError, TransactionLimit, WriteOutcome};
 use crate::health::ReplicaHealth;
 use crate::member::Leadership;
 use crate::node::active_write::ActiveWrite;
@@ -200,8 +200,8 @@ impl From<Exhausted> for AbortCause {
 impl From<AbortCause> for Error {
     fn from(AbortCause { limit, reason }: AbortCause) -> Self {
         match limit {
-            Some(limit) => Self::TransactionExceedsLimit { limit, reason },
-            None => Self::TransactionAborted(reason),
+            Some(limit) => Self::Transaction(TransactionError::ExceedsLimit { limit, reason }),
+            None => Self::Transaction(TransactionError::Aborted(reason)),
         }
     }
 }
@@ -256,7 +256,7 @@ impl Transactions {
     /// # Errors
     ///
     /// Returns [`Error::NotLeader`] if the mode requires the leader and this node is not an active leader,
-    /// [`Error::TransactionBusy`] if waiting for the write lock times out, and [`Error::WritesPaused`] during a pause.
+    /// [`TransactionError::Busy`] if waiting for the write lock times out, and [`Error::WritesPaused`] during a pause.
     pub fn begin(
         self: &Arc<Self>,
         mode: TransactionMode,
@@ -390,9 +390,9 @@ pub fn replay_time_max(entry: &entry::TransactionCommit) -> Duration {
 fn to_commit_outcome(reply: Result<WriteReply, Error>) -> Result<CommitOutcome, Error> {
     let reply = reply.map_err(|error| {
         let limit = match error {
-            Error::WriteOutOfDiskSpace(_) => Some(TransactionLimit::DiskSpace),
-            Error::WriteExceedsMemoryLimit(_) => Some(TransactionLimit::Memory),
-            _ if error.is_discarded_write() => None,
+            Error::Discarded(DiscardedWrite::OutOfDiskSpace(_)) => Some(TransactionLimit::DiskSpace),
+            Error::Discarded(DiscardedWrite::ExceedsMemoryLimit(_)) => Some(TransactionLimit::Memory),
+            Error::Discarded(_) => None,
             _ => return error,
         };
         let reason = error.to_string();
@@ -406,7 +406,7 @@ impl CommitOutcome {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::TransactionAborted`] if the COMMIT failed for a reason other than a conflict.
+    /// Returns [`TransactionError::Aborted`] if the COMMIT failed for a reason other than a conflict.
     pub fn from_reply(reply: &WriteReply) -> Result<Self, Error> {
         match (reply.outcome(), &reply.error) {
             (_, None) => Ok(Self::Committed(reply.index)),
@@ -416,7 +416,7 @@ impl CommitOutcome {
             (ReplyOutcome::KeyReused, _) => Ok(Self::KeyReused),
             (ReplyOutcome::Complete, Some(failure)) => match ConflictCause::from_code(&failure.code) {
                 Some(cause) => Ok(Self::Conflict(cause)),
-                None => Err(Error::TransactionAborted(failure.message.clone())),
+                None => Err(Error::Transaction(TransactionError::Aborted(failure.message.clone()))),
             },
         }
     }
@@ -467,8 +467,8 @@ impl InteractiveTransaction {
     ///
     /// # Errors
     ///
-    /// [`Error::TransactionAborted`], [`Error::TransactionExceedsLimit`], [`Error::TransactionLost`],
-    /// [`Error::TransactionConflict`] and [`Error::TransactionBusy`] end the transaction. The first call can also return
+    /// [`TransactionError::Aborted`], [`TransactionError::ExceedsLimit`], [`TransactionError::Lost`],
+    /// [`TransactionError::Conflict`] and [`TransactionError::Busy`] end the transaction. The first call can also return
     /// any error of a read confirmation, and the first write can return [`Error::WritesPaused`]. Such an error does not
     /// end the transaction, so the call can be retried.
     pub fn run(
@@ -685,7 +685,7 @@ impl InteractiveTransaction {
             self.publish_last_request();
             if self.lock_guard.is_none() {
                 self.end_with_reason(LOCK_TIMEOUT_REASON);
-                return Err(Error::TransactionBusy);
+                return Err(Error::Transaction(TransactionError::Busy));
             }
         }
         Ok(())
@@ -829,7 +829,7 @@ impl InteractiveTransaction {
         });
         replayed.await?.ok_or_else(|| {
             self.end_with_reason(READ_CONFLICT_REASON);
-            Error::TransactionConflict
+            Error::Transaction(TransactionError::Conflict)
         })
     }
 
@@ -843,7 +843,7 @@ impl InteractiveTransaction {
         let mut cancel = CancelOnDrop(Some(fork));
         let running = self.transactions.runner.run_low_priority(work);
         let Ok(executed) = tokio::time::timeout(time_max, running).await else {
-            return Err(self.end_with_reason(&Error::WriteTimeout.to_string()));
+            return Err(self.end_with_reason(&Error::Discarded(DiscardedWrite::Timeout).to_string()));
         };
         cancel.0 = None;
         executed?.map_err(|cause| self.end_after_fork_error(cause))
@@ -862,13 +862,13 @@ impl InteractiveTransaction {
     /// Ends the transaction because this node can no longer serve it, and returns an error with the reason.
     fn end_as_lost(&mut self, reason: &str) -> Error {
         self.phase = Phase::Ended(reason.to_owned());
-        Error::TransactionLost(reason.to_owned())
+        Error::Transaction(TransactionError::Lost(reason.to_owned()))
     }
 
     /// Ends the transaction and returns an error with the reason.
     fn end_with_reason(&mut self, reason: &str) -> Error {
         self.phase = Phase::Ended(reason.to_owned());
-        Error::TransactionAborted(reason.to_owned())
+        Error::Transaction(TransactionError::Aborted(reason.to_owned()))
     }
 
     /// Commits the transaction. The transaction ends, unless the outcome is [`CommitOutcome::ForeignKeyViolation`].
@@ -939,7 +939,7 @@ impl InteractiveTransaction {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::TransactionLost`] if the data that the transaction read may have been out of date. The
+    /// Returns [`TransactionError::Lost`] if the data that the transaction read may have been out of date. The
     /// transaction is rolled back regardless.
     pub fn rollback(mut self, timeout: Duration) -> BoxFuture<'static, Result<(), Error>> {
         Box::pin(async move {

@@ -22,7 +22,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::config::Config;
 use crate::environment::{Clock, Random};
-use crate::error::Error;
+use crate::error::{Error, TransactionError};
 use crate::executor::Executor;
 use crate::member::{Leadership, Peer};
 use crate::node::active_write::ActiveWrite;
@@ -331,7 +331,7 @@ impl Writer {
         };
         // An expired busy timeout must not look like overload, because a proxy would resend the write and wait again.
         let (lock_deadline, timeout_error) = match busy_deadline(options.busy_timeout_ms, deadline) {
-            Some(busy_deadline) => (busy_deadline, Error::TransactionBusy),
+            Some(busy_deadline) => (busy_deadline, Error::Transaction(TransactionError::Busy)),
             None => (deadline, LOCK_TIMEOUT_ERROR),
         };
         let acquiring = async {

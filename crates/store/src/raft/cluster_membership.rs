@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use protocol::Position;
 
-use crate::error::Error;
+use crate::error::{Error, MembershipError};
 use crate::member::{ClusterMember, NodeId, Peer};
 use crate::raft::proposal::{MemberRecord, Membership, StoredMembership, position};
 use crate::raft::{codec, membership};
@@ -21,7 +21,7 @@ impl ClusterMembership {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::Membership`] if `members` includes no voter.
+    /// Returns [`MembershipError::Rejected`] if `members` includes no voter.
     pub(crate) fn new(cluster: u64, members: &[ClusterMember]) -> Result<Self, Error> {
         let to_record = |member: &ClusterMember| MemberRecord {
             name: member.peer.name.clone(),
@@ -35,7 +35,8 @@ impl ClusterMembership {
             .collect();
         let voters = members.iter().filter(|member| member.is_active_voter());
         let voters: BTreeSet<u64> = voters.map(|member| member.peer.id.0).collect();
-        let membership = Membership::new(vec![voters], nodes).map_err(|error| Error::Membership(error.to_string()))?;
+        let membership = Membership::new(vec![voters], nodes)
+            .map_err(|error| Error::Membership(MembershipError::Rejected(error.to_string())))?;
         Ok(Self(Arc::new(StoredMembership::new(None, membership))))
     }
 

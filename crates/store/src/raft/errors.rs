@@ -5,7 +5,7 @@ use openraft::errors::{
 };
 use openraft::type_config::alias::ChangeMembershipErrorOf;
 
-use crate::error::Error;
+use crate::error::{Error, MembershipError};
 use crate::member::Peer;
 use crate::raft::membership;
 use crate::raft::proposal::TypeConfig;
@@ -36,11 +36,11 @@ pub(super) fn convert_write_error(error: RaftError<TypeConfig, ClientWriteError<
         // and commit it, so the outcome is unknown.
         RaftError::APIError(ClientWriteError::LogEntryDiscarded(_)) => Error::LeadershipLost,
         RaftError::APIError(ClientWriteError::ChangeMembershipError(error)) => {
-            Error::Membership(describe_rejection(&error))
+            Error::Membership(MembershipError::Rejected(describe_rejection(&error)))
         }
-        RaftError::APIError(ClientWriteError::PreconditionFailed(_)) => {
-            Error::Membership("the Raft log changed while the request was being processed; try again".to_owned())
-        }
+        RaftError::APIError(ClientWriteError::PreconditionFailed(_)) => Error::Membership(MembershipError::Rejected(
+            "the Raft log changed while the request was being processed; try again".to_owned(),
+        )),
         RaftError::Fatal(error) => convert_fatal_error(&error),
     }
 }
@@ -53,13 +53,15 @@ pub(super) fn convert_fatal_error(error: &Fatal<TypeConfig>) -> Error {
 /// Converts openraft's error for a rejected bootstrap.
 pub(super) fn convert_initialize_error(error: RaftError<TypeConfig, InitializeError<TypeConfig>>) -> Error {
     match error {
-        RaftError::APIError(InitializeError::NotAllowed(_)) => {
-            Error::Membership("this node already belongs to a cluster".to_owned())
+        RaftError::APIError(InitializeError::NotAllowed(_)) => Error::Membership(MembershipError::Rejected(
+            "this node already belongs to a cluster".to_owned(),
+        )),
+        RaftError::APIError(InitializeError::NotInMembers(_)) => Error::Membership(MembershipError::Rejected(
+            "this node is not among the voters of the new cluster".to_owned(),
+        )),
+        RaftError::APIError(InitializeError::InvalidMembership(error)) => {
+            Error::Membership(MembershipError::Rejected(error.to_string()))
         }
-        RaftError::APIError(InitializeError::NotInMembers(_)) => {
-            Error::Membership("this node is not among the voters of the new cluster".to_owned())
-        }
-        RaftError::APIError(InitializeError::InvalidMembership(error)) => Error::Membership(error.to_string()),
         RaftError::Fatal(error) => convert_fatal_error(&error),
     }
 }

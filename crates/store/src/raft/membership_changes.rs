@@ -27,7 +27,7 @@ use tokio::time::Instant;
 use tracing::{info, warn};
 
 use crate::config::ReapTimeouts;
-use crate::error::Error;
+use crate::error::{Error, MembershipError};
 use crate::member::{AddMemberOutcome, ClusterMember, Leadership, Peer, RemovalPolicy};
 use crate::raft::control;
 use crate::raft::errors::{convert_initialize_error, convert_write_error};
@@ -107,11 +107,11 @@ impl MembershipChanges {
                     .await
                     .map(|()| AddMemberOutcome::Replaced)
             );
-            return Err(Error::Membership(format!(
+            return Err(Error::Membership(MembershipError::Rejected(format!(
                 "node {} at {} already has this identity: the node at {} is running on a copy of that member's data \
                  directory",
                 record.name, record.address, peer.address
-            )));
+            ))));
         }
         // The lock also serializes joins. The wait is limited, so that the joining node learns that the leader is
         // alive.
@@ -237,10 +237,10 @@ impl MembershipChanges {
                 return Ok(());
             }
         }
-        Err(Error::Membership(format!(
+        Err(Error::Membership(MembershipError::Rejected(format!(
             "cannot remove {name}, which may have the only usable database: every other voter is quarantined or did \
              not respond; wait until another voter has resynced, or force the removal"
-        )))
+        ))))
     }
 
     /// Checks that a quorum of the voters other than `id` is reachable. Otherwise nothing could be committed after the
@@ -260,11 +260,11 @@ impl MembershipChanges {
                 return Ok(());
             }
             if started.elapsed() >= wait_max {
-                return Err(Error::Membership(format!(
+                return Err(Error::Membership(MembershipError::Rejected(format!(
                     "cannot remove {name} without losing quorum: of the {remaining} remaining voters, {} did not \
                      respond within {wait_max:.0?}; start or remove the unreachable nodes first, or force the removal",
                     unreachable.join(", ")
-                )));
+                ))));
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
@@ -285,7 +285,7 @@ impl MembershipChanges {
         }
         if voters.len() == 1 {
             let text = format!("need at least one voter in configuration: {} is the last", record.name);
-            return Err(Error::Membership(text));
+            return Err(Error::Membership(MembershipError::Rejected(text)));
         }
         self.change_membership(ChangeMembers::RemoveVoters(BTreeSet::from([id])))
             .await
@@ -363,10 +363,10 @@ impl MembershipChanges {
         match tokio::time::timeout(timeout, changing).await {
             Ok(Ok(changed)) => changed.map_err(|error| self.node.attribute_to_quarantine(error)),
             Ok(Err(error)) => Err(Error::Stopped(error.to_string())),
-            Err(_) => Err(Error::Membership(format!(
+            Err(_) => Err(Error::Membership(MembershipError::Rejected(format!(
                 "membership change was not confirmed by a quorum within {timeout:?} and may or may not take \
                  effect; check the membership before you retry"
-            ))),
+            )))),
         }
     }
 

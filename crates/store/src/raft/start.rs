@@ -10,7 +10,7 @@ use raft_log::Log;
 use crate::config::{Config, FlagSettings};
 use crate::database::Databases;
 use crate::environment::Environment;
-use crate::error::{Error, error_chain};
+use crate::error::{Error, MembershipError, error_chain};
 use crate::executor::Executor;
 use crate::health::ReplicaHealth;
 use crate::last_copy::LastCopyWriter;
@@ -80,9 +80,11 @@ impl Consensus {
             health,
             ..
         } = parts;
-        let raft_config = make_openraft_config()
-            .validate()
-            .map_err(|error| Error::Membership(format!("invalid Raft configuration: {error}")))?;
+        let raft_config = make_openraft_config().validate().map_err(|error| {
+            Error::Membership(MembershipError::Rejected(format!(
+                "invalid Raft configuration: {error}"
+            )))
+        })?;
         let network = build_network(&parts)?;
         let log_check =
             LogConsistencyCheck::new(log.clone()).map_err(Error::io("could not read the persisted vote"))?;
@@ -239,7 +241,7 @@ pub(super) fn make_openraft_config() -> openraft::Config {
         // automatic purge (simulator seed 49, at the commit that added this line).
         max_in_snapshot_log_to_keep: u64::MAX,
         // A read replica that has started from an old copy catches up. A voter that has lost entries stops before it
-        // responds; see `log_check`.
+        // responds; see `log::check`.
         allow_log_reversion: Some(true),
         max_payload_entries: 512,
         replication_lag_threshold: u64::MAX,

@@ -23,7 +23,7 @@ use sqlite::system_tables::{ReplicaState, SystemTableStatus};
 use sqlite::write::maintenance;
 use sqlite::{DatabaseOptions, DatabaseWriter, StoredLoad, check};
 
-use crate::error::Error;
+use crate::error::{DataDirError, Error};
 use crate::health::quarantine::Quarantine;
 use crate::last_copy::LastCopyFile;
 use crate::member::NodeId;
@@ -176,8 +176,8 @@ pub trait CheckListener: Send + Sync + 'static {
 ///
 /// # Errors
 ///
-/// Corruption is reported to `listener` rather than returned. Returns [`Error::DataDirLocked`] if a node is running,
-/// and [`Error::InvalidDataDir`] if the directory is empty, belongs to another system or was written by an incompatible
+/// Corruption is reported to `listener` rather than returned. Returns [`DataDirError::Locked`] if a node is running,
+/// and [`DataDirError::Invalid`] if the directory is empty, belongs to another system or was written by an incompatible
 /// release. Other errors mean that the disk could not be read.
 pub fn check(dir: &Path, listener: Arc<dyn CheckListener>) -> Result<(), Error> {
     if !dir.is_dir() {
@@ -188,7 +188,7 @@ pub fn check(dir: &Path, listener: Arc<dyn CheckListener>) -> Result<(), Error> 
     let identity = match identity::read(dir) {
         Ok(None) => return Err(invalid_data_dir(dir, "does not contain any node data")),
         Ok(identity) => identity,
-        Err(Error::InvalidDataDir { path, what }) => {
+        Err(Error::DataDir(DataDirError::Invalid { path, what })) => {
             let finding = corrupt_finding(CheckedComponent::Identity, what, RESTORE_IDENTITY_HINT);
             listener.on_finding(finding.with_offset(&path, 0));
             None
@@ -465,7 +465,7 @@ fn check_last_copy(dir: &Path, listener: &dyn CheckListener) -> Result<(), Error
             CheckedComponent::LastCopy,
             format!("the node does not start, because {message}"),
         ),
-        Err(Error::InvalidDataDir { path, what }) => {
+        Err(Error::DataDir(DataDirError::Invalid { path, what })) => {
             corrupt_finding(CheckedComponent::LastCopy, what, REJOIN_HINT).with_file(&path)
         }
         Err(error) => return Err(error),
@@ -492,7 +492,7 @@ fn check_quarantine(dir: &Path, number: u64, listener: &dyn CheckListener) -> Re
             );
             note_finding(CheckedComponent::Leftovers, text)
         }
-        Err(Error::InvalidDataDir { path, what }) => {
+        Err(Error::DataDir(DataDirError::Invalid { path, what })) => {
             corrupt_finding(CheckedComponent::Quarantine, what, REJOIN_HINT).with_file(&path)
         }
         Err(error) => return Err(error),

@@ -9,11 +9,12 @@
 //! A directory that contains a log or database but no identity, or that belongs to another system, is rejected with an
 //! error that names the problem.
 
-use std::fs::{self, File, OpenOptions};
-use std::io;
+use std::fs::{File, OpenOptions};
 use std::path::Path;
+use std::{fs, io};
 
-use common::state_file::{self, StateFileFormat};
+use common::state_file;
+use common::state_file::StateFileFormat;
 use prost::Message;
 use protocol::fault;
 use rustix::fs::{FlockOperation, flock};
@@ -21,7 +22,7 @@ use tracing::warn;
 
 use crate::config::Config;
 use crate::environment::{Environment, Random};
-use crate::error::Error;
+use crate::error::{DataDirError, Error};
 use crate::member::{NodeId, Peer};
 use crate::raft::dialer::PeerDialer;
 use crate::raft::{ClusterMembership, control};
@@ -154,7 +155,7 @@ pub(crate) struct DirectoryLock {
     _file: File,
 }
 
-/// Creates the data directory `dir` if necessary and locks it. Returns [`Error::DataDirLocked`] if another process has
+/// Creates the data directory `dir` if necessary and locks it. Returns [`DataDirError::Locked`] if another process has
 /// the lock.
 pub(crate) fn lock_data_dir(dir: &Path) -> Result<DirectoryLock, Error> {
     crate::environment::create_data_dir(dir).map_err(|source| io_error("create data directory", dir, source))?;
@@ -171,7 +172,7 @@ pub(crate) fn lock_data_dir(dir: &Path) -> Result<DirectoryLock, Error> {
 fn lock_file(dir: &Path, path: &Path, file: File) -> Result<DirectoryLock, Error> {
     match flock(&file, FlockOperation::NonBlockingLockExclusive) {
         Ok(()) => Ok(DirectoryLock { _file: file }),
-        Err(rustix::io::Errno::WOULDBLOCK) => Err(Error::DataDirLocked(dir.to_owned())),
+        Err(rustix::io::Errno::WOULDBLOCK) => Err(Error::DataDir(DataDirError::Locked(dir.to_owned()))),
         Err(errno) => Err(io_error("lock", path, errno.into())),
     }
 }
@@ -191,7 +192,7 @@ pub(crate) fn lock_existing_data_dir(dir: &Path) -> Result<Option<DirectoryLock>
 ///
 /// # Errors
 ///
-/// Returns [`Error::InvalidDataDir`] if the directory is incompatible, or has data but no readable identity.
+/// Returns [`DataDirError::Invalid`] if the directory is incompatible, or has data but no readable identity.
 pub(crate) fn read(dir: &Path) -> Result<Option<NodeIdentity>, Error> {
     reject_incompatible_dir(dir)?;
     let path = dir.join(IDENTITY_FILE);
@@ -228,7 +229,7 @@ fn has_files(dir: &Path) -> bool {
 ///
 /// # Errors
 ///
-/// Returns [`Error::InvalidDataDir`] if `dir` contains rqlite's Raft log, or an identity of another version.
+/// Returns [`DataDirError::Invalid`] if `dir` contains rqlite's Raft log, or an identity of another version.
 pub fn reject_incompatible_dir(dir: &Path) -> Result<(), Error> {
     if dir.join("raft.db").exists() {
         let what = "is an rqlite data directory (raft.db): take a backup with rqlite (GET /db/backup), start quorlited \
@@ -285,7 +286,7 @@ pub(crate) fn derive_identity_from_name(dir: &Path, name: &str, address: &str) -
 ///
 /// # Errors
 ///
-/// Returns [`Error::InvalidDataDir`] if the directory belongs to a node with a different name, or was copied from a
+/// Returns [`DataDirError::Invalid`] if the directory belongs to a node with a different name, or was copied from a
 /// cluster's only voter that is still running.
 pub(crate) async fn resolve_identity(
     identity: NodeIdentity,

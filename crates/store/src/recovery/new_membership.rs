@@ -69,8 +69,8 @@ const ELECTION_TERM_BITS: u32 = 32;
 ///
 /// # Errors
 ///
-/// Returns [`Error::InvalidDataDir`] if this node is not among the new members, is listed with a different address, or
-/// is quarantined in a membership with only one voter.
+/// Returns [`DataDirError::Invalid`](crate::error::DataDirError::Invalid) if this node is not among the new members, is
+/// listed with a different address, or is quarantined in a membership with only one voter.
 pub(crate) async fn force_new_membership(
     identity: NodeIdentity,
     log: &raft_log::Log,
@@ -270,8 +270,9 @@ pub struct RecoveryPreview {
 ///
 /// # Errors
 ///
-/// Returns [`Error::DataDirLocked`] if the node is running, or [`Error::InvalidDataDir`] if the directory has never
-/// belonged to a cluster member, or if `discard_from` is not an unapplied entry.
+/// Returns [`DataDirError::Locked`](crate::error::DataDirError::Locked) if the node is running, or
+/// [`DataDirError::Invalid`](crate::error::DataDirError::Invalid) if the directory has never belonged to a cluster
+/// member, or if `discard_from` is not an unapplied entry.
 pub fn preview_recovery(dir: &Path, discard_from: Option<u64>) -> Result<RecoveryPreview, Error> {
     let no_member = || invalid_data_dir(dir, "does not contain the data of a cluster member");
     let _lock = identity::lock_existing_data_dir(dir)?.ok_or_else(no_member)?;

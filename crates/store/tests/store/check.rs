@@ -10,6 +10,7 @@ use std::time::SystemTime;
 
 use parking_lot::Mutex;
 use store::Error;
+use store::error::DataDirError;
 use store::recovery::check::{CheckFinding, CheckListener, CheckSeverity, CheckedComponent, check};
 
 use crate::support::{Cluster, execute_ok};
@@ -95,7 +96,10 @@ async fn check_passes_after_clean_shutdown_and_modifies_nothing() {
 async fn running_node_cannot_be_checked() {
     let cluster = Cluster::form(&["a"]).await;
     let rejected = run_check(cluster.dirs[0].path());
-    assert!(matches!(rejected, Err(Error::DataDirLocked(_))), "{rejected:?}");
+    assert!(
+        matches!(rejected, Err(Error::DataDir(DataDirError::Locked(_)))),
+        "{rejected:?}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -103,7 +107,10 @@ async fn check_rejects_non_data_directory() {
     let empty = tempfile::tempdir().expect("a temporary directory");
     for dir in [empty.path().to_owned(), empty.path().join("nowhere")] {
         let rejected = run_check(&dir);
-        assert!(matches!(rejected, Err(Error::InvalidDataDir { .. })), "{rejected:?}");
+        assert!(
+            matches!(rejected, Err(Error::DataDir(DataDirError::Invalid { .. }))),
+            "{rejected:?}"
+        );
     }
     assert_eq!(fs::read_dir(empty.path()).expect("readable").count(), 0);
 }

@@ -2,6 +2,7 @@
 
 use protocol::request::ReadLevel;
 use store::Error;
+use store::error::MembershipError;
 use store::member::{AddMemberOutcome, Leadership, RemovalPolicy};
 
 use crate::support::{
@@ -171,14 +172,14 @@ async fn leadership_is_transferred_on_request() {
     cluster.assert_converged(leader.applied()).await;
     assert!(matches!(
         leader.membership().transfer_leadership(Some("zz"), TIMEOUT).await,
-        Err(Error::UnknownNode)
+        Err(Error::Membership(MembershipError::UnknownNode))
     ));
     assert!(matches!(
         leader
             .membership()
             .transfer_leadership(Some(&leader.peer().name), TIMEOUT)
             .await,
-        Err(Error::AlreadyLeader)
+        Err(Error::Membership(MembershipError::AlreadyLeader))
     ));
     transfer_leadership_ok(&leader, &follower).await;
     wait_for("the new leader", || {
@@ -193,7 +194,7 @@ async fn leadership_is_transferred_on_request() {
             .membership()
             .transfer_leadership(None, TIMEOUT)
             .await,
-        Err(Error::NoPeer)
+        Err(Error::Membership(MembershipError::NoPeer))
     ));
 }
 

@@ -3,6 +3,7 @@
 
 use store::Error;
 use store::config::Config;
+use store::error::MembershipError;
 use store::member::{AddMemberOutcome, Peer};
 use tempfile::TempDir;
 
@@ -43,7 +44,7 @@ async fn copy_at_another_address_gets_a_new_id_and_keeps_the_data() {
     };
     let rejected = leader.membership().add_member(moved, true).await;
     assert!(
-        matches!(&rejected, Err(Error::Membership(message)) if message.contains("copy")),
+        matches!(&rejected, Err(Error::Membership(MembershipError::Rejected(message))) if message.contains("copy")),
         "{rejected:?}"
     );
     // Under its new ID, the copy can replace the original. It keeps that ID after a restart.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use protocol::request::ReadLevel;
 use store::config::Config;
+use store::error::DataDirError;
 use store::{Error, Node};
 
 use crate::load::boot_from_file;
@@ -108,7 +109,7 @@ async fn startup_fails_if_database_and_recovery_hints_are_lost() {
     corrupt_database_file(&stopped.dir);
     std::fs::remove_file(stopped.dir.join("recall")).unwrap();
     let rejected = open(stopped.clone(), &cluster.network).await.err();
-    let Some(Error::InvalidDataDir { path, what }) = rejected else {
+    let Some(Error::DataDir(DataDirError::Invalid { path, what })) = rejected else {
         panic!("{rejected:?}");
     };
     assert_eq!(path, database_path(&stopped.dir));

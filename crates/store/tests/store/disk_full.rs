@@ -9,6 +9,7 @@ use protocol::request::{ReadLevel, RequestKind, SessionCounters, Statement};
 use sqlite::storage::disk;
 use sqlite::storage::disk::{FaultAction, FileFaults};
 use store::config::Config;
+use store::error::DiscardedWrite;
 use store::member::RecoveryMember;
 use store::node::transaction::TransactionMode;
 use store::recovery::new_membership::preview_recovery;
@@ -127,7 +128,10 @@ async fn write_too_large_for_the_leader_disk_is_discarded() {
     let leader = cluster.leader().await;
     let before = execute_ok(&leader, &["CREATE TABLE t(v)"]).await.index;
     let rejected = execute(&leader, &[LARGE_INSERT]).await;
-    assert!(matches!(rejected, Err(Error::WriteOutOfDiskSpace(_))), "{rejected:?}");
+    assert!(
+        matches!(rejected, Err(Error::Discarded(DiscardedWrite::OutOfDiskSpace(_)))),
+        "{rejected:?}"
+    );
     assert_eq!(
         execute_ok(&leader, &["INSERT INTO t VALUES(1)"]).await.index,
         before + 1

@@ -192,7 +192,7 @@ async fn write_until_error(node: Node, nth: u64) -> Error {
             return error;
         }
     }
-    Error::NotOpen
+    unreachable!("the IDs do not run out")
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use protocol::request::{ReadLevel, RequestKind, SessionCounters, Statement, WriteReply};
+use store::error::{DiscardedWrite, TransactionError};
 use store::node::proposal_queue::WriteOptions;
 use store::node::transaction::{InteractiveTransaction, TransactionMode};
 use store::{BuiltIn, Error, LocalExtension, Node};
@@ -193,7 +194,10 @@ async fn interrupted_request_or_batch_fails_only_the_slow_write() {
         abandoned.abort();
 
         let result = slow.await.expect("no panic");
-        assert!(matches!(result, Err(Error::WriteTimeout)), "{module}: {result:?}");
+        assert!(
+            matches!(result, Err(Error::Discarded(DiscardedWrite::Timeout))),
+            "{module}: {result:?}"
+        );
         for write in [before, after] {
             let reply = write.await.expect("no panic").expect("a reply");
             assert_eq!(reply.outcomes[0].error(), None, "{module}");
@@ -214,7 +218,7 @@ async fn interrupted_transaction_has_no_effect() {
         transaction.set_execution_timeout(Some(SHORT_TIMEOUT));
         let result = transaction.run(endless(), RequestKind::Request, TIMEOUT).await;
         assert!(
-            matches!(result, Err(Error::TransactionAborted(_))),
+            matches!(result, Err(Error::Transaction(TransactionError::Aborted(_)))),
             "{module}: {result:?}"
         );
         drop(transaction);

@@ -7,11 +7,12 @@ use std::path::Path;
 
 use bytes::Bytes;
 use protocol::entry::{LoadChunk, LoadFormat};
-use protocol::request::ReadLevel;
-use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, WriteReply};
+use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, ReadLevel, WriteReply};
 use sqlite::{JournalMode, QueryCancelToken};
+use store::error::MembershipError;
 use store::member::Leadership;
-use store::node::backup::{self, BackupChunk};
+use store::node::backup;
+use store::node::backup::BackupChunk;
 use store::node::load::LoadRequest;
 use store::{Error, Node};
 
@@ -517,7 +518,7 @@ async fn boot_requires_single_node_and_valid_database() {
     let leader = cluster.leader().await;
     let rejected = leader.loader().begin_boot().err().expect("rejected");
     assert!(
-        matches!(&rejected, Error::Membership(message) if message == "not single-node"),
+        matches!(&rejected, Error::Membership(MembershipError::Rejected(message)) if message == "not single-node"),
         "{rejected}"
     );
     let single = Cluster::form(&["d"]).await;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use protocol::request::ReadLevel;
 use store::Error;
 use store::config::Config;
+use store::error::MembershipError;
 use store::member::{AddMemberOutcome, Leadership, NodeId, RemovalPolicy};
 use store::node::Node;
 use store::recovery::new_membership;
@@ -85,7 +86,7 @@ async fn last_voter_outside_quarantine_is_not_removed() {
         .remove_member(&leader.peer().name, RemovalPolicy::PreserveQuorum);
     let rejected = removal.await.expect_err("no usable database would remain");
     assert!(
-        matches!(&rejected, Error::Membership(text) if text.contains("is quarantined")),
+        matches!(&rejected, Error::Membership(MembershipError::Rejected(text)) if text.contains("is quarantined")),
         "{rejected}"
     );
     assert_eq!(leader.membership().members().len(), 2);
@@ -254,7 +255,10 @@ async fn concurrent_bootstraps_form_one_cluster() {
     cluster.assert_converged(index).await;
     assert!(nodes_agree_on_membership(&cluster));
     let again = cluster.nodes[2].membership().initialize(voters).await;
-    assert!(matches!(again, Err(Error::Membership(_))), "{again:?}");
+    assert!(
+        matches!(again, Err(Error::Membership(MembershipError::Rejected(_)))),
+        "{again:?}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -8,6 +8,7 @@ use std::time::Duration;
 use protocol::request::ReadLevel;
 use store::config::Config;
 use store::environment::Runner;
+use store::error::DataDirError;
 use store::member::Leadership;
 use store::recovery::new_membership::preview_recovery;
 use store::{Error, Node, StopCause};
@@ -140,7 +141,10 @@ impl Fixture {
     async fn assert_start_fails(&self, config: Config) {
         let opened = open_with_runner(Runner::Inline, config, &self.cluster.network).await;
         let error = opened.err();
-        assert!(matches!(error, Some(Error::LastCopy(_))), "{error:?}");
+        assert!(
+            matches!(error, Some(Error::DataDir(DataDirError::LastCopy(_)))),
+            "{error:?}"
+        );
     }
 }
 

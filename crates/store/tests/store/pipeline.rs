@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use protocol::request::{ReadLevel, RequestKind, SessionCounters, Statement, StatementResult, WriteReply};
+use store::error::TransactionError;
 use store::member::Leadership;
 use store::node::transaction::{CommitOutcome, InteractiveTransaction, TransactionMode};
 use store::{Error, Node};
@@ -156,7 +157,10 @@ async fn write_that_a_failover_loses_is_never_visible() {
     let lost = start_write(&old, "UPDATE t SET n='lost' WHERE id=1").await;
     let mut transaction = begin_immediate(&old).await;
     let seen = run(&mut transaction, "SELECT n FROM t WHERE id=1").await;
-    assert!(matches!(seen, Err(Error::TransactionLost(_))), "{seen:?}");
+    assert!(
+        matches!(seen, Err(Error::Transaction(TransactionError::Lost(_)))),
+        "{seen:?}"
+    );
     let read = async || {
         query(&old, "SELECT n FROM t WHERE id=1", ReadLevel::None)
             .await

@@ -7,6 +7,7 @@ use futures_util::FutureExt;
 use protocol::request::{ForwardKey, IdempotencyKey, KeyOrigin, ReadLevel, RequestKind, Statement, WriteReply};
 use store::config::Config;
 use store::environment::Runner;
+use store::error::DiscardedWrite;
 use store::member::{NodeId, Peer, RemovalPolicy};
 use store::node::proposal_queue::WriteOptions;
 use store::{Error, Node};
@@ -76,8 +77,14 @@ async fn timeout_fails_only_the_slow_write_of_a_batch() {
     let slow = queue_write(&leader, ENDLESS_INSERT, limited).await;
     let after = queue_write(&leader, "INSERT INTO t VALUES(2)", WriteOptions::default()).await;
     assert!(leader.proposal_queue().cancel_write(id));
-    assert!(matches!(blocker.await.expect("no panic"), Err(Error::WriteCanceled)));
-    assert!(matches!(slow.await.expect("no panic"), Err(Error::WriteTimeout)));
+    assert!(matches!(
+        blocker.await.expect("no panic"),
+        Err(Error::Discarded(DiscardedWrite::Canceled))
+    ));
+    assert!(matches!(
+        slow.await.expect("no panic"),
+        Err(Error::Discarded(DiscardedWrite::Timeout))
+    ));
     assert_eq!(before.await.expect("no panic").expect("a reply").index, start + 1);
     assert_eq!(after.await.expect("no panic").expect("a reply").index, start + 2);
     cluster.assert_converged(start + 2).await;
@@ -179,7 +186,10 @@ async fn join_and_removal_of_a_replica_wait_for_the_running_write() {
         let waited = tokio::time::timeout(Duration::from_millis(300), &mut change).await;
         assert!(waited.is_err(), "{waited:?}");
         assert!(leader.proposal_queue().cancel_write(id));
-        assert!(matches!(endless.await.expect("no panic"), Err(Error::WriteCanceled)));
+        assert!(matches!(
+            endless.await.expect("no panic"),
+            Err(Error::Discarded(DiscardedWrite::Canceled))
+        ));
         change.await.expect("a membership change");
     }
     assert_eq!(leader.membership().members().len(), 1);
@@ -199,7 +209,10 @@ async fn running_write_yields_to_the_removal_of_a_voter_and_runs_again() {
     };
     wait_for("a second attempt", || is_running().then_some(())).await;
     assert!(leader.proposal_queue().cancel_write(id));
-    assert!(matches!(endless.await.expect("no panic"), Err(Error::WriteCanceled)));
+    assert!(matches!(
+        endless.await.expect("no panic"),
+        Err(Error::Discarded(DiscardedWrite::Canceled))
+    ));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -233,7 +246,10 @@ async fn execution_timeout_counts_all_attempts() {
         leader.writer().write(write, TIMEOUT).await.expect("an expedited write");
     }
     let result = slow.now_or_never().expect("a timeout in spite of the interrupts");
-    assert!(matches!(result.expect("no panic"), Err(Error::WriteTimeout)));
+    assert!(matches!(
+        result.expect("no panic"),
+        Err(Error::Discarded(DiscardedWrite::Timeout))
+    ));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -251,7 +267,10 @@ async fn vacuum_can_be_canceled_while_it_waits() {
         leader.proposal_queue().cancel_write(listed.expect("a listed write").id)
             && leader.proposal_queue().cancel_write(blocker_id)
     );
-    assert!(matches!(vacuum.await.expect("no panic"), Err(Error::WriteCanceled)));
+    assert!(matches!(
+        vacuum.await.expect("no panic"),
+        Err(Error::Discarded(DiscardedWrite::Canceled))
+    ));
     assert_eq!(execute_ok(&leader, &["DELETE FROM t"]).await.index, before + 1);
 }
 
@@ -324,7 +343,10 @@ async fn write_exceeding_leader_memory_is_discarded() {
     let search = prepare_large_search(&leader).await;
     let before = leader.applied();
     let result = execute(&leader, &[search]).await;
-    assert!(matches!(result, Err(Error::WriteExceedsMemoryLimit(_))), "{result:?}");
+    assert!(
+        matches!(result, Err(Error::Discarded(DiscardedWrite::ExceedsMemoryLimit(_)))),
+        "{result:?}"
+    );
     assert_eq!(
         execute_ok(&leader, &["INSERT INTO t VALUES(2)"]).await.index,
         before + 1

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use store::error::DataDirError;
 use store::{Error, Node};
 
 use crate::support::{
@@ -272,7 +273,7 @@ async fn directory_lock_is_released_after_all_writes_stop() {
         let next = open(config(dir.path(), "a", true), &network).await;
         let next = match next {
             Ok(next) => next,
-            Err(Error::DataDirLocked(_)) => panic!("still locked after shutdown"),
+            Err(Error::DataDir(DataDirError::Locked(_))) => panic!("still locked after shutdown"),
             Err(error) => panic!("reopen: {error}"),
         };
         let outcomes = writer.await.expect("no panic");

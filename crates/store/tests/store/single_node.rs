@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use protocol::request::ReadLevel;
 use store::Error;
+use store::error::DataDirError;
 
 use crate::support::{Cluster, TIMEOUT, TestNetwork, config, execute, execute_ok, open, query, wait_for};
 
@@ -91,7 +92,7 @@ async fn second_node_cannot_open_a_data_directory_in_use() {
         .await
         .err()
         .expect("rejected");
-    assert!(matches!(error, Error::DataDirLocked(_)), "{error}");
+    assert!(matches!(error, Error::DataDir(DataDirError::Locked(_))), "{error}");
     assert!(error.to_string().contains("used by another process"), "{error}");
 }
 

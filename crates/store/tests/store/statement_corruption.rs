@@ -8,6 +8,7 @@ use protocol::request::{ReadLevel, RequestKind, SessionCounters, Statement};
 use sqlite::storage::disk;
 use sqlite::storage::disk::{FaultAction, FileFaults};
 use sqlite::write::maintenance;
+use store::error::DiscardedWrite;
 use store::node::transaction::TransactionMode;
 use store::problems::Problem;
 use store::{Error, Node};
@@ -208,7 +209,7 @@ async fn request_that_stopped_the_node_twice_is_rejected() {
         let error = execute(&cluster.leader().await, &[LARGE_INSERT]).await.unwrap_err();
         match attempt {
             0 | 1 => assert!(matches!(error, Error::Stopped(_)), "{error}"),
-            _ => assert!(matches!(error, Error::WriteCrashes), "{error}"),
+            _ => assert!(matches!(error, Error::Discarded(DiscardedWrite::Crashes)), "{error}"),
         }
     }
     execute_ok(&node, &["INSERT INTO t VALUES(1)"]).await;

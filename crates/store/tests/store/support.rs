@@ -11,14 +11,14 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use metrics::Registry;
 use parking_lot::Mutex;
-use protocol::request::ReadLevel;
-use protocol::request::{OutcomeKind, RequestKind, Statement, WriteReply};
+use protocol::request::{OutcomeKind, ReadLevel, RequestKind, Statement, WriteReply};
 use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use sqlite::{QueryCancelToken, QueryOptions};
 use store::config::Config;
 use store::environment::{
     BoxFuture, Channel, Clock, Duplex, Environment, HostMachine, QUEUED_FRAMES_MAX, Random, Runner, Transport,
 };
+use store::error::{DataDirError, MembershipError};
 use store::member::{Leadership, Peer, RemovalPolicy};
 use store::node::ReadRequest;
 use store::{Error, Node};
@@ -425,7 +425,10 @@ async fn retry_while_peers_are_slow<F: Future<Output = Result<(), Error>>>(
     let wait = Wait::start();
     loop {
         let result = request().await;
-        let is_peer_slow = matches!(&result, Err(Error::Membership(message)) if message.contains("not respond"));
+        let is_peer_slow = matches!(
+            &result,
+            Err(Error::Membership(MembershipError::Rejected(message))) if message.contains("not respond")
+        );
         if !is_peer_slow {
             return result;
         }
@@ -553,7 +556,7 @@ pub async fn reopen_with_runner(runner: Runner, config: Config, network: &Arc<Te
     loop {
         match open_with_runner(runner, config.clone(), network).await {
             Ok(node) => return node,
-            Err(Error::DataDirLocked(_)) => wait.pause("the directory's lock").await,
+            Err(Error::DataDir(DataDirError::Locked(_))) => wait.pause("the directory's lock").await,
             Err(error) => panic!("reopen: {error:?}"),
         }
     }

@@ -5,6 +5,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use protocol::request::{ReadLevel, RequestKind, SessionCounters, Statement};
+use store::error::TransactionError;
 use store::member::Leadership;
 use store::node::ReadRequest;
 use store::node::transaction::{InteractiveTransaction, TransactionMode};
@@ -104,7 +105,10 @@ async fn wait_for_unpublished_rows_ends_and_their_write_keeps_its_outcome() {
     let both = async { tokio::join!(execute(&leader, &[UPDATE]), read) };
     let (write, read) = depose_during(&cluster, &leader, both).await;
     assert!(matches!(write, Err(Error::LeadershipLost)), "{write:?}");
-    assert!(matches!(read, Err(Error::TransactionLost(_))), "{read:?}");
+    assert!(
+        matches!(read, Err(Error::Transaction(TransactionError::Lost(_)))),
+        "{read:?}"
+    );
 }
 
 #[tokio::test(start_paused = true)]

@@ -8,7 +8,7 @@ use protocol::entry::ConflictCause;
 use protocol::request::{
     ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, ReadLevel, RequestKind, SessionCounters, Statement,
 };
-use store::error::WriteOutcome;
+use store::error::{DiscardedWrite, TransactionError, WriteOutcome};
 use store::member::Leadership;
 use store::node::proposal_queue::WriteOptions;
 use store::node::transaction::{CommitOutcome, InteractiveTransaction, TransactionMode};
@@ -139,10 +139,16 @@ async fn deferred_transaction_detects_conflicts_at_first_write() {
     execute_ok(&leader, &["UPDATE stock SET n = 0"]).await;
     let write = vec![Statement::new("UPDATE stock SET n = 9")];
     let rejected = late.run(write.clone(), RequestKind::Execute, TIMEOUT).await;
-    assert!(matches!(rejected, Err(Error::TransactionConflict)), "{rejected:?}");
+    assert!(
+        matches!(rejected, Err(Error::Transaction(TransactionError::Conflict))),
+        "{rejected:?}"
+    );
     // The statement must not run in autocommit mode after the transaction has ended.
     let aborted = late.run(write, RequestKind::Execute, TIMEOUT).await;
-    assert!(matches!(aborted, Err(Error::TransactionAborted(_))), "{aborted:?}");
+    assert!(
+        matches!(aborted, Err(Error::Transaction(TransactionError::Aborted(_)))),
+        "{aborted:?}"
+    );
     assert_eq!(read_stock(&leader).await, ["0", "0"]);
 }
 
@@ -258,12 +264,18 @@ async fn running_statement_and_the_write_that_waits_for_its_lock_can_be_canceled
         assert_eq!(running.sql, endless);
         let cancel = async { assert!(leader.proposal_queue().cancel_write(find_write(false).await.id)) };
         let (waiting, ()) = tokio::join!(execute(&leader, &["INSERT INTO stock VALUES(1, 1)"]), cancel);
-        assert!(matches!(waiting, Err(Error::WriteCanceled)), "{waiting:?}");
+        assert!(
+            matches!(waiting, Err(Error::Discarded(DiscardedWrite::Canceled))),
+            "{waiting:?}"
+        );
         assert!(leader.proposal_queue().cancel_write(running.id));
     };
     let run = transaction.run(vec![Statement::new(endless)], RequestKind::Request, TIMEOUT);
     let (result, ()) = tokio::join!(run, cancel_both);
-    assert!(matches!(result, Err(Error::TransactionAborted(_))), "{result:?}");
+    assert!(
+        matches!(result, Err(Error::Transaction(TransactionError::Aborted(_)))),
+        "{result:?}"
+    );
     execute_ok(&leader, &["INSERT INTO stock VALUES(1, 2)"]).await;
     assert_eq!(read_stock(&leader).await, ["2"]);
     assert!(leader.proposal_queue().active_writes().is_empty());
@@ -283,7 +295,10 @@ async fn lock_holder_that_commits_no_write_confirms_leadership_at_its_end() {
         } else {
             transaction.rollback(TIMEOUT).await
         };
-        assert!(matches!(ended, Err(Error::TransactionLost(_))), "{ended:?}");
+        assert!(
+            matches!(ended, Err(Error::Transaction(TransactionError::Lost(_)))),
+            "{ended:?}"
+        );
     }
 }
 

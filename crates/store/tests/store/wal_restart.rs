@@ -8,6 +8,7 @@ use protocol::request::{RequestKind, SessionCounters, Statement};
 use sqlite::{ContentSnapshot, QueryCancelToken, ReaderLease, SnapshotLimits};
 use store::config::Config;
 use store::environment::Runner;
+use store::error::TransactionError;
 use store::node::transaction::{CommitOutcome, InteractiveTransaction, TransactionMode};
 use store::{Error, Node, ReadLength};
 use tokio::time::{Instant, sleep};
@@ -118,7 +119,10 @@ async fn transaction_that_outlasts_the_pause_is_aborted_only_at_the_hard_limit()
     let delay = node.storage().wait_for_read_pause(ReadLength::Unbounded, TIMEOUT).await;
     assert!(delay < Duration::from_secs(1), "{delay:?}");
     let aborted = run(&mut long, "SELECT 1").await;
-    assert!(matches!(aborted, Err(Error::TransactionAborted(_))), "{aborted:?}");
+    assert!(
+        matches!(aborted, Err(Error::Transaction(TransactionError::Aborted(_)))),
+        "{aborted:?}"
+    );
     assert!(wal_file_bytes(&cluster) <= 8 * THRESHOLD_BYTES);
 }
 

@@ -116,19 +116,18 @@ fn is_any_database_corrupt(world: &World) -> bool {
 
 /// Returns whether `error` guarantees that the write was not appended to the Raft log, and therefore had no effect.
 pub fn is_definite_rejection(error: &Error) -> bool {
-    error.is_discarded_write()
-        || matches!(
-            error,
-            Error::NotLeader { .. }
-                | Error::EnqueueTimeout
-                | Error::TransferInProgress
-                | Error::Overloaded(_)
-                | Error::DiskFull { .. }
-                | Error::ApplyPaused(_)
-                | Error::NotOpen
-                | Error::NotReady
-                | Error::TooLarge { .. }
-        )
+    matches!(
+        error,
+        Error::Discarded(_)
+            | Error::NotLeader { .. }
+            | Error::EnqueueTimeout
+            | Error::TransferInProgress
+            | Error::Overloaded(_)
+            | Error::DiskFull { .. }
+            | Error::ApplyPaused(_)
+            | Error::NotReady
+            | Error::TooLarge { .. }
+    )
 }
 
 /// Returns the first error in a reply, if there is one.

@@ -3,7 +3,7 @@
 use hyper::Method;
 use serde_json::{Value, json};
 use service::{Error, FailureKind, TruncatedBody};
-use store::error::TransactionLimit;
+use store::error::{DiscardedWrite, TransactionError, TransactionLimit};
 
 use super::{batch_step, execute_sql, make_execute_request, post_pipeline};
 use crate::libsql::results::HranaError;
@@ -188,12 +188,17 @@ async fn extended_code_shows_whether_to_run_the_transaction_again() {
 
 #[test]
 fn limits_keep_their_code_and_do_not_invite_a_retry() {
-    let exceed = |limit| store::Error::TransactionExceedsLimit {
-        limit,
-        reason: String::new(),
+    let exceed = |limit| {
+        store::Error::Transaction(TransactionError::ExceedsLimit {
+            limit,
+            reason: String::new(),
+        })
     };
     for (error, code) in [
-        (store::Error::WriteOutOfDiskSpace(String::new()), "SQLITE_FULL"),
+        (
+            store::Error::Discarded(DiscardedWrite::OutOfDiskSpace(String::new())),
+            "SQLITE_FULL",
+        ),
         (store::Error::ApplyOutOfDiskSpace(String::new()), "SQLITE_FULL"),
         (store::Error::ApplyPaused(String::new()), "SQLITE_BUSY"),
         (exceed(TransactionLimit::DiskSpace), "SQLITE_FULL"),

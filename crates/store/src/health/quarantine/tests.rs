@@ -2,7 +2,7 @@
 
 use common::state_file::StateFileFormat;
 
-use crate::error::Error;
+use crate::error::{DataDirError, Error};
 use crate::health::quarantine::{QUARANTINE_FILE, QUARANTINE_FORMAT, Quarantine, QuarantineRecord};
 
 #[test]
@@ -79,7 +79,7 @@ fn file_from_a_newer_version_is_rejected() {
         .unwrap();
     let error = Quarantine::open(dir.path(), 3).unwrap_err();
     assert!(
-        matches!(&error, Error::InvalidDataDir { what, .. } if what.contains("upgrade this node")),
+        matches!(&error, Error::DataDir(DataDirError::Invalid { what, .. }) if what.contains("upgrade this node")),
         "{error}"
     );
 }

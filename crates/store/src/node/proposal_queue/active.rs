@@ -10,7 +10,7 @@ use protocol::request::Statement;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::error::Error;
+use crate::error::{DiscardedWrite, Error};
 use crate::node::active_write::ActiveWrite;
 use crate::node::proposal_queue::{Phase, ProposalQueue, UnqueuedWrite};
 
@@ -104,7 +104,7 @@ impl ProposalQueue {
         queued.chain(unqueued).collect()
     }
 
-    /// Cancels a write, which then fails with [`Error::WriteCanceled`]. Canceling a statement of an interactive
+    /// Cancels a write, which then fails with [`DiscardedWrite::Canceled`]. Canceling a statement of an interactive
     /// transaction aborts that transaction. Returns false if the write is not one of [`Self::active_writes`], e.g.
     /// because it has already been proposed.
     pub fn cancel_write(&self, id: u64) -> bool {
@@ -114,7 +114,7 @@ impl ProposalQueue {
         let Some(ticket) = found.map(|(ticket, _)| *ticket) else {
             return state.unqueued.remove(&id).is_some();
         };
-        state.complete(ticket, Err(Error::WriteCanceled));
+        state.complete(ticket, Err(Error::Discarded(DiscardedWrite::Canceled)));
         true
     }
 
@@ -133,7 +133,7 @@ impl ProposalQueue {
     }
 
     /// Runs `work`, and includes `write` in [`Self::active_writes`] until `work` completes. If the write is canceled,
-    /// drops `work` or its result and returns [`Error::WriteCanceled`].
+    /// drops `work` or its result and returns [`DiscardedWrite::Canceled`].
     pub(crate) async fn run_as_active_write<T>(
         &self,
         write: ActiveWrite,
@@ -156,7 +156,7 @@ impl ProposalQueue {
         let is_listed = self.state.lock().unqueued.remove(&id).is_some();
         match output {
             Some(output) if is_listed => Ok(output),
-            _ => Err(Error::WriteCanceled),
+            _ => Err(Error::Discarded(DiscardedWrite::Canceled)),
         }
     }
 }

@@ -23,7 +23,7 @@ use tokio::time::Instant;
 use crate::database::budget::DiskBudget;
 use crate::environment::crash_guard::RequestFingerprint;
 use crate::environment::{Environment, Runner};
-use crate::error::{Error, error_chain};
+use crate::error::{DiscardedWrite, Error, error_chain};
 use crate::node::disk_space::{DiskSpace, ReclaimableSpace};
 use crate::node::proposal_queue::{Phase, ProposalQueue, RunningRequest, Ticket};
 use crate::raft::proposal::command_size;
@@ -521,9 +521,9 @@ impl BatchBuilder {
         if needed <= available {
             return Ok(());
         }
-        Err(Error::WriteOutOfDiskSpace(format!(
+        Err(Error::Discarded(DiscardedWrite::OutOfDiskSpace(format!(
             "VACUUM needs {needed} bytes of free disk space, but only {available} are available"
-        )))
+        ))))
     }
 
     /// Records that the running request has finished executing. If the request was interrupted, returns the reason for
@@ -544,7 +544,7 @@ impl BatchBuilder {
             return Some(if running.is_preemptible {
                 BatchAbort::Preempted
             } else {
-                BatchAbort::Failed(Error::WriteTimeout)
+                BatchAbort::Failed(Error::Discarded(DiscardedWrite::Timeout))
             });
         }
         state.requests.get_mut(&running.ticket)?.phase = Phase::Executed { index: position.index };
@@ -601,15 +601,23 @@ fn abort_unless_fatal(error: Error) -> Result<BatchAbort, sqlite::Error> {
     );
     let error = match error {
         Error::Sqlite(failure @ (sqlite::Error::Unrepeatable(_) | sqlite::Error::CorruptDatabase { .. })) => {
-            Error::WriteFailed(failure.to_string())
+            Error::Discarded(DiscardedWrite::Failed(failure.to_string()))
         }
         Error::Sqlite(missing @ sqlite::Error::MissingExtensions { .. }) => {
             Error::ApplyPaused(format!("{missing}; restart this node with the required extensions"))
         }
-        Error::Sqlite(limit @ sqlite::Error::OutOfMemory(_)) => Error::WriteExceedsMemoryLimit(limit.to_string()),
-        Error::Sqlite(limit @ sqlite::Error::StackExhausted) => Error::WriteFailed(limit.to_string()),
-        Error::Sqlite(full) if full.is_disk_full() => Error::WriteOutOfDiskSpace(error_chain(&full)),
-        Error::Sqlite(exhausted) if exhausted.is_retryable() => Error::WriteOutOfResources(error_chain(&exhausted)),
+        Error::Sqlite(limit @ sqlite::Error::OutOfMemory(_)) => {
+            Error::Discarded(DiscardedWrite::ExceedsMemoryLimit(limit.to_string()))
+        }
+        Error::Sqlite(limit @ sqlite::Error::StackExhausted) => {
+            Error::Discarded(DiscardedWrite::Failed(limit.to_string()))
+        }
+        Error::Sqlite(full) if full.is_disk_full() => {
+            Error::Discarded(DiscardedWrite::OutOfDiskSpace(error_chain(&full)))
+        }
+        Error::Sqlite(exhausted) if exhausted.is_retryable() => {
+            Error::Discarded(DiscardedWrite::OutOfResources(error_chain(&exhausted)))
+        }
         Error::Sqlite(fatal) => return Err(fatal),
         error => error,
     };

@@ -12,7 +12,7 @@ use std::time::Duration;
 use protocol::entry::Command;
 use protocol::request::KeyOrigin;
 
-use crate::error::Error;
+use crate::error::{DiscardedWrite, Error};
 use crate::node::proposal_queue::{Phase, ProposalQueue, QueueState, Ticket};
 
 /// Maximum number of expedited key series. The oldest series belongs to a process that has long since exited.
@@ -20,7 +20,7 @@ const EXPEDITED_SERIES_MAX: usize = 16;
 
 impl ProposalQueue {
     /// Expedites the current and future writes whose keys belong to the series `series_id` (leader only). If such a
-    /// write has been executing for longer than `execution_time_max`, it fails with [`Error::WriteCanceled`].
+    /// write has been executing for longer than `execution_time_max`, it fails with [`DiscardedWrite::Canceled`].
     pub fn expedite_writes(&self, series_id: u64, execution_time_max: Duration) {
         self.expedited_series.send_if_modified(|series| {
             let is_new = !series.contains(&series_id);
@@ -41,7 +41,7 @@ impl ProposalQueue {
             match phase {
                 Phase::Waiting => self.expedite(&mut state, ticket),
                 Phase::Running if running_time > Some(execution_time_max) => {
-                    state.complete(ticket, Err(Error::WriteCanceled));
+                    state.complete(ticket, Err(Error::Discarded(DiscardedWrite::Canceled)));
                 }
                 Phase::Running | Phase::Executed { .. } => {}
             }

@@ -5,7 +5,7 @@
 //!
 //! ```text
 //!  checks ──► own problem ──┐
-//!  health reports of peers ─┴─► raft::election::successor ───► transfer ── no progress ──► step down; the others hold an election
+//!  health reports of peers ─┴─► successor ─────────► transfer ── no progress ──► step down; the others hold an election
 //! ```
 //!
 //! Leadership must not bounce when all voters have the same problem. Each node therefore reports whether it is healthy
@@ -24,7 +24,7 @@ use protocol::fault;
 use tokio::time::Instant;
 use tracing::{info, warn};
 
-use crate::error::Error;
+use crate::error::{Error, MembershipError};
 use crate::health::ReplicaHealth;
 use crate::health::report::{Fitness, PeerReports};
 use crate::member::{Leadership, NodeId};
@@ -325,7 +325,9 @@ async fn give_way(
         }
     };
     match transfer.await {
-        Err(Error::NoPeer) => info!("no voter is ready to take over leadership, will retry"),
+        Err(Error::Membership(MembershipError::NoPeer)) => {
+            info!("no voter is ready to take over leadership, will retry")
+        }
         Err(error) if raft_node.is_leader(Leadership::Active) => {
             warn!(%error, "could not transfer leadership, will retry");
         }

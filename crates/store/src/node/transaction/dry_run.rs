@@ -19,8 +19,8 @@ impl Transactions {
     ///
     /// # Errors
     ///
-    /// Returns the errors of a linearizable read, and [`Error::TransactionAborted`] or
-    /// [`Error::TransactionExceedsLimit`] if the execution did not finish.
+    /// Returns the errors of a linearizable read, and [`TransactionError::Aborted`](crate::error::TransactionError::Aborted) or
+    /// [`TransactionError::ExceedsLimit`](crate::error::TransactionError::ExceedsLimit) if the execution did not finish.
     pub async fn dry_run(
         self: &Arc<Self>,
         request: WriteRequest,

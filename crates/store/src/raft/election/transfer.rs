@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
 use tracing::info;
 
-use crate::error::Error;
+use crate::error::{Error, MembershipError};
 use crate::member::{Leadership, Peer};
 use crate::raft::election::successor;
 use crate::raft::election::successor::TransferReason;
@@ -76,8 +76,8 @@ impl LeadershipTransfers {
         successor::may_have_successor(&self.node, reason)
     }
 
-    /// Transfers leadership to the voter named `target`, or else to the best [successor](crate::raft::election::successor). See
-    /// [`crate::node::membership::Membership::transfer_leadership`].
+    /// Transfers leadership to the voter named `target`, or else to the best
+    /// [successor](crate::raft::election::successor). See [`crate::node::membership::Membership::transfer_leadership`].
     pub(crate) async fn transfer_leadership(
         &self,
         target: Option<&str>,
@@ -90,9 +90,9 @@ impl LeadershipTransfers {
             let leader = timeout_at(deadline, self.hand_over(term, &successor, reason))
                 .await
                 .map_err(|_| {
-                    Error::Membership(
+                    Error::Membership(MembershipError::Rejected(
                         "no node took over leadership in time; the transfer may still complete".to_owned(),
-                    )
+                    ))
                 })??;
             let is_reelected = leader == self.node.id.0;
             if leader == successor.id.0 || (target.is_none() && !is_reelected) {
@@ -100,10 +100,10 @@ impl LeadershipTransfers {
             }
             // If this node was reelected instead, a necessary transfer starts again.
             if !is_reelected || reason.kind() == TransferKind::Optional {
-                return Err(Error::Membership(
+                return Err(Error::Membership(MembershipError::Rejected(
                     "a different node was elected instead of the requested target; send the request to the new leader"
                         .to_owned(),
-                ));
+                )));
             }
         }
     }
@@ -119,10 +119,10 @@ impl LeadershipTransfers {
         timeout_at(deadline, self.prepare_successor(target, reason, deadline))
             .await
             .map_err(|_| {
-                Error::Membership(
+                Error::Membership(MembershipError::Rejected(
                     "the next leader did not catch up in time, so leadership was not transferred; try again later"
                         .to_owned(),
-                )
+                ))
             })?
     }
 
@@ -141,7 +141,7 @@ impl LeadershipTransfers {
                 Some(name) => self.check_successor(name)?,
                 None => successor::find_successor(&self.node, reason, time_max)
                     .await
-                    .ok_or(Error::NoPeer)?,
+                    .ok_or(Error::Membership(MembershipError::NoPeer))?,
             };
             let has_caught_up = || self.node.status().match_index(successor.id.0) >= before.committed;
             // Choose again after a while, because the successor may have failed.
@@ -198,15 +198,15 @@ impl LeadershipTransfers {
         let mut members = self.node.membership().members().into_iter();
         let member = members
             .find(|member| member.peer.name == name)
-            .ok_or(Error::UnknownNode)?;
+            .ok_or(Error::Membership(MembershipError::UnknownNode))?;
         let id = member.peer.id;
         if id == self.node.id {
-            return Err(Error::AlreadyLeader);
+            return Err(Error::Membership(MembershipError::AlreadyLeader));
         }
         if !member.is_active_voter() {
-            return Err(Error::Membership(format!(
+            return Err(Error::Membership(MembershipError::Rejected(format!(
                 "node {name} is not a voter, so it cannot become the leader"
-            )));
+            ))));
         }
         let problem = if peers.is_quarantined(id) {
             "is in quarantine"
@@ -219,9 +219,9 @@ impl LeadershipTransfers {
         } else {
             return Ok(member.peer);
         };
-        Err(Error::Membership(format!(
+        Err(Error::Membership(MembershipError::Rejected(format!(
             "node {name} {problem}; choose another node or omit the target"
-        )))
+        ))))
     }
 
     /// Returns whether this node has started to transfer leadership in `term`.

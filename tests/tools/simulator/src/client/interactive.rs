@@ -10,6 +10,7 @@ use checkers::client::{ClientOperation, WRITE_ATTEMPTS_MAX};
 use checkers::transport::StatementResults;
 use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, RequestKind, SessionCounters, Statement};
 use store::Error;
+use store::error::TransactionError;
 use store::member::Leadership;
 use store::node::transaction::{CommitOutcome, InteractiveTransaction, TransactionMode};
 
@@ -155,7 +156,7 @@ impl SimTransport {
                 Some(results)
             }
             Err(error) => {
-                if matches!(error, Error::TransactionConflict) {
+                if matches!(error, Error::Transaction(TransactionError::Conflict)) {
                     self.world.counts.add("conflicts before COMMIT");
                 }
                 None

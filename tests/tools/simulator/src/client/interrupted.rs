@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use protocol::request::{RequestKind, Statement};
 use store::Error;
+use store::error::DiscardedWrite;
 use tokio::time::timeout;
 
 use super::api::{HttpOutcome, make_request, send_request};
@@ -87,7 +88,7 @@ impl SimClient {
                 _ = running.process.crashed() => return Outcome::Unknown,
                 result = write => result,
             };
-            if is_canceled != matches!(result, Err(Error::WriteCanceled)) {
+            if is_canceled != matches!(result, Err(Error::Discarded(DiscardedWrite::Canceled))) {
                 self.world.fail(format!(
                     "canceling a write returned {is_canceled}, but its result is {result:?}"
                 ));

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use protocol::entry::{LoadChunk, LoadFormat};
 use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, WriteReply};
 use store::Error;
+use store::error::MembershipError;
 use store::node::load::LoadRequest;
 
 use super::{REQUEST_TIMEOUT, await_response, backup, describe_response, wait_until_readable};
@@ -144,7 +145,9 @@ pub async fn run_boot_import(world: &World, machine: MachineId, rng: &mut Seeded
     };
     let outcome = match &response {
         Some(Ok(())) => ObservedOutcome::Committed,
-        Some(Err(error)) if is_definite_rejection(error) || matches!(error, Error::Membership(_)) => {
+        Some(Err(error))
+            if is_definite_rejection(error) || matches!(error, Error::Membership(MembershipError::Rejected(_))) =>
+        {
             ObservedOutcome::Rejected
         }
         Some(Err(_)) | None => ObservedOutcome::Unknown,
