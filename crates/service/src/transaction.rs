@@ -35,7 +35,7 @@ use protocol::request::{ClientKey, StatementDescription};
 use store::Node;
 use store::error::WriteOutcome;
 use store::member::NodeId;
-use store::node::transaction::{CommitOutcome, replay_time_max};
+use store::node::transaction::{BeginOptions, CommitOutcome, RequestOptions, replay_time_max};
 use tracing::debug;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -431,14 +431,13 @@ impl Transactions {
         let counters = begin.counters.unwrap_or_default();
         let busy_timeout = begin.busy_timeout_ms.map(|ms| Duration::from_millis(ms.into()));
         let lock_timeout = caller.timeout.min(busy_timeout.unwrap_or(Duration::MAX));
-        let mut transaction = node.transactions().begin(begin.mode(), counters, lock_timeout).await?;
+        let options = BeginOptions {
+            counters,
+            foreign_keys: begin.foreign_keys,
+            consistency: begin.read.map(|read| make_read_request(caller, read)),
+        };
+        let transaction = node.transactions().begin(begin.mode(), options, lock_timeout).await?;
         self.check_not_draining(caller)?;
-        if let Some(on) = begin.foreign_keys {
-            transaction.enforce_foreign_keys(on);
-        }
-        if let Some(read) = begin.read {
-            transaction.set_consistency(make_read_request(caller, read));
-        }
         let high = node.writer().generate_random_id();
         let low = node.writer().generate_random_id();
         let token = TransactionToken {
@@ -519,13 +518,15 @@ impl Transactions {
             }
             .map(|description| reply.description = description),
             None => {
-                transaction.set_execution_timeout(request.execution_timeout());
-                transaction.set_busy_timeout_ms(request.busy_timeout_ms);
-                transaction.set_client(caller.client);
-                if let Some(spool) = spool {
-                    transaction.set_row_spool(spool);
-                }
-                let running = transaction.run(request.statements.clone(), request.kind(), caller.timeout);
+                let options = RequestOptions {
+                    kind: request.kind(),
+                    timeout: caller.timeout,
+                    execution_timeout: request.execution_timeout(),
+                    busy_timeout_ms: request.busy_timeout_ms,
+                    client: caller.client,
+                    row_spool: spool.map(|spool| spool as _),
+                };
+                let running = transaction.run(request.statements.clone(), options);
                 let results = running.await.map_err(Error::from);
                 results.map(|results| reply.results = results)
             }

@@ -109,6 +109,53 @@ pub enum CommitOutcome {
     ForeignKeyViolation(SqlError),
 }
 
+/// The settings that are fixed when a transaction begins.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct BeginOptions {
+    /// The values of `last_insert_rowid()`, `changes()` and `total_changes()` after the client's previous transaction
+    /// ([`InteractiveTransaction::counters`]).
+    pub counters: SessionCounters,
+    /// Whether foreign keys are enforced. `None` uses the cluster setting.
+    pub foreign_keys: Option<bool>,
+    /// How current the snapshot of a read-only transaction must be. The timeout of the first statement replaces its
+    /// timeout. `None` means linearizable, which a transaction that can write always is.
+    pub consistency: Option<ReadRequest>,
+}
+
+/// The settings of one call to [`InteractiveTransaction::run`].
+pub struct RequestOptions {
+    /// The kind of request that the statements belong to.
+    pub kind: RequestKind,
+    /// The limit on the time spent waiting, e.g. for the write lock.
+    pub timeout: Duration,
+    /// The limit on the execution time. `None` selects the default; see [`Writer::execution_time_max`]. A longer limit
+    /// also raises the total time for which the transaction keeps the write lock while other writers wait, so that a
+    /// long migration can commit.
+    pub execution_timeout: Option<Duration>,
+    /// The limit on each wait for the write lock, by this request or by a COMMIT that follows it. With `None`, only
+    /// `timeout` applies.
+    pub busy_timeout_ms: Option<u32>,
+    /// The client address that [`ProposalQueue::active_writes`] reports.
+    pub client: Option<SocketAddr>,
+    /// Receives the large results of a read-only transaction. The call then returns only the parts of the results that
+    /// the spool has not received.
+    pub row_spool: Option<Arc<dyn RowSpool>>,
+}
+
+impl RequestOptions {
+    /// Returns the options of a request that has the default limits and no spool.
+    pub fn new(kind: RequestKind, timeout: Duration) -> Self {
+        Self {
+            kind,
+            timeout,
+            execution_timeout: None,
+            busy_timeout_ms: None,
+            client: None,
+            row_spool: None,
+        }
+    }
+}
+
 /// An open transaction. Dropping it rolls it back.
 pub struct InteractiveTransaction {
     transactions: Arc<Transactions>,
@@ -120,13 +167,8 @@ pub struct InteractiveTransaction {
     foreign_keys: Option<bool>,
     /// What the fork must contain when it is opened.
     consistency: ReadRequest,
-    /// The client's limit on the execution time of each request. `None` selects the default.
-    execution_timeout: Option<Duration>,
-    /// The client's limit on each wait for the write lock.
-    busy_timeout_ms: Option<u32>,
-    client: Option<SocketAddr>,
-    /// See [`Self::set_row_spool`].
-    row_spool: Option<Arc<dyn RowSpool>>,
+    /// The options of the latest request. They also apply to a COMMIT or a description that follows it.
+    request: RequestOptions,
     lock_guard: Option<WriteLockGuard>,
     /// Makes a pause of all writes wait for this transaction. `None` while the transaction only reads.
     admitted: Option<AdmittedWrite>,
@@ -250,9 +292,6 @@ impl Transactions {
     /// Begins a transaction on this node. If the transaction ends successfully, it has seen every write that was
     /// acknowledged before its first statement.
     ///
-    /// `counters` contains the values of `last_insert_rowid()`, `changes()` and `total_changes()` after the client's
-    /// previous transaction ([`InteractiveTransaction::counters`]).
-    ///
     /// # Errors
     ///
     /// Returns [`Error::NotLeader`] if the mode requires the leader and this node is not an active leader,
@@ -260,7 +299,7 @@ impl Transactions {
     pub fn begin(
         self: &Arc<Self>,
         mode: TransactionMode,
-        counters: SessionCounters,
+        options: BeginOptions,
         timeout: Duration,
     ) -> BoxFuture<'_, Result<InteractiveTransaction, Error>> {
         Box::pin(async move {
@@ -269,25 +308,10 @@ impl Transactions {
                 // Followers forward to a new leader before it is active, but only an active leader grants the write lock.
                 self.raft_node.require_leadership(Leadership::Active)?;
             }
-            let mut transaction = InteractiveTransaction {
-                transactions: self.clone(),
-                mode,
-                counters,
-                foreign_keys: None,
-                consistency: ReadRequest::new(ReadLevel::Linearizable, timeout),
-                execution_timeout: None,
-                busy_timeout_ms: None,
-                client: None,
-                row_spool: None,
-                lock_guard: None,
-                admitted: match mode {
-                    TransactionMode::Write | TransactionMode::Concurrent => Some(self.writer.write_pause().admit()?),
-                    TransactionMode::Deferred | TransactionMode::Read => None,
-                },
-                last_request: None,
-                head_fork: None,
-                phase: Phase::NotStarted,
-            };
+            let mut transaction = InteractiveTransaction::new(self.clone(), mode, options, timeout);
+            if matches!(mode, TransactionMode::Write | TransactionMode::Concurrent) {
+                transaction.admitted = Some(self.writer.write_pause().admit()?);
+            }
             if mode == TransactionMode::Write {
                 transaction.acquire_write_lock(Instant::now() + timeout).await?;
                 // Leadership may have moved during the wait, and only the leader's lock excludes other writers.
@@ -423,60 +447,41 @@ impl CommitOutcome {
 }
 
 impl InteractiveTransaction {
-    /// Overrides the cluster's foreign key setting. Must be called before the first statement.
-    pub fn enforce_foreign_keys(&mut self, enabled: bool) {
-        self.foreign_keys = Some(enabled);
-    }
-
-    /// Sets how current the snapshot of a read-only transaction must be. Must be called before the first statement, whose
-    /// timeout replaces that of `read`. Has no effect on a transaction that can write, which is always linearizable.
-    pub fn set_consistency(&mut self, read: ReadRequest) {
-        if self.mode == TransactionMode::Read {
-            self.consistency = read;
+    /// Returns a transaction that holds no lock, and that a pause of all writes does not wait for.
+    fn new(transactions: Arc<Transactions>, mode: TransactionMode, options: BeginOptions, timeout: Duration) -> Self {
+        let consistency = options.consistency.filter(|_| mode == TransactionMode::Read);
+        Self {
+            transactions,
+            mode,
+            counters: options.counters,
+            foreign_keys: options.foreign_keys,
+            consistency: consistency.unwrap_or_else(|| ReadRequest::new(ReadLevel::Linearizable, timeout)),
+            request: RequestOptions::new(RequestKind::Request, timeout),
+            lock_guard: None,
+            admitted: None,
+            last_request: None,
+            head_fork: None,
+            phase: Phase::NotStarted,
         }
-    }
-
-    /// Sets the limit on the execution time of each later call to [`Self::run`]. `None` selects the default; see
-    /// [`Writer::execution_time_max`]. A longer limit also raises the total time for which the transaction keeps the
-    /// write lock while other writers wait, so that a long migration can commit.
-    pub fn set_execution_timeout(&mut self, timeout: Option<Duration>) {
-        self.execution_timeout = timeout;
-    }
-
-    /// Sets the limit on each later wait for the write lock, by a statement or by the COMMIT. With `None`, only the
-    /// timeout of the request applies.
-    pub fn set_busy_timeout_ms(&mut self, timeout_ms: Option<u32>) {
-        self.busy_timeout_ms = timeout_ms;
-    }
-
-    /// Sets the client address that [`ProposalQueue::active_writes`] reports for later calls to [`Self::run`].
-    pub fn set_client(&mut self, client: Option<SocketAddr>) {
-        self.client = client;
-    }
-
-    /// Sets the spool that receives the large results of the next call to [`Self::run`], if the transaction is
-    /// read-only. That call then returns only the parts of the results that the spool has not received.
-    pub fn set_row_spool(&mut self, spool: Arc<dyn RowSpool>) {
-        self.row_spool = Some(spool);
     }
 
     /// Runs statements in order and returns one result per statement, including statements that fail.
     ///
-    /// `timeout` limits the time spent waiting, e.g. for the write lock. Exceeding the execution timeout, or dropping
-    /// the returned future before it completes, aborts the transaction.
+    /// Exceeding the execution timeout, or dropping the returned future before it completes, aborts the transaction.
     ///
     /// # Errors
     ///
     /// [`TransactionError::Aborted`], [`TransactionError::ExceedsLimit`], [`TransactionError::Lost`],
-    /// [`TransactionError::Conflict`] and [`TransactionError::Busy`] end the transaction. The first call can also return
-    /// any error of a read confirmation, and the first write can return [`Error::WritesPaused`]. Such an error does not
-    /// end the transaction, so the call can be retried.
+    /// [`TransactionError::Conflict`] and [`TransactionError::Busy`] end the transaction. The first call can also
+    /// return any error of a read confirmation, and the first write can return [`Error::WritesPaused`]. Such an error
+    /// does not end the transaction, so the call can be retried.
     pub fn run(
         &mut self,
         statements: Vec<Statement>,
-        kind: RequestKind,
-        timeout: Duration,
+        options: RequestOptions,
     ) -> BoxFuture<'_, Result<Vec<StatementResult>, Error>> {
+        let RequestOptions { kind, timeout, .. } = options;
+        self.request = options;
         Box::pin(async move {
             if let Err(quarantined) = self.transactions.health.check_quarantine() {
                 // A retry of this request would return to this node, whereas a new transaction can run on another.
@@ -494,7 +499,7 @@ impl InteractiveTransaction {
             }
             let queue = self.transactions.proposal_queue.clone();
             let write = ActiveWrite {
-                client: self.client,
+                client: self.request.client,
                 is_read_only: self.mode == TransactionMode::Read,
                 ..queue.make_active_write(statements.iter())
             };
@@ -535,7 +540,7 @@ impl InteractiveTransaction {
             let time_max = self.transactions.writer.execution_time_max(&statements, None);
             let queue = self.transactions.proposal_queue.clone();
             let write = ActiveWrite {
-                client: self.client,
+                client: self.request.client,
                 is_read_only: true,
                 ..queue.make_active_write(statements.iter())
             };
@@ -556,7 +561,7 @@ impl InteractiveTransaction {
         kind: RequestKind,
         deadline: Instant,
     ) -> Result<(Vec<StatementResult>, SessionCounters), Error> {
-        let spool = self.row_spool.take();
+        let spool = self.request.row_spool.take();
         // This future is copied for every statement, so the large futures that most statements do not need are boxed.
         // If it is dropped, the transaction stays in the `Ended` phase that is stored here.
         let mut state = match mem::replace(&mut self.phase, Phase::Ended(REQUEST_CANCELED_REASON.to_owned())) {
@@ -576,7 +581,7 @@ impl InteractiveTransaction {
         let time_max = self
             .transactions
             .writer
-            .execution_time_max(&statements, self.execution_timeout);
+            .execution_time_max(&statements, self.request.execution_timeout);
         let time_max_us = u64::try_from(time_max.as_micros()).unwrap_or(u64::MAX);
         state.entry.timeout_us = state.entry.timeout_us.saturating_add(time_max_us);
         let transactions = &self.transactions;
@@ -659,6 +664,7 @@ impl InteractiveTransaction {
     /// Suspends the idle timeout of the write lock, if this transaction has acquired it.
     fn begin_request(&self) -> Option<RunningRequest> {
         let hold_max = self
+            .request
             .execution_timeout
             .map(|requested| self.transactions.writer.execution_time_max(&[], Some(requested)));
         Some(self.lock_guard.as_ref()?.begin_request(hold_max.unwrap_or_default()))
@@ -676,7 +682,7 @@ impl InteractiveTransaction {
     async fn acquire_write_lock(&mut self, deadline: Instant) -> Result<(), Error> {
         self.mode = TransactionMode::Write;
         let transactions = &self.transactions;
-        let deadline = busy_deadline(self.busy_timeout_ms, deadline).unwrap_or(deadline);
+        let deadline = busy_deadline(self.request.busy_timeout_ms, deadline).unwrap_or(deadline);
         if transactions.limits.uses_write_lock
             && let Ok(term) = transactions.raft_node.require_leadership(Leadership::Active)
             && let Ok(lock_guard) = term.run(transactions.write_lock.acquire(deadline)).await
@@ -905,7 +911,7 @@ impl InteractiveTransaction {
                 Phase::Ended(reason) => return Err(self.end_with_reason(&reason)),
             };
             entry.key = Some(key);
-            entry.busy_timeout_ms = self.busy_timeout_ms;
+            entry.busy_timeout_ms = self.request.busy_timeout_ms;
             let _running = self.begin_request();
             let lock_guard = self.lock_guard.take();
             let (reply, command) = self.transactions.submit_commit(entry, lock_guard, timeout).await;

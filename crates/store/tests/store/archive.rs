@@ -4,12 +4,12 @@
 use std::ops::ControlFlow;
 
 use protocol::entry::LoadFormat;
-use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, RequestKind, SessionCounters, Statement};
+use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, RequestKind, Statement};
 use sqlite::QueryCancelToken;
 use store::environment::Runner;
 use store::node::archive::{ArchiveReplay, ArchiveSegment, NextSegment, RecoveryTarget, ReplayChecks, ReplayStop};
 use store::node::backup;
-use store::node::transaction::TransactionMode;
+use store::node::transaction::{BeginOptions, RequestOptions, TransactionMode};
 use store::{Error, Node};
 
 use crate::load::{append_chunks, load_bytes, make_database_file, split_into_chunks};
@@ -197,11 +197,11 @@ async fn replay_fails_at_a_commit_that_it_cannot_reproduce() {
     bytes[offset] ^= 1;
     let begun = node
         .transactions()
-        .begin(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
+        .begin(TransactionMode::Write, BeginOptions::default(), TIMEOUT);
     let mut transaction = begun.await.unwrap();
     let statements = vec![Statement::new("DELETE FROM t WHERE v = 'intact'")];
     transaction
-        .run(statements, RequestKind::Execute, TIMEOUT)
+        .run(statements, RequestOptions::new(RequestKind::Execute, TIMEOUT))
         .await
         .unwrap();
     transaction.commit(make_commit_key("a"), TIMEOUT).await.unwrap();

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use protocol::request::{ReadLevel, RequestKind, SessionCounters, Statement};
+use protocol::request::{ReadLevel, RequestKind, Statement};
 use sqlite::storage::disk;
 use sqlite::storage::disk::{FaultAction, FileFaults};
 use store::config::Config;
 use store::error::DiscardedWrite;
 use store::member::RecoveryMember;
-use store::node::transaction::TransactionMode;
+use store::node::transaction::{BeginOptions, RequestOptions, TransactionMode};
 use store::recovery::new_membership::preview_recovery;
 use store::{Error, Node};
 
@@ -194,15 +194,19 @@ async fn lock_holder_waits_for_a_write_that_only_a_replica_has_applied() {
 
     let begun = leader
         .transactions()
-        .begin(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
+        .begin(TransactionMode::Write, BeginOptions::default(), TIMEOUT);
     let mut transaction = begun.await.expect("the write lock");
     let delete = vec![Statement::new("DELETE FROM t")];
     let short = Duration::from_millis(50);
-    let stalled = transaction.run(delete.clone(), RequestKind::Execute, short).await;
+    let stalled = transaction
+        .run(delete.clone(), RequestOptions::new(RequestKind::Execute, short))
+        .await;
     assert!(matches!(stalled, Err(Error::ReadTimeout { .. })), "{stalled:?}");
 
     disk.has_free_space.store(true, Ordering::Relaxed);
-    let resumed = transaction.run(delete, RequestKind::Execute, TIMEOUT).await;
+    let resumed = transaction
+        .run(delete, RequestOptions::new(RequestKind::Execute, TIMEOUT))
+        .await;
     assert!(resumed.is_ok(), "{resumed:?}");
     assert_eq!(transaction.counters().changes, 1);
 }
@@ -225,10 +229,13 @@ async fn temporary_files_of_reads_count_toward_the_disk_budget() {
     assert_eq!(query(&node, &script, ReadLevel::None).await.unwrap(), ["80"]);
 
     let run_in_transaction = async |mode, sql: String| {
-        let begun = node.transactions().begin(mode, SessionCounters::default(), TIMEOUT);
+        let begun = node.transactions().begin(mode, BeginOptions::default(), TIMEOUT);
         let mut transaction = begun.await.unwrap();
         transaction
-            .run(vec![Statement::new(sql)], RequestKind::Request, TIMEOUT)
+            .run(
+                vec![Statement::new(sql)],
+                RequestOptions::new(RequestKind::Request, TIMEOUT),
+            )
             .await
     };
     for mode in [TransactionMode::Read, TransactionMode::Deferred] {

@@ -6,10 +6,10 @@
 
 use std::time::Duration;
 
-use protocol::request::{ReadLevel, RequestKind, SessionCounters, Statement, WriteReply};
+use protocol::request::{ReadLevel, RequestKind, Statement, WriteReply};
 use store::error::{DiscardedWrite, TransactionError};
 use store::node::proposal_queue::WriteOptions;
-use store::node::transaction::{InteractiveTransaction, TransactionMode};
+use store::node::transaction::{BeginOptions, InteractiveTransaction, RequestOptions, TransactionMode};
 use store::{BuiltIn, Error, LocalExtension, Node};
 use tokio::task::JoinHandle;
 
@@ -107,9 +107,12 @@ impl Workload {
     async fn begin_transaction(&self, node: &Node) -> InteractiveTransaction {
         let begun = node
             .transactions()
-            .begin(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
+            .begin(TransactionMode::Write, BeginOptions::default(), TIMEOUT);
         let mut transaction = begun.await.expect("a transaction");
-        let inserted = transaction.run(vec![Statement::new(&self.insert)], RequestKind::Request, TIMEOUT);
+        let inserted = transaction.run(
+            vec![Statement::new(&self.insert)],
+            RequestOptions::new(RequestKind::Request, TIMEOUT),
+        );
         assert_eq!(inserted.await.expect("a result")[0].error(), None, "{}", self.module);
         transaction
     }
@@ -215,8 +218,11 @@ async fn interrupted_transaction_has_no_effect() {
         let module = workload.module;
         let endless = || vec![Statement::new(&workload.endless)];
         let mut transaction = workload.begin_transaction(&node).await;
-        transaction.set_execution_timeout(Some(SHORT_TIMEOUT));
-        let result = transaction.run(endless(), RequestKind::Request, TIMEOUT).await;
+        let options = RequestOptions {
+            execution_timeout: Some(SHORT_TIMEOUT),
+            ..RequestOptions::new(RequestKind::Request, TIMEOUT)
+        };
+        let result = transaction.run(endless(), options).await;
         assert!(
             matches!(result, Err(Error::Transaction(TransactionError::Aborted(_)))),
             "{module}: {result:?}"
@@ -225,7 +231,7 @@ async fn interrupted_transaction_has_no_effect() {
 
         // The client disconnects.
         let mut transaction = workload.begin_transaction(&node).await;
-        let running = transaction.run(endless(), RequestKind::Request, TIMEOUT);
+        let running = transaction.run(endless(), RequestOptions::new(RequestKind::Request, TIMEOUT));
         let result = tokio::time::timeout(SHORT_TIMEOUT, running).await;
         assert!(result.is_err(), "{module}: {result:?}");
         drop(transaction);

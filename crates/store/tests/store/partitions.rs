@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use protocol::request::{RequestKind, SessionCounters, Statement};
+use protocol::request::{RequestKind, Statement};
 use store::Error;
-use store::node::transaction::TransactionMode;
+use store::node::transaction::{BeginOptions, RequestOptions, TransactionMode};
 use tokio::time::{Instant, sleep};
 
 use crate::availability::{partition, set_latencies};
@@ -45,11 +45,11 @@ async fn isolated_leader_rejects_the_writes_that_wait_for_an_idle_lock_holder() 
     execute_ok(&leader, &["CREATE TABLE t(id)"]).await;
     let begun = leader
         .transactions()
-        .begin(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
+        .begin(TransactionMode::Write, BeginOptions::default(), TIMEOUT);
     let mut holder = begun.await.expect("the write lock");
     let insert = vec![Statement::new("INSERT INTO t VALUES(1)")];
     holder
-        .run(insert, RequestKind::Execute, TIMEOUT)
+        .run(insert, RequestOptions::new(RequestKind::Execute, TIMEOUT))
         .await
         .expect("a result");
 

@@ -4,10 +4,10 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use protocol::request::{ReadLevel, RequestKind, SessionCounters, Statement, StatementResult, WriteReply};
+use protocol::request::{ReadLevel, RequestKind, Statement, StatementResult, WriteReply};
 use store::error::TransactionError;
 use store::member::Leadership;
-use store::node::transaction::{CommitOutcome, InteractiveTransaction, TransactionMode};
+use store::node::transaction::{BeginOptions, CommitOutcome, InteractiveTransaction, RequestOptions, TransactionMode};
 use store::{Error, Node};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
@@ -47,13 +47,16 @@ async fn measure_round_trips(operation: impl AsyncFn(u32)) -> f64 {
 async fn begin_immediate(node: &Node) -> InteractiveTransaction {
     let begun = node
         .transactions()
-        .begin(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
+        .begin(TransactionMode::Write, BeginOptions::default(), TIMEOUT);
     begun.await.unwrap()
 }
 
 async fn run(transaction: &mut InteractiveTransaction, sql: &str) -> Result<Vec<StatementResult>, Error> {
     transaction
-        .run(vec![Statement::new(sql)], RequestKind::Request, TIMEOUT)
+        .run(
+            vec![Statement::new(sql)],
+            RequestOptions::new(RequestKind::Request, TIMEOUT),
+        )
         .await
 }
 

@@ -13,7 +13,7 @@ use rusqlite::functions::FunctionFlags;
 use rusqlite::types::ValueRef;
 use rusqlite::{Connection, params};
 use store::Error;
-use store::node::transaction::{CommitOutcome, TransactionMode};
+use store::node::transaction::{BeginOptions, CommitOutcome, RequestOptions, TransactionMode};
 use test_wait::Wait;
 
 use crate::support::{Cluster, TIMEOUT, execute_ok, query};
@@ -211,17 +211,24 @@ async fn random_transactions_match_plain_sqlite() {
         let leader = cluster.leader().await;
         let mut followers = cluster.nodes.iter().filter(|node| node.peer() != leader.peer());
         let follower = followers.nth(number % 2).unwrap();
+        let options = BeginOptions {
+            counters: plain.counters(),
+            foreign_keys: Some(true),
+            consistency: None,
+        };
         let begin_result = follower
             .transactions()
-            .begin(TransactionMode::Concurrent, plain.counters(), TIMEOUT);
+            .begin(TransactionMode::Concurrent, options, TIMEOUT);
         let mut transaction = begin_result.await.unwrap();
-        transaction.enforce_foreign_keys(true);
         let mut results = Vec::new();
         for _ in 0..=random_below(9) {
             let sql = random_statement(&mut random_below);
             let result = loop {
                 let statement = vec![Statement::new(&sql)];
-                match transaction.run(statement, RequestKind::Request, TIMEOUT).await {
+                match transaction
+                    .run(statement, RequestOptions::new(RequestKind::Request, TIMEOUT))
+                    .await
+                {
                     // On a busy machine, the leader's lease can expire before the transaction starts. Retry until it is
                     // renewed.
                     Err(Error::NotLeader { .. }) if results.is_empty() => wait.pause("a lease").await,

@@ -10,12 +10,12 @@ use std::time::Duration;
 use common::responses::cluster::WriteMode;
 use futures_util::FutureExt;
 use futures_util::future::LocalBoxFuture;
-use protocol::request::{RequestKind, SessionCounters, Statement};
+use protocol::request::{RequestKind, Statement};
 use store::Node;
 use store::config::Config;
 use store::environment::Runner;
 use store::member::Leadership;
-use store::node::transaction::{CommitOutcome, TransactionMode};
+use store::node::transaction::{BeginOptions, CommitOutcome, RequestOptions, TransactionMode};
 use store::problems::ProblemKind;
 use tokio::time::{Instant, advance, sleep};
 
@@ -329,11 +329,11 @@ async fn drop_two_commits_on(followers: &[&str]) -> (Cluster, u64) {
     for key in ["first", "second"] {
         let begun = cluster.nodes[0]
             .transactions()
-            .begin(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
+            .begin(TransactionMode::Write, BeginOptions::default(), TIMEOUT);
         let mut transaction = begun.await.unwrap();
         let statements = [INSERT, "INSERT INTO t(v) VALUES(length(hex(zeroblob(100000))))"].map(Statement::new);
         transaction
-            .run(statements.into(), RequestKind::Execute, TIMEOUT)
+            .run(statements.into(), RequestOptions::new(RequestKind::Execute, TIMEOUT))
             .await
             .unwrap();
         match transaction.commit(make_commit_key(key), TIMEOUT).await.unwrap() {
@@ -442,11 +442,11 @@ async fn hold_write_lock(expected: Expected) {
     let leader = &cluster.nodes[0];
     let begun = leader
         .transactions()
-        .begin(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
+        .begin(TransactionMode::Write, BeginOptions::default(), TIMEOUT);
     let mut transaction = begun.await.unwrap();
     let statements = vec![Statement::new(INSERT)];
     transaction
-        .run(statements, RequestKind::Execute, TIMEOUT)
+        .run(statements, RequestOptions::new(RequestKind::Execute, TIMEOUT))
         .await
         .unwrap();
     sleep(12 * SECOND).await;
@@ -481,7 +481,7 @@ async fn repeat_transaction(leader: Node) {
     let begin = || {
         leader
             .transactions()
-            .begin(TransactionMode::Write, SessionCounters::default(), TIMEOUT)
+            .begin(TransactionMode::Write, BeginOptions::default(), TIMEOUT)
     };
     while let Ok(_transaction) = begin().await {
         sleep(SECOND / 5).await;

@@ -4,12 +4,12 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use protocol::request::{ReadLevel, RequestKind, SessionCounters, Statement};
+use protocol::request::{ReadLevel, RequestKind, Statement};
 use sqlite::storage::disk;
 use sqlite::storage::disk::{FaultAction, FileFaults};
 use sqlite::write::maintenance;
 use store::error::DiscardedWrite;
-use store::node::transaction::TransactionMode;
+use store::node::transaction::{BeginOptions, RequestOptions, TransactionMode};
 use store::problems::Problem;
 use store::{Error, Node};
 
@@ -117,10 +117,10 @@ async fn corruption_fails_a_statement_in_a_transaction_and_in_a_dry_run() {
 
     let begun = leader
         .transactions()
-        .begin(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
+        .begin(TransactionMode::Write, BeginOptions::default(), TIMEOUT);
     let mut transaction = begun.await.unwrap();
     let results = transaction
-        .run(statements, RequestKind::Execute, TIMEOUT)
+        .run(statements, RequestOptions::new(RequestKind::Execute, TIMEOUT))
         .await
         .unwrap();
     assert_eq!(results[0].error().unwrap().code, SQLITE_CORRUPT_INDEX);

@@ -4,11 +4,11 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use protocol::request::{ReadLevel, RequestKind, SessionCounters, Statement};
+use protocol::request::{ReadLevel, RequestKind, Statement};
 use store::error::TransactionError;
 use store::member::Leadership;
 use store::node::ReadRequest;
-use store::node::transaction::{InteractiveTransaction, TransactionMode};
+use store::node::transaction::{BeginOptions, InteractiveTransaction, RequestOptions, TransactionMode};
 use store::{Error, Node};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -66,8 +66,11 @@ async fn waits_for_the_write_lock_end() {
     let waits = async {
         let immediate = leader
             .transactions()
-            .begin(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
-        let first_write = deferred.run(vec![Statement::new(UPDATE)], RequestKind::Request, TIMEOUT);
+            .begin(TransactionMode::Write, BeginOptions::default(), TIMEOUT);
+        let first_write = deferred.run(
+            vec![Statement::new(UPDATE)],
+            RequestOptions::new(RequestKind::Request, TIMEOUT),
+        );
         let (write, immediate, first_write) = tokio::join!(execute(&leader, &[UPDATE]), immediate, first_write);
         [write.err(), immediate.err(), first_write.err()]
     };
@@ -100,7 +103,9 @@ async fn wait_for_unpublished_rows_ends_and_their_write_keeps_its_outcome() {
     let read = async {
         let mut holder = begin_transaction(&leader, TransactionMode::Write).await;
         let select = vec![Statement::new("SELECT n FROM stock")];
-        holder.run(select, RequestKind::Request, TIMEOUT).await
+        holder
+            .run(select, RequestOptions::new(RequestKind::Request, TIMEOUT))
+            .await
     };
     let both = async { tokio::join!(execute(&leader, &[UPDATE]), read) };
     let (write, read) = depose_during(&cluster, &leader, both).await;

@@ -5,13 +5,11 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use protocol::entry::ConflictCause;
-use protocol::request::{
-    ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, ReadLevel, RequestKind, SessionCounters, Statement,
-};
+use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, ReadLevel, RequestKind, Statement};
 use store::error::{DiscardedWrite, TransactionError, WriteOutcome};
 use store::member::Leadership;
 use store::node::proposal_queue::WriteOptions;
-use store::node::transaction::{CommitOutcome, InteractiveTransaction, TransactionMode};
+use store::node::transaction::{BeginOptions, CommitOutcome, InteractiveTransaction, RequestOptions, TransactionMode};
 use store::{Error, Node};
 use tokio::time::Instant;
 
@@ -29,17 +27,17 @@ pub fn make_commit_key(name: &str) -> IdempotencyKey {
 }
 
 pub async fn begin_transaction(node: &Node, mode: TransactionMode) -> InteractiveTransaction {
-    let result = node
-        .transactions()
-        .begin(mode, SessionCounters::default(), TIMEOUT)
-        .await;
+    let result = node.transactions().begin(mode, BeginOptions::default(), TIMEOUT).await;
     result.unwrap_or_else(|error| panic!("begin: {error}"))
 }
 
 /// Runs a statement that must not fail.
 pub async fn run_ok(transaction: &mut InteractiveTransaction, sql: &str) {
     let result = transaction
-        .run(vec![Statement::new(sql)], RequestKind::Request, TIMEOUT)
+        .run(
+            vec![Statement::new(sql)],
+            RequestOptions::new(RequestKind::Request, TIMEOUT),
+        )
         .await;
     let results = result.expect("an open transaction");
     assert!(!matches!(results[0].kind, Some(OutcomeKind::Error(_))), "{results:?}");
@@ -90,7 +88,7 @@ async fn a_follower_runs_transactions_that_the_leader_commits() {
         .expect("a follower");
     let rejected = follower
         .transactions()
-        .begin(TransactionMode::Write, SessionCounters::default(), TIMEOUT)
+        .begin(TransactionMode::Write, BeginOptions::default(), TIMEOUT)
         .await;
     assert!(matches!(rejected, Err(Error::NotLeader { .. })));
     let mut outcomes = Vec::new();
@@ -138,13 +136,17 @@ async fn deferred_transaction_detects_conflicts_at_first_write() {
     run_ok(&mut late, "SELECT n FROM stock").await;
     execute_ok(&leader, &["UPDATE stock SET n = 0"]).await;
     let write = vec![Statement::new("UPDATE stock SET n = 9")];
-    let rejected = late.run(write.clone(), RequestKind::Execute, TIMEOUT).await;
+    let rejected = late
+        .run(write.clone(), RequestOptions::new(RequestKind::Execute, TIMEOUT))
+        .await;
     assert!(
         matches!(rejected, Err(Error::Transaction(TransactionError::Conflict))),
         "{rejected:?}"
     );
     // The statement must not run in autocommit mode after the transaction has ended.
-    let aborted = late.run(write, RequestKind::Execute, TIMEOUT).await;
+    let aborted = late
+        .run(write, RequestOptions::new(RequestKind::Execute, TIMEOUT))
+        .await;
     assert!(
         matches!(aborted, Err(Error::Transaction(TransactionError::Aborted(_)))),
         "{aborted:?}"
@@ -157,7 +159,10 @@ async fn read_only_transaction_rejects_writes_but_can_commit() {
     let (_cluster, leader) = form_cluster_with_stock_table().await;
     let mut reading = begin_transaction(&leader, TransactionMode::Read).await;
     let write = vec![Statement::new("UPDATE stock SET n = 9")];
-    let rejected = reading.run(write, RequestKind::Execute, TIMEOUT).await.expect("open");
+    let rejected = reading
+        .run(write, RequestOptions::new(RequestKind::Execute, TIMEOUT))
+        .await
+        .expect("open");
     assert!(
         matches!(&rejected[0].kind, Some(OutcomeKind::Error(error)) if error.code == protocol::error::SQLITE_READONLY),
         "{rejected:?}"
@@ -270,7 +275,10 @@ async fn running_statement_and_the_write_that_waits_for_its_lock_can_be_canceled
         );
         assert!(leader.proposal_queue().cancel_write(running.id));
     };
-    let run = transaction.run(vec![Statement::new(endless)], RequestKind::Request, TIMEOUT);
+    let run = transaction.run(
+        vec![Statement::new(endless)],
+        RequestOptions::new(RequestKind::Request, TIMEOUT),
+    );
     let (result, ()) = tokio::join!(run, cancel_both);
     assert!(
         matches!(result, Err(Error::Transaction(TransactionError::Aborted(_)))),
@@ -344,7 +352,7 @@ async fn new_leader_rejects_begin_until_it_can_grant_the_write_lock() {
     for mode in [TransactionMode::Write, TransactionMode::Deferred] {
         let begun = successor
             .transactions()
-            .begin(mode, SessionCounters::default(), TIMEOUT)
+            .begin(mode, BeginOptions::default(), TIMEOUT)
             .await;
         assert!(matches!(begun, Err(Error::NotLeader { leader: None })), "{mode:?}");
     }
@@ -381,7 +389,10 @@ async fn first_statement_stops_waiting_if_no_election_can_succeed() {
         cluster.network.conditions.lock().partitioned = [node.peer().name.clone()].into();
         let started_at = Instant::now();
         let failed = transaction
-            .run(vec![Statement::new("SELECT 1")], RequestKind::Request, TIMEOUT)
+            .run(
+                vec![Statement::new("SELECT 1")],
+                RequestOptions::new(RequestKind::Request, TIMEOUT),
+            )
             .await;
         assert_eq!(failed.map_err(|error| error.outcome()), Err(WriteOutcome::NotAppended));
         assert!(started_at.elapsed() < Duration::from_secs(5));

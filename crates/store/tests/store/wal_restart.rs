@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use protocol::request::{RequestKind, SessionCounters, Statement};
+use protocol::request::{RequestKind, Statement};
 use sqlite::{ContentSnapshot, QueryCancelToken, ReaderLease, SnapshotLimits};
 use store::config::Config;
 use store::environment::Runner;
 use store::error::TransactionError;
-use store::node::transaction::{CommitOutcome, InteractiveTransaction, TransactionMode};
+use store::node::transaction::{BeginOptions, CommitOutcome, InteractiveTransaction, RequestOptions, TransactionMode};
 use store::{Error, Node, ReadLength};
 use tokio::time::{Instant, sleep};
 
@@ -47,7 +47,10 @@ fn wal_file_bytes(cluster: &Cluster) -> u64 {
 
 async fn run(transaction: &mut InteractiveTransaction, sql: &str) -> Result<(), Error> {
     let results = transaction
-        .run(vec![Statement::new(sql)], RequestKind::Request, TIMEOUT)
+        .run(
+            vec![Statement::new(sql)],
+            RequestOptions::new(RequestKind::Request, TIMEOUT),
+        )
         .await?;
     assert_eq!(results[0].error(), None);
     Ok(())
@@ -55,10 +58,7 @@ async fn run(transaction: &mut InteractiveTransaction, sql: &str) -> Result<(), 
 
 /// Begins a transaction, and takes its snapshot.
 async fn open_transaction(node: &Node, mode: TransactionMode) -> InteractiveTransaction {
-    let begun = node
-        .transactions()
-        .begin(mode, SessionCounters::default(), TIMEOUT)
-        .await;
+    let begun = node.transactions().begin(mode, BeginOptions::default(), TIMEOUT).await;
     let mut transaction = begun.expect("a leader");
     run(&mut transaction, "SELECT 1").await.expect("a new transaction");
     transaction

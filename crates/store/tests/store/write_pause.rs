@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use common::responses::cluster::WriteMode;
 use protocol::entry::{LoadChunk, SettingsChange};
-use protocol::request::{ReadLevel, RequestKind, SessionCounters, Statement};
+use protocol::request::{ReadLevel, RequestKind, Statement};
 use store::environment::Runner;
-use store::node::transaction::{CommitOutcome, TransactionMode};
+use store::node::transaction::{BeginOptions, CommitOutcome, RequestOptions, TransactionMode};
 use store::{Error, Node};
 use tokio::time::{Instant, sleep};
 
@@ -53,7 +53,7 @@ async fn pause_rejects_only_sql_and_loads() {
         .dry_run(write.clone(), TIMEOUT, TIMEOUT)
         .await
         .unwrap();
-    let begin = |mode| leader.transactions().begin(mode, SessionCounters::default(), TIMEOUT);
+    let begin = |mode| leader.transactions().begin(mode, BeginOptions::default(), TIMEOUT);
     for error in [
         // This write does not wait for the lock of the open transaction.
         leader.writer().write(write, Duration::from_secs(1)).await.err(),
@@ -82,7 +82,10 @@ async fn deferred_transaction_reads_during_the_pause_and_can_retry_its_first_wri
     let mut transaction = begin_transaction(&leader, TransactionMode::Deferred).await;
     for _ in 0..2 {
         let rejected = transaction
-            .run(vec![Statement::new(UPDATE)], RequestKind::Request, TIMEOUT)
+            .run(
+                vec![Statement::new(UPDATE)],
+                RequestOptions::new(RequestKind::Request, TIMEOUT),
+            )
             .await;
         assert!(matches!(rejected, Err(Error::WritesPaused)), "{rejected:?}");
         run_ok(&mut transaction, "SELECT n FROM stock").await;

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use protocol::request::{SessionCounters, WriteReply, WriteRequest};
+use protocol::request::{WriteReply, WriteRequest};
 use sqlite::ForkError;
 use tokio::time::Instant;
 
 use crate::error::Error;
-use crate::node::transaction::{AbortCause, TransactionMode, Transactions};
+use crate::node::transaction::{AbortCause, BeginOptions, InteractiveTransaction, TransactionMode, Transactions};
 
 const SNAPSHOT_RELEASED_REASON: &str = "the dry run was interrupted because concurrent writes filled the WAL, or because the node is replacing its \
      database or stopping; try again when there are fewer writes";
@@ -19,19 +19,24 @@ impl Transactions {
     ///
     /// # Errors
     ///
-    /// Returns the errors of a linearizable read, and [`TransactionError::Aborted`](crate::error::TransactionError::Aborted) or
-    /// [`TransactionError::ExceedsLimit`](crate::error::TransactionError::ExceedsLimit) if the execution did not finish.
+    /// Returns the errors of a linearizable read, and
+    /// [`TransactionError::Aborted`](crate::error::TransactionError::Aborted) or
+    /// [`TransactionError::ExceedsLimit`](crate::error::TransactionError::ExceedsLimit) if the execution did not
+    /// finish.
     pub async fn dry_run(
         self: &Arc<Self>,
         request: WriteRequest,
         timeout: Duration,
         execution_time_max: Duration,
     ) -> Result<WriteReply, Error> {
-        let counters = SessionCounters::default();
-        // A dry run never commits, so a pause of all writes treats it as a read.
-        let mut transaction = self.begin(TransactionMode::Read, counters, timeout).await?;
-        transaction.mode = TransactionMode::Concurrent;
-        let fork = transaction.open_fork(counters, Instant::now() + timeout).await?.fork;
+        self.health.check_quarantine()?;
+        // A dry run never commits, so a pause of all writes neither rejects it nor waits for it.
+        let options = BeginOptions::default();
+        let mut transaction = InteractiveTransaction::new(self.clone(), TransactionMode::Concurrent, options, timeout);
+        let fork = transaction
+            .open_fork(options.counters, Instant::now() + timeout)
+            .await?
+            .fork;
         let executed = transaction.run_in_fork(fork.handle(), execution_time_max, move || {
             fork.dry_run(&request).map_err(|error| match error {
                 ForkError::Aborted => AbortCause {

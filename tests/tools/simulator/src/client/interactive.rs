@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use checkers::client::{ClientOperation, WRITE_ATTEMPTS_MAX};
 use checkers::transport::StatementResults;
-use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, RequestKind, SessionCounters, Statement};
+use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, RequestKind, Statement};
 use store::Error;
 use store::error::TransactionError;
 use store::member::Leadership;
-use store::node::transaction::{CommitOutcome, InteractiveTransaction, TransactionMode};
+use store::node::transaction::{BeginOptions, CommitOutcome, InteractiveTransaction, RequestOptions, TransactionMode};
 
 use super::transport::{SimTransport, convert_results};
 use super::{REQUEST_TIMEOUT, SimClient, is_any_database_corrupt, is_definite_rejection};
@@ -109,7 +109,7 @@ impl SimTransport {
         let begun = tokio::select! {
             biased;
             _ = running.process.crashed() => return None,
-            begun = running.node.transactions().begin(mode, SessionCounters::default(), REQUEST_TIMEOUT) => begun,
+            begun = running.node.transactions().begin(mode, BeginOptions::default(), REQUEST_TIMEOUT) => begun,
         };
         let key = ClientKey {
             key: format!("transaction {}-{}", self.id, self.transaction_count),
@@ -142,7 +142,7 @@ impl SimTransport {
         let ran = tokio::select! {
             biased;
             _ = open.running.process.crashed() => return None,
-            ran = open.transaction.run(statements, kind, REQUEST_TIMEOUT) => ran,
+            ran = open.transaction.run(statements, RequestOptions::new(kind, REQUEST_TIMEOUT)) => ran,
         };
         match ran.map(|results| convert_results(&results[usize::from(has_failing_statement)..])) {
             // This machine's database may be corrupt, or its process has crashed. Do not compute new values from

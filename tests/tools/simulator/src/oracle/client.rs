@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use protocol::entry::SettingsChange;
-use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, SessionCounters, WriteReply};
-use store::node::transaction::{CommitOutcome, TransactionMode};
+use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, WriteReply};
+use store::node::transaction::{BeginOptions, CommitOutcome, RequestOptions, TransactionMode};
 use store::{Error, Node};
 
 use crate::client::is_definite_rejection;
@@ -269,11 +269,14 @@ async fn run_transaction(node: &Node, request: &GeneratedRequest, key: Idempoten
     };
     let begun = node
         .transactions()
-        .begin(mode, SessionCounters::default(), REQUEST_TIMEOUT)
+        .begin(mode, BeginOptions::default(), REQUEST_TIMEOUT)
         .await;
     let mut transaction = begun.ok()?;
     let outcomes = transaction
-        .run(request.statements.clone(), request.kind, REQUEST_TIMEOUT)
+        .run(
+            request.statements.clone(),
+            RequestOptions::new(request.kind, REQUEST_TIMEOUT),
+        )
         .await
         .ok()?;
     match transaction.commit(key, REQUEST_TIMEOUT).await {
