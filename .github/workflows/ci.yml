@@ -53,7 +53,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: cargo test --locked
-      - run: cargo test --locked --test server
+      - run: cargo test --locked --test conformance
 
   # macOS is a development platform. Everything must link. The tests cover the crates with platform code, replication, the
   # HTTP API and the shell's command line.
@@ -69,6 +69,6 @@ jobs:
           ulimit -n 10240
           cargo build --locked --all-targets
           cargo test --locked --lib --package memory --package raft-log --package sqlite --package apply --package store
-          cargo test --locked --test store --test server
-          cargo test --locked --test api cluster::
-          cargo test --locked --test it command::
+          cargo test --locked --test store --test conformance
+          cargo test --locked --test server cluster::
+          cargo test --locked --test shell command::

@@ -109,7 +109,7 @@ jobs:
             tar -xOf target/packages/*.tar.gz --wildcards "*/$program" | cmp - "/usr/bin/$program"
           done
       - run: scripts/install-test-env
-      - run: target/venv/bin/pytest -m quick tests/cluster tests/sql tests/contract tests/clients
+      - run: target/venv/bin/pytest -m quick tests/cluster tests/sql tests/drivers/retry_contract tests/ecosystem/clients
         env:
           QUORLITED: /usr/bin/quorlited
 

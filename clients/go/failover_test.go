@@ -1,6 +1,7 @@
 package quorlite_test
 
-// The scenarios in tests/contract cover the retry contract itself. These tests cover what is specific to Go.
+// The scenarios in tests/drivers/retry_contract cover the retry contract itself. These tests cover what is specific to
+// Go.
 
 import (
 	"context"

@@ -20,7 +20,7 @@ from harness.tools import install_debian_packages
 pytestmark = pytest.mark.large_data
 
 
-PACKAGE_DIR = ROOT / "tests" / "clients" / "libsql-js"
+PACKAGE_DIR = ROOT / "tests" / "ecosystem" / "clients" / "libsql-js"
 TIMEOUT_S = 1800
 CANCELLATIONS = 5
 CANCEL_MS_MAX = 100

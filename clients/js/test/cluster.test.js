@@ -1,5 +1,5 @@
 // Tests the selection of nodes and the timers against simulated nodes, in virtual time. The shared scenarios in the
-// repository's tests/contract cover the rest of the retry contract.
+// repository's tests/drivers/retry_contract cover the rest of the retry contract.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

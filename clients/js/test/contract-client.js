@@ -1,5 +1,5 @@
-// Runs the commands of the repository's tests/contract, whose README describes them. The program keeps the baton
-// itself, because `@libsql/client` has no sessions outside its own transactions.
+// Runs the commands of the repository's tests/drivers/retry_contract, whose README describes them. The program keeps
+// the baton itself, because `@libsql/client` has no sessions outside its own transactions.
 
 import { createInterface } from 'node:readline'
 import { cluster, errorCode } from 'quorlite'

@@ -1,4 +1,7 @@
-"""The parts of transaction replay that are specific to this driver. The other parts are in tests/contract."""
+"""The parts of transaction replay that are specific to this driver.
+
+The other parts are in tests/drivers/retry_contract.
+"""
 
 import asyncio
 import tracemalloc

@@ -1,6 +1,6 @@
 """Loses the response to one chosen request, and checks what the application sees and what the database contains.
 
-The scenarios that do not depend on this driver's API are in tests/contract.
+The scenarios that do not depend on this driver's API are in tests/drivers/retry_contract.
 """
 
 import contextlib

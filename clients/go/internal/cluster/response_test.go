@@ -2,7 +2,7 @@ package cluster
 
 import "testing"
 
-// The scenarios in tests/contract cover the other responses.
+// The scenarios in tests/drivers/retry_contract cover the other responses.
 func TestFinalResponses(t *testing.T) {
 	for _, test := range []struct {
 		next       string

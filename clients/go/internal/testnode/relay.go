@@ -13,8 +13,8 @@ import (
 	"testing"
 )
 
-// A Relay forwards requests to a node, and can interfere with them. Unlike the relay in tests/contract, it keeps
-// connections open between requests.
+// A Relay forwards requests to a node, and can interfere with them. Unlike the relay in tests/drivers/retry_contract,
+// it keeps connections open between requests.
 type Relay struct {
 	URL  string
 	Node *Node

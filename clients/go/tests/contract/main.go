@@ -1,4 +1,5 @@
-// Command contract runs the commands of the repository's tests/contract on the driver. Its README describes them.
+// Command contract runs the commands of the repository's tests/drivers/retry_contract on the driver. Its README
+// describes them.
 package main
 
 import (

@@ -1,4 +1,5 @@
-// The web application that the repository's tests/clients/test_javascript.py calls while nodes fail. A request for
+// The web application that the repository's tests/ecosystem/clients/test_javascript.py calls while nodes fail. A
+// request for
 // /ORM/OPERATION/LABEL runs an operation of orms.js.
 
 import { cluster, transaction } from 'quorlite'

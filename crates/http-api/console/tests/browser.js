@@ -1,4 +1,4 @@
-// Runs the browser tests against real nodes. It is started by `tests/console/test_console.py`, which manages the node
+// Runs the browser tests against real nodes. It is started by `tests/api/test_console.py`, which manages the node
 // processes.
 import assert from "node:assert/strict";
 import { tmpdir } from "node:os";

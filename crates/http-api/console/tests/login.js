@@ -1,5 +1,5 @@
 // Logs in to the console at a URL, with certificate verification, and runs a write. It is started by
-// `tests/console/test_console.py`.
+// `tests/api/test_console.py`.
 import { chromium } from "playwright-core";
 
 const [url, username, password, sql] = process.argv.slice(2);

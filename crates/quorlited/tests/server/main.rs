@@ -1,4 +1,46 @@
-//! Black-box tests that start the `quorlited` binary and talk to it over HTTP.
-//! `cargo test` omits them. `.ci/run` runs them with `--test server`.
+//! End-to-end tests of the `quorlited` binary: its command line, single nodes and three-node clusters. Tests that
+//! take several seconds belong in `../slow`.
 
-mod conformance;
+#![allow(clippy::unwrap_used, reason = "a test's failure is a panic")]
+
+mod access;
+mod activity;
+mod backup_and_load;
+mod blocked_log;
+mod check;
+mod cli;
+mod cluster;
+mod divergence;
+mod docker_entrypoint;
+mod extensions;
+mod frozen_formats;
+mod large_results;
+mod maintenance;
+mod monitoring;
+mod node;
+mod outside_readers;
+mod peer_authentication;
+mod pragmas;
+mod read_replicas;
+mod reads;
+mod reference;
+mod remedies;
+mod resource_exhaustion;
+mod slow_writes;
+mod stream_values;
+mod system_tables;
+mod tls;
+mod transactions;
+mod user_commands;
+mod users;
+mod websockets;
+mod withheld_rowids;
+
+#[allow(dead_code, reason = "each test program uses only some of the helpers")]
+#[path = "../support"]
+mod support {
+    pub mod cluster;
+    pub mod extension;
+    pub mod server;
+    pub mod streams;
+}

@@ -20,7 +20,7 @@ import quorlite.tests.support.TestCluster;
 import quorlite.tests.support.TestNode;
 import quorlite.tests.support.Wait;
 
-/** What tests/contract cannot test with its single node, and with a relay that closes every connection. */
+/** What tests/drivers/retry_contract cannot test with its single node, and with a relay that closes every connection. */
 class FailoverTest {
     @Test
     void followsTheLeaderAndUsesDiscoveredNodes() throws Exception {

@@ -15,7 +15,7 @@ import java.util.Map;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
-/** Runs the commands of the repository's tests/contract on the driver. Its README describes them. */
+/** Runs the commands of the repository's tests/drivers/retry_contract on the driver. Its README describes them. */
 public final class ContractClient {
     private static final Map<String, String> OUTCOMES_BY_SQL_STATE =
             Map.of("40001", "retry", "08006", "unavailable", "08007", "unknown", "QL001", "result_lost");

@@ -13,7 +13,7 @@ import java.util.concurrent.atomic.AtomicReference;
 
 /**
  * Forwards TCP connections to a node, records what clients send, and can break a connection. Unlike the relay in
- * tests/contract, it keeps connections open and streams responses.
+ * tests/drivers/retry_contract, it keeps connections open and streams responses.
  */
 public final class Relay implements AutoCloseable {
     public interface Action {

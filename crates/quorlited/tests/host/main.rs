@@ -1,5 +1,5 @@
 //! Tests that need more than Rust and a C compiler: Linux namespaces, cgroups, and the tools that the documentation
-//! uses. `cargo test` omits them. `.ci/run` installs the tools and runs them with `--test system`.
+//! uses. `cargo test` omits them. `.ci/run` installs the tools and runs them with `--test host`.
 
 #![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used, reason = "a test's failure is a panic")]

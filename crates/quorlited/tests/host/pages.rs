@@ -126,7 +126,7 @@ fn install_drizzle() {
     fs::create_dir_all(&dir).unwrap();
     for name in ["package.json", "package-lock.json"] {
         fs::copy(
-            repository_root().join("tests/clients/drizzle").join(name),
+            repository_root().join("tests/ecosystem/clients/drizzle").join(name),
             dir.join(name),
         )
         .unwrap();

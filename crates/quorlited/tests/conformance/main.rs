@@ -1,10 +1,12 @@
-//! Runs the scripts in `tests/conformance/` against a single node, a follower in a three-node cluster, and nodes
-//! without a leader.
+//! Runs the scripts in `tests/conformance/scripts/` against a single node, a follower in a three-node cluster, and
+//! nodes without a leader.
 //!
 //! Expected responses come from the API specification, never from the server's current behavior. A failing case
 //! therefore indicates either a server bug or a misreading of the specification.
 //!
 //! `CONFORMANCE=results` runs only the scripts whose name contains `results`.
+//!
+//! `cargo test` omits these tests. `.ci/run` runs them with `--test conformance`.
 
 mod pattern;
 mod script;
@@ -45,7 +47,7 @@ fn leader_without_quorum_conforms() {
 }
 
 fn script_dir() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/conformance")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/conformance/scripts")
 }
 
 /// Returns the name and contents of every script, sorted by name.

@@ -40,6 +40,6 @@ require (
 )
 
 replace (
-	github.com/mattn/go-sqlite3 => ../../../clients/go/go-sqlite3
-	quorlite => ../../../clients/go
+	github.com/mattn/go-sqlite3 => ../../../../clients/go/go-sqlite3
+	quorlite => ../../../../clients/go
 )

@@ -5,7 +5,7 @@ use std::fs;
 use super::{SESSION_PRELUDE, run_shell_session};
 
 const HELPERS: &str = r#"
-. "$ROOT/crates/quorlited/tests/system/pages/production.sh"
+. "$ROOT/crates/quorlited/tests/host/pages/production.sh"
 
 # fails_with TEXT ARG…: checks that `quorlite deploy ARG…` fails with TEXT.
 fails_with() {

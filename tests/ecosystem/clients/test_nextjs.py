@@ -52,7 +52,7 @@ def visitor(tmp_path_factory):
     install_debian_packages({"chromium": "chromium", "npm": "npm"})
     directory = tmp_path_factory.mktemp("visitor")
     output("npm", "install", "--prefix", directory, "--ignore-scripts", "--no-audit", "playwright-core@1.66.1")
-    return shutil.copy(ROOT / "tests/clients/guestbook.mjs", directory)
+    return shutil.copy(ROOT / "tests/ecosystem/clients/guestbook.mjs", directory)
 
 
 def test_form_survives_a_leader_kill(example, visitor, cluster, shell):

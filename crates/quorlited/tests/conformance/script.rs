@@ -1,4 +1,4 @@
-//! Parses the golden scripts in `tests/conformance/`. Each test case checks one rule of the HTTP API.
+//! Parses the golden scripts in `tests/conformance/scripts/`. Each test case checks one rule of the HTTP API.
 //!
 //! ```text
 //! # What this file covers.                  a comment, allowed anywhere

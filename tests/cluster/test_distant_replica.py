@@ -27,7 +27,7 @@ from harness.tools import install_debian_packages
 
 pytestmark = pytest.mark.clients
 
-CLIENTS = pathlib.Path(__file__).parent / "clients"
+CLIENTS = pathlib.Path(__file__).parent / "replica_clients"
 ROUND_TRIP_S = 0.150
 
 
@@ -48,7 +48,7 @@ def build_java(_directory):
 def build_libsql(directory):
     install_debian_packages({"npm": "npm"})
     for name in ("package.json", "package-lock.json"):
-        shutil.copy(ROOT / "tests/clients/libsql-js" / name, directory)
+        shutil.copy(ROOT / "tests/ecosystem/clients/libsql-js" / name, directory)
     output("npm", "ci", "--ignore-scripts", "--no-audit", cwd=directory)
     return ["node", shutil.copy(CLIENTS / "counter.mjs", directory)]
 

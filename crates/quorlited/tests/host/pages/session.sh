@@ -99,9 +99,10 @@ pets() {
     '["CREATE TABLE pet(id INTEGER PRIMARY KEY, nick TEXT, weight REAL)", "INSERT INTO pet(nick, weight) VALUES(\"Momo\", 4.25), (\"Rex\", 9)"]'
 }
 
-# drizzle SCRIPT ARG…: runs a script from tests/clients/drizzle, with the packages that pages.rs has installed.
+# drizzle SCRIPT ARG…: runs a script from tests/ecosystem/clients/drizzle, with the packages that pages.rs has
+# installed.
 drizzle() {
-  NODE_PATH=$PAGE/../drizzle/node_modules command node "$ROOT/tests/clients/drizzle/$1" "${@:2}"
+  NODE_PATH=$PAGE/../drizzle/node_modules command node "$ROOT/tests/ecosystem/clients/drizzle/$1" "${@:2}"
 }
 
 # Replaces Cargo, because the test has already built the programs. Like Cargo, `cargo run` puts only the server into

@@ -1,4 +1,4 @@
-"""Runs the commands of tests/contract on the Python driver. The argument is `blocking` or `asyncio`."""
+"""Runs the commands of tests/drivers/retry_contract on the Python driver. The argument is `blocking` or `asyncio`."""
 
 import asyncio
 import inspect
