@@ -137,8 +137,8 @@ impl<'a> ApplyTransaction<'a> {
         self.keys.store_key(&mut self.write, entry.position.index, key, reply)
     }
 
-    /// Begins `entry`, which Raft has committed. Rows are hashed only if the leader has hashed them too, because hashing
-    /// needs memory that the leader has otherwise not counted when it accepted the entry.
+    /// Begins `entry`, which Raft has committed. Rows are hashed only if the leader has hashed them too, because
+    /// hashing needs memory that the leader has otherwise not counted when it accepted the entry.
     fn begin_committed_entry(&mut self, entry: &Entry) -> EntryScope {
         self.write.begin_entry(EntryOptions {
             hashes_rows: entry.leader_result().is_some_and(|result| result.row_hash.is_some()),

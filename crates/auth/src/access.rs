@@ -199,8 +199,8 @@ impl AccessControl {
         })
     }
 
-    /// Returns the current revision of the users, or `None` if access control is disabled. May block to reload the users
-    /// file.
+    /// Returns the current revision of the users, or `None` if access control is disabled. May block to reload the
+    /// users file.
     pub fn users_revision(&self) -> Option<UsersRevision> {
         let file = self.file.as_ref()?;
         // Called only for its side effect: it reloads the file if `RELOAD_INTERVAL` has elapsed.
@@ -332,8 +332,8 @@ impl fmt::Debug for AccessControl {
     }
 }
 
-/// Changes whenever a password or token may have lost a permission: after a change of the users file, and at midnight in
-/// UTC, when tokens expire.
+/// Changes whenever a password or token may have lost a permission: after a change of the users file, and at midnight
+/// in UTC, when tokens expire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct UsersRevision {
     loaded_at: std::time::Instant,

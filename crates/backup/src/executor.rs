@@ -409,8 +409,8 @@ impl RebuiltDatabase {
         Ok(path)
     }
 
-    /// Like [`Self::into_file`], without making a copy. The file is only suitable for checks, because it can contain the
-    /// state of unfinished loads.
+    /// Like [`Self::into_file`], without making a copy. The file is only suitable for checks, because it can contain
+    /// the state of unfinished loads.
     pub async fn into_file_in_place(self) -> Result<PathBuf, Error> {
         let Some(replay) = self.replay else {
             return Ok(self.backup_path());

@@ -1,8 +1,9 @@
 //! Tracks who uses each connection, so that revoking a credential frees its connections, and so that a
 //! restricted user cannot take all of them ([`user_slots`]).
 //!
-//! A revocation ends the user's requests (`service::revocation`), but their connections could stay open, e.g. as an idle
-//! WebSocket, or because the client does not read its response. A stolen token could then keep every connection slot.
+//! A revocation ends the user's requests (`service::revocation`), but their connections could stay open, e.g. as an
+//! idle WebSocket, or because the client does not read its response. A stolen token could then keep every connection
+//! slot.
 //!
 //! A *login* is one credential's use of one connection. A gateway sends the requests of many users over one connection,
 //! so a login lasts only while it has an open request, or is the connection's latest login.
@@ -17,7 +18,8 @@
 //! * a running request that may write, so that its response reports the outcome (invariant D9)
 //! * the open requests of valid logins
 //!
-//! It does not wait for a request that needs no login, such as `/readyz`, because the revoked client can send those too.
+//! It does not wait for a request that needs no login, such as `/readyz`, because the revoked client can send those
+//! too.
 
 use std::convert::Infallible;
 use std::future::pending;
@@ -41,8 +43,8 @@ mod user_slots;
 /// How often the logins are checked. Reloading the users file can take another second.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// How long a draining connection has to send its last responses. They include the errors of the revoked requests, which
-/// take up to a second to notice the revocation.
+/// How long a draining connection has to send its last responses. They include the errors of the revoked requests,
+/// which take up to a second to notice the revocation.
 const GRACE_PERIOD: Duration = Duration::from_secs(2);
 
 /// How far a connection is on its way to being closed.

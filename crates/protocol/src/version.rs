@@ -2,9 +2,9 @@
 //!
 //! Every node must apply an entry in the same way, also during a rolling upgrade, and years later in a restore. A
 //! release therefore keeps the rules of the previous release, and each command names the rules that apply to it. For
-//! example, a node that supports version 6 proposes and applies commands of version 5 for as long as another member runs
-//! 0.3.0. Once every member supports version 6, the leader proposes [`RaiseVersion`](crate::entry::RaiseVersion), and
-//! stamps all later commands with that version. The version is stored in the database, and never decreases.
+//! example, a node that supports version 6 proposes and applies commands of version 5 for as long as another member
+//! runs 0.3.0. Once every member supports version 6, the leader proposes [`RaiseVersion`](crate::entry::RaiseVersion),
+//! and stamps all later commands with that version. The version is stored in the database, and never decreases.
 //!
 //! etcd and CockroachDB upgrade in the same way.
 

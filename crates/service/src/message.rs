@@ -180,7 +180,8 @@ impl SqlRequest {
     /// Returns whether the request must run in a transaction if it is a write.
     ///
     /// A single statement needs one only if it changes rows, so that `OR FAIL` and `RAISE(FAIL)` keep none of them. Any
-    /// other single statement runs in autocommit mode, because e.g. `PRAGMA foreign_keys` has no effect in a transaction.
+    /// other single statement runs in autocommit mode, because e.g. `PRAGMA foreign_keys` has no effect in a
+    /// transaction.
     pub(crate) fn is_atomic_write(&self) -> bool {
         match self.statements.as_slice() {
             [only] if self.atomic => matches!(

@@ -18,8 +18,8 @@ pub(crate) mod wal_validation;
 
 /// The write-ahead log (WAL) of the write connection: where its commits end, and how many of them are durable.
 ///
-/// Invariant: the caller reads the position that it passes to a sync before that sync starts, so the fsync always covers
-/// the position that is reported as durable.
+/// Invariant: the caller reads the position that it passes to a sync before that sync starts, so the fsync always
+/// covers the position that is reported as durable.
 pub struct Wal {
     head: Arc<Head>,
     file: WalFile,
@@ -147,8 +147,8 @@ impl Wal {
         self.flush_mark.disable()
     }
 
-    /// Releases the write lock, which a pending commit could otherwise keep. `read_published` returns the position of the
-    /// last published entry, which cannot advance anymore when it is called.
+    /// Releases the write lock, which a pending commit could otherwise keep. `read_published` returns the position of
+    /// the last published entry, which cannot advance anymore when it is called.
     pub(crate) fn close(&mut self, read_published: impl FnOnce() -> Option<Position>) {
         self.head.close();
         // After an orderly stop, there is nothing to rewind.

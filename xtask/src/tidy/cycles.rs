@@ -6,7 +6,8 @@
 //! use its child or the child can use its parent, but not both.
 //!
 //! Imports are found by scanning for paths that start with `crate`, `super`, `self` or the name of a child module.
-//! Method calls do not count, because they need no import, and neither does `pub(in path)`. Tests may import any module.
+//! Method calls do not count, because they need no import, and neither does `pub(in path)`. Tests may import any
+//! module.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -1,8 +1,8 @@
 //! Keeps large types from growing unnoticed.
 //!
-//! A type that owns state with several lifetimes gains a method with every feature. Spreading its `impl` blocks over more
-//! files hides that, so this rule sums the methods of each type over its whole crate. Trait implementations and test
-//! files do not count. Types are identified by name, so two types with the same name in one crate count as one.
+//! A type that owns state with several lifetimes gains a method with every feature. Spreading its `impl` blocks over
+//! more files hides that, so this rule sums the methods of each type over its whole crate. Trait implementations and
+//! test files do not count. Types are identified by name, so two types with the same name in one crate count as one.
 
 use std::collections::BTreeMap;
 
@@ -13,8 +13,8 @@ use super::tree::{File, Tree};
 /// The number of methods that a type may have without being listed below.
 const METHODS_MAX: usize = 40;
 
-/// The types that have more than [`METHODS_MAX`] methods, with their crates and their present counts. **A count may only
-/// fall,** and no type may be added.
+/// The types that have more than [`METHODS_MAX`] methods, with their crates and their present counts. **A count may
+/// only fall,** and no type may be added.
 const LARGE_TYPES: &[(&str, &str, usize)] = &[
     ("tests/tools/simulator", "Grammar", 74),
     ("tests/tools/simulator", "Machine", 41),

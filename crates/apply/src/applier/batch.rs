@@ -281,7 +281,8 @@ fn apply_as_failed(applier: &mut Applier, entry: &Entry, error: SqlError) -> Res
     Ok(reply)
 }
 
-/// Applies an entry that cannot share a transaction: a load, a VACUUM, or a settings change that affects the connection.
+/// Applies an entry that cannot share a transaction: a load, a VACUUM, or a settings change that affects the
+/// connection.
 fn apply_outside_transaction(applier: &mut Applier, entry: &Entry) -> Result<WriteReply, Error> {
     record_in_crash_guard(applier, slice::from_ref(entry));
     applier.status.report_applying(entry.position.index);

@@ -115,8 +115,8 @@ impl Applier {
         Ok(self.database.writer.committed().applied == Some(base) && !self.needs_empty_pipeline())
     }
 
-    /// Begins a transaction, and executes `entry` in it, with at most `memory_bytes_max` bytes of memory. The entry is not
-    /// in the log yet.
+    /// Begins a transaction, and executes `entry` in it, with at most `memory_bytes_max` bytes of memory. The entry is
+    /// not in the log yet.
     ///
     /// # Errors
     ///

@@ -83,8 +83,8 @@ impl ChangeCapture {
         }
     }
 
-    /// Returns the changes of the transaction that has just committed the entries through `index`, unless there are none
-    /// to publish. Capture must be on.
+    /// Returns the changes of the transaction that has just committed the entries through `index`, unless there are
+    /// none to publish. Capture must be on.
     pub(crate) fn commit(&mut self, index: u64) -> Option<PendingChanges> {
         self.0.as_mut()?.commit(index)
     }

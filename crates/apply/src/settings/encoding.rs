@@ -12,8 +12,8 @@ use prost::Message;
 use prost::encoding::{self, DecodeContext, WireType};
 use protocol::entry::ClusterSettings;
 
-/// The tag of [`ClusterSettings::lineage`]. The lineage is the only nested message that is modified in place; the others
-/// are added or removed as a whole.
+/// The tag of [`ClusterSettings::lineage`]. The lineage is the only nested message that is modified in place; the
+/// others are added or removed as a whole.
 const LINEAGE_TAG: u32 = 7;
 
 /// Returns the encoding of `settings`, with the unknown fields of the `stored` encoding that it replaces.
@@ -24,8 +24,8 @@ pub(super) fn encode_settings(settings: &ClusterSettings, stored: &Bytes) -> Byt
     merged.unwrap_or(after).into()
 }
 
-/// Applies the difference between `before` and `after` to `stored`. `before` is `stored` without its unknown fields. The
-/// field `nested_tag` is merged in the same way. Returns `None` if an encoding is invalid.
+/// Applies the difference between `before` and `after` to `stored`. `before` is `stored` without its unknown fields.
+/// The field `nested_tag` is merged in the same way. Returns `None` if an encoding is invalid.
 fn merge_message(stored: &[u8], before: &[u8], after: &[u8], nested_tag: Option<u32>) -> Option<Vec<u8>> {
     let (stored, before, after) = (split_fields(stored)?, split_fields(before)?, split_fields(after)?);
     let mut merged = Vec::new();

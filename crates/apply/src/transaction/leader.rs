@@ -131,8 +131,8 @@ impl<'a> LeaderTransaction<'a> {
     }
 
     /// Adds the hashes of its result and [`Command::has_error`] to the [last command](Self::last_command), and returns
-    /// that command, which may also have gained a verdict or [`RecordedFailure`]s. The caller must propose it instead of
-    /// the original, so that the commit matches the log.
+    /// that command, which may also have gained a verdict or [`RecordedFailure`]s. The caller must propose it instead
+    /// of the original, so that the commit matches the log.
     ///
     /// The command is copied unless the caller has dropped its references to it.
     pub fn complete_last_command(&mut self) -> Option<Arc<Command>> {
@@ -157,8 +157,8 @@ impl<'a> LeaderTransaction<'a> {
     ///
     /// # Errors
     ///
-    /// See [`Self::execute`]. A rejected commit is [`Error::Unrepeatable`] if an entry has a verdict, because the verdict
-    /// may depend on the responsible entry.
+    /// See [`Self::execute`]. A rejected commit is [`Error::Unrepeatable`] if an entry has a verdict, because the
+    /// verdict may depend on the responsible entry.
     pub fn commit(self) -> Result<bool, Error> {
         self.transaction.write.check_writable()?;
         match self.transaction.commit()? {

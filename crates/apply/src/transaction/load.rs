@@ -226,8 +226,8 @@ fn end_staging(transaction: &mut ApplyTransaction<'_>, entry: &Entry, load: &Loa
 
 /// Turns the staging file into the next generation of the database.
 ///
-/// The replicated state as of this entry (applied index, keys, clock) is built in `transaction`, on the old database. It
-/// is then copied to the new file, and the transaction is rolled back.
+/// The replicated state as of this entry (applied index, keys, clock) is built in `transaction`, on the old database.
+/// It is then copied to the new file, and the transaction is rolled back.
 fn prepare_database<'a>(
     mut transaction: ApplyTransaction<'a>,
     entry: &Entry,

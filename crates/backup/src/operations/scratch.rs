@@ -1,7 +1,8 @@
 //! The disk space in which a running node rebuilds an earlier state.
 //!
-//! Only the size of the rebuilt database is known in advance. A replay of large writes, or an undo of many rows, can need
-//! several times as much. Such a task therefore starts if one copy fits, and fails before the node has to reject writes.
+//! Only the size of the rebuilt database is known in advance. A replay of large writes, or an undo of many rows, can
+//! need several times as much. Such a task therefore starts if one copy fits, and fails before the node has to reject
+//! writes.
 
 use std::path::Path;
 

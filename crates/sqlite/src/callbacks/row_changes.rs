@@ -16,8 +16,8 @@
 //! [layout tables](crate::schema::fts5_layout) of FTS5. TEMP tables are not captured.
 //!
 //! For apply to be deterministic (invariant D3), capture must be enabled on all replicas or on none. With capture,
-//! SQLite deletes rows one by one instead of truncating a table, which changes the [row hash](crate::callbacks::row_hash) and can
-//! leave a different page layout.
+//! SQLite deletes rows one by one instead of truncating a table, which changes the
+//! [row hash](crate::callbacks::row_hash) and can leave a different page layout.
 
 use std::collections::{BTreeSet, HashMap};
 use std::io::Read;

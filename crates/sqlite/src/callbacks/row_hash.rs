@@ -15,7 +15,8 @@
 //! Log archives keep these hashes, so **the definition is frozen**. Another definition needs another field in
 //! [`protocol::entry::Command`]. That includes the list of changes that are left out:
 //!
-//! * SQLite's own tables, the system tables, TEMP tables and in-place BLOB writes, as in [`crate::callbacks::row_changes`].
+//! * SQLite's own tables, the system tables, TEMP tables and in-place BLOB writes, as in
+//!   [`crate::callbacks::row_changes`].
 //! * The rows that DROP TABLE deletes, or that `DELETE` without `WHERE` truncates while change capture is off.
 //! * Whatever a virtual table writes during COMMIT, which can cover several entries.
 //! * The shadow tables in [`is_unhashed_shadow_table`].

@@ -1,4 +1,5 @@
-//! Compares a database's WAL with its [floor](crate::storage::wal::WalFloor) before SQLite reads the WAL (invariant D7).
+//! Compares a database's WAL with its [floor](crate::storage::wal::WalFloor) before SQLite reads the WAL (invariant
+//! D7).
 
 use std::fs;
 use std::fs::File;

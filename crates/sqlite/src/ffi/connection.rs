@@ -334,9 +334,9 @@ struct AllocatorMethods {
     size: AllocationSizeFn,
 }
 
-/// Wraps SQLite's allocator to enforce memory limits ([`crate::limits::accounting`]) and to record failed allocations. A failed
-/// allocation depends on the node, so it must be treated as a node failure and not as the statement's result (invariant
-/// D4).
+/// Wraps SQLite's allocator to enforce memory limits ([`crate::limits::accounting`]) and to record failed allocations.
+/// A failed allocation depends on the node, so it must be treated as a node failure and not as the statement's result
+/// (invariant D4).
 ///
 /// SQLite also returns `SQLITE_NOMEM` when no allocation has failed, e.g. for a request above 2 GiB and for some
 /// malformed virtual tables. Those errors are deterministic results. Callers distinguish the two cases by whether a

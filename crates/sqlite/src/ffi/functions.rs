@@ -640,7 +640,8 @@ fn byte_position(value: &[u8], pattern: &[u8]) -> usize {
 /// continuation byte.
 fn char_position(value: &[u8], pattern: &[u8]) -> usize {
     let at = match pattern.first() {
-        // In a UTF-16 database, a BLOB of one byte becomes an empty string. SQLite then searches for the NUL at its end.
+        // In a UTF-16 database, a BLOB of one byte becomes an empty string. SQLite then searches for the NUL at its
+        // end.
         None => Some(memchr::memchr(0, value).unwrap_or(value.len())),
         Some(first) if is_continuation_byte(*first) => value.starts_with(pattern).then_some(0),
         Some(_) => memmem::find(value, pattern),

@@ -786,8 +786,8 @@ impl RawStatement {
             // SAFETY: the column exists in the current row. Its bytes stay valid until the next step or reset. Stepping
             // and resetting both need `&mut self`, so neither can happen while the returned slice borrows `self`.
             // `sqlite3_column_value` returns an "unprotected" value, which means that the connection's mutex is not
-            // locked. Quorlite opens its connections without a mutex (`crate::connection::open`), so such a value is as safe to use
-            // as a protected value.
+            // locked. Quorlite opens its connections without a mutex (`crate::connection::open`), so such a value is as
+            // safe to use as a protected value.
             let cell = unsafe { read(ffi::sqlite3_column_value(self.pointer(), column)) };
             let Some(cell) = cell else {
                 return Err(self.last_error(ffi::SQLITE_NOMEM));

@@ -4,8 +4,8 @@
 //! a [`MemoryScope`]. The account reserves memory from the node's shared memory pool in steps of [`RESERVATION_STEP_BYTES`]. The
 //! first step needs no reservation, so a small read, such as a primary key lookup, never accesses the pool.
 //!
-//! The account also limits the stack of nested statements ([`try_use_stack`]), because exceeding that limit has the same
-//! consequences as a denied allocation.
+//! The account also limits the stack of nested statements ([`try_use_stack`]), because exceeding that limit has the
+//! same consequences as a denied allocation.
 
 use std::cell::{Cell, RefCell};
 use std::mem::ManuallyDrop;

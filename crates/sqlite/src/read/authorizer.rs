@@ -459,8 +459,8 @@ impl AuthorizerState {
             {
                 self.deny(DenyReason::Table((*table_name).to_owned()))
             }
-            // sqlite-vector's `vector_init` runs `PRAGMA table_info`, and FTS5 runs `PRAGMA data_version` during a search.
-            // `ReadAuthorizer::prepare` denies both as a client's statement.
+            // sqlite-vector's `vector_init` runs `PRAGMA table_info`, and FTS5 runs `PRAGMA data_version` during a
+            // search. `ReadAuthorizer::prepare` denies both as a client's statement.
             AuthAction::Pragma {
                 pragma_name: "table_info",
                 pragma_value: Some(table),

@@ -241,7 +241,8 @@ impl ReaderPool {
         self.current_pool().statement_profiles.take_corruption_flag()
     }
 
-    /// Returns the size of the database's free pages, in bytes. Uses its own connection, so it never waits for a reader.
+    /// Returns the size of the database's free pages, in bytes. Uses its own connection, so it never waits for a
+    /// reader.
     ///
     /// # Errors
     ///

@@ -141,8 +141,9 @@ impl TableRestore {
         })
     }
 
-    /// Writes the script to `output`, for [`WriteTransaction::run_restore_script`](crate::WriteTransaction::run_restore_script). The past state must not have
-    /// changed. Blocks while it reads the tables.
+    /// Writes the script to `output`, for
+    /// [`WriteTransaction::run_restore_script`](crate::WriteTransaction::run_restore_script). The past state must not
+    /// have changed. Blocks while it reads the tables.
     ///
     /// # Errors
     ///

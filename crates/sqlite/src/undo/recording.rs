@@ -1,7 +1,7 @@
 //! Records exactly what entries change in a private copy of the database, for an undo.
 //!
-//! Recording differs from the capture for the change feed in three ways: text keeps its stored bytes, the changes remain
-//! available after the commit, and the authorizer notes which tables each statement and trigger writes.
+//! Recording differs from the capture for the change feed in three ways: text keeps its stored bytes, the changes
+//! remain available after the commit, and the authorizer notes which tables each statement and trigger writes.
 
 use std::collections::BTreeSet;
 use std::io;

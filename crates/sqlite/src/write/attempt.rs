@@ -21,8 +21,8 @@ pub struct ExecutedEntry {
 pub enum AttemptOutcome {
     /// The entry finished, and its changes are part of the current transaction.
     Done(ExecutedEntry),
-    /// The caller must roll back the transaction and retry the entry with [`Always`](crate::SavepointPolicy::Always) as its
-    /// savepoint policy.
+    /// The caller must roll back the transaction and retry the entry with [`Always`](crate::SavepointPolicy::Always) as
+    /// its savepoint policy.
     NeedsSavepoints,
     /// The caller must roll back the transaction, unless SQLite has already done so, and retry the entry in its own
     /// transaction, passing the [`RetryState`].

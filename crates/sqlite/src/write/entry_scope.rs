@@ -1,7 +1,7 @@
 //! Sets up the write connection for one entry, and returns it to its defaults afterward.
 //!
-//! These options cannot belong to the transaction. One entry can span several transactions, because a retry starts with a
-//! rollback. The commit also belongs to no entry, so corruption that it finds must not be blamed on the last one.
+//! These options cannot belong to the transaction. One entry can span several transactions, because a retry starts with
+//! a rollback. The commit also belongs to no entry, so corruption that it finds must not be blamed on the last one.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;

@@ -123,7 +123,8 @@ fn abort_dump(message: &str) -> DumpStepResult {
 }
 
 impl<'a> ScriptRun<'a> {
-    /// Creates a loader for the entry that follows `state`. The `n`th statement of the dump, counting from 1, uses the random seed `seed + n`.
+    /// Creates a loader for the entry that follows `state`. The `n`th statement of the dump, counting from 1, uses the
+    /// random seed `seed + n`.
     pub(crate) fn new(engine: Engine<'a>, state: &ReplicaState, options: &'a DatabaseOptions, seed: u64) -> Self {
         Self {
             engine,

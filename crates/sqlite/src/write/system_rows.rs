@@ -1,7 +1,7 @@
 //! Reads and writes the rows of the system tables, other than the replica's state.
 //!
-//! They store the clients' idempotency keys, the replies for those keys, the sliding windows that record which forwarded
-//! writes have been applied, and the loads in progress. The `apply` crate decides when they expire.
+//! They store the clients' idempotency keys, the replies for those keys, the sliding windows that record which
+//! forwarded writes have been applied, and the loads in progress. The `apply` crate decides when they expire.
 
 use protocol::rows::CellRef;
 use xxhash_rust::xxh3::xxh3_128;

@@ -148,8 +148,8 @@ impl<'w> WriteTransaction<'w> {
         Ok(outcome)
     }
 
-    /// Runs an SQL dump atomically, and advances the clock and counters in [`Self::state`]. Reads `text` one statement at
-    /// a time, so memory use is bounded by the longest statement.
+    /// Runs an SQL dump atomically, and advances the clock and counters in [`Self::state`]. Reads `text` one statement
+    /// at a time, so memory use is bounded by the longest statement.
     ///
     /// # Errors
     ///
@@ -201,8 +201,8 @@ impl<'w> WriteTransaction<'w> {
         // connection.
         self.writer.restore_settings(self.state.settings)?;
         let outcome = outcome?;
-        // Even a write that seems to have succeeded must not be committed. A virtual table may have ignored the error of
-        // a nested statement, or the interrupt may be waiting for the next statement.
+        // Even a write that seems to have succeeded must not be committed. A virtual table may have ignored the error
+        // of a nested statement, or the interrupt may be waiting for the next statement.
         engine.check_interrupt()?;
         Ok(outcome)
     }

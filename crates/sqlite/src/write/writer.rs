@@ -306,8 +306,8 @@ impl DatabaseWriter {
             .saturating_sub(measure_pages(self, "freelist_count")?))
     }
 
-    /// Begins SQLite's transaction, after discarding any TEMP tables of the previous transaction. Returns the state that
-    /// the transaction starts with.
+    /// Begins SQLite's transaction, after discarding any TEMP tables of the previous transaction. Returns the state
+    /// that the transaction starts with.
     pub(super) fn begin_sqlite_transaction(&mut self) -> Result<TransactionalState, Error> {
         self.roll_back_if_abandoned()?;
         self.needs_rollback = true;
@@ -350,8 +350,8 @@ impl DatabaseWriter {
         if self.needs_rollback { self.rollback() } else { Ok(()) }
     }
 
-    /// Undoes a transaction that has not committed, if there is one, e.g. because its commit has failed. Pending commits
-    /// are kept. If ROLLBACK fails, closes the connection instead, and opens a new one on the same head.
+    /// Undoes a transaction that has not committed, if there is one, e.g. because its commit has failed. Pending
+    /// commits are kept. If ROLLBACK fails, closes the connection instead, and opens a new one on the same head.
     ///
     /// # Errors
     ///
@@ -459,8 +459,8 @@ impl DatabaseWriter {
     }
 
     /// Returns to `settings` after an entry has changed them, except for foreign key enforcement, which each entry sets
-    /// for itself. Changing a setting discards all prepared statements, and libSQL sessions enable foreign keys in every
-    /// entry. No internal statement depends on that setting, unless a foreign key references a system table.
+    /// for itself. Changing a setting discards all prepared statements, and libSQL sessions enable foreign keys in
+    /// every entry. No internal statement depends on that setting, unless a foreign key references a system table.
     pub(super) fn restore_settings(&self, settings: EnabledSettings) -> Result<(), Error> {
         if self.references_system_table {
             return self.engine().apply_settings(settings);

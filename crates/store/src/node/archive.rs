@@ -887,8 +887,9 @@ impl ArchiveReplay {
         Ok(bytes)
     }
 
-    /// Ends the replay, and returns the path of its database file, which then needs no WAL. Unlike [`Self::save_database`],
-    /// this needs no space for a copy, but the file includes Quorlite's internal tables. This call blocks.
+    /// Ends the replay, and returns the path of its database file, which then needs no WAL. Unlike
+    /// [`Self::save_database`], this needs no space for a copy, but the file includes Quorlite's internal tables. This
+    /// call blocks.
     pub fn close(self) -> Result<PathBuf, Error> {
         let index = self.index();
         let Self { databases, applier, .. } = self;

@@ -322,8 +322,8 @@ fn limit_memory_of_node_c(config: &mut Config) {
     }
 }
 
-/// Forms a cluster with [`limit_memory_of_node_c`]. Returns the cluster and its leader, which is node c if `is_c_leader`
-/// is true and another node otherwise.
+/// Forms a cluster with [`limit_memory_of_node_c`]. Returns the cluster and its leader, which is node c if
+/// `is_c_leader` is true and another node otherwise.
 async fn form_cluster_with_low_memory_node_c(is_c_leader: bool) -> (Cluster, Node) {
     let names = if is_c_leader { ["c", "a", "b"] } else { ["a", "b", "c"] };
     let cluster = Cluster::form_with(&names, limit_memory_of_node_c).await;

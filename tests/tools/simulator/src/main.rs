@@ -11,8 +11,8 @@
 //!                         └─ clients ─► history ─► checker ─► invariant violations
 //! ```
 //!
-//! Faults are injected through the store's environment (`store::environment`) and SQLite's VFS (`sqlite::storage::disk`), so the
-//! simulator runs the same code as a real server.
+//! Faults are injected through the store's environment (`store::environment`) and SQLite's VFS
+//! (`sqlite::storage::disk`), so the simulator runs the same code as a real server.
 //!
 //! Two kinds of run differ from the default. A *mutation run* (`--mutate`) disables one safeguard in the production
 //! code, to confirm that the checkers detect the resulting bug. An *oracle run* (`--oracle`) sends random SQL and

@@ -9,8 +9,8 @@ use crate::support::server::temp_data_dir;
 
 const MESSAGE: &str = "stack depth limit exceeded";
 
-/// `nest(n)` runs `SELECT nest(n - 1)`, and ignores its errors. Each level uses 64 KiB of stack, or three times as much if
-/// the environment variable `LARGE_FRAMES` is set.
+/// `nest(n)` runs `SELECT nest(n - 1)`, and ignores its errors. Each level uses 64 KiB of stack, or three times as much
+/// if the environment variable `LARGE_FRAMES` is set.
 const SOURCE: &str = r#"
 #include <stdlib.h>
 #include <sqlite3ext.h>

@@ -31,8 +31,8 @@ const SETTING_FUNCTIONS: &[&str] = &[
     "PostgreSQL_SetLastError", "SetDecimalPrecision",
 ];
 
-/// These functions of SQLite's `eval` extension, sqlean and SpatiaLite run their argument as SQL, which would bypass the
-/// checks of a statement's text and bytecode.
+/// These functions of SQLite's `eval` extension, sqlean and SpatiaLite run their argument as SQL, which would bypass
+/// the checks of a statement's text and bytecode.
 const EVAL_FUNCTION: &str = "eval";
 const EVAL_PREFIXES: &[&str] = &["sqlproc_execute", "storedproc_execute"];
 
@@ -77,9 +77,9 @@ fn authorize_loading(request: AuthContext<'_>) -> Authorization {
     }
 }
 
-/// Returns whether `function` is known to change the connection, to run arbitrary SQL or to access files. The authorizers
-/// reject file functions too, but they do not see the calls in a DEFAULT or CHECK clause, and a connection that checks a
-/// loaded file has no authorizer.
+/// Returns whether `function` is known to change the connection, to run arbitrary SQL or to access files. The
+/// authorizers reject file functions too, but they do not see the calls in a DEFAULT or CHECK clause, and a connection
+/// that checks a loaded file has no authorizer.
 fn is_unsafe(function: &LibraryFunction<'_>) -> bool {
     let name = function.name;
     let is_define = name == DEFINE_FUNCTION && !function.is_deterministic;
@@ -102,8 +102,8 @@ fn remove_file_modules(connection: &Connection) -> Result<(), Error> {
     Ok(())
 }
 
-/// Returns whether `function` could return different results on different nodes (invariant D3). Few libraries declare their
-/// aggregate functions as deterministic, so those functions are trusted.
+/// Returns whether `function` could return different results on different nodes (invariant D3). Few libraries declare
+/// their aggregate functions as deterministic, so those functions are trusted.
 fn is_nondeterministic(function: &LibraryFunction<'_>) -> bool {
     function.is_scalar && !function.is_deterministic
 }

@@ -11,7 +11,8 @@ use crate::ffi::functions;
 /// The connections' length limit for values, in bytes. It is small enough that results often approach it.
 const VALUE_LENGTH_MAX: i32 = 40;
 
-/// The text encodings of a database. A function receives UTF-8 in all of them, but a BLOB is converted from the encoding.
+/// The text encodings of a database. A function receives UTF-8 in all of them, but a BLOB is converted from the
+/// encoding.
 const ENCODINGS: [&str; 3] = ["UTF-8", "UTF-16le", "UTF-16be"];
 
 /// Returns two connections: one with Quorlite's function overrides, and one with only SQLite's built-in functions.

@@ -1,9 +1,9 @@
 //! Stops the files of one directory from filling the disk.
 //!
-//! An undo or a restore drill works on a private copy of the database, and cannot know in advance how much more space it
-//! needs. The reserve for the Raft log is not enough to protect the node, which rejects writes long before that. A
-//! [`SpaceFloor`] therefore makes the disk look full to the files below the copy's directory, while the node's own files
-//! can still grow.
+//! An undo or a restore drill works on a private copy of the database, and cannot know in advance how much more space
+//! it needs. The reserve for the Raft log is not enough to protect the node, which rejects writes long before that. A
+//! [`SpaceFloor`] therefore makes the disk look full to the files below the copy's directory, while the node's own
+//! files can still grow.
 
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
@@ -27,8 +27,8 @@ struct Floor {
 pub struct SpaceFloor(Arc<Floor>);
 
 impl SpaceFloor {
-    /// Makes the files below `dir` leave `free_bytes_min` bytes free. SQLite's files do so automatically, and other files
-    /// need a [`FloorWriter`].
+    /// Makes the files below `dir` leave `free_bytes_min` bytes free. SQLite's files do so automatically, and other
+    /// files need a [`FloorWriter`].
     pub fn install(dir: &Path, free_bytes_min: u64) -> Self {
         let floor = Arc::new(Floor {
             dir: dir.to_owned(),
@@ -50,8 +50,8 @@ fn find_floor(dir: &Path) -> Option<Arc<Floor>> {
     FLOORS.read().iter().find(|floor| dir.starts_with(&floor.dir)).cloned()
 }
 
-/// Returns whether a [`SpaceFloor`] covers `dir`, and has kept a file from growing. This identifies the cause of a failure,
-/// regardless of which layers have converted the error.
+/// Returns whether a [`SpaceFloor`] covers `dir`, and has kept a file from growing. This identifies the cause of a
+/// failure, regardless of which layers have converted the error.
 pub fn has_reached_floor(dir: &Path) -> bool {
     find_floor(dir).is_some_and(|floor| floor.is_reached.load(Ordering::Relaxed))
 }

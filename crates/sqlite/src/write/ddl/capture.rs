@@ -1,6 +1,6 @@
 //! Captures what SQLite's preupdate hook does not report: schema changes, column names, and the rows of a table that
-//! `CREATE TABLE … AS` creates. They are added to the buffer in [`crate::callbacks::row_changes`], and the rows also to the
-//! [row hash](crate::callbacks::row_hash).
+//! `CREATE TABLE … AS` creates. They are added to the buffer in [`crate::callbacks::row_changes`], and the rows also to
+//! the [row hash](crate::callbacks::row_hash).
 
 use protocol::changes::{ChangeKind, ChangeRef};
 use protocol::rows::CellRef;
@@ -46,8 +46,8 @@ pub(crate) struct SchemaChange {
 }
 
 impl SchemaChange {
-    /// Returns the current definitions of the tables, for comparing them before and after the statement. Returns none for
-    /// an ordinary CREATE statement, which the SQL describes completely.
+    /// Returns the current definitions of the tables, for comparing them before and after the statement. Returns none
+    /// for an ordinary CREATE statement, which the SQL describes completely.
     pub(crate) fn read_tables(&self, engine: Engine<'_>) -> Result<TableDefinitions, Error> {
         let only_creates =
             self.flags.contains(StatementFlags::CREATES_OBJECT) && !self.flags.contains(StatementFlags::ALTER_TABLE);

@@ -1,7 +1,7 @@
 //! Brings the write connection up to date after a schema statement, without parsing the whole schema if possible.
 //!
-//! A replica that has restarted must behave like a replica that has not (invariant D3), so the connection's parsed schema
-//! must always be what a new connection would load. [`reload_schema`] guarantees that, but its cost grows with
+//! A replica that has restarted must behave like a replica that has not (invariant D3), so the connection's parsed
+//! schema must always be what a new connection would load. [`reload_schema`] guarantees that, but its cost grows with
 //! the schema: creating 1,000 objects would parse half a million definitions. The reload is unnecessary in two cases.
 //!
 //! **A CREATE statement.** SQLite loads a schema by parsing the rows of `sqlite_schema` in rowid order. CREATE appends
@@ -9,8 +9,8 @@
 //! In contrast, DROP and ALTER leave traces, e.g. in the order of SQLite's hash tables.
 //!
 //! **A statement in a dump.** No replica starts in the middle of a dump. All of them begin with the same parsed schema
-//! and run the same statements, so they also have the same traces. One reload at the end of the dump removes the traces.
-//! Until then, as in SQLite, rows that the dump inserts into `sqlite_stat1` do not affect query plans.
+//! and run the same statements, so they also have the same traces. One reload at the end of the dump removes the
+//! traces. Until then, as in SQLite, rows that the dump inserts into `sqlite_stat1` do not affect query plans.
 
 use std::collections::BTreeSet;
 
@@ -26,8 +26,8 @@ use crate::write::engine::schema_summary::Definition;
 
 const SELECT_LAST_ROWID: &str = "SELECT ifnull(max(rowid), 0) FROM main.sqlite_schema";
 
-/// For each statistics table, a query that returns a row if it mentions the lowercase name `?1` or `?2`. Users can store
-/// any value in these tables, and `printf` converts a value to a name in the same way as SQLite does.
+/// For each statistics table, a query that returns a row if it mentions the lowercase name `?1` or `?2`. Users can
+/// store any value in these tables, and `printf` converts a value to a name in the same way as SQLite does.
 const SELECT_STATISTICS: [(&str, &str); 2] = [
     (
         "sqlite_stat1",
@@ -46,7 +46,8 @@ const LAZY_MODULES: [&str; 5] = ["carray", "json_each", "json_tree", "jsonb_each
 /// A schema statement with any of these flags does more than create or drop one ordinary object.
 const IRREGULAR_CHANGE: StatementFlags = StatementFlags::TEMP.union(StatementFlags::ALTER_TABLE);
 
-/// Returns whether the lowercase `name` may be a module that a connection has only after using its table-valued function.
+/// Returns whether the lowercase `name` may be a module that a connection has only after using its table-valued
+/// function.
 pub(crate) fn is_lazy_module(name: &str) -> bool {
     name.starts_with("pragma_") || LAZY_MODULES.contains(&name)
 }

@@ -17,8 +17,8 @@ use crate::write::engine::settings::EnabledSettings;
 /// Whether a write can still be discarded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Finality {
-    /// The write is not in the log: it runs in a fork, or on the leader before it is proposed. It can therefore fail for
-    /// a reason that other replicas might not reproduce, such as corruption.
+    /// The write is not in the log: it runs in a fork, or on the leader before it is proposed. It can therefore fail
+    /// for a reason that other replicas might not reproduce, such as corruption.
     Tentative,
     /// Raft has committed the write, so it must have the same effect on every node.
     Committed,
@@ -130,7 +130,8 @@ impl AuthorizerState {
         EnabledSettings(self.requested_settings.load(Relaxed))
     }
 
-    /// Calls `prepare`, which prepares a user statement. Returns its result and the flags that the authorizer collected.
+    /// Calls `prepare`, which prepares a user statement. Returns its result and the flags that the authorizer
+    /// collected.
     pub(crate) fn collect_flags<T>(&self, prepare: impl FnOnce() -> T) -> (T, StatementFlags) {
         debug_assert!(
             self.phase() != StatementPhase::Preparing,

@@ -33,7 +33,8 @@ pub(crate) fn is_reserved_name(name: &str) -> bool {
 
 /// The state that a write connection shares with SQLite's callbacks.
 ///
-/// All access happens on the writer's thread. The fields are synchronized only because SQLite's callbacks must be `Send`.
+/// All access happens on the writer's thread. The fields are synchronized only because SQLite's callbacks must be
+/// `Send`.
 pub(crate) struct WriterContext {
     pub(crate) authorizer: AuthorizerState,
     pub(crate) schema: SchemaCache,

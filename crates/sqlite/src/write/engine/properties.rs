@@ -23,15 +23,15 @@ bitflags! {
         /// The statement may add a foreign key to the schema.
         const ADDS_FOREIGN_KEY = 1 << 6;
         /// The statement is a schema change other than CREATE TABLE, or is ANALYZE or REINDEX. Such a statement may
-        /// rewrite existing rows, so the length limit for values does not apply. CREATE TABLE is excluded because `CREATE
-        /// TABLE … AS` runs an arbitrary query.
+        /// rewrite existing rows, so the length limit for values does not apply. CREATE TABLE is excluded because
+        /// `CREATE TABLE … AS` runs an arbitrary query.
         const MAY_REWRITE_ROWS = 1 << 7;
         /// The statement is a PRAGMA. Some PRAGMAs take effect while being prepared, so the statement is never cached.
         const PRAGMA = 1 << 8;
         /// The statement computes an FTS5 rank.
         const FTS_RANK = 1 << 9;
-        /// The statement is ALTER TABLE. SQLite may query `pragma_quick_check` as part of ALTER TABLE, so the authorizer
-        /// allows that table-valued function when this flag is set.
+        /// The statement is ALTER TABLE. SQLite may query `pragma_quick_check` as part of ALTER TABLE, so the
+        /// authorizer allows that table-valued function when this flag is set.
         const ALTER_TABLE = 1 << 10;
         /// The statement is BEGIN.
         const BEGIN = 1 << 11;
@@ -59,7 +59,8 @@ bitflags! {
         const SELECT = 1 << 22;
         /// The statement is CREATE TRIGGER.
         const CREATE_TRIGGER = 1 << 23;
-        /// The statement changes a schema in which an index or a generated column uses LIKE. Set when the statement runs.
+        /// The statement changes a schema in which an index or a generated column uses LIKE. Set when the statement
+        /// runs.
         const CHANGES_SCHEMA_WITH_LIKE = 1 << 24;
         /// The statement creates a table, an index, a view or a trigger, but not a virtual table.
         const CREATES_OBJECT = 1 << 25;

@@ -32,7 +32,8 @@ impl SchemaCache {
         self.virtual_tables.lock()
     }
 
-    /// Returns the tables to which a user statement may be denied access. They are recognized in a statement's bytecode.
+    /// Returns the tables to which a user statement may be denied access. They are recognized in a statement's
+    /// bytecode.
     pub(crate) fn restricted_tables(&self) -> MutexGuard<'_, TableNames> {
         self.restricted_tables.lock()
     }

@@ -1,7 +1,8 @@
-//! Executes the statements of an interactive transaction, first in a fork and then again at its [commit](super::replay).
+//! Executes the statements of an interactive transaction, first in a fork and then again at its
+//! [commit](super::replay).
 //!
-//! The client runs its statements in a fork (a private copy-on-write view of the database). Each execution of a statement
-//! is summarized in two ways:
+//! The client runs its statements in a fork (a private copy-on-write view of the database). Each execution of a
+//! statement is summarized in two ways:
 //!
 //! * The *digest* is a hash of everything that the client receives. The leader compares its digest with the fork's.
 //! * The [effect](StatementEffect) describes only what has changed. A replica compares its effect with the leader's.
@@ -208,8 +209,9 @@ impl TransactionRun {
         let inserted_rowid = executed.inserted_rowid;
         let mut result = StatementResult::new(executed.into_result_kind());
         let is_prepare_error = result.error().is_some_and(|error| error.is_prepare_error);
-        // `PRAGMA defer_foreign_keys=ON x` takes effect before its syntax error, and an unknown collation causes a reload
-        // of the schema. A replica prepares one statement more than it executes, so it must execute all earlier ones.
+        // `PRAGMA defer_foreign_keys=ON x` takes effect before its syntax error, and an unknown collation causes a
+        // reload of the schema. A replica prepares one statement more than it executes, so it must execute all earlier
+        // ones.
         let has_prepare_effect = engine.context.authorizer.has_flags(StatementFlags::DEFERS_FOREIGN_KEYS)
             || engine.context.callbacks.has_missed_collation.load(Relaxed);
         if is_prepare_error && has_prepare_effect {
@@ -260,8 +262,8 @@ fn can_reveal_rowid(result: &StatementResult) -> bool {
 }
 
 /// Hashes what the client receives for a statement: the columns and rows in order, or the error code and message, plus
-/// the session's `changes()` and, unless it is withheld, `last_insert_rowid()`. If `is_node_local` is true, `result` can
-/// differ between nodes and is left out of the hash.
+/// the session's `changes()` and, unless it is withheld, `last_insert_rowid()`. If `is_node_local` is true, `result`
+/// can differ between nodes and is left out of the hash.
 ///
 /// A fork that computes another value than the leader only causes a conflict.
 fn result_digest(result: &StatementResult, counters: SessionCounters, is_node_local: bool) -> [u8; 16] {

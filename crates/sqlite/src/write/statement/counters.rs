@@ -58,8 +58,8 @@ impl<'a> ChangeCounters<'a> {
         connection::swap_rowid_kind(self.engine.connection(), RowidKind::before_statement(self.rowid_state));
     }
 
-    /// Returns the rowid that the statement has inserted, which even a failed statement can do. If that rowid is hidden,
-    /// the session enters `hidden_rowid_state`.
+    /// Returns the rowid that the statement has inserted, which even a failed statement can do. If that rowid is
+    /// hidden, the session enters `hidden_rowid_state`.
     pub(super) fn record_rowid(&mut self, hidden_rowid_state: RowidState) -> Option<i64> {
         self.rowid_state = match connection::swap_rowid_kind(self.engine.connection(), RowidKind::Unchanged) {
             RowidKind::Unchanged | RowidKind::Unknown => return None,

@@ -1,7 +1,7 @@
 //! Keeps a connection's history and the build of SQLite out of a statement's result (invariant D3).
 //!
-//! The authorizer's flags describe a statement only approximately. They include the nested SQL that SQLite compiles into
-//! it, and they miss what SQLite has compiled earlier or compiles later:
+//! The authorizer's flags describe a statement only approximately. They include the nested SQL that SQLite compiles
+//! into it, and they miss what SQLite has compiled earlier or compiles later:
 //!
 //! | Statement | What the authorizer reports | Correction |
 //! | --- | --- | --- |
@@ -117,9 +117,9 @@ fn flush_and_reload(engine: Engine<'_>, session_flags: StatementFlags) -> Result
     Ok(flushed)
 }
 
-/// Returns whether a CHECK constraint in `sql` calls one of the [`REPLACED_FUNCTIONS`]. The nested query with which ALTER
-/// TABLE validates a constraint would call SQLite's own version. The authorizer cannot distinguish such a call from the
-/// default value of a column that the query reads.
+/// Returns whether a CHECK constraint in `sql` calls one of the [`REPLACED_FUNCTIONS`]. The nested query with which
+/// ALTER TABLE validates a constraint would call SQLite's own version. The authorizer cannot distinguish such a call
+/// from the default value of a column that the query reads.
 fn has_unrepeatable_check(sql: &str) -> bool {
     let mut check_depth = 0_usize;
     let mut previous = "";

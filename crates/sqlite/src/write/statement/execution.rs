@@ -163,8 +163,8 @@ impl StatementExecution<'_, '_> {
     ///
     /// The size of a result that can differ between nodes must not decide whether a statement exceeds the limit on one
     /// replica but not on another (invariant D3). It therefore counts only while the write is tentative, and exceeding
-    /// the limit is then [`Error::Unrepeatable`](crate::Error::Unrepeatable). A statement that fitted on the leader also
-    /// fits on every other replica, where at least as much of the limit is left.
+    /// the limit is then [`Error::Unrepeatable`](crate::Error::Unrepeatable). A statement that fitted on the leader
+    /// also fits on every other replica, where at least as much of the limit is left.
     fn is_exempt_from_reply_limit(&self) -> bool {
         self.info.is_node_local() && !self.engine.is_tentative()
     }

@@ -174,8 +174,8 @@ impl<'a> StatementRunner<'a> {
         // SQLite stops parsing at the first NUL.
         let sql = text.sql.split('\0').next().unwrap_or_default();
         let (mut last, tail) = self.run_first_statement(sql, &mut input, scope)?;
-        // NUL-terminate the remaining SQL. Without a terminator, SQLite would copy all of the remaining SQL each time it
-        // prepares a statement.
+        // NUL-terminate the remaining SQL. Without a terminator, SQLite would copy all of the remaining SQL each time
+        // it prepares a statement.
         let terminated_tail = tail.map(|tail| format!("{tail}\0"));
         let mut rest = terminated_tail.as_deref();
         while let Some(sql) = rest {
@@ -421,8 +421,8 @@ impl<'a> StatementRunner<'a> {
         }
     }
 
-    /// Fails if the error of `executed` is a node failure, such as a disk error (invariant D4). Otherwise gives that error
-    /// a more specific message if the authorizer caused it.
+    /// Fails if the error of `executed` is a node failure, such as a disk error (invariant D4). Otherwise gives that
+    /// error a more specific message if the authorizer caused it.
     fn classify_failure(&self, executed: &mut ExecutedStatement) -> Result<(), Error> {
         let Err(StatementFailure { error, .. }) = &mut executed.outcome else {
             return Ok(());

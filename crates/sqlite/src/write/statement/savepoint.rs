@@ -49,8 +49,8 @@ impl Savepoint {
         })
     }
 
-    /// Keeps the changes of statements with `flags`, as a commit would. If a deferred foreign key is violated or a virtual
-    /// table cannot write its changes, rolls back instead and returns the error.
+    /// Keeps the changes of statements with `flags`, as a commit would. If a deferred foreign key is violated or a
+    /// virtual table cannot write its changes, rolls back instead and returns the error.
     pub(crate) fn release_if_valid(self, engine: Engine<'_>, flags: StatementFlags) -> Result<Option<SqlError>, Error> {
         let violation = match check_deferred_foreign_keys(engine) {
             Some(error) => Some(error),

@@ -69,8 +69,8 @@ impl SessionState {
         self.transaction = None;
     }
 
-    /// Emulates BEGIN, COMMIT or ROLLBACK with a savepoint, because the log entry already runs in a transaction. `flags`
-    /// identify the statement. Returns the error that SQLite would return, if any.
+    /// Emulates BEGIN, COMMIT or ROLLBACK with a savepoint, because the log entry already runs in a transaction.
+    /// `flags` identify the statement. Returns the error that SQLite would return, if any.
     ///
     /// `BEGIN; …; COMMIT` can appear in one SQL string, or span the strings of an atomic request. If any statement
     /// fails, the whole string or atomic request is rolled back.

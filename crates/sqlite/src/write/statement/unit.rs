@@ -1,8 +1,9 @@
 //! Executes a *unit*: one SQL string of a request or a dump, whose statements succeed or fail together.
 //!
 //! A savepoint costs time, so a unit with one ordinary statement normally has none, and relies on SQLite's automatic
-//! rollback of a failed statement. Sometimes that turns out to be insufficient, e.g. because the statement has succeeded
-//! but violates a deferred foreign key. The whole entry must then be rolled back, and retried with savepoints.
+//! rollback of a failed statement. Sometimes that turns out to be insufficient, e.g. because the statement has
+//! succeeded but violates a deferred foreign key. The whole entry must then be rolled back, and retried with
+//! savepoints.
 
 use protocol::request::Statement;
 use rusqlite::ffi::SQLITE_CONSTRAINT_FOREIGNKEY;
@@ -160,8 +161,8 @@ pub(crate) fn run_unit(
     Ok(UnitOutcome::Finished(executed))
 }
 
-/// Validates successful statements with `flags` that no later statement can complete or repair. Returns an error if they
-/// must be rolled back, e.g. because they have violated a deferred foreign key.
+/// Validates successful statements with `flags` that no later statement can complete or repair. Returns an error if
+/// they must be rolled back, e.g. because they have violated a deferred foreign key.
 pub(crate) fn validate_complete_write(
     runner: &StatementRunner<'_>,
     flags: StatementFlags,

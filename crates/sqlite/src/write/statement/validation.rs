@@ -1,8 +1,8 @@
 //! Finds the reasons to fail a statement that SQLite has executed without an error.
 //!
-//! In autocommit mode, SQLite would report a violated deferred foreign key when the statement commits. A log entry shares
-//! its transaction with other entries, so that check must run here instead. The other checks keep replicas identical
-//! (invariant D3).
+//! In autocommit mode, SQLite would report a violated deferred foreign key when the statement commits. A log entry
+//! shares its transaction with other entries, so that check must run here instead. The other checks keep replicas
+//! identical (invariant D3).
 
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -49,8 +49,8 @@ pub(crate) fn validate_success(
     Ok(None)
 }
 
-/// Returns an error if a row with the largest rowid has been stored. Even a failed statement can leave such a row behind,
-/// e.g. with `OR FAIL`.
+/// Returns an error if a row with the largest rowid has been stored. Even a failed statement can leave such a row
+/// behind, e.g. with `OR FAIL`.
 pub(crate) fn check_max_rowid(engine: Engine<'_>) -> Option<SqlError> {
     let is_used = engine.context.callbacks.max_rowid_used.load(Relaxed);
     is_used.then(|| SqlError::new(MAX_ROWID_MESSAGE))

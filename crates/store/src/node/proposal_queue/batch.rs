@@ -552,8 +552,8 @@ impl BatchBuilder {
     }
 }
 
-/// Records that the transaction of the last requests in `batch` has ended. `is_accepted` is false if SQLite has rejected
-/// its commit.
+/// Records that the transaction of the last requests in `batch` has ended. `is_accepted` is false if SQLite has
+/// rejected its commit.
 fn record_commit(applier: &mut Applier, batch: &mut Batch, is_accepted: bool) -> Result<(), sqlite::Error> {
     if !is_accepted {
         applier.undo_transaction()?;

@@ -5,7 +5,8 @@
 //!
 //! ```text
 //!  checks ──► own problem ──┐
-//!  health reports of peers ─┴─► successor ─────────► transfer ── no progress ──► step down; the others hold an election
+//!  health reports of peers ─┴─► successor ─────────► transfer ── no progress ──► step down; the others hold an
+//!  election
 //! ```
 //!
 //! Leadership must not bounce when all voters have the same problem. Each node therefore reports whether it is healthy

@@ -17,8 +17,8 @@ const CHAIN_LENGTH: usize = 5000;
 const RECURSES_IN_PARSER: &str = "";
 const RECURSES_WHILE_RUNNING: &str = "a, ";
 
-/// Runs `test` on the normal stack size, with the tables `f1`, `f2` and so on, whose arguments begin with `columns`. The
-/// definitions are stored directly, because creating them would take too long.
+/// Runs `test` on the normal stack size, with the tables `f1`, `f2` and so on, whose arguments begin with `columns`.
+/// The definitions are stored directly, because creating them would take too long.
 fn run_with_chain(columns: &str, test: fn(&Connection)) {
     let schema = format!(
         "CREATE TABLE f0(a); INSERT INTO f0 VALUES('end'); PRAGMA writable_schema=ON;
