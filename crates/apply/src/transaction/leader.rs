@@ -68,7 +68,8 @@ impl<'a> LeaderTransaction<'a> {
     ///
     /// See [`Applier::execute_ahead`](crate::Applier::execute_ahead).
     pub fn execute(mut self, mut entry: Entry, memory_bytes_max: i64) -> Result<Option<Self>, Error> {
-        debug_assert!(
+        // Not only in debug builds, because the load would otherwise be acknowledged without running.
+        assert!(
             as_load(&entry).is_none(),
             "a load must be the only entry in its transaction"
         );

@@ -267,7 +267,7 @@ impl<'a> Engine<'a> {
                 let set = self.connection().set_db_config(key, on);
                 return set.map(drop).map_err(Error::sqlite("configure the writer"));
             }
-            // The executor enforces this setting, because SQLite would also reject the internal writes.
+            // The statement runner enforces this setting, because SQLite would also reject the internal writes.
             (Setting::QueryOnly, _) => return Ok(()),
             (Setting::CaseSensitiveLike, true) => "PRAGMA case_sensitive_like=ON",
             (Setting::CaseSensitiveLike, false) => "PRAGMA case_sensitive_like=OFF",

@@ -51,6 +51,7 @@ mod tests;
 
 /// Capacity of the prepared statement cache. Each statement takes a few KiB.
 const CACHED_STATEMENTS_MAX: usize = 256;
+
 /// The connection that applies log entries. Each database has exactly one.
 pub struct DatabaseWriter {
     // Declared before `context` so that the connection is dropped first. Its callbacks refer to the context.
@@ -249,6 +250,10 @@ impl DatabaseWriter {
 
     /// Enables or disables foreign key enforcement for subsequent transactions. No commit may be pending.
     pub fn set_foreign_key_enforcement(&mut self, on: bool) -> Result<(), Error> {
+        debug_assert!(
+            self.engine().is_autocommit(),
+            "an abandoned transaction must be rolled back first"
+        );
         fault!(OwnForeignKeys, return Ok(()));
         let settings = self.committed.settings.with(Setting::ForeignKeys, on);
         self.committed.settings = settings;
@@ -260,6 +265,10 @@ impl DatabaseWriter {
     ///
     /// Clears the statement cache, because SQLite compiles some statements differently while changes are captured.
     pub fn set_change_capture(&mut self, is_on: bool) {
+        debug_assert!(
+            self.engine().is_autocommit(),
+            "change capture must cover whole transactions"
+        );
         let row_changes = &self.context.callbacks.row_changes;
         if row_changes.is_enabled() == is_on {
             return;

@@ -347,7 +347,7 @@ fn authorize_drop_table(context: &WriterContext, table: &str) -> Authorization {
     Authorization::Allow
 }
 
-/// Turns BEGIN, COMMIT and ROLLBACK into no-ops. The log entry already runs in a transaction, so the executor emulates
+/// Turns BEGIN, COMMIT and ROLLBACK into no-ops. The log entry already runs in a transaction, so the runner emulates
 /// these statements with savepoints.
 fn authorize_transaction(context: &WriterContext, operation: TransactionOperation) -> Authorization {
     context.authorizer.add_flags(match operation {
@@ -465,7 +465,7 @@ fn authorize_pragma(context: &WriterContext, name: &str, value: Option<&str>) ->
             context.authorizer.add_flags(StatementFlags::CHANGES_SETTING);
             if setting == Setting::ForeignKeys {
                 // While foreign keys are off, SQLite does not decrement its count of deferred violations when a
-                // statement fixes one. This flag makes the executor reset the count afterward.
+                // statement fixes one. This flag makes the statement runner reset the count afterward.
                 context.authorizer.add_flags(StatementFlags::DEFERS_FOREIGN_KEYS);
             }
             context
