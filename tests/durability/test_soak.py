@@ -303,7 +303,6 @@ def print_log_summary(nodes):
 
 
 def check_restore(cluster, config, writers):
-    # Automatic statistics can still change the database, so compare at a fixed index.
     index, content_hash = cluster.leader().content_hash()
     wait_until_archived(cluster)
     with Cluster(1, cluster.binary, ["-extensions=vec"]) as restored:

@@ -138,7 +138,7 @@ def test_instruction_count(fixed_work, workload):
 
 def create_data_directory(program, directory, statements):
     script, data = directory / "schema.json", directory / "data"
-    # Automatic statistics have no samples either.
+    # The baseline was recorded without STAT4 samples.
     script.write_text(json.dumps(["; ".join(statements), "ANALYZE", "DELETE FROM sqlite_stat4"]))
     data.mkdir()
     output(program, "app-read", 0, "--data", data, "--load", script)

@@ -239,7 +239,7 @@ pub fn reject_incompatible_dir(dir: &Path) -> Result<(), Error> {
     match IDENTITY_FORMAT.read::<NodeIdentity>(&dir.join(IDENTITY_FILE)) {
         Err(error @ state_file::Error::UnsupportedVersion { .. }) => Err(invalid_data_dir(
             dir,
-            format!("was written by an incompatible release: {error}"),
+            format!("written by an incompatible release: {error}"),
         )),
         // `read` reports the other errors.
         Ok(_) | Err(_) => Ok(()),
