@@ -223,6 +223,11 @@ impl RemoteHost<'_> {
         self.run(&format!("restore_previous_files {}", quote(revision)))
     }
 
+    /// Deletes the files that [`Self::change_files`] has saved.
+    pub fn discard_previous_files(self) -> Result<HostFacts> {
+        self.run("discard_previous_files")
+    }
+
     /// Runs `quorlited backup check` for the file `config`, and records `digest` if it passes.
     pub fn check_backups(self, config: &str, digest: &str, timeout: Duration) -> Result<HostFacts> {
         let seconds = timeout.as_secs().max(1);

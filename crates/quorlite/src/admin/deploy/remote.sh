@@ -36,6 +36,13 @@ started_at_ms() {
   echo $(((boot_ms < boot_ms_max ? boot_ms : boot_ms_max) + (ticks + 1) * 1000 / $(getconf CLK_TCK)))
 }
 
+# Saved files are obsolete once the node has started with the settings that replaced them.
+has_previous_files() {
+  [ -d "$previous" ] || return 1
+  started=$(started_at_ms)
+  [ "${started:-0}" -lt "$(changed_at_ms "$previous")" ]
+}
+
 print_node_state() {
   state=$(show_property SubState)
   if [ "$state" = running ]; then
@@ -76,7 +83,7 @@ inspect() {
   esac
   if [ -e "$settings" ]; then
     if [ -s "$backup_record" ]; then echo "fact checked $(cat "$backup_record")"; fi
-    if [ -d "$previous" ]; then echo "fact previous"; fi
+    if has_previous_files; then echo "fact previous"; fi
     if [ -s "$upgrade_record" ]; then echo "fact pending $(cat "$upgrade_record")"; fi
   fi
   if [ -n "$package_sqlite" ]; then echo "fact package-sqlite $package_sqlite"; fi
@@ -210,20 +217,25 @@ commit_files() {
 # save_previous_files NAME...: keeps the current state of these files, until the new settings pass their test or are
 # used.
 save_previous_files() {
-  rm -rf "$previous" "$previous.new"
-  mkdir -p "$previous.new/files" "$previous.new/absent"
+  has_previous_files || discard_previous_files
+  mkdir -p "$previous/files" "$previous/absent"
   for name; do
+    saved=$previous/files/$name
+    # An interrupted run has saved this file, and may have replaced it with an untested one.
+    if [ -e "$saved" ] || [ -L "$saved" ] || [ -e "$previous/absent/$name" ]; then continue; fi
     if [ -f "./$name" ] || [ -L "./$name" ]; then
       # A link is saved as a link, so that its target is never copied into $settings.
-      cp --no-dereference --preserve "./$name" "$previous.new/files/"
+      cp --no-dereference --preserve --remove-destination "./$name" "$private/kept"
+      [ -L "$private/kept" ] || sync "$private/kept"
+      mv --no-target-directory "$private/kept" "$saved"
     else
-      touch "$previous.new/absent/$name"
+      touch "$previous/absent/$name"
     fi
   done
-  find "$previous.new" ! -type l -exec sync {} +
-  mv "$previous.new" "$previous"
-  sync "$private"
+  sync "$previous/files" "$previous/absent" "$previous" "$private"
 }
+
+discard_previous_files() { rm -rf "$previous"; }
 
 # restore_previous_files CHECKSUM: reverts the last change of the settings. The revision stays, because the users do
 # too.
@@ -236,7 +248,7 @@ restore_previous_files() {
     if [ -e "$marker" ]; then remove_file "${marker##*/}"; fi
   done
   sync .
-  rm -rf "$previous"
+  discard_previous_files
 }
 
 # check_backups SECONDS FILE DIGEST: tests the backup configuration FILE as the service would use it, including the
@@ -258,7 +270,7 @@ check_backups() {
     fail "$(grep -s '^failed: ' "$scratch/log" || cat "$scratch/errors")"
   create_private_directory
   echo "$digest" >"$backup_record"
-  rm -rf "$previous"
+  discard_previous_files
 }
 
 # record_pending_step [STEP]: durably replaces or deletes the record of an unfinished upgrade of SQLite.
@@ -276,7 +288,7 @@ record_pending_step() {
 
 # control_node SECONDS VERB
 control_node() {
-  rm -rf "$previous"
+  discard_previous_files
   timeout "$1" systemctl --quiet "$2" "$unit" 2>/dev/null || case $? in
     124) fail "it is still starting after $1 s; see \`journalctl -u $unit\`" ;;
     *) fail "it has exited; see \`journalctl -u $unit\`" ;;

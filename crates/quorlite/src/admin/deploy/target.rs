@@ -367,6 +367,10 @@ impl<'d> Target<'d> {
     /// Installs the package, and then all files.
     pub fn install(&mut self) -> Result<()> {
         self.install_package()?;
+        if self.facts.has_previous_files {
+            // Putting them back later would combine old and new files.
+            self.update_facts(self.remote.discard_previous_files()?)?;
+        }
         self.apply_changes(&self.list_changes(), &[])
     }
 

@@ -37,6 +37,12 @@ kill_deploy_before '^check_backups [0-9]' cluster db1.lan --yes
 previous=$PAGE/machines/db1.lan/etc/quorlite-deploy/quorlited@shop/previous
 [ -d "$previous" ]
 
+# A second interrupted run does not save the untested settings of the first.
+sed -i s/missing/missing2/ cluster/shared/quorlited.conf
+quorlited setup cluster
+kill_deploy_before '^check_backups [0-9]' cluster db1.lan --yes
+[ "$(hosts_with missing2 quorlited.conf)" = db1.lan ]
+
 # The files are put back without writing through a link that the service user has created.
 cp "$settings/backup.json" protected
 ln -sf "$PWD/protected" "$settings/backup.json"
@@ -45,3 +51,13 @@ fails_with 'the host has its previous settings again' cluster db1.lan --yes
 [ ! -L "$settings/backup.json" ]
 grep 12h protected
 [ ! -e "$previous" ]
+
+# Saved files are not put back after the node has started with newer settings.
+sed -i "s#^LOCATION=.*#LOCATION=$PWD/share/newer#" cluster/shared/quorlited.conf
+quorlited setup cluster
+kill_deploy_before '^check_backups [0-9]' cluster db1.lan --yes
+ssh db1.lan sudo systemctl restart quorlited@shop
+sed -i 's#^LOCATION=.*#LOCATION=/proc/missing#' cluster/shared/quorlited.conf
+quorlited setup cluster
+fails_with 'the host has its previous settings again' cluster db1.lan --yes
+[ "$(hosts_with newer quorlited.conf)" = db1.lan ]
