@@ -132,7 +132,7 @@ fn loaded_file_is_rewound_before_its_first_checkpoint() {
         .unwrap()
         .execute_batch("CREATE TABLE t(a)")
         .unwrap();
-    load::adopt(&path, writer.committed(), &writer).unwrap();
+    load::adopt(&path, writer.committed(), writer).unwrap();
     let mut fixture = Fixture {
         writer: DatabaseWriter::open(&path, options).unwrap(),
         dir,
