@@ -71,8 +71,8 @@ impl LoadFilesLock {
 /// (docs/internals/design-decisions.md#load-databases-through-the-log-in-chunks).
 ///
 /// This type owns all files named `db/load-…`, regardless of their content. The database records how many bytes of each
-/// file are valid ([`StoredLoad`](crate::StoredLoad)), in the same transaction that applies the chunk. A file may be
-/// longer than the recorded length, but never shorter.
+/// file are valid ([`StoredLoad`]), in the same transaction that applies the chunk. A file may be longer than the
+/// recorded length, but never shorter.
 ///
 /// A staging file normally becomes the database through a hard link, which is safe only if the file is not open
 /// anywhere else. Closing any descriptor for it would release the POSIX locks that SQLite holds in this process. All
