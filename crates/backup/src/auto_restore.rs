@@ -642,6 +642,7 @@ async fn load_through_log(mut file: File, record: RestoreRecord, node: &Node) ->
         execution_time_max: None,
         restore: Some(Box::new(record)),
         undo: None,
+        author: None,
     };
     match node.loader().finish_load(request, LOG_ENTRY_TIMEOUT).await?.error {
         None => Ok(offset),

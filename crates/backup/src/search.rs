@@ -201,6 +201,7 @@ impl Search<'_> {
                 index: entry.index,
                 position: self.planner.format_index(&self.planner.logs[position], entry.index),
                 time: format_rfc3339(time_us),
+                user: described.user,
                 text: self.filter.format_match(&described.text),
                 has_error: described.has_error,
             });

@@ -704,8 +704,8 @@ paths:
       responses:
         "200":
           description: >-
-            The result has the `entries` with their `time`, `sql` and row counts, the changes to the `tables` with three
-            `samples` each, the `conflicts`, `warnings` and `notes`.
+            The result has the `entries` with their `time`, `user`, `sql` and row counts, the changes to the `tables` with
+            three `samples` each, the `conflicts`, `warnings` and `notes`.
             If conflicts prevent the undo, `required_flag` names the option of `quorlite undo` that helps.
           content:
             application/x-ndjson:
@@ -793,11 +793,12 @@ paths:
                     type: array
                     items:
                       type: object
-                      required: [index, position, time, text, has_error]
+                      required: [index, position, time, user, text, has_error]
                       properties:
                         index: { type: integer }
                         position: { type: string, description: "The index in the form that selects the entry, `INDEX` or `CLUSTER:INDEX`." }
                         time: { type: string, format: date-time }
+                        user: { type: string, nullable: true, description: "The first 64 bytes of the username, or null for an anonymous client." }
                         text: { type: string }
                         has_error: { type: boolean, description: The write or one of its statements returned an error. }
         "400": { $ref: "#/components/responses/BadRequest" }

@@ -43,6 +43,30 @@ pub struct Command {
     /// Like [`Self::effect_hash`], for the rows that this command has changed. See docs/internals/formats.md#row-hash.
     #[prost(fixed64, optional, tag = "16")]
     pub row_hash: Option<u64>,
+    /// The user who sent a write, a transaction or a load. `None` for an anonymous client or for the cluster itself. It
+    /// has no effect on how the command is applied.
+    #[prost(message, optional, tag = "17")]
+    pub author: Option<Author>,
+}
+
+/// The user of a [`Command`], whose credentials the leader has verified.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct Author {
+    /// The first [`Self::NAME_BYTES_MAX`] bytes of the username.
+    #[prost(string, tag = "1")]
+    pub name: String,
+}
+
+impl Author {
+    /// Maximum length of [`Self::name`]. Every entry repeats the name.
+    pub const NAME_BYTES_MAX: usize = 64;
+
+    /// Creates the author with the username `name`, which is cut between two characters if it is too long.
+    pub fn new(name: &str) -> Self {
+        Self {
+            name: name[..name.floor_char_boundary(Self::NAME_BYTES_MAX)].to_owned(),
+        }
+    }
 }
 
 impl Command {
@@ -56,6 +80,15 @@ impl Command {
             verdict: None,
             effect_hash: None,
             row_hash: None,
+            author: None,
+        }
+    }
+
+    /// Like [`Self::new`], for an action that a client has requested.
+    pub fn with_author(action: CommandAction, author: Option<Author>) -> Self {
+        Self {
+            author,
+            ..Self::new(Some(action))
         }
     }
 

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use auth::{AccessControl, CallerIdentity, Permission};
+use protocol::entry::Author;
 
 use crate::error::{Error, FailureKind};
 
@@ -59,6 +60,11 @@ impl Caller {
         let mut hasher = DefaultHasher::new();
         (self.identity.name(), self.client.map(|client| client.ip())).hash(&mut hasher);
         hasher.finish()
+    }
+
+    /// Returns the user to record in the caller's log entries, or `None` if no credentials were verified.
+    pub(crate) fn to_author(&self) -> Option<Author> {
+        self.identity.name().map(Author::new)
     }
 
     /// Returns a caller for a step that only finishes what this caller has begun, and therefore survives a revocation.

@@ -69,7 +69,10 @@ impl SqlExecutor {
                 .writer()
                 .stamp(mem::take(&mut sql.statements), kind, is_atomic)
         };
-        let mut writing = self.node.writer().write_with_options(write, options, caller.timeout);
+        let mut writing = self
+            .node
+            .writer()
+            .write_with_options(write, caller.to_author(), options, caller.timeout);
         let ((result, submitted), revocation) = match watch.guard(&mut writing).await {
             Ok(completion) => (completion, None),
             Err(error) => (

@@ -326,6 +326,7 @@ impl From<&FinishLoadRequest> for LoadRequest {
             execution_time_max: (load.db_timeout_us > 0).then(|| Duration::from_micros(load.db_timeout_us)),
             restore: load.restore.clone(),
             undo: load.undo.clone(),
+            author: None,
         }
     }
 }

@@ -332,6 +332,7 @@ impl Service {
             return Err(Error::new(FailureKind::Rejected, text));
         }
         let has_only_read = transaction.has_only_read();
+        transaction.set_author(caller.to_author());
         let mut outcome = transaction
             .commit(token.commit_key(request_key), caller.timeout)
             .await
@@ -662,7 +663,7 @@ impl Operation for TransactionCommit {
         let outcome = service
             .node()
             .transactions()
-            .commit(self.clone(), caller.timeout)
+            .commit(self.clone(), caller.to_author(), caller.timeout)
             .await?;
         Ok(commit_outcome_to_reply(outcome)?.index)
     }

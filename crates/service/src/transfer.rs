@@ -463,7 +463,8 @@ impl Service {
     /// Returns [`FailureKind::Rejected`] if the cluster has other nodes.
     pub fn begin_boot(&self, caller: &Caller) -> Result<BootUpload, Error> {
         authorize(caller, Permission::Load)?;
-        let boot = self.node().loader().begin_boot()?;
+        let mut boot = self.node().loader().begin_boot()?;
+        boot.author = caller.to_author();
         Ok(BootUpload {
             service: self.clone(),
             caller: caller.clone(),
@@ -648,7 +649,11 @@ impl Operation for FinishLoadRequest {
 
     async fn run(&mut self, service: &Service, caller: &Caller) -> Result<WriteReply, RouteError> {
         let node = service.require_leader()?;
-        let reply = node.loader().finish_load((&*self).into(), caller.timeout).await?;
+        let request = load::LoadRequest {
+            author: caller.to_author(),
+            ..(&*self).into()
+        };
+        let reply = node.loader().finish_load(request, caller.timeout).await?;
         let summary = match self.form() {
             entry::LoadFormat::Cancel => return Ok(reply),
             _ if self.restore.is_some() => "a backup was restored",

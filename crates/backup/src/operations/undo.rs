@@ -241,6 +241,7 @@ impl Backups {
             let (mut report, script) = copy.undo.plan(copy.writer)?;
             for (entry, label) in report.entries.iter_mut().zip(copy.labels) {
                 entry.time = label.time_us.map(format_rfc3339);
+                entry.user.clone_from(&label.user);
                 entry.sql.clone_from(&label.sql);
             }
             Ok((report, script))

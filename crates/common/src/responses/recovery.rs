@@ -241,6 +241,8 @@ pub struct FoundEntry {
     pub position: String,
     /// When the entry was proposed according to the leader's clock, in RFC 3339.
     pub time: String,
+    /// The name of the user who sent the entry, or `None` for an anonymous client.
+    pub user: Option<String>,
     /// The entry's statements without parameters, or a description if it has no statements.
     pub text: String,
     /// Whether the entry or any of its statements returned an error. Other statements may still have taken effect.

@@ -64,6 +64,8 @@ pub struct SelectedEntry {
     /// When the entry was proposed, in RFC 3339 format, or `None` if it is not a write.
     #[serde(deserialize_with = "Option::deserialize")]
     pub time: Option<String>,
+    /// The name of the user who sent the entry, or `None` for an anonymous client.
+    pub user: Option<String>,
     /// The start of the entry's SQL.
     pub sql: String,
     /// Number of rows that the entry inserted.

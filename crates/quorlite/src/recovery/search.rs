@@ -13,7 +13,7 @@ use crate::report::{CommonArguments, Received, Report, format_time, print_lines}
 /// Search the archived writes, e.g. for an accidental DELETE.
 #[derive(clap::Args)]
 #[command(
-    after_help = "Prints the log index, the time and the SQL of each write. Requires log archiving.
+    after_help = "Prints the log index, the time, the user and the SQL of each write. Requires log archiving.
 Exit status: 0 if a write matches, 1 on failure, 2 for invalid arguments, 3 if no write matches or
 writes are missing from the log archive."
 )]
@@ -76,6 +76,10 @@ fn search_archive(client: &ApiClient, arguments: &SearchArguments) -> anyhow::Re
 
 fn format_entry(entry: &FoundEntry) -> String {
     let mark = if entry.has_error { "(returned an error) " } else { "" };
-    let text = entry.text.replace(['\n', '\r'], " ");
-    format!("{}  {}  {mark}{text}", entry.position, format_time(&entry.time))
+    let user = entry
+        .user
+        .as_ref()
+        .map_or(String::new(), |user| format!("(by {user}) "));
+    let text = format!("{user}{mark}{}", entry.text).replace(['\n', '\r'], " ");
+    format!("{}  {}  {text}", entry.position, format_time(&entry.time))
 }

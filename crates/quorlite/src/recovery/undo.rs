@@ -235,6 +235,7 @@ fn format_entry(entry: &SelectedEntry) -> String {
         .time
         .as_ref()
         .map_or(String::new(), |time| format!(" at {}", format_time(time)));
+    let user = entry.user.as_ref().map_or(String::new(), |user| format!(" by {user}"));
     let counts = if entry.has_changes() {
         format!(
             "inserted {}, updated {}, deleted {}",
@@ -245,11 +246,7 @@ fn format_entry(entry: &SelectedEntry) -> String {
     } else {
         "changed no rows, ignored".to_owned()
     };
-    format!(
-        "entry {}{time} ({counts}): {}",
-        entry.index,
-        entry.sql.replace(['\n', '\r'], " ")
-    )
+    format!("entry {}{time}{user} ({counts}): {}", entry.index, entry.sql).replace(['\n', '\r'], " ")
 }
 
 fn format_plan(report: &UndoReport) -> Vec<String> {

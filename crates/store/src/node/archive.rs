@@ -458,6 +458,8 @@ pub struct EntryDescription {
     pub time_us: Option<i64>,
     /// The entry's SQL statements, or a summary of a load. Empty for other kinds of entry.
     pub text: String,
+    /// The name of the user who sent the entry, if the entry records one.
+    pub user: Option<String>,
     /// Whether the entry replaces the database with a file that is not in the log (`/boot`).
     pub is_boot: bool,
     /// Whether the entry executes a SQL dump, whose statements are not in `text`.
@@ -528,6 +530,10 @@ fn describe_entry(entry: &Entry) -> EntryDescription {
     EntryDescription {
         time_us: Some(time_us),
         text,
+        user: match &entry.body {
+            EntryBody::Command(command) => command.author.as_ref().map(|author| author.name.clone()),
+            EntryBody::Blank | EntryBody::Membership(_) => None,
+        },
         is_boot: is_boot(entry),
         is_sql_dump: matches!(entry.action(), Some(CommandAction::Load(load)) if load.form() == LoadFormat::Sql),
         has_error: matches!(&entry.body, EntryBody::Command(command) if command.has_error),
@@ -755,9 +761,11 @@ impl ArchiveReplay {
         if let Some(undo) = &mut self.undo {
             for entry in batch.drain(..) {
                 if undo.selected.contains(&entry.position.index) {
-                    let EntryDescription { time_us, text, .. } = describe_entry(&entry);
+                    let EntryDescription {
+                        time_us, text, user, ..
+                    } = describe_entry(&entry);
                     let sql = sql_syntax::abbreviate(&text);
-                    undo.labels.push(EntryLabel { time_us, sql });
+                    undo.labels.push(EntryLabel { time_us, sql, user });
                 }
                 undo.apply_entry(&mut self.applier, &entry)?;
             }

@@ -16,7 +16,7 @@ use apply::staging::Loads;
 use apply::{EntryBody, GenerationSwitch, Generations, ReplicaDatabase};
 use net::BoxFuture;
 use parking_lot::Mutex;
-use protocol::entry::{Command, CommandAction, LoadChunk, LoadEntry, LoadFormat, UndoRecord};
+use protocol::entry::{Author, Command, CommandAction, LoadChunk, LoadEntry, LoadFormat, UndoRecord};
 use protocol::history::RestoreRecord;
 use protocol::request::{IdempotencyKey, WriteReply};
 use raft_log::Log;
@@ -215,7 +215,7 @@ impl Loader {
             execution_time_max: request.execution_time_max.unwrap_or(Duration::MAX),
             ..WriteOptions::default()
         };
-        let command = Arc::new(Command::new(Some(CommandAction::Load(load))));
+        let command = Arc::new(Command::with_author(CommandAction::Load(load), request.author));
         let started_at = Instant::now();
         let (result, _) = self
             .writer
@@ -242,6 +242,7 @@ impl Loader {
                     execution_time_max: None,
                     restore: None,
                     undo: None,
+                    author: None,
                 };
                 self.propose_load(discard, timeout).await?;
                 info!(load, "discarded the uploaded data of an abandoned load");
@@ -282,6 +283,7 @@ impl Loader {
         Ok(PendingBoot {
             upload,
             restore: None,
+            author: None,
             load_id: load,
         })
     }
@@ -313,6 +315,7 @@ impl Loader {
                 execution_time_max: None,
                 restore: boot.restore,
                 undo: None,
+                author: boot.author,
             };
             let reply = self.propose_load(request, timeout).await?;
             if let Some(failure) = reply.error {
@@ -360,6 +363,8 @@ pub struct LoadRequest {
     pub restore: Option<Box<RestoreRecord>>,
     /// Set if the data is the script of an undo.
     pub undo: Option<UndoRecord>,
+    /// The user who has requested the load.
+    pub author: Option<Author>,
 }
 
 /// A file being uploaded for `/boot`.
@@ -368,6 +373,8 @@ pub struct PendingBoot {
     pub upload: DatabaseUpload,
     /// The settings and the ancestry of a file that was restored from a backup repository.
     pub restore: Option<Box<RestoreRecord>>,
+    /// The user who uploads the file.
+    pub author: Option<Author>,
     load_id: u64,
 }
 

@@ -31,7 +31,7 @@ use apply::read_pause::ReadLength;
 use memory::{Exhausted, Reservation, Share};
 use net::BoxFuture;
 use prost::Message;
-use protocol::entry::{AbortTransaction, Command, CommandAction, ConflictCause, TransactionStatement};
+use protocol::entry::{AbortTransaction, Author, Command, CommandAction, ConflictCause, TransactionStatement};
 use protocol::request::{
     IdempotencyKey, OutcomeKind, ReadLevel, ReplyOutcome, RequestKind, SessionCounters, Statement,
     StatementDescription, StatementResult, WriteReply,
@@ -169,6 +169,8 @@ pub struct InteractiveTransaction {
     consistency: ReadRequest,
     /// The options of the latest request. They also apply to a COMMIT or a description that follows it.
     request: RequestOptions,
+    /// See [`Self::set_author`].
+    author: Option<Author>,
     lock_guard: Option<WriteLockGuard>,
     /// Makes a pause of all writes wait for this transaction. `None` while the transaction only reads.
     admitted: Option<AdmittedWrite>,
@@ -329,10 +331,11 @@ impl Transactions {
     pub fn commit(
         &self,
         entry: entry::TransactionCommit,
+        author: Option<Author>,
         timeout: Duration,
     ) -> BoxFuture<'_, Result<CommitOutcome, Error>> {
         Box::pin(async move {
-            let (reply, _) = self.submit_commit(entry, None, timeout).await;
+            let (reply, _) = self.submit_commit(entry, author, None, timeout).await;
             to_commit_outcome(reply)
         })
     }
@@ -385,6 +388,7 @@ impl Transactions {
     async fn submit_commit(
         &self,
         mut entry: entry::TransactionCommit,
+        author: Option<Author>,
         lock_guard: Option<WriteLockGuard>,
         timeout: Duration,
     ) -> Completion {
@@ -394,7 +398,7 @@ impl Transactions {
             busy_timeout_ms: entry.busy_timeout_ms,
             ..WriteOptions::default()
         };
-        let command = Command::new(Some(CommandAction::Transaction(entry)));
+        let command = Command::with_author(CommandAction::Transaction(entry), author);
         let started_at = Instant::now();
         let (result, command) = self.writer.submit_write(command, options, lock_guard, timeout).await;
         self.writer.record_latency(started_at, &result);
@@ -457,12 +461,18 @@ impl InteractiveTransaction {
             foreign_keys: options.foreign_keys,
             consistency: consistency.unwrap_or_else(|| ReadRequest::new(ReadLevel::Linearizable, timeout)),
             request: RequestOptions::new(RequestKind::Request, timeout),
+            author: None,
             lock_guard: None,
             admitted: None,
             last_request: None,
             head_fork: None,
             phase: Phase::NotStarted,
         }
+    }
+
+    /// Sets the user on whose behalf the next statements and the COMMIT run.
+    pub fn set_author(&mut self, author: Option<Author>) {
+        self.author = author;
     }
 
     /// Runs statements in order and returns one result per statement, including statements that fail.
@@ -914,7 +924,11 @@ impl InteractiveTransaction {
             entry.busy_timeout_ms = self.request.busy_timeout_ms;
             let _running = self.begin_request();
             let lock_guard = self.lock_guard.take();
-            let (reply, command) = self.transactions.submit_commit(entry, lock_guard, timeout).await;
+            let author = self.author.clone();
+            let (reply, command) = self
+                .transactions
+                .submit_commit(entry, author, lock_guard, timeout)
+                .await;
             let committed = to_commit_outcome(reply);
             match committed.as_ref().map_err(Error::outcome) {
                 Err(WriteOutcome::NotAppended) => {

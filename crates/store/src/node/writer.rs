@@ -14,7 +14,7 @@ use futures_util::stream::FuturesUnordered;
 use memory::Reservation;
 use metrics::Histogram;
 use net::BoxFuture;
-use protocol::entry::{AbortTransaction, ClusterSettings, Command, CommandAction, LoadFormat, SettingsChange};
+use protocol::entry::{AbortTransaction, Author, ClusterSettings, Command, CommandAction, LoadFormat, SettingsChange};
 use protocol::request::{IdempotencyKey, KeyOrigin, RequestKind, Statement, WriteReply, WriteRequest};
 use tokio::sync::OnceCell;
 use tokio::task::JoinError;
@@ -126,19 +126,20 @@ impl Writer {
             execution_time_max: self.execution_time_max(&write.statements, None),
             ..WriteOptions::default()
         };
-        Box::pin(async move { self.write_with_options(write, options, timeout).await.0 })
+        Box::pin(async move { self.write_with_options(write, None, options, timeout).await.0 })
     }
 
-    /// Like [`Self::write`], but takes scheduling `options` such as the execution timeout. Also returns the request, so
-    /// that the caller can retry it.
+    /// Like [`Self::write`], but takes the write's `author`, and scheduling `options` such as the execution timeout. Also
+    /// returns the request, so that the caller can retry it.
     pub fn write_with_options(
         &self,
         mut write: WriteRequest,
+        author: Option<Author>,
         options: WriteOptions,
         timeout: Duration,
     ) -> BoxFuture<'_, (Result<WriteReply, Error>, SubmittedWrite)> {
         self.set_key_limits(write.key.as_mut());
-        let command = Command::new(Some(CommandAction::Write(write)));
+        let command = Command::with_author(CommandAction::Write(write), author);
         Box::pin(async move {
             let started_at = Instant::now();
             let (result, command) = self.submit_write(command, options, None, timeout).await;

@@ -134,7 +134,7 @@ fn spawn_write(node: &Node, statements: &[&str], execution_time_max: Duration) -
         ..WriteOptions::default()
     };
     let node = node.clone();
-    tokio::spawn(async move { node.writer().write_with_options(write, options, TIMEOUT).await.0 })
+    tokio::spawn(async move { node.writer().write_with_options(write, None, options, TIMEOUT).await.0 })
 }
 
 async fn wait_for_running_write(node: &Node) {

@@ -115,6 +115,7 @@ async fn finish_load(node: &Node, load_id: u64, bytes: &[u8], form: LoadFormat) 
         execution_time_max: None,
         restore: None,
         undo: None,
+        author: None,
     };
     node.loader().finish_load(request, TIMEOUT).await.expect("accepted")
 }
@@ -411,6 +412,7 @@ async fn retried_load_returns_its_original_reply() {
             execution_time_max: None,
             restore: None,
             undo: None,
+            author: None,
         };
         let reply = leader.loader().finish_load(request, TIMEOUT).await.expect("accepted");
         assert_eq!((reply.error, reply.outcomes.len()), (None, 0));
@@ -447,6 +449,7 @@ async fn retry_of_invalid_load_with_same_idempotency_key_is_rejected_again() {
         execution_time_max: None,
         restore: None,
         undo: None,
+        author: None,
     };
     // Quorlite's own client retries by uploading everything again under a new load ID.
     let load_id = leader.writer().generate_random_id();

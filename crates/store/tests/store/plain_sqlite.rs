@@ -260,7 +260,7 @@ async fn random_transactions_match_plain_sqlite() {
         plain.set_visible_rowid();
         index = loop {
             let leader = cluster.leader().await;
-            match leader.transactions().commit(entry.clone(), TIMEOUT).await {
+            match leader.transactions().commit(entry.clone(), None, TIMEOUT).await {
                 Ok(CommitOutcome::Committed(at)) => break at,
                 // The entry was definitely not appended, so it is safe to retry.
                 Err(Error::NotLeader { .. }) => wait.pause("a lease").await,

@@ -33,7 +33,7 @@ fn spawn_write(node: &Node, sql: &str, options: WriteOptions) -> PendingWrite {
         .writer()
         .stamp(vec![Statement::new(sql)], RequestKind::Execute, true);
     let node = node.clone();
-    tokio::spawn(async move { node.writer().write_with_options(write, options, TIMEOUT).await.0 })
+    tokio::spawn(async move { node.writer().write_with_options(write, None, options, TIMEOUT).await.0 })
 }
 
 /// Starts an endless write, and returns it with its ID once it is running.
@@ -150,7 +150,7 @@ async fn abandoned_write_with_a_key_is_kept_only_until_its_deadline() {
         drop(
             leader
                 .writer()
-                .write_with_options(write, WriteOptions::default(), timeout)
+                .write_with_options(write, None, WriteOptions::default(), timeout)
                 .now_or_never(),
         );
     }
@@ -467,9 +467,10 @@ async fn number_of_waiting_writes_is_limited() {
             RequestKind::Execute,
             true,
         );
-        let written = leader
-            .writer()
-            .write_with_options(write, WriteOptions::default(), Duration::from_secs(3600));
+        let written =
+            leader
+                .writer()
+                .write_with_options(write, None, WriteOptions::default(), Duration::from_secs(3600));
         tokio::task::unconstrained(written)
     };
     // The first poll of a write puts it in the queue.

@@ -102,7 +102,13 @@ async fn a_follower_runs_transactions_that_the_leader_commits() {
         let rejected = transaction.commit(make_commit_key(name), TIMEOUT).await;
         assert!(matches!(rejected, Err(Error::NotLeader { .. })), "{rejected:?}");
         let entry = transaction.take_entry().expect("not proposed");
-        outcomes.push(leader.transactions().commit(entry, TIMEOUT).await.expect("decided"));
+        outcomes.push(
+            leader
+                .transactions()
+                .commit(entry, None, TIMEOUT)
+                .await
+                .expect("decided"),
+        );
     }
     assert!(matches!(
         outcomes[..],
@@ -230,7 +236,7 @@ async fn abandoned_write_keeps_waiting_for_the_write_lock_only_if_it_has_a_key()
         // Poll the write once, and then drop the future to simulate a client that disconnects.
         let pending = leader
             .writer()
-            .write_with_options(write, WriteOptions::default(), TIMEOUT);
+            .write_with_options(write, None, WriteOptions::default(), TIMEOUT);
         assert!(pending.now_or_never().is_none());
     }
     let find_waiting = || leader.proposal_queue().active_writes().pop();

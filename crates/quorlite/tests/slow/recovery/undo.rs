@@ -270,3 +270,44 @@ fn connection_that_is_lost_after_the_commit_reports_an_unchecked_undo() {
     assert_eq!((code, &report["index"]), (Some(3), &json!(9)));
     assert!(report.to_string().contains("applied but not checked"), "{report}");
 }
+
+#[test]
+fn search_and_preview_show_the_user_of_a_write() {
+    let name = format!("x{}", "é".repeat(40));
+    let users = tempfile::NamedTempFile::new().unwrap();
+    let list = json!([
+        {"username": "*", "perms": ["ready", "status", "join", "backup", "snapshot"]},
+        {"username": name, "password": "pw", "perms": ["all"]},
+    ]);
+    std::fs::write(users.path(), list.to_string()).unwrap();
+    let fixture = Fixture::start(2, &["-auth", users.path().to_str().unwrap()]);
+    let login = format!("{name}:pw");
+    let execute = |sql| {
+        let output = fixture
+            .node()
+            .shell_command(&["-u", &login, "-e", sql])
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{output:?}");
+    };
+    execute(SHOP);
+    fixture.run("backup now", 0);
+    execute("DELETE FROM orders WHERE id=1");
+    execute("BEGIN IMMEDIATE; SELECT 1; DELETE FROM orders WHERE id=2; COMMIT");
+    execute("BEGIN CONCURRENT; SELECT 1; DELETE FROM customers; COMMIT");
+    let found = fixture.run("backup search DELETE FROM", 0);
+    let stored_name = &name[..63];
+    let entries = found["entries"].as_array().unwrap();
+    assert_eq!(
+        Vec::from_iter(entries.iter().map(|entry| &entry["user"])),
+        [stored_name; 3]
+    );
+
+    let index = &entries[2]["index"];
+    let read_output = |line: &str| String::from_utf8(fixture.command(line).output().unwrap().stdout).unwrap();
+    let preview = read_output(&format!("undo {index} --dry-run"));
+    assert!(preview.contains(&format!(" by {stored_name} (inserted")), "{preview}");
+    fixture.run(&format!("undo {index} -u {login}"), 0);
+    let found = read_output("backup search an undo");
+    assert!(found.contains(&format!("(by {stored_name}) (an undo")), "{found}");
+}

@@ -16,6 +16,8 @@ pub struct EntryLabel {
     pub time_us: Option<i64>,
     /// The start of the entry's SQL.
     pub sql: String,
+    /// The name of the user who sent the entry, if the entry records one.
+    pub user: Option<String>,
 }
 
 /// The undo that a replay prepares.

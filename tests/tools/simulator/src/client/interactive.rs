@@ -183,7 +183,7 @@ impl SimTransport {
                     let sent = tokio::select! {
                         biased;
                         _ = leader.process.crashed() => None,
-                        sent = leader.node.transactions().commit(entry, REQUEST_TIMEOUT) => Some(sent),
+                        sent = leader.node.transactions().commit(entry, None, REQUEST_TIMEOUT) => Some(sent),
                     };
                     if let Some(Ok(outcome)) = sent
                         && leader.process.is_alive()

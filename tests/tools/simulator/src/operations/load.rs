@@ -291,6 +291,7 @@ impl LoadData {
             execution_time_max: None,
             restore: None,
             undo: None,
+            author: None,
         };
         let mut is_certain = true;
         for _ in 0..ATTEMPTS_MAX {
