@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use protocol::Position;
-use protocol::entry::{Command, CommandAction, LoadEntry, TransactionVerdict};
+use protocol::entry::{Command, CommandAction, LoadEntry, SchemaPolicy, TransactionVerdict};
 use protocol::request::{WriteReply, WriteRequest};
 use sqlite::write::vacuum;
 use sqlite::{RetryState, SavepointPolicy};
@@ -65,6 +65,14 @@ impl Entry {
         match &self.body {
             EntryBody::Blank | EntryBody::Membership(_) => None,
             EntryBody::Command(command) => command.verdict.as_deref(),
+        }
+    }
+
+    /// Returns whether the leader lets the entry change the schema.
+    pub(crate) fn schema_policy(&self) -> SchemaPolicy {
+        match &self.body {
+            EntryBody::Blank | EntryBody::Membership(_) => SchemaPolicy::AllowChanges,
+            EntryBody::Command(command) => SchemaPolicy::for_author(command.author.as_ref()),
         }
     }
 

@@ -437,6 +437,22 @@ impl CallerIdentity {
         tables.is_some_and(|tables| *tables == **allowed || tables.iter().all(is_allowed))
     }
 
+    /// Returns whether the caller's writes may change the schema.
+    pub fn can_change_schema(&self) -> bool {
+        self.details
+            .as_ref()
+            .is_none_or(|details| !details.grant.rejects_schema_changes)
+    }
+
+    /// Returns whether the restrictions of this identity allow everything that `earlier` could do with `permission`.
+    pub fn covers(&self, earlier: &Self, permission: Permission) -> bool {
+        let reads_tables = matches!(permission, Permission::Query | Permission::Request);
+        let writes = matches!(permission, Permission::Execute | Permission::Request);
+        let has_lost_tables = reads_tables && !self.can_read_all(earlier.tables().map(Arc::as_ref));
+        let has_lost_schema = writes && earlier.can_change_schema() && !self.can_change_schema();
+        !has_lost_tables && !has_lost_schema
+    }
+
     /// Returns the username if the user is restricted to specific tables. Such a user may use only a part of a node's
     /// resources.
     pub fn restricted_user(&self) -> Option<&str> {

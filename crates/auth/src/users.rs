@@ -7,7 +7,8 @@
 //!    {"username": "*", "perms": […]} ]                                          all callers, including anonymous ones
 //! ```
 //!
-//! Any entry except `"*"` may have `"tables": [NAME, …]`, which restricts the tables that the user may query.
+//! Any entry except `"*"` may have `"tables": [NAME, …]`, which restricts the tables that the user may query. It may
+//! also have `"no_schema_changes": true`, unless the user could bypass that restriction with another permission.
 //!
 //! An entry with permissions needs a password, a password hash or a token. An empty password must be explicit. Unknown
 //! fields and permissions are ignored and logged. However, a field that closely resembles a known field is treated as a
@@ -42,7 +43,7 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use crate::credentials::Credentials;
-use crate::permission::Permissions;
+use crate::permission::{Permission, Permissions};
 
 #[cfg(test)]
 mod tests;
@@ -51,7 +52,7 @@ mod tests;
 pub const WILDCARD_USER: &str = "*";
 
 /// The known fields of an entry in the users file.
-const KNOWN_FIELDS: [&str; 7] = [
+const KNOWN_FIELDS: [&str; 8] = [
     "username",
     "password",
     "password_hash",
@@ -59,6 +60,7 @@ const KNOWN_FIELDS: [&str; 7] = [
     "expires",
     "perms",
     "tables",
+    "no_schema_changes",
 ];
 
 /// Delay before a client's invalid credentials are rejected. After a wrong password, other passwords from the same
@@ -115,6 +117,8 @@ pub struct Grant {
     pub permissions: Permissions,
     /// The tables that may be queried, or `None` for all tables.
     pub tables: Option<Arc<[String]>>,
+    /// Whether writes that change the schema are rejected.
+    pub rejects_schema_changes: bool,
     /// The entry's username, or `None` for anonymous access.
     pub name: Option<Arc<str>>,
 }
@@ -205,7 +209,31 @@ impl Users {
                 .extend(std::mem::take(&mut entry.others).into_keys());
             users.add_entry(entry)?;
         }
+        users.check_schema_restrictions()?;
         Ok(users)
+    }
+
+    /// Fails if a user with `no_schema_changes` could change the schema with a load, or without logging in.
+    fn check_schema_restrictions(&self) -> Result<(), String> {
+        let passwords = self.users.values().map(|user| &user.grant);
+        let grants = passwords.chain(self.tokens.values().map(|token| &token.grant));
+        let is_public = |permission| self.public_permissions.allows(permission);
+        for grant in grants.filter(|grant| grant.rejects_schema_changes) {
+            let name = grant.name.as_deref().unwrap_or_default();
+            if grant.permissions.allows(Permission::Load) {
+                return Err(format!(
+                    "user {name} cannot have both \"no_schema_changes\" and the permission load or all, because a load \
+                     can change the schema"
+                ));
+            }
+            if is_public(Permission::Execute) || is_public(Permission::Load) {
+                return Err(format!(
+                    "user {name} cannot have \"no_schema_changes\" while user \"*\" has the permission execute, load or \
+                     all, because every client can then change the schema"
+                ));
+            }
+        }
+        Ok(())
     }
 
     /// Returns the permissions that all callers have, including anonymous ones.
@@ -218,7 +246,14 @@ impl Users {
     pub(crate) fn compute_digest(&self, key: &Key) -> u64 {
         let describe = |grant: &Grant| {
             let tables = grant.tables.as_deref().map(BTreeSet::from_iter);
-            json!([grant.name.as_deref(), grant.permissions.bits(), tables])
+            let mut fields = vec![
+                json!(grant.name.as_deref()),
+                json!(grant.permissions.bits()),
+                json!(tables),
+            ];
+            // The digest of a file that does not use this restriction stays the same.
+            fields.extend(grant.rejects_schema_changes.then(|| json!("no_schema_changes")));
+            fields
         };
         let mut entries = BTreeSet::from([json!(["public", self.public_permissions.bits()]).to_string()]);
         for user in self.users.values() {
@@ -406,7 +441,14 @@ impl Users {
             }
         }
         let tables = entry.tables.map(Arc::from);
+        let rejects_schema_changes = entry.no_schema_changes.unwrap_or_default();
         if name == WILDCARD_USER {
+            if rejects_schema_changes {
+                return Err(
+                    "\"no_schema_changes\" is not allowed for user \"*\"; only named users can be restricted"
+                        .to_owned(),
+                );
+            }
             if tables.is_some() {
                 return Err(
                     "\"tables\" is not allowed for user \"*\"; only named users can be restricted to specific tables"
@@ -419,6 +461,7 @@ impl Users {
         let grant = Grant {
             permissions,
             tables,
+            rejects_schema_changes,
             name: Some(name.as_str().into()),
         };
         if let Some(hash) = entry.token_hash {
@@ -511,6 +554,7 @@ struct Entry {
     expires: Option<String>,
     perms: Option<Vec<String>>,
     tables: Option<Vec<String>>,
+    no_schema_changes: Option<bool>,
     #[serde(flatten)]
     others: BTreeMap<String, IgnoredAny>,
 }

@@ -55,6 +55,26 @@ pub struct Author {
     /// The first [`Self::NAME_BYTES_MAX`] bytes of the username.
     #[prost(string, tag = "1")]
     pub name: String,
+    /// Whether the command may change the schema. Only the leader uses this field, before it proposes the entry.
+    #[prost(enumeration = "SchemaPolicy", tag = "2")]
+    pub schema_policy: i32,
+}
+
+/// Whether a user's writes may change the main database's `schema_version`, `user_version` or `application_id`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
+#[repr(i32)]
+pub enum SchemaPolicy {
+    /// They may.
+    AllowChanges = 0,
+    /// A write that changes one of these values is discarded.
+    RejectChanges = 1,
+}
+
+impl SchemaPolicy {
+    /// Returns the policy for a command of `author`. Only a named user can be restricted.
+    pub fn for_author(author: Option<&Author>) -> Self {
+        author.map_or(Self::AllowChanges, Author::schema_policy)
+    }
 }
 
 impl Author {
@@ -62,9 +82,10 @@ impl Author {
     pub const NAME_BYTES_MAX: usize = 64;
 
     /// Creates the author with the username `name`, which is cut between two characters if it is too long.
-    pub fn new(name: &str) -> Self {
+    pub fn new(name: &str, schema_policy: SchemaPolicy) -> Self {
         Self {
             name: name[..name.floor_char_boundary(Self::NAME_BYTES_MAX)].to_owned(),
+            schema_policy: schema_policy.into(),
         }
     }
 }

@@ -26,6 +26,8 @@ pub const SQLITE_FULL: i32 = 13;
 pub const SQLITE_TOOBIG: i32 = 18;
 /// A commit was rejected, because it would drop a TEMP table that the session may still need.
 pub const SQLITE_MISUSE: i32 = 21;
+/// The user is not allowed to run the statement.
+pub const SQLITE_AUTH: i32 = 23;
 /// The values do not match the statement's parameters.
 pub const SQLITE_RANGE: i32 = 25;
 

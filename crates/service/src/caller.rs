@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use auth::{AccessControl, CallerIdentity, Permission};
-use protocol::entry::Author;
+use protocol::entry::{Author, SchemaPolicy};
 
 use crate::error::{Error, FailureKind};
 
@@ -64,7 +64,12 @@ impl Caller {
 
     /// Returns the user to record in the caller's log entries, or `None` if no credentials were verified.
     pub(crate) fn to_author(&self) -> Option<Author> {
-        self.identity.name().map(Author::new)
+        let schema_policy = if self.identity.can_change_schema() {
+            SchemaPolicy::AllowChanges
+        } else {
+            SchemaPolicy::RejectChanges
+        };
+        Some(Author::new(self.identity.name()?, schema_policy))
     }
 
     /// Returns a caller for a step that only finishes what this caller has begun, and therefore survives a revocation.

@@ -31,6 +31,6 @@ pub async fn dry_run(node: &Node, caller: &Caller, kind: RequestKind, sql: SqlRe
     let request = node.writer().stamp(sql.statements, kind, is_atomic);
     Ok(node
         .transactions()
-        .dry_run(request, caller.timeout, execution_time_max)
+        .dry_run(request, caller.to_author(), caller.timeout, execution_time_max)
         .await?)
 }

@@ -6,7 +6,7 @@
 
 use std::fmt;
 
-use protocol::error::{SQLITE_FULL, SQLITE_INTERRUPT, SQLITE_TOOBIG, SqlError};
+use protocol::error::{SQLITE_AUTH, SQLITE_FULL, SQLITE_INTERRUPT, SQLITE_TOOBIG, SqlError};
 use store::error::{DiscardedWrite, TransactionError, TransactionLimit, WriteOutcome, error_chain};
 use store::member::Peer;
 
@@ -33,8 +33,8 @@ pub struct Error {
     /// API URL. Empty for all other kinds.
     #[prost(string, tag = "3")]
     pub address: String,
-    /// SQLite's extended result code if the failure is a SQL error, a full disk, or a limit that has ended a
-    /// transaction; otherwise 0.
+    /// SQLite's extended result code if the failure is a SQL error, a full disk, a forbidden schema change, or a limit
+    /// that has ended a transaction; otherwise 0.
     #[prost(int32, tag = "4")]
     pub sqlite_code: i32,
     /// Whether the outcome is unknown because the leader has lost its leadership, e.g. in a network partition. No node
@@ -91,8 +91,8 @@ pub enum FailureKind {
     TransactionCommitted = 19,
     /// The write exceeded its execution timeout on the leader, and had no effect.
     WriteTimeout = 20,
-    /// The leader discarded the write, because the write was canceled, found corruption, or crashes the server. The
-    /// write had no effect.
+    /// The leader discarded the write, because the write was canceled, found corruption, crashes the server, or is a
+    /// forbidden schema change. The write had no effect.
     WriteDiscarded = 21,
     /// The write ran out of memory or disk space on the leader, and had no effect.
     WriteOutOfResources = 22,
@@ -265,7 +265,9 @@ fn find_sqlite_code(error: &store::Error) -> i32 {
             TransactionLimit::DiskSpace => SQLITE_FULL,
             TransactionLimit::Memory => SQLITE_INTERRUPT,
             TransactionLimit::Size => SQLITE_TOOBIG,
+            TransactionLimit::SchemaChanges => SQLITE_AUTH,
         },
+        E::Discarded(DiscardedWrite::ChangesSchema) => SQLITE_AUTH,
         _ => 0,
     }
 }

@@ -37,7 +37,7 @@ pub(crate) const REAUTHORIZE_INTERVAL: Duration = Duration::from_secs(1);
 
 const REVOKED_MESSAGE: &str = "permission denied: the credentials of this request were revoked or restricted";
 
-/// Watches whether a caller still has a permission, and may still read the same tables.
+/// Watches whether a caller still has a permission, without any new restriction.
 #[derive(Clone, Copy)]
 pub struct PermissionWatch<'c> {
     access: &'c Arc<AccessControl>,
@@ -141,16 +141,14 @@ impl Stream for GuardedBody {
     }
 }
 
-/// Fails unless the credentials of `identity` still grant `permission` and all the tables of `identity`.
+/// Fails unless the credentials of `identity` still grant `permission` without any new restriction.
 pub(crate) async fn reauthorize(
     access: &AccessControl,
     identity: &CallerIdentity,
     permission: Permission,
 ) -> Result<(), Error> {
-    // The list of tables restricts only the `query` permission.
-    let reads_tables = matches!(permission, Permission::Query | Permission::Request);
     match access.reauthorize(identity, permission).await {
-        Ok(current) if !reads_tables || current.can_read_all(identity.tables().map(Arc::as_ref)) => Ok(()),
+        Ok(current) if current.covers(identity, permission) => Ok(()),
         Ok(_) | Err(_) => Err(Error::new(FailureKind::Unauthorized, REVOKED_MESSAGE)),
     }
 }

@@ -527,6 +527,7 @@ impl Transactions {
                     client: caller.client,
                     row_spool: spool.map(|spool| spool as _),
                 };
+                transaction.set_author(caller.to_author());
                 let running = transaction.run(request.statements.clone(), options);
                 let results = running.await.map_err(Error::from);
                 results.map(|results| reply.results = results)

@@ -102,6 +102,10 @@ pub enum Error {
     /// reported corruption. The caller must roll back the transaction and fail the write. The node keeps running.
     #[error("{0}")]
     Unrepeatable(SqlError),
+    /// A write that is not in the log has changed the schema, although its user must not. The caller must roll back the
+    /// transaction and fail the write.
+    #[error("permission denied: this user cannot change the schema (--no-schema-changes)")]
+    SchemaChangeRejected,
     /// An I/O error outside SQLite.
     #[error("could not {what}")]
     Io {
@@ -180,6 +184,7 @@ impl Error {
             | Self::EntryBlocked { .. }
             | Self::Poisoned { .. }
             | Self::Unrepeatable(_)
+            | Self::SchemaChangeRejected
             | Self::Io { .. }
             | Self::Busy
             | Self::SnapshotExpired { .. }
@@ -210,6 +215,7 @@ impl Error {
             | Self::CorruptFile { .. }
             | Self::CorruptDatabase { .. }
             | Self::Unrepeatable(_)
+            | Self::SchemaChangeRejected
             | Self::Busy
             | Self::SnapshotExpired { .. }
             | Self::Transfer(_)
@@ -257,6 +263,7 @@ impl Error {
             | Self::EntryBlocked { .. }
             | Self::Poisoned { .. }
             | Self::Unrepeatable(_)
+            | Self::SchemaChangeRejected
             | Self::Io { .. }
             | Self::Busy
             | Self::SnapshotExpired { .. }

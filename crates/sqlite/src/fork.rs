@@ -36,6 +36,7 @@ use std::time::{Duration, Instant};
 use common::sqlite_header;
 use memory::Share;
 use parking_lot::Mutex;
+use protocol::entry::SchemaPolicy;
 use protocol::request::{RequestKind, SessionCounters, Statement, StatementDescription};
 use protocol::rows::CellRef;
 use rusqlite::config::DbConfig;
@@ -70,6 +71,7 @@ use crate::write::engine::context::WriterContext;
 use crate::write::engine::properties::StatementFlags;
 use crate::write::engine::settings::EnabledSettings;
 use crate::write::interactive::run::{ForkStatementResult, TimedStatement, TransactionRun};
+use crate::write::schema_guard::SchemaGuard;
 use crate::write::statement::results::RowSpool;
 use crate::write::statement::validation::deferred_violation_error;
 use crate::write::writer;
@@ -230,6 +232,7 @@ impl ForkPool {
             connection: Some(connection),
             run,
             limits: self.database.limits,
+            schema_policy: SchemaPolicy::AllowChanges,
             readers: Arc::clone(&self.readers),
             snapshot,
             has_ended: false,
@@ -566,6 +569,7 @@ pub struct Fork {
     connection: Option<ForkConnection>,
     run: TransactionRun,
     limits: SqlLimits,
+    schema_policy: SchemaPolicy,
     /// Receives reports of corruption.
     readers: Arc<ReaderPool>,
     snapshot: Arc<ForkSnapshot>,
@@ -634,6 +638,11 @@ impl Fork {
         self.run.row_spool = spool;
     }
 
+    /// Sets whether later statements may change the schema. A violation fails with [`Error::SchemaChangeRejected`].
+    pub fn set_schema_policy(&mut self, policy: SchemaPolicy) {
+        self.schema_policy = policy;
+    }
+
     /// Leaves subsequent statements out of the statement statistics, e.g. because they have already run in another fork.
     pub fn pause_statistics(&mut self) {
         self.run.is_measured = false;
@@ -675,11 +684,14 @@ impl Fork {
             statements_max: None,
         };
         let started_at = Instant::now();
-        let outcome = self.run.execute_sql(connection.engine(), &self.limits, &timed);
+        let engine = connection.engine();
+        let outcome = SchemaGuard::begin_on_engine(engine, self.schema_policy).and_then(|guard| {
+            let result = self.run.execute_sql(engine, &self.limits, &timed)?;
+            guard.check_on_engine(engine).map(|()| result)
+        });
         // The commit could not replay such a failure with the same result on every replica, so the transaction ends.
         let outcome = outcome.or_else(|error| {
-            connection
-                .engine()
+            engine
                 .attribute_to_statement(error)
                 .map(ForkStatementResult::ending_transaction)
         });

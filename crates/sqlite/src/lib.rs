@@ -89,6 +89,7 @@ pub use crate::write::interactive::replay::{
     ReplayOutcome, ValidationOutcome, apply_verdict, make_unreproduced_result, validate_transaction,
 };
 pub use crate::write::interactive::run::ForkStatementResult;
+pub use crate::write::schema_guard::SchemaGuard;
 pub use crate::write::script::ScriptOutcome;
 pub use crate::write::statement::results::{RowSpool, UNRESERVED_ROWS_BYTES_MAX, reply_bytes, unreserved_result_bytes};
 pub use crate::write::statement::unit::SavepointPolicy;

@@ -16,7 +16,7 @@
 //! | --- | --- |
 //! | `maintenance`, `vacuum`, `inspection` | Work between transactions |
 //! | `interactive` | Interactive transactions, in a fork and at their commit |
-//! | `transaction`, `entry_scope` | The open transaction, and the entry that is running in it |
+//! | `transaction`, `entry_scope`, `schema_guard` | The open transaction, and the entry that is running in it |
 //! | `writer`, `system_rows` | The write connection, and the system tables |
 //! | `request`, `script`, `attempt` | Write requests and SQL dumps, and their outcomes |
 //! | `statement` | The loop that executes every client statement |
@@ -31,6 +31,7 @@ pub mod inspection;
 pub(crate) mod interactive;
 pub mod maintenance;
 pub(crate) mod request;
+pub(crate) mod schema_guard;
 pub(crate) mod script;
 pub(crate) mod statement;
 pub(crate) mod system_rows;

@@ -200,6 +200,9 @@ pub enum DiscardedWrite {
     /// reported corruption, and that could not be recorded as the result of one statement.
     #[error("{0}; the write had no effect")]
     Failed(String),
+    /// The write changes the schema, and its user must not do that.
+    #[error("{}; the write had no effect", sqlite::Error::SchemaChangeRejected)]
+    ChangesSchema,
     /// The leader rejected the write without executing it, because the same write has recently caused two crashes.
     #[error(
         "this request has crashed the server twice, so it is rejected for 10 minutes and had no effect; change the \
@@ -285,6 +288,8 @@ pub enum TransactionLimit {
     Memory,
     /// The size of the transaction's statements.
     Size,
+    /// The restriction of a user who must not change the schema.
+    SchemaChanges,
 }
 
 /// What is known about the outcome of a failed write (invariant D9).

@@ -7,10 +7,11 @@ use std::sync::Arc;
 
 use memory::Share;
 use prost::Message;
-use protocol::entry::{Command, CommandAction, LoadFormat};
+use protocol::entry::{Command, CommandAction, LoadFormat, SchemaPolicy};
 use protocol::request::{RecordedFailure, WriteReply};
 use sqlite::{
-    DatabaseWriter, EntryOptions, EntryScope, Error, Finality, ReplicaState, RetryState, SavepointPolicy, reply_bytes,
+    DatabaseWriter, EntryOptions, EntryScope, Error, Finality, ReplicaState, RetryState, SavepointPolicy, SchemaGuard,
+    reply_bytes,
 };
 use tokio::time::Instant;
 
@@ -45,10 +46,12 @@ impl<'a> LeaderTransaction<'a> {
     ) -> Result<Self, Error> {
         let status = transaction.status;
         let scope = begin_tentative_entry(&mut transaction, &entry, memory_bytes_max);
+        let guard = SchemaGuard::begin(transaction.write.writer(), entry.schema_policy())?;
         let started_at = Instant::now();
         let outcome = execute_with_retries(transaction, &mut entry);
         status.report_apply_time(started_at);
         let (transaction, reply) = outcome?;
+        guard.check(transaction.write.writer())?;
         let mut leader = Self {
             transaction,
             publisher,
@@ -75,6 +78,7 @@ impl<'a> LeaderTransaction<'a> {
         );
         check_extensions(self.writer(), &entry)?;
         let scope = begin_tentative_entry(&mut self.transaction, &entry, memory_bytes_max);
+        let guard = SchemaGuard::begin(self.writer(), entry.schema_policy())?;
         let started_at = Instant::now();
         let outcome = attempt_entry(
             &mut self.transaction,
@@ -86,6 +90,7 @@ impl<'a> LeaderTransaction<'a> {
         let Attempt::Done(reply) = outcome? else {
             return Ok(None);
         };
+        guard.check(self.writer())?;
         self.add_entry(entry, reply, scope);
         Ok(Some(self))
     }
@@ -158,8 +163,8 @@ impl<'a> LeaderTransaction<'a> {
     ///
     /// # Errors
     ///
-    /// See [`Self::execute`]. A rejected commit is [`Error::Unrepeatable`] if an entry has a verdict, because the
-    /// verdict may depend on the responsible entry.
+    /// See [`Self::execute`]. A rejected commit is [`Error::Unrepeatable`] if a decision of the leader may depend on
+    /// the responsible entry.
     pub fn commit(self) -> Result<bool, Error> {
         self.transaction.write.check_writable()?;
         match self.transaction.commit()? {
@@ -167,9 +172,7 @@ impl<'a> LeaderTransaction<'a> {
                 self.publisher.push(publication, self.executed);
                 Ok(true)
             }
-            Err(error) if self.executed.entries.iter().any(|entry| entry.verdict().is_some()) => {
-                Err(Error::Unrepeatable(error))
-            }
+            Err(error) if has_dependent_decision(&self.executed.entries) => Err(Error::Unrepeatable(error)),
             Err(_) => Ok(false),
         }
     }
@@ -189,6 +192,14 @@ enum Attempt {
     Done(WriteReply),
     /// The transaction must be rolled back, and the entry retried with these arguments.
     Retry(SavepointPolicy, RetryState),
+}
+
+/// Returns whether the leader has decided something about `entries` that may be wrong if one of them is skipped: the
+/// verdict of a transaction, or that a write does not change the schema. For example, an atomic request may have failed
+/// before its DROP TABLE only because of an earlier entry's row.
+fn has_dependent_decision(entries: &[Entry]) -> bool {
+    let is_restricted = |entry: &Entry| entry.schema_policy() == SchemaPolicy::RejectChanges;
+    entries.iter().any(|entry| entry.verdict().is_some()) || entries.iter().skip(1).any(is_restricted)
 }
 
 /// Fails if `entry` may need an extension that the cluster has enabled, but that this node does not have.

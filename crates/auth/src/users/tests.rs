@@ -231,3 +231,48 @@ fn digest_depends_only_on_the_key_and_the_effective_entries() {
         assert_ne!(digest(&original.replace(old, new), b"key"), expected, "{old}");
     }
 }
+
+#[test]
+fn schema_restriction_that_could_be_bypassed_is_rejected() {
+    let parse = |perms: &str, public: &str| {
+        parse_users(&format!(
+            r#"[{{"username":"app","password":"pw","perms":["execute","{perms}"],"no_schema_changes":true}},
+                {{"username":"*","perms":["{public}"]}}]"#
+        ))
+    };
+    let users = parse("backup", "query").unwrap();
+    assert!(
+        authenticate(&users, &Credentials::user("app", "pw"))
+            .unwrap()
+            .rejects_schema_changes
+    );
+    for (perms, public) in [
+        ("load", "ready"),
+        ("all", "ready"),
+        ("query", "execute"),
+        ("query", "load"),
+        ("query", "all"),
+    ] {
+        let error = parse(perms, public).err().unwrap();
+        assert!(error.contains("user app cannot have"), "{error}");
+    }
+    for text in [
+        r#"[{"username":"*","perms":["query"],"no_schema_changes":true}]"#,
+        r#"[{"username":"app","password":"pw","no_schema_change":true}]"#,
+        r#"[{"username":"app","password":"pw","no-schema-changes":true}]"#,
+    ] {
+        let error = parse_users(text).err().unwrap();
+        assert!(error.contains("\"no_schema_changes\""), "{error}");
+    }
+}
+
+#[test]
+fn digest_covers_the_schema_restriction() {
+    let [restricted, unrestricted] = [true, false].map(|value| {
+        let text = format!(r#"[{{"username":"app","password":"pw","no_schema_changes":{value}}}]"#);
+        parse_users(&text)
+            .unwrap()
+            .compute_digest(&Key::new(HMAC_SHA256, b"key"))
+    });
+    assert_ne!(restricted, unrestricted);
+}

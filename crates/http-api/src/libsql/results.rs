@@ -15,7 +15,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use memory::{Exhausted, OutputBuffer, Reservation, Share};
-use protocol::error::{SQLITE_ERROR, SQLITE_FULL, SQLITE_RANGE, SqlError, code_name};
+use protocol::error::{SQLITE_AUTH, SQLITE_ERROR, SQLITE_FULL, SQLITE_RANGE, SqlError, code_name};
 use protocol::request::{OutcomeKind, ReplyOutcome, RequestFailure, StatementResult, WriteReply};
 use protocol::rows::{CellRef, Columns, MalformedRows, ReplayProgress, ResultEnd, RowSink, replay};
 use service::read::{CHUNK_BYTES, run_cpu_bound};
@@ -233,8 +233,9 @@ impl From<Error> for HranaError {
                 // `sqlite_code` is 0 unless SQLite rejected the request.
                 return Self::from_sqlite(&SqlError::with_code(error.sqlite_code.max(SQLITE_ERROR), error.message));
             }
-            // A full disk, or another limit that has ended a transaction. Clients must not retry by themselves.
-            _ if error.sqlite_code == SQLITE_FULL || error.is_transaction_over_limit() => {
+            // A full disk, a forbidden schema change, or another limit that has ended a transaction. Clients must not
+            // retry by themselves.
+            _ if matches!(error.sqlite_code, SQLITE_FULL | SQLITE_AUTH) || error.is_transaction_over_limit() => {
                 return Self::new(code_name(error.sqlite_code), error.message);
             }
             // The operation definitely had no effect, so report `SQLITE_BUSY`, which makes clients retry.

@@ -68,6 +68,9 @@ pub struct AddArguments {
     /// Restrict the query permission to these comma-separated tables.
     #[arg(long, value_delimiter = ',', value_parser = NonEmptyStringValueParser::new())]
     tables: Vec<String>,
+    /// Reject this user's writes if they change the schema, e.g. DROP TABLE; the user can still delete every row.
+    #[arg(long)]
+    no_schema_changes: bool,
     #[command(flatten)]
     secret: SecretArguments,
 }
@@ -169,6 +172,9 @@ fn add_user(arguments: &AddArguments) -> Result<UserChange> {
     let mut entry = UserEntry::new(name, &arguments.perms)?;
     if !arguments.tables.is_empty() {
         entry.set_field("tables", arguments.tables.clone())?;
+    }
+    if arguments.no_schema_changes {
+        entry.forbid_schema_changes()?;
     }
     if let Some(date) = arguments.secret.expires {
         entry.set_field("expires", date.to_string())?;
@@ -291,6 +297,15 @@ fn find_access_warning(file: &UsersFile, user: &UserArguments, change: &UserChan
         )),
         UserChange::Added(Some(secret)) => {
             let entry = file.find_entry(&user.name, secret.kind)?;
+            let differs = |other: &&UserEntry| {
+                other.name() == user.name && other.rejects_schema_changes() != entry.rejects_schema_changes()
+            };
+            if file.list_effective_entries().iter().any(differs) {
+                return Some(format!(
+                    "--no-schema-changes restricts only one secret of {}, and not the other",
+                    user.name
+                ));
+            }
             let mut names = entry.permission_names();
             names.retain(|name| UNRESTRICTED_PERMISSIONS.contains(&name.as_str()));
             (entry.field("tables").is_array() && !names.is_empty()).then(|| {
@@ -376,6 +391,7 @@ fn list_users(path: &Path) -> Result<Vec<Value>> {
             "secret": entry.kind().map(SecretKind::name),
             "perms": entry.permission_names(),
             "tables": entry.field("tables"),
+            "no_schema_changes": entry.rejects_schema_changes(),
             "expires": entry.field("expires"),
         }));
     }
@@ -383,9 +399,14 @@ fn list_users(path: &Path) -> Result<Vec<Value>> {
 }
 
 fn format_table(users: &[Value]) -> String {
-    let fields = ["username", "secret", "perms", "tables", "expires"];
-    let rows = users.iter().map(|user| fields.map(|field| format_cell(&user[field])));
-    format_columns(["USER", "SECRET", "PERMISSIONS", "TABLES", "EXPIRES"], rows).join("\n")
+    let fields = ["username", "secret", "perms", "tables", "no_schema_changes", "expires"];
+    let rows = users.iter().map(|user| {
+        fields.map(|field| match field {
+            "no_schema_changes" if user[field] == true => "no changes".to_owned(),
+            _ => format_cell(&user[field]),
+        })
+    });
+    format_columns(["USER", "SECRET", "PERMISSIONS", "TABLES", "SCHEMA", "EXPIRES"], rows).join("\n")
 }
 
 fn format_cell(value: &Value) -> String {

@@ -266,6 +266,11 @@ impl UsersFile {
                 "the tokens of {name} differ in \"perms\" or \"tables\"; in the users file, make these fields equal, or \
                  give each token its own username"
             );
+            ensure!(
+                token.rejects_schema_changes() == newest.rejects_schema_changes(),
+                "the tokens of {name} differ in \"no_schema_changes\"; in the users file, make this field equal, or give \
+                 each token its own username"
+            );
         }
         Ok(newest)
     }
@@ -335,6 +340,14 @@ impl UserEntry {
 
     pub(super) fn permission_names(&self) -> Vec<String> {
         serde_json::from_value(self.field("perms")).unwrap_or_default()
+    }
+
+    pub(super) fn rejects_schema_changes(&self) -> bool {
+        self.field("no_schema_changes") == true
+    }
+
+    pub(super) fn forbid_schema_changes(&mut self) -> Result<()> {
+        self.set_field("no_schema_changes", true)
     }
 
     fn token_hash(&self) -> Option<String> {

@@ -26,6 +26,7 @@ mod reads;
 mod reference;
 mod remedies;
 mod resource_exhaustion;
+mod schema_restriction;
 mod slow_writes;
 mod stream_values;
 mod system_tables;

@@ -121,23 +121,24 @@ fn users_are_added_listed_and_removed() {
         ""
     );
     assert!(workstation.accepts("f", &Credentials::user("ada", "s3cret one")));
-    let token = workstation.run("user add f ada --perms query,ui --tables pet --token --expires 2999-12-31");
+    let token = workstation
+        .run("user add f ada --perms query,ui --tables pet --no-schema-changes --token --expires 2999-12-31");
     assert!(!workstation.read("f").contains("s3cret") && !workstation.read("f").contains(&token));
     assert_eq!(fs::metadata(workstation.path("f")).unwrap().mode() & 0o777, 0o600);
     workstation.run("user rotate f ada --token");
     workstation.run("user add f '*' --perms ready");
     assert_eq!(
         workstation.run("user list f"),
-        "USER  SECRET    PERMISSIONS  TABLES  EXPIRES\n\
-         ada   password  all          -       -\n\
-         ada   token     query,ui     pet     2999-12-31\n\
-         ada   token     query,ui     pet     2999-12-31\n\
-         *     -         ready        -       -"
+        "USER  SECRET    PERMISSIONS  TABLES  SCHEMA      EXPIRES\n\
+         ada   password  all          -       -           -\n\
+         ada   token     query,ui     pet     no changes  2999-12-31\n\
+         ada   token     query,ui     pet     no changes  2999-12-31\n\
+         *     -         ready        -       -           -"
     );
     workstation.run("user remove f ada");
     assert_eq!(
         serde_json::from_str::<Value>(&workstation.run("user list f --json")).unwrap(),
-        json!([{"username": "*", "secret": null, "perms": ["ready"], "tables": null, "expires": null}])
+        json!([{"username": "*", "secret": null, "perms": ["ready"], "tables": null, "no_schema_changes": false, "expires": null}])
     );
 }
 
@@ -359,4 +360,20 @@ fn edit_with_a_surprising_effect_on_access_prints_a_warning() {
             None => assert!(!messages.contains("warning"), "{args}: {messages}"),
         }
     }
+}
+
+#[test]
+fn schema_restriction_cannot_be_combined_with_a_bypass() {
+    let workstation = Workstation::new();
+    workstation.run("user add f app --perms execute --token --no-schema-changes");
+    for args in [
+        "ada --perms all --no-schema-changes",
+        "ada --perms load --token --no-schema-changes",
+        "'*' --perms query --no-schema-changes",
+        "'*' --perms execute",
+    ] {
+        workstation.assert_rejected("f", &format!("user add f {args}"), "no_schema_changes");
+    }
+    let warning = String::from_utf8(workstation.execute("user add f app --perms execute").stderr).unwrap();
+    assert!(warning.contains("restricts only one secret of app"), "{warning}");
 }

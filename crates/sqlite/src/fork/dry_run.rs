@@ -3,6 +3,7 @@
 //! A dry run follows the rules of a request instead of those of an interactive transaction. For example, it honors
 //! `PRAGMA foreign_keys=OFF` and row count conditions, and it rejects SAVEPOINT, exactly as the real request would.
 
+use protocol::entry::SchemaPolicy;
 use protocol::request::{SessionCounters, WriteReply, WriteRequest};
 
 use crate::error::Error;
@@ -16,7 +17,9 @@ use crate::write::engine::Engine;
 use crate::write::engine::authorizer_state::{Finality, WriterMode};
 use crate::write::engine::properties::StatementFlags;
 use crate::write::request::RequestAttempt;
+use crate::write::schema_guard::SchemaGuard;
 use crate::write::statement::unit::SavepointPolicy;
+use crate::write::vacuum::is_vacuum;
 
 impl Fork {
     /// Executes `request` in this fork, which must be unused, and returns the reply that the writer would produce.
@@ -34,6 +37,10 @@ impl Fork {
     }
 
     fn execute_request(&self, engine: Engine<'_>, request: &WriteRequest) -> Result<WriteReply, Error> {
+        if self.schema_policy == SchemaPolicy::RejectChanges && is_vacuum(request) {
+            return Err(Error::SchemaChangeRejected);
+        }
+        let guard = SchemaGuard::begin_on_engine(engine, self.schema_policy)?;
         let _clock = ClockGuard::bind(request.clock_us);
         engine
             .context
@@ -52,7 +59,7 @@ impl Fork {
             };
             let (outcome, _) = attempt.run(engine)?;
             retry_state = match outcome {
-                AttemptOutcome::Done(executed) => return Ok(executed.reply),
+                AttemptOutcome::Done(executed) => return guard.check_on_engine(engine).map(|()| executed.reply),
                 AttemptOutcome::RolledBack(retry_state) => retry_state,
                 AttemptOutcome::NeedsSavepoints => unreachable!("every statement already ran in a savepoint"),
             };

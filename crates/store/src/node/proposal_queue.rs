@@ -6,7 +6,7 @@
 //!
 //! ```text
 //!  requests ──► queue ──► execute a batch, and commit it in SQLite without publishing it
-//!                           ├─ timeout, cancellation, out of memory or disk ──► error for that request; nothing is logged
+//!                           ├─ timeout, cancellation, no memory or disk, forbidden DDL ──► error; nothing is logged
 //!                           └─ propose one entry per request ──► Raft commits ──► publish ──► replies
 //! ```
 //!

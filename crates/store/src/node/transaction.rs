@@ -31,7 +31,9 @@ use apply::read_pause::ReadLength;
 use memory::{Exhausted, Reservation, Share};
 use net::BoxFuture;
 use prost::Message;
-use protocol::entry::{AbortTransaction, Author, Command, CommandAction, ConflictCause, TransactionStatement};
+use protocol::entry::{
+    AbortTransaction, Author, Command, CommandAction, ConflictCause, SchemaPolicy, TransactionStatement,
+};
 use protocol::request::{
     IdempotencyKey, OutcomeKind, ReadLevel, ReplyOutcome, RequestKind, SessionCounters, Statement,
     StatementDescription, StatementResult, WriteReply,
@@ -224,6 +226,7 @@ impl From<ForkError> for AbortCause {
             ForkError::Node(sqlite::Error::OutOfMemory(_) | sqlite::Error::StackExhausted) => {
                 Some(TransactionLimit::Memory)
             }
+            ForkError::Node(sqlite::Error::SchemaChangeRejected) => Some(TransactionLimit::SchemaChanges),
             ForkError::OutOfMemory(denied) => return (*denied).into(),
             ForkError::Node(_) | ForkError::Aborted | ForkError::Discarded | ForkError::Ended => None,
         };
@@ -420,6 +423,7 @@ fn to_commit_outcome(reply: Result<WriteReply, Error>) -> Result<CommitOutcome, 
         let limit = match error {
             Error::Discarded(DiscardedWrite::OutOfDiskSpace(_)) => Some(TransactionLimit::DiskSpace),
             Error::Discarded(DiscardedWrite::ExceedsMemoryLimit(_)) => Some(TransactionLimit::Memory),
+            Error::Discarded(DiscardedWrite::ChangesSchema) => Some(TransactionLimit::SchemaChanges),
             Error::Discarded(_) => None,
             _ => return error,
         };
@@ -473,6 +477,16 @@ impl InteractiveTransaction {
     /// Sets the user on whose behalf the next statements and the COMMIT run.
     pub fn set_author(&mut self, author: Option<Author>) {
         self.author = author;
+    }
+
+    fn schema_policy(&self) -> SchemaPolicy {
+        match self.mode {
+            // A read-only transaction cannot commit a change, so its statements need no check.
+            TransactionMode::Read => SchemaPolicy::AllowChanges,
+            TransactionMode::Deferred | TransactionMode::Write | TransactionMode::Concurrent => {
+                SchemaPolicy::for_author(self.author.as_ref())
+            }
+        }
     }
 
     /// Runs statements in order and returns one result per statement, including statements that fail.
@@ -587,6 +601,7 @@ impl InteractiveTransaction {
             Phase::Ended(reason) => return Err(self.end_with_reason(&reason)),
         };
         state.requests_lock = false;
+        state.fork.set_schema_policy(self.schema_policy());
         let sent_count = state.entry.statements.len();
         let time_max = self
             .transactions
@@ -734,7 +749,7 @@ impl InteractiveTransaction {
             Some(_) => Some(transactions.open_fork(options).await?).filter(|fork| fork.head_index() >= log_end),
             None => None,
         };
-        let fork = match at_head {
+        let mut fork = match at_head {
             Some(fork) => fork,
             None => {
                 unconfirmed_term = None;
@@ -763,6 +778,7 @@ impl InteractiveTransaction {
             }
         };
         self.protect_fork(&fork);
+        fork.set_schema_policy(self.schema_policy());
         self.head_fork = (!fork.is_published()).then(|| fork.handle());
         let entry = entry::TransactionCommit {
             base: fork.content_id(),

@@ -106,7 +106,11 @@ async fn corruption_fails_a_statement_in_a_transaction_and_in_a_dry_run() {
         Statement::new("DELETE FROM job WHERE id = 1"),
     ];
     let request = leader.writer().stamp(statements.clone(), RequestKind::Execute, false);
-    let reply = leader.transactions().dry_run(request, TIMEOUT, TIMEOUT).await.unwrap();
+    let reply = leader
+        .transactions()
+        .dry_run(request, None, TIMEOUT, TIMEOUT)
+        .await
+        .unwrap();
     let codes: Vec<_> = reply
         .outcomes
         .iter()

@@ -50,7 +50,7 @@ async fn pause_rejects_only_sql_and_loads() {
         .stamp(vec![Statement::new(UPDATE)], RequestKind::Execute, true);
     leader
         .transactions()
-        .dry_run(write.clone(), TIMEOUT, TIMEOUT)
+        .dry_run(write.clone(), None, TIMEOUT, TIMEOUT)
         .await
         .unwrap();
     let begin = |mode| leader.transactions().begin(mode, BeginOptions::default(), TIMEOUT);

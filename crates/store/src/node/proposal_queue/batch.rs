@@ -14,7 +14,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use apply::{Applier, Batching, Entry, EntryBody, KnownKeys, LeaderTransaction};
-use protocol::entry::{ClusterSettings, Command, CommandAction};
+use protocol::entry::{ClusterSettings, Command, CommandAction, SchemaPolicy};
 use protocol::request::KeyOrigin;
 use protocol::{Position, fault};
 use sqlite::{DatabaseWriter, Interrupt, ReplicaState};
@@ -449,6 +449,10 @@ impl BatchBuilder {
         fault!(ProposeWithoutExecuting, let batching = Batching::Unexecuted);
         if batching == Batching::Unexecuted {
             if matches!(item.command.action, Some(CommandAction::Write(_))) {
+                // VACUUM always changes the schema version, and runs only after it has been committed.
+                if SchemaPolicy::for_author(item.command.author.as_ref()) == SchemaPolicy::RejectChanges {
+                    return Err(Error::Discarded(DiscardedWrite::ChangesSchema));
+                }
                 self.check_space_for_vacuum(head.writer())?;
             }
             return Ok(BatchStep::EndsBatch(head));
@@ -603,6 +607,7 @@ fn abort_unless_fatal(error: Error) -> Result<BatchAbort, sqlite::Error> {
         Error::Sqlite(failure @ (sqlite::Error::Unrepeatable(_) | sqlite::Error::CorruptDatabase { .. })) => {
             Error::Discarded(DiscardedWrite::Failed(failure.to_string()))
         }
+        Error::Sqlite(sqlite::Error::SchemaChangeRejected) => Error::Discarded(DiscardedWrite::ChangesSchema),
         Error::Sqlite(missing @ sqlite::Error::MissingExtensions { .. }) => {
             Error::ApplyPaused(format!("{missing}; restart this node with the required extensions"))
         }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use protocol::entry::Author;
 use protocol::request::{WriteReply, WriteRequest};
 use sqlite::ForkError;
 use tokio::time::Instant;
@@ -26,6 +27,7 @@ impl Transactions {
     pub async fn dry_run(
         self: &Arc<Self>,
         request: WriteRequest,
+        author: Option<Author>,
         timeout: Duration,
         execution_time_max: Duration,
     ) -> Result<WriteReply, Error> {
@@ -33,6 +35,7 @@ impl Transactions {
         // A dry run never commits, so a pause of all writes neither rejects it nor waits for it.
         let options = BeginOptions::default();
         let mut transaction = InteractiveTransaction::new(self.clone(), TransactionMode::Concurrent, options, timeout);
+        transaction.set_author(author);
         let fork = transaction
             .open_fork(options.counters, Instant::now() + timeout)
             .await?
