@@ -90,7 +90,7 @@ docs/operations/production.md. The directory contains:
   shared/         users.json, your flags in quorlited.conf, and any other files for the hosts; a read replica receives
                   only the users, the flags except for backups and CDC, the flags in replica.conf, and the files
                   that those flags name
-  clients/        the credentials of the users admin, app and monitor, and settings for the shell
+  clients/        the credentials of the users admin, app, runtime and monitor, and settings for the shell
   cluster.json    the voters (\"hosts\") and the read replicas (\"replicas\"), which you can edit
   ca.pem, ca.key  the CA; its key is needed only to issue certificates"
 )]
@@ -499,7 +499,7 @@ fn prepare_clients(
         .join("ca.pem");
     let mut output = OutputDirectory {
         path: dir.join("clients"),
-        purpose: "credentials and settings for admin, app and monitor".to_owned(),
+        purpose: "credentials and settings for admin, app, runtime and monitor".to_owned(),
         files: Vec::new(),
         withheld_names: Vec::new(),
     };

@@ -274,7 +274,7 @@ fn setup_undoes_no_rotation() {
 #[test]
 fn setup_undoes_no_addition_or_removal() {
     let workstation = Workstation::with_cluster();
-    for name in ["admin", "app", "monitor"] {
+    for name in ["admin", "app", "monitor", "runtime"] {
         workstation.run_and_repeat_setup(&format!("user remove cluster {name}"));
         assert!(!workstation.read(HOST_USERS).contains(&format!("\"{name}\"")));
     }

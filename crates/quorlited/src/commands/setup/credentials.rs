@@ -54,10 +54,11 @@ pub(super) fn create_users(dir: &Path) -> Result<()> {
     {
         let value = stored.map_or_else(users::generate_token, Ok)?;
         write_secret(&path, &value)?;
-        file.add_entry(
-            UserEntry::new(user.name, user.permissions)?,
-            Some(Secret { kind, value }),
-        )?;
+        let mut entry = UserEntry::new(user.name, user.permissions)?;
+        if user.rejects_schema_changes {
+            entry.forbid_schema_changes()?;
+        }
+        file.add_entry(entry, Some(Secret { kind, value }))?;
     }
     let node = UserEntry::new(NODE_USER, &["join", "join-read-replica"])?;
     file.add_entry(node, Some(Secret::generate(SecretKind::Password)?))?;

@@ -25,22 +25,31 @@ const SECURITY_FLAGS: &str = "-http-cert=node.pem -http-key=node.key
   -auth=users.json";
 
 /// The users that a new cluster has for its clients.
-pub(super) static CLIENT_USERS: [ClientUser; 3] = [
+pub(super) static CLIENT_USERS: [ClientUser; 4] = [
     ClientUser {
         name: "admin",
         secret_kinds: &[SecretKind::Password],
         permissions: &["all"],
+        rejects_schema_changes: false,
     },
     ClientUser {
         name: "app",
         secret_kinds: &[SecretKind::Token, SecretKind::Password],
         // The drivers and `quorlite proxy` need `status` to discover hosts through `/nodes`.
         permissions: &["query", "execute", "status"],
+        rejects_schema_changes: false,
+    },
+    ClientUser {
+        name: "runtime",
+        secret_kinds: &[SecretKind::Token],
+        permissions: &["query", "execute", "status"],
+        rejects_schema_changes: true,
     },
     ClientUser {
         name: "monitor",
         secret_kinds: &[SecretKind::Token],
         permissions: &["status"],
+        rejects_schema_changes: false,
     },
 ];
 
@@ -271,6 +280,7 @@ pub(super) struct ClientUser {
     /// Never empty. Each secret has its own entry in the users file.
     pub secret_kinds: &'static [SecretKind],
     pub permissions: &'static [&'static str],
+    pub rejects_schema_changes: bool,
 }
 
 impl ClientUser {

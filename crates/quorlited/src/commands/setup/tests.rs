@@ -210,6 +210,7 @@ fn secrets_are_private_and_stay_off_the_hosts() {
         "clients/admin.password",
         "clients/app.token",
         "clients/app.password",
+        "clients/runtime.token",
         "clients/monitor.token",
     ] {
         let secret = files[secret].trim();
@@ -245,6 +246,7 @@ fn client_settings_log_in_with_the_least_privilege() {
     ];
     for (file, expected) in [
         ("clients/app.env", [true, true, true, false]),
+        ("clients/runtime.env", [true, true, true, false]),
         ("clients/monitor.env", [false, false, true, false]),
     ] {
         let credentials = Credentials::token(fixture.expand(&["clients/admin.env", file], variables));
@@ -255,6 +257,7 @@ fn client_settings_log_in_with_the_least_privilege() {
             permissions.map(|permission| grant.permissions.allows(permission)),
             expected
         );
+        assert_eq!(grant.rejects_schema_changes, file == "clients/runtime.env");
     }
     let app = Credentials::user("app", fixture.read("clients/app.password").trim());
     let grant = users.verify_password(&app).unwrap();
@@ -285,8 +288,8 @@ fn adding_hosts_updates_all_flags_and_keeps_all_secrets() {
     let changed = Vec::from_iter(before.keys().filter(|name| before[*name] != after[*name]).cloned());
     assert_eq!(
         changed.join(" "),
-        ".checksums .sources clients/admin.env clients/app.env clients/monitor.env cluster.json \
-         hosts/db1/cluster.conf hosts/db1/revision"
+        ".checksums .sources clients/admin.env clients/app.env clients/monitor.env clients/runtime.env \
+         cluster.json hosts/db1/cluster.conf hosts/db1/revision"
     );
     for host in ["db1", "db2", "fd00::3"] {
         let flags = fixture.expand(&[&format!("hosts/{host}/cluster.conf")], "$QUORLITED_CLUSTER_FLAGS");
@@ -678,6 +681,7 @@ fn repeating_an_interrupted_run_completes_it() {
         "clients/admin.password",
         "clients/app.token",
         "clients/app.password",
+        "clients/runtime.token",
         "clients/monitor.token",
         "shared/users.json",
         ".checksums",
