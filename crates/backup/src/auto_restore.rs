@@ -629,7 +629,16 @@ async fn load_through_log(mut file: File, record: RestoreRecord, node: &Node) ->
         job.set_progress(JobPhase::Copying, offset, total_bytes);
         let length = bytes.len() as u64;
         watchdog.start();
-        append_chunk(node, LoadChunk { load_id, offset, bytes }).await?;
+        append_chunk(
+            node,
+            LoadChunk {
+                load_id,
+                offset,
+                bytes,
+                is_table_script: false,
+            },
+        )
+        .await?;
         watchdog.clear();
         offset += length;
     }
@@ -643,6 +652,7 @@ async fn load_through_log(mut file: File, record: RestoreRecord, node: &Node) ->
         restore: Some(Box::new(record)),
         undo: None,
         author: None,
+        ignores_pause: false,
     };
     match node.loader().finish_load(request, LOG_ENTRY_TIMEOUT).await?.error {
         None => Ok(offset),

@@ -114,6 +114,21 @@ struct RecoveredDatabase {
     scratch: ScratchSpace,
 }
 
+/// What a file that is sent to all nodes contains.
+enum Upload {
+    /// A whole database, and the record to install with it.
+    Database(Box<RestoreRecord>),
+    /// The script of an undo or a table restore.
+    Script,
+}
+
+/// An undo or a table restore that has taken effect.
+struct AppliedScript {
+    index: u64,
+    /// Set if writes are paused, and the pause must be repeated.
+    warning: Option<String>,
+}
+
 impl Backups {
     /// Creates the handle for the node of `service`. `config` is `None` if the node has no `-auto-backup` flag, in
     /// which case every task is rejected.
@@ -530,8 +545,10 @@ impl Backups {
         }
         let file = File::open(restored.database.into_file().await?).map_err(to_read_error)?;
         let target = format!("{}, from backup {}", plan.describe_target(), restored.backup);
-        let record = Some(restored.record);
-        let load = self.send_file(caller, file, record, target, progress).await?;
+        let record = Box::new(restored.record);
+        let load = self
+            .send_file(caller, file, Upload::Database(record), target, progress)
+            .await?;
         let mut warnings = restored.warnings;
         // The transfer takes long and does not block writes, so the current state is stored afterward.
         let undo = match self.store_current_state(caller, &mut reader, progress).await {
@@ -655,7 +672,7 @@ impl Backups {
             let script = script.transpose().map_err(|error| past.scratch.explain_error(error))?;
             Ok::<_, Error>((restore.plan().clone(), script))
         });
-        let (plan, script) = prepared.await.map_err(fail)?.map_err(|error| {
+        let (mut plan, script) = prepared.await.map_err(fail)?.map_err(|error| {
             let hint = format!(
                 "only ordinary tables that existed at entry {} can be restored",
                 point.index
@@ -670,8 +687,10 @@ impl Backups {
             let names = Vec::from_iter(plan.tables.iter().map(|table| table.name.as_str()));
             let target = format!("{} from {source}", names.join(", "));
             let file = script.try_clone().map_err(to_read_error)?;
-            let load = self.send_file(caller, file, None, target, progress).await?;
-            index = Some(finish_load(load, LoadFormat::Tables, progress).await?);
+            let load = self.send_file(caller, file, Upload::Script, target, progress).await?;
+            let applied = self.finish_script(caller, load, progress).await?;
+            plan.warnings.extend(applied.warning);
+            index = Some(applied.index);
         }
         Ok(TableRestoreReport {
             restore_point: point,
@@ -680,12 +699,38 @@ impl Backups {
         })
     }
 
-    /// Sends `file` to all nodes. `record` is installed with it, and `target` describes it for the event.
+    /// Commits the script of an undo or a table restore, and then repeats the pause if writes are paused.
+    async fn finish_script(
+        &self,
+        caller: &Caller,
+        load: CancelLoadOnDrop,
+        progress: &Progress,
+    ) -> Result<AppliedScript, Error> {
+        let service = self.service.clone();
+        let caller = forward_to_leader(caller);
+        let progress = progress.clone();
+        // The task completes the pause even if the client disconnects.
+        let finishing = tokio::spawn(async move {
+            let index = finish_load(load, LoadFormat::Tables, &progress).await?;
+            let warning = service.repeat_pause(&caller).await.err().map(|cause| {
+                format!(
+                    "the change was applied, but could not be archived and purged from the voters' logs: {cause}; repeat \
+                     the pause with `quorlite settings set writes=paused` before you upgrade a node"
+                )
+            });
+            Ok::<_, Error>(AppliedScript { index, warning })
+        });
+        finishing
+            .await
+            .map_err(|error| Error::new(FailureKind::Unknown, error.to_string()))?
+    }
+
+    /// Sends `file` to all nodes. `target` describes it for the event.
     async fn send_file(
         &self,
         caller: &Caller,
         file: File,
-        record: Option<RestoreRecord>,
+        upload: Upload,
         target: String,
         progress: &Progress,
     ) -> Result<CancelLoadOnDrop, Error> {
@@ -697,7 +742,10 @@ impl Backups {
         let mut guard = CancelLoadOnDrop(None);
         let load = guard.0.insert(self.service.begin_load(&caller).await?);
         load.expected_bytes = total_bytes;
-        load.restore = record.map(Box::new);
+        match upload {
+            Upload::Database(record) => load.restore = Some(record),
+            Upload::Script => load.is_table_script = true,
+        }
         load.target = target;
         while let Some(chunk) = chunks.try_next().await.map_err(to_read_error)? {
             progress.set(Stage::Replicating { bytes, total_bytes });

@@ -681,7 +681,8 @@ paths:
       responses:
         "200":
           description: >-
-            The result has the same fields as the preview, and the `index` of the restore.
+            The result has the same fields as the preview, and the `index` of the restore. Like an undo, it can run while
+            writes are paused.
           content:
             application/x-ndjson:
               schema: { $ref: "#/components/schemas/TaskLines" }
@@ -731,7 +732,8 @@ paths:
             The result has the same fields as the preview, and the `index` of the undo. Earlier lines can have a `detail`
             with a `skipped` row, the preliminary result once the undo is `applied`, a `new_id`, or a `raced` row that
             conflicts with a write that arrived after planning. A `skipped` row after `applied` was edited after planning, and
-            supersedes any earlier line for that row. The `samples` are empty.
+            supersedes any earlier line for that row. The `samples` are empty. While writes are paused, all voters must be
+            up to date and run the same SQLite, and a warning reports if the pause must be repeated.
           content:
             application/x-ndjson:
               schema: { $ref: "#/components/schemas/TaskLines" }
@@ -1394,7 +1396,7 @@ paths:
                   description: >-
                     Must be the only property. A pause returns when the log is archived, and every voter has applied and
                     purged all writes. After status 409, the setting is unchanged; after 500, writes may be paused. During
-                    a pause, writes receive status 503.
+                    a pause, writes receive status 503, except for an undo or a table restore.
       responses:
         "200":
           description: The new settings apply to all writes after the returned log index.

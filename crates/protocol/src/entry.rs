@@ -517,6 +517,10 @@ pub struct LoadChunk {
     /// The chunk's data.
     #[prost(bytes = "bytes", tag = "3")]
     pub bytes: Bytes,
+    /// Whether the load has the format [`LoadFormat::Tables`], whose chunks the leader accepts while writes are paused.
+    /// It has no effect on how the chunk is applied.
+    #[prost(bool, tag = "4")]
+    pub is_table_script: bool,
 }
 
 /// Finishes a load (a database import) by importing or discarding the [`LoadChunk`]s that earlier entries stored.
@@ -659,8 +663,9 @@ pub struct ClusterSettings {
     /// The index of the last load or undo that succeeded, or 0.
     #[prost(uint64, tag = "12")]
     pub last_load_index: u64,
-    /// Whether the leader proposes no [write](Command::is_write). This has no effect on how an entry is applied. False
-    /// is not encoded, so a release without this field stores the same bytes while writes are on.
+    /// Whether the leader proposes no [write](Command::is_write), except for an undo or a table restore. This has no
+    /// effect on how an entry is applied. False is not encoded, so a release without this field stores the same bytes
+    /// while writes are on.
     #[prost(bool, tag = "20")]
     pub pauses_writes: bool,
 }

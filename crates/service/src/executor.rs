@@ -59,6 +59,7 @@ impl SqlExecutor {
             busy_timeout_ms: sql.busy_timeout_ms,
             client_id: sql.client_id,
             client: caller.client,
+            ignores_pause: false,
         };
         let is_atomic = sql.is_atomic_write();
         let write = WriteRequest {

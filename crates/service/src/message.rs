@@ -327,6 +327,7 @@ impl From<&FinishLoadRequest> for LoadRequest {
             restore: load.restore.clone(),
             undo: load.undo.clone(),
             author: None,
+            ignores_pause: false,
         }
     }
 }

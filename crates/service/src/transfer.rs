@@ -453,6 +453,7 @@ impl Service {
             restore: None,
             target: String::new(),
             undo: None,
+            is_table_script: false,
         })
     }
 
@@ -520,6 +521,8 @@ pub struct LoadUpload {
     pub target: String,
     /// Set if the data is the script of an undo.
     pub undo: Option<entry::UndoRecord>,
+    /// See [`entry::LoadChunk::is_table_script`].
+    pub is_table_script: bool,
 }
 
 impl LoadUpload {
@@ -540,6 +543,7 @@ impl LoadUpload {
                 load_id: self.load_id,
                 offset,
                 bytes: chunk.clone(),
+                is_table_script: self.is_table_script,
             };
             let error = match self.service.authorize_and_run(&self.caller, operation).await {
                 Ok(served) => match served.response.error {
@@ -651,8 +655,24 @@ impl Operation for FinishLoadRequest {
         let node = service.require_leader()?;
         let request = load::LoadRequest {
             author: caller.to_author(),
+            ignores_pause: self.form() == entry::LoadFormat::Tables && node.writer().write_pause().is_paused(),
             ..(&*self).into()
         };
+        if request.ignores_pause
+            && let Err(error) = service.check_can_write_during_pause().await
+        {
+            // The chunks would keep backups from starting. The key belongs to the load itself, which may be retried.
+            let discard = load::LoadRequest {
+                form: entry::LoadFormat::Cancel,
+                key: None,
+                undo: None,
+                ..request
+            };
+            if let Err(error) = node.loader().finish_load(discard, caller.timeout).await {
+                info!(load = self.load_id, %error, "could not cancel the database load");
+            }
+            return Err(error.into());
+        }
         let reply = node.loader().finish_load(request, caller.timeout).await?;
         let summary = match self.form() {
             entry::LoadFormat::Cancel => return Ok(reply),

@@ -9,6 +9,9 @@
 //!
 //! The first two steps find most failures before any client is affected. After a later failure, the leader resumes
 //! writes, unless they had already been paused.
+//!
+//! An operator also pauses writes in order to undo an accident, so an undo or a table restore may run during a pause. It
+//! needs all voters to have the same SQLite, and [repeats the pause](Service::repeat_pause) afterward.
 
 mod members;
 #[cfg(test)]
@@ -42,12 +45,42 @@ impl Service {
     /// Returns [`FailureKind::Conflict`] if a pause has failed and has left the setting as it was, and
     /// [`FailureKind::Unknown`] if writes may have been paused.
     pub async fn set_write_mode(&self, caller: &Caller, mode: WriteMode) -> Result<Served<u64>, Error> {
-        let pauses = mode == WriteMode::Paused;
-        let served = self.authorize_and_run(caller, WriteModeRequest { pauses }).await?;
+        let request = WriteModeRequest {
+            pauses: mode == WriteMode::Paused,
+            only_repeats: false,
+        };
+        let served = self.authorize_and_run(caller, request).await?;
         // This node rejects queued writes until it has applied the change, which has succeeded in either case.
         let timeout = self.node().membership().election_timeout();
         self.node().wait_applied(served.response, timeout).await.ok();
         Ok(served)
+    }
+
+    /// Archives and purges the log again if writes are paused, after an undo or a table restore. Otherwise a node could
+    /// apply that entry with another version of SQLite. Never pauses writes that are on.
+    ///
+    /// # Errors
+    ///
+    /// Returns the cause of a failed step.
+    pub async fn repeat_pause(&self, caller: &Caller) -> Result<(), Error> {
+        if !self.node().writer().write_pause().is_paused() {
+            return Ok(());
+        }
+        let request = WriteModeRequest {
+            pauses: true,
+            only_repeats: true,
+        };
+        self.authorize_and_run(&caller.for_cleanup(), request).await.map(drop)
+    }
+
+    /// Checks that every voter would apply an undo or a table restore during a pause with the leader's SQLite.
+    pub(crate) async fn check_can_write_during_pause(&self) -> Result<(), Error> {
+        Members::new(self).check_voters().await.map_err(|cause| {
+            let text = format!(
+                "while writes are paused, all voters must be up to date and run the same version of SQLite, but {cause}"
+            );
+            Error::new(FailureKind::Conflict, text)
+        })
     }
 }
 
@@ -61,7 +94,7 @@ impl Operation for WriteModeRequest {
     async fn run(&mut self, service: &Service, caller: &Caller) -> Result<u64, RouteError> {
         let node = service.require_leader()?;
         if self.pauses {
-            let pausing = tokio::spawn(pause_writes(service.clone(), caller.timeout));
+            let pausing = tokio::spawn(pause_writes(service.clone(), *self, caller.timeout));
             let join_error = |_| Error::new(FailureKind::Unknown, "the pause ended unexpectedly");
             return pausing.await.map_err(join_error)?;
         }
@@ -80,7 +113,7 @@ impl Operation for WriteModeRequest {
 
     fn audit_description(&self) -> Option<String> {
         let value = if self.pauses { "paused" } else { "on" };
-        Some(format!("change settings: writes={value}"))
+        (!self.only_repeats).then(|| format!("change settings: writes={value}"))
     }
 }
 
@@ -95,7 +128,7 @@ async fn commit_setting(node: &Node, mode: WriteMode, timeout: Duration) -> Resu
 }
 
 /// Runs a pause on the leader. `timeout` limits each wait for a quorum.
-async fn pause_writes(service: Service, timeout: Duration) -> Result<u64, RouteError> {
+async fn pause_writes(service: Service, request: WriteModeRequest, timeout: Duration) -> Result<u64, RouteError> {
     let node = service.node();
     let resume_requested = service.0.resume_requested.notified();
     let _lock = service.0.write_mode_lock.lock().await;
@@ -115,13 +148,22 @@ async fn pause_writes(service: Service, timeout: Duration) -> Result<u64, RouteE
             Setting::On
         },
     };
+    if request.only_repeats && pause.setting == Setting::On {
+        return Ok(node.applied());
+    }
     let result = tokio::select! {
         biased;
-        () = resume_requested => Err("another request has resumed them".to_owned()),
+        () = resume_requested => {
+            if request.only_repeats {
+                return Ok(node.applied());
+            }
+            Err("another request has resumed them".to_owned())
+        }
         result = term.run(pause.run()) => result.unwrap_or_else(|_| Err("the leader has changed".to_owned())),
     };
     let cause = match result {
         Ok(index) => return Ok(index),
+        Err(cause) if request.only_repeats => return Err(Error::new(FailureKind::Conflict, cause).into()),
         Err(cause) => cause,
     };
     let (kind, state) = match pause.roll_back(term).await {

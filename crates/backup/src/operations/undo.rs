@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use common::responses::task::Stage;
 use common::responses::undo::{UndoDetail, UndoReport, describe_unchecked, name_entries};
-use protocol::entry::{LoadFormat, UndoRecord};
+use protocol::entry::UndoRecord;
 use protocol::error::SQLITE_FULL;
 use protocol::request::ReadLevel;
 use service::transfer::reserve_backup_resources;
@@ -23,7 +23,7 @@ use tokio::sync::{MutexGuard, mpsc};
 use crate::catalog::Run;
 use crate::executor::Reader;
 use crate::operations::scratch::{RebuildPurpose, ScratchSpace};
-use crate::operations::{ARCHIVING_OFF_MESSAGE, Backups, fail, finish_load, reject, to_read_error};
+use crate::operations::{ARCHIVING_OFF_MESSAGE, Backups, Upload, fail, reject, to_read_error};
 use crate::planner::Planner;
 use crate::reports::{Progress, RestoreRequest};
 use crate::target::{Selector, Target};
@@ -145,7 +145,7 @@ impl Backups {
                 error
             }
         };
-        let sent = self.send_file(caller, file, None, target, progress).await;
+        let sent = self.send_file(caller, file, Upload::Script, target, progress).await;
         let mut load = sent.map_err(explain_error)?;
         if let Some(upload) = &mut load.0 {
             upload.undo = Some(UndoRecord {
@@ -153,10 +153,12 @@ impl Backups {
                 planned_index: planned.replay.index(),
             });
         }
-        let index = finish_load(load, LoadFormat::Tables, progress)
+        let applied = self
+            .finish_script(caller, load, progress)
             .await
             .map_err(explain_error)?;
-        Ok((planned, index))
+        planned.report.warnings.extend(applied.warning);
+        Ok((planned, applied.index))
     }
 
     async fn plan_undo(

@@ -25,6 +25,7 @@ use crate::report::{CommonArguments, OutcomeUnknown, Received, Report, format_ti
 #[command(
     after_help = "An undo is atomic, and requires log archiving. If standard input is a terminal, the command shows a
 preview and prompts for confirmation. Otherwise, several entries require --yes or --skip-conflicts.
+While writes are paused, all voters must be up to date and run the same version of SQLite.
 Exit status: 0 on success, 1 if nothing was changed, 2 for invalid arguments, 3 if rows were skipped or
 need to be checked, 4 if it is unknown whether the undo took effect."
 )]

@@ -6,6 +6,9 @@ pub struct WriteModeRequest {
     /// Whether to pause writes instead of resuming them.
     #[prost(bool, tag = "1")]
     pub pauses: bool,
+    /// Whether a pause only repeats its steps if writes are already paused, and otherwise does nothing.
+    #[prost(bool, tag = "2")]
+    pub only_repeats: bool,
 }
 
 /// A request to one member, which the leader repeats until the member's [`PauseProgress`] completes the step.
@@ -36,7 +39,7 @@ pub enum PauseStep {
 }
 
 /// The state of a member after a [`PauseStepRequest`].
-#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+#[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct PauseProgress {
     /// The applied index, or the index in the request if that is lower.
     #[prost(uint64, tag = "1")]
@@ -47,4 +50,7 @@ pub struct PauseProgress {
     /// The number of queued writes that have not been applied.
     #[prost(uint64, tag = "3")]
     pub queued_count: u64,
+    /// The version of SQLite that the member runs.
+    #[prost(string, tag = "4")]
+    pub sqlite_version: String,
 }

@@ -29,6 +29,8 @@ pub struct Faults {
     pub fsync_time: Duration,
     /// The nodes that apply no entry, and until when.
     pub slow_appliers: BTreeMap<String, Instant>,
+    /// The version of SQLite that a node reports if it starts now, instead of the real version.
+    pub sqlite_version: Option<String>,
 }
 
 /// The voters `a`, `b` and `c`, of which `a` is the first leader.
@@ -70,7 +72,10 @@ impl InlineCluster {
 
     /// Starts or restarts the node `name`.
     pub async fn start(&self, name: &str) -> Service {
-        let config = Config::new(self.dir.path().join(name), name.to_owned(), name.to_owned());
+        let mut config = Config::new(self.dir.path().join(name), name.to_owned(), name.to_owned());
+        if let Some(version) = self.faults.lock().sqlite_version.clone() {
+            config.sqlite_version = version;
+        }
         std::fs::create_dir_all(&config.dir).expect("could not create the data directory");
         let host = Arc::new(Host {
             name: name.to_owned(),

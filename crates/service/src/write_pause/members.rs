@@ -57,6 +57,7 @@ impl Operation for PauseStepRequest {
             applied_index,
             transaction_count,
             queued_count: service.queue().unfinished_count(),
+            sqlite_version: node.writer().sqlite_version().to_owned(),
         })
     }
 
@@ -135,8 +136,28 @@ impl<'s> Members<'s> {
         }
     }
 
-    /// Repeats `step` until all members have completed it. If they make no progress, returns the cause.
-    pub async fn complete(&mut self, step: PauseStep, index: u64) -> Result<(), String> {
+    /// Waits until every voter has applied the entries that this node has applied. If a voter makes no progress or runs
+    /// another version of SQLite, returns the cause.
+    pub async fn check_voters(&mut self) -> Result<(), String> {
+        let node = self.service.node();
+        let own_version = node.writer().sqlite_version();
+        for MemberResponse { member, result } in self.complete(PauseStep::CatchUp, node.applied()).await? {
+            if let Ok(progress) = result
+                && member.voter
+                && progress.sqlite_version != own_version
+            {
+                return Err(format!(
+                    "node {} runs SQLite {} instead of {own_version}, so finish the upgrade first",
+                    member.peer.name, progress.sqlite_version
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Repeats `step` until all members have completed it, and returns their last responses. If they make no progress,
+    /// returns the cause.
+    pub async fn complete(&mut self, step: PauseStep, index: u64) -> Result<Vec<MemberResponse>, String> {
         info!(?step, index, "pausing writes");
         let mut least_work = u64::MAX;
         let mut progress_at = Instant::now();
@@ -151,7 +172,7 @@ impl<'s> Members<'s> {
                 progress_at = Instant::now();
             }
             let mut is_complete = true;
-            for response in responses {
+            for response in &responses {
                 let name = &response.member.peer.name;
                 match response.find_obstacle(step, index) {
                     None => {}
@@ -169,7 +190,7 @@ impl<'s> Members<'s> {
                 }
             }
             if is_complete {
-                return Ok(());
+                return Ok(responses);
             }
             sleep(POLL_INTERVAL).await;
         }

@@ -5,7 +5,8 @@ use std::time::Duration;
 use auth::CallerIdentity;
 use common::responses::cluster::WriteMode;
 use memory::Share;
-use protocol::request::Statement;
+use protocol::entry::LoadFormat;
+use protocol::request::{Statement, WriteReply};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::queue::QueueResult;
@@ -274,4 +275,66 @@ async fn former_leader_reports_that_writes_may_be_paused() {
     assert_eq!(error.kind(), FailureKind::Unknown);
     assert!(error.message.contains("may be paused"), "{error}");
     assert_eq!(execute(&leader, INSERT).await, Err(FailureKind::WritesPaused));
+}
+
+/// Loads one INSERT through a follower. The chunk claims to be part of a table restore, whatever `format` is.
+async fn load_insert(cluster: &InlineCluster, format: LoadFormat) -> Result<WriteReply, Error> {
+    let mut load = cluster.service("b").begin_load(&caller()).await?;
+    load.is_table_script = true;
+    load.append_chunk(format!("{INSERT};").into()).await?;
+    Ok(load.finish(format, None, 60 * SECOND).await?.response)
+}
+
+#[tokio::test(start_paused = true)]
+async fn table_restore_runs_during_a_pause_and_is_purged_afterward() {
+    let cluster = form_cluster().await;
+    set_writes(&cluster, WriteMode::Paused).await.unwrap();
+    let reply = load_insert(&cluster, LoadFormat::Tables).await.unwrap();
+    cluster.service("b").repeat_pause(&caller()).await.unwrap();
+    for name in ["a", "b", "c"] {
+        assert!(reply.index > 0 && cluster.service(name).node().status().purged >= reply.index);
+    }
+
+    let rejected = load_insert(&cluster, LoadFormat::Sql).await.unwrap_err();
+    assert_eq!(rejected.kind(), FailureKind::WritesPaused);
+    let mut load = cluster.service("b").begin_load(&caller()).await.unwrap();
+    let rejected = load.append_chunk(INSERT.into()).await.unwrap_err();
+    assert_eq!(rejected.kind(), FailureKind::WritesPaused);
+
+    cluster.stop("c").await;
+    let error = cluster.service("b").repeat_pause(&caller()).await.unwrap_err();
+    assert!(error.message.contains("node c is unavailable"), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn table_restore_during_a_pause_needs_all_voters_with_the_same_sqlite() {
+    let cluster = form_cluster().await;
+    set_writes(&cluster, WriteMode::Paused).await.unwrap();
+    let assert_refused = async |cause: &str| {
+        let error = load_insert(&cluster, LoadFormat::Tables).await.unwrap_err();
+        assert!(
+            error.kind() == FailureKind::Conflict && error.message.contains(cause),
+            "{error}"
+        );
+    };
+    delay_apply(&cluster, "c", 100 * SECOND);
+    assert_refused("log entries behind").await;
+    sleep(100 * SECOND).await;
+    cluster.stop("c").await;
+    assert_refused("node c is unavailable").await;
+    cluster.faults.lock().sqlite_version = Some("4.0.0".to_owned());
+    cluster.start("c").await.node().wait_ready(TEST_TIMEOUT).await.unwrap();
+    assert_refused("node c runs SQLite 4.0.0").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn repeating_a_pause_does_not_undo_a_resume() {
+    let cluster = form_cluster().await;
+    set_writes(&cluster, WriteMode::Paused).await.unwrap();
+    delay_apply(&cluster, "c", 100 * SECOND);
+    set_writes(&cluster, WriteMode::On).await.unwrap();
+    let lagging = cluster.service("c");
+    assert!(lagging.node().writer().write_pause().is_paused());
+    lagging.repeat_pause(&caller()).await.unwrap();
+    assert_writes_are_on(&cluster).await;
 }

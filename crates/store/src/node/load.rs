@@ -116,10 +116,16 @@ impl Loader {
             self.admission.check_not_paused()?;
             let started = Instant::now();
             let proposals_before = self.writer.proposal_queue().submitted_count();
-            let reply = self
+            // A chunk runs no client SQL, so every version of SQLite applies it in the same way.
+            let options = WriteOptions {
+                ignores_pause: chunk.is_table_script,
+                ..WriteOptions::default()
+            };
+            let command = Arc::new(Command::new(Some(CommandAction::Chunk(chunk))));
+            let submitted = self
                 .writer
-                .propose(Command::new(Some(CommandAction::Chunk(chunk))), timeout)
-                .await?;
+                .submit(command, options, started + timeout, WriteAccess::default());
+            let reply = submitted.await.0?;
             // This chunk accounts for one of the proposals made since the call began. Any others came from concurrent
             // writes.
             if self.writer.proposal_queue().submitted_count() > proposals_before + 1 {
@@ -213,6 +219,7 @@ impl Loader {
         };
         let options = WriteOptions {
             execution_time_max: request.execution_time_max.unwrap_or(Duration::MAX),
+            ignores_pause: request.ignores_pause,
             ..WriteOptions::default()
         };
         let command = Arc::new(Command::with_author(CommandAction::Load(load), request.author));
@@ -243,6 +250,7 @@ impl Loader {
                     restore: None,
                     undo: None,
                     author: None,
+                    ignores_pause: false,
                 };
                 self.propose_load(discard, timeout).await?;
                 info!(load, "discarded the uploaded data of an abandoned load");
@@ -316,6 +324,7 @@ impl Loader {
                 restore: boot.restore,
                 undo: None,
                 author: boot.author,
+                ignores_pause: false,
             };
             let reply = self.propose_load(request, timeout).await?;
             if let Some(failure) = reply.error {
@@ -365,6 +374,8 @@ pub struct LoadRequest {
     pub undo: Option<UndoRecord>,
     /// The user who has requested the load.
     pub author: Option<Author>,
+    /// Whether the load is executed even while writes are paused. All voters must then run the same version of SQLite.
+    pub ignores_pause: bool,
 }
 
 /// A file being uploaded for `/boot`.

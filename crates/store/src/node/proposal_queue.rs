@@ -72,6 +72,8 @@ pub struct WriteOptions {
     pub client: Option<SocketAddr>,
     /// An unused ID from [`ProposalQueue::next_query_id`], if the submitter may call [`ProposalQueue::cancel_write`].
     pub query_id: Option<u64>,
+    /// Whether the write is executed even while writes are paused.
+    pub ignores_pause: bool,
 }
 
 impl Default for WriteOptions {
@@ -82,6 +84,7 @@ impl Default for WriteOptions {
             client_id: 0,
             client: None,
             query_id: None,
+            ignores_pause: false,
         }
     }
 }

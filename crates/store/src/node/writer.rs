@@ -112,6 +112,11 @@ impl Writer {
         &self.shared.write_pause
     }
 
+    /// Returns the version of SQLite with which this node executes writes, e.g. `3.55.0`.
+    pub fn sqlite_version(&self) -> &str {
+        &self.shared.config.sqlite_version
+    }
+
     /// Executes and proposes a write with the default execution timeout, and waits until it is applied on this node. On
     /// success, the write is durable on a quorum (invariant D1).
     ///

@@ -91,6 +91,7 @@ pub fn split_into_chunks(load_id: u64, bytes: &[u8]) -> Vec<LoadChunk> {
         load_id,
         offset: (number * CHUNK_BYTES) as u64,
         bytes: Bytes::copy_from_slice(chunk),
+        is_table_script: false,
     };
     bytes.chunks(CHUNK_BYTES).enumerate().map(chunk).collect()
 }
@@ -116,6 +117,7 @@ async fn finish_load(node: &Node, load_id: u64, bytes: &[u8], form: LoadFormat) 
         restore: None,
         undo: None,
         author: None,
+        ignores_pause: false,
     };
     node.loader().finish_load(request, TIMEOUT).await.expect("accepted")
 }
@@ -413,6 +415,7 @@ async fn retried_load_returns_its_original_reply() {
             restore: None,
             undo: None,
             author: None,
+            ignores_pause: false,
         };
         let reply = leader.loader().finish_load(request, TIMEOUT).await.expect("accepted");
         assert_eq!((reply.error, reply.outcomes.len()), (None, 0));
@@ -450,6 +453,7 @@ async fn retry_of_invalid_load_with_same_idempotency_key_is_rejected_again() {
         restore: None,
         undo: None,
         author: None,
+        ignores_pause: false,
     };
     // Quorlite's own client retries by uploading everything again under a new load ID.
     let load_id = leader.writer().generate_random_id();

@@ -100,6 +100,7 @@ fn make_load_entries(form: LoadFormat, bytes: Bytes) -> [Entry; 2] {
         load_id: LOAD_ID,
         offset: 0,
         bytes,
+        is_table_script: false,
     };
     [
         command_entry(2, CommandAction::Chunk(chunk)),
@@ -144,6 +145,7 @@ fn undo_fails_if_a_load_has_succeeded_since_planning() {
                 load_id: index,
                 offset: 0,
                 bytes: EMPTY_SCRIPT,
+                is_table_script: false,
             };
             let load = LoadEntry {
                 load_id: index,

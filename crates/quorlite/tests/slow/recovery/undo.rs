@@ -311,3 +311,20 @@ fn search_and_preview_show_the_user_of_a_write() {
     let found = read_output("backup search an undo");
     assert!(found.contains(&format!("(by {stored_name}) (an undo")), "{found}");
 }
+
+#[test]
+fn undo_and_table_restore_work_while_writes_are_paused() {
+    let fixture = Fixture::start(2, &[]);
+    fixture.write(SHOP);
+    fixture.run("backup now", 0);
+    let first = fixture.write("DELETE FROM orders WHERE id=1");
+    let second = fixture.write("DELETE FROM customers");
+    fixture.run("settings set writes=paused", 0);
+    fixture.run(&format!("undo {second}"), 0);
+    assert_eq!(fixture.count_rows(), "1 1");
+    fixture.run(&format!("restore tables orders --before {first}"), 0);
+    assert_eq!(fixture.count_rows(), "1 2");
+    fixture.assert_fails(&format!("restore backup --before {first}"), "writes are paused");
+    assert_eq!(fixture.run("settings", 0)["writes"], "paused");
+    fixture.run("backup verify", 0);
+}

@@ -44,6 +44,8 @@ pub(super) struct BatchItem {
     pub command: Arc<Command>,
     pub position: Position,
     pub submitted_at: Instant,
+    /// See [`WriteOptions::ignores_pause`](super::WriteOptions::ignores_pause).
+    ignores_pause: bool,
 }
 
 /// The requests that form one proposal, in log order.
@@ -373,6 +375,7 @@ impl BatchBuilder {
             command: request.command.clone(),
             position,
             submitted_at: request.submitted_at,
+            ignores_pause: request.options.ignores_pause,
         };
         let time_max = request.options.execution_time_max.saturating_sub(request.executed_for);
         let running = RunningRequest {
@@ -415,7 +418,7 @@ impl BatchBuilder {
         // The head includes a pause that is not committed yet, and that this request may have been queued behind.
         let is_paused = ClusterSettings::decode_pauses_writes(&head.state().settings);
         fault!(IgnorePendingPause, let is_paused = ClusterSettings::decode_pauses_writes(&head.writer().published().settings));
-        if is_paused && item.command.is_write() {
+        if is_paused && item.command.is_write() && !item.ignores_pause {
             return Err(Error::WritesPaused);
         }
         let is_write = matches!(

@@ -261,6 +261,7 @@ impl LoadData {
                 load_id: self.load_id,
                 offset: offset as u64,
                 bytes: self.bytes.slice(offset..end),
+                is_table_script: false,
             };
             let response = self
                 .call_leader(world, async |running| {
@@ -292,6 +293,7 @@ impl LoadData {
             restore: None,
             undo: None,
             author: None,
+            ignores_pause: false,
         };
         let mut is_certain = true;
         for _ in 0..ATTEMPTS_MAX {
