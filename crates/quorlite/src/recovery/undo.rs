@@ -115,19 +115,21 @@ fn undo_entries(client: &ApiClient, arguments: &UndoArguments) -> anyhow::Result
     if arguments.dry_run || arguments.confirmation.is_needed() {
         let mut preview: Received<UndoReport> = run_task(client, TaskKind::Preview, &path)?;
         confirmed = format_plan(&preview);
+        let warnings = format_warnings(&preview);
         if let Some(refusal) = preview.describe_refusal() {
-            print_lines(io::stderr(), &confirmed)?;
+            print_lines(io::stderr(), confirmed.iter().chain(&warnings))?;
             bail!("{refusal}; nothing was changed");
         }
         if arguments.dry_run {
             confirmed.push("dry run: nothing was changed".to_owned());
+            confirmed.extend(warnings);
             return Ok(Report {
                 needs_attention: !preview.warnings.is_empty(),
                 json: preview.json,
                 lines: confirmed,
             });
         }
-        print_lines(io::stderr(), &confirmed)?;
+        print_lines(io::stderr(), confirmed.iter().chain(&warnings))?;
         let writes = if preview.entries.len() == 1 {
             "this write"
         } else {
@@ -168,6 +170,8 @@ fn undo_entries(client: &ApiClient, arguments: &UndoArguments) -> anyhow::Result
         let verb = if undone.len() == 1 { "was" } else { "were" };
         lines.push(format!("{} {verb} undone by entry {index}", name_entries(&undone)));
     }
+    // The warnings come last, because the new IDs can fill many screens.
+    lines.extend(format_warnings(&output.report));
     Ok(Report {
         needs_attention: !output.report.warnings.is_empty(),
         json: output.into_json(),
@@ -270,6 +274,9 @@ fn format_plan(report: &UndoReport) -> Vec<String> {
         lines.extend(report.conflicts.iter().map(|group| format!("skip {group}")));
     }
     lines.extend(report.notes.iter().map(|note| format!("note: {note}")));
-    lines.extend(report.warnings.iter().map(|warning| format!("warning: {warning}")));
     lines
+}
+
+fn format_warnings(report: &UndoReport) -> Vec<String> {
+    Vec::from_iter(report.warnings.iter().map(|warning| format!("warning: {warning}")))
 }

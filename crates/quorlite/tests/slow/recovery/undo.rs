@@ -328,3 +328,15 @@ fn undo_and_table_restore_work_while_writes_are_paused() {
     assert_eq!(fixture.run("settings", 0)["writes"], "paused");
     fixture.run("backup verify", 0);
 }
+
+#[test]
+fn warnings_follow_the_new_ids() {
+    let fixture = Fixture::start_shop(&[]);
+    let index = fixture.write("DELETE FROM orders");
+    fixture.write("INSERT INTO orders VALUES(1, NULL)");
+    // The warning is repeated even if the prompt has shown it.
+    let output = fixture.run_on_terminal(&format!("undo {index} --new-ids"), "y\n");
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert!(text.contains("new ID in orders"), "{output:?}");
+    assert!(text.lines().last().unwrap().starts_with("warning: "), "{output:?}");
+}
