@@ -13,6 +13,7 @@ mod crashes;
 mod differential;
 mod discovery;
 mod memory_limit;
+mod nested_virtual_tables;
 mod problems;
 mod recovery;
 mod shutdown;

@@ -36,6 +36,7 @@ use crate::read::pool::ReaderPool;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
 use crate::schema::fts5_layout::Fts5Tables;
 use crate::schema::identifier::quote_identifier;
+use crate::schema::virtual_tables;
 use crate::storage::generations::Generation;
 use crate::storage::read_ahead::{ScanProgress, ScanScope};
 use crate::system_tables::INITIAL_SCHEMA_VERSION;
@@ -234,6 +235,7 @@ impl ContentSnapshot {
     ) -> Result<T, Error> {
         let _scan_scope = ScanScope::begin(progress);
         accounting::run_scan("hashing the database", || {
+            virtual_tables::connect_in_name_order(self.snapshot_guard.connection(), "main");
             scan().map_err(|error| self.snapshot_guard.convert_error(error))
         })
     }

@@ -8,7 +8,9 @@ use rusqlite::Connection;
 use crate::error;
 use crate::ffi::connection;
 use crate::limits::accounting;
+use crate::limits::accounting::ScanDenial;
 use crate::schema::fts5_layout::Fts5Tables;
+use crate::schema::virtual_tables;
 use crate::storage::read_ahead::ScanScope;
 
 /// Number of VM steps, or of checked pages, between two calls of the progress handler during an integrity check.
@@ -61,6 +63,18 @@ pub(crate) struct IntegrityReport {
     ignored_count: usize,
 }
 
+impl IntegrityReport {
+    /// Records that the check has ended early because of `denial`.
+    fn record_denial(&mut self, denial: ScanDenial) {
+        let reason = match denial {
+            ScanDenial::Heap => "a row or an expression needs too much memory",
+            ScanDenial::Stack => "virtual tables or functions are nested too deeply",
+        };
+        self.skip_reason = Some(reason.to_owned());
+        self.is_out_of_memory |= denial == ScanDenial::Heap;
+    }
+}
+
 /// Runs SQLite's integrity check and separates corruption from harmless problems. Stops after `corruption_max` reports
 /// of corruption.
 ///
@@ -90,6 +104,7 @@ pub(crate) fn check_integrity(
     corruption_max: usize,
 ) -> rusqlite::Result<IntegrityReport> {
     let _scan_scope = ScanScope::begin_nested();
+    virtual_tables::connect_in_name_order(connection, "main");
     let check = IntegrityCheck::new(connection, depth, corruption_max)?;
     let mut report = check.check_whole_database()?;
     if report.skip_reason.is_none() || !report.corruption.is_empty() {
@@ -221,9 +236,8 @@ impl<'c> IntegrityCheck<'c> {
     fn run_pragma(&self, argument: &str) -> rusqlite::Result<IntegrityReport> {
         let mut report = IntegrityReport::default();
         let collected = self.collect_problems(argument, &mut report);
-        report.is_out_of_memory |= accounting::take_scan_denial();
-        if report.is_out_of_memory {
-            report.skip_reason = Some("a row or an expression needs too much memory".to_owned());
+        if let Some(denial) = accounting::take_scan_denial() {
+            report.record_denial(denial);
         } else if let Err(error) = collected {
             report.skip_reason = Some(attribute_to_schema(error)?);
         }
@@ -239,8 +253,8 @@ impl<'c> IntegrityCheck<'c> {
             && let Some(row) = rows.next()?
         {
             // An expression that was denied memory may have returned a wrong value, which would not match its index.
-            if accounting::take_scan_denial() {
-                report.is_out_of_memory = true;
+            if let Some(denial) = accounting::take_scan_denial() {
+                report.record_denial(denial);
                 break;
             }
             let problem: String = row.get(0)?;

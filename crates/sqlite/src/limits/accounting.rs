@@ -203,14 +203,38 @@ pub(crate) fn run_scan<T>(what: &str, scan: impl FnOnce() -> Result<T, Error>) -
     }
 }
 
-/// Returns whether the current scan has been denied memory since the last call. The caller must discard what it has
-/// computed in the meantime, and the scan then continues.
-pub(crate) fn take_scan_denial() -> bool {
-    let is_denied = ACCOUNT.with(|account| matches!(account.scan.get(), ScanState::Denied | ScanState::DeniedStack));
-    if is_denied {
-        ACCOUNT.with(|account| account.scan.set(ScanState::Running));
-    }
-    is_denied
+/// What a [scan](run_scan) was denied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ScanDenial {
+    Heap,
+    Stack,
+}
+
+/// Returns whether the current scan has been denied memory or stack, and leaves the denial in place.
+pub(crate) fn is_scan_denied() -> bool {
+    ACCOUNT.with(|account| matches!(account.scan.get(), ScanState::Denied | ScanState::DeniedStack))
+}
+
+/// Returns what the current scan has been denied since the last call. The caller must discard what it has computed in
+/// the meantime, and the scan then continues.
+pub(crate) fn take_scan_denial() -> Option<ScanDenial> {
+    ACCOUNT.with(|account| {
+        let denial = match account.scan.get() {
+            ScanState::Denied => ScanDenial::Heap,
+            ScanState::DeniedStack => ScanDenial::Stack,
+            ScanState::Inactive | ScanState::Running => return None,
+        };
+        account.scan.set(ScanState::Running);
+        Some(denial)
+    })
+}
+
+/// Runs a `step` of a [scan](run_scan) with the lower stack limit of a write that is not in the log yet.
+pub(crate) fn run_with_tentative_stack_limit<T>(step: impl FnOnce() -> T) -> T {
+    let previous = ACCOUNT.with(|account| account.stack_bytes_max.replace(Some(NESTED_STACK_BYTES_MAX)));
+    let result = step();
+    ACCOUNT.with(|account| account.stack_bytes_max.set(previous));
+    result
 }
 
 /// Returns the error for the scan `what` that needs too much memory.

@@ -39,7 +39,7 @@ use crate::ffi::statement::{CachedStatement, SqlError};
 use crate::limits::accounting;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
 use crate::schema::identifier::quote_identifier;
-use crate::schema::vector_chunks;
+use crate::schema::{vector_chunks, virtual_tables};
 use crate::storage::generations::Generation;
 use crate::system_tables::ReplicaState;
 use crate::transfer::strip;
@@ -178,6 +178,7 @@ impl Dump {
             has_invalid_utf8: false,
         };
         accounting::run_scan("dumping the database", || {
+            virtual_tables::connect_in_name_order(self.snapshot_guard.connection(), "main");
             self.write_all(&mut writer).map_err(|failure| match failure {
                 DumpError::Statement(error) => self.snapshot_guard.convert_error(error),
                 DumpError::Aborted(error) => error,

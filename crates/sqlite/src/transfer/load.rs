@@ -35,9 +35,10 @@ use crate::error::Error;
 use crate::ffi::connection;
 use crate::integrity::pages::{CheckDepth, FULL_TEXT_REPAIR_HINT, STEPS_PER_PROGRESS_CALLBACK};
 use crate::integrity::{content_hash, pages};
+use crate::limits::accounting::ScanDenial;
 use crate::limits::{accounting, complexity};
-use crate::schema::fts5_layout;
 use crate::schema::identifier::quote_identifier;
+use crate::schema::{fts5_layout, virtual_tables};
 use crate::storage::disk::IncrementalSync;
 use crate::storage::generations::PendingGeneration;
 use crate::storage::{disk, wal};
@@ -105,6 +106,9 @@ const REPAIR_HINT: &str = "run `sqlite3 FILE REINDEX` to rebuild corrupt indexes
 /// expression, e.g. the text of a float, and `REINDEX` with the version that wrote the file then changes nothing.
 const INDEX_REPAIR_HINT: &str = "run `sqlite3 FILE REINDEX` to rebuild the indexes, or load the output of `sqlite3 FILE \
      .dump`, which also works if another version of SQLite has built them";
+
+const NESTED_TABLES_MESSAGE: &str = "stack depth limit exceeded, because too many virtual tables read from each other; \
+     drop some of them with `sqlite3 FILE`";
 
 /// Internal tables whose rows are carried over into a loaded database. Without the idempotency state in these tables, a
 /// write that is retried after the load would run twice.
@@ -216,6 +220,7 @@ pub fn validate(
     connection::use_placeholder_collations(&connection);
     accounting::run_scan(CHECK_SCAN_NAME, || check_content(&connection)).map_err(|error| match error {
         Error::OutOfMemory(message) => Error::InvalidDatabase(message),
+        Error::StackExhausted => Error::InvalidDatabase(NESTED_TABLES_MESSAGE.to_owned()),
         error => error,
     })
 }
@@ -230,8 +235,20 @@ pub struct ValidatedFile {
 /// Names the checks of [`validate`] in the error message if they run out of memory.
 const CHECK_SCAN_NAME: &str = "checking the file";
 
+/// Connects the virtual tables with the same stack limit as the leader does after a schema change. This accepts every
+/// chain of tables that writes can build, and rejects a chain that would fail every schema change.
+fn connect_virtual_tables(connection: &Connection) -> Result<(), Error> {
+    accounting::run_with_tentative_stack_limit(|| virtual_tables::connect_in_name_order(connection, "main"));
+    match accounting::take_scan_denial() {
+        Some(ScanDenial::Heap) => Err(accounting::scan_memory_error(CHECK_SCAN_NAME)),
+        Some(ScanDenial::Stack) => Err(Error::StackExhausted),
+        None => Ok(()),
+    }
+}
+
 /// Runs the checks of [`validate`] that read the file's pages.
 fn check_content(connection: &Connection) -> Result<ValidatedFile, Error> {
+    connect_virtual_tables(connection)?;
     let checked = pages::check_integrity(connection, CheckDepth::Indexes, 1).map_err(|error| {
         match error.sqlite_error_code() {
             Some(ErrorCode::DatabaseCorrupt) => {

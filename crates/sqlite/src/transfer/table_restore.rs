@@ -44,6 +44,7 @@ use crate::schema::objects::{
     ObjectKind, SELECT_COLUMNS, SELECT_PRIMARY_KEY, SELECT_STORED_COLUMNS, contains_name, find_rowid_name,
     list_objects, query_names, query_rows, quote_string, read_encoding,
 };
+use crate::schema::virtual_tables;
 use crate::storage::disk::ScratchDir;
 use crate::storage::generations::Generation;
 use crate::transfer::table_restore::copy::{TextForm, copy_table, copy_table_as};
@@ -195,6 +196,7 @@ impl PastDatabase {
         let open_file = |path: &Path| {
             let connection = open::open_reader(path, options)?;
             use_placeholder_collations(&connection);
+            virtual_tables::connect_in_name_order(&connection, "main");
             Ok::<_, Error>(CachedConnection::new(connection, 1))
         };
         let mut path = path.to_owned();
@@ -274,6 +276,9 @@ impl<'c> Comparison<'c> {
         connection.set_limit(Limit::SQLITE_LIMIT_ATTACHED, 1)?;
         let path = past.as_os_str().as_encoded_bytes();
         connection.execute(&format!("ATTACH ?1 AS {PAST}"), [ValueRef::Text(path)])?;
+        for schema in [CURRENT, PAST] {
+            virtual_tables::connect_in_name_order(connection, schema);
+        }
         let list_tables = |schema| -> rusqlite::Result<Vec<Table>> {
             let rows = query_rows(connection, SELECT_TABLES, [schema])?.into_iter();
             let tables = rows.map(|[name, kind]| Table {

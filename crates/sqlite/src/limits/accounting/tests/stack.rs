@@ -4,6 +4,7 @@ use std::thread;
 
 use rusqlite::Connection;
 
+use crate::integrity::pages;
 use crate::limits::accounting;
 use crate::limits::accounting::{MemoryScope, ReadDenial};
 use crate::limits::sizes::{COMMITTED_STACK_BYTES_MAX, NESTED_STACK_BYTES_MAX, STACK_BYTES};
@@ -61,6 +62,15 @@ fn scans_and_internal_statements_are_limited_too() {
 
         read_table(connection, CHAIN_LENGTH).unwrap_err();
         assert!(matches!(disk::check_failure("read"), Err(Error::StackExhausted)));
+    });
+}
+
+#[test]
+fn integrity_check_does_not_report_a_denied_stack_as_denied_memory() {
+    run_with_chain(RECURSES_IN_PARSER, |connection| {
+        let check = || Ok(pages::check_tables(connection, &[format!("f{CHAIN_LENGTH}")]));
+        let report = accounting::run_scan("checking", check).unwrap().unwrap();
+        assert!(report.skip_reason.unwrap().ends_with("nested too deeply"));
     });
 }
 
