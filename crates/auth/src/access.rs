@@ -437,6 +437,11 @@ impl CallerIdentity {
         tables.is_some_and(|tables| *tables == **allowed || tables.iter().all(is_allowed))
     }
 
+    /// Returns whether the caller has presented a ticket, which can expire within one [`UsersRevision`].
+    pub fn has_ticket(&self) -> bool {
+        self.details.as_ref().is_some_and(|details| details.ticket.is_some())
+    }
+
     /// Returns whether the caller's writes may change the schema.
     pub fn can_change_schema(&self) -> bool {
         self.details

@@ -255,11 +255,12 @@ pub(crate) async fn wait_for_stage(logins: Option<&ConnectionLogins>, stage: Sta
 }
 
 impl Login {
-    /// Authorizes the login again, unless that has been done for this `revision` of the users.
+    /// Authorizes the login again, unless that has been done for this `revision` of the users and nothing can have expired.
     async fn check(&self, access: &AccessControl, revision: Option<UsersRevision>) {
         let last_check = *self.last_check.lock();
-        if last_check.is_none_or(|check| check.revision != revision) {
-            let is_revoked = access.reauthorize(&self.identity, self.permission).await.is_err();
+        if self.identity.has_ticket() || last_check.is_none_or(|check| check.revision != revision) {
+            let current = access.reauthorize(&self.identity, self.permission).await;
+            let is_revoked = !current.is_ok_and(|current| current.covers(&self.identity, self.permission));
             *self.last_check.lock() = Some(LoginCheck { revision, is_revoked });
         }
     }

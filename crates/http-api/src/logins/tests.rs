@@ -1,11 +1,11 @@
 //! Tests when a connection is closed after a revocation or at its user's limit, in virtual time.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use http_guard::connection::Rejection;
 use serde_json::json;
-use service::{AccessControl, Credentials, Permission};
+use service::{AccessControl, Credentials, Permission, Ticket};
 use tokio::time::{sleep, timeout};
 
 use super::{ConnectionLogins, OpenRequest, PortLogins, Stage, wait_for_stage};
@@ -29,7 +29,7 @@ impl TestPort {
         let dir = tempfile::tempdir().unwrap();
         write_users(&dir, &["thief", "other"]);
         let access = AccessControl::from_file(&dir.path().join("users.json"), "").unwrap();
-        let logins = PortLogins::new(Arc::new(access), 4);
+        let logins = PortLogins::new(Arc::new(access.with_ticket_key(|| Some([7; 32]))), 4);
         tokio::spawn(Arc::clone(&logins).close_revoked_connections());
         Self { logins, dir }
     }
@@ -124,4 +124,35 @@ async fn user_at_its_limit_can_replace_only_an_idle_connection() {
     drop(first_busy);
     port.open_request(third, "thief").await;
     assert!(first.state.mark_busy().is_aborted());
+}
+
+#[tokio::test(start_paused = true)]
+async fn stalled_connection_closes_if_its_user_loses_a_table() {
+    let port = TestPort::open();
+    let connection = port.connect();
+    let _stalled_request = port.open_request(&connection, "thief").await;
+    let users = json!([{"username": "thief", "password": "thief", "perms": ["query"], "tables": ["other"]}]);
+    std::fs::write(port.dir.path().join("users.json"), users.to_string()).unwrap();
+    assert_closes(&connection).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn stalled_connection_closes_if_its_ticket_expires() {
+    let port = TestPort::open();
+    let access = &port.logins.access;
+    let credentials = Some(Credentials::user("thief", "thief"));
+    let user = access.authorize(credentials, Permission::Query, None).await.unwrap();
+    let issued_at = SystemTime::now();
+    let lifetime = Duration::from_secs(2);
+    let ticket = Ticket {
+        text: access.issue_ticket(&user, "feed", issued_at + lifetime).unwrap(),
+        scope: "feed".to_owned(),
+    };
+    let identity = access.authorize_ticket(&ticket, issued_at).unwrap();
+    let connection = port.connect();
+    let _stalled_request = connection.open_request(&identity, Permission::Query).unwrap();
+    sleep(Duration::from_secs(1)).await;
+    // A ticket expires by the wall clock.
+    std::thread::sleep(lifetime);
+    assert_closes(&connection).await;
 }
