@@ -39,6 +39,8 @@ const RESPONSE_BUFFER_BYTES_MAX: usize = 64 * 1024;
 /// Minimum delay before the proxy reopens an event stream that has ended. The delay prevents a busy loop while the
 /// nodes are unavailable.
 const REOPEN_DELAY: Duration = Duration::from_millis(100);
+/// How long the proxy discards the input of a WebSocket that the node has closed.
+const TUNNEL_DRAIN_TIME_MAX: Duration = Duration::from_secs(2);
 
 const INVALID_HOST_MESSAGE: &str = "invalid Host header; connect to this proxy as localhost\n";
 const OUTCOME_UNKNOWN_MESSAGE: &str =
@@ -448,6 +450,12 @@ async fn run_tunnel(forwarder: Arc<Forwarder>, host: String, client: OnUpgrade, 
         () = forward_requests => {}
         _ = forwarder.nodes.wait_until_unresponsive(&host, forwarder.retry_timeout) => {}
     }
+    // Closing a socket with unread input resets the connection, and the client could then lose the last responses.
+    let drain = async {
+        to_client.shutdown().await?;
+        tokio::io::copy(&mut from_client, &mut tokio::io::sink()).await
+    };
+    tokio::time::timeout(TUNNEL_DRAIN_TIME_MAX, drain).await.ok();
 }
 
 fn next_step(response: &Response<NodeBody>) -> NextStep {

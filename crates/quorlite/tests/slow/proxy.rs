@@ -626,9 +626,12 @@ fn websocket_that_the_node_closes_ends_without_the_client() {
     let frame = [0x81, 0x81, 0, 0, 0, 0, b'?'];
     stream.get_mut().write_all(&frame).unwrap();
     stream.read_to_end(&mut Vec::new()).unwrap();
-    // A proxy that has closed only its sending side would accept this frame.
-    stream.get_mut().write_all(&frame).unwrap();
-    poll_until("the reset of the connection", || stream.get_ref().take_error().unwrap()).unwrap();
+    // The proxy discards further frames for a short time. A proxy that has closed only its sending side would accept
+    // them forever.
+    poll_until("the reset of the connection", || {
+        stream.get_mut().write_all(&frame).err()
+    })
+    .unwrap();
 }
 
 #[test]
