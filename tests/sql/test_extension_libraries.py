@@ -114,7 +114,9 @@ class Sqlean:
             assert read(node, f"SELECT name, hash FROM item WHERE {condition}") == expected
 
     def check_restrictions(self, node):
-        for call in ("define('twice', '2 * ?1')", "eval('SELECT 1')", "uuid4()", "time_now()"):
+        for call in ("define('twice', '2 * ?1')", "eval('SELECT 1')"):
+            check_refused(node, "/db/execute", f"SELECT {call}", "not authorized to use function")
+        for call in ("uuid4()", "time_now()"):
             check_refused(node, "/db/execute", f"SELECT {call}", "is not deterministic")
         check_refused(node, "/db/query", "SELECT define('twice', '2 * ?1')", "not authorized")
         check_refused(node, "/db/query", "SELECT twice(1)", "no such function")
@@ -205,7 +207,7 @@ class SpatiaLite:
         check_refused(node, "/db/execute", "SELECT CreateUUID()", "is not deterministic")
         for call in ("SetDecimalPrecision(1)", "EnableTinyPoint()", "BufferOptions_SetJoinStyle('MITRE')"):
             check_refused(node, "/db/query", f"SELECT {call}", "not authorized to use function")
-            check_refused(node, "/db/execute", f"SELECT {call}", "cannot be used in a write")
+            check_refused(node, "/db/execute", f"SELECT {call}", "not authorized to use function")
         for call in ("eval('SELECT 1')", "SqlProc_Execute(x'00')", "StoredProc_ExecuteLoop('name')"):
             check_refused(node, "/db/query", f"SELECT {call}", "not authorized to use function")
         path = node.directory / "written"

@@ -89,7 +89,7 @@ async fn functions_that_evaluate_sql_are_disabled_for_everyone() {
         }
         let sql = format!("CREATE TABLE t(a DEFAULT ({function}('SELECT 1'))); INSERT INTO t DEFAULT VALUES");
         let result = send(&node, "admin", "/db/execute", json!(sql)).await;
-        assert_error(&result, "cannot be used in a write");
+        assert_error(&result, "not authorized to use function");
     }
 }
 
