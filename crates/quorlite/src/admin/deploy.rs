@@ -498,7 +498,8 @@ impl<'d> Deployment<'d> {
         // updated even if no member can restart, because the new settings may be the repair.
         for target in &mut self.targets {
             if target.failure.is_none() && matches!(target.facts.state, NodeState::Stopped | NodeState::Failed) {
-                target.failure = target.install().err();
+                let installed = target.install_for_check();
+                target.failure = installed.and_then(|()| target.check_backups(timeout)).err();
             }
         }
         outdated.map(drop)

@@ -290,6 +290,21 @@ fn failed_backup_check_stops_every_run() {
 }
 
 #[test]
+fn stopped_voter_keeps_its_settings_if_the_backup_check_fails() {
+    run_script_on_hosts(
+        "db1.lan",
+        r#"
+        ssh db1.lan sudo systemctl stop quorlited@shop
+        echo QUORLITED_FLAGS=-auto-backup=backup.json >cluster/shared/quorlited.conf
+        echo '{"type": "file", "interval": "24h", "sub": {"dir": "/proc/missing", "name": "db"}}' >cluster/shared/backup.json
+        quorlited setup cluster
+        fails_with 'the host has its previous settings again' cluster
+        [ -z "$(hosts_with auto-backup quorlited.conf)" ]
+        "#,
+    );
+}
+
+#[test]
 fn unreachable_port_is_distinguished_from_rejected_credentials() {
     run_script(
         r#"
