@@ -205,3 +205,10 @@ test('Prisma reports its usual codes for constraint violations', async (t) => {
     await assert.rejects(violate(db), hasCode('SQLITE_CONSTRAINT'))
   }
 })
+
+test('a missing table has the same code as in libSQL', async (t) => {
+  const database = await startDatabase(t)
+  const client = createClient(database.configure())
+  await assert.rejects(client.execute('SELECT * FROM missing'), hasCode('SQLITE_UNKNOWN'))
+  await assert.rejects(client.execute('SELEC 1'), hasCode('SQL_INPUT_ERROR'))
+})

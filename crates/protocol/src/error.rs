@@ -98,6 +98,10 @@ pub struct SqlError {
     /// table.
     #[prost(bool, tag = "3")]
     pub is_prepare_error: bool,
+    /// Whether SQLite attributes the error to a position in the statement's text (`sqlite3_error_offset()`). It does
+    /// for a syntax error or a missing column, but not for a missing table.
+    #[prost(bool, tag = "4")]
+    pub has_position: bool,
 }
 
 impl SqlError {
@@ -112,6 +116,7 @@ impl SqlError {
             code,
             message: message.into(),
             is_prepare_error: false,
+            has_position: false,
         }
     }
 

@@ -41,6 +41,9 @@ pub struct Error {
     /// has crashed, and the outcome must be determined on another node.
     #[prost(bool, tag = "5")]
     pub is_leadership_lost: bool,
+    /// [`SqlError::has_position`], if the failure is a SQL error.
+    #[prost(bool, tag = "6")]
+    pub has_sql_position: bool,
 }
 
 /// The kind of an [`Error`]. The discriminants are part of the wire format.
@@ -194,6 +197,7 @@ impl From<SqlError> for Error {
     fn from(error: SqlError) -> Self {
         Self {
             sqlite_code: error.code,
+            has_sql_position: error.has_position,
             ..Self::new(FailureKind::Rejected, error.message)
         }
     }

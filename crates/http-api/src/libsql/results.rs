@@ -163,7 +163,8 @@ impl HranaError {
     /// Creates the error for a failed statement.
     pub fn from_sqlite(error: &SqlError) -> Self {
         let (code, prefix) = match error.primary_code() {
-            SQLITE_ERROR if error.is_prepare_error => ("SQL_INPUT_ERROR", "SQL input error"),
+            // Migration tools recognize a new database by libSQL's exact error for a missing table, which has no position.
+            SQLITE_ERROR if error.has_position => ("SQL_INPUT_ERROR", "SQL input error"),
             SQLITE_ERROR => ("SQLITE_UNKNOWN", "SQLite error"),
             SQLITE_RANGE => ("ARGS_INVALID", "SQLite error"),
             code => (code_name(code), "SQLite error"),
@@ -172,17 +173,6 @@ impl HranaError {
             extended_code: Some(code_name(error.code)),
             ..Self::new(code, format!("{prefix}: {}", error.message))
         }
-    }
-
-    /// Creates the error for a failed request that prepares a statement without executing it, such as `describe`.
-    pub fn from_failed_prepare(error: Error) -> Self {
-        if error.sqlite_code == 0 || error.kind() != FailureKind::Rejected {
-            return error.into();
-        }
-        Self::from_sqlite(&SqlError {
-            is_prepare_error: true,
-            ..SqlError::with_code(error.sqlite_code, error.message)
-        })
     }
 
     /// Appends the error as a JSON object.
@@ -231,7 +221,10 @@ impl From<Error> for HranaError {
         let code = match error.kind() {
             FailureKind::Rejected | FailureKind::NoSuchTable => {
                 // `sqlite_code` is 0 unless SQLite rejected the request.
-                return Self::from_sqlite(&SqlError::with_code(error.sqlite_code.max(SQLITE_ERROR), error.message));
+                return Self::from_sqlite(&SqlError {
+                    has_position: error.has_sql_position,
+                    ..SqlError::with_code(error.sqlite_code.max(SQLITE_ERROR), error.message)
+                });
             }
             // A full disk, a forbidden schema change, or another limit that has ended a transaction. Clients must not
             // retry by themselves.

@@ -529,8 +529,7 @@ impl<'r> HranaStream<'r> {
     /// Describes the first statement of `text`.
     async fn describe(&mut self, text: &str, out: &mut OutputBuffer) -> Result<(), HranaError> {
         let first = ClassifiedStatement::new(sql_syntax::split_statements(text).next().unwrap_or_default());
-        let described = self.session.describe(&first.statement.sql).await;
-        let description = described.map_err(HranaError::from_failed_prepare)?;
+        let description = self.session.describe(&first.statement.sql).await?;
         out.extend_from_slice(b",\"result\":{\"params\":[");
         for (index, name) in description.parameters.iter().enumerate() {
             out.extend_from_slice(if index > 0 { b",{\"name\":" } else { b"{\"name\":" });

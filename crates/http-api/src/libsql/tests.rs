@@ -122,7 +122,21 @@ async fn errors_have_the_codes_that_clients_expect() {
             "SQLITE_CONSTRAINT",
             "FOREIGN KEY constraint failed",
         ),
-        ("SELECT * FROM missing", "SQL_INPUT_ERROR", "no such table: missing"),
+        (
+            "SELECT * FROM missing",
+            "SQLITE_UNKNOWN",
+            "SQLite error: no such table: missing",
+        ),
+        (
+            "SELECT missing FROM t",
+            "SQL_INPUT_ERROR",
+            "SQL input error: no such column: missing",
+        ),
+        (
+            "DELETE FROM missing",
+            "SQLITE_UNKNOWN",
+            "SQLite error: no such table: missing",
+        ),
         ("SELEC 1", "SQL_INPUT_ERROR", "near \"SELEC\": syntax error"),
         ("SELECT ?", "ARGS_INVALID", "not enough args"),
         ("SELECT 1; SELECT 2", "SQL_MANY_STATEMENTS", "several statements"),
@@ -308,6 +322,7 @@ async fn describe_returns_parameters_and_columns() {
         describe("INSERT INTO t VALUES(@a)"),
         describe("BEGIN;"),
         describe("SELECT * FROM missing"),
+        describe("SELECT missing FROM t"),
     ]);
     let response = post_pipeline(&server, &Value::Null, requests).await;
     let result = |index: usize| response["results"][index]["response"]["result"].clone();
@@ -322,7 +337,8 @@ async fn describe_returns_parameters_and_columns() {
     );
     assert_eq!(result(1)["is_readonly"], false);
     assert_eq!(result(2)["params"], json!([]));
-    assert_eq!(response["results"][3]["error"]["code"], "SQL_INPUT_ERROR");
+    assert_eq!(response["results"][3]["error"]["code"], "SQLITE_UNKNOWN");
+    assert_eq!(response["results"][4]["error"]["code"], "SQL_INPUT_ERROR");
 }
 
 #[tokio::test]
@@ -471,7 +487,7 @@ async fn websocket_multiplexes_streams() {
     responses.sort_by_key(|message_json| message_json["request_id"].as_i64());
     assert_eq!(responses[1]["response"]["type"], "open_stream");
     assert_eq!(responses[3]["response"]["result"]["rows"][0][0]["value"], "x");
-    assert_eq!(responses[4]["error"]["code"], "SQL_INPUT_ERROR");
+    assert_eq!(responses[4]["error"]["code"], "SQLITE_UNKNOWN");
     assert_eq!(responses[5]["error"]["code"], "STREAM_EXPIRED");
     assert_eq!(responses[6]["response"]["type"], "close_stream");
 }
@@ -705,8 +721,8 @@ async fn describe_sees_uncommitted_tables() {
         json!([{ "name": ":a" }])
     );
     assert_eq!(
-        execute_sql(&server, "SELECT * FROM t", json!([])).await["code"],
-        "SQL_INPUT_ERROR"
+        execute_sql(&server, "SELECT * FROM t", json!([])).await["message"],
+        "SQLite error: no such table: t"
     );
 }
 
@@ -888,7 +904,7 @@ async fn commit_fails_while_a_temp_table_exists() {
         expected.extend(if is_rejected {
             [Some("SQLITE_MISUSE"), None, None]
         } else {
-            [None, Some("SQL_INPUT_ERROR"), Some("SQLITE_UNKNOWN")]
+            [None, Some("SQLITE_UNKNOWN"), Some("SQLITE_UNKNOWN")]
         });
         assert_eq!(codes, expected, "{script}");
     }

@@ -338,8 +338,12 @@ impl CachedConnection {
             ffi::sqlite3_prepare_v3(db, text, length, flags, &raw mut statement, &raw mut tail)
         };
         if code != ffi::SQLITE_OK {
+            // SAFETY: the connection is open as long as `self` lives.
+            let offset = unsafe { ffi::sqlite3_error_offset(self.connection.handle()) };
             return Err(SqlError {
                 is_prepare_error: true,
+                // After another kind of error, the offset can be that of an earlier statement.
+                has_position: code == ffi::SQLITE_ERROR && offset >= 0,
                 ..self.last_error(code)
             });
         }

@@ -516,7 +516,7 @@ async fn a_resent_script_does_not_claim_success_for_statements_that_it_skipped()
     let server = start_server().await;
     let script = json!({ "type": "sequence", "sql": "BEGIN; INSERT INTO t VALUES(1); INSERT INTO missing VALUES(2)" });
     let body = json!({ "requests": [script, execute("COMMIT")] });
-    for (attempt, code) in [("first", "SQL_INPUT_ERROR"), ("resend", "RESPONSE_TOO_LARGE")] {
+    for (attempt, code) in [("first", "SQLITE_UNKNOWN"), ("resend", "RESPONSE_TOO_LARGE")] {
         let (_, response) = send_pipeline(&server, "a", attempt, &body).await;
         assert_eq!(result_codes(&response), [code, "ok"]);
     }
