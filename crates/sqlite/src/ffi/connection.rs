@@ -15,6 +15,7 @@ use std::collections::BTreeSet;
 use std::ffi::{CStr, CString, c_char, c_int, c_void};
 use std::mem::MaybeUninit;
 use std::ops::Range;
+use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::{ptr, slice};
@@ -551,10 +552,30 @@ pub(crate) fn load_extension(connection: &Connection, path: &Path) -> Result<(),
     // enabled.
     let loaded =
         unsafe { LoadExtensionGuard::new(connection).and_then(|_guard| connection.load_extension(path, DEFAULT_NAME)) };
-    loaded.map_err(|error| Error::UnrecognizedFile {
-        path: path.to_owned(),
-        reason: format!("could not load extension: {}", error::sqlite_message(&error)),
+    loaded.map_err(|error| {
+        let cause = find_loader_error(path).unwrap_or_else(|| error::sqlite_message(&error));
+        Error::UnrecognizedFile {
+            path: path.to_owned(),
+            reason: format!("could not load extension: {cause}"),
+        }
     })
+}
+
+/// Returns why the dynamic loader cannot open the library at `path`, e.g. a missing dependency. SQLite reports only its
+/// second attempt, for which it has appended `.so` to the path.
+fn find_loader_error(path: &Path) -> Option<String> {
+    let path = CString::new(path.as_os_str().as_bytes()).ok()?;
+    // SAFETY: the operator chose the library, and `path` ends with NUL. The result of `dlerror` is null, or a string that
+    // stays valid until this thread calls the loader again.
+    unsafe {
+        let library = libc::dlopen(path.as_ptr(), libc::RTLD_NOW);
+        if !library.is_null() {
+            libc::dlclose(library);
+            return None;
+        }
+        let message = libc::dlerror();
+        (!message.is_null()).then(|| CStr::from_ptr(message).to_string_lossy().into_owned())
+    }
 }
 
 /// Returns SQLite's compile options, as `PRAGMA compile_options` lists them. This does not initialize SQLite.

@@ -116,3 +116,15 @@ async fn library_that_needs_the_database_to_load_is_refused_by_name() {
     assert_eq!(node.wait_for_exit().await.code(), Some(1));
     node.wait_for_log("needy.so: could not load extension: ").await;
 }
+
+#[tokio::test]
+async fn error_names_what_a_library_is_missing() {
+    let (temp_dir, dir) = temp_data_dir();
+    // The dynamic loader reports a missing symbol in the same way as a missing library.
+    let source = "int absent_helper(void); int sqlite3_extension_init(void) { return absent_helper(); }";
+    let library = compile_extension(temp_dir.path(), "demo", source);
+    let flags = ["-extensions-path", library.to_str().unwrap()];
+    let mut node = TestServer::spawn(&dir, &Addresses::free(), &flags);
+    assert!(!node.wait_for_exit().await.success());
+    assert!(node.log().contains("absent_helper"), "{}", node.log());
+}
