@@ -17,6 +17,7 @@ interface Entry {
   /** The log index. It has the form `CLUSTER:INDEX` if the index alone would be ambiguous, e.g. after a restore. */
   position: string;
   time: string;
+  user: string | null;
   text: string;
   /** The write or one of its statements returned an error. */
   has_error: boolean;
@@ -377,6 +378,7 @@ export function PointInTimeRecovery({ listing }: { listing: Listing | null }) {
                 {formatTimestamp(Date.parse(entry.time))}
               </span>
               <code>
+                {entry.user && <span class="soft">(by {entry.user}) </span>}
                 {entry.has_error && <b class="failed">Returned an error</b>} {entry.text}
               </code>
               <button

@@ -14,7 +14,7 @@ interface RowCounts {
 
 /** The result of `/quorlite/undo`; see `common::responses::undo::UndoReport`. */
 interface UndoReport {
-  entries: (RowCounts & { index: number; time: string | null; sql: string })[];
+  entries: (RowCounts & { index: number; time: string | null; user: string | null; sql: string })[];
   tables: (RowCounts & { name: string; samples: string[] })[];
   conflicts: { table: string; kind: string; rows: number; examples: string[] }[];
   required_flag: string | null;
@@ -51,7 +51,8 @@ function UndoSummary({ positions, report }: { positions: string[]; report: UndoR
         <p>
           <span class="soft">
             Entry {entry.index}
-            {entry.time && ` at ${formatTimestamp(Date.parse(entry.time))}`} ({describeChanges(entry)})
+            {entry.time && ` at ${formatTimestamp(Date.parse(entry.time))}`}
+            {entry.user && ` by ${entry.user}`} ({describeChanges(entry)})
           </span>
           <code>{entry.sql}</code>
         </p>

@@ -615,15 +615,15 @@ style:{left:`${p(Date.parse(m.time))}%`}})),t!==void 0&&r("b",{style:{left:`${p(
 n",{children:["Ticks are backups.",o.gaps.length>0&&" Hatched times cannot be restored."]}),r("span",{children:oe(l)})]})]})}var Vl="The undo either took effect completely or not at all. You can safely repeat it.";function Gl({index:e,required_flag:t}){return e!==null?"The undo made t\
 hese changes:":t?"Apart from the conflicts, the undo would make these changes:":"The undo would make these changes:"}function zl({rows_inserted:e,rows_updated:t,
 rows_deleted:n}){return e+t+n===0?"changed no rows, ignored":`inserted ${N(e,"row")}, updated ${C(t)}, deleted ${C(n)}`}function Jl({positions:e,report:t}){return r(
-S,{children:[t.entries.map(n=>r("p",{children:[r("span",{class:"soft",children:["Entry ",n.index,n.time&&` at ${oe(Date.parse(n.time))}`," (",zl(n),")"]}),r("co\
-de",{children:n.sql})]})),r("p",{class:"soft",children:Gl(t)}),t.tables.map(n=>r(S,{children:[r("p",{children:[r("b",{children:n.name}),"insert ",N(n.rows_inserted,
-"row"),", update ",C(n.rows_updated),", delete"," ",C(n.rows_deleted)]}),n.samples.map(o=>r("p",{class:"soft",children:r("code",{children:o})}))]})),t.conflicts.
-map(({table:n,kind:o,rows:a,examples:s})=>r("p",{class:"warn",children:["Conflict in ",n," (",o.replaceAll("_"," "),"): ",N(a,"row"),", e.g. ",s.join(", ")]})),
-t.warnings.map(n=>r("p",{class:"warn",children:["Warning: ",n]})),t.notes.map(n=>r("p",{class:"soft",children:["Note: ",n]})),t.required_flag&&r("p",{children:[
-"To resolve the conflicts, run ",r("code",{children:`quorlite undo ${e.join(" ")} ${t.required_flag}`})]})]})}function Zs({positions:e}){let t=e.length===1?`Und\
-o entry ${e[0]}`:`Undo ${e.length} entries`,n=e.length===1?"this write":"these writes",[o,a]=_({status:"running",progress:"Replaying the log\u2026"}),s=`/quorli\
-te/undo?${new URLSearchParams({entry:e.join(",")})}`,i=async(p,u)=>{let f=m=>u?.aborted||a(m);try{f({status:"done",report:await Ye(s,{method:p,signal:u},m=>f({status:"\
-running",progress:m}))})}catch(m){let d=p==="POST"&&(!(m instanceof mt)||m.isOutcomeUnknown);f({status:"failed",error:`${m.message}
+S,{children:[t.entries.map(n=>r("p",{children:[r("span",{class:"soft",children:["Entry ",n.index,n.time&&` at ${oe(Date.parse(n.time))}`,n.user&&` by ${n.user}`,
+" (",zl(n),")"]}),r("code",{children:n.sql})]})),r("p",{class:"soft",children:Gl(t)}),t.tables.map(n=>r(S,{children:[r("p",{children:[r("b",{children:n.name}),"\
+insert ",N(n.rows_inserted,"row"),", update ",C(n.rows_updated),", delete"," ",C(n.rows_deleted)]}),n.samples.map(o=>r("p",{class:"soft",children:r("code",{children:o})}))]})),
+t.conflicts.map(({table:n,kind:o,rows:a,examples:s})=>r("p",{class:"warn",children:["Conflict in ",n," (",o.replaceAll("_"," "),"): ",N(a,"row"),", e.g. ",s.join(
+", ")]})),t.warnings.map(n=>r("p",{class:"warn",children:["Warning: ",n]})),t.notes.map(n=>r("p",{class:"soft",children:["Note: ",n]})),t.required_flag&&r("p",{
+children:["To resolve the conflicts, run ",r("code",{children:`quorlite undo ${e.join(" ")} ${t.required_flag}`})]})]})}function Zs({positions:e}){let t=e.length===
+1?`Undo entry ${e[0]}`:`Undo ${e.length} entries`,n=e.length===1?"this write":"these writes",[o,a]=_({status:"running",progress:"Replaying the log\u2026"}),s=`/\
+quorlite/undo?${new URLSearchParams({entry:e.join(",")})}`,i=async(p,u)=>{let f=m=>u?.aborted||a(m);try{f({status:"done",report:await Ye(s,{method:p,signal:u},m=>f(
+{status:"running",progress:m}))})}catch(m){let d=p==="POST"&&(!(m instanceof mt)||m.isOutcomeUnknown);f({status:"failed",error:`${m.message}
 ${d?Vl:"No changes were made."}`})}};M(()=>{let p=new AbortController;return i("GET",p.signal),()=>p.abort()},[s]);let l=()=>{G.value={title:`${t}?`,lines:[`Thi\
 s reverts the rows that ${n} changed, and keeps all other writes.`,"The undo is atomic, and is refused if a later write conflicts with it."],request:{method:"PO\
 ST",path:s},confirmLabel:"Undo",kind:"danger",permission:"load",run:()=>i("POST")}},c=o.status==="done"&&o.report.index===null&&!o.report.required_flag;return r(
@@ -668,9 +668,10 @@ error",role:"alert",children:t.error}),r("div",{role:"status",children:[t.status
 matching statements in that hour."})]}),b?.gaps.map(({message:y})=>r("p",{class:"warn",children:["Warning: ",y]})),w.length>0&&r("ol",{class:"entries",tabIndex:0,
 "aria-label":"Log entries, newest first",children:[w.toReversed().map(y=>r("li",{children:[r("span",{class:"num",children:[u.length>0&&r("input",{type:"checkbox",
 "aria-label":`Include entry ${y.position} in the undo`,checked:u.includes(y.position),onChange:()=>m(y.position)})," ",oe(Date.parse(y.time))]}),r("code",{children:[
-y.has_error&&r("b",{class:"failed",children:"Returned an error"})," ",y.text]}),r("button",{"aria-pressed":u.includes(y.position),onClick:()=>f(u.includes(y.position)?
-[]:[y.position]),children:"Undo\u2026"}),r("button",{"aria-pressed":p?.at===ea(y).at,onClick:()=>d(ea(y)),children:"Before this\u2026"})]})),b?.has_more&&r("li",
-{class:"soft",children:"There are older entries. Narrow the search or choose an earlier time."})]}),u.length>0&&r(Zs,{positions:u},u.join()),p&&r(Zl,{restorePoint:p})]})}async function sa(e){let t=new Uint8Array(await e.slice(0,16).arrayBuffer());if(t.length===0)throw new Error("The file is empty.");let n=t[0]===31&&t[1]===139,o=new TextDecoder().
+y.user&&r("span",{class:"soft",children:["(by ",y.user,") "]}),y.has_error&&r("b",{class:"failed",children:"Returned an error"})," ",y.text]}),r("button",{"aria\
+-pressed":u.includes(y.position),onClick:()=>f(u.includes(y.position)?[]:[y.position]),children:"Undo\u2026"}),r("button",{"aria-pressed":p?.at===ea(y).at,onClick:()=>d(
+ea(y)),children:"Before this\u2026"})]})),b?.has_more&&r("li",{class:"soft",children:"There are older entries. Narrow the search or choose an earlier time."})]}),
+u.length>0&&r(Zs,{positions:u},u.join()),p&&r(Zl,{restorePoint:p})]})}async function sa(e){let t=new Uint8Array(await e.slice(0,16).arrayBuffer());if(t.length===0)throw new Error("The file is empty.");let n=t[0]===31&&t[1]===139,o=new TextDecoder().
 decode(n?await ec(e):t);if(o.startsWith("PGDMP")||o.startsWith("toc.dat\0")||n&&o.startsWith(`--
 -- PostgreSQL`))throw new Error("This is a PostgreSQL dump, which SQLite cannot load. To migrate the database, see docs/guides/postgresql.md.");if(n)throw new Error(
 "This file is compressed with gzip. Decompress it first.");if(o==="SQLite format 3\0")return"SQLite file";if(t.includes(0))throw new Error("This is neither a SQ\
