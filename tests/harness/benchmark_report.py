@@ -50,28 +50,28 @@ class PublishedWorkload:
     section: str
     title: str
     label: str
-    # The numbers of clients that each document shows. The README's numbers are a subset of the page's.
+    # The numbers of clients that the performance page shows.
     page_clients: tuple
-    readme_clients: tuple = ()
 
 
+DJANGO_TRANSACTIONS = PublishedWorkload(
+    "orm", "`BEGIN IMMEDIATE`, automatic keys", "Django transactions, `BEGIN IMMEDIATE`, automatic keys", (8,)
+)
 APPLICATION_WORKLOADS = [
-    PublishedWorkload("pages", "A follower in the URL", "Django pages", (1,), (1,)),
+    PublishedWorkload("pages", "A follower in the URL", "Django pages", (1,)),
+    DJANGO_TRANSACTIONS,
     *(
-        PublishedWorkload("orm", title, f"Django transactions, {title}", (8,), (8,))
-        for title in (
-            "`BEGIN IMMEDIATE`, automatic keys",
-            "`BEGIN CONCURRENT`, automatic keys",
-            "`BEGIN CONCURRENT`, UUID keys",
-        )
+        PublishedWorkload("orm", title, f"Django transactions, {title}", (8,))
+        for title in ("`BEGIN CONCURRENT`, automatic keys", "`BEGIN CONCURRENT`, UUID keys")
     ),
 ]
+DURABLE_WRITES = PublishedWorkload("writes", "3 nodes", "Durable writes", (1, 8, 64, 256))
 SERVER_WORKLOADS = [
-    PublishedWorkload("writes", "3 nodes", "Durable writes", (1, 8, 64, 256), (1, 64)),
-    PublishedWorkload("delay", "3 nodes", "Durable writes", (64,), (64,)),
-    PublishedWorkload("reads", "3 nodes, `linearizable`", "Linearizable reads", (1, 64), (64,)),
-    PublishedWorkload("transactions", "`BEGIN IMMEDIATE`", "Transactions, `BEGIN IMMEDIATE`", (1, 8, 64), (8,)),
-    PublishedWorkload("transactions", "`BEGIN CONCURRENT`", "Transactions, `BEGIN CONCURRENT`", (1, 8, 64), (64,)),
+    DURABLE_WRITES,
+    PublishedWorkload("delay", "3 nodes", "Durable writes", (64,)),
+    PublishedWorkload("reads", "3 nodes, `linearizable`", "Linearizable reads", (1, 64)),
+    PublishedWorkload("transactions", "`BEGIN IMMEDIATE`", "Transactions, `BEGIN IMMEDIATE`", (1, 8, 64)),
+    PublishedWorkload("transactions", "`BEGIN CONCURRENT`", "Transactions, `BEGIN CONCURRENT`", (1, 8, 64)),
     PublishedWorkload("transactions", "One atomic request", "Transactions, one request", (8,)),
 ]
 PGBENCH_WORKLOADS = [
@@ -341,19 +341,22 @@ def format_pgbench(results):
 
 def format_summary(results):
     """Returns the README's comparison with rqlite and PostgreSQL."""
-    cases = []
-    for workload in APPLICATION_WORKLOADS:
-        nearest = min(select_cases(results, workload, workload.readme_clients), key=lambda case: case["round_trip_ms"])
-        cases.append({**nearest, "title": f"{nearest['title']}, {nearest['round_trip_ms']:g} ms round trip"})
-    for workload in SERVER_WORKLOADS:
-        cases += select_cases(results, workload, workload.readme_clients)
-    caption = (
-        f"Operations per second, with three nodes and the clients sharing {results['environment']['CPU cores']} CPU "
-        "cores. PostgreSQL runs as a primary with one synchronous standby. Compare numbers only within a row."
+
+    def compare(workload, clients, faster_system):
+        cases = select_cases(results, workload, (clients,))
+        runs = min(cases, key=lambda case: case.get("round_trip_ms", 0))["runs"]
+        winner = max(("quorlite", "postgresql"), key=lambda name: median(runs[name], "per_s"))
+        check(winner == faster_system, f"{winner} is now faster for {workload.label}; reword format_summary")
+        return f"{format_plain_rate(runs, 'quorlite')} vs. {format_plain_rate(runs, 'postgresql')}"
+
+    text = (
+        f"On {results['environment']['CPU cores']} shared CPU cores, three nodes commit more writes from 64 clients "
+        f"than PostgreSQL with a synchronous standby does ({compare(DURABLE_WRITES, 64, 'quorlite')} per second). "
+        f"Quorlite is slower for a single client ({compare(DURABLE_WRITES, 1, 'postgresql')} writes per second), and "
+        f"for interactive transactions ({compare(DJANGO_TRANSACTIONS, 8, 'postgresql')} Django transactions per "
+        "second from 8 clients)."
     )
-    return "\n\n".join(
-        [format_rqlite_ratios(), textwrap.fill(caption, 120), format_by_system(cases, format_plain_rate)]
-    )
+    return f"{format_rqlite_ratios()}\n\n{textwrap.fill(text, 120)}"
 
 
 def format_rqlite_ratios():
