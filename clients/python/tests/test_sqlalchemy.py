@@ -197,9 +197,21 @@ def test_autocommit_is_reset_by_the_pool(engine, sessions):
     assert read_values(sessions) == [1, 1]
 
 
-def test_database_name_is_rejected():
-    with pytest.raises(exc.ArgumentError, match="without a database name"):
-        create_engine("quorlite://localhost/app")
+@pytest.mark.parametrize("invalid_url", ["quorlite://localhost/app", "quorlite:///main"])
+def test_other_database_name_or_missing_host_is_rejected(invalid_url):
+    with pytest.raises(exc.ArgumentError, match="a host, and either no database name or main"):
+        create_engine(invalid_url)
+
+
+@pytest.mark.parametrize("prefix", ["", "sqlite+"])
+def test_database_name_main_is_accepted(prefix, url):
+    with create_engine(f"{prefix}{url}/main", poolclass=NullPool).connect() as connection:
+        assert connection.scalar(text("SELECT 1")) == 1
+
+
+def test_host_parameter_can_be_a_list():
+    engine = create_engine("quorlite://a/main?host=b,c:4011")
+    assert engine.dialect.create_connect_args(engine.url)[0] == ["http://a:4001,b:4001,c:4011/?"]
 
 
 def test_url_names_hosts_and_a_path_prefix():

@@ -59,10 +59,11 @@ class QuorliteDialect(SQLiteDialect):
 
     def create_connect_args(self, url: URL) -> tuple[list[str], dict[str, Any]]:
         query = dict(url.normalized_query)
-        if not (url.host or "host" in query) or url.database:
+        # Some tools, such as dlt, require a database name. Any name but SQLite's own would suggest a separate database.
+        if not (url.host or "host" in query) or url.database not in (None, "", "main"):
             raise exc.ArgumentError(
-                "invalid Quorlite URL; expected a URL without a database name, such as "
-                "quorlite://host1:4001?host=host2:4001"
+                "invalid Quorlite URL; expected a host, and either no database name or main, such as "
+                "quorlite://host1:4001/main?host=host2:4001"
             )
         base_url = make_base_url(
             url.host or "",
