@@ -44,6 +44,7 @@ CLIENTS = {
     "libsql-java": installers.java,
     "libsql-rs": installers.rust,
     "payload": installers.javascript,
+    "astro": installers.javascript,
     "alembic": installers.python,
 }
 
@@ -96,7 +97,7 @@ CHECKLIST_ONLY = {"libsql-go", "libsql-java"}
 WITHOUT_TLS = {"rqdb", "libsql-java", "alembic"}
 
 # Clients that are slow to set up. They run only in the long form.
-SLOW_SETUP = {"kysely", "prisma", "libsql-go", "libsql-java", "libsql-rs", "payload"}
+SLOW_SETUP = {"kysely", "prisma", "libsql-go", "libsql-java", "libsql-rs", "payload", "astro"}
 
 
 def leader_first(cluster):
