@@ -20,6 +20,7 @@ from harness.loadgen import ACCOUNTS, BALANCE, ROWS_PER_OPERATION, LoadRun, crea
 APPLICATION = pathlib.Path(__file__).with_name("benchmark_application.py")
 HISTORY_TABLES = ("pgbench_history", "pgbench_keyless_history", "pgbench_uuid_history", "pgbench_clustered_history")
 PR_SET_TIMERSLACK = 29
+SLOW_FLUSH = pathlib.Path(__file__).with_name("slow_flush.c")
 # rqlite keeps only two idle read connections, and parses the schema again for every other one.
 RQLITE_READERS_FLAG = "-db-max-ro-conns=2"
 
@@ -33,7 +34,8 @@ def prepare_proxy():
 class System(contextlib.ExitStack):
     """Servers and their directory. As a context manager, stops the servers and removes the directory on exit.
 
-    A subclass implements `start(nodes)`, `address()`, `describe_database(variant)`, `execute(sql)` and `query_integer(sql)`.
+    A subclass implements `start(nodes)`, `address()`, `describe_database(variant)`, `execute(sql)`,
+    `query_integer(sql)` and `list_logs()`.
     """
 
     protocol = "http"
@@ -41,6 +43,8 @@ class System(contextlib.ExitStack):
     has_deferred_key = False
     # Whether the Django application runs instead of the load generator. Its connections are delayed too.
     has_application = False
+    # Added to every fsync and fdatasync of the servers.
+    flush_delay_ms = 0
 
     def __init__(self, loadgen, directory, delay_ms):
         super().__init__()
@@ -66,6 +70,17 @@ class System(contextlib.ExitStack):
         line = process.stdout.readline()
         check(line.startswith("listening "), "could not start loadgen delay")
         return line.split()[1]
+
+    def prepare_flush_delay(self):
+        """Returns the environment variables that give a server the system's flush delay."""
+        if not self.flush_delay_ms:
+            return {}
+        library = self.directory / "slow_flush.so"
+        delay = f"-DFLUSH_DELAY_NS={round(self.flush_delay_ms * 1e6)}L"
+        output(os.environ.get("CC", "cc"), "-O2", "-Wall", "-shared", "-fPIC", delay, "-o", library, SLOW_FLUSH)
+        # PostgreSQL can run as another user.
+        library.chmod(0o755)
+        return {"LD_PRELOAD": str(library)}
 
     def measure(self, groups, seconds):
         """Runs groups of clients concurrently, e.g. [("read", 8), ("write", 8)]. Returns one report per group."""
@@ -98,6 +113,9 @@ class System(contextlib.ExitStack):
             self.run_application({}, "create")
 
     def verify(self):
+        if self.flush_delay_ms:
+            for log in self.list_logs():
+                check("slow_flush: delaying" in log.read_text(), f"could not delay the flushes of the server of {log}")
         rows = self.query_integer("SELECT count(*) FROM bench_write")
         if self.has_application:
             rows += self.query_integer("SELECT count(*) FROM bench_uuid_write")
@@ -128,7 +146,8 @@ class RaftCluster(System):
         self.binary = binary
 
     def start(self, nodes):
-        self.cluster = Cluster(nodes, self.binary, directory=self.directory)
+        env = self.prepare_flush_delay()
+        self.cluster = Cluster(nodes, self.binary, env_for_node=lambda _: env, directory=self.directory)
         self.callback(self.cluster.kill_all)
         if nodes > 1:
             advertised = [self.delayed(node.raft_addr) for node in self.cluster.nodes]
@@ -161,6 +180,9 @@ class RaftCluster(System):
 
     def query_integer(self, sql):
         return self.cluster.leader().query(sql, "strong")[0][0]
+
+    def list_logs(self):
+        return [node.log for node in self.cluster.nodes]
 
     def wait_idle(self):
         wait_for(lambda: len({node.applied() for node in self.cluster.nodes}) == 1, "the followers to catch up")
@@ -223,6 +245,7 @@ class Postgres(System):
 
     def start(self, nodes):
         self.installation.take_ownership(self.directory)
+        self.env = {**os.environ, **self.prepare_flush_delay()}
         self.port, standby_port = free_ports(2)
         if nodes == 1:
             self.start_server("primary", self.port)
@@ -259,6 +282,7 @@ class Postgres(System):
                     stdout=file,
                     stderr=file,
                     cwd="/",
+                    env=self.env,
                     preexec_fn=die_with_parent,
                     **self.installation.owner,
                 )
@@ -286,6 +310,9 @@ class Postgres(System):
 
     def query_integer(self, sql):
         return int(self.execute(sql))
+
+    def list_logs(self):
+        return list(self.directory.glob("*.log"))
 
 
 class SerializablePostgres(Postgres):

@@ -9,6 +9,7 @@ Sections (all by default, which takes about 35 minutes):
   latency       the tail latency of a single writer on one node
   writes        durable writes on three nodes and on one node
   delay         durable writes and transactions on three nodes, with network delay between them
+  flush         durable writes on three nodes, with and without 1 ms added to each flush
   reads         point reads, alone and during a write load
   transactions  transfers over libSQL's protocol, with BEGIN IMMEDIATE and BEGIN CONCURRENT, and as one request
   optimized     the server from scripts/release compared with --bin; runs only with --optimized
@@ -18,6 +19,7 @@ transfers change the total balance. Use release builds on an idle machine. docs/
 method.
 
 --write runs only the cases that the documentation shows, which takes about 25 minutes, and replaces all of its results.
+`--write flush` replaces only that section, whose table names its own machine. It takes about two minutes.
 """
 
 import argparse
@@ -38,7 +40,7 @@ import sys
 import tempfile
 import time
 
-from harness.benchmark_report import format_section, is_published, publish
+from harness.benchmark_report import FLUSH_WORKLOADS, RESULTS, format_section, is_published, publish
 from harness.benchmark_systems import Postgres, PostgresInstallation, RaftCluster, RqliteCluster, SerializablePostgres
 from harness.cluster import ROOT, check, output, run_program
 
@@ -65,6 +67,12 @@ class Case:
     has_deferred_key: bool = False
     # For a workload of the Django application, how it connects to Quorlite. See `RaftCluster.describe_database`.
     variant: dict | None = None
+    # Added to every flush of every server.
+    flush_delay_ms: float = 0
+
+    def describe_servers(self):
+        """Returns a value that is equal for cases that can run on the same servers."""
+        return self.nodes, self.has_deferred_key, self.flush_delay_ms
 
 
 def make_application_case(title, workload, clients, systems=("quorlite", "postgresql"), **variant):
@@ -106,6 +114,11 @@ SECTIONS = {
         *REPLICATED_WRITES[1:],
         Case(3, [("`BEGIN IMMEDIATE`", "transfer", 8)], TRANSACTION_SYSTEMS),
         *(Case(3, [("3 nodes, deferred foreign key", "write", clients)], has_deferred_key=True) for clients in (8, 64)),
+    ],
+    "flush": [
+        Case(3, [(workload.title, "write", clients)], flush_delay_ms=delay_ms)
+        for delay_ms, workload in FLUSH_WORKLOADS.items()
+        for clients in workload.page_clients
     ],
     "reads": [
         *(Case(1, [("1 node", "read", clients)]) for clients in (1, 64)),
@@ -162,6 +175,7 @@ def measure_cases(cases, starters, delay_ms, rounds, seconds, directory, loadgen
                 systems[name] = stack.enter_context(create(loadgen, directory / name, delay_ms))
                 systems[name].has_deferred_key = cases[0].has_deferred_key
                 systems[name].has_application = cases[0].variant is not None
+                systems[name].flush_delay_ms = cases[0].flush_delay_ms
                 systems[name].start(cases[0].nodes)
         # Otherwise, the kernel would write the new files to disk during the first runs.
         os.sync()
@@ -206,8 +220,8 @@ def measure_section(name, args, starters, directory):
         return {**section, "packages": f"Python {platform.python_version()}, {packages}", "cases": rows}
     delay_ms = args.delay_ms if name == "delay" else 0
     rows = []
-    for servers in dict.fromkeys((case.nodes, case.has_deferred_key) for case in selected):
-        cases = [case for case in selected if (case.nodes, case.has_deferred_key) == servers]
+    for servers in dict.fromkeys(case.describe_servers() for case in selected):
+        cases = [case for case in selected if case.describe_servers() == servers]
         rows += measure_cases(cases, starters, delay_ms, args.rounds, seconds, directory, args.loadgen)
     return {**section, "delay_ms": delay_ms, "cases": rows}
 
@@ -269,9 +283,11 @@ def parse_arguments():
     if "optimized" in args.sections and not args.optimized:
         parser.error("the optimized section requires --optimized; run scripts/release and pass target/pgo/quorlited")
     if args.write:
-        if args.sections or args.without or args.baseline or args.optimized or args.rqlited:
-            parser.error("--write cannot be combined with sections, --without, --baseline, --optimized or --rqlited")
-        args.sections = [name for name in SECTIONS if list_published_cases(name)]
+        if args.sections not in ([], ["flush"]) or args.without or args.baseline or args.optimized or args.rqlited:
+            parser.error(
+                "--write cannot be combined with --without, --baseline, --optimized, --rqlited, or any section but flush"
+            )
+        args.sections = args.sections or [name for name in SECTIONS if list_published_cases(name)]
     args.sections = args.sections or [name for name in SECTIONS if name != "optimized" or args.optimized]
     if min(args.rounds, args.seconds, args.delay_ms) <= 0:
         parser.error("--rounds, --seconds and --delay-ms must be positive")
@@ -318,7 +334,13 @@ def main():
             print(f"## {name} ({time.monotonic() - began:.0f} s)\n\n{format_section(name, section)}\n", flush=True)
             sections[name] = section
     if args.write:
-        publish({"environment": environment, "sections": sections})
+        sections["flush"]["environment"] = environment
+        if args.sections == ["flush"]:
+            results = json.loads(RESULTS.read_text())
+            results["sections"] |= sections
+        else:
+            results = {"environment": environment, "sections": sections}
+        publish(results)
 
 
 if __name__ == "__main__":
