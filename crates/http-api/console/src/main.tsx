@@ -29,7 +29,8 @@ import { DataPage } from "./data/page";
 import { QueryPage } from "./query/page";
 import { toast } from "./ui/copy";
 import { Confirm } from "./ui/dialog";
-import { activeDialog, CommandPalette, ShortcutsDialog, toggleTheme } from "./ui/palette";
+import { activeDialog, CommandPalette, ShortcutsDialog } from "./ui/palette";
+import { toggleTheme } from "./ui/theme";
 import { installShortcuts } from "./ui/keys";
 import { Menu, MenuButton } from "./ui/menu";
 

@@ -14,7 +14,9 @@ import { formatBytes, formatDuration, formatList, formatLatency } from "../src/f
 import { formatRows } from "../src/query/export";
 import { parameterNames, inferredType, parseValue } from "../src/query/parameters";
 import { parseTime, toTimeSeries } from "../src/query/series";
-import { droppedTable, statementAt, isRead, splitStatements } from "../src/query/statements";
+import { describeRisk } from "../src/query/risks";
+import { droppedTable, statementAt, isRead, isUnfilteredWrite, splitStatements } from "../src/query/statements";
+import { followSystemTheme, toggleTheme } from "../src/ui/theme";
 import { computePoint } from "../src/cluster/points";
 
 const RESPONSE =
@@ -106,6 +108,73 @@ test("DROP TABLE is recognized in any spelling, and nothing else is", () => {
   ]);
   const others = `SELECT 'DROP TABLE a'; EXPLAIN DROP TABLE a; DROP INDEX "table"; DROP VIEW v; DROP TABLE`;
   assert.deepEqual(dropped(others), Array(5).fill(undefined));
+});
+
+test("an UPDATE or DELETE is unfiltered unless it has a WHERE clause of its own", () => {
+  const isUnfiltered = (text: string) => splitStatements(text).some(isUnfilteredWrite);
+  for (const text of [
+    "delete from t",
+    "UPDATE OR IGNORE t SET a = 1 RETURNING *",
+    "DELETE FROM t; WHERE id = 1",
+    "DELETE FROM t -- WHERE id = 1",
+    `UPDATE t SET "where" = 'WHERE', [where] = :where`,
+    "UPDATE t SET a = (SELECT b FROM u WHERE u.id = t.id)",
+    "WITH old AS (SELECT id FROM t WHERE a) DELETE FROM t",
+  ])
+    assert.ok(isUnfiltered(text), text);
+  for (const text of [
+    "delete from t where(id = 1)",
+    "UPDATE t SET a = (SELECT 1), b = ')' WHERE id = 1",
+    "WITH old AS (SELECT 1) DELETE FROM t WHERE id IN old",
+    "EXPLAIN QUERY PLAN DELETE FROM t",
+    "INSERT INTO t VALUES(1) ON CONFLICT DO UPDATE SET a = 1",
+    "CREATE TRIGGER r AFTER INSERT ON t BEGIN DELETE FROM u; END",
+  ])
+    assert.ok(!isUnfiltered(text), text);
+});
+
+test("one confirmation names every risk of a script", () => {
+  const describe = (text: string) => describeRisk(splitStatements(text), ["cascade"]);
+  assert.equal(describe("SELECT 1; DELETE FROM t WHERE a"), undefined);
+  const deletion = describe("SELECT 1;\nDELETE FROM t");
+  assert.equal(deletion?.title, "Delete all rows?");
+  assert.match(deletion.lines.join(), /^The DELETE on line 2 has no WHERE clause/);
+  assert.ok(!deletion.lines.includes("cascade"));
+  assert.equal(describe("UPDATE t SET a = 1; UPDATE u SET a = 1")?.confirmLabel, "Update all rows");
+  assert.equal(describe("UPDATE t SET a = 1; DELETE FROM u")?.title, "Change all rows?");
+  const both = describe("DROP TABLE t; DELETE FROM u");
+  assert.equal(both?.title, "Drop table t?");
+  assert.match(both.lines.join(), /cascade,The DELETE on line 1/);
+});
+
+test("the theme follows the system, unless the user has selected the other theme", () => {
+  const stored = new Map<string, string>();
+  const dataset = { theme: "" };
+  const darkQuery = Object.assign(new EventTarget(), { matches: false });
+  const globals = {
+    document: { documentElement: { dataset } },
+    matchMedia: () => darkQuery,
+    localStorage: {
+      getItem: (key: string) => stored.get(key) ?? null,
+      setItem: (key: string, value: string) => stored.set(key, value),
+      removeItem: (key: string) => stored.delete(key),
+    },
+  };
+  for (const [name, value] of Object.entries(globals))
+    Object.defineProperty(globalThis, name, { value, configurable: true });
+  const changeSystemTheme = (theme: string) => {
+    darkQuery.matches = theme === "dark";
+    darkQuery.dispatchEvent(new Event("change"));
+    return dataset.theme;
+  };
+  followSystemTheme();
+  assert.equal(dataset.theme, "light");
+  assert.equal(changeSystemTheme("dark"), "dark");
+  toggleTheme();
+  assert.deepEqual(["light", "dark"].map(changeSystemTheme), ["light", "light"]);
+  toggleTheme();
+  assert.deepEqual(["light", "dark"].map(changeSystemTheme), ["light", "dark"]);
+  for (const name of Object.keys(globals)) Reflect.deleteProperty(globalThis, name);
 });
 
 test("parameter types are inferred from their syntax", () => {

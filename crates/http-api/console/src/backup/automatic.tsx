@@ -86,12 +86,12 @@ function BackupTable({ listing, showsNames, isBusy, verify }: BackupTableProps) 
                 <code title={formatIsoTime(backup.time)}>{backup.label}</code>
               </td>
               {showsNames && (
-                <td>
+                <td class="long">
                   <code>{backup.name}</code>
                 </td>
               )}
               {hasSeveralHistories && (
-                <td>
+                <td class="long">
                   <code>{backup.history}</code>
                 </td>
               )}

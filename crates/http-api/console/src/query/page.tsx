@@ -6,14 +6,15 @@ import { fetchJson, sendRequest } from "../api/request";
 import { type Level, LEVELS } from "../api/sql";
 import { isLeaderless, hasPermission, hasProblem, currentUser, offlineSince } from "../cluster/state";
 import { readSchema, schema } from "../data/schema";
-import { formatDuration, formatList } from "../format";
+import { formatDuration } from "../format";
 import { confirmation } from "../ui/dialog";
 import { dropTableCascadeWarning, ForeignKeysSwitch } from "../ui/foreign-keys";
 import type { Editor } from "./editor";
 import { bindParameters, parameterNames, inferredType } from "./parameters";
 import { Results } from "./result";
+import { describeRisk } from "./risks";
 import { endTransaction, FAILED_TRANSACTION, results, runAll, running, type Settings, transaction } from "./run";
-import { droppedTable, statementAt, isRead, type ParsedStatement, splitStatements } from "./statements";
+import { statementAt, isRead, type ParsedStatement, splitStatements } from "./statements";
 
 const HISTORY_MAX = 100;
 
@@ -61,28 +62,16 @@ function statementsToRun(): ParsedStatement[] {
   return part ? [part] : [];
 }
 
-/** Runs `parts`, after a confirmation if they drop a table. Returns true, to mark a keyboard shortcut as handled. */
+/**
+ * Runs `parts`, after a confirmation if they drop a table or change all of its rows. Returns true, to mark a keyboard
+ * shortcut as handled.
+ */
 function run(parts: ParsedStatement[]): boolean {
   editor?.closeCompletion();
   if (parts.length === 0 || offlineSince.value) return true;
-  const tables = [...new Set(parts.flatMap((part) => droppedTable(part) ?? []))];
-  if (tables.length === 0) {
-    execute(parts);
-    return true;
-  }
-  const noun = tables.length === 1 ? "table" : "tables";
-  confirmation.value = {
-    title: `Drop ${noun} ${formatList(tables)}?`,
-    lines: [
-      `All rows in the ${noun} will be deleted on every node.`,
-      ...dropTableCascadeWarning(),
-      "After the change is committed, you can undo it only by restoring a backup.",
-    ],
-    confirmLabel: `Drop ${noun}`,
-    kind: "danger",
-    permission: "execute",
-    run: async () => execute(parts),
-  };
+  const risk = describeRisk(parts, dropTableCascadeWarning());
+  if (risk) confirmation.value = { ...risk, kind: "danger", permission: "execute", run: async () => execute(parts) };
+  else execute(parts);
   return true;
 }
 

@@ -113,6 +113,18 @@ export function droppedTable(part: ParsedStatement): string | undefined {
   return isWord(1, "TABLE") && name ? part.sql.slice(name.from) : undefined;
 }
 
+/** Whether the statement is an UPDATE or DELETE without a WHERE clause of its own. A subquery's WHERE does not count. */
+export function isUnfilteredWrite(part: ParsedStatement): boolean {
+  if (part.verb !== "UPDATE" && part.verb !== "DELETE") return false;
+  let depth = 0;
+  for (const token of tokenize(part.sql)) {
+    if (token.kind === "open") depth++;
+    if (token.kind === "close") depth--;
+    if (depth === 0 && token.kind === "word" && token.text.toUpperCase() === "WHERE") return false;
+  }
+  return true;
+}
+
 /** Returns the statement at a text offset, or the last statement if the offset is past the end. */
 export function statementAt(parts: ParsedStatement[], offset: number): ParsedStatement | undefined {
   return parts.find((part) => offset <= part.to + 1) ?? parts.at(-1);

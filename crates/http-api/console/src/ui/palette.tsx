@@ -7,16 +7,10 @@ import { consoleUrl } from "../cluster/nodes";
 import { localId, hasPermission, members } from "../cluster/state";
 import { schema } from "../data/schema";
 import { Dialog } from "./dialog";
+import { toggleTheme } from "./theme";
 
 /** Which of the two dialogs is open. */
 export const activeDialog = signal<"" | "palette" | "shortcuts">("");
-
-export function toggleTheme(): void {
-  const root = document.documentElement;
-  const theme = root.dataset.theme === "dark" ? "light" : "dark";
-  root.dataset.theme = theme;
-  localStorage.setItem("theme", theme);
-}
 
 interface Command {
   name: string;

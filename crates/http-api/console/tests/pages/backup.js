@@ -181,6 +181,27 @@ export const backup = {
     page.check();
   },
 
+  "backup page fits the table of backups on a phone": async ({ nodes, leader, execute, open }) => {
+    const url = nodes[await leader()];
+    await execute(url, "CREATE TABLE IF NOT EXISTS unrelated(a)");
+    await (await fetch(`${url}/quorlite/backups`, { method: "POST" })).text();
+    const page = await open(url, { viewport: { width: 390, height: 844 } });
+    await page.getByRole("link", { name: "Backup", exact: true }).click();
+    const table = page.getByRole("group", { name: "Automatic backups, newest first" });
+    await table.getByText("requested").first().waitFor();
+    for (const showsNames of [false, true]) {
+      await page.getByLabel("Show names").setChecked(showsNames);
+      for (const width of [390, 360, 320]) {
+        await page.setViewportSize({ width, height: 844 });
+        const overflow = await table.evaluate((box) =>
+          Math.max(box.scrollWidth - box.clientWidth, box.getBoundingClientRect().right - innerWidth),
+        );
+        assert.equal(overflow, 0, `at ${width} px, ${showsNames ? "with" : "without"} names`);
+      }
+    }
+    page.check();
+  },
+
   "backup page chooses a restorable time with a click on the timeline": async ({ nodes, leader, execute, open }) => {
     const url = nodes[await leader()];
     await execute(url, "CREATE TABLE IF NOT EXISTS unrelated(a)");

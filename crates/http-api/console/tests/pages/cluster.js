@@ -165,4 +165,13 @@ export const cluster = {
     assert.notEqual(await page.evaluate(() => document.documentElement.dataset.theme), before);
     page.check();
   },
+
+  "theme follows a change of the system's setting": async ({ nodes, leader, open }) => {
+    const page = await open(nodes[await leader()], { colorScheme: "light" });
+    for (const colorScheme of ["dark", "light"]) {
+      await page.emulateMedia({ colorScheme });
+      await page.locator(`html[data-theme=${colorScheme}]`).waitFor();
+    }
+    page.check();
+  },
 };

@@ -150,6 +150,22 @@ export const query = {
     page.check();
   },
 
+  "query page changes all rows only after a confirmation": async (world) => {
+    const page = await openQuery(world);
+    const url = world.nodes[await world.leader()];
+    await world.execute(url, "CREATE TABLE emptied(a)", "INSERT INTO emptied VALUES(1), (2)");
+    await write(page, "DELETE FROM emptied");
+    await run(page);
+    const dialog = page.getByRole("dialog", { name: "Delete all rows?" });
+    await dialog.getByRole("button", { name: "Cancel" }).click();
+    await world.execute(url, "INSERT INTO emptied VALUES(3)");
+    await page.getByRole("button", { name: /^Run Ctrl/ }).click();
+    await dialog.getByRole("button", { name: "Delete all rows" }).click();
+    await page.getByText("3 rows changed at log index").waitFor();
+    await world.execute(url, "DROP TABLE emptied");
+    page.check();
+  },
+
   "query page completes only SQLite's keywords, and closes the list on Run": async (world) => {
     const page = await openQuery(world);
     await write(page, "SELECT 1 AS ");
@@ -211,7 +227,7 @@ export const query = {
       const response = await fetch(`${page.url().split("/console")[0]}/db/query?q=SELECT n FROM stock`);
       return (await response.json()).results[0].values[0][0];
     };
-    await write(page, "BEGIN;\nUPDATE stock SET n = n - 1;\nSELECT n FROM stock;");
+    await write(page, "BEGIN;\nUPDATE stock SET n = n - 1 WHERE id = 1;\nSELECT n FROM stock;");
     await page.keyboard.press("Control+Shift+Enter");
     await page.getByText("A transaction is open.").waitFor();
     await page.getByText("1 row in").waitFor();
@@ -222,7 +238,7 @@ export const query = {
     assert.equal(await outside(), 5);
     for (const [text, expected] of [
       ["BEGIN IMMEDIATE", "Done."],
-      ["UPDATE stock SET n = 3", "1 row changed."],
+      ["UPDATE stock SET n = 3 WHERE id = 1", "1 row changed."],
       ["COMMIT", "Done."],
     ]) {
       await write(page, text);
@@ -239,7 +255,7 @@ export const query = {
     // The conflict returns HTTP 409.
     page.mayFail = true;
     for (const expected of ["database is locked", "Skipped because the transaction has failed."]) {
-      await write(page, "UPDATE stock SET n = 0");
+      await write(page, "UPDATE stock SET n = 0 WHERE id = 1");
       await run(page);
       await page.getByText(expected).waitFor();
     }
