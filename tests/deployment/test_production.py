@@ -38,6 +38,8 @@ pytestmark = pytest.mark.deployment
 
 
 GUIDE = ROOT / "docs/operations/production.md"
+CLUSTERS = ROOT / "docs/operations/multiple-clusters.md"
+CREDENTIALS = ROOT / "docs/operations/credentials.md"
 RUNBOOK = ROOT / "docs/operations/disaster-recovery.md"
 REPLICAS = ROOT / "docs/operations/read-replicas.md"
 TLS = ROOT / "docs/operations/tls.md"
@@ -47,6 +49,7 @@ EXAMPLE_INDEX = "48213"
 # The runbook's placeholder for the unwanted history that `quorlite backup list` has printed.
 EXAMPLE_HISTORY = "5d1c0a7e93b2f648"
 TOKEN_ROTATION = "Rotate a token without downtime"
+DRILL = "Run a restore drill"
 REBUILD = "Rebuild a lost setup directory"
 ADMIN = "cluster/clients/admin.env"
 DATA = "/var/lib/quorlite-clusters/shop/data"
@@ -72,8 +75,8 @@ HOSTS_FILE = "".join(
 )
 START_TIMEOUT_S = 120
 GUIDE_TIMEOUT_S = 900
-# The sections that create the clusters. The applications run during all other sections.
-FIRST_SECTIONS = ["Generate and deploy", "Connect your application", "Run the failover proxy", "Host several clusters"]
+# The sections that create the first cluster. The applications run during the guide's other sections.
+FIRST_SECTIONS = ["Generate and deploy", "Connect your application", "Run the failover proxy"]
 
 
 def spawn(args, log):
@@ -229,18 +232,34 @@ def follow_section(page, heading, directory):
     return transcript
 
 
+def list_sections(page):
+    """Returns the headings of a page, and checks that their sections contain all of its commands."""
+    text = page.read_text()
+    headings = re.findall(r"(?m)^## (.*)", text)
+    count = sum(len(find_section_blocks(text, heading)) for heading in headings)
+    assert count == text.count("```sh"), f"could not extract all commands from {page.name}"
+    return headings
+
+
+def follow_drill(directory):
+    """Runs the restore drill in a shell that has neither the administrator's settings nor the bucket's credentials."""
+    forget_credentials = (f"unset {' '.join(S3_CREDENTIALS)}\n", "")
+    return run_blocks([forget_credentials, *find_section_blocks(GUIDE.read_text(), DRILL)], directory)
+
+
 def follow_rest_of_guide(directory):
-    """Runs the remaining sections except for the token rotation, and adds a read replica. Returns their output."""
-    page = GUIDE.read_text()
-    headings = re.findall(r"(?m)^## (.*)", page)
-    count = sum(len(find_section_blocks(page, heading)) for heading in headings)
-    assert count == page.count("```sh"), "could not extract all commands from the guide"
+    """Runs the remaining sections, adds a read replica, and rotates all credentials but the token. Returns the output."""
     transcript = ""
-    for heading in headings:
+    for heading in list_sections(GUIDE):
         if heading == "Add a user":
             transcript += follow_section(REPLICAS, "Add a read replica", directory)
-        if heading not in (*FIRST_SECTIONS, TOKEN_ROTATION):
+        if heading == DRILL:
+            transcript += follow_drill(directory)
+        elif heading not in FIRST_SECTIONS:
             transcript += follow_section(GUIDE, heading, directory)
+    for heading in list_sections(CREDENTIALS):
+        if heading != TOKEN_ROTATION:
+            transcript += follow_section(CREDENTIALS, heading, directory)
     return transcript
 
 
@@ -460,7 +479,7 @@ class FailoverApplication:
 
 def check_token_rotation(shop, directory):
     """Rotates the application's token under load. No request may fail, and the old token must stop working."""
-    add_token, drop_token = find_section_blocks(GUIDE.read_text(), TOKEN_ROTATION)
+    add_token, drop_token = find_section_blocks(CREDENTIALS.read_text(), TOKEN_ROTATION)
     old_token = read_secret("app.token")
     application = Application(old_token)
     run_shell(ADMIN, "-e", "CREATE TABLE visit(n)")
@@ -491,7 +510,7 @@ def check_token_rotation(shop, directory):
     load.result()
     stored = run_shell(ADMIN, "--csv", "-e", "SELECT count(*) FROM visit").split()[-1]
     assert stored == str(application.write_count), f"{stored} of {application.write_count} writes are stored"
-    print(f"{GUIDE.name}: rotated the token during {stored} writes")
+    print(f"{CREDENTIALS.name}: rotated the token during {stored} writes")
 
 
 def check_ca_rotation(shop, directory):
@@ -887,6 +906,7 @@ def check_upgrade(directory):
 def operate_clusters(runbook, directory):
     """Creates the clusters, and makes every routine change while their applications run."""
     transcript = "".join(follow_section(GUIDE, heading, directory) for heading in FIRST_SECTIONS)
+    transcript += "".join(follow_section(CLUSTERS, heading, directory) for heading in list_sections(CLUSTERS))
     check_staging()
     with FailoverApplication("cluster", 4001) as shop, FailoverApplication("wiki", 4011) as wiki:
         transcript += follow_rest_of_guide(directory)
@@ -992,7 +1012,7 @@ def lose_directory_and_roll_back(_runbook, directory):
     follow_section(GUIDE, "Enable backups", directory)
     follow_section(REPLICAS, "Add a read replica", directory)
     revoked_token = read_secret("app.token")
-    follow_section(GUIDE, TOKEN_ROTATION, directory)
+    follow_section(CREDENTIALS, TOKEN_ROTATION, directory)
     shop = FailoverApplication("cluster", 4001)
     shop.ca_cert = shutil.copy("cluster/ca.pem", "application-ca.pem")
     with shop:

@@ -45,7 +45,7 @@ tls:
     # for each pod.
     verifyServerName: ""
 
-# Automatic backups, in the format of the -auto-backup file (docs/operations/backup-and-restore.md).
+# Automatic backups, in the format of the -auto-backup file (docs/reference/backups.md).
 # Reference credentials as environment variables ("$KEY"), and provide them with `envFrom`.
 #   {type: s3, interval: 10m, sub: {bucket: nightly, path: db/main.sqlite.gz, region: eu-north-1,
 #    access_key_id: $KEY, secret_access_key: $SECRET}}

@@ -64,6 +64,7 @@ pages! {
     security "docs/operations/security.md"
     tls "docs/operations/tls.md"
     troubleshooting "docs/operations/troubleshooting.md"
+    undo "docs/operations/undo.md"
     upgrades "docs/operations/upgrades.md"
     http_api "docs/reference/http-api.md"
 }

@@ -1,4 +1,5 @@
-# Accidents and checks for docs/operations/backup-and-restore.md, which sources this file in a hidden block.
+# Accidents and checks for docs/operations/backup-and-restore.md and docs/operations/undo.md, which source this file
+# in a hidden block.
 
 # expect_value VALUE SQL [OPTION…]: fails unless the query returns VALUE.
 expect_value() {
@@ -7,13 +8,21 @@ expect_value() {
   [ "$actual" = "$1" ] || { echo "$2 returned $actual, not $1" >&2 && false; }
 }
 
-# expect_pets [OPTION…]: fails unless the page's table has been repaired.
+# expect_pets [OPTION…]: fails unless the page's table has its original rows.
 expect_pets() {
-  expect_value Momo/Max "SELECT group_concat(nick, '/' ORDER BY id) FROM pet" "$@"
+  expect_value Momo/Rex "SELECT group_concat(nick, '/' ORDER BY id) FROM pet" "$@"
+}
+
+# Starts a node that archives its log, and creates the example table.
+start_archiving_node() {
+  echo '{"type": "file", "interval": "24h", "continuous": true, "sub": {"dir": "$PWD/backups", "name": "db"}}' >backup.json
+  quorlited -auto-backup backup.json data
+  pets
+  quorlite backup now
 }
 
 # Runs the runbook's undo. After the accident, the application reuses one ID and deletes a row on purpose. The undo must
-# name the flag for the reused ID, and keep both changes.
+# name the flag for the reused ID, and keep both changes. The runbook has paused writes by then.
 check_undo_delete() {
   local index commands
   quorlite -e "CREATE TABLE orders(id INTEGER PRIMARY KEY, item TEXT)"
@@ -27,13 +36,17 @@ check_undo_delete() {
   if bash -ec "${commands/quorlite undo/sed -i /canceled/d accident.txt; quorlite undo}" 2>"$PAGE/undo.log"; then false; fi
   grep 'add --new-ids' "$PAGE/undo.log"
   quorlite undo "$index" --new-ids || [ $? = 3 ] # No foreign key references the orders.
+  quorlite settings | grep writes=paused
+  quorlite settings set writes=on
   expect_value kept/later/lost/displaced "SELECT group_concat(item, '/' ORDER BY id) FROM orders"
   quorlite -e "DROP TABLE orders"
 }
 
+# Sets `index` to the log index of the mistake.
 cause_bad_update() {
   quorlite -e "UPDATE pet SET nick = 'Max' WHERE id = 2"
   quorlite -e "UPDATE pet SET nick = NULL"
+  index=$(quorlite backup search "SET nick = NULL" | awk '{print $1}')
 }
 
 # Drops a table by accident. The application creates it again, and reuses an ID.
