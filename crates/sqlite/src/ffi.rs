@@ -20,6 +20,7 @@ pub(crate) mod macos;
 #[cfg(all(test, sanitizers))]
 mod planted_bugs;
 pub(crate) mod scalar;
+pub(crate) mod shared_index;
 pub(crate) mod statement;
 pub(crate) mod vfs;
 

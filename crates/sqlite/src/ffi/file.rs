@@ -31,7 +31,8 @@ use rusqlite::ffi;
 use rusqlite::ffi::{sqlite3_file, sqlite3_int64, sqlite3_io_methods};
 
 use crate::error::Error;
-use crate::ffi::head::{BACKFILL_LOCK, Head, LockRange};
+use crate::ffi::head::Head;
+use crate::ffi::shared_index::{BACKFILL_LOCK, LockRange};
 use crate::storage::disk::{FailureCause, FaultAction, FileFaults, LocalFailure};
 use crate::storage::wal::WalFloor;
 use crate::storage::wal::index::{IndexRegion, WalState};

@@ -43,40 +43,19 @@ use std::path::{Path, PathBuf};
 use std::ptr::NonNull;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
-use std::time::{Duration, Instant};
-use std::{io, ptr, thread};
+use std::{io, ptr};
 
 use parking_lot::{Mutex, MutexGuard};
 use protocol::fault;
 use rusqlite::{Connection, ffi};
 
 use crate::error::Error;
+use crate::ffi::shared_index::{CHECKPOINT_LOCK_OFFSET, LockRange, RESTART_LOCK, SharedIndex, index_error};
 use crate::storage::disk;
 use crate::storage::disk::FileFaults;
-use crate::storage::wal::index::{IndexHeader, IndexRegion, REGION_BYTES, region_number};
+use crate::storage::wal::index::{IndexHeader, IndexRegion, region_number};
 use crate::storage::wal::write::{CHECKSUM_OFFSET, FrameHeader, WalWrite};
 use crate::storage::wal::{FRAME_HEADER_BYTES, WAL_HEADER_BYTES};
-
-/// The first lock and the number of locks in a call to `xShmLock`.
-///
-/// Source: <https://sqlite.org/walformat.html#wal_locks>
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct LockRange {
-    pub offset: c_int,
-    pub count: c_int,
-}
-
-const WRITE_LOCK: LockRange = LockRange { offset: 0, count: 1 };
-/// The checkpoint lock, which recovery also takes.
-const CHECKPOINT_LOCK_OFFSET: c_int = 1;
-/// Read mark 0, which a checkpoint must lock exclusively to copy frames.
-pub(super) const BACKFILL_LOCK: LockRange = LockRange { offset: 3, count: 1 };
-/// Read marks 1 to 4, which SQLite locks together only to restart the WAL.
-const RESTART_LOCK: LockRange = LockRange { offset: 4, count: 4 };
-
-/// How long opening the head waits for another connection to release the write lock.
-const WRITE_LOCK_TIMEOUT: Duration = Duration::from_secs(5);
-const WRITE_LOCK_RETRY_DELAY: Duration = Duration::from_millis(5);
 
 /// Number of private index regions that keep their memory when the WAL restarts. They cover 64 MiB of 4 KiB pages.
 const RETAINED_REGIONS: usize = 4;
@@ -113,7 +92,7 @@ struct State {
     written_page_max: u32,
     /// The size of the database when the WAL last restarted, or of its file when it was opened.
     checkpointed_bytes: u64,
-    /// Whether a checkpoint of this node holds [`BACKFILL_LOCK`].
+    /// Whether a checkpoint of this node holds the backfill lock.
     is_backfilling: bool,
 }
 
@@ -289,7 +268,7 @@ impl Head {
         self.state.lock().block_outside_checkpoints()
     }
 
-    /// Runs `change_lock`, with which a checkpoint of this node locks or unlocks [`BACKFILL_LOCK`]. That checkpoint holds
+    /// Runs `change_lock`, with which a checkpoint of this node locks or unlocks the backfill lock. That checkpoint holds
     /// the checkpoint lock before and after, so no other program can use the moment in which the head has no lock.
     pub(super) fn hand_over_backfill_lock(&self, flags: c_int, change_lock: impl FnOnce() -> c_int) -> c_int {
         let mut state = self.state.lock();
@@ -602,10 +581,7 @@ impl State {
         if self.is_backfilling {
             return true;
         }
-        self.shared.as_mut().is_some_and(|shared| {
-            shared.block_checkpoints();
-            shared.has_backfill_lock
-        })
+        self.shared.as_mut().is_some_and(SharedIndex::block_checkpoints)
     }
 
     fn last_recorded(&self) -> IndexHeader {
@@ -614,140 +590,6 @@ impl State {
 
     fn page_in(&self, frame: u32) -> u32 {
         self.private[region_number(frame)].get().page_in(frame)
-    }
-}
-
-fn index_error(message: &str) -> Error {
-    let what = "update the WAL index";
-    let error = Error::NodeFailure {
-        what: what.to_owned(),
-        message: message.to_owned(),
-    };
-    disk::take_exhaustion_error_or(what, error)
-}
-
-/// The `-shm` file and its write lock.
-struct SharedIndex {
-    /// Keeps `file` open and `regions` mapped.
-    anchor: Connection,
-    file: NonNull<ffi::sqlite3_file>,
-    regions: Vec<NonNull<IndexRegion>>,
-    is_locked: bool,
-    has_backfill_lock: bool,
-}
-
-// SAFETY: the pointers belong to the connection, which can move between threads.
-unsafe impl Send for SharedIndex {}
-
-impl SharedIndex {
-    /// Takes the write lock through `anchor`, which must have opened the WAL and must not be in a transaction.
-    fn lock(anchor: Connection) -> Result<Self, Error> {
-        let mut file: *mut ffi::sqlite3_file = ptr::null_mut();
-        // SAFETY: the handle is alive, and `file` is writable.
-        unsafe {
-            let operation = ffi::SQLITE_FCNTL_FILE_POINTER;
-            ffi::sqlite3_file_control(anchor.handle(), c"main".as_ptr(), operation, (&raw mut file).cast());
-        }
-        let mut index = Self {
-            anchor,
-            file: NonNull::new(file).ok_or_else(|| index_error("the database file is not open"))?,
-            regions: Vec::new(),
-            is_locked: false,
-            has_backfill_lock: false,
-        };
-        let deadline = Instant::now() + WRITE_LOCK_TIMEOUT;
-        loop {
-            match index.change_lock(WRITE_LOCK, ffi::SQLITE_SHM_LOCK) {
-                ffi::SQLITE_OK => break,
-                ffi::SQLITE_BUSY if Instant::now() < deadline => thread::sleep(WRITE_LOCK_RETRY_DELAY),
-                ffi::SQLITE_BUSY => return Err(index_error("the database is in use by another process")),
-                code => return Err(index_error(ffi::code_to_str(code))),
-            }
-        }
-        index.is_locked = true;
-        Ok(index)
-    }
-
-    /// Takes or releases exclusive locks. `action` is `SQLITE_SHM_LOCK` or `SQLITE_SHM_UNLOCK`.
-    fn change_lock(&self, range: LockRange, action: c_int) -> c_int {
-        self.call_shm_lock(range, action | ffi::SQLITE_SHM_EXCLUSIVE)
-    }
-
-    /// Tries to take a shared lock that keeps checkpoints from copying frames.
-    fn block_checkpoints(&mut self) {
-        if !self.has_backfill_lock {
-            let code = self.call_shm_lock(BACKFILL_LOCK, ffi::SQLITE_SHM_LOCK | ffi::SQLITE_SHM_SHARED);
-            self.has_backfill_lock = code == ffi::SQLITE_OK;
-        }
-    }
-
-    fn unblock_checkpoints(&mut self) {
-        if std::mem::take(&mut self.has_backfill_lock) {
-            self.call_shm_lock(BACKFILL_LOCK, ffi::SQLITE_SHM_UNLOCK | ffi::SQLITE_SHM_SHARED);
-        }
-    }
-
-    fn call_shm_lock(&self, range: LockRange, flags: c_int) -> c_int {
-        let LockRange { offset, count } = range;
-        let file = self.file.as_ptr();
-        // SAFETY: the file stays open as long as the anchor, which runs no statements and so holds no locks itself.
-        unsafe {
-            let Some(lock) = (*(*file).pMethods).xShmLock else {
-                return ffi::SQLITE_IOERR_SHMLOCK;
-            };
-            lock(file, offset, count, flags)
-        }
-    }
-
-    /// Returns whether another process has locked a read mark.
-    fn has_outside_reader(&self) -> bool {
-        let mut has_reader: c_int = 0;
-        // SAFETY: the handle is alive, and `has_reader` is writable.
-        let code = unsafe {
-            let operation = ffi::SQLITE_FCNTL_EXTERNAL_READER;
-            ffi::sqlite3_file_control(
-                self.anchor.handle(),
-                c"main".as_ptr(),
-                operation,
-                (&raw mut has_reader).cast(),
-            )
-        };
-        code == ffi::SQLITE_OK && has_reader != 0
-    }
-
-    /// Maps the regions up to `number`, extending the file if necessary, and returns region `number`.
-    fn map(&mut self, number: usize) -> Result<&IndexRegion, c_int> {
-        while self.regions.len() <= number {
-            let file = self.file.as_ptr();
-            let mut region = ptr::null_mut();
-            let next = self.regions.len() as c_int;
-            // SAFETY: the file stays open as long as the anchor, and `region` is writable.
-            let code = unsafe {
-                let map = (*(*file).pMethods).xShmMap.ok_or(ffi::SQLITE_IOERR_SHMMAP)?;
-                map(file, next, REGION_BYTES, 1, &raw mut region)
-            };
-            match NonNull::new(region.cast()) {
-                Some(region) if code == ffi::SQLITE_OK => self.regions.push(region),
-                _ => return Err(code.max(ffi::SQLITE_IOERR)),
-            }
-        }
-        Ok(self.region(number))
-    }
-
-    /// Returns a region that has been mapped, as each region of the private index has.
-    fn region(&self, number: usize) -> &IndexRegion {
-        // SAFETY: a region stays mapped as long as the anchor. It is page-aligned and consists only of atomics.
-        unsafe { self.regions[number].as_ref() }
-    }
-}
-
-impl Drop for SharedIndex {
-    fn drop(&mut self) {
-        // Closing the anchor would not release the lock while other connections of this process use the same file.
-        self.unblock_checkpoints();
-        if self.is_locked {
-            self.change_lock(WRITE_LOCK, ffi::SQLITE_SHM_UNLOCK);
-        }
     }
 }
 
