@@ -3,6 +3,12 @@
 use std::io;
 use std::sync::Arc;
 
+/// The remedies for [`Error::Corrupt`]. The log does not know whether its node has peers, so this covers both cases.
+pub const CORRUPT_LOG_HINT: &str = "check the disk, then either restore this file from a copy, or move the data \
+     directory to a safe place and rejoin the node with an empty one; if this node is the only voter, keep its \
+     database instead: move only the `log` directory to a safe place and start the node, which loses any entries that \
+     the database has not applied (see docs/operations/disaster-recovery.md)";
+
 /// A log error. It is cheap to clone, because a failed fsync is reported to every pending operation.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum Error {
@@ -28,10 +34,7 @@ pub enum Error {
     },
     /// Data that was fsynced fails its checksum, or a segment file is missing. The node must not start or keep running
     /// (invariant D7).
-    #[error(
-        "{file} is corrupt at offset {offset}: {found}; no files were modified; check the disk, then either restore \
-         this file from a copy, or move the data directory to a safe place and rejoin the node with an empty one"
-    )]
+    #[error("{file} is corrupt at offset {offset}: {found}; no files were modified; {CORRUPT_LOG_HINT}")]
     Corrupt {
         /// The file name, from [`LogDisk::describe`](crate::LogDisk::describe).
         file: String,

@@ -41,7 +41,7 @@ pub mod testing;
 
 pub use crate::codec::{LogRecord, RECORD_BYTES_MAX, VOTE_BYTES_MAX};
 pub use crate::disk::{FsDisk, LogDisk, LogFile};
-pub use crate::error::Error;
+pub use crate::error::{CORRUPT_LOG_HINT, Error};
 pub use crate::flusher::{FlushStep, Flusher};
 pub use crate::log::{FullSegment, Log, LogStatus, LogUsage, open};
 pub use crate::options::{LogOptions, WorkNotifier};
