@@ -42,7 +42,13 @@ USER = ("ada", "s3cret")
 # A bearer token with all permissions.
 TOKEN = "5f1c0de5"
 LIBC = ctypes.CDLL(None, use_errno=True)
-MISMATCH_MESSAGE = b"a committed entry had another result than on the leader"
+
+# What a node logs when it finds that its data is damaged or differs.
+ALARM_MESSAGES = (
+    "a committed entry had another result than on the leader",
+    "database page failed its checksum",
+    "page checksum is missing or invalid",
+)
 
 
 class Failed(AssertionError):
@@ -385,7 +391,7 @@ class Cluster:
         self.binary = pathlib.Path(binary).resolve()
         check(self.binary.exists(), f"{self.binary} does not exist")
         # Set by a test that tampers with the data of a node.
-        self.expects_mismatch = False
+        self.expects_alarms = False
         ports = free_ports(2 * size)
         names = [f"n{i + 1}" for i in range(size)]
         pairs = [(ports[2 * i], ports[2 * i + 1]) for i in range(size)]
@@ -454,7 +460,7 @@ class Cluster:
     def __exit__(self, kind, error, trace):
         self.kill_all()
         if kind is None:
-            self.check_no_mismatch()
+            self.check_no_alarm()
         if kind is None or not Cluster.scratch_dir:
             shutil.rmtree(self.directory, ignore_errors=True)
         return False
@@ -475,11 +481,12 @@ class Cluster:
         for node in self.nodes:
             node.kill()
 
-    def check_no_mismatch(self):
-        """Fails if a node has computed another result for a write than the leader, even if it has been repaired."""
+    def check_no_alarm(self):
+        """Fails if a node has found that its data is damaged or differs, even if it has been repaired."""
         for node in self.nodes:
-            has_mismatch = node.log.exists() and MISMATCH_MESSAGE in node.log.read_bytes()
-            check(self.expects_mismatch or not has_mismatch, f"{node.name} reported commit_not_reproduced", Violation)
+            log = node.log.read_text(errors="replace") if node.log.exists() else ""
+            for alarm in ALARM_MESSAGES:
+                check(self.expects_alarms or alarm not in log, f"{node.name} logged: {alarm}", Violation)
 
     def running(self):
         return [node for node in self.nodes if node.is_running()]

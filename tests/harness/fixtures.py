@@ -69,7 +69,7 @@ def make_cluster(quorlited, tmp_path):
     for cluster in clusters:
         cluster.kill_all()
     for cluster in clusters:
-        cluster.check_no_mismatch()
+        cluster.check_no_alarm()
 
 
 @pytest.fixture

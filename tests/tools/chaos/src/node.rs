@@ -451,10 +451,10 @@ impl NodeProcess {
         lines[lines.len().saturating_sub(3)..].join(" | ")
     }
 
-    /// Returns whether the node has ever computed another result for a write than the leader.
-    pub fn has_logged_mismatch(&self) -> bool {
+    /// Returns an alarm that the node has ever logged, e.g. that a page has failed its checksum.
+    pub fn find_alarm(&self) -> Option<&'static str> {
         let bytes = std::fs::read(&self.log).unwrap_or_default();
-        String::from_utf8_lossy(&bytes).contains(launcher::MISMATCH_MESSAGE)
+        launcher::find_alarm(&String::from_utf8_lossy(&bytes))
     }
 }
 

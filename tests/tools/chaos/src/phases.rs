@@ -32,8 +32,10 @@ impl Round {
         if !self.suite.has_failed() {
             self.verify(consumer)?;
         }
-        for node in self.suite.nodes.iter().filter(|node| node.has_logged_mismatch()) {
-            self.suite.fail(format!("{} reported commit_not_reproduced", node.name));
+        for node in &self.suite.nodes {
+            if let Some(alarm) = node.find_alarm() {
+                self.suite.fail(format!("{} logged: {alarm}", node.name));
+            }
         }
         Ok(())
     }

@@ -27,7 +27,7 @@ pub use rustix::process::Signal;
 pub use cluster::ProcessCluster;
 pub use node::{Node, rqlite_command};
 pub use ports::{Addresses, free_port};
-pub use process::{MISMATCH_MESSAGE, ServerProcess, is_ready};
+pub use process::{MISMATCH_MESSAGE, ServerProcess, find_alarm, is_ready};
 pub use programs::find_program;
 pub use supervisor::SupervisedNode;
 pub use test_server::{TestResponse, TestServer};

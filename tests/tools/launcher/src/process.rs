@@ -19,6 +19,19 @@ const LOG_TAIL_LINES: usize = 5;
 /// What a server logs when it has computed another result for a write than the leader.
 pub const MISMATCH_MESSAGE: &str = "a committed entry had another result than on the leader";
 
+/// What a server logs when it finds that its data is damaged or differs. Replicas repair each other, so a test might
+/// not notice that otherwise.
+const ALARM_MESSAGES: [&str; 3] = [
+    MISMATCH_MESSAGE,
+    "database page failed its checksum",
+    "page checksum is missing or invalid",
+];
+
+/// Returns an alarm in a server's `log`, which only a test that tampers with the server's data should cause.
+pub fn find_alarm(log: &str) -> Option<&'static str> {
+    ALARM_MESSAGES.into_iter().find(|message| log.contains(message))
+}
+
 /// A server process, which is killed when dropped.
 pub struct ServerProcess {
     command: Command,
@@ -27,7 +40,7 @@ pub struct ServerProcess {
     watcher: Option<Watcher>,
     log: File,
     prints_log: bool,
-    expects_mismatch: bool,
+    expects_alarms: bool,
 }
 
 impl ServerProcess {
@@ -64,15 +77,15 @@ impl ServerProcess {
             watcher: None,
             log,
             prints_log: false,
-            expects_mismatch: false,
+            expects_alarms: false,
         };
         process.watcher = Some(Watcher::start(&process.child)?);
         Ok(process)
     }
 
-    /// Allows the server to log [`MISMATCH_MESSAGE`], which otherwise fails the test when the process is dropped.
-    pub fn expect_mismatch(&mut self) {
-        self.expects_mismatch = true;
+    /// Allows the server to log an [alarm](find_alarm), which otherwise fails the test when the process is dropped.
+    pub fn expect_alarms(&mut self) {
+        self.expects_alarms = true;
     }
 
     /// Returns the process ID.
@@ -169,11 +182,9 @@ impl Drop for ServerProcess {
         if self.prints_log {
             let log = self.log();
             eprintln!("---- log of process {} ----\n{log}", self.id());
-            // Replicas repair each other, so the test itself might not notice.
-            assert!(
-                self.expects_mismatch || std::thread::panicking() || !log.contains(MISMATCH_MESSAGE),
-                "{MISMATCH_MESSAGE}"
-            );
+            if !self.expects_alarms && !std::thread::panicking() {
+                assert_eq!(find_alarm(&log), None);
+            }
         }
     }
 }

@@ -125,6 +125,11 @@ impl TestServer {
         self
     }
 
+    /// See [`ServerProcess::expect_alarms`].
+    pub fn expect_alarms(&mut self) {
+        self.process.expect_alarms();
+    }
+
     /// Returns everything that the server has logged so far.
     pub fn log(&self) -> String {
         self.process.log()
