@@ -4,7 +4,7 @@ In each round, all nodes are killed at a random time, and disk.py rewrites each 
 power loss. The rounds take turns in keeping whole files, dropping all unsynced data, and keeping a random part.
 `quorlited check` must find no corruption. After a restart, every row acknowledged in any round must exist exactly once
 on every node, and all nodes must have the same content. The CDC endpoint is down during the load, and must then receive
-an event for every row.
+an event for every row. No node may doubt its page checksums.
 """
 
 import random
@@ -81,6 +81,12 @@ class PowerLossCluster:
         for node in self.cluster.nodes:
             check("will have a gap" not in node.log.read_text(), f"{node.name} has lost row changes", Violation)
 
+    def check_checksums(self):
+        """Checks that no node has found a damaged page, or has had to accept a file without its checksums."""
+        self.cluster.check_no_alarm()
+        for node in self.cluster.nodes:
+            check("unconfirmed" not in node.log.read_text(), f"{node.name} has rebuilt its checksums", Violation)
+
     def round(self, number):
         """Cuts the power under load once, and verifies the recovered cluster."""
         self.webhook.is_online = False
@@ -104,6 +110,7 @@ class PowerLossCluster:
         summary = self.cluster.check_equal()
         self.record.check(self.cluster.nodes)
         self.check_events()
+        self.check_checksums()
         print(
             f"round {number}: {len(self.record.acknowledged)} rows in total exist exactly once on every node; {summary}"
         )
@@ -127,6 +134,12 @@ def test_acknowledged_writes_survive(make_cluster, webhook, seed, scale, nodes, 
     PowerLossCluster(make_cluster(nodes), webhook, seed, writers=writers, strict=strict).run(scale(ROUNDS, short=3))
 
 
+@pytest.mark.durability
+def test_acknowledged_writes_survive_during_checkpoints(make_cluster, webhook, seed, scale):
+    cluster = make_cluster(flags=["-raft-snap-wal-size=65536"])
+    PowerLossCluster(cluster, webhook, seed).run(scale(2 * ROUNDS, short=3))
+
+
 @pytest.mark.selftest
 @pytest.mark.parametrize(
     ("files", "flags"),
@@ -138,6 +151,8 @@ def test_acknowledged_writes_survive(make_cluster, webhook, seed, scale, nodes, 
 )
 def test_missing_fsync_is_detected(make_cluster, webhook, seed, files, flags):
     """If fsync reports success for some files without doing anything, the test must find a violation."""
+    cluster = make_cluster(flags=flags)
+    cluster.expects_alarms = True
     with pytest.raises(Violation) as detected:
-        PowerLossCluster(make_cluster(flags=flags), webhook, seed, ignore_fsync=files).run(ROUNDS)
+        PowerLossCluster(cluster, webhook, seed, ignore_fsync=files).run(ROUNDS)
     print(detected.value)

@@ -37,7 +37,7 @@ use std::{mem, thread};
 
 use sqlite::write::maintenance;
 use sqlite::{CheckpointProgress, Checkpointer, DatabaseWriter, Error, WalPosition};
-use tracing::warn;
+use tracing::{debug, warn};
 
 use crate::changes::ChangeLog;
 use crate::checkpoint::limit::{CancelScope, ForcedPauses};
@@ -104,8 +104,9 @@ struct WalCycle {
     forced_pauses: ForcedPauses,
     /// Whether a write would be rejected without the disk space of the WAL.
     is_space_needed: bool,
-    /// Whether the WAL contains a VACUUM. The database file shrinks only when that has been checkpointed.
-    has_vacuum: bool,
+    /// Whether the WAL should restart regardless of its size. It contains a damaged frame, or a VACUUM, after which the
+    /// database file shrinks only in a checkpoint.
+    is_urgent: bool,
 }
 
 impl WalCycle {
@@ -182,7 +183,7 @@ impl Checkpoints {
     /// Requests a checkpoint regardless of the size of the WAL, in which a VACUUM ends at `position`.
     pub(crate) fn record_vacuum(&mut self, position: WalPosition) {
         self.observe_wal(position);
-        self.cycle.has_vacuum = true;
+        self.cycle.is_urgent = true;
         self.cycle.retry_at_frames = 0;
     }
 
@@ -212,8 +213,13 @@ impl Checkpoints {
     /// Advances the checkpoint as far as possible without waiting for a background backfill. Must be called between two
     /// batches. Copying frames makes them durable, so the checkpoint fsyncs `changes` first.
     ///
-    /// If there is no disk space for the database to grow, the frames stay in the WAL until a later attempt.
+    /// If there is no disk space for the database to grow, or if a frame is damaged, the frames stay in the WAL until a
+    /// later attempt.
     pub(crate) fn advance(&mut self, writer: &mut DatabaseWriter, changes: Option<&ChangeLog>) -> Result<(), Error> {
+        if writer.wal().has_replaced_damage() {
+            self.observe_wal(writer.wal().position());
+            self.cycle.is_urgent = true;
+        }
         let advanced = match self.prepare_copy(writer.wal().position()) {
             Ok(true) => self.copy_frames(writer, changes),
             other => other.map(drop),
@@ -222,6 +228,13 @@ impl Checkpoints {
             Err(error) if error.is_retryable() => {
                 warn!(%error, "could not checkpoint the WAL; the WAL will keep growing until disk space or memory becomes \
                      available");
+                self.back_off();
+                Ok(())
+            }
+            // The checksums have reported the damaged frame. A write may replace it, or else a resync or a restart
+            // does.
+            Err(error @ Error::CorruptDatabase { .. }) => {
+                debug!(%error, "could not checkpoint the WAL");
                 self.back_off();
                 Ok(())
             }
@@ -248,7 +261,7 @@ impl Checkpoints {
         let Self { options, cycle, .. } = self;
         if !options.pause.is_active() {
             let is_backing_off = cycle.frames < cycle.retry_at_frames;
-            if !is_due || (is_backing_off && !is_oversized && !cycle.has_vacuum) {
+            if !is_due || (is_backing_off && !is_oversized && !cycle.is_urgent) {
                 return Ok(false);
             }
             if !is_oversized || !self.try_pause() {
@@ -350,7 +363,7 @@ impl Checkpoints {
     /// further. An oversized WAL that has stopped growing is retried regardless, because the next write may never come.
     fn is_checkpoint_due(&self) -> bool {
         let cycle = &self.cycle;
-        if cycle.has_vacuum && (cycle.retry_at_frames == 0 || cycle.idle_calls > 0) {
+        if cycle.is_urgent && (cycle.retry_at_frames == 0 || cycle.idle_calls > 0) {
             return true;
         }
         let is_idle = cycle.idle_calls >= 2;
@@ -463,14 +476,14 @@ impl Checkpoints {
         self.options.close_idle_snapshots();
         self.cycle.backfilled = progress.map_or(self.cycle.backfilled, |progress| progress.backfilled);
         let mut frames_max = self.wal_frames_max();
-        if self.cycle.has_vacuum {
+        if self.cycle.is_urgent {
             frames_max = frames_max.min(self.options.threshold_frames);
         }
         writer.set_wal_size_limit(frames_max)?;
         // A commit that cannot restart the WAL would append to it. New readers would then need the WAL again, so
         // overlapping readers could keep it oversized forever.
         let is_complete = progress.is_some_and(|progress| !progress.is_blocked_by_reader());
-        let should_shrink = self.cycle.frames > frames_max || self.cycle.has_vacuum;
+        let should_shrink = self.cycle.frames > frames_max || self.cycle.is_urgent;
         if should_shrink && is_complete && !checkpointer.has_wal_readers() {
             maintenance::restart_wal(writer)?;
             self.options.pause.end();
@@ -495,13 +508,13 @@ impl Checkpoints {
     ///
     /// # Errors
     ///
-    /// Returns the backfill's error, unless it only ran out of resources.
+    /// Returns the backfill's error, unless it only ran out of resources or found a damaged frame.
     pub(crate) fn close(&mut self) -> Result<(), Error> {
         let Worker::Backfilling { thread, .. } = mem::take(&mut self.worker) else {
             return Ok(());
         };
         match join_backfill(thread) {
-            Err(error) if !error.is_retryable() => Err(error),
+            Err(error) if !error.is_retryable() && !matches!(error, Error::CorruptDatabase { .. }) => Err(error),
             Ok(_) | Err(_) => Ok(()),
         }
     }

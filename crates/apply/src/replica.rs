@@ -8,6 +8,7 @@ use std::path::Path;
 use bytes::Bytes;
 use protocol::Position;
 use protocol::entry::ClusterSettings;
+use sqlite::write::maintenance;
 use sqlite::{DatabaseOptions, DatabaseWriter, Error, WriteTransaction};
 
 use crate::idempotency::{IdempotencyKeys, KnownKeys};
@@ -45,6 +46,13 @@ impl ReplicaDatabase {
     /// See [`DatabaseWriter::open`].
     pub fn open(path: &Path, options: &DatabaseOptions) -> Result<Self, Error> {
         let mut writer = DatabaseWriter::open(path, options)?;
+        if writer.wal().looks_removed() {
+            match maintenance::restart_wal(&mut writer) {
+                // The node must start even on a full disk.
+                Err(error) if error.is_retryable() => {}
+                committed => committed?,
+            }
+        }
         apply_stored_settings(&mut writer)?;
         let keys = IdempotencyKeys::load(&writer)?;
         Ok(Self { writer, keys })

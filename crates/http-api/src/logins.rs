@@ -255,7 +255,8 @@ pub(crate) async fn wait_for_stage(logins: Option<&ConnectionLogins>, stage: Sta
 }
 
 impl Login {
-    /// Authorizes the login again, unless that has been done for this `revision` of the users and nothing can have expired.
+    /// Authorizes the login again, unless that has been done for this `revision` of the users and nothing can have
+    /// expired.
     async fn check(&self, access: &AccessControl, revision: Option<UsersRevision>) {
         let last_check = *self.last_check.lock();
         if self.identity.has_ticket() || last_check.is_none_or(|check| check.revision != revision) {

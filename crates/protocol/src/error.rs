@@ -20,6 +20,8 @@ pub const SQLITE_NOMEM: i32 = 7;
 pub const SQLITE_READONLY: i32 = 8;
 /// The statement was canceled, or ran out of time.
 pub const SQLITE_INTERRUPT: i32 = 9;
+/// The database is corrupt.
+pub const SQLITE_CORRUPT: i32 = 11;
 /// The disk is full.
 pub const SQLITE_FULL: i32 = 13;
 /// A value, a request or a transaction exceeds a size limit.

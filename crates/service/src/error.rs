@@ -6,7 +6,7 @@
 
 use std::fmt;
 
-use protocol::error::{SQLITE_AUTH, SQLITE_FULL, SQLITE_INTERRUPT, SQLITE_TOOBIG, SqlError};
+use protocol::error::{SQLITE_AUTH, SQLITE_CORRUPT, SQLITE_FULL, SQLITE_INTERRUPT, SQLITE_TOOBIG, SqlError};
 use store::error::{DiscardedWrite, TransactionError, TransactionLimit, WriteOutcome, error_chain};
 use store::member::Peer;
 
@@ -272,6 +272,7 @@ fn find_sqlite_code(error: &store::Error) -> i32 {
             TransactionLimit::SchemaChanges => SQLITE_AUTH,
         },
         E::Discarded(DiscardedWrite::ChangesSchema) => SQLITE_AUTH,
+        E::Discarded(DiscardedWrite::DamagedPage(_)) => SQLITE_CORRUPT,
         _ => 0,
     }
 }

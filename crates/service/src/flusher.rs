@@ -21,6 +21,7 @@ use std::time::Duration;
 
 use auth::CallerIdentity;
 use common::Backoff;
+use protocol::error::SQLITE_CORRUPT;
 use protocol::request::{IdempotencyKey, OutcomeKind, ReplyOutcome, Statement, WriteReply};
 use store::error::WriteOutcome;
 use store::problems::{Finding, ProblemKind, Watchdog};
@@ -46,8 +47,8 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// Maximum delay before a discarded request is retried.
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(15);
 
-/// Number of retries after a request has run out of memory or disk space on the leader. The delay starts at
-/// [`RETRY_DELAY`] and doubles, so the request is dropped only if it keeps failing for 25 seconds.
+/// Number of retries after a request has run out of memory or disk space, or has read a damaged page, on the leader.
+/// The delay starts at [`RETRY_DELAY`] and doubles, so the request is dropped only if it keeps failing for 25 seconds.
 const RESOURCE_RETRIES_MAX: u32 = 8;
 
 /// Number of retries after a request has exceeded its timeout or the memory limit for one write. The request itself is
@@ -137,8 +138,10 @@ async fn retry_while_discarded(
             Ok(result) => return result,
             Err(discarded) => discarded,
         };
+        // A leader with a damaged page hands over to an intact voter.
+        let is_temporary = error.kind() == FailureKind::WriteOutOfResources || error.sqlite_code == SQLITE_CORRUPT;
         let retries = match error.kind() {
-            FailureKind::WriteOutOfResources if resource_retries < RESOURCE_RETRIES_MAX => &mut resource_retries,
+            _ if is_temporary && resource_retries < RESOURCE_RETRIES_MAX => &mut resource_retries,
             FailureKind::WriteTimeout | FailureKind::WriteExceedsMemoryLimit if limit_retries < LIMIT_RETRIES_MAX => {
                 &mut limit_retries
             }

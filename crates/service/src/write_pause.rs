@@ -10,8 +10,8 @@
 //! The first two steps find most failures before any client is affected. After a later failure, the leader resumes
 //! writes, unless they had already been paused.
 //!
-//! An operator also pauses writes in order to undo an accident, so an undo or a table restore may run during a pause. It
-//! needs all voters to have the same SQLite, and [repeats the pause](Service::repeat_pause) afterward.
+//! An operator also pauses writes in order to undo an accident, so an undo or a table restore may run during a pause.
+//! It needs all voters to have the same SQLite, and [repeats the pause](Service::repeat_pause) afterward.
 
 mod members;
 #[cfg(test)]

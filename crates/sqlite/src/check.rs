@@ -3,21 +3,27 @@
 //! ```text
 //!  quorlited check ─┬─► inspect_dir        the current generation and leftover files
 //!                   ├─► inspect_wal        valid frames, compared with the WAL floor
+//!                   ├─► inspect_checksums  the pages, compared with their checksums
 //!                   └─► inspect_database   the replica state and the integrity check
 //! ```
 
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use rusqlite::Connection;
 
 use crate::connection::open;
+use crate::durability::checksums::{RebuildReason, find_state_page};
+use crate::durability::database_file::{DatabaseFile, WalContent};
 use crate::durability::wal_validation;
 use crate::error::Error;
 use crate::ffi::{connection, vfs};
 use crate::integrity::pages::{
     CheckDepth, FULL_TEXT_REPAIR_HINT, STEPS_PER_PROGRESS_CALLBACK, check_integrity, is_fts5_corruption,
 };
+use crate::storage::checksums::describe_damaged_page;
+use crate::storage::checksums::file::{PageCheck, SumAccess, SumCache, SumFile};
 use crate::storage::generations::GenerationStore;
 use crate::storage::wal::WalFrameReader;
 use crate::storage::{disk, wal};
@@ -94,12 +100,28 @@ pub struct DatabaseReport {
     pub problems: Vec<IntegrityProblem>,
 }
 
-/// A problem that the integrity check found.
+/// The result of comparing a database file with its page checksums.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ChecksumReport {
+    /// The next startup computes the checksums from the file, so they prove nothing.
+    WillRebuild(RebuildReason),
+    /// Every page that the WAL does not replace has been compared.
+    Compared {
+        /// Number of pages that match their checksums.
+        matching_count: u64,
+        /// Number of pages whose checksum is missing or invalid.
+        unverified_count: u64,
+        /// The damaged pages, up to `PROBLEMS_MAX`.
+        problems: Vec<IntegrityProblem>,
+    },
+}
+
+/// A problem that the integrity check or a page checksum found.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IntegrityProblem {
     /// File offset of the affected page, or `None` if SQLite's message names no page.
     pub offset: Option<u64>,
-    /// SQLite's message.
+    /// Describes the problem.
     pub message: String,
 }
 
@@ -177,6 +199,65 @@ pub fn inspect_wal(database: &Path) -> Result<Option<WalReport>, Error> {
         trailing_frames: frames.count_trailing_frames().map_err(read_error())?,
         path,
     }))
+}
+
+/// Checks that SQLite can read the schema of the database at `path`, ignoring the page checksums. The database must not
+/// be open. This never modifies a file.
+pub fn inspect_schema(path: &Path) -> Result<(), Error> {
+    find_state_page(&open_read_only(path)?).map(drop)
+}
+
+/// Compares the pages of the existing database at `path` with their checksums, calling `on_progress` periodically. The
+/// database must not be open. This never modifies a file.
+///
+/// # Errors
+///
+/// Fails only if the check cannot run. Damage is reported in the result.
+pub fn inspect_checksums(path: &Path, mut on_progress: impl FnMut()) -> Result<ChecksumReport, Error> {
+    let sums = SumFile::open(path, SumAccess::ReadOnly)?;
+    let wal = WalContent::read(path)?;
+    let state_page = match open_read_only(path).and_then(|connection| find_state_page(&connection)) {
+        Err(error) if error.is_unreadable() => None,
+        found => found?,
+    };
+    let sums = match (RebuildReason::find(sums.as_ref(), &wal, state_page), sums) {
+        // That rebuild keeps the valid sums.
+        (None | Some(RebuildReason::SumsIncomplete), Some(sums)) => sums,
+        (reason, _) => {
+            return Ok(ChecksumReport::WillRebuild(
+                reason.unwrap_or(RebuildReason::SumsUnusable),
+            ));
+        }
+    };
+    let page_bytes = sums.header().page_bytes;
+    let content = File::open(path).map_err(Error::io(format!("open {}", path.display())))?;
+    let file = DatabaseFile::through_file(&content, path, page_bytes)?;
+    let pages_in_wal = wal.frames.collect_pages(1..=wal.committed_frames);
+    // The sums also cover the pages that a truncated file has lost.
+    let page_count = wal.page_count.unwrap_or(file.page_count().max(sums.count_pages()?));
+    let (mut matching_count, mut unverified_count, mut problems) = (0, 0, Vec::new());
+    let mut cache = SumCache::default();
+    let mut content = vec![0; page_bytes];
+    for page in (1..=page_count).filter(|page| !pages_in_wal.contains(*page)) {
+        on_progress();
+        file.read(page, &mut content)?;
+        let sum = sums
+            .read_cached(page, &mut cache)
+            .map_err(Error::io("read the page checksums"))?;
+        match sum.check(page, &content) {
+            PageCheck::Matches => matching_count += 1,
+            PageCheck::HasNoSum => unverified_count += 1,
+            PageCheck::Differs if problems.len() < PROBLEMS_MAX => {
+                problems.push(parse_problem(&describe_damaged_page(page), page_bytes as u64));
+            }
+            PageCheck::Differs => {}
+        }
+    }
+    Ok(ChecksumReport::Compared {
+        matching_count,
+        unverified_count,
+        problems,
+    })
 }
 
 /// Runs the integrity check on the database at `path` and reads its system tables, calling `on_progress` periodically.

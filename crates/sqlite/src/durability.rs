@@ -1,4 +1,4 @@
-//! Makes commits durable, copies them from the WAL into the database file, and checks the WAL at startup.
+//! Makes commits durable, copies them from the WAL into the database file, and checks the files at startup.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -13,6 +13,8 @@ use crate::storage::wal;
 use crate::storage::wal::WalFloor;
 
 pub(crate) mod checkpoint;
+pub(crate) mod checksums;
+pub(crate) mod database_file;
 pub(crate) mod flush_mark;
 pub(crate) mod wal_validation;
 
@@ -51,6 +53,19 @@ impl Wal {
     /// Returns where the last commit, which may be pending, ends.
     pub fn position(&self) -> WalPosition {
         self.head.position()
+    }
+
+    /// Returns whether a frame is damaged, but later frames have replaced all damaged pages. The next startup would
+    /// fail at that frame, unless a checkpoint and a restart of the WAL come first.
+    pub fn has_replaced_damage(&self) -> bool {
+        let checksums = self.head.checksums();
+        checksums.is_some_and(|checksums| checksums.has_damaged_frame() && !checksums.has_damaged_page())
+    }
+
+    /// Returns whether the file has no bytes, although the database has page checksums. The next startup would take
+    /// that as a sign of another program, and would accept any damage.
+    pub fn looks_removed(&self) -> bool {
+        self.head.checksums().is_some() && self.head.is_wal_file_empty()
     }
 
     /// Returns the number of bytes in use after the last commit.
@@ -150,7 +165,7 @@ impl Wal {
     /// Releases the write lock, which a pending commit could otherwise keep. `read_published` returns the position of
     /// the last published entry, which cannot advance anymore when it is called.
     pub(crate) fn close(&mut self, read_published: impl FnOnce() -> Option<Position>) {
-        self.head.close();
+        drop(self.head.close());
         // After an orderly stop, there is nothing to rewind.
         if self.flush_mark.is_enabled() && self.durable_position == read_published() {
             self.flush_mark.disable().ok();

@@ -10,6 +10,9 @@ use std::time::Duration;
 use protocol::error::SqlError;
 use rusqlite::{ErrorCode, ffi};
 
+/// The end of every message that reports a damaged page.
+pub(crate) const DAMAGED_PAGE_SUFFIX: &str = "failed its checksum";
+
 /// Maximum number of table names in an error message.
 const TABLES_SHOWN_MAX: usize = 30;
 
@@ -166,6 +169,12 @@ impl Error {
             what: what.into(),
             source,
         }
+    }
+
+    /// Returns whether a page has failed its checksum. Unlike the corruption that SQLite finds, that is never the
+    /// result of a statement, so another node may well be able to run the statement.
+    pub fn is_damaged_page(&self) -> bool {
+        matches!(self, Self::CorruptDatabase { message, .. } if message.ends_with(DAMAGED_PAGE_SUFFIX))
     }
 
     /// Returns whether the error indicates corrupt data on disk, in which case retrying does not help.

@@ -675,7 +675,6 @@ impl Fork {
             return Err(ForkError::Ended);
         };
         let memory_scope = MemoryScope::for_read();
-        disk::clear_failure();
         let timed = TimedStatement {
             text: statement,
             kind,
@@ -685,7 +684,8 @@ impl Fork {
         };
         let started_at = Instant::now();
         let engine = connection.engine();
-        let outcome = SchemaGuard::begin_on_engine(engine, self.schema_policy).and_then(|guard| {
+        let outcome = disk::fail_on_damage("run a statement", || {
+            let guard = SchemaGuard::begin_on_engine(engine, self.schema_policy)?;
             let result = self.run.execute_sql(engine, &self.limits, &timed)?;
             guard.check_on_engine(engine).map(|()| result)
         });

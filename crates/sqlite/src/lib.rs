@@ -13,7 +13,7 @@
 //!  ffi                     the only module with `unsafe`
 //!  callbacks               the state that SQL functions and hooks update
 //!  limits                  limits on the memory, size, nesting and duration of statements
-//!  storage                 database files, the format of the WAL, disk failures
+//!  storage                 database files, page checksums, the format of the WAL, disk failures
 //!  schema                  schema objects, quoting, and shadow tables that need special treatment
 //!  statistics, error       the calls, time and rows of each normalized statement; the error type
 //! ```
@@ -55,7 +55,8 @@ pub use crate::connection::open::DatabaseOptions;
 pub use crate::connection::patches::{MissingPatches, check_patches};
 pub use crate::durability::Wal;
 pub use crate::durability::checkpoint::Checkpointer;
-pub use crate::durability::flush_mark::{RewindLimits, RewindOutcome, rewind_wal};
+pub use crate::durability::checksums::{RebuildReason, remove_checksums};
+pub use crate::durability::flush_mark::{RewindOutcome, rewind_wal};
 pub use crate::error::Error;
 pub use crate::ffi::connection::{CheckpointProgress, describe_estimates};
 pub use crate::ffi::head::{CheckpointGauge, WalPosition};
@@ -75,6 +76,7 @@ pub use crate::read::monitor::QueryCancelToken;
 pub use crate::read::pool::{ReaderLease, ReaderPool, ReaderPoolOptions};
 pub use crate::read::reader::{QueryOptions, Reader, ReaderShared};
 pub use crate::read::snapshot::SnapshotLimits;
+pub use crate::storage::checksums::PageChecksums;
 pub use crate::storage::disk::{FileRemover, TemporaryFile, create_unlinked_file};
 pub use crate::storage::generations::{Generation, GenerationStore, PendingGeneration};
 pub use crate::storage::read_ahead::ScanProgress;

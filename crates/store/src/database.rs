@@ -18,13 +18,12 @@ use apply::read_pause::ReadPause;
 use parking_lot::Mutex;
 use protocol::version::ClusterVersion;
 use sqlite::{
-    DatabaseOptions, Extensions, FileRemover, ForkPool, Generation, GenerationStore, MonotonicClock, PendingGeneration,
-    ReaderPool, ReaderPoolOptions,
+    DatabaseOptions, Extensions, FileRemover, ForkPool, Generation, GenerationStore, MonotonicClock, PageChecksums,
+    PendingGeneration, ReaderPool, ReaderPoolOptions,
 };
 use tracing::warn;
 
-use crate::config::Config;
-use crate::config::EXTENSIONS_DIR;
+use crate::config::{Config, EXTENSIONS_DIR};
 use crate::database::budget::DiskBudget;
 use crate::environment::Runner;
 use crate::error::{Error, error_chain};
@@ -39,9 +38,24 @@ const READER_WAIT_MAX: Duration = Duration::from_secs(10);
 /// How often a node that is shutting down checks whether a new generation is still being written.
 const PENDING_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
+/// Finds the page checksums of the current database. Unlike [`Databases::current`], this never waits for the disk.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct CurrentChecksums(Arc<Mutex<Arc<PageChecksums>>>);
+
+impl CurrentChecksums {
+    pub(crate) fn get(&self) -> Arc<PageChecksums> {
+        self.0.lock().clone()
+    }
+
+    fn switch(&self, current: &Generation) {
+        *self.0.lock() = current.checksums().clone();
+    }
+}
+
 /// A node's current database, and the generations that are still being written or read.
 pub struct Databases {
     generations: Mutex<GenerationStore>,
+    checksums: CurrentChecksums,
     readers: Arc<ReaderPool>,
     forks: Arc<ForkPool>,
     read_pause: Arc<ReadPause>,
@@ -64,11 +78,20 @@ impl Databases {
     ///
     /// Returns [`Error::Sqlite`] if the files cannot be opened or were not written by Quorlite.
     pub(crate) fn open(config: &Config, runner: Runner) -> Result<Self, Error> {
-        let removal = match runner {
-            Runner::Threads => FileRemover::Incremental,
-            Runner::Inline => FileRemover::Immediate,
-        };
-        let generations = GenerationStore::open_with(&config.dir, removal)?;
+        Self::new(GenerationStore::open_with(&config.dir, choose_remover(runner))?, config)
+    }
+
+    /// Like [`Self::open`], for temporary databases, which have no page checksums.
+    pub(crate) fn open_scratch(config: &Config, runner: Runner) -> Result<Self, Error> {
+        Self::new(
+            GenerationStore::open_scratch(&config.dir, choose_remover(runner))?,
+            config,
+        )
+    }
+
+    fn new(generations: GenerationStore, config: &Config) -> Result<Self, Error> {
+        let checksums = CurrentChecksums::default();
+        checksums.switch(generations.current());
         let budget = Arc::new(DiskBudget::new(generations.current().db_dir(), config));
         let options = DatabaseOptions {
             foreign_keys: config.foreign_keys,
@@ -97,6 +120,7 @@ impl Databases {
         let readers = Arc::new(readers);
         Ok(Self {
             budget,
+            checksums,
             jobs: Jobs::default(),
             kept_bytes: AtomicU64::new(generations.current().measure_kept_copy()),
             kept_lock: Mutex::default(),
@@ -139,6 +163,11 @@ impl Databases {
     /// Returns the current generation. Its directory is not deleted while the returned handle exists.
     pub fn current(&self) -> Generation {
         self.generations.lock().current().clone()
+    }
+
+    /// Returns a handle to the page checksums of whichever generation is current.
+    pub(crate) fn checksums(&self) -> &CurrentChecksums {
+        &self.checksums
     }
 
     /// Returns the path of the current database file.
@@ -188,6 +217,7 @@ impl Databases {
     pub fn switch(&self, pending: PendingGeneration) -> Result<GenerationSwitch, sqlite::Error> {
         let previous = self.current();
         let current = self.generations.lock().switch(pending)?;
+        self.checksums.switch(&current);
         self.readers.switch(current.clone());
         Ok(GenerationSwitch { current, previous })
     }
@@ -199,6 +229,7 @@ impl Databases {
         pending: PendingGeneration,
     ) -> Result<(Generation, PathBuf), sqlite::Error> {
         let (generation, previous_dir) = self.generations.lock().replace_corrupt(pending)?;
+        self.checksums.switch(&generation);
         self.readers.switch(generation.clone());
         self.kept_bytes.store(generation.measure_kept_copy(), Ordering::Relaxed);
         Ok((generation, previous_dir))
@@ -238,5 +269,13 @@ impl Databases {
                 "could not delete the database from before the last repair"
             ),
         }
+    }
+}
+
+/// Returns how a node with `runner` deletes large files.
+pub(crate) fn choose_remover(runner: Runner) -> FileRemover {
+    match runner {
+        Runner::Threads => FileRemover::Incremental,
+        Runner::Inline => FileRemover::Immediate,
     }
 }

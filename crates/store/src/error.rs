@@ -200,6 +200,9 @@ pub enum DiscardedWrite {
     /// reported corruption, and that could not be recorded as the result of one statement.
     #[error("{0}; the write had no effect")]
     Failed(String),
+    /// The write has read a page that failed its checksum on the leader. Another leader may be able to run it.
+    #[error("{0}; the write had no effect")]
+    DamagedPage(String),
     /// The write changes the schema, and its user must not do that.
     #[error("{}; the write had no effect", sqlite::Error::SchemaChangeRejected)]
     ChangesSchema,

@@ -28,7 +28,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use apply::state_hash::{HashKind, StateHash, StateHashes};
 use apply::{ApplyStatus, Mismatch};
@@ -38,9 +38,9 @@ use tokio::sync::watch;
 use tracing::warn;
 
 use crate::config::Config;
-use crate::database::Databases;
+use crate::database::{CurrentChecksums, Databases};
 use crate::error::{Error, error_chain};
-use crate::health::corruption::KnownCorruption;
+use crate::health::corruption::{DAMAGED_PAGE_HINT, KnownCorruption, describe_damage};
 use crate::health::feed_reset::PendingFeedReset;
 use crate::health::former_database::FormerDatabase;
 use crate::health::origin::{DatabaseOrigin, OriginStatus};
@@ -69,9 +69,11 @@ pub struct DatabaseHealth {
     pub quarantines: u64,
     /// The reason for the most recent quarantine, or empty if there was none.
     pub last_quarantine: String,
-    /// The corruption that the latest verification found in this node's database, or `None` if it found none. Unless
-    /// the node is in quarantine, no intact copy is known. This state survives a restart.
+    /// Describes the damaged pages of this node's database, or else the corruption that the latest verification found.
+    /// Unless the node is in quarantine, no intact copy is known. This state survives a restart.
     pub corruption: Option<String>,
+    /// The state of the page checksums.
+    pub checksums: ChecksumStatus,
     /// Number of resyncs that replaced this node's quarantined database.
     pub resyncs: u64,
     /// The latest effect hash, which covers the effects of all writes so far.
@@ -89,6 +91,19 @@ pub struct DatabaseHealth {
     pub hashing: Option<ProgressEstimate>,
     /// The SQLite versions of this node and its reachable peers. There is more than one during a rolling upgrade.
     pub sqlite_versions: BTreeSet<String>,
+}
+
+/// The state of a node's page checksums. See [`sqlite::PageChecksums`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ChecksumStatus {
+    /// Number of reads that have failed a checksum since the node was opened.
+    pub mismatch_count: u64,
+    /// Whether a page of the current database or a frame of its WAL is damaged.
+    pub has_damaged_page: bool,
+    /// Whether the checksums were rebuilt, and no other node has confirmed the content yet.
+    pub is_unconfirmed: bool,
+    /// Whether the database file is not verified, because the disk had no space for its checksums.
+    pub is_unchecked: bool,
 }
 
 /// The reason for a quarantine that an operator has requested.
@@ -114,6 +129,9 @@ pub(crate) struct ReplicaHealth {
     pub quarantine: Quarantine,
     pub former_database: FormerDatabase,
     pub corruption: Arc<KnownCorruption>,
+    pub checksums: CurrentChecksums,
+    /// Whether this node must not accept writes as the leader; see `node::tasks::leadership::write_gate`.
+    pub awaits_successor: AtomicBool,
     pub pending_feed_reset: PendingFeedReset,
     pub unreproduced_commit: UnreproducedCommit,
     pub state_hashes: Arc<StateHashes>,
@@ -140,8 +158,9 @@ pub(crate) struct ReplicaHealth {
 }
 
 impl ReplicaHealth {
-    /// Loads the quarantine state and the origin of the `current` generation from the data directory.
-    pub(crate) fn open(config: &Config, current: &Generation) -> Result<Self, Error> {
+    /// Loads the quarantine state and the origin of the current generation from the data directory.
+    pub(crate) fn open(config: &Config, databases: &Databases) -> Result<Self, Error> {
+        let current = databases.current();
         let quarantine = Quarantine::open(&config.dir, current.number())?;
         let origin = match DatabaseOrigin::read(current.dir())? {
             OriginStatus::Local => None,
@@ -159,7 +178,8 @@ impl ReplicaHealth {
         }
         Ok(Self {
             quarantine,
-            corruption: Arc::new(KnownCorruption::open(&config.dir)?),
+            corruption: Arc::new(KnownCorruption::open(&config.dir, &current)?),
+            checksums: databases.checksums().clone(),
             pending_feed_reset: PendingFeedReset::open(&config.dir)?,
             unreproduced_commit,
             verifier,
@@ -202,6 +222,12 @@ impl ReplicaHealth {
         if !matches!(error, sqlite::Error::CorruptDatabase { .. }) {
             return Err(reason);
         }
+        self.corruption.store_damaged_pages(&databases.current());
+        if !has_other_voters && self.checksums.get().has_damaged_page() {
+            return Err(format!(
+                "{reason}; there is no other voter to resync from, so {DAMAGED_PAGE_HINT}"
+            ));
+        }
         if !has_other_voters {
             return Err(format!("{reason}; {ONLY_VOTER_CORRUPT_HINT}"));
         }
@@ -226,6 +252,8 @@ impl ReplicaHealth {
             state_hashes: self.state_hashes.all().into_iter().map(Into::into).collect(),
             quarantine: self.quarantine.reason(),
             is_suspect: self.verifier.is_pass_requested(),
+            is_corrupt: self.describe_corruption().is_some(),
+            is_unconfirmed: self.checksums.get().is_unconfirmed(),
             mismatch: self.unreproduced_commit.report(),
             pass: self.verifier.report(),
             source: origin.as_ref().map(|origin| origin.source.0),
@@ -238,11 +266,17 @@ impl ReplicaHealth {
         }
     }
 
+    /// See [`DatabaseHealth::corruption`].
+    pub(crate) fn describe_corruption(&self) -> Option<String> {
+        describe_damage(&self.checksums.get()).or_else(|| self.corruption.problem())
+    }
+
     /// Returns where the scan of a range records its results.
     pub(crate) fn scan_results(&self) -> ScanResults {
         ScanResults {
             verifier: self.verifier.clone(),
             corruption: self.corruption.clone(),
+            checksums: self.checksums.get(),
             state_hashes: self.state_hashes.clone(),
         }
     }
@@ -267,11 +301,18 @@ impl ReplicaHealth {
                 .values()
                 .map(|report| report.sqlite_version.clone()),
         );
+        let checksums = self.checksums.get();
         DatabaseHealth {
             quarantine: self.quarantine.reason(),
             quarantines,
             last_quarantine,
-            corruption: self.corruption.problem(),
+            corruption: self.describe_corruption(),
+            checksums: ChecksumStatus {
+                mismatch_count: checksums.mismatch_count(),
+                has_damaged_page: checksums.has_damaged_page() || checksums.has_damaged_frame(),
+                is_unconfirmed: checksums.is_unconfirmed(),
+                is_unchecked: checksums.is_unchecked(),
+            },
             resyncs: self.resyncs.load(Ordering::Relaxed),
             effect: self.state_hashes.last(HashKind::Effect),
             content: self.state_hashes.last(HashKind::Content),
@@ -318,6 +359,7 @@ impl ReplicaHealth {
         if self.quarantine.is_active() {
             self.corruption.clear();
         }
+        self.corruption.store_damaged_pages(current);
         // A snapshot that only skips entries is not a repair, and may lack the leader's result too.
         let is_repair = |reason: String| !reason.starts_with(BLOCKED_ENTRY_REASON);
         if self.quarantine.reason().is_some_and(is_repair) {

@@ -13,6 +13,7 @@ pub mod new_membership;
 
 use std::io;
 use std::path::Path;
+use std::sync::atomic::Ordering;
 
 use apply::recovery_hints::RecoveryHints;
 use apply::{LastApplied, ReplicaDatabase};
@@ -24,6 +25,7 @@ use crate::database::Databases;
 use crate::error::{DataDirError, Error, error_chain};
 use crate::executor::Executor;
 use crate::health::ReplicaHealth;
+use crate::health::corruption::DAMAGED_PAGE_HINT;
 use crate::health::origin::DatabaseOrigin;
 use crate::member::NodeId;
 use crate::raft::ClusterMembership;
@@ -174,7 +176,7 @@ async fn ensure_vote_is_current(
     }
     warn!(
         vote_term,
-        applied = at.term,
+        applied_term = at.term,
         "Raft log has lost fsynced data; continuing because this node is the only voter"
     );
     storage::vote_for_self(log, id, at.term)
@@ -229,8 +231,8 @@ impl<'a> DatabaseRecovery<'a> {
     }
 
     /// Checks that the database includes all entries that were purged from the log, and returns `database` if so. If
-    /// another program (e.g. the `sqlite3` shell) has opened the database, also requests a verification, which compares
-    /// the nodes' content hashes.
+    /// the database is unconfirmed, e.g. because the `sqlite3` shell has changed its file, also requests a
+    /// verification.
     ///
     /// # Errors
     ///
@@ -243,10 +245,13 @@ impl<'a> DatabaseRecovery<'a> {
                 message,
             });
         }
-        if database.writer().was_closed_by_another_program() {
-            self.health
-                .verifier
-                .request_pass("another program has opened this node's database and may have modified it");
+        // Startup reads this table later, when the database can no longer be replaced.
+        database.writer().system_tables().loads()?;
+        if self.health.checksums.get().is_unconfirmed() {
+            warn!("the page checksums were rebuilt; the database is unconfirmed until it has been verified");
+            self.health.verifier.forget_pass();
+            self.health.verifier.request_pass("this node's database is unconfirmed");
+            self.health.awaits_successor.store(true, Ordering::Relaxed);
         }
         Ok(database)
     }
@@ -258,6 +263,7 @@ impl<'a> DatabaseRecovery<'a> {
     /// Returns [`DataDirError::Invalid`] with recovery instructions if the node cannot continue without its database.
     pub(crate) fn recover(&self, recovery_hints: &RecoveryHints, cause: &sqlite::Error) -> Result<(), Error> {
         let path = self.databases.path();
+        self.health.corruption.store_damaged_pages(&self.databases.current());
         let reject = |what: &str| invalid_data_dir(&path, format!("cannot be used: {}; {what}", error_chain(cause)));
         if !recovery_hints
             .received_snapshot_position()
@@ -274,6 +280,9 @@ impl<'a> DatabaseRecovery<'a> {
         };
         let (membership, at) = recovery_hints.membership().ok_or_else(|| reject(REJOIN_HINT))?;
         let stored = ClusterMembership::decode(&membership).map_err(|_| reject(REJOIN_HINT))?;
+        if !stored.has_other_voters(self.id) && self.health.checksums.get().has_damaged_page() {
+            return Err(reject(&format!("this node is the only voter, so {DAMAGED_PAGE_HINT}")));
+        }
         if !stored.has_other_voters(self.id) {
             return Err(reject(&only_voter_hint(&path)));
         }

@@ -697,6 +697,7 @@ fn divergence_section(health: &DatabaseHealth) -> Value {
         "content": hash(health.content),
         "intact": integrity_check.map(|check| check.hash == INTACT && health.corruption.is_none()),
         "verification": {
+            "index": verification.pass_index,
             "running": verification.running.map(describe_progress),
             "error": verification.error.as_deref().unwrap_or_default(),
             "last": verification.last.map(|last| json!({"index": last.index, "hash": format!("{:016x}", last.hash)})),

@@ -163,7 +163,8 @@ impl HranaError {
     /// Creates the error for a failed statement.
     pub fn from_sqlite(error: &SqlError) -> Self {
         let (code, prefix) = match error.primary_code() {
-            // Migration tools recognize a new database by libSQL's exact error for a missing table, which has no position.
+            // Migration tools recognize a new database by libSQL's exact error for a missing table, which has no
+            // position.
             SQLITE_ERROR if error.has_position => ("SQL_INPUT_ERROR", "SQL input error"),
             SQLITE_ERROR => ("SQLITE_UNKNOWN", "SQLite error"),
             SQLITE_RANGE => ("ARGS_INVALID", "SQLite error"),

@@ -58,6 +58,8 @@ struct ContentHash {
 
 #[derive(Clone, Default, Deserialize)]
 struct PassStatus {
+    /// The log index at which the latest pass began.
+    index: u64,
     running: Option<PassProgress>,
     error: String,
 }
@@ -153,6 +155,8 @@ fn determine_outcome(before: &NodeHealth, current: &NodeHealth, index: u64) -> N
     }
     let content = current.content.as_ref().filter(|content| content.index == index);
     let error = &current.verification.error;
+    let is_earlier_error =
+        current.verification.index == before.verification.index && *error == before.verification.error;
     match (content, &current.verification.running) {
         (None, Some(progress)) => NodeOutcome::Running {
             percent: progress.percent,
@@ -160,8 +164,7 @@ fn determine_outcome(before: &NodeHealth, current: &NodeHealth, index: u64) -> N
         (None, None) if error.is_empty() => {
             NodeOutcome::Waiting("the node did not complete the verification".to_owned())
         }
-        // The error may be left over from an earlier pass.
-        (None, None) if *error == before.verification.error => NodeOutcome::Waiting(error.clone()),
+        (None, None) if is_earlier_error => NodeOutcome::Waiting(error.clone()),
         _ if !current.corruption.is_empty() => NodeOutcome::Corrupt(current.corruption.clone()),
         (None, None) => NodeOutcome::NotChecked(error.clone()),
         (Some(_), _) if current.intact.is_none() => {

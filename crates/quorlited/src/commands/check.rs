@@ -30,7 +30,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
 /// The arguments of `quorlited check`.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Prints one line per check, and does not modify any files unless --reindex is given.
+    after_help = "Prints one line per check, and does not modify any files unless --accept or --reindex is given.
 Exit status: 0 if the files are intact, 1 if corruption was found, 2 if the check could not run (e.g. the node is running)."
 )]
 pub struct CheckArguments {
@@ -39,6 +39,10 @@ pub struct CheckArguments {
     /// Print the results as one JSON document.
     #[arg(long)]
     json: bool,
+    /// Before checking, accept the database file as it is by rebuilding its page checksums; a damaged page is then
+    /// served with whatever it contains; back up the directory first.
+    #[arg(long)]
+    accept: bool,
     /// Before checking, rebuild the database's indexes from its tables; the rebuild is kept only if it repairs the
     /// database; back up the directory first.
     #[arg(long)]
@@ -47,8 +51,16 @@ pub struct CheckArguments {
 
 /// Runs the command, and returns its exit code.
 pub fn run(arguments: &CheckArguments) -> ExitCode {
+    // Ignore write errors: if stdout or stderr is closed, the exit code still reports the result.
+    if arguments.accept {
+        let _ = writeln!(io::stderr(), "rebuilding the page checksums");
+        if let Err(error) = store::recovery::check::accept_database(&arguments.directory) {
+            let _ = writeln!(io::stderr(), "could not accept the database: {}", error_chain(&error));
+            return ExitCode::from(EXIT_NOT_CHECKED);
+        }
+        let _ = writeln!(io::stderr(), "accepted the database");
+    }
     if arguments.reindex {
-        // Ignore write errors: if stdout or stderr is closed, the exit code still reports the result.
         let _ = match store::recovery::check::rebuild_indexes(&arguments.directory).map_err(|error| error_chain(&error))
         {
             Ok(_) => writeln!(io::stderr(), "rebuilt the indexes"),
@@ -58,11 +70,12 @@ pub fn run(arguments: &CheckArguments) -> ExitCode {
             ),
         };
     }
-    check_and_report(&arguments.directory, arguments.json)
+    check_and_report(arguments)
 }
 
-/// Runs all checks on `dir`, prints the findings and a summary, and returns the exit code.
-fn check_and_report(dir: &Path, is_json: bool) -> ExitCode {
+/// Runs all checks, prints the findings and a summary, and returns the exit code.
+fn check_and_report(arguments: &CheckArguments) -> ExitCode {
+    let (dir, is_json) = (arguments.directory.as_path(), arguments.json);
     let reporter = Arc::new(FindingReporter::new(is_json));
     let listener: Arc<dyn CheckListener> = Arc::<FindingReporter>::clone(&reporter);
     let result = store::recovery::check::check(dir, listener).map_err(|error| error_chain(&error));
@@ -80,6 +93,7 @@ fn check_and_report(dir: &Path, is_json: bool) -> ExitCode {
     let summary = match &result {
         Err(reason) => format!("could not run the check: {reason}"),
         Ok(()) if corrupt_count == 0 => format!("{} is intact", dir.display()),
+        Ok(()) if arguments.accept => format!("{} is still corrupt (problems found: {corrupt_count})", dir.display()),
         Ok(()) => format!(
             "{} is corrupt (problems found: {corrupt_count}); nothing was changed",
             dir.display()

@@ -36,10 +36,13 @@ fn only_the_first_argument_selects_a_subcommand() {
 #[test]
 fn options_take_one_or_two_dashes_and_appear_anywhere() {
     for (line, expected) in [
-        ("check check", r#"directory: "check", json: false, reindex: false"#),
+        (
+            "check check",
+            r#"directory: "check", json: false, accept: false, reindex: false"#,
+        ),
         (
             "check --reindex d -json",
-            r#"directory: "d", json: true, reindex: true"#,
+            r#"directory: "d", json: true, accept: false, reindex: true"#,
         ),
         ("check -- -json", r#"directory: "-json", json: false"#),
         (

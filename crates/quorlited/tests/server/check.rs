@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use hyper::Method;
 use launcher::{Addresses, TestServer};
 use serde_json::Value;
 
@@ -64,6 +65,7 @@ async fn killed_node_passes_the_check() {
         "ok       identity",
         "ok       log",
         "ok       wal",
+        "ok       checksums",
         "ok       database",
         "ok       consistency",
     ] {
@@ -170,4 +172,61 @@ async fn several_corruptions_have_one_remedy() {
     let (_, out, _) = run_check(&dir);
     assert_eq!(out.matches("CORRUPT").count(), 2, "{out}");
     assert_eq!(out.matches("remedy:").count(), 1, "{out}");
+}
+
+#[tokio::test]
+async fn sole_voter_keeps_its_database_by_following_the_remedy_for_a_corrupt_log() {
+    let (temp_dir, dir, addresses) = create_killed_node_dir().await;
+    flip_bit(&dir.join("log/0000000000000001.log"), b"a row that can be found", 3);
+    let (_, out, _) = run_check(&dir);
+    assert!(out.contains("move only the `log` directory"), "{out}");
+    fs::rename(dir.join("log"), temp_dir.path().join("corrupt-log")).unwrap();
+    let server = TestServer::spawn(&dir, &addresses, &[]);
+    server.wait_ready().await;
+    let count = server.post_text("/db/query", r#"["SELECT count(*) FROM t"]"#).await;
+    assert!(count.contains("[[30]]"), "{count}");
+}
+
+#[tokio::test]
+async fn damaged_page_is_neither_served_nor_backed_up_until_it_is_accepted() {
+    const QUERY: &str = r#"["SELECT text FROM t ORDER BY id DESC LIMIT 1"]"#;
+    let (_temp_dir, dir, addresses) = create_killed_node_dir().await;
+    let database = dir.join("db.sqlite");
+    // Another program moves the rows from the WAL to the file, and the node computes their checksums.
+    rusqlite::Connection::open(&database)
+        .unwrap()
+        .execute_batch("SELECT * FROM t")
+        .unwrap();
+    let (code, out, _) = run_check(&dir);
+    assert!(
+        code == Some(0) && out.contains("the next startup rebuilds the checksums"),
+        "{out}"
+    );
+    assert_node_starts(&dir, &addresses).await;
+    let page = flip_bit(&database, b"a row that can be found", 0) / 4096 + 1;
+    let damage = format!("page {page} failed its checksum");
+    let (code, out, _) = run_check(&dir);
+    assert!(
+        code == Some(1) && out.contains(&damage) && out.contains("--accept"),
+        "{out}"
+    );
+
+    let mut server = TestServer::spawn(&dir, &addresses, &[]);
+    server.expect_alarms();
+    server.wait_ready().await;
+    let result = server.post_text("/db/query", QUERY).await;
+    assert!(result.contains(&damage), "{result}");
+    for target in ["/db/backup", "/db/backup?vacuum", "/db/backup?fmt=sql"] {
+        let response = server.try_send(Method::GET, target, &[], "").await;
+        // A response that has already begun is aborted.
+        assert!(!response.is_ok_and(|response| response.status == 200), "{target}");
+    }
+    server.stop().await;
+
+    let (code, out, err) = run_quorlited(&["check", "--accept", dir.to_str().unwrap()]);
+    assert_eq!(code, Some(0), "{out}{err}");
+    let server = TestServer::spawn(&dir, &addresses, &[]);
+    server.wait_ready().await;
+    let result = server.post_text("/db/query", QUERY).await;
+    assert!(result.contains("` row that can be found"), "{result}");
 }

@@ -1,6 +1,7 @@
 //! Tests that a consistency check detects corruption, and that the node resyncs or, without an intact copy, keeps
 //! serving.
 
+use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use launcher::{Addresses, MISMATCH_MESSAGE, TestServer};
@@ -35,10 +36,9 @@ async fn write_until_marker_is_checkpointed(writer: &TestServer, database: &Path
 }
 
 fn flip_bit_in_marker(database: &Path) {
-    let mut bytes = std::fs::read(database).unwrap();
-    let at = find_marker(database).unwrap();
-    bytes[at] ^= 1;
-    std::fs::write(database, bytes).unwrap();
+    let at = find_marker(database).unwrap() as u64;
+    let file = std::fs::File::options().write(true).open(database).unwrap();
+    file.write_all_at(&[MARKER[0] ^ 1], at).unwrap();
 }
 
 #[tokio::test]
@@ -63,15 +63,12 @@ async fn corrupt_page_is_detected_and_the_node_resyncs() {
     };
     third.stop().await;
     flip_bit_in_marker(&database);
-    let third = TestServer::spawn(&cluster.dir(2), &addresses, &[&["-node-id", "n3"], &args[..]].concat());
+    let mut third = TestServer::spawn(&cluster.dir(2), &addresses, &[&["-node-id", "n3"], &args[..]].concat());
+    third.expect_alarms();
     third.wait_ready().await;
-    // The corruption is not detected yet, because pages have no checksums.
-    let read = "/db/query?level=none&q=SELECT+a+FROM+t";
-    assert!(!third.get(read).await.body.contains(&needle));
 
     let verify = third.post("/quorlite/verify", "").await;
     assert_eq!(verify.status, 200, "{}", verify.body);
-    let index = verify.json()["index"].as_u64().unwrap();
     let status = third
         .wait_for("/status?key=store.divergence", |response| {
             response.json()["resyncs"] == 1 && response.json()["quarantined"] == false
@@ -79,10 +76,8 @@ async fn corrupt_page_is_detected_and_the_node_resyncs() {
         .await
         .json();
     let reason = status["last_quarantine"].as_str().unwrap();
-    assert!(
-        reason.starts_with(&format!("the content hash at index {index} differs from the majority")),
-        "{reason}"
-    );
+    assert!(reason.contains("failed its checksum"), "{reason}");
+    let read = "/db/query?level=none&q=SELECT+a+FROM+t";
     third.wait_for(read, |response| response.body.contains(&needle)).await;
     third.wait_ready().await;
     third.wait_for_log("name=replica_repaired").await;
@@ -95,6 +90,39 @@ async fn corrupt_page_is_detected_and_the_node_resyncs() {
     cluster.nodes.push(third);
     assert_same_content(&cluster.nodes).await;
     assert!(!cluster.dir(2).join("quarantine").exists());
+}
+
+#[tokio::test]
+async fn queued_write_survives_a_damaged_page_on_the_leader() {
+    let mut cluster = TestCluster::form().await;
+    let source = tempfile::NamedTempFile::new().unwrap();
+    let create = format!("CREATE TABLE t AS SELECT '{}' AS a", String::from_utf8_lossy(MARKER));
+    rusqlite::Connection::open(source.path())
+        .unwrap()
+        .execute_batch(&create)
+        .unwrap();
+    // After a load, the page is in the file, and no connection has cached it.
+    let leader = &mut cluster.nodes[0];
+    leader.expect_alarms();
+    let (status, body) = leader
+        .post_bytes("/db/load", std::fs::read(source.path()).unwrap().into())
+        .await;
+    assert_eq!(status, 200, "{body}");
+    flip_bit_in_marker(&cluster.dir(0).join("db.sqlite"));
+
+    let queued = cluster.nodes[0]
+        .post("/db/execute?queue&wait", r#"["INSERT INTO t VALUES('queued')"]"#)
+        .await;
+    assert!(
+        queued.status == 200 && !queued.body.contains("error"),
+        "{}",
+        queued.body
+    );
+    let count = "/db/query?level=none&q=SELECT+count(*)+FROM+t";
+    cluster.nodes[1]
+        .wait_for(count, |response| response.body.contains("[[2]]"))
+        .await;
+    cluster.nodes[0].wait_for_log("failed its checksum").await;
 }
 
 #[tokio::test]

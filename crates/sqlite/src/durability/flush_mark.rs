@@ -15,18 +15,20 @@
 //!
 //! * If the file exists, it covers every commit that has been reported as durable. It is removed if it cannot be updated.
 //! * Its applied index is in a frame that it covers. That is not true of the floor.
-//! * No frame above the floor is in the database file, because the head blocks the checkpoints of other programs. The
-//!   file is not written before they are blocked, and an orderly stop removes it.
+//! * No checkpoint of this node has copied a frame above the floor. Another program may have done so while the node was
+//!   down, but it updates no page checksum. The WAL is therefore cut only if the checksums prove that the file is
+//!   unchanged.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
-use crate::durability::wal_validation;
+use crate::durability::database_file::{DatabaseFile, WalContent};
 use crate::error::Error;
 use crate::ffi::database_lock::DatabaseLock;
+use crate::storage::checksums::PageChecksums;
+use crate::storage::checksums::file::{PageCheck, SumAccess, SumFile};
 use crate::storage::wal::{FileAccess, WalFloor, WalFrameReader};
 use crate::storage::{disk, wal};
-use crate::system_tables::SystemTableStatus;
 
 /// The flush mark of an open database.
 pub(crate) struct FlushMark {
@@ -104,22 +106,14 @@ pub enum RewindOutcome {
     Skipped(&'static str),
 }
 
-/// The indexes that limit how far [`rewind_wal`] may go back.
-#[derive(Clone, Copy, Debug)]
-pub struct RewindLimits {
-    /// The index of the last entry that was purged from the log, or 0. The database never ends before this entry.
-    pub purged_index: u64,
-    /// The applied index of the database, including its WAL.
-    pub applied_index: u64,
-}
-
 /// Drops the commits of `database` that were never made durable, if that is safe. This process must have validated the
-/// database by opening it, and must have closed it again.
+/// database by opening it, and must have closed it again. `purged_index` is the index of the last entry that was purged
+/// from the log, or 0. The database never ends before that entry.
 ///
 /// # Errors
 ///
 /// Fails if the files cannot be locked, read, truncated or fsynced.
-pub fn rewind_wal(database: &Path, limits: RewindLimits) -> Result<RewindOutcome, Error> {
+pub fn rewind_wal(database: &Path, purged_index: u64) -> Result<RewindOutcome, Error> {
     let lock = DatabaseLock::acquire(database)?;
     if lock.access() == FileAccess::Shared {
         return Ok(RewindOutcome::Skipped("another program has the database open"));
@@ -127,12 +121,8 @@ pub fn rewind_wal(database: &Path, limits: RewindLimits) -> Result<RewindOutcome
     let Ok(Some(mark)) = wal::read_floor(&mark_path(database)) else {
         return Ok(RewindOutcome::Skipped("the position of the last fsync is unknown"));
     };
-    if mark.applied_index < limits.purged_index {
+    if mark.applied_index < purged_index {
         return Ok(RewindOutcome::Skipped("the Raft log does not reach back far enough"));
-    }
-    // Another program may have run a checkpoint while this node was down.
-    if is_checkpointed(database, limits.applied_index)? {
-        return Ok(RewindOutcome::Skipped("the entries have been checkpointed"));
     }
     let floor = wal::read_floor(&wal::floor_path(database))?;
     let path = disk::sidecar_path(database, "-wal");
@@ -146,10 +136,15 @@ pub fn rewind_wal(database: &Path, limits: RewindLimits) -> Result<RewindOutcome
     let kept_frames = current.map(|position| position.frames).max().unwrap_or(0);
     frames.read_valid_frames(kept_frames).map_err(read_error())?;
     let kept_bytes = frames.offset();
-    let ends_with_commit = frames.committed_frames() == kept_frames;
-    frames.read_valid_frames(u32::MAX).map_err(read_error())?;
-    if !ends_with_commit || frames.committed_frames() <= kept_frames {
+    let kept = WalContent::read_through(database, kept_frames)?;
+    let whole = WalContent::read(database)?;
+    if kept.committed_frames != kept_frames || whole.committed_frames <= kept_frames {
         return Ok(RewindOutcome::Skipped("the entries have been made durable"));
+    }
+    if !is_file_unchanged(database, &lock, &kept, &whole)? {
+        return Ok(RewindOutcome::Skipped(
+            "another program may have checkpointed the entries",
+        ));
     }
     // The next connection rebuilds the WAL index, because no other connection has it open.
     let truncated = disk::open_file(&path, File::options().write(true)).and_then(|file| {
@@ -160,14 +155,39 @@ pub fn rewind_wal(database: &Path, limits: RewindLimits) -> Result<RewindOutcome
     Ok(RewindOutcome::Rewound)
 }
 
-/// Returns whether a checkpoint has copied the whole WAL, which ends at `applied_index`, into the file of `database`.
-fn is_checkpointed(database: &Path, applied_index: u64) -> Result<bool, Error> {
-    match wal_validation::read_status_without_wal(database) {
-        Ok(SystemTableStatus::Present(state)) => Ok(state.applied.is_some_and(|at| at.index == applied_index)),
-        // Until the first checkpoint of a loaded file, its system tables exist only in the WAL.
-        Ok(SystemTableStatus::Empty | SystemTableStatus::Foreign | SystemTableStatus::Unsupported(_)) => Ok(false),
-        // A partial checkpoint can leave the header and the schema inconsistent with the other pages.
-        Err(error) if error.is_corruption() => Ok(false),
-        Err(error) => Err(error),
+/// Returns whether the checksums prove that the file of `database` is as the `kept` commits need it, i.e. that no
+/// checkpoint has copied a later commit of the `whole` WAL. A mismatch is not damage, because the WAL replaces that
+/// page.
+fn is_file_unchanged(
+    database: &Path,
+    lock: &DatabaseLock,
+    kept: &WalContent,
+    whole: &WalContent,
+) -> Result<bool, Error> {
+    let sums = SumFile::open(database, SumAccess::ReadOnly)?;
+    let (Some(checksums), Some(sums)) = (PageChecksums::find(database), sums) else {
+        return Ok(false);
+    };
+    // Opening the database starts the verification again.
+    checksums.stop();
+    let file = DatabaseFile::through_connection(lock.connection(), database, sums.header().page_bytes)?;
+    let kept_pages = kept.frames.collect_pages(1..=kept.committed_frames);
+    let kept_page_count = kept.page_count.unwrap_or(file.page_count());
+    let dropped_frames = whole
+        .frames
+        .list_latest(kept.committed_frames + 1..=whole.committed_frames);
+    let overwritable_pages = dropped_frames.into_iter().map(|frame| whole.frames.get(frame).page);
+    // A checkpoint that completes also truncates the file.
+    let missing_pages = file.page_count() + 1..=kept_page_count;
+    let mut content = vec![0; file.page_bytes()];
+    for page in overwritable_pages.chain(missing_pages) {
+        if page > kept_page_count || kept_pages.contains(page) {
+            continue;
+        }
+        file.read(page, &mut content)?;
+        if sums.read(page, 1)?[0].check(page, &content) != PageCheck::Matches {
+            return Ok(false);
+        }
     }
+    Ok(true)
 }

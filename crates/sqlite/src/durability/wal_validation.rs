@@ -102,7 +102,7 @@ fn is_file_behind(path: &Path, applied_index: u64) -> Result<bool, Error> {
 }
 
 /// Reads the system tables from the file at `path`, ignoring its WAL. Modifies no file.
-pub(crate) fn read_status_without_wal(path: &Path) -> Result<SystemTableStatus, Error> {
+fn read_status_without_wal(path: &Path) -> Result<SystemTableStatus, Error> {
     // The read-only VFS does not track locks, so closing its file would release this process's lock on the database.
     let vfs = vfs::ensure_registered(path, VfsClock::Wall)?;
     system_tables::read_status(&open::open_immutable(path, &vfs)?)

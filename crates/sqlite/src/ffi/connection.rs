@@ -565,8 +565,8 @@ pub(crate) fn load_extension(connection: &Connection, path: &Path) -> Result<(),
 /// second attempt, for which it has appended `.so` to the path.
 fn find_loader_error(path: &Path) -> Option<String> {
     let path = CString::new(path.as_os_str().as_bytes()).ok()?;
-    // SAFETY: the operator chose the library, and `path` ends with NUL. The result of `dlerror` is null, or a string that
-    // stays valid until this thread calls the loader again.
+    // SAFETY: the operator chose the library, and `path` ends with NUL. The result of `dlerror` is null, or a string
+    // that stays valid until this thread calls the loader again.
     unsafe {
         let library = libc::dlopen(path.as_ptr(), libc::RTLD_NOW);
         if !library.is_null() {

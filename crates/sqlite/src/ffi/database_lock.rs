@@ -68,6 +68,11 @@ impl DatabaseLock {
         self.access
     }
 
+    /// Returns the connection that holds the lock. It must not run a statement.
+    pub(crate) fn connection(&self) -> &Connection {
+        &self.connection
+    }
+
     /// Tries once to raise the lock to `level`, and returns SQLite's result code.
     fn raise_to(&self, level: c_int) -> c_int {
         // SAFETY: the file stays open as long as the connection, which no other thread is using.

@@ -15,11 +15,13 @@
 //!   `vfs` module syncs the directory after deletions.
 //! * Before a checkpoint copies WAL frames into the writer's database, the number of frames is durably recorded as the
 //!   *WAL floor*. If any of those frames is later lost, the node detects the corruption at startup (invariant D7).
+//! * Every page of a node's database or its WAL is [verified](PageChecksums) when it is read. SQLite is therefore not
+//!   allowed to read part of a page, or to map the file into memory.
 //! * The WAL index is read only while SQLite has it mapped for this file, which `shm_map` and `shm_unmap` track.
 //! * The files of the write connection use a private WAL index and withhold commit checksums; see [`Head`].
 #![allow(unsafe_code)]
 
-use std::cell::{Cell, OnceCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::ffi::{c_char, c_int, c_void};
 use std::hash::{BuildHasher, RandomState};
 use std::os::unix::ffi::OsStrExt;
@@ -27,12 +29,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{io, ptr, slice};
 
+use protocol::fault;
 use rusqlite::ffi;
 use rusqlite::ffi::{sqlite3_file, sqlite3_int64, sqlite3_io_methods};
 
 use crate::error::Error;
 use crate::ffi::head::Head;
 use crate::ffi::shared_index::{BACKFILL_LOCK, LockRange};
+use crate::storage::checksums::file::SumCache;
+use crate::storage::checksums::{PageChecksums, VerifyFailure};
 use crate::storage::disk::{FailureCause, FaultAction, FileFaults, LocalFailure};
 use crate::storage::wal::WalFloor;
 use crate::storage::wal::index::{IndexRegion, WalState};
@@ -88,6 +93,8 @@ pub(super) struct OpenedFile {
     pub(super) maintains_floor: bool,
     /// For a WAL, the database file of the same connection.
     pub(super) database: Option<*mut sqlite3_file>,
+    /// Set if this is the database file of a node.
+    pub(super) checksums: Option<Arc<PageChecksums>>,
     pub(super) injector: Option<Arc<dyn FileFaults>>,
 }
 
@@ -110,7 +117,7 @@ struct FileState {
     before_copy: OnceCell<BeforeCopy>,
     /// Set if the file belongs to a checkpointer, which must get the backfill lock from this head.
     checkpointed_head: OnceCell<Arc<Head>>,
-    /// Whether writes are blocked because the WAL floor could not be recorded.
+    /// Whether writes are blocked because a frame is damaged or the WAL floor could not be recorded.
     is_write_blocked: Cell<bool>,
     /// Whether the directory has been fsynced since the file was opened.
     is_dir_synced: Cell<bool>,
@@ -119,11 +126,14 @@ struct FileState {
     /// Set if the file belongs to the write connection.
     head: OnceCell<Arc<Head>>,
     is_wal: bool,
+    /// Set if this is the database file of a node, or its WAL.
+    checksums: Option<Arc<PageChecksums>>,
+    sum_cache: RefCell<SumCache>,
     injector: Option<Arc<dyn FileFaults>>,
 }
 
 static IO_METHODS: sqlite3_io_methods = sqlite3_io_methods {
-    iVersion: 3,
+    iVersion: 2,
     xClose: Some(close),
     xRead: Some(read),
     xWrite: Some(write),
@@ -140,8 +150,8 @@ static IO_METHODS: sqlite3_io_methods = sqlite3_io_methods {
     xShmLock: Some(shm_lock),
     xShmBarrier: Some(shm_barrier),
     xShmUnmap: Some(shm_unmap),
-    xFetch: Some(fetch),
-    xUnfetch: Some(unfetch),
+    xFetch: None,
+    xUnfetch: None,
 };
 
 /// Returns the unix VFS's file that is embedded in `file`.
@@ -166,10 +176,11 @@ pub(super) unsafe fn wrap_file(file: *mut sqlite3_file, opened: OpenedFile) {
         dir,
         maintains_floor,
         database,
+        checksums,
         injector,
     } = opened;
     // SAFETY: guaranteed by the caller.
-    let head = database.map(|database| unsafe { state(database) }.head.clone());
+    let database = database.map(|database| unsafe { state(database) });
     let state = Box::into_raw(Box::new(FileState {
         path,
         _temporary: temporary,
@@ -184,8 +195,10 @@ pub(super) unsafe fn wrap_file(file: *mut sqlite3_file, opened: OpenedFile) {
         is_write_blocked: Cell::new(false),
         is_dir_synced: Cell::new(false),
         index: Cell::new(ptr::null()),
-        is_wal: head.is_some(),
-        head: head.unwrap_or_default(),
+        is_wal: database.is_some(),
+        head: database.map(|database| database.head.clone()).unwrap_or_default(),
+        checksums: database.map_or(checksums, |database| database.checksums.clone()),
+        sum_cache: RefCell::default(),
         injector,
     }));
     // SAFETY: guaranteed by the caller.
@@ -375,6 +388,57 @@ impl FileState {
         Ok(())
     }
 
+    /// Verifies `data`, which has been read at `offset`, and returns SQLite's result code for a failure.
+    fn verify_read(&self, offset: u64, data: &[u8]) -> Result<(), c_int> {
+        let Some(checksums) = &self.checksums else {
+            return Ok(());
+        };
+        let header_bytes = wal::FRAME_HEADER_BYTES as usize;
+        let verified = if !self.is_wal {
+            checksums.verify_file_read(offset, data, &mut self.sum_cache.borrow_mut())
+        } else if data.len().is_power_of_two() {
+            checksums.verify_wal_read(offset, data)
+        } else if self.head_of_wal().is_some() && data.len() > header_bytes {
+            // After a cache spill, the writer reads whole frames to compute their checksums again. Recovery on another
+            // connection also reads whole frames, but expects some to be invalid.
+            checksums.verify_wal_read(offset + wal::FRAME_HEADER_BYTES, &data[header_bytes..])
+        } else {
+            Ok(())
+        };
+        verified.map_err(|failure| match failure {
+            VerifyFailure::Damaged => ffi::SQLITE_CORRUPT,
+            VerifyFailure::SumsUnreadable => ffi::SQLITE_IOERR_READ,
+        })
+    }
+
+    /// Records the checksum of `data`, which has been written at `offset`. Returns SQLite's result code.
+    fn record_write(&self, offset: u64, data: &[u8]) -> c_int {
+        if let Some(checksums) = self.checksums.as_ref().filter(|_| self.is_wal) {
+            checksums.record_wal_write(offset, data);
+        }
+        self.update_page_sums(ffi::SQLITE_IOERR_WRITE, |checksums| {
+            checksums.record_file_write(offset, data)
+        })
+    }
+
+    /// Calls `update` if this is the database file of a node. If that fails, records the failure and returns `code`.
+    fn update_page_sums(&self, code: c_int, update: impl FnOnce(&PageChecksums) -> Result<(), Error>) -> c_int {
+        let checksums = self.checksums.as_deref().filter(|_| !self.is_wal);
+        let Some(Err(error)) = checksums.map(update) else {
+            return ffi::SQLITE_OK;
+        };
+        disk::record_failure(LocalFailure {
+            operation: "record the page checksums of",
+            path: self.path.clone(),
+            message: match &error {
+                Error::Io { source, .. } => source.to_string(),
+                error => error.to_string(),
+            },
+            cause: FailureCause::from_error(&error),
+        });
+        code
+    }
+
     fn injected_fault_action(&self, hook: impl FnOnce(&dyn FileFaults, &Path) -> FaultAction) -> FaultAction {
         match (&self.injector, &self.path) {
             (Some(injector), Some(path)) => hook(injector.as_ref(), path),
@@ -425,7 +489,11 @@ unsafe extern "C" fn read(file: *mut sqlite3_file, buffer: *mut c_void, length: 
             FaultAction::Fail | FaultAction::Full => ffi::SQLITE_IOERR_READ,
         };
         match code {
-            ffi::SQLITE_OK | ffi::SQLITE_IOERR_SHORT_READ => code,
+            // After a short read, the rest of the buffer is zero. That is damage if the file has lost those pages.
+            ffi::SQLITE_OK | ffi::SQLITE_IOERR_SHORT_READ => {
+                let data = slice::from_raw_parts(buffer.cast::<u8>(), length as usize);
+                state.verify_read(offset as u64, data).err().unwrap_or(code)
+            }
             code => state.record_failure("read", code),
         }
     }
@@ -460,7 +528,7 @@ unsafe extern "C" fn write(
         let data = withheld.as_ref().map_or(data, |header| header);
         let buffer = data.as_ptr().cast();
         if state.is_write_blocked.get() {
-            // Raising the WAL floor failed, and that failure has already been recorded.
+            // Preparing the checkpoint failed, and that failure has already been recorded.
             return ffi::SQLITE_IOERR_WRITE;
         }
         if state.size.get() == 0 {
@@ -488,7 +556,7 @@ unsafe extern "C" fn write(
             code => code,
         };
         match code {
-            ffi::SQLITE_OK => code,
+            ffi::SQLITE_OK => state.record_write(offset as u64, data),
             code => state.record_failure("write", code),
         }
     }
@@ -499,8 +567,14 @@ unsafe extern "C" fn truncate(file: *mut sqlite3_file, size: sqlite3_int64) -> c
     unsafe {
         let state = state(file);
         if state.is_write_blocked.get() {
-            // Raising the WAL floor failed, and that failure has already been recorded.
+            // Preparing the checkpoint failed, and that failure has already been recorded.
             return ffi::SQLITE_IOERR_TRUNCATE;
+        }
+        let code = state.update_page_sums(ffi::SQLITE_IOERR_TRUNCATE, |checksums| {
+            checksums.prepare_truncation(size as u64)
+        });
+        if code != ffi::SQLITE_OK {
+            return code;
         }
         state.record_truncation(size as u64);
         let code = match state.injected_fault_action(|injector, path| injector.on_truncate(path, size as u64)) {
@@ -554,7 +628,7 @@ unsafe extern "C" fn sync(file: *mut sqlite3_file, flags: c_int) -> c_int {
         if let (Some(injector), Some(path)) = (&state.injector, &state.path) {
             injector.after_sync(path);
         }
-        code
+        state.update_page_sums(ffi::SQLITE_IOERR_FSYNC, PageChecksums::sync)
     }
 }
 
@@ -607,8 +681,13 @@ unsafe fn grant_checkpoint_space(file: *mut sqlite3_file, final_size: u64) {
     // SAFETY: guaranteed by the caller, and `size` is writable.
     unsafe {
         let state = state(file);
-        let fits = call!(file, xFileSize, ffi::SQLITE_IOERR_FSTAT, &raw mut size) == ffi::SQLITE_OK
-            && disk::fits_checkpoint(state.dir, final_size.saturating_sub(size as u64));
+        let is_measured = call!(file, xFileSize, ffi::SQLITE_IOERR_FSTAT, &raw mut size) == ffi::SQLITE_OK;
+        let growth = final_size.saturating_sub(size as u64);
+        let needed = state
+            .checkpointed_head
+            .get()
+            .map_or(growth, |head| head.add_sum_bytes(growth));
+        let fits = is_measured && disk::fits_checkpoint(state.dir, needed);
         state.granted_size.set(if fits { final_size } else { 0 });
     }
 }
@@ -632,6 +711,8 @@ unsafe fn raise_floor_before_checkpoint(file: *mut sqlite3_file) {
             return;
         };
         let raised = match read_checkpoint_floor(file) {
+            // A damaged frame below the floor would make the whole database unusable after a restart.
+            Some(floor) if !verify_frames_to_copy(state, floor.frames) => return state.is_write_blocked.set(true),
             Some(floor) => {
                 let prepared = state.before_copy.get().map_or(Ok(()), |before_copy| before_copy());
                 let raised = prepared.and_then(|()| wal::raise_floor(database, floor));
@@ -649,6 +730,16 @@ unsafe fn raise_floor_before_checkpoint(file: *mut sqlite3_file) {
             });
         }
     }
+}
+
+/// Returns whether the frames that a starting checkpoint is going to copy, up to `last_frame`, are intact. Records the
+/// failure otherwise.
+fn verify_frames_to_copy(state: &FileState, last_frame: u32) -> bool {
+    fault!(NoCheckpointVerification, return true);
+    // SAFETY: while `index` is set, the region is mapped. It consists only of atomics.
+    let backfilled = unsafe { state.index.get().as_ref() }.map_or(0, IndexRegion::backfilled);
+    let head = state.checkpointed_head.get();
+    head.is_none_or(|head| head.verify_frames(backfilled + 1..=last_frame))
 }
 
 /// Returns the floor for the checkpoint that is starting on `file`, based on the frame limit that SQLite stored in the
@@ -677,7 +768,7 @@ unsafe extern "C" fn sector_size(file: *mut sqlite3_file) -> c_int {
 
 unsafe extern "C" fn device_characteristics(file: *mut sqlite3_file) -> c_int {
     // SAFETY: `file` is open.
-    unsafe { call!(file, xDeviceCharacteristics, 0) }
+    unsafe { call!(file, xDeviceCharacteristics, 0) & !ffi::SQLITE_IOCAP_SUBPAGE_READ }
 }
 
 unsafe extern "C" fn shm_map(
@@ -732,24 +823,6 @@ unsafe extern "C" fn shm_unmap(file: *mut sqlite3_file, delete: c_int) -> c_int 
         state(file).index.set(ptr::null());
         call!(file, xShmUnmap, ffi::SQLITE_OK, delete)
     }
-}
-
-unsafe extern "C" fn fetch(
-    file: *mut sqlite3_file,
-    offset: sqlite3_int64,
-    length: c_int,
-    out: *mut *mut c_void,
-) -> c_int {
-    // SAFETY: `file` is open, and `out` is writable. If no mapping is returned, SQLite falls back to a read.
-    unsafe {
-        *out = ptr::null_mut();
-        call!(file, xFetch, ffi::SQLITE_OK, offset, length, out)
-    }
-}
-
-unsafe extern "C" fn unfetch(file: *mut sqlite3_file, offset: sqlite3_int64, mapping: *mut c_void) -> c_int {
-    // SAFETY: `file` is open; `mapping` came from `fetch`.
-    unsafe { call!(file, xUnfetch, ffi::SQLITE_OK, offset, mapping) }
 }
 
 /// Returns `code`, and records it if it is an I/O, disk-full or memory error. Codes such as `SQLITE_BUSY` are not

@@ -93,6 +93,9 @@ impl ForkSnapshot {
                 return Err(PageUnavailable);
             }
             if let Err(message) = read {
+                if disk::describe_damage().is_some() {
+                    return Err(PageUnavailable);
+                }
                 disk::record_failure(LocalFailure {
                     operation: "read a snapshot page",
                     path: None,

@@ -288,8 +288,9 @@ unsafe extern "C" fn read_database(
         match &*state(file).snapshot.borrow() {
             Some(snapshot) => match snapshot.read(offset as u64, buffer) {
                 Ok(filled) => finish_read(buffer, filled),
-                // If the read failed because of a disk or memory failure, `ForkSnapshot::read` has already recorded
-                // that failure on this thread.
+                // If the read failed because of a disk failure or a damaged page, `ForkSnapshot::read` has already
+                // recorded that failure on this thread.
+                Err(_) if disk::describe_damage().is_some() => ffi::SQLITE_CORRUPT,
                 Err(_) => ffi::SQLITE_IOERR_READ,
             },
             // SQLite reads the header while opening the connection, before a snapshot is attached.

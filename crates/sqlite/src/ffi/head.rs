@@ -38,6 +38,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ffi::c_int;
 use std::fs::{File, OpenOptions};
+use std::ops::RangeInclusive;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::ptr::NonNull;
@@ -51,8 +52,10 @@ use rusqlite::{Connection, ffi};
 
 use crate::error::Error;
 use crate::ffi::shared_index::{CHECKPOINT_LOCK_OFFSET, LockRange, RESTART_LOCK, SharedIndex, index_error};
+use crate::storage::checksums::PageChecksums;
+use crate::storage::checksums::file::{SUM_BYTES, read_or_zero};
 use crate::storage::disk;
-use crate::storage::disk::FileFaults;
+use crate::storage::disk::{FailureCause, FileFaults, LocalFailure};
 use crate::storage::wal::index::{IndexHeader, IndexRegion, region_number};
 use crate::storage::wal::write::{CHECKSUM_OFFSET, FrameHeader, WalWrite};
 use crate::storage::wal::{FRAME_HEADER_BYTES, WAL_HEADER_BYTES};
@@ -70,6 +73,8 @@ pub(crate) struct Head {
     /// Closing this descriptor cannot release SQLite's POSIX locks, because SQLite does not lock the WAL file.
     wal: File,
     injector: Option<Arc<dyn FileFaults>>,
+    /// `None` for a scratch database.
+    checksums: Option<Arc<PageChecksums>>,
     page_bytes: u64,
     state: Mutex<State>,
 }
@@ -181,13 +186,17 @@ impl PendingPages {
         if page != 1 {
             self.required_count.fetch_max(position + 1, Ordering::Relaxed);
         }
-        let offset = self.head.frame_offset(frame) + FRAME_HEADER_BYTES + offset as u64;
-        disk::with_faults(
-            self.head.injector.as_deref(),
-            |faults| faults.on_read(&self.head.wal_path, offset, buffer.len()),
-            || Ok(()),
-        )?;
-        self.head.wal.read_exact_at(buffer, offset)
+        let mut content = vec![0; self.head.page_bytes as usize];
+        let content_offset = self.head.read_frame(frame, &mut content)?;
+        // The frames of a discarded commit are overwritten, which is not damage.
+        if let Some(checksums) = &self.head.checksums
+            && checksums.find_damaged_frame(content_offset, &content).is_some()
+            && (self.last_commit().is_discarded() || checksums.verify_wal_read(content_offset, &content).is_err())
+        {
+            return Err(io::ErrorKind::InvalidData.into());
+        }
+        buffer.copy_from_slice(&content[offset..][..buffer.len()]);
+        Ok(())
     }
 
     /// Records that a result depends on the head as a whole, e.g. on the size of the database.
@@ -225,6 +234,7 @@ impl Head {
         }
         Ok(Self {
             injector: disk::injector_for(&wal_path),
+            checksums: PageChecksums::find(path),
             database_path: path.to_owned(),
             wal_path,
             wal,
@@ -244,10 +254,11 @@ impl Head {
         })
     }
 
-    /// Discards the pending commits and releases the write lock. The write connection must not be used afterward.
-    pub(crate) fn close(&self) {
+    /// Discards the pending commits, and returns the locks, which the caller releases by dropping them. The write
+    /// connection must not be used afterward.
+    pub(crate) fn close(&self) -> Option<SharedIndex> {
         self.discard();
-        self.state.lock().shared = None;
+        self.state.lock().shared.take()
     }
 
     /// Copies the progress of checkpoints to the private index. If they have copied the whole WAL, the next transaction
@@ -268,8 +279,9 @@ impl Head {
         self.state.lock().block_outside_checkpoints()
     }
 
-    /// Runs `change_lock`, with which a checkpoint of this node locks or unlocks the backfill lock. That checkpoint holds
-    /// the checkpoint lock before and after, so no other program can use the moment in which the head has no lock.
+    /// Runs `change_lock`, with which a checkpoint of this node locks or unlocks the backfill lock. That checkpoint
+    /// holds the checkpoint lock before and after, so no other program can use the moment in which the head has no
+    /// lock.
     pub(super) fn hand_over_backfill_lock(&self, flags: c_int, change_lock: impl FnOnce() -> c_int) -> c_int {
         let mut state = self.state.lock();
         if let Some(shared) = &mut state.shared {
@@ -455,7 +467,58 @@ impl Head {
         let stored_bytes = self.database_path.metadata().map_or(checkpointed_bytes, |file| {
             file.len().min(checkpointed_bytes.max(file.blocks() * 512))
         });
-        (u64::from(pages.max(uncommitted_page_max)) * self.page_bytes).saturating_sub(stored_bytes)
+        self.add_sum_bytes((u64::from(pages.max(uncommitted_page_max)) * self.page_bytes).saturating_sub(stored_bytes))
+    }
+
+    /// Returns the page checksums, or `None` for a scratch database.
+    pub(crate) fn checksums(&self) -> Option<&PageChecksums> {
+        self.checksums.as_deref()
+    }
+
+    pub(crate) fn is_wal_file_empty(&self) -> bool {
+        self.wal.metadata().is_ok_and(|file| file.len() == 0)
+    }
+
+    /// Returns the disk space that `bytes` of new pages need together with their checksums.
+    pub(super) fn add_sum_bytes(&self, bytes: u64) -> u64 {
+        match self.checksums {
+            Some(_) => bytes + bytes / self.page_bytes * SUM_BYTES as u64,
+            None => bytes,
+        }
+    }
+
+    /// Returns whether the last frame of each page among `frames` is intact. Records the failure otherwise.
+    pub(super) fn verify_frames(&self, frames: RangeInclusive<u32>) -> bool {
+        let Some(checksums) = &self.checksums else { return true };
+        let mut content = vec![0; self.page_bytes as usize];
+        for frame in checksums.list_latest_frames(frames) {
+            match self.read_frame(frame, &mut content) {
+                Ok(offset) if checksums.verify_wal_read(offset, &content).is_ok() => {}
+                Ok(_) => return false,
+                Err(error) => {
+                    disk::record_failure(LocalFailure {
+                        operation: "read",
+                        path: Some(self.wal_path.clone()),
+                        message: error.to_string(),
+                        cause: FailureCause::Permanent,
+                    });
+                    return false;
+                }
+            }
+        }
+        true
+    }
+
+    /// Reads the page in `frame` without verifying it, and returns its offset in the WAL. Beyond the end of the file,
+    /// the content is zero.
+    fn read_frame(&self, frame: u32, content: &mut [u8]) -> io::Result<u64> {
+        let offset = self.frame_offset(frame) + FRAME_HEADER_BYTES;
+        disk::with_faults(
+            self.injector.as_deref(),
+            |faults| faults.on_read(&self.wal_path, offset, content.len()),
+            || Ok(()),
+        )?;
+        read_or_zero(&self.wal, offset, content).map(|()| offset)
     }
 
     fn frame_offset(&self, frame: u32) -> u64 {

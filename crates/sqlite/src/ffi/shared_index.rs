@@ -31,7 +31,9 @@ pub(super) const RESTART_LOCK: LockRange = LockRange { offset: 4, count: 4 };
 
 /// How long opening the index waits for another connection to release the write lock.
 const WRITE_LOCK_TIMEOUT: Duration = Duration::from_secs(5);
-const WRITE_LOCK_RETRY_DELAY: Duration = Duration::from_millis(5);
+/// How long to wait for another program's checkpoint, whose progress cannot be observed.
+const CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(60);
+const LOCK_RETRY_DELAY: Duration = Duration::from_millis(5);
 
 /// The `-shm` file and its write lock.
 pub(crate) struct SharedIndex {
@@ -48,7 +50,7 @@ unsafe impl Send for SharedIndex {}
 
 impl SharedIndex {
     /// Takes the write lock through `anchor`, which must have opened the WAL and must not be in a transaction.
-    pub(super) fn lock(anchor: Connection) -> Result<Self, Error> {
+    pub(crate) fn lock(anchor: Connection) -> Result<Self, Error> {
         let mut file: *mut ffi::sqlite3_file = ptr::null_mut();
         // SAFETY: the handle is alive, and `file` is writable.
         unsafe {
@@ -66,13 +68,45 @@ impl SharedIndex {
         loop {
             match index.change_lock(WRITE_LOCK, ffi::SQLITE_SHM_LOCK) {
                 ffi::SQLITE_OK => break,
-                ffi::SQLITE_BUSY if Instant::now() < deadline => thread::sleep(WRITE_LOCK_RETRY_DELAY),
+                ffi::SQLITE_BUSY if Instant::now() < deadline => thread::sleep(LOCK_RETRY_DELAY),
                 ffi::SQLITE_BUSY => return Err(index_error("the database is in use by another process")),
                 code => return Err(index_error(ffi::code_to_str(code))),
             }
         }
         index.is_locked = true;
         Ok(index)
+    }
+
+    /// Waits until no other program is running a checkpoint, and keeps them from starting one.
+    pub(crate) fn wait_for_checkpoints(&mut self) -> Result<(), Error> {
+        let deadline = Instant::now() + CHECKPOINT_TIMEOUT;
+        while !self.block_checkpoints() {
+            if Instant::now() >= deadline {
+                return Err(index_error(
+                    "another process is checkpointing the database; stop that process",
+                ));
+            }
+            thread::sleep(LOCK_RETRY_DELAY);
+        }
+        Ok(())
+    }
+
+    /// Releases the write lock, so that another connection of this process can take it. Checkpoints remain blocked.
+    pub(crate) fn unlock(&mut self) {
+        if std::mem::take(&mut self.is_locked) {
+            self.change_lock(WRITE_LOCK, ffi::SQLITE_SHM_UNLOCK);
+        }
+    }
+
+    /// Returns the number of frames that checkpoints have copied.
+    pub(crate) fn count_backfilled(&mut self) -> Result<u32, Error> {
+        let region = self.map(0).map_err(|code| index_error(ffi::code_to_str(code)))?;
+        Ok(region.backfilled())
+    }
+
+    /// Returns the connection that holds the locks. It must not run a statement.
+    pub(crate) fn anchor(&self) -> &Connection {
+        &self.anchor
     }
 
     /// Takes or releases exclusive locks. `action` is `SQLITE_SHM_LOCK` or `SQLITE_SHM_UNLOCK`.
@@ -153,9 +187,7 @@ impl Drop for SharedIndex {
     fn drop(&mut self) {
         // Closing the anchor would not release the lock while other connections of this process use the same file.
         self.unblock_checkpoints();
-        if self.is_locked {
-            self.change_lock(WRITE_LOCK, ffi::SQLITE_SHM_UNLOCK);
-        }
+        self.unlock();
     }
 }
 

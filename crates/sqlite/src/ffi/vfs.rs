@@ -1,4 +1,5 @@
-//! Quorlite's SQLite VFS, which wraps the unix VFS to add a deterministic clock and to record I/O failures.
+//! Quorlite's SQLite VFS, which wraps the unix VFS to add a deterministic clock, to verify pages and to record I/O
+//! failures.
 //!
 //! The VFS is registered twice for each database directory. With [`VfsClock::Entry`], which the writer uses, `'now'`
 //! and `CURRENT_TIMESTAMP` return the log entry's timestamp, so every replica computes the same value. With
@@ -22,7 +23,7 @@ use std::fs::File;
 use std::hash::{BuildHasher, RandomState};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 use std::{fs, io, ptr};
 
 use parking_lot::Mutex;
@@ -31,6 +32,7 @@ use rusqlite::ffi;
 use crate::error::Error;
 use crate::ffi::file::TemporaryName;
 use crate::ffi::{connection, file};
+use crate::storage::checksums::PageChecksums;
 use crate::storage::disk;
 use crate::storage::disk::{FailureCause, FaultAction, LocalFailure};
 
@@ -275,7 +277,10 @@ unsafe extern "C" fn open(
             }
             return code;
         }
+        let is_writable_database = flags & ffi::SQLITE_OPEN_MAIN_DB != 0 && dir.access == VfsAccess::ReadWrite;
+        let database_path = path.as_deref().filter(|_| is_writable_database);
         let opened = file::OpenedFile {
+            checksums: database_path.and_then(|path| find_checksums(&dir.path, path)),
             maintains_floor: dir.clock == VfsClock::Entry && flags & ffi::SQLITE_OPEN_MAIN_DB != 0,
             database: (flags & ffi::SQLITE_OPEN_WAL != 0).then(|| ffi::sqlite3_database_file_object(name)),
             path,
@@ -286,6 +291,17 @@ unsafe extern "C" fn open(
         file::wrap_file(target, opened);
         ffi::SQLITE_OK
     }
+}
+
+/// Returns the checksums of the database at `resolved_path`, which the VFS of the directory `dir` is opening.
+fn find_checksums(dir: &Path, resolved_path: &Path) -> Option<Arc<PageChecksums>> {
+    // SQLite resolves symbolic links, so look up the path by which the node knows the database.
+    let known_path = dir.join(resolved_path.file_name()?);
+    let checksums = PageChecksums::find(&known_path)?;
+    // A table restore attaches a database from another directory, whose file has the same name.
+    let is_other_file =
+        known_path != resolved_path && known_path.canonicalize().is_ok_and(|path| path != resolved_path);
+    (!is_other_file).then_some(checksums)
 }
 
 /// Opens `file` with one of SQLite's built-in VFSs.

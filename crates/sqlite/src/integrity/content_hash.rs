@@ -37,6 +37,7 @@ use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
 use crate::schema::fts5_layout::Fts5Tables;
 use crate::schema::identifier::quote_identifier;
 use crate::schema::virtual_tables;
+use crate::storage::disk;
 use crate::storage::generations::Generation;
 use crate::storage::read_ahead::{ScanProgress, ScanScope};
 use crate::system_tables::INITIAL_SCHEMA_VERSION;
@@ -235,9 +236,21 @@ impl ContentSnapshot {
     ) -> Result<T, Error> {
         let _scan_scope = ScanScope::begin(progress);
         accounting::run_scan("hashing the database", || {
-            virtual_tables::connect_in_name_order(self.snapshot_guard.connection(), "main");
-            scan().map_err(|error| self.snapshot_guard.convert_error(error))
+            disk::fail_on_damage("hash the database", || {
+                virtual_tables::connect_in_name_order(self.snapshot_guard.connection(), "main");
+                scan().map_err(|error| self.snapshot_guard.convert_error(error))
+            })
         })
+    }
+
+    /// Reads the pages that have failed their checksums again, including free pages, which no hash covers. Forgets
+    /// those that are intact now, e.g. because they have been overwritten.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::CorruptDatabase`] if a page is still damaged, and the errors of [`Self::hash`].
+    pub fn recheck_damaged_pages(&self) -> Result<(), Error> {
+        self.snapshot_guard.recheck_damaged_pages()
     }
 
     fn add_schema_to_hasher(&self, row_hasher: &mut RowHasher) -> Result<(), SqlError> {

@@ -14,6 +14,7 @@ use crate::ffi::connection;
 use crate::ffi::statement::{CachedConnection, SqlError, StepStatus};
 use crate::read::monitor::{InterruptReason, QueryCancelToken, QueryLimits, QueryMonitor};
 use crate::read::reader;
+use crate::storage::disk;
 use crate::storage::generations::Generation;
 use crate::system_tables;
 use crate::system_tables::ReplicaState;
@@ -80,7 +81,7 @@ pub(crate) struct SnapshotGuard {
     /// Number of WAL frames that are known to have been checkpointed before the snapshot was taken.
     checkpointed_frames: u32,
     /// Prevents the database's directory from being deleted.
-    _generation: Generation,
+    generation: Generation,
 }
 
 impl SnapshotGuard {
@@ -115,7 +116,7 @@ impl SnapshotGuard {
             state,
             age_max: limits.age_max,
             checkpointed_frames: unchanged.map_or(0, |wal| wal.backfilled()),
-            _generation: generation.clone(),
+            generation: generation.clone(),
         })
     }
 
@@ -145,6 +146,18 @@ impl SnapshotGuard {
         // An error inside SQLite may have ended the transaction, in which case the file may no longer match the
         // snapshot.
         !self.connection().is_autocommit() && connection::read_database_file(self.connection(), offset, buffer)
+    }
+
+    /// See [`crate::ContentSnapshot::recheck_damaged_pages`].
+    pub(crate) fn recheck_damaged_pages(&self) -> Result<(), Error> {
+        self.generation.checksums().recheck_damaged_pages(|page| {
+            disk::fail_on_damage("verify the database", || {
+                // There is no row if the database has shrunk, and no longer has the page.
+                let parameters = [CellRef::Integer(page.into())];
+                let read = self.cached_connection.for_each_row(SELECT_PAGE, &parameters, |_| {});
+                read.map_err(|error| self.convert_error(error))
+            })
+        })
     }
 
     /// Runs an internal statement with at most one parameter, and passes each row to `visit`.

@@ -7,7 +7,7 @@
 //! ```text
 //!  db.sqlite         a symbolic link to the current database, for other programs
 //!  db/current        the number of the current generation
-//!  db/7/db.sqlite    the current database, with its -wal and -shm
+//!  db/7/db.sqlite    the current database, with its -wal, its -shm and the checksums of its pages
 //!  db/8/db.sqlite    a database being built, or an old database that still has readers
 //!  db/incoming-ID    the part of another node's database that has been received so far
 //!  db/corrupt-5      the newest corrupt or diverged database, kept for inspection
@@ -27,6 +27,7 @@
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::{fs, io};
 
 use common::state_file::StateFileFormat;
@@ -34,6 +35,7 @@ use parking_lot::Mutex;
 use prost::Message;
 
 use crate::error::Error;
+use crate::storage::checksums::PageChecksums;
 use crate::storage::disk;
 use crate::storage::disk::FileRemover;
 use crate::storage::generations::invalidate::invalidate_database;
@@ -66,6 +68,16 @@ pub struct GenerationStore {
     remover: FileRemover,
     /// Cloned into each [`PendingGeneration`], so that the reference count shows whether any pending generation exists.
     unfinished: Arc<()>,
+    purpose: Purpose,
+}
+
+/// What the databases of a [`GenerationStore`] are for.
+#[derive(Clone, Debug)]
+enum Purpose {
+    /// They are a node's database, and have page checksums.
+    Node { mismatch_count: Arc<AtomicU64> },
+    /// They are temporary, e.g. for replaying a log archive, or are only being inspected.
+    Scratch,
 }
 
 /// A cheaply cloneable handle to a database directory. Every user of the database keeps a handle, which prevents the
@@ -89,6 +101,7 @@ struct GenerationDir {
     number: u64,
     dir: PathBuf,
     state: Mutex<GenerationState>,
+    checksums: Arc<PageChecksums>,
     remover: FileRemover,
 }
 
@@ -119,6 +132,16 @@ impl GenerationStore {
 
     /// Like [`Self::open`], but uses `remover` to delete unused databases.
     pub fn open_with(data_dir: &Path, remover: FileRemover) -> Result<Self, Error> {
+        let mismatch_count = Arc::default();
+        Self::open_for(Purpose::Node { mismatch_count }, data_dir, remover)
+    }
+
+    /// Like [`Self::open_with`], for temporary databases, which have no page checksums.
+    pub fn open_scratch(data_dir: &Path, remover: FileRemover) -> Result<Self, Error> {
+        Self::open_for(Purpose::Scratch, data_dir, remover)
+    }
+
+    fn open_for(purpose: Purpose, data_dir: &Path, remover: FileRemover) -> Result<Self, Error> {
         reject_rqlite_dir(data_dir)?;
         let dir = data_dir.join(DB_DIR);
         fs::create_dir_all(&dir).map_err(Error::io(format!("create {}", dir.display())))?;
@@ -133,7 +156,7 @@ impl GenerationStore {
                 1
             }
         };
-        let current = Generation::new(&dir, number, remover, GenerationState::Kept);
+        let current = Generation::new(&dir, number, remover, GenerationState::Kept, &purpose);
         check_dir_exists(&current)?;
         for number in found.iter().filter(|number| **number != current.number()) {
             let unused = dir.join(number.to_string());
@@ -152,6 +175,7 @@ impl GenerationStore {
             current,
             remover,
             unfinished: Arc::default(),
+            purpose,
         })
     }
 
@@ -172,7 +196,13 @@ impl GenerationStore {
             reject_databases_without_pointer(&dir, &found)?;
             return Ok((None, Vec::new()));
         };
-        let current = Generation::new(&dir, number, FileRemover::Immediate, GenerationState::Kept);
+        let current = Generation::new(
+            &dir,
+            number,
+            FileRemover::Immediate,
+            GenerationState::Kept,
+            &Purpose::Scratch,
+        );
         check_dir_exists(&current)?;
         let others = found.iter().filter(|other| **other != number);
         let others = others.map(|other| dir.join(other.to_string())).collect();
@@ -189,7 +219,13 @@ impl GenerationStore {
         self.last_number += 1;
         create_generation_dir(&self.dir, self.last_number)?;
         Ok(PendingGeneration {
-            generation: Generation::new(&self.dir, self.last_number, self.remover, GenerationState::Pending),
+            generation: Generation::new(
+                &self.dir,
+                self.last_number,
+                self.remover,
+                GenerationState::Pending,
+                &self.purpose,
+            ),
             _unfinished: self.unfinished.clone(),
         })
     }
@@ -246,12 +282,20 @@ impl GenerationStore {
 }
 
 impl Generation {
-    fn new(db_dir: &Path, number: u64, remover: FileRemover, state: GenerationState) -> Self {
+    fn new(db_dir: &Path, number: u64, remover: FileRemover, state: GenerationState, purpose: &Purpose) -> Self {
+        let dir = db_dir.join(number.to_string());
+        let checksums = match purpose {
+            Purpose::Node { mismatch_count } => {
+                PageChecksums::register(&dir.join(DATABASE_FILE), mismatch_count.clone())
+            }
+            Purpose::Scratch => Arc::default(),
+        };
         Self {
             inner: Arc::new(GenerationDir {
                 number,
-                dir: db_dir.join(number.to_string()),
+                dir,
                 state: Mutex::new(state),
+                checksums,
                 remover,
             }),
         }
@@ -270,6 +314,11 @@ impl Generation {
     /// Returns the path of the generation's database file.
     pub fn database(&self) -> PathBuf {
         self.inner.dir.join(DATABASE_FILE)
+    }
+
+    /// Returns the checksums of the generation's pages. A temporary database has none, so nothing is ever damaged.
+    pub fn checksums(&self) -> &Arc<PageChecksums> {
+        &self.inner.checksums
     }
 
     /// Returns the parent directory of all generations. Temporary files also go there, because startup removes
@@ -294,6 +343,11 @@ impl PendingGeneration {
     /// Returns the new generation's directory.
     pub fn dir(&self) -> &Path {
         self.generation.dir()
+    }
+
+    /// Returns the checksums of the new generation's pages.
+    pub fn checksums(&self) -> &PageChecksums {
+        self.generation.checksums()
     }
 
     /// Returns the path at which to create the new database file.

@@ -297,6 +297,16 @@ pub(crate) struct WalFrameReader {
     is_at_eof: bool,
 }
 
+/// A frame that passes SQLite's checksum.
+pub(crate) struct WalFrame<'r> {
+    /// Counted from 1.
+    pub number: u32,
+    pub page: u32,
+    /// If the frame ends a transaction, the size of the database after that transaction, in pages.
+    pub committed_page_count: Option<u32>,
+    pub content: &'r [u8],
+}
+
 /// The running checksum of a WAL.
 #[derive(Clone, Copy)]
 struct WalChecksum {
@@ -352,14 +362,27 @@ impl WalFrameReader {
     /// Reads until the last valid frame, or until `count_max` frames in total have been read. Returns the number of
     /// valid frames.
     pub(crate) fn read_valid_frames(&mut self, count_max: u32) -> io::Result<u32> {
-        while self.valid_frames < count_max && self.read_next_frame()? {
-            self.valid_frames += 1;
-            // The database size field is nonzero only in commit frames.
-            if read_u32_be(&self.frame, 4) != 0 {
-                self.committed_frames = self.valid_frames;
-            }
-        }
+        while self.valid_frames < count_max && self.read_valid_frame()?.is_some() {}
         Ok(self.valid_frames)
+    }
+
+    /// Returns the next frame, or `None` if there are no more valid frames.
+    pub(crate) fn read_valid_frame(&mut self) -> io::Result<Option<WalFrame<'_>>> {
+        if !self.read_next_frame()? {
+            return Ok(None);
+        }
+        self.valid_frames += 1;
+        // The database size field is nonzero only in commit frames.
+        let committed_page_count = Some(read_u32_be(&self.frame, 4)).filter(|pages| *pages != 0);
+        if committed_page_count.is_some() {
+            self.committed_frames = self.valid_frames;
+        }
+        Ok(Some(WalFrame {
+            number: self.valid_frames,
+            page: read_u32_be(&self.frame, 0),
+            committed_page_count,
+            content: &self.frame[FRAME_HEADER_BYTES as usize..],
+        }))
     }
 
     /// Returns the number of valid frames up to the last commit, among the frames read so far. SQLite ignores the rest.

@@ -2,8 +2,8 @@
 //!
 //! There are two steps, so that the slow step can run before the load is in the Raft log. [`validate`] reads the whole
 //! file, and its result depends only on the file's content. `adopt` then adds this cluster's internal tables, which
-//! changes just a few pages. Neither step modifies the current database. The file arrives either directly
-//! ([`DatabaseUpload`]) or in chunks through the Raft log ([`super::staging`]).
+//! changes just a few pages, and computes the page checksums. Neither step modifies the current database. The file
+//! arrives either directly ([`DatabaseUpload`]) or in chunks through the Raft log ([`super::staging`]).
 //!
 //! ```text
 //!  upload ──write──► temporary file ──validate──► intact, with nothing that would stop a replica
@@ -31,6 +31,7 @@ use rusqlite::{Connection, ErrorCode};
 
 use crate::connection::open;
 use crate::connection::open::DatabaseOptions;
+use crate::durability::checksums::build_checksums;
 use crate::error::Error;
 use crate::ffi::connection;
 use crate::integrity::pages::{CheckDepth, FULL_TEXT_REPAIR_HINT, STEPS_PER_PROGRESS_CALLBACK};
@@ -397,8 +398,8 @@ fn open_for_validation(path: &Path, options: &DatabaseOptions) -> Result<Connect
 /// of frames that must be intact at startup) is raised to cover the changes, so that the file is never opened
 /// without them.
 ///
-/// The file and its WAL are fsynced before this returns, but the caller must fsync their directory. If the file was
-/// already fsynced, the cost does not depend on its size.
+/// The file and its WAL are fsynced before this returns, but the caller must fsync their directory. Blocks while it
+/// reads the whole file to compute the page checksums.
 ///
 /// # Errors
 ///
@@ -438,7 +439,8 @@ pub(crate) fn create_system_tables(
     }
     // The internal tables exist only in the WAL. Raise the WAL floor, so that startup rejects the file if any of those
     // frames are lost.
-    wal::raise_floor_to_end(path, state.applied.map_or(0, |at| at.index))
+    wal::raise_floor_to_end(path, state.applied.map_or(0, |at| at.index))?;
+    build_checksums(path, path, |_| Ok(()))
 }
 
 /// Installs the file at `path` as the database file of the pending generation, which must be on the same file system.
@@ -480,7 +482,8 @@ fn copy_preserved_tables(from: &Connection, to: &Connection) -> Result<(), Error
     let copy_all = || -> rusqlite::Result<()> {
         to.execute_batch("BEGIN")?;
         PRESERVED_TABLES.iter().try_for_each(|table| copy(table))?;
-        to.execute_batch("COMMIT")
+        // Startup takes a commit that leaves this row's page unchanged as a write by another program.
+        to.execute_batch("UPDATE sqlite_quorlite SET effect=~effect; UPDATE sqlite_quorlite SET effect=~effect; COMMIT")
     };
     let what = "copy the idempotency keys";
     copy_all().map_err(|error| match error.sqlite_error_code() {

@@ -25,6 +25,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::connection::open;
 use crate::connection::open::DatabaseOptions;
+use crate::durability::checksums::build_checksums;
 use crate::error::Error;
 use crate::ffi::connection;
 use crate::integrity::pages;
@@ -44,8 +45,9 @@ const PARTIAL_FILE: &str = "partial.sqlite";
 /// Size of the buffer used to hash the bytes of earlier attempts.
 const HASH_BUFFER_BYTES: usize = 1 << 20;
 
-/// `PRAGMA quick_check` reads most pages twice: once for the structure of the b-trees, and once for the rows.
-const CHECK_PASSES: u64 = 2;
+/// Each page is read for its checksum. `PRAGMA quick_check` then reads most pages twice: once for the structure of the
+/// b-trees, and once for the rows.
+const CHECK_PASSES: u64 = 3;
 
 /// A callback that receives the completed and the total number of bytes of a long step, and returns whether to
 /// continue.
@@ -206,9 +208,10 @@ impl DatabaseReceiver {
             )));
         }
         self.file.sync_all().map_err(Error::io("fsync a received database"))?;
+        self.build_checksums(progress)?;
         let mut is_interrupted = false;
         let verified = verify_database(&self.path, sent.position, options, &mut |read_bytes| {
-            is_interrupted |= !progress((read_bytes / CHECK_PASSES).min(self.bytes), self.bytes);
+            is_interrupted |= !progress(((self.bytes + read_bytes) / CHECK_PASSES).min(self.bytes), self.bytes);
             !is_interrupted
         });
         if is_interrupted {
@@ -216,6 +219,22 @@ impl DatabaseReceiver {
         } else {
             verified
         }
+    }
+
+    /// Computes the page checksums from the stored file, and checks that it still has the bytes that were received.
+    fn build_checksums(&self, progress: ProgressCallback<'_>) -> Result<(), Error> {
+        let mut hasher = Xxh3::new();
+        let mut read_bytes = 0;
+        build_checksums(&self.pending.database(), &self.path, |run| {
+            hasher.update(run);
+            read_bytes += run.len() as u64;
+            if read_bytes == self.bytes && hasher.digest() != self.hasher.digest() {
+                return Err(Error::Transfer("the disk has changed the stored copy".to_owned()));
+            }
+            progress(read_bytes / CHECK_PASSES, self.bytes)
+                .then_some(())
+                .ok_or(Error::Interrupted)
+        })
     }
 
     fn discard_on_failure(&self, result: Result<(), Error>) -> Result<(), Error> {

@@ -20,6 +20,7 @@ use crate::error::Error;
 use crate::limits::accounting;
 use crate::read::monitor::QueryCancelToken;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits, read_page};
+use crate::storage::disk;
 use crate::storage::disk::{IncrementalSync, ScratchDir, TemporaryFile};
 use crate::storage::generations::Generation;
 use crate::system_tables::ReplicaState;
@@ -401,12 +402,10 @@ impl PageReader {
             .stripped
             .as_ref()
             .and_then(|stripped| stripped.connection_for(number));
-        read_page(
-            connection.unwrap_or(self.snapshot_guard.cached_connection()),
-            number,
-            &mut self.page,
-        )
-        .map_err(|error| self.snapshot_guard.convert_error(error))?;
+        let connection = connection.unwrap_or(self.snapshot_guard.cached_connection());
+        disk::fail_on_damage("read a page", || {
+            read_page(connection, number, &mut self.page).map_err(|error| self.snapshot_guard.convert_error(error))
+        })?;
         assert_eq!(
             self.page.len(),
             self.page_size,

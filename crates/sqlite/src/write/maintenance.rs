@@ -19,12 +19,7 @@ pub fn restart_wal(writer: &mut DatabaseWriter) -> Result<(), Error> {
         "the WAL cannot restart while a commit is pending"
     );
     let committed = WriteTransaction::begin(writer).and_then(|transaction| {
-        // SQLite does not write a page if a row is replaced with identical bytes, so first write a different row.
-        let different = ReplicaState {
-            effect: !transaction.state().effect,
-            ..transaction.state().clone()
-        };
-        write_state_row(transaction.writer().engine(), &different)?;
+        touch_state_row(&transaction)?;
         transaction.commit_and_publish()
     });
     if !matches!(committed, Ok(Ok(()))) {
@@ -53,8 +48,19 @@ pub fn rebuild_indexes(writer: &mut DatabaseWriter) -> Result<(), Error> {
     if let Some(problem) = report.corruption.into_iter().next() {
         return Err(failed(problem));
     }
+    touch_state_row(&transaction)?;
     transaction
         .commit_and_publish()?
         .map_err(|error| failed(error.message))?;
     writer.make_durable().map(drop)
+}
+
+/// Makes the commit of `transaction` include the page with the applied index, like every commit of a node.
+fn touch_state_row(transaction: &WriteTransaction<'_>) -> Result<(), Error> {
+    // SQLite does not write a page if a row is replaced with identical bytes, so first write a different row.
+    let different = ReplicaState {
+        effect: !transaction.state().effect,
+        ..transaction.state().clone()
+    };
+    write_state_row(transaction.writer().engine(), &different)
 }

@@ -303,6 +303,10 @@ impl RequestRun<'_, '_> {
         error: Error,
         mut retry_state: RetryState,
     ) -> Result<AttemptOutcome, Error> {
+        // The leader discards the whole request instead, so that its successor can run it.
+        if error.is_damaged_page() {
+            return Err(error);
+        }
         let error = self.runner.engine().attribute_to_statement(error)?;
         let random_position = self.runner.engine().context.callbacks.random_position();
         let failure = RecordedFailure {

@@ -25,7 +25,7 @@ use crate::connection::extensions::FillRandom;
 use crate::connection::open::DatabaseOptions;
 use crate::connection::{allowlist, open};
 use crate::durability::checkpoint::Checkpointer;
-use crate::durability::{Wal, wal_validation};
+use crate::durability::{Wal, checksums, wal_validation};
 use crate::error::Error;
 use crate::ffi::database_lock::DatabaseLock;
 use crate::ffi::head::{Commit, Head};
@@ -33,6 +33,7 @@ use crate::ffi::statement::{CachedConnection, to_sql_error};
 use crate::ffi::{connection, functions, hooks};
 use crate::limits::interrupt::{Interrupt, STEPS_PER_POLL};
 use crate::statistics::normalized;
+use crate::storage::checksums::PageChecksums;
 use crate::storage::wal::{FileAccess, LastClosedBy};
 use crate::storage::{disk, wal};
 use crate::system_tables;
@@ -72,7 +73,6 @@ pub struct DatabaseWriter {
     /// Whether a foreign key referenced a system table when the database was opened. SQL cannot create such a key,
     /// but a loaded file can contain one.
     references_system_table: bool,
-    last_closed: LastClosedBy,
 }
 
 /// The writer's state that commits and rolls back together with the data.
@@ -130,14 +130,26 @@ impl DatabaseWriter {
     /// # Errors
     ///
     /// Returns [`Error::UnrecognizedFile`] if the database was not created by Quorlite or was written by a newer
-    /// release, [`Error::CorruptFile`] if the WAL has lost frames that were already checkpointed, and [`Error::Sqlite`]
-    /// if SQLite cannot open the database.
+    /// release, [`Error::CorruptFile`] if the WAL has lost frames that were already checkpointed,
+    /// [`Error::CorruptDatabase`] if a page that it needs is damaged, and [`Error::Sqlite`] if SQLite cannot open the
+    /// database.
     pub fn open(path: &Path, options: &DatabaseOptions) -> Result<Self, Error> {
         disk::clear_failure();
         // Count the writes made while opening as a new transaction. Small transactions skip the free disk space check,
         // so a node can start even if its disk is nearly full.
         disk::begin_transaction();
-        let last_closed = validate_wal(path)?;
+        // Another program may have changed the files, so the checksums cannot be trusted yet.
+        let stopped = PageChecksums::find(path).filter(|checksums| checksums.stop_unless_newly_built());
+        validate_wal(path)?;
+        let _checkpoint_lock = match stopped {
+            Some(stopped) => checksums::start_verifying(&stopped, path, options)?,
+            None => None,
+        };
+        Self::open_validated(path, options).map_err(|error| disk::damage_error_or("open the database", error))
+    }
+
+    /// Opens the connections to a database whose files have been validated.
+    fn open_validated(path: &Path, options: &DatabaseOptions) -> Result<Self, Error> {
         let anchor = open::open_writer(path, options)?;
         let state = read_or_create_system_tables(path, options, &anchor)?;
         if let Some(entry::ClusterSettings { extensions, .. }) = entry::ClusterSettings::decode_stored(&state.settings)
@@ -170,7 +182,6 @@ impl DatabaseWriter {
             published: Arc::new(Mutex::new(committed.clone())),
             committed,
             references_system_table: false,
-            last_closed,
         };
         scan_schema(writer.engine())?;
         writer.references_system_table = references_system_table(writer.engine())?;
@@ -190,8 +201,12 @@ impl DatabaseWriter {
         // A power loss can destroy one WAL frame and leave the later frames intact. Reapplying the entries rewrites the
         // lost frame, and SQLite's recovery would then treat the stale frames after it as committed.
         self.truncate_wal()?;
-        self.wal.head().close();
-        *self = Self::open(&self.path, &self.options)?;
+        // Readers continue meanwhile, so another program's checkpoint must not change pages without their checksums.
+        let mut checkpoint_lock = self.wal.head().close();
+        if let Some(lock) = &mut checkpoint_lock {
+            lock.unlock();
+        }
+        *self = Self::open_validated(&self.path, &self.options)?;
         Ok(())
     }
 
@@ -203,14 +218,6 @@ impl DatabaseWriter {
     /// Returns the path of the database file.
     pub fn path(&self) -> &Path {
         &self.path
-    }
-
-    /// Returns whether the database was last closed by another program, such as the `sqlite3` shell, which may have
-    /// modified the data.
-    ///
-    /// Also true for a database that was just received from a peer, because such a file has never had a WAL.
-    pub fn was_closed_by_another_program(&self) -> bool {
-        self.last_closed == LastClosedBy::OtherProgram
     }
 
     /// Returns a handle that can interrupt the running statement from any thread.
@@ -540,14 +547,13 @@ fn measure_pages(writer: &DatabaseWriter, pragma: &str) -> Result<u64, Error> {
 }
 
 /// Validates the WAL of the database at `path` while no other program can delete it, and removes an obsolete WAL floor.
-fn validate_wal(path: &Path) -> Result<LastClosedBy, Error> {
+fn validate_wal(path: &Path) -> Result<(), Error> {
     let lock = path.exists().then(|| DatabaseLock::acquire(path)).transpose()?;
     let access = lock.as_ref().map_or(FileAccess::Exclusive, DatabaseLock::access);
-    let last_closed = wal_validation::verify_floor(path, access)?;
-    if last_closed == LastClosedBy::OtherProgram {
+    if wal_validation::verify_floor(path, access)? == LastClosedBy::OtherProgram {
         wal::remove_floor(path)?;
     }
-    Ok(last_closed)
+    Ok(())
 }
 
 /// Reads the state from the system tables, or creates them if the database is new.
@@ -585,7 +591,8 @@ pub(super) fn open_write_connection(
     context: &Arc<WriterContext>,
     wal_bytes_max: Option<u64>,
 ) -> Result<CachedConnection, Error> {
-    let mut connection = open::open_head_writer(path, options, head)?;
+    let opened = open::open_head_writer(path, options, head);
+    let mut connection = opened.map_err(|error| disk::damage_error_or("open the write connection", error))?;
     if let Some(bytes) = wal_bytes_max {
         open::set_pragma(&connection, "journal_size_limit", &bytes.to_string())?;
     }

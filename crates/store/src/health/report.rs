@@ -37,6 +37,12 @@ pub(crate) struct HealthReport {
     /// True if the node requests that all nodes verify their databases, e.g. because it has read corrupt pages.
     #[prost(bool, tag = "3")]
     pub is_suspect: bool,
+    /// True if the node has a damaged page, or its latest verification has found corruption.
+    #[prost(bool, tag = "91")]
+    pub is_corrupt: bool,
+    /// See [`sqlite::PageChecksums::is_unconfirmed`].
+    #[prost(bool, tag = "92")]
+    pub is_unconfirmed: bool,
     /// An entry for which the node has computed another result than the leader, unless a verification has settled it.
     #[prost(message, optional, tag = "90")]
     pub mismatch: Option<MismatchReport>,
@@ -171,6 +177,11 @@ impl HealthReport {
         };
         find_latest(HashKind::IntegrityCheck) == Some(INTACT)
             && find_latest(HashKind::FullTextCheck).is_none_or(|hash| hash == NO_CORRUPT_INDEX)
+    }
+
+    /// Returns whether the node's database is confirmed, and the node is not corrupt, quarantined or blocked.
+    pub(crate) fn is_trusted(&self) -> bool {
+        !self.is_unconfirmed && !self.is_corrupt && self.quarantine.is_none() && self.blocked_index.is_none()
     }
 
     /// Returns whether the node has applied the entry at `index` and is not in quarantine.

@@ -346,6 +346,11 @@ impl Verifier {
         }
     }
 
+    /// Forgets the ranges of the latest pass, because the database may have been changed since they were hashed.
+    pub(crate) fn forget_pass(&self) {
+        self.state.lock().record.pass = None;
+    }
+
     /// Cancels the running range.
     pub(crate) fn cancel_range(&self) {
         self.state.lock().cancel_range();

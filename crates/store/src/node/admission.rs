@@ -1,6 +1,7 @@
 //! Decides whether this node is in a condition to propose commands.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use crate::error::Error;
 use crate::health::ReplicaHealth;
@@ -36,6 +37,9 @@ impl Admission {
         raft_node.require_leadership(Leadership::Active)?;
         if self.health.is_quarantined() {
             // A quarantined leader is about to transfer leadership.
+            return Err(Error::TransferInProgress);
+        }
+        if self.health.awaits_successor.load(Ordering::Relaxed) && !raft_node.other_voters().is_empty() {
             return Err(Error::TransferInProgress);
         }
         self.check_not_paused()

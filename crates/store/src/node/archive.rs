@@ -220,7 +220,7 @@ impl Archive {
                 let Some(first_entry) = read_entries(&log, 0..1, 0)?.pop() else {
                     return Ok(None);
                 };
-                let databases = Databases::open(&Config::new(scratch, String::new(), String::new()), runner)?;
+                let databases = Databases::open_scratch(&Config::new(scratch, String::new(), String::new()), runner)?;
                 let database = ReplicaDatabase::open(&databases.path(), databases.options())?;
                 let mut applier = Applier::new(database, ApplierParts::default());
                 applier.apply_prefix(&[first_entry.decode_entry()?], &mut Vec::new())?;
@@ -643,7 +643,7 @@ impl ArchiveReplay {
             extensions,
             ..Config::new(dir.to_owned(), String::new(), String::new())
         };
-        let databases = Databases::open(&config, runner)?;
+        let databases = Databases::open_scratch(&config, runner)?;
         let building = databases.begin_generation()?;
         let path = building.database();
         std::fs::rename(base_backup, &path).map_err(Error::io(format!("could not write {}", path.display())))?;
@@ -668,7 +668,7 @@ impl ArchiveReplay {
             extensions,
             ..Config::new(dir.to_owned(), String::new(), String::new())
         };
-        let databases = Databases::open(&config, runner)?;
+        let databases = Databases::open_scratch(&config, runner)?;
         load::validate(file, databases.options(), || true)?;
         let empty = ReplicaDatabase::open(&databases.path(), databases.options())?;
         let building = databases.begin_generation()?;
@@ -682,7 +682,7 @@ impl ArchiveReplay {
     }
 
     fn open(config: &Config, runner: Runner) -> Result<Self, Error> {
-        let databases = Arc::new(Databases::open(config, runner)?);
+        let databases = Arc::new(Databases::open_scratch(config, runner)?);
         let mismatches = Arc::new(MismatchList::default());
         let parts = ApplierParts {
             loads: Loads::new(databases.clone()),

@@ -106,4 +106,9 @@ impl Integrity {
     pub(super) fn cancel_verification(&self) {
         self.health.verifier.cancel_range();
     }
+
+    /// Durably records the pages that have failed their checksums since the last round of reports.
+    pub(super) fn store_damaged_pages(&self) {
+        self.health.corruption.store_damaged_pages(&self.databases.current());
+    }
 }

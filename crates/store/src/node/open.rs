@@ -73,7 +73,7 @@ pub(super) async fn open_node(mut config: Config, environment: Environment) -> R
     config.log.segment_bytes = choose_log_segment_bytes(&config);
     let identity = open_identity(&config, &environment)?;
     let databases = Arc::new(Databases::open(&config, environment.runner)?);
-    let health = Arc::new(ReplicaHealth::open(&config, &databases.current())?);
+    let health = Arc::new(ReplicaHealth::open(&config, &databases)?);
     let state = Arc::new(NodeState::new(environment.clock.clone()));
     let (log, flush_thread) = open_log(&config, &environment, identity.salt, &state)?;
     let database_recovery = DatabaseRecovery::new(identity.id(), &log, &databases, &health);

@@ -10,7 +10,7 @@
 use apply::changes::CHANGES_DIR;
 use apply::{ReplicaDatabase, changes};
 use protocol::{Position, fault};
-use sqlite::{RewindLimits, RewindOutcome};
+use sqlite::RewindOutcome;
 use tracing::{info, warn};
 
 use crate::config::Config;
@@ -41,11 +41,8 @@ pub(super) fn rewind_if_changes_are_missing(
     }
     drop(database);
     let DatabaseRecovery { log, databases, .. } = database_recovery;
-    let limits = RewindLimits {
-        purged_index: log.status().purged.map_or(0, |purged| purged.index),
-        applied_index: at.index,
-    };
-    match sqlite::rewind_wal(&databases.path(), limits)? {
+    let purged_index = log.status().purged.map_or(0, |purged| purged.index);
+    match sqlite::rewind_wal(&databases.path(), purged_index)? {
         RewindOutcome::Rewound => info!(
             applied = at.index,
             "change log ends before the database; applying the latest entries again to capture their row changes"

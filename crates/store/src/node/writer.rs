@@ -134,8 +134,8 @@ impl Writer {
         Box::pin(async move { self.write_with_options(write, None, options, timeout).await.0 })
     }
 
-    /// Like [`Self::write`], but takes the write's `author`, and scheduling `options` such as the execution timeout. Also
-    /// returns the request, so that the caller can retry it.
+    /// Like [`Self::write`], but takes the write's `author`, and scheduling `options` such as the execution timeout.
+    /// Also returns the request, so that the caller can retry it.
     pub fn write_with_options(
         &self,
         mut write: WriteRequest,

@@ -144,9 +144,10 @@ problem_kinds! {
     }
     DatabaseCorrupt("database_corrupt", Critical, 0) {
         "database is corrupt",
-        "the node resyncs automatically if a voter has an intact copy; otherwise download a backup, then run \
-         REINDEX or DROP INDEX if an index is affected, or INSERT INTO t(t) VALUES('rebuild') and `quorlite verify` \
-         for a full-text table t",
+        "the node resyncs automatically if a voter has an intact copy; otherwise, if a page failed its checksum, \
+         restore a backup, or stop the node and accept the file with `quorlited check --accept DATA_DIR`; if the \
+         integrity check failed, download a backup, then run REINDEX or DROP INDEX if an index is affected, or INSERT \
+         INTO t(t) VALUES('rebuild') and `quorlite verify` for a full-text table t",
     }
     BackupFailing("backup_failing", Critical, 20) {
         "automatic backups are failing",
@@ -272,6 +273,10 @@ problem_kinds! {
     VerificationOverdue("verification_overdue", Warning, 25) {
         "verification is overdue",
         "check the node's log, then run `quorlite verify`",
+    }
+    PagesUnchecked("pages_unchecked", Warning, 0) {
+        "database pages are not verified",
+        "free some disk space, and restart the node; until then, it would not notice a damaged page",
     }
     CdcDeliveryFailing("cdc_delivery_failing", Warning, 15) {
         "CDC delivery is failing",

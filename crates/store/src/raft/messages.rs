@@ -414,6 +414,9 @@ pub(crate) struct SnapshotHeader {
     /// The sender's history, newest term first.
     #[prost(message, repeated, tag = "7")]
     pub history: Vec<TermStart>,
+    /// See [`sqlite::PageChecksums::is_unconfirmed`]. A copy of an unconfirmed database is unconfirmed too.
+    #[prost(bool, tag = "8")]
+    pub is_unconfirmed: bool,
 }
 
 /// The response to a complete snapshot transfer.

@@ -2,14 +2,15 @@
 //! files are consistent with each other.
 //!
 //! ```text
-//!  lock ─► identity ─► log ─► generation pointer ─► quarantine ─► WAL ─► database ─► leftovers ─► consistency
+//!  lock ─► identity ─► log ─► generation pointer ─► quarantine ─► WAL ─► checksums ─► database ─► leftovers ─►
+//!  consistency
 //! ```
 //!
 //! The check reads the files with the same code as a normal startup, but does not modify them. It reports corruption
 //! where startup would fail, and a note where startup would truncate, discard or refetch data. For example, an
 //! incomplete write at the end of the log is only a note.
 //!
-//! Only [`rebuild_indexes`] modifies any files.
+//! Only [`accept_database`] and [`rebuild_indexes`] modify any files.
 
 use std::io;
 use std::path::Path;
@@ -18,19 +19,20 @@ use std::sync::Arc;
 use protocol::Position;
 use raft_log::recovery::{CheckedSegment, LogCheckItem, LogCheckReport};
 use raft_log::{FsDisk, LogRecord};
-use sqlite::check::LoadFile;
+use sqlite::check::{ChecksumReport, LoadFile};
 use sqlite::system_tables::{ReplicaState, SystemTableStatus};
 use sqlite::write::maintenance;
-use sqlite::{DatabaseOptions, DatabaseWriter, StoredLoad, check};
+use sqlite::{DatabaseOptions, DatabaseWriter, Generation, GenerationStore, StoredLoad, check};
 
 use crate::error::{DataDirError, Error};
+use crate::health::corruption::{KnownCorruption, describe_damage};
 use crate::health::quarantine::Quarantine;
 use crate::last_copy::LastCopyFile;
 use crate::member::NodeId;
 use crate::raft::codec;
 use crate::raft::state_machine::decode_apply_entry;
 use crate::recovery;
-use crate::recovery::identity::NodeIdentity;
+use crate::recovery::identity::{DirectoryLock, NodeIdentity};
 use crate::recovery::{LogAndDatabase, identity, invalid_data_dir};
 
 /// The log's subdirectory in the data directory.
@@ -44,8 +46,9 @@ const REJOIN_HINT: &str = "check the disk, then move the data directory to a saf
 const REBUILD_INDEXES_HINT: &str = "no action is needed if other nodes are intact, because this node resyncs when a write encounters the \
      corruption; for a single-node cluster, run `quorlited check --reindex` to rebuild corrupt indexes (see \
      docs/operations/disaster-recovery.md); a full-text index needs INSERT INTO t(t) VALUES('rebuild') instead";
-const REPLACE_FILE_HINT: &str = "check the disk, then restore this file from a copy, or move the data directory to a safe place and rejoin the \
-     node with an empty one";
+const DAMAGED_PAGE_HINT: &str = "no action is needed if other nodes are intact, because this node resyncs when it \
+     reads the page; for a single-node cluster, restore a backup, or copy the data directory and run `quorlited check \
+     --accept` to accept the file with whatever the damaged pages contain (see docs/operations/disaster-recovery.md)";
 const RESTORE_LOG_HINT: &str =
     "restore this node's own log, or move the data directory to a safe place and rejoin the node with an empty one";
 const RESTORE_IDENTITY_HINT: &str =
@@ -73,6 +76,8 @@ pub enum CheckedComponent {
     LastCopy,
     /// SQLite's WAL, which contains changes that have not been checkpointed yet.
     Wal,
+    /// The checksums of the database file's pages.
+    Checksums,
     /// The database file.
     Database,
     /// The consistency of the log with the database. Both must come from the same node and the same point in time.
@@ -94,6 +99,7 @@ impl CheckedComponent {
             Self::Quarantine => "quarantine",
             Self::LastCopy => "last-copy",
             Self::Wal => "wal",
+            Self::Checksums => "checksums",
             Self::Database => "database",
             Self::Consistency => "consistency",
             Self::Leftovers => "leftovers",
@@ -221,13 +227,44 @@ pub fn check(dir: &Path, listener: Arc<dyn CheckListener>) -> Result<(), Error> 
 /// Returns [`Error::Sqlite`], without changing anything, if the database cannot be opened or has other corruption. See
 /// [`check()`] for the other errors.
 pub fn rebuild_indexes(dir: &Path) -> Result<(), Error> {
-    identity::reject_incompatible_dir(dir)?;
-    let _lock = identity::lock_existing_data_dir(dir)?;
-    let Some((_, path)) = check::inspect_dir(dir)?.current else {
-        return Err(invalid_data_dir(dir, "does not contain a database"));
-    };
-    let mut writer = DatabaseWriter::open(&path, &DatabaseOptions::default())?;
+    let (_lock, current) = open_for_repair(dir)?;
+    KnownCorruption::open(dir, &current)?;
+    let mut writer = DatabaseWriter::open(&current.database(), &DatabaseOptions::default())?;
     Ok(maintenance::rebuild_indexes(&mut writer)?)
+}
+
+/// Accepts the database file in `dir` as it is: computes all page checksums again, forgets the damaged pages, and marks
+/// the database as unconfirmed. The node must be stopped.
+///
+/// Blocks until the whole file has been read.
+///
+/// # Errors
+///
+/// Returns [`Error::Sqlite`] if the database cannot be opened even without its checksums. See [`check()`] for the other
+/// errors.
+pub fn accept_database(dir: &Path) -> Result<(), Error> {
+    let (_lock, current) = open_for_repair(dir)?;
+    let path = current.database();
+    // Keep the checksums of a file that is unusable anyway, because they show which pages are damaged.
+    check::inspect_wal(&path)?;
+    check::inspect_schema(&path)?;
+    sqlite::remove_checksums(&path)?;
+    KnownCorruption::forget_damaged_pages(dir)?;
+    DatabaseWriter::open(&path, &DatabaseOptions::default())?;
+    if current.checksums().is_unchecked() {
+        return Err(invalid_data_dir(dir, "has no disk space for the page checksums"));
+    }
+    Ok(())
+}
+
+/// Locks the data directory `dir`, and returns its current database, with page checksums.
+fn open_for_repair(dir: &Path) -> Result<(Option<DirectoryLock>, Generation), Error> {
+    identity::reject_incompatible_dir(dir)?;
+    let lock = identity::lock_existing_data_dir(dir)?;
+    if !check::inspect_dir(dir)?.current.is_some_and(|(_, path)| path.exists()) {
+        return Err(invalid_data_dir(dir, "does not contain a database"));
+    }
+    Ok((lock, GenerationStore::open(dir)?.current().clone()))
 }
 
 /// The properties of the log that the database must be consistent with.
@@ -344,7 +381,7 @@ fn wrong_salt_finding(segment: &CheckedSegment, salt: u64) -> CheckFinding {
 fn check_record(file: &str, offset: u64, record: &LogRecord) -> Option<CheckFinding> {
     let error = decode_apply_entry(record.position, record.bytes.clone()).err()?;
     Some(
-        corrupt_finding(CheckedComponent::Log, error.to_string(), REPLACE_FILE_HINT)
+        corrupt_finding(CheckedComponent::Log, error.to_string(), raft_log::CORRUPT_LOG_HINT)
             .with_offset(Path::new(file), offset),
     )
 }
@@ -352,7 +389,7 @@ fn check_record(file: &str, offset: u64, record: &LogRecord) -> Option<CheckFind
 fn log_error_finding(error: &raft_log::Error) -> CheckFinding {
     match error {
         raft_log::Error::Corrupt { file, offset, found } => {
-            corrupt_finding(CheckedComponent::Log, found.clone(), REPLACE_FILE_HINT)
+            corrupt_finding(CheckedComponent::Log, found.clone(), raft_log::CORRUPT_LOG_HINT)
                 .with_offset(Path::new(file), *offset)
         }
         raft_log::Error::UnsupportedFormat { file, what, remedy, .. } => {
@@ -420,6 +457,9 @@ fn check_database(dir: &Path, listener: &Arc<dyn CheckListener>) -> Result<Optio
     ));
     check_quarantine(dir, number, listener.as_ref())?;
     check_wal(&path, listener.as_ref())?;
+    if path.exists() {
+        check_checksums(dir, &path, listener.as_ref())?;
+    }
     let progress_listener = Arc::clone(listener);
     let report_progress = move || progress_listener.on_progress("running SQLite's integrity check");
     let Some(checked) = report_corruption(
@@ -529,6 +569,53 @@ fn check_wal(database: &Path, listener: &dyn CheckListener) -> Result<(), Error>
         listener.on_finding(torn.with_offset(&wal.path, wal.valid_end));
     }
     Ok(())
+}
+
+fn check_checksums(dir: &Path, database: &Path, listener: &dyn CheckListener) -> Result<(), Error> {
+    let component = CheckedComponent::Checksums;
+    let inspected = check::inspect_checksums(database, || listener.on_progress("verifying the page checksums"));
+    match report_corruption(inspected, component, listener)? {
+        None => {}
+        Some(ChecksumReport::WillRebuild(reason)) => {
+            let text = format!("not verified, because {reason}: the next startup rebuilds the checksums");
+            listener.on_finding(note_finding(component, text));
+            if let Some(text) = describe_known_damage(dir)? {
+                listener.on_finding(corrupt_finding(component, text, DAMAGED_PAGE_HINT).with_file(database));
+            }
+        }
+        Some(ChecksumReport::Compared {
+            matching_count,
+            unverified_count,
+            problems,
+        }) => {
+            if problems.is_empty() {
+                let text = format!("{matching_count} pages match their checksums");
+                listener.on_finding(intact_finding(component, text).with_file(database));
+            }
+            if unverified_count > 0 {
+                let text = format!(
+                    "{unverified_count} pages have no valid checksum: the node rebuilds them once it has noticed"
+                );
+                listener.on_finding(note_finding(component, text));
+            }
+            for problem in problems {
+                listener.on_finding(CheckFinding {
+                    offset: problem.offset,
+                    ..corrupt_finding(component, problem.message, DAMAGED_PAGE_HINT).with_file(database)
+                });
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Describes the pages that had failed their checksums when the node in `dir` stopped.
+fn describe_known_damage(dir: &Path) -> Result<Option<String>, Error> {
+    let (Some(current), _) = GenerationStore::inspect(dir)? else {
+        return Ok(None);
+    };
+    KnownCorruption::open(dir, &current)?;
+    Ok(describe_damage(current.checksums()))
 }
 
 /// Reports the contents of `sqlite_quorlite`, and returns them if they are readable.
@@ -707,10 +794,13 @@ fn corrupt_finding(component: CheckedComponent, text: impl Into<String>, remedy:
 }
 
 /// Returns the one remedy to recommend for all `findings`. Rebuilding the indexes is enough only if nothing else is
-/// corrupt, whereas each other remedy includes the option to replace the whole directory.
+/// corrupt, and accepting the pages only if the other files are intact. Each other remedy includes the option to
+/// replace the whole directory.
 pub fn choose_remedy(findings: &[CheckFinding]) -> Option<&str> {
-    let remedies = || findings.iter().filter_map(|finding| finding.remedy.as_deref());
-    remedies()
-        .find(|remedy| *remedy != REBUILD_INDEXES_HINT)
-        .or_else(|| remedies().next())
+    let remedies = findings.iter().filter_map(|finding| finding.remedy.as_deref());
+    remedies.min_by_key(|remedy| match *remedy {
+        REBUILD_INDEXES_HINT => 2,
+        DAMAGED_PAGE_HINT => 1,
+        _ => 0,
+    })
 }

@@ -45,6 +45,7 @@ use crate::config::Config;
 use crate::database::Databases;
 use crate::environment::{Runner, open_log_disk};
 use crate::error::Error;
+use crate::health::corruption::KnownCorruption;
 use crate::last_copy::LastCopyFile;
 use crate::member::{ClusterMember, NodeId, Peer, RecoveryMember};
 use crate::raft::ClusterMembership;
@@ -279,6 +280,8 @@ pub fn preview_recovery(dir: &Path, discard_from: Option<u64>) -> Result<Recover
     let identity = identity::read(dir)?.ok_or_else(no_member)?;
     let config = Config::new(dir.to_owned(), String::new(), identity.address.clone());
     let databases = Databases::open(&config, Runner::Inline)?;
+    // Opening the database may rebuild its page checksums, which must not accept a page that is known to be damaged.
+    KnownCorruption::open(dir, &databases.current())?;
     let database = ReplicaDatabase::open(&databases.path(), databases.options())?;
     let options = raft_log::LogOptions {
         salt: identity.salt,

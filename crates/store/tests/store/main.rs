@@ -26,6 +26,7 @@ mod membership;
 mod mismatches;
 mod network;
 mod old_copies;
+mod page_checksums;
 mod partitions;
 mod pipeline;
 mod plain_sqlite;

@@ -1,13 +1,15 @@
 //! Tests what a cluster does when its nodes compute different results for a write, or find a corrupt full-text index.
 #![expect(clippy::unwrap_used, reason = "test helpers may panic")]
 
+use std::path::Path;
 use std::time::Duration;
 
 use protocol::request::ReadLevel;
+use store::Node;
+use store::config::Config;
 use store::environment::Runner;
 use store::member::Leadership;
 use store::problems::{Problem, ProblemKind};
-use store::{Node, config::Config};
 use test_wait::wait_until;
 use tokio::time::{Instant, sleep};
 
@@ -50,8 +52,9 @@ async fn wait_until_verified(cluster: &Cluster, index: u64) {
     sleep(Duration::from_secs(5)).await;
 }
 
-/// Stops the nodes `names`, runs `sql` on their databases with plain SQLite, and starts them again.
-async fn tamper(cluster: &mut Cluster, names: &[&str], sql: &str) {
+/// Stops the nodes `names`, runs `sql` on their databases with plain SQLite, calls `before_start` with each data
+/// directory, and starts them again.
+async fn tamper(cluster: &mut Cluster, names: &[&str], sql: &str, before_start: fn(&Path)) {
     let mut stopped: Vec<Config> = Vec::new();
     for name in names {
         let node = find_node(cluster, name);
@@ -62,10 +65,19 @@ async fn tamper(cluster: &mut Cluster, names: &[&str], sql: &str) {
         let connection = rusqlite::Connection::open(current.unwrap().database()).unwrap();
         connection.execute_batch(sql).unwrap();
         drop(connection);
+        before_start(&config.dir);
         configure_small_ranges(&mut config);
         let node = reopen_with_runner(Runner::Inline, config, &cluster.network).await;
         cluster.nodes.push(node);
     }
+}
+
+/// Hides that another program has changed the database in `dir`, as if the node itself had computed another result.
+fn confirm_database(dir: &Path) {
+    let generations = sqlite::GenerationStore::open(dir).unwrap();
+    let current = generations.current();
+    sqlite::DatabaseWriter::open(&current.database(), &sqlite::DatabaseOptions::default()).unwrap();
+    current.checksums().set_unconfirmed(false).unwrap();
 }
 
 /// Returns a cluster in which only node c has another price, and in which the node `leader` leads.
@@ -75,7 +87,7 @@ async fn form_diverged_cluster(leader: &str) -> Cluster {
     let last = execute_ok(&first_leader, &[schema]).await.index;
     cluster.assert_converged(last).await;
     drop(first_leader);
-    tamper(&mut cluster, &["c"], "UPDATE z_price SET amount = 11").await;
+    tamper(&mut cluster, &["c"], "UPDATE z_price SET amount = 11", confirm_database).await;
     let current = cluster.leader().await;
     if current.peer().name != leader {
         transfer_leadership_ok(&current, &find_node(&cluster, leader)).await;
@@ -161,7 +173,7 @@ async fn corrupt_full_text_index(names: &[&str]) -> Cluster {
     let last = execute_ok(&leader, &[schema]).await.index;
     cluster.assert_converged(last).await;
     drop(leader);
-    tamper(&mut cluster, names, CORRUPT_INDEX).await;
+    tamper(&mut cluster, names, CORRUPT_INDEX, |_| ()).await;
     wait_until_verified(&cluster, last).await;
     cluster
 }

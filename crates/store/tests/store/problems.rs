@@ -17,10 +17,12 @@ use store::environment::Runner;
 use store::member::Leadership;
 use store::node::transaction::{BeginOptions, CommitOutcome, RequestOptions, TransactionMode};
 use store::problems::ProblemKind;
+use store::recovery::check::accept_database;
 use tokio::time::{Instant, advance, sleep};
 
 use crate::availability::{partition, set_latencies};
 use crate::disk_full::{LARGE_INSERT, SmallDisk};
+use crate::page_checksums;
 use crate::support::{
     Cluster, Fault, TIMEOUT, config, execute, execute_ok, insert_until_stopped, open_with_runner, read_ids, wait_for,
 };
@@ -51,6 +53,8 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
     (ProblemKind::CommitNotReproduced, |it| commit_with_diverged_follower(it).boxed_local()),
     (ProblemKind::Quarantined, |it| block_resync(it).boxed_local()),
     (ProblemKind::DatabaseCorrupt, |it| make_index_stale(it).boxed_local()),
+    (ProblemKind::DatabaseCorrupt, |it| damage_page(it).boxed_local()),
+    (ProblemKind::PagesUnchecked, |it| leave_no_space_for_checksums(it).boxed_local()),
     (ProblemKind::NotReady, |it| add_stuck_replica(it).boxed_local()),
     (ProblemKind::ReplicationStalled, |it| lose_large_frames(it).boxed_local()),
     (ProblemKind::ReplicationLag, |it| slow_down_follower(it).boxed_local()),
@@ -361,6 +365,29 @@ async fn make_index_stale(expected: Expected) {
     expected.assert_appears(&leader, "open_job").await;
     execute_ok(&leader, &["REINDEX"]).await;
     expected.assert_disappears(&leader).await;
+}
+
+async fn damage_page(expected: Expected) {
+    let mut cluster = page_checksums::form_cluster_with_price(&["a"]).await;
+    let node = restart_last_node(&mut cluster, |config| page_checksums::flip_price(&config.dir)).await;
+    node.wait_ready(TIMEOUT).await.unwrap();
+    node.integrity().verify(TIMEOUT).await.ok();
+    expected.assert_appears(&node, "failed its checksum").await;
+    let node = restart_last_node(&mut cluster, |config| accept_database(&config.dir).unwrap()).await;
+    sleep(5 * SECOND).await;
+    expected.assert_disappears(&node).await;
+}
+
+async fn leave_no_space_for_checksums(expected: Expected) {
+    let mut cluster = form_cluster(&["a"], |_| {}).await;
+    let node = restart_last_node(&mut cluster, |config| {
+        page_checksums::leave_no_space_for_sums(&config.dir)
+    })
+    .await;
+    expected.assert_appears(&node, "no space for the page checksums").await;
+    let node = restart_last_node(&mut cluster, |config| sqlite::storage::disk::remove_faults(&config.dir)).await;
+    sleep(5 * SECOND).await;
+    expected.assert_disappears(&node).await;
 }
 
 /// Keeps the node `name` from applying entries for [`REPORT_TIME_MAX`].

@@ -66,6 +66,8 @@ pub struct TestNetwork {
     pub conditions: Arc<Mutex<Conditions>>,
     /// The names of the dialing node and its peer, for every connection attempt so far.
     pub dialed: Mutex<BTreeSet<[String; 2]>>,
+    /// Set by a test that damages a database. Any other test fails if a page does not match its checksum.
+    pub expects_damage: AtomicBool,
 }
 
 /// Removes all nodes from a network when it is dropped.
@@ -91,7 +93,15 @@ impl TestNetwork {
 
     /// Removes the node at `address`.
     pub fn unregister(&self, address: &str) {
-        self.nodes.lock().remove(address);
+        let node = self.nodes.lock().remove(address);
+        node.inspect(|node| self.assert_no_false_alarm(node));
+    }
+
+    fn assert_no_false_alarm(&self, node: &Node) {
+        if !self.expects_damage.load(Ordering::Relaxed) && !std::thread::panicking() {
+            let health = node.status().health;
+            assert_eq!(health.checksums.mismatch_count, 0, "{:?}", health.corruption);
+        }
     }
 
     /// Sets the fault for new connections to `address`. Open connections are not affected.
@@ -256,6 +266,14 @@ pub struct Cluster {
     pub network: Arc<TestNetwork>,
     pub nodes: Vec<Node>,
     pub dirs: Vec<TempDir>,
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        for node in &self.nodes {
+            self.network.assert_no_false_alarm(node);
+        }
+    }
 }
 
 impl Cluster {
@@ -504,14 +522,12 @@ pub async fn query(node: &Node, sql: &str, level: ReadLevel) -> Result<Vec<Strin
     let statements = [Statement::new(sql)];
     let readers = node.reader().pool();
     let mut reader = readers.check_out(TIMEOUT).expect("a reader");
-    reader
-        .query(
-            &statements,
-            &QueryOptions::default(),
-            &mut sink,
-            &QueryCancelToken::new(),
-        )
-        .expect("readable");
+    reader.query(
+        &statements,
+        &QueryOptions::default(),
+        &mut sink,
+        &QueryCancelToken::new(),
+    )?;
     Ok(sink.0)
 }
 

@@ -59,6 +59,14 @@ pub enum Mutation {
     ForgetKey,
     /// A database is opened even if its WAL has lost durable frames (invariant D7).
     NoWalFloor,
+    /// Pages of the database file are not compared with their checksums (invariant D7).
+    NoPageChecksums,
+    /// WAL frames are not compared with their checksums (invariant D7).
+    NoFrameChecksums,
+    /// A checkpoint raises the WAL floor without verifying the frames that it is going to copy (invariant D7).
+    NoCheckpointVerification,
+    /// The page checksums are not fsynced with the database file, so a power loss makes intact pages look damaged.
+    NoChecksumSync,
     /// Consistency checks are disabled, so diverged nodes keep serving requests (invariants D3 and D7).
     NoComparison,
     /// A node's identity is derived from its name, so a node that lost its disk rejoins with its old identity
@@ -160,6 +168,10 @@ pub const MUTATION_NAMES: &[(&str, Mutation)] = &[
     ("local-clock", Mutation::LocalClock),
     ("forget-key", Mutation::ForgetKey),
     ("no-wal-floor", Mutation::NoWalFloor),
+    ("no-page-checksums", Mutation::NoPageChecksums),
+    ("no-frame-checksums", Mutation::NoFrameChecksums),
+    ("no-checkpoint-verification", Mutation::NoCheckpointVerification),
+    ("no-checksum-sync", Mutation::NoChecksumSync),
     ("no-comparison", Mutation::NoComparison),
     ("reuse-node-id", Mutation::ReuseNodeId),
     ("keep-identity", Mutation::KeepIdentity),

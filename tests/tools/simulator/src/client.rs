@@ -109,11 +109,6 @@ impl SimClient {
     }
 }
 
-/// Returns whether any database may be corrupt, in which case the leader's responses cannot be trusted.
-fn is_any_database_corrupt(world: &World) -> bool {
-    world.machines.iter().any(|machine| machine.may_be_corrupt())
-}
-
 /// Returns whether `error` guarantees that the write was not appended to the Raft log, and therefore had no effect.
 pub fn is_definite_rejection(error: &Error) -> bool {
     matches!(

@@ -1,8 +1,8 @@
 //! Tracks how long a database is *suspect*, i.e. may still be affected by corruption or divergence that the simulator
 //! injected.
 //!
-//! The checkers must ignore a corrupt node's results, but only until the node is repaired. Ignoring them for longer
-//! would hide real bugs.
+//! The checkers must tolerate a corrupt node's errors, but only until the node is repaired. Tolerating them for longer
+//! would hide real bugs. Page checksums keep the node's other results correct.
 //!
 //! ```text
 //!  corruption or divergence ──► suspect ──┬─ new database generation (resync, snapshot) ──► healthy
@@ -17,15 +17,45 @@ use apply::state_hash::{INTACT, StateHash};
 use sqlite::GenerationStore;
 use store::node::status::NodeStatus;
 
+use crate::world::World;
+
 #[cfg(test)]
 mod tests;
+
+/// How far the results of a database can be trusted, from least to most.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Trust {
+    /// Any result may be wrong, because the page checksums were rebuilt from a damaged file.
+    Nothing,
+    /// A statement may fail because of a damaged page. If it succeeds, its result must be right.
+    Successes,
+    /// Every result must be right.
+    Full,
+}
+
+impl Trust {
+    /// Returns the trust in a request that any node may end up executing.
+    pub fn of_cluster(world: &World) -> Trust {
+        world
+            .machines
+            .iter()
+            .map(|machine| machine.trust())
+            .min()
+            .unwrap_or(Trust::Full)
+    }
+
+    /// Returns whether the checkers can rely on a result that has an error or not.
+    pub fn covers(self, has_error: bool) -> bool {
+        self == Trust::Full || self == Trust::Successes && !has_error
+    }
+}
 
 /// Injected corruption or divergence that may still affect a database.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Corruption {
-    /// Whether pages are corrupt, so that any query result may be wrong. False for injected divergence, which affects
-    /// only data that no client reads and that is compared only at the end of the run.
-    pub affects_results: bool,
+    /// Injected divergence has [`Trust::Full`], because it affects only data that no client reads and that is compared
+    /// only at the end of the run.
+    pub trust: Trust,
     /// Whether the machine is still applying entries differently from the other machines.
     pub is_diverging: bool,
     /// The directory name of the affected database generation, or `None` if it is not yet known. A node starts a new
@@ -36,8 +66,7 @@ pub struct Corruption {
     pub through_index: u64,
 }
 
-/// Returns the directory name of the current database generation in the data directory `dir`, which no process may have
-/// open.
+/// Returns the directory name of the current database generation in the data directory `dir`.
 pub fn read_current_generation(dir: &Path) -> Option<OsString> {
     let (current, _) = GenerationStore::inspect(dir).ok()?;
     Some(current?.number().to_string().into())
@@ -49,11 +78,10 @@ pub fn active_generation(status: &NodeStatus) -> Option<OsString> {
 }
 
 impl Corruption {
-    /// Creates the record of page corruption that was injected into the database in `dir`. No process may have the
-    /// database open.
-    pub fn of_pages(dir: &Path) -> Corruption {
+    /// Creates the record of page corruption that was injected into the database in `dir`.
+    pub fn of_pages(dir: &Path, trust: Trust) -> Corruption {
         Corruption {
-            affects_results: true,
+            trust,
             is_diverging: false,
             generation: read_current_generation(dir),
             through_index: u64::MAX,

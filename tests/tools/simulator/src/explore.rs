@@ -38,6 +38,7 @@ const EXPECTED_EVENTS: &[&str] = &[
     "clock drift",
     "clock jump",
     "last-copy stops",
+    "damaged pages found",
     "disrupted election",
     "disk error",
     "divergence",
@@ -85,13 +86,16 @@ const EXPECTED_EVENTS: &[&str] = &[
 
 /// Rare events that must occur at least once in a range of twice [`COVERAGE_SEEDS_MIN`] or more seeds.
 const EXPECTED_RARE_EVENTS: &[&str] = &[
+    "bit flipped in an open file",
     "boot",
     "clones stopped",
     "disk loss",
     "downgrades",
     "lost WAL",
+    "misplaced page in an open file",
     "outdated leader",
     "rejected downgrades",
+    "stale page in an open file",
     "unreachable leader",
 ];
 

@@ -23,11 +23,14 @@ use std::{fs, io};
 use image::FileImage;
 use mutation::Mutation;
 use parking_lot::Mutex;
+use sqlite::check;
+use sqlite::check::ChecksumReport;
 use sqlite::storage::disk::{FaultAction, FileFaults};
 use sqlite::transfer::staging;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::bit_rot::CorruptionKind;
+use crate::corruption::Trust;
 use crate::poison::PoisonTrigger;
 use crate::process::{CrashKind, IoOutcome, SimProcess};
 use crate::rng::SeededRng;
@@ -40,6 +43,7 @@ const WAL_HEADER_BYTES: usize = 32;
 const WAL_FRAME_BYTES: usize = 4096 + 24;
 
 mod image;
+pub mod open_damage;
 
 /// The in-memory models ([`FileImage`]) of one machine's SQLite files, keyed by path relative to the data directory.
 #[derive(Clone, Default)]
@@ -101,11 +105,35 @@ impl MachineFiles {
         self.corrupt_file_with_suffix(dir, kind, rng, b"/db.sqlite")
     }
 
-    /// Returns whether a database file in `dir` contains injected corruption that has not been overwritten.
-    pub fn has_corruption(&self, dir: &Path) -> bool {
+    /// Returns the trust that the files in `dir` allow, given the injected corruption that has not been overwritten.
+    pub fn trust(&self, dir: &Path) -> Trust {
         let images = self.0.lock();
-        let mut databases = images.iter().filter(|(path, _)| path_ends_with(path, b"/db.sqlite"));
-        databases.any(|(path, image)| image.is_corrupt() && dir.join(path).exists())
+        let trusts = images.iter().map(|(path, image)| (path, image.trust()));
+        let damaged = trusts.filter(|(path, trust)| *trust != Trust::Full && dir.join(path).exists());
+        damaged.map(|(_, trust)| trust).min().unwrap_or(Trust::Full)
+    }
+
+    /// Returns whether a WAL in `dir` contains injected corruption that has not been overwritten.
+    pub fn has_damaged_wal(&self, dir: &Path) -> bool {
+        let images = self.0.lock();
+        let mut wals = images.iter().filter(|(path, _)| path_ends_with(path, b"-wal"));
+        wals.any(|(path, image)| image.trust() != Trust::Full && dir.join(path).exists())
+    }
+
+    /// Records which damaged database files in `dir` the next process accepts, because it rebuilds their page
+    /// checksums. No process may have them open.
+    pub fn record_rebuilds(&self, dir: &Path) {
+        for (path, image) in self.0.lock().iter_mut() {
+            if path_ends_with(path, b"/db.sqlite")
+                && image.trust() != Trust::Full
+                && matches!(
+                    check::inspect_checksums(&dir.join(path), || {}),
+                    Ok(ChecksumReport::WillRebuild(_))
+                )
+            {
+                image.accept_damages();
+            }
+        }
     }
 
     fn corrupt_file_with_suffix(

@@ -30,7 +30,7 @@ use tokio::sync::watch;
 use crate::bit_rot::CorruptionKind;
 use crate::clock::{MachineClock, ProcessRandom};
 use crate::clones::CloneRequest;
-use crate::corruption::Corruption;
+use crate::corruption::{Corruption, Trust};
 use crate::disk::{ProcessDisk, copy_disk};
 use crate::files::{MachineFiles, ProcessFiles};
 use crate::front::Frontend;
@@ -318,11 +318,6 @@ impl Machine {
         self.state.lock().log_corruption = LogCorruption::PendingWalTruncation;
     }
 
-    /// Returns whether the log or the WAL is corrupt, or is about to be.
-    fn is_log_corrupt(&self) -> bool {
-        self.state.lock().log_corruption != LogCorruption::None
-    }
-
     /// Records that the database was replaced. Returns whether the old database had a corrupt WAL.
     pub fn clear_wal_corruption(&self) -> bool {
         let log_corruption = &mut self.state.lock().log_corruption;
@@ -335,7 +330,7 @@ impl Machine {
 
     /// Returns whether `message` reports corruption and the simulator did corrupt the log or the WAL.
     pub fn is_expected_corruption_error(&self, message: &str) -> bool {
-        self.is_log_corrupt() && reports_corruption(message)
+        self.state.lock().log_corruption != LogCorruption::None && reports_corruption(message)
     }
 
     /// Corrupts database pages the next time the machine is down.
@@ -343,11 +338,20 @@ impl Machine {
         self.state.lock().pending_page_corruption = Some(kind);
     }
 
+    /// Records that a page has been damaged while the node is running.
+    pub fn record_open_file_damage(&self) {
+        let state = &mut self.state.lock();
+        state.corruption = Some(Corruption::of_pages(
+            &self.dir.join(state.starts.to_string()),
+            Trust::Successes,
+        ));
+    }
+
     /// Makes this machine apply entries differently from the others, until [`Self::stop_diverging`].
     pub fn start_diverging(&self, running: &RunningNode) {
         mutation::start_diverging(self.dir.clone());
         self.state.lock().corruption = Some(Corruption {
-            affects_results: false,
+            trust: Trust::Full,
             is_diverging: true,
             generation: corruption::active_generation(&running.node.status()),
             through_index: u64::MAX,
@@ -376,6 +380,7 @@ impl Machine {
         state.log_corruption != LogCorruption::None
             || state.pending_page_corruption.is_some()
             || state.corruption.is_some()
+            || self.files.has_damaged_wal(&self.dir.join(state.starts.to_string()))
     }
 
     /// Returns whether the database is *suspect*, i.e. may be corrupt or diverged because of an injected fault.
@@ -400,24 +405,29 @@ impl Machine {
         self.state.lock().io_crashes
     }
 
-    /// Returns whether page corruption may make this machine return wrong results.
-    pub fn may_be_corrupt(&self) -> bool {
-        self.state
-            .lock()
+    /// Returns how far this machine's results can be trusted. Damage can stay on disk after a verification has passed,
+    /// e.g. in a free page.
+    pub fn trust(&self) -> Trust {
+        let state = self.state.lock();
+        let on_disk = self.files.trust(&self.dir.join(state.starts.to_string()));
+        state
             .corruption
             .as_ref()
-            .is_some_and(|corruption| corruption.affects_results)
+            .map_or(on_disk, |corruption| corruption.trust.min(on_disk))
     }
 
-    /// Records that this machine received its database from the machine `from`. If that database may be corrupt or
-    /// diverged, this machine's copy is marked in the same way.
-    pub fn inherit_corruption(&self, from: &Machine, status: &NodeStatus) {
+    /// Records that this machine received its database from the machine `from`. If that database is suspect, and its
+    /// page checksums cannot reveal why, marks this machine's copy in the same way and returns true.
+    pub fn inherit_corruption(&self, from: &Machine, status: &NodeStatus) -> bool {
         let theirs = from.state.lock().corruption.clone();
+        let Some(corruption) = theirs.filter(|corruption| corruption.trust != Trust::Successes) else {
+            return false;
+        };
         let own = &mut self.state.lock().corruption;
         // If this machine is still applying entries differently from the others, its new database will diverge too, so
         // keep the flag.
         let is_diverging = own.as_ref().is_some_and(|corruption| corruption.is_diverging);
-        *own = theirs.map(|corruption| Corruption {
+        *own = Some(Corruption {
             is_diverging,
             generation: corruption::active_generation(status),
             through_index: if is_diverging {
@@ -427,6 +437,7 @@ impl Machine {
             },
             ..corruption
         });
+        true
     }
 
     /// Clears the corruption state if the database has been repaired. `healthy` is the status of an unaffected node.
@@ -446,11 +457,11 @@ impl Machine {
     pub fn recheck_page_corruption(&self) -> bool {
         let state = &mut self.state.lock();
         let dir = self.dir.join(state.starts.to_string());
-        let is_corrupt = self.files.has_corruption(&dir);
-        if is_corrupt {
-            state.corruption = Some(Corruption::of_pages(&dir));
+        let trust = self.files.trust(&dir);
+        if trust != Trust::Full {
+            state.corruption = Some(Corruption::of_pages(&dir, trust));
         }
-        is_corrupt
+        trust != Trust::Full
     }
 
     /// Wipes the machine, as an operator would replace its disk, after its node has correctly reported corruption.
@@ -471,7 +482,8 @@ impl Machine {
             let node = match opened {
                 Ok(running) => self.run(world, running).await,
                 Err(message)
-                    if process.is_alive() && (self.may_be_corrupt() || self.is_expected_corruption_error(&message)) =>
+                    if process.is_alive()
+                        && (self.trust() != Trust::Full || self.is_expected_corruption_error(&message)) =>
                 {
                     self.replace_disk(world, &process, &message);
                     None
@@ -676,9 +688,14 @@ impl Machine {
         };
         // A newer version of a corrupt page in the WAL hides the corruption. A power loss can drop that version if it
         // was not synced, which exposes the corruption again.
-        let is_uncovered = crash == CrashKind::PowerLoss && self.files.has_corruption(dir);
-        if is_corrupted || is_uncovered {
-            state.corruption = Some(Corruption::of_pages(dir));
+        self.files.record_rebuilds(dir);
+        let trust = self.files.trust(dir);
+        let is_uncovered = crash == CrashKind::PowerLoss && trust != Trust::Full;
+        if is_corrupted || is_uncovered || trust == Trust::Nothing {
+            state.corruption = Some(Corruption::of_pages(dir, trust));
+        }
+        if state.log_corruption == LogCorruption::None && self.files.has_damaged_wal(dir) {
+            state.log_corruption = LogCorruption::Wal;
         }
         let State {
             rng,

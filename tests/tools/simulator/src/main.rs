@@ -39,6 +39,7 @@ mod nemesis;
 mod network;
 mod operations;
 mod oracle;
+mod page_damage;
 mod plan;
 mod poison;
 mod process;

@@ -10,20 +10,15 @@ use std::time::Duration;
 use store::member::{Leadership, RemovalPolicy};
 
 use crate::bit_rot::CorruptionKind;
-use crate::clones;
 use crate::machine::RunningNode;
 use crate::network::MachineId;
 use crate::operations::load;
 use crate::plan::{SimFault, SimWorkload, corrupts_database};
-use crate::poison;
 use crate::process::CrashKind;
-use crate::recovery;
-use crate::rejoin;
 use crate::release::Release;
-use crate::resume;
 use crate::rng::SeededRng;
-use crate::takeover;
 use crate::world::World;
+use crate::{clones, page_damage, poison, recovery, rejoin, resume, takeover};
 
 /// Timeout for an operation that the nemesis triggers or waits for, such as a snapshot, a leadership transfer or an
 /// election.
@@ -136,6 +131,11 @@ impl Nemesis {
             SimFault::InterruptedTransfer => self.interrupt_transfer(machine).await,
             SimFault::SlowApply => self.slow_down_apply(machine).await,
             SimFault::ClusterPause => self.pause_cluster().await,
+            SimFault::OpenFileDamage => {
+                if self.can_lose_one_node().await {
+                    page_damage::damage_open_file(&self.world, machine, &mut self.rng);
+                }
+            }
         }
     }
 

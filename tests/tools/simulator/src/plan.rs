@@ -99,6 +99,9 @@ pub enum SimFault {
     SlowApply,
     /// All processes are paused together, including their timers, and resume within a few seconds of each other.
     ClusterPause,
+    /// A page of the database file or the WAL gets a flipped bit, old content or another page's content while the node
+    /// runs.
+    OpenFileDamage,
 }
 
 /// A way to start nodes from old copies of their data directories, such as volume snapshots.
@@ -185,6 +188,8 @@ const LONG_STALL_ONE_IN: u64 = 12;
 const SLOW_APPLY_ONE_IN: u64 = 6;
 /// In the seeds that enable it, about one fault in this many is a [`SimFault::ClusterPause`].
 const CLUSTER_PAUSE_ONE_IN: u64 = 12;
+/// In the seeds that enable it, about one fault in this many is a [`SimFault::OpenFileDamage`].
+const OPEN_FILE_DAMAGE_ONE_IN: u64 = 4;
 
 /// The weight of [`AdminOperation::BackupAfterTransfer`] in the seeds that enable it.
 const BACKUP_AFTER_TRANSFER_WEIGHT: u64 = 4;
@@ -292,9 +297,9 @@ impl SimPlan {
             (VOTERS_MAX, Duration::ZERO, Conditions::LAN)
         };
         // Do not corrupt databases in oracle runs, which expect exact content. Do not corrupt them in mutation runs
-        // either, where any violation must come from the mutation. The exception is `NoComparison`, which can only be
+        // either, where any violation must come from the mutation. The exceptions are the mutations that can only be
         // detected if a database is corrupt or diverged.
-        let is_compared = mutation.is_none_or(|mutation| mutation == Mutation::NoComparison);
+        let is_compared = mutation.is_none_or(|mutation| fault_that_exposes(mutation).is_some_and(corrupts_database));
         let is_allowed = |fault: &(u64, SimFault)| {
             let may_corrupt = workload != SimWorkload::Oracle && is_compared;
             (may_corrupt || !corrupts_database(fault.1)) && (voters == VOTERS_MAX || !destroys_data(fault.1))
@@ -429,6 +434,12 @@ fn add_optional_faults(faults: &mut Vec<(u64, SimFault)>, seed: u64, workload: S
             INTERRUPTED_TRANSFER_ONE_IN,
             SimFault::InterruptedTransfer,
         ),
+        (
+            "damage",
+            is_mixed && has_all_voters,
+            OPEN_FILE_DAMAGE_ONE_IN,
+            SimFault::OpenFileDamage,
+        ),
         ("wipe", is_mixed && has_all_voters, DISK_LOSS_ONE_IN, SimFault::DiskLoss),
         (
             "rejoin",
@@ -535,7 +546,7 @@ fn pick_operation_weights(seed: u64, mutation: Option<Mutation>) -> Vec<(u64, Ad
 pub fn corrupts_database(fault: SimFault) -> bool {
     matches!(
         fault,
-        SimFault::PageBitRot | SimFault::MisdirectedPageWrite | SimFault::Divergence
+        SimFault::PageBitRot | SimFault::MisdirectedPageWrite | SimFault::OpenFileDamage | SimFault::Divergence
     )
 }
 
@@ -559,7 +570,10 @@ fn fault_that_exposes(mutation: Mutation) -> Option<SimFault> {
         Mutation::LoseVote => Some(SimFault::DisruptedElection),
         Mutation::ForgetKey => Some(SimFault::Replacement),
         Mutation::NoWalFloor => Some(SimFault::WalLoss),
-        Mutation::NoRewind => Some(SimFault::PowerLoss),
+        Mutation::NoRewind | Mutation::NoChecksumSync => Some(SimFault::PowerLoss),
+        Mutation::NoPageChecksums | Mutation::NoFrameChecksums | Mutation::NoCheckpointVerification => {
+            Some(SimFault::OpenFileDamage)
+        }
         Mutation::ReuseNodeId => Some(SimFault::DiskLoss),
         Mutation::KeepIdentity => Some(SimFault::ClonedDirectory),
         Mutation::NoComparison => Some(SimFault::Divergence),

@@ -215,6 +215,23 @@ fn detects_change_events_that_a_power_loss_has_destroyed() {
 }
 
 #[test]
+fn detects_a_damaged_page_that_is_used() {
+    for mutation in ["no-page-checksums", "no-frame-checksums"] {
+        assert_detected(mutation, 1..60, &[""]);
+    }
+}
+
+#[test]
+fn detects_a_checkpoint_that_relies_on_a_damaged_frame() {
+    assert_detected("no-checkpoint-verification", 1..60, &["above a damaged frame"]);
+}
+
+#[test]
+fn detects_page_checksums_that_a_power_loss_has_destroyed() {
+    assert_detected("no-checksum-sync", 1..30, &["checksum", "unconfirmed"]);
+}
+
+#[test]
 fn detects_a_write_that_was_queued_behind_a_pause() {
     assert_detected("ignore-pending-pause", 1..30, &["writes during the pause"]);
 }

@@ -31,6 +31,19 @@ fn results_of_an_earlier_pass_are_ignored() {
 }
 
 #[test]
+fn damage_that_a_new_pass_finds_again_is_reported() {
+    let mut before = make_health(5);
+    before.corruption = "bad page".to_owned();
+    before.verification.error = "bad page".to_owned();
+    let mut current = before.clone();
+    current.verification.index = 9;
+    assert_eq!(
+        determine_outcome(&before, &current, 9),
+        NodeOutcome::Corrupt("bad page".to_owned())
+    );
+}
+
+#[test]
 fn a_hash_hides_neither_corruption_nor_a_repair() {
     let before = make_health(5);
     let mut current = make_health(9);

@@ -108,8 +108,8 @@ fn is_nondeterministic(function: &LibraryFunction<'_>) -> bool {
     function.is_scalar && !function.is_deterministic
 }
 
-/// Disables the libraries' functions that a write must not call. An unsafe function keeps its own error, because a query
-/// cannot call it either.
+/// Disables the libraries' functions that a write must not call. An unsafe function keeps its own error, because a
+/// query cannot call it either.
 pub(super) fn disable_nondeterministic_functions(connection: &Connection) {
     library_functions::disable(connection, |function| {
         let is_selected = is_nondeterministic(function) && !is_unsafe(function);

@@ -29,6 +29,7 @@ use crate::integrity::pages::CheckDepth;
 use crate::limits::accounting;
 use crate::read::reader;
 use crate::schema::identifier::quote_identifier;
+use crate::storage::disk;
 use crate::storage::read_ahead::{ScanProgress, ScanScope};
 
 #[cfg(test)]
@@ -191,7 +192,7 @@ impl ContentSnapshot {
             let internal = self.query_strings(SELECT_INTERNAL_TABLES, "sqlite_schema");
             tables.extend(internal.map_err(|error| self.snapshot_guard.convert_error(error))?);
         }
-        accounting::run_scan("verifying the database", || {
+        let check = || {
             let checked = match &tables {
                 Some(tables) => pages::check_tables(connection, tables),
                 None => pages::check_integrity(connection, CheckDepth::Indexes, 1),
@@ -204,6 +205,9 @@ impl ContentSnapshot {
                 }),
                 Err(error) => self.classify_check_error(to_sql_error(error)),
             }
+        };
+        accounting::run_scan("verifying the database", || {
+            disk::fail_on_damage("verify the database", check)
         })
     }
 

@@ -32,11 +32,22 @@ pub enum FailureCause {
     DiskFull,
     /// The node ran out of memory or file descriptors, or was not permitted to create a temporary file.
     ResourceExhausted,
+    /// A page has failed its checksum. A virtual table may replace or ignore the `SQLITE_CORRUPT` of such a read.
+    DamagedPage,
     /// A retry would not help, e.g. because the disk is broken.
     Permanent,
 }
 
 impl FailureCause {
+    /// Ranks the causes. If several failures occur, the most serious one is reported.
+    fn seriousness(self) -> u8 {
+        match self {
+            Self::DiskFull | Self::ResourceExhausted => 0,
+            Self::DamagedPage => 1,
+            Self::Permanent => 2,
+        }
+    }
+
     pub(crate) fn from_io_error(error: &io::Error) -> Self {
         if error::is_disk_full(error) {
             Self::DiskFull
@@ -76,14 +87,17 @@ pub(crate) const STACK_LIMIT_OPERATION: &str = "run a nested statement";
 
 impl LocalFailure {
     fn is_resource_exhausted(&self) -> bool {
-        self.cause != FailureCause::Permanent
+        matches!(self.cause, FailureCause::DiskFull | FailureCause::ResourceExhausted)
     }
 
     /// Converts this failure into an [`Error`]. `what` is the verb phrase that completes "could not ...".
     fn into_error(self, what: &str) -> Error {
         let what = what.to_owned();
         let message = self.to_string();
-        if !self.is_resource_exhausted() {
+        if self.cause == FailureCause::DamagedPage {
+            let message = self.message;
+            Error::CorruptDatabase { what, message }
+        } else if !self.is_resource_exhausted() {
             Error::NodeFailure { what, message }
         } else if self.operation == MEMORY_LIMIT_OPERATION {
             Error::OutOfMemory(self.message)
@@ -105,10 +119,10 @@ thread_local! {
 }
 
 /// Records a failure on this thread, for [`check_failure`] to return. If a failure is already recorded, the earlier
-/// failure is kept, except that a permanent failure replaces resource exhaustion.
+/// failure is kept, unless the new failure is more serious.
 pub(crate) fn record_failure(failure: LocalFailure) {
     RECORDED_FAILURE.with_borrow_mut(|recorded| {
-        let should_replace = |before: &LocalFailure| before.is_resource_exhausted() && !failure.is_resource_exhausted();
+        let should_replace = |before: &LocalFailure| before.cause.seriousness() < failure.cause.seriousness();
         if recorded.as_ref().is_none_or(should_replace) {
             *recorded = Some(failure);
         }
@@ -129,6 +143,39 @@ pub(crate) fn take_exhaustion_error_or(what: &str, error: Error) -> Error {
     }
 }
 
+/// Returns the description of the damaged page that this thread has read since [`clear_failure`], if any.
+pub(crate) fn describe_damage() -> Option<String> {
+    RECORDED_FAILURE.with_borrow(|recorded| {
+        let damage = recorded
+            .as_ref()
+            .filter(|failure| failure.cause == FailureCause::DamagedPage)?;
+        Some(damage.message.clone())
+    })
+}
+
+/// Returns [`Error::CorruptDatabase`] for the operation `what` if this thread has read a damaged page, and otherwise
+/// `error`.
+pub(crate) fn damage_error_or(what: &str, error: Error) -> Error {
+    describe_damage().map_or(error, |message| Error::CorruptDatabase {
+        what: what.to_owned(),
+        message,
+    })
+}
+
+/// Runs `read`, and fails with [`Error::CorruptDatabase`] if it has read a damaged page, regardless of its result.
+/// `what` is the verb phrase that completes "could not ..." in the error message.
+pub(crate) fn fail_on_damage<T>(what: &str, read: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
+    clear_failure();
+    let result = read();
+    match describe_damage() {
+        Some(message) => Err(Error::CorruptDatabase {
+            what: what.to_owned(),
+            message,
+        }),
+        None => result,
+    }
+}
+
 /// Clears this thread's recorded failure. Call this before starting an operation.
 pub(crate) fn clear_failure() {
     RECORDED_FAILURE.with_borrow_mut(|recorded| *recorded = None);
@@ -139,8 +186,8 @@ pub(crate) fn clear_failure() {
 ///
 /// # Errors
 ///
-/// [`Error::NodeFailure`] for a permanent failure, and [`Error::ResourceExhausted`], [`Error::OutOfMemory`] or
-/// [`Error::StackExhausted`] for a retryable failure.
+/// [`Error::NodeFailure`] for a permanent failure, [`Error::CorruptDatabase`] for a damaged page, and
+/// [`Error::ResourceExhausted`], [`Error::OutOfMemory`] or [`Error::StackExhausted`] for a retryable failure.
 pub(crate) fn check_failure(what: &str) -> Result<(), Error> {
     RECORDED_FAILURE
         .take()

@@ -16,7 +16,7 @@ use crate::storage::wal::{FRAME_HEADER_BYTES, WAL_HEADER_BYTES, WAL_MAGIC, WAL_V
 /// Position of the checksum in a frame header.
 pub(crate) const CHECKSUM_OFFSET: usize = 16;
 /// Position in a frame header of the database size, which is nonzero only in a commit frame.
-const DATABASE_SIZE_OFFSET: usize = 4;
+pub(crate) const DATABASE_SIZE_OFFSET: usize = 4;
 
 /// The bytes of a frame header.
 pub(crate) type FrameHeader = [u8; FRAME_HEADER_BYTES as usize];

@@ -459,6 +459,10 @@ fn load_preserves_committed_and_uncommitted_idempotency_state() {
     assert_eq!(writer.system_tables().find_reply(4).unwrap().unwrap(), b"reply");
     assert_eq!(writer.system_tables().find_key("this one").unwrap().unwrap().index, 11);
     assert_eq!(writer.system_tables().loads().unwrap(), [load]);
+    // A restart right after the load must trust the page checksums.
+    drop(writer);
+    DatabaseWriter::open(&path, &fixture.options).unwrap();
+    assert!(!fixture.generations.current().checksums().is_unconfirmed());
 }
 
 /// A load reads every row of the current database's system tables. Only [`Error::CorruptDatabase`] makes the node
@@ -616,6 +620,8 @@ fn rebuild_indexes_repairs_the_active_database() {
     corrupt_index(&mut bytes, "row 50");
     fs::write(&path, &bytes).unwrap();
 
+    // The operator accepts the damaged page first.
+    crate::remove_checksums(&path).unwrap();
     let mut writer = DatabaseWriter::open(&path, &fixture.options).unwrap();
     maintenance::rebuild_indexes(&mut writer).unwrap();
     apply_write(&mut writer, "INSERT OR REPLACE INTO t(a) VALUES('row 50')");

@@ -256,11 +256,12 @@ fn received_database_becomes_the_current_generation() {
             &mut |_, _| true,
         )
         .unwrap();
-    let names: Vec<_> = fs::read_dir(pending.dir())
+    let mut names: Vec<_> = fs::read_dir(pending.dir())
         .unwrap()
         .map(|entry| entry.unwrap().file_name())
         .collect();
-    assert_eq!(names, ["db.sqlite"]);
+    names.sort();
+    assert_eq!(names, ["db.sqlite", "db.sums"]);
     let sent_rows = fixture.row_count();
     let generation = fixture.generations.switch(pending).unwrap();
     let copy = Connection::open(generation.database()).unwrap();

@@ -120,6 +120,8 @@ impl Fixture {
             panic!("the script was rolled back");
         };
         transaction.commit_and_publish().unwrap().unwrap();
+        // The fixture's own connection writes without updating the checksums.
+        self.current.generations.current().checksums().stop();
         executed.reply.outcomes[0].error().map(|error| error.message.clone())
     }
 

@@ -1,6 +1,7 @@
 //! Tests the writer's results for individual statements.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use protocol::request::{OutcomeKind, RequestKind, ResultSet, Statement, Value, WriteReply, WriteRequest};
 
@@ -9,12 +10,14 @@ use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
 use crate::ffi::connection;
 use crate::limits::sizes::SqlLimits;
+use crate::storage::checksums::PageChecksums;
 use crate::write::attempt::{AttemptOutcome, RetryState};
 use crate::write::statement::unit::SavepointPolicy;
 use crate::write::transaction::WriteTransaction;
 use crate::write::vacuum;
 
 mod alter_column;
+mod checksums;
 mod corruption;
 mod determinism;
 mod flush_mark;
@@ -45,10 +48,28 @@ impl DatabaseWriter {
     }
 }
 
+/// A temporary directory whose `db.sqlite` has page checksums, like the database of a node.
+struct DatabaseDir {
+    dir: tempfile::TempDir,
+    checksums: Arc<PageChecksums>,
+}
+
+impl DatabaseDir {
+    fn new() -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        let checksums = PageChecksums::register(&dir.path().join("db.sqlite"), Arc::default());
+        Self { dir, checksums }
+    }
+
+    fn path(&self) -> &Path {
+        self.dir.path()
+    }
+}
+
 /// A database in a temporary directory.
 struct Fixture {
     writer: DatabaseWriter,
-    dir: tempfile::TempDir,
+    dir: DatabaseDir,
     options: DatabaseOptions,
 }
 
@@ -58,7 +79,7 @@ impl Fixture {
     }
 
     fn with_options(options: DatabaseOptions) -> Self {
-        let dir = tempfile::tempdir().unwrap();
+        let dir = DatabaseDir::new();
         let writer = DatabaseWriter::open(&dir.path().join("db.sqlite"), &options).unwrap();
         Self { writer, dir, options }
     }

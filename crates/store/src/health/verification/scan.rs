@@ -25,7 +25,8 @@ use protocol::entry::VerifyEntry;
 use sqlite::limits::sizes::STACK_BYTES;
 use sqlite::read::scheduler::{BackgroundWork, lower_thread_priority};
 use sqlite::{
-    ContentSnapshot, HashedPostings, IntegrityStatus, QueryCancelToken, ScanProgress, SnapshotHash, SnapshotLimits,
+    ContentSnapshot, HashedPostings, IntegrityStatus, PageChecksums, QueryCancelToken, ScanProgress, SnapshotHash,
+    SnapshotLimits,
 };
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
@@ -41,6 +42,7 @@ use crate::health::corruption::KnownCorruption;
 pub(crate) struct ScanResults {
     pub verifier: Arc<Verifier>,
     pub corruption: Arc<KnownCorruption>,
+    pub checksums: Arc<PageChecksums>,
     pub state_hashes: Arc<StateHashes>,
 }
 
@@ -110,6 +112,7 @@ pub(crate) async fn start_range(
 
 impl RangeJob {
     fn scan(&self, snapshot: &ContentSnapshot) -> Result<RangeResult, sqlite::Error> {
+        snapshot.recheck_damaged_pages()?;
         let range = snapshot.hash_range(self.entry.start.as_ref(), self.entry.bytes_max, &self.progress)?;
         let is_in_pass = self.previous.is_some();
         let is_last = is_in_pass && range.next.is_none();
@@ -195,7 +198,10 @@ impl RangeScan {
                 let error = error_chain(&error);
                 if is_corruption {
                     warn!(index, error, "verification found corrupt database pages");
-                    self.results.corruption.record(error.clone());
+                    // A damaged page is recorded as such, so that it is forgotten once the page is intact or accepted.
+                    if !self.results.checksums.has_damaged_page() {
+                        self.results.corruption.record(error.clone());
+                    }
                     verifier.mark_corrupt(&self.job);
                 } else {
                     warn!(index, error, "could not verify database");

@@ -607,6 +607,9 @@ fn abort_unless_fatal(error: Error) -> Result<BatchAbort, sqlite::Error> {
         }
     );
     let error = match error {
+        Error::Sqlite(damage) if damage.is_damaged_page() => {
+            Error::Discarded(DiscardedWrite::DamagedPage(damage.to_string()))
+        }
         Error::Sqlite(failure @ (sqlite::Error::Unrepeatable(_) | sqlite::Error::CorruptDatabase { .. })) => {
             Error::Discarded(DiscardedWrite::Failed(failure.to_string()))
         }

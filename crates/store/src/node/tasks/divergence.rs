@@ -25,13 +25,16 @@ use std::time::Duration;
 
 use apply::state_hash::StateHash;
 use protocol::fault;
+use tracing::{info, warn};
 
 use crate::database::Databases;
+use crate::health::corruption::list_damaged_pages;
 use crate::health::former_database::DisputedEntries;
 use crate::health::report::{HealthReport, PeerReports};
 use crate::health::{ReplicaHealth, describe_hash_kind};
 use crate::member::{Leadership, NodeId};
 use crate::node::components::Components;
+use crate::node::tasks::divergence::confirmation::{Verdict, VoterReports, judge_content, list_abstaining_voters};
 use crate::node::tasks::divergence::hashes::{
     HashPoint, QuorumView, compare_hashes, find_agreed_mismatch, find_last_match,
 };
@@ -43,12 +46,14 @@ use crate::problems::{Finding, ProblemKind, Reporter};
 use crate::raft::RaftNode;
 use crate::state::NodeState;
 
+mod confirmation;
 mod coordinator;
 mod corruption;
 mod hashes;
 mod repair;
 #[cfg(test)]
 mod tests {
+    mod confirmation;
     mod coordinator;
     mod hashes;
 }
@@ -67,6 +72,8 @@ pub(super) struct DivergenceMonitor {
     raft_node: Arc<RaftNode>,
     reporter: Reporter,
     slow_apply_time_min: Duration,
+    /// The number of the generation that was current in the previous round.
+    generation: u64,
     repair: Repair,
     verification: VerificationScheduler,
 }
@@ -75,9 +82,10 @@ impl Subscriber for DivergenceMonitor {
     /// The steps run in one task because their order matters. A node that this round puts in quarantine starts its
     /// resync at once, and does not go on to choose the next range of a verification.
     async fn handle_reports(&mut self, round: &PeerReports) {
-        self.verification.check_for_corruption();
+        self.verification.check_for_corruption(round);
         self.health.unreproduced_commit.check_for_deletion();
         self.reporter.report(self.compare_reports(round));
+        self.confirm_database(round);
         self.check_own_results(round);
         self.quarantine_if_too_slow(round);
         self.health.interrupt_if_quarantined(&self.state.applier);
@@ -97,6 +105,7 @@ impl DivergenceMonitor {
             raft_node: components.consensus.node.clone(),
             reporter: components.problems.add_reporter(),
             slow_apply_time_min: components.config.slow_apply_time_min,
+            generation: components.databases.current().number(),
             repair: Repair::new(components),
             verification: VerificationScheduler::new(components, writer),
         }
@@ -105,6 +114,48 @@ impl DivergenceMonitor {
     /// Returns the reports of the peers that have the same entries as this node.
     fn select_comparable<'r>(&self, round: &'r PeerReports) -> BTreeMap<NodeId, &'r HealthReport> {
         round.filter_by_history(self.raft_node.evidence.identify_log_leadership())
+    }
+
+    /// Returns the parts of this node's report that comparisons use.
+    fn build_own_report(&self) -> HealthReport {
+        HealthReport {
+            blocked_index: self.state.apply_wait.blocked_index(),
+            ..self.health.report()
+        }
+    }
+
+    /// Returns the report of each voter, which may be this node.
+    fn list_voter_reports<'r>(&self, round: &'r PeerReports, own_report: &'r HealthReport) -> VoterReports<'r> {
+        let mut reports = self.select_comparable(round);
+        reports.insert(self.id, own_report);
+        round.voters().map(|id| (id, reports.get(&id).copied())).collect()
+    }
+
+    /// If this node's database is unconfirmed, confirms or quarantines it as soon as the hashes allow that.
+    fn confirm_database(&mut self, round: &PeerReports) {
+        let current = self.databases.current();
+        // Right after a switch, the hashes can still be those of the previous database.
+        let has_switched = std::mem::replace(&mut self.generation, current.number()) != current.number();
+        if has_switched || !current.checksums().is_unconfirmed() || self.health.is_quarantined() {
+            return;
+        }
+        let own_report = self.build_own_report();
+        match judge_content(self.id, &own_report, &self.list_voter_reports(round, &own_report)) {
+            Verdict::Undecided => {}
+            Verdict::Confirmed => match current.checksums().set_unconfirmed(false) {
+                Ok(()) => info!("database is confirmed"),
+                Err(error) => warn!(%error, "could not record that the database is confirmed; will retry"),
+            },
+            Verdict::Differs { point, voter } => {
+                let reason = format!(
+                    "the database file was changed or damaged before its page checksums were rebuilt: {} differs \
+                     from node {}",
+                    format_hash_point(point),
+                    round.format_name(voter)
+                );
+                self.health.quarantine.enter(current.number(), &reason);
+            }
+        }
     }
 
     /// Compares the reports of all nodes, and quarantines this node if it has diverged. Returns the
@@ -120,7 +171,7 @@ impl DivergenceMonitor {
             .map(|(id, report)| (id, report.hashes()))
             .collect();
         let epoch = health.state_hashes.epoch();
-        let own_report = health.report();
+        let own_report = self.build_own_report();
         let all = reports.iter().chain([(&self.id, &own_report)]);
         let roots: BTreeMap<NodeId, NodeId> = all
             .clone()
@@ -132,8 +183,9 @@ impl DivergenceMonitor {
         if own_report.quarantine.is_none() {
             state_hashes.insert(self.id, own_report.hashes());
         }
-        let voters = round.voters().collect();
-        let result = compare_hashes(&QuorumView::new(voters, &copies).merge_groups(&roots), &state_hashes);
+        let abstaining = list_abstaining_voters(&self.list_voter_reports(round, &own_report));
+        let quorum_view = QuorumView::new(round.voters().collect(), &copies).merge_groups(&roots);
+        let result = compare_hashes(&quorum_view.without_votes_of(&abstaining), &state_hashes);
         let mut findings = Vec::new();
         for (node, (point, majority)) in &result.minority {
             let name = round.format_name(*node);
@@ -157,11 +209,14 @@ impl DivergenceMonitor {
                 first_index,
                 may_have_led: self.raft_node.evidence.may_have_led_since(self.id.0, first_index),
             });
-            let reason = format!(
+            let mut reason = format!(
                 "{} differs from the majority ({})",
                 format_hash_point(*point),
                 round.format_names(majority)
             );
+            if let Some(pages) = list_damaged_pages(&health.checksums.get()) {
+                reason = format!("{pages}, and {reason}");
+            }
             health.quarantine.enter(self.databases.current().number(), &reason);
         }
         findings

@@ -33,6 +33,7 @@ use crate::node::admission::Admission;
 use crate::node::components::Components;
 use crate::node::disk_space::DiskSpace;
 use crate::node::membership::Membership;
+use crate::node::tasks::leadership::write_gate::WriteGate;
 use crate::node::tasks::progress::LocalCondition;
 use crate::node::writer::Writer;
 use crate::raft::election::successor::{PROBATION_TIME, Problem, TransferReason};
@@ -40,6 +41,8 @@ use crate::raft::election::transfer::LeadershipTransfers;
 use crate::raft::election::{Elections, RELUCTANT_ELECTION_TIMEOUTS};
 use crate::raft::{RaftNode, RaftStatus, TransferKind};
 use crate::state::NodeState;
+
+mod write_gate;
 
 /// How long a leader's disk must be full before it gives way. The other disks are likely to fill up at the same time,
 /// and their reports need time to arrive.
@@ -95,6 +98,7 @@ pub(super) struct LeadershipRule {
     writer: Writer,
     membership: Membership,
     priority: i64,
+    write_gate: WriteGate,
     /// Since when this node has been healthy and in contact with a leader and a quorum.
     healthy_since: Option<Instant>,
     /// Since when [`is_unreachable_for_quorum`] has been true for this node.
@@ -126,6 +130,7 @@ impl LeadershipRule {
             writer,
             membership,
             priority: components.config.leader_priority,
+            write_gate: WriteGate::new(components),
             healthy_since: None,
             unreachable_since: None,
             problem: None,
@@ -180,6 +185,7 @@ impl LeadershipRule {
         self.elections
             .set_election_delay(self.election_delay(status, is_healthy));
         self.observe_takeover(status);
+        self.write_gate.update(problem);
     }
 
     /// Backs off if a transfer by priority has resulted in a leader other than its successor.
@@ -214,7 +220,14 @@ impl LeadershipRule {
         };
         let may_give_way = match self.problem {
             None => self.failed_takeovers.is_due() && !self.transfers.follows_manual_transfer(),
-            Some((Problem::Quarantined | Problem::Outvoted | Problem::Blocked, _)) => true,
+            Some((
+                Problem::Quarantined
+                | Problem::Outvoted
+                | Problem::Blocked
+                | Problem::DamagedPage
+                | Problem::Unconfirmed,
+                _,
+            )) => true,
             Some((Problem::DiskFull | Problem::ApplyPaused, since)) => since.elapsed() >= FULL_DISK_DELAY,
             // Without a quorum that can fsync its votes, the cluster would be left without any leader.
             Some((Problem::DiskStalled | Problem::Unreachable, _)) => status.membership.is_quorum(can_vote),
@@ -249,10 +262,13 @@ impl LeadershipRule {
     fn find_problem(&self, condition: LocalCondition) -> Option<Problem> {
         // The reports lag behind, e.g. after this node has restarted.
         let unreachable_for = self.unreachable_since.map_or(Duration::ZERO, |at| at.elapsed());
+        let checksums = self.health.checksums.get();
         let problems = [
             (Problem::Quarantined, self.health.is_quarantined()),
             (Problem::Outvoted, self.health.is_outvoted()),
             (Problem::Blocked, self.state.apply_wait.blocked_index().is_some()),
+            (Problem::DamagedPage, checksums.has_damaged_page()),
+            (Problem::Unconfirmed, checksums.is_unconfirmed()),
             (Problem::DiskStalled, condition.is_disk_stalled),
             (Problem::ApplyPaused, self.state.apply_wait.reason().is_some()),
             (Problem::Unreachable, unreachable_for >= self.raft_node.timeouts.stall),

@@ -327,8 +327,16 @@ impl ProblemChecks {
         }
         let mut findings = Vec::new();
         if let Some(corruption) = &health.corruption {
-            let description = format!("SQLite's integrity check failed: {corruption}");
+            let description = if health.checksums.has_damaged_page {
+                corruption.clone()
+            } else {
+                format!("SQLite's integrity check failed: {corruption}")
+            };
             findings.push(Finding::new(ProblemKind::DatabaseCorrupt, description));
+        }
+        if health.checksums.is_unchecked {
+            let description = "the disk had no space for the page checksums when this node started";
+            findings.push(Finding::new(ProblemKind::PagesUnchecked, description));
         }
         if let Some(reason) = self.state.apply_wait.reason() {
             findings.push(Finding::new(ProblemKind::ApplyPaused, reason));

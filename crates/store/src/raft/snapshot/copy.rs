@@ -37,6 +37,8 @@ pub(super) struct CopyHeader {
     pub bytes: u64,
     /// The number of the generation from which the copy was taken.
     pub generation: u64,
+    /// See [`sqlite::PageChecksums::is_unconfirmed`].
+    pub is_unconfirmed: bool,
     pub loads: Vec<PendingLoad>,
     pub claim: DiskClaim,
 }
@@ -79,6 +81,7 @@ pub(super) fn pin(databases: &Databases, id: u64) -> Result<(CopyHeader, CopyPag
         membership: stream.state().membership.clone(),
         bytes: stream.bytes(),
         generation: generation.number(),
+        is_unconfirmed: generation.checksums().is_unconfirmed(),
         loads: stream.take_pending_loads(),
         claim,
     };

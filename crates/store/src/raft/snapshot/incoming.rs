@@ -10,18 +10,19 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use apply::changes::transfer::{self, IncomingChanges};
+use apply::changes::transfer;
+use apply::changes::transfer::IncomingChanges;
 use bytes::Bytes;
 use metrics::{Counter, Registry};
 use net::Duplex;
 use protocol::Position;
 use sqlite::transfer::staging::LoadFiles;
-use sqlite::{DatabaseReceiver, FileRemover, PendingGeneration, QueryCancelToken, StreamDigest, StreamSummary};
+use sqlite::{DatabaseReceiver, PendingGeneration, QueryCancelToken, StreamDigest, StreamSummary};
 use tokio::sync::{Mutex, MutexGuard, OwnedMutexGuard, mpsc, watch};
 use tokio::time::Instant;
 use tracing::{info, warn};
 
-use crate::database::Databases;
+use crate::database::{Databases, choose_remover};
 use crate::environment::{Runner, run_transfer_step};
 use crate::error::error_chain;
 use crate::health::ReplicaHealth;
@@ -98,10 +99,7 @@ impl IncomingTransfers {
         {
             return;
         }
-        let remover = match self.runner {
-            Runner::Threads => FileRemover::Incremental,
-            Runner::Inline => FileRemover::Immediate,
-        };
+        let remover = choose_remover(self.runner);
         if let Err(error) = DatabaseReceiver::remove_partial(&self.databases.generations_dir(), remover) {
             warn!(
                 error = error_chain(&error),
@@ -296,6 +294,7 @@ pub(crate) struct Download {
     digest: StreamDigest,
     /// See [`SnapshotHeader::root`].
     root: Option<NodeId>,
+    is_unconfirmed: bool,
     job: Job,
 }
 
@@ -338,6 +337,7 @@ impl Download {
                     files,
                     digest,
                     root,
+                    is_unconfirmed: header.is_unconfirmed,
                     job,
                 });
             }
@@ -357,6 +357,7 @@ impl Download {
             files,
             digest,
             root,
+            is_unconfirmed,
             job,
         } = self;
         let sent = StreamSummary {
@@ -367,6 +368,9 @@ impl Download {
         job.set_progress(JobPhase::Checking, 0, digest.bytes);
         let checked = run_phase(transfers.runner, job, JobPhase::Checking, move |progress| {
             let pending = files.finish(sent, &databases, progress)?;
+            if is_unconfirmed {
+                pending.checksums().set_unconfirmed(true).map_err(io::Error::other)?;
+            }
             DatabaseOrigin::record(pending.dir(), source, root, position.index).map_err(io::Error::other)?;
             Ok(pending)
         });

@@ -142,6 +142,7 @@ impl DatabaseSender {
             copy_id: copy.header.id,
             root: self.health.origin_root().map_or(0, |root| root.0),
             history: self.evidence.describe_latest_history(),
+            is_unconfirmed: copy.header.is_unconfirmed,
         };
         send_message(tx, BulkFrameKind::Header(header)).await?;
         let Ok(start) = start.await else { return Ok(()) };

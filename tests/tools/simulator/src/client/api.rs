@@ -1,17 +1,19 @@
 //! Sends requests over HTTP to a random node, which forwards them to the leader if necessary.
 //!
-//! Because any node may end up executing a request, no response is trusted while any database may be corrupt.
+//! Because any node may end up executing a request, a response has the [`Trust`] of the most corrupt database.
 
 use std::time::Duration;
 
-use checkers::json::{self, Envelope};
-use checkers::transport::{AttemptResult, ReadConsistency, ReadResults, WriteAttempt};
+use checkers::json;
+use checkers::json::Envelope;
+use checkers::transport::{AttemptResult, ReadConsistency, ReadResults, StatementResults, WriteAttempt};
 use http_wire::{Request, Response};
 use protocol::request::Statement;
 use tokio::time::timeout;
 
+use super::REQUEST_TIMEOUT;
 use super::transport::SimTransport;
-use super::{REQUEST_TIMEOUT, is_any_database_corrupt};
+use crate::corruption::Trust;
 use crate::machine::RunningNode;
 use crate::network::MachineId;
 use crate::world::World;
@@ -37,16 +39,18 @@ impl SimTransport {
     pub(super) async fn write_over_http(&mut self, attempt: WriteAttempt<'_>) -> AttemptResult {
         let request = make_request(&attempt.http_target(SERVER_TIMEOUT), attempt.statements);
         let request = request.with_headers(attempt.http_headers());
-        let was_untrusted = is_any_database_corrupt(&self.world);
+        let trust = Trust::of_cluster(&self.world);
         let response = match self.send_to_any_node(&request).await {
             HttpOutcome::Response(response) => response,
             HttpOutcome::NotSent => return AttemptResult::Rejected,
             HttpOutcome::NoResponse => return AttemptResult::Unknown,
         };
         // A request error comes without results, and does not depend on the contents of a database.
-        let is_untrusted = |rows: &[_]| !rows.is_empty() && (was_untrusted || is_any_database_corrupt(&self.world));
+        let trust = trust.min(Trust::of_cluster(&self.world));
+        let is_untrusted =
+            |results: &StatementResults| !results.rows.is_empty() && !trust.covers(results.error.is_some());
         match attempt.interpret_http_response(response.status, |name| response.headers.get(name), &response.body) {
-            Some(AttemptResult::Completed { index, results }) if is_untrusted(&results.rows) => {
+            Some(AttemptResult::Completed { index, results }) if is_untrusted(&results) => {
                 self.distrust_results(index, &results)
             }
             Some(result) => result,
@@ -58,23 +62,26 @@ impl SimTransport {
         }
     }
 
-    /// Sends a read request over HTTP. Returns `None` if there is no response, the read fails, or any node's database
-    /// may be corrupt.
+    /// Sends a read request over HTTP. Returns `None` if there is no response, the read fails, or its result cannot
+    /// be trusted.
     pub(super) async fn read_over_http(
         &mut self,
         statements: &[Statement],
         consistency: ReadConsistency,
     ) -> Option<ReadResults> {
         let request = make_request(&consistency.http_target(SERVER_TIMEOUT), statements);
-        let was_untrusted = is_any_database_corrupt(&self.world);
+        let trust = Trust::of_cluster(&self.world);
         let HttpOutcome::Response(response) = self.send_to_any_node(&request).await else {
             return None;
         };
-        if was_untrusted || is_any_database_corrupt(&self.world) {
+        let envelope = Envelope::parse(&response.body).filter(|it| it.error.is_none())?;
+        if !trust
+            .min(Trust::of_cluster(&self.world))
+            .covers(envelope.statement_error().is_some())
+        {
             self.world.counts.add("responses from suspect nodes");
             return None;
         }
-        let envelope = Envelope::parse(&response.body).filter(|it| it.error.is_none())?;
         if let Some(error) = envelope.statement_error() {
             // An injected disk fault can make reads fail before the node stops, so the error is tolerated in that case.
             let mut running = self.world.machines.iter().filter_map(|machine| machine.running());

@@ -15,7 +15,8 @@ use store::member::Leadership;
 use store::node::transaction::{BeginOptions, CommitOutcome, InteractiveTransaction, RequestOptions, TransactionMode};
 
 use super::transport::{SimTransport, convert_results};
-use super::{REQUEST_TIMEOUT, SimClient, is_any_database_corrupt, is_definite_rejection};
+use super::{REQUEST_TIMEOUT, SimClient, is_definite_rejection};
+use crate::corruption::Trust;
 use crate::history::Outcome;
 use crate::lists::ListStep;
 use crate::machine::RunningNode;
@@ -147,7 +148,7 @@ impl SimTransport {
         match ran.map(|results| convert_results(&results[usize::from(has_failing_statement)..])) {
             // This machine's database may be corrupt, or its process has crashed. Do not compute new values from
             // results that may be wrong.
-            Ok(_) if machine.may_be_corrupt() || !open.running.process.is_alive() => None,
+            Ok(results) if !machine.trust().covers(results.error.is_some()) || !open.running.process.is_alive() => None,
             // An injected disk fault can make statements fail before the node stops.
             Ok(results) if results.error.is_some() && open.running.process.may_stop() => None,
             Ok(results) => {
@@ -240,10 +241,10 @@ impl SimTransport {
         };
         self.world.counts.add(name);
         // A leader whose database is corrupt may report a different outcome than the other nodes reach.
-        if is_any_database_corrupt(&self.world) {
-            Outcome::Unknown
-        } else {
+        if Trust::of_cluster(&self.world).covers(matches!(transaction_outcome, Outcome::Rejected)) {
             transaction_outcome
+        } else {
+            Outcome::Unknown
         }
     }
 }

@@ -13,9 +13,11 @@ use protocol::request::Statement;
 use serde_json::{Value, json};
 
 use super::api::{HttpOutcome, send_request};
-use super::{REQUEST_TIMEOUT, SimClient, is_any_database_corrupt};
+use super::{REQUEST_TIMEOUT, SimClient};
+use crate::corruption::Trust;
 use crate::history::{Effect, Outcome};
-use crate::workload::{self, IdBase};
+use crate::workload;
+use crate::workload::IdBase;
 
 /// About one client operation in this many is a pipeline.
 const PIPELINE_ONE_IN: u64 = 10;
@@ -64,11 +66,12 @@ impl SimClient {
         };
         let key = format!("pipeline-{}-{}", id.client, id.sequence);
         let begin = self.world.trace.next_logical_time();
-        let was_untrusted = is_any_database_corrupt(&self.world);
+        let trust = Trust::of_cluster(&self.world);
         let mut outcome = self
             .send_write(shape, &key, workload::write_statements(id, effect))
             .await;
-        if was_untrusted || is_any_database_corrupt(&self.world) {
+        let has_error = matches!(outcome, Outcome::Rejected);
+        if !trust.min(Trust::of_cluster(&self.world)).covers(has_error) {
             outcome = Outcome::Unknown;
         }
         if matches!(outcome, Outcome::Acknowledged { .. }) {

@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use checkers::json::Envelope;
 
-use super::api::{self, HttpOutcome, INDEX_HEADER};
-use super::{SimClient, is_any_database_corrupt};
+use super::api::{HttpOutcome, INDEX_HEADER};
+use super::{SimClient, api};
+use crate::corruption::Trust;
 use crate::history::{Effect, Outcome, RecordedWrite, WriteId};
 use crate::maintenance::ClientPermit;
 use crate::network::MachineId;
@@ -52,9 +53,9 @@ impl SimClient {
 async fn send_queued_write(world: Arc<World>, id: WriteId, machine: MachineId, _permit: ClientPermit) {
     let begin = world.trace.next_logical_time();
     let request = api::make_request(QUEUED_WRITE_PATH, &workload::write_statements(id, Effect::Row));
-    let was_untrusted = is_any_database_corrupt(&world);
+    let trust = Trust::of_cluster(&world);
     let result = api::send_request(&world, machine, &request, QUEUE_TIMEOUT).await;
-    let outcome = outcome_from_response(&world, id, result, was_untrusted || is_any_database_corrupt(&world));
+    let outcome = outcome_from_response(&world, id, result, trust.min(Trust::of_cluster(&world)));
     let line = format!("queued write {}-{}: {outcome:?}", id.client, id.sequence);
     world.trace.record_line(&world.machines[machine].name, line);
     world.history.record_write(RecordedWrite {
@@ -66,7 +67,7 @@ async fn send_queued_write(world: Arc<World>, id: WriteId, machine: MachineId, _
     });
 }
 
-fn outcome_from_response(world: &World, id: WriteId, result: HttpOutcome, is_untrusted: bool) -> Outcome {
+fn outcome_from_response(world: &World, id: WriteId, result: HttpOutcome, trust: Trust) -> Outcome {
     let response = match result {
         HttpOutcome::Response(response) => response,
         HttpOutcome::NotSent => return Outcome::Rejected,
@@ -98,7 +99,7 @@ fn outcome_from_response(world: &World, id: WriteId, result: HttpOutcome, is_unt
             Outcome::Rejected
         }
         (408, _) => Outcome::Unknown,
-        _ if is_untrusted => Outcome::Unknown,
+        _ if trust != Trust::Full => Outcome::Unknown,
         _ => {
             world.fail(format!(
                 "queued write {}-{} was dropped: {response}",

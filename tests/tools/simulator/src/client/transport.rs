@@ -2,7 +2,7 @@
 //! call the store directly.
 //!
 //! A client never receives a response from a crashed process, so a request that was in flight during a crash has an
-//! unknown outcome. Results from a database that may be corrupt are not trusted.
+//! unknown outcome. See [`Trust`] for the results from a database that may be corrupt.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,6 +21,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::interactive::OpenTransaction;
 use super::{REQUEST_TIMEOUT, first_error, is_definite_rejection};
+use crate::corruption::Trust;
 use crate::counts::EventCounts;
 use crate::history::{HistoryRecorder, LogicalTime, Outcome};
 use crate::machine::RunningNode;
@@ -66,7 +67,7 @@ impl SimTransport {
             return AttemptResult::Rejected;
         };
         machine.wait_unpaused().await;
-        let was_untrusted = machine.may_be_corrupt();
+        let trust = machine.trust();
         // As in the HTTP API, a single statement runs in autocommit mode by default.
         let is_atomic = attempt.is_atomic && attempt.statements.len() > 1;
         let mut write = node
@@ -89,7 +90,7 @@ impl SimTransport {
                     error: first_error(&reply),
                     ..convert_results(&reply.outcomes)
                 };
-                if was_untrusted || machine.may_be_corrupt() {
+                if !trust.min(machine.trust()).covers(results.error.is_some()) {
                     self.distrust_results(reply.index, &results)
                 } else {
                     AttemptResult::Completed {
@@ -125,15 +126,17 @@ impl SimTransport {
         let machine = self.random_machine();
         let running = self.wait_until_readable(machine, level, min_index).await?;
         let node = running.process.name.clone();
-        let may_be_corrupt = self.world.machines[machine].may_be_corrupt();
+        let trust = self.world.machines[machine].trust();
         match sql::run_queries(&running.node, statements) {
-            Ok(_) if may_be_corrupt => self.world.counts.add("responses from suspect nodes"),
+            Ok(_) if trust == Trust::Nothing => self.world.counts.add("responses from suspect nodes"),
             Ok(results) => {
                 let rows = results.iter().map(sql::to_json_rows).collect();
                 return Some(ReadResults { node, rows });
             }
             Err(_) if !running.process.is_alive() => {}
-            Err(error) if may_be_corrupt || running.process.may_stop() => self.world.trace.record_line("read", error),
+            Err(error) if trust != Trust::Full || running.process.may_stop() => {
+                self.world.trace.record_line("read", error)
+            }
             Err(error) => self.world.fail(format!("a read on {node} failed: {error}")),
         }
         None

@@ -10,7 +10,7 @@ use store::health::DatabaseHealth;
 use store::health::verification::VerificationStatus;
 use store::node::status::NodeStatus;
 
-use super::{Corruption, active_generation};
+use super::{Corruption, Trust, active_generation};
 
 fn make_status(generation: u64, hashes: Option<(u64, u64, u64)>) -> NodeStatus {
     let mark = |kind, hash, index| Some(StateHash { kind, index, hash });
@@ -65,7 +65,7 @@ fn make_status(generation: u64, hashes: Option<(u64, u64, u64)>) -> NodeStatus {
 
 fn make_corruption(is_diverging: bool) -> Corruption {
     Corruption {
-        affects_results: true,
+        trust: Trust::Successes,
         is_diverging,
         generation: Some(OsString::from("3")),
         through_index: u64::MAX,

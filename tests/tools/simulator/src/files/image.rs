@@ -4,7 +4,10 @@
 //! new size persists but the data does not, the gap reads as zeros. For example, an unsynced 1,024-byte overwrite can
 //! survive completely, not at all, or in just one of its two sectors.
 
+use std::collections::BTreeMap;
+
 use crate::bit_rot::{BLOCK_BYTES, CorruptionKind, FLIPPED_BITS_MAX};
+use crate::corruption::Trust;
 use crate::rng::SeededRng;
 
 /// The unit in which unsynced data persists.
@@ -19,8 +22,18 @@ pub struct FileImage {
     changes: Vec<Change>,
     /// Set after a failed fsync. Linux marks the dirty pages as clean in that case, so later fsyncs do not write them.
     has_failed_sync: bool,
-    /// The offset and the resulting bytes of the last injected corruption.
-    corruption: Option<(usize, Vec<u8>)>,
+    /// The injected corruptions, which may have been overwritten since.
+    damages: Vec<Damage>,
+    /// What the latest write of a whole block has replaced, by offset.
+    replaced_blocks: BTreeMap<usize, Vec<u8>>,
+}
+
+/// The bytes that an injected corruption has left in a file.
+#[derive(Debug, Clone)]
+struct Damage {
+    offset: usize,
+    bytes: Vec<u8>,
+    trust: Trust,
 }
 
 #[derive(Debug, Clone)]
@@ -57,6 +70,11 @@ impl FileImage {
 
     /// Writes `bytes` at `offset`.
     pub fn write(&mut self, offset: usize, bytes: &[u8]) {
+        if let Some(replaced) = self.current.get(offset..offset + BLOCK_BYTES)
+            && bytes.len() == BLOCK_BYTES
+        {
+            self.replaced_blocks.insert(offset, replaced.to_vec());
+        }
         write_at(&mut self.current, offset, bytes);
         self.changes.push(Change::Write {
             offset,
@@ -107,16 +125,51 @@ impl FileImage {
                 hit * BLOCK_BYTES..(hit + 1) * BLOCK_BYTES
             }
         };
-        self.corruption = Some((hit.start, self.current[hit].to_vec()));
+        self.record_damage(hit.start, self.current[hit].to_vec());
         self.synced.clone_from(&self.current);
         self.changes.clear();
         true
     }
 
-    /// Returns whether the last injected corruption is still on disk, i.e. has not been durably overwritten.
-    pub fn is_corrupt(&self) -> bool {
-        let corruption = self.corruption.as_ref();
-        corruption.is_some_and(|(start, bytes)| self.synced.get(*start..start + bytes.len()) == Some(bytes))
+    /// Permanently replaces existing bytes at `offset`, while the file is open. Unlike [`Self::corrupt`], this syncs
+    /// nothing.
+    pub fn damage(&mut self, offset: usize, bytes: &[u8]) {
+        for content in [&mut self.current, &mut self.synced] {
+            if let Some(hit) = content.get_mut(offset..offset + bytes.len()) {
+                hit.copy_from_slice(bytes);
+            }
+        }
+        self.record_damage(offset, bytes.to_vec());
+    }
+
+    fn record_damage(&mut self, offset: usize, bytes: Vec<u8>) {
+        let trust = Trust::Successes;
+        self.damages.push(Damage { offset, bytes, trust });
+    }
+
+    /// Returns what the block at `offset` would contain if its latest write had been lost, unless it has never been
+    /// overwritten.
+    pub fn stale_block(&self, offset: usize) -> Option<&[u8]> {
+        self.replaced_blocks.get(&offset).map(Vec::as_slice)
+    }
+
+    /// Returns the trust that the injected corruptions allow, as far as they have not been durably overwritten.
+    pub fn trust(&self) -> Trust {
+        let is_present = |damage: &&Damage| {
+            let range = damage.offset..damage.offset + damage.bytes.len();
+            [&self.synced, &self.current]
+                .iter()
+                .any(|content| content.get(range.clone()) == Some(&damage.bytes))
+        };
+        let present = self.damages.iter().filter(is_present);
+        present.map(|damage| damage.trust).min().unwrap_or(Trust::Full)
+    }
+
+    /// Records that the page checksums no longer reveal the injected corruptions.
+    pub fn accept_damages(&mut self) {
+        for damage in &mut self.damages {
+            damage.trust = Trust::Nothing;
+        }
     }
 
     /// Permanently truncates the file to `size` bytes.
@@ -148,7 +201,7 @@ impl FileImage {
             }
         };
         *self = FileImage {
-            corruption: self.corruption.take(),
+            damages: std::mem::take(&mut self.damages),
             ..FileImage::synced(survivor)
         };
     }
@@ -158,7 +211,7 @@ impl FileImage {
     /// in that sector.
     fn replay_changes(&self, sizes: usize, version: &mut dyn FnMut(usize) -> usize) -> Vec<u8> {
         let mut file = self.synced.clone();
-        let mut versions = std::collections::BTreeMap::new();
+        let mut versions = BTreeMap::new();
         for (at, change) in self.changes.iter().enumerate() {
             match change {
                 Change::Size(size) if at < sizes => file.resize(*size, 0),

@@ -112,7 +112,7 @@ impl Administrator {
             self.rng.pick(FILE_FORMATS).clone()
         };
         let begin = self.world.trace.next_logical_time();
-        let was_corrupt = self.world.machines[machine].may_be_corrupt();
+        let trust = self.world.machines[machine].trust();
         let Some(running) = wait_until_readable(&self.world, machine).await else {
             return;
         };
@@ -121,7 +121,7 @@ impl Administrator {
             return;
         };
         let end = self.world.trace.next_logical_time();
-        if was_corrupt || self.world.machines[machine].may_be_corrupt() {
+        if !trust.min(self.world.machines[machine].trust()).covers(result.is_err()) {
             self.world.counts.add("responses from suspect nodes");
             return;
         }

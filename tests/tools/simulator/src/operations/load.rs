@@ -15,6 +15,7 @@ use store::node::load::LoadRequest;
 
 use super::{REQUEST_TIMEOUT, await_response, backup, describe_response, wait_until_readable};
 use crate::client::{first_error, is_definite_rejection};
+use crate::corruption::Trust;
 use crate::lists::ObservedOutcome;
 use crate::machine::RunningNode;
 use crate::network::MachineId;
@@ -297,7 +298,7 @@ impl LoadData {
         };
         let mut is_certain = true;
         for _ in 0..ATTEMPTS_MAX {
-            let may_be_corrupt = world.machines.iter().any(|machine| machine.may_be_corrupt());
+            let may_be_corrupt = Trust::of_cluster(world) != Trust::Full;
             let response = self
                 .call_leader(world, async |running| {
                     running

@@ -18,6 +18,7 @@ use store::problems::{Problem, ProblemKind};
 
 use super::World;
 use crate::corruption;
+use crate::corruption::Trust;
 use crate::machine::Machine;
 use crate::network::MachineId;
 use crate::plan::SimWorkload;
@@ -42,6 +43,8 @@ pub(super) struct ObservedState {
     has_reported_tie: bool,
     quarantines: u64,
     resyncs: u64,
+    /// The number of reads that have failed a page checksum.
+    mismatch_count: u64,
     /// The index of the last verification.
     verified_index: u64,
     /// The index at which the last unfinished verification began, and the process in which it was first seen.
@@ -82,7 +85,8 @@ impl World {
             self.track_inherited_corruption(machine, status, &sources);
         }
         for (machine, status, ..) in &statuses {
-            if status.health.quarantine.is_some() && !machine.is_suspect() && machine.recheck_page_corruption() {
+            let has_alarm = status.health.quarantine.is_some() || status.health.checksums.has_damaged_page;
+            if has_alarm && !machine.is_suspect() && machine.recheck_page_corruption() {
                 self.counts.add("corruption rediscovered");
             }
         }
@@ -127,13 +131,13 @@ impl World {
         observed.generation = generation;
         drop(all);
         let mut others = self.machines.iter().filter(|other| other.id != machine.id);
-        if is_new && let Some(source) = others.find(|other| other.is_suspect() && sources.contains(&other.id)) {
+        let has_inherited = |other: &&Machine| sources.contains(&other.id) && machine.inherit_corruption(other, status);
+        if is_new && let Some(source) = others.find(has_inherited) {
             self.counts.add("corruption propagated");
             self.trace.record_line(
                 &machine.name,
                 format_args!("may have inherited corruption from {}", source.name),
             );
-            machine.inherit_corruption(source, status);
             if self.machines.iter().all(Machine::is_suspect) {
                 self.counts.add("corruption propagated to all nodes");
                 self.is_all_corrupt.store(true, Ordering::Relaxed);
@@ -235,6 +239,7 @@ impl World {
             observed.has_reported_tie = false;
             observed.quarantines = 0;
             observed.resyncs = 0;
+            observed.mismatch_count = 0;
             process.clone_into(&mut observed.process);
         }
         if status.blocked_entry.is_some() && !self.poison.explains_blocked_entry(machine.io_crashes()) {
@@ -246,6 +251,7 @@ impl World {
         if let Some(running) = machine.running() {
             self.check_data_problems(&running.node, health, observed);
         }
+        check_checksums(self, machine, health, observed);
         if health.quarantines > observed.quarantines {
             let reason = &health.last_quarantine;
             self.counts.add("quarantines");
@@ -291,5 +297,24 @@ impl World {
         if health.verification.running.is_some() && !is_known {
             observed.unfinished_pass = Some((pass_index, process.to_owned()));
         }
+    }
+}
+
+/// Fails the run if a node doubts a page or its page checksums without an injected cause.
+fn check_checksums(world: &World, machine: &Machine, health: &DatabaseHealth, observed: &mut ObservedState) {
+    let checksums = &health.checksums;
+    let process = &observed.process;
+    if checksums.mismatch_count > std::mem::replace(&mut observed.mismatch_count, checksums.mismatch_count) {
+        world.counts.add("damaged pages found");
+        if machine.trust() == Trust::Full && !world.is_data_problem_expected() {
+            world.fail(format!(
+                "a page of {process} failed its checksum without an injected cause"
+            ));
+        }
+    }
+    if checksums.is_unconfirmed && !world.was_corrupted() && !machine.has_any_corruption() {
+        world.fail(format!(
+            "the database of {process} is unconfirmed without an injected cause"
+        ));
     }
 }

@@ -8,7 +8,7 @@ use protocol::Position;
 use protocol::request::{RequestKind, Statement, WriteRequest};
 use rusqlite::{Connection, OpenFlags};
 
-use super::Fixture;
+use super::{DatabaseDir, Fixture};
 use crate::check;
 use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
@@ -26,13 +26,14 @@ const FRAME_BYTES: usize = 4096 + 24;
 /// Number of entries applied before the checkpoint.
 const ENTRY_COUNT: u64 = 20;
 
-/// A point-in-time copy of the database file, the WAL and the floor file. That file stores the WAL floor: the number
-/// of WAL frames that were durable when a checkpoint started copying.
+/// A point-in-time copy of the database file, the WAL, the page checksums and the floor file. That file stores the WAL
+/// floor: the number of WAL frames that were durable when a checkpoint started copying.
 #[derive(Clone)]
 struct DatabaseFiles {
     database: Vec<u8>,
     wal: Option<Vec<u8>>,
     floor: Option<Vec<u8>>,
+    sums: Option<Vec<u8>>,
 }
 
 /// The point at which a checkpoint is made to fail.
@@ -85,6 +86,7 @@ impl DatabaseFiles {
             database: read("db.sqlite").unwrap(),
             wal: read("db.sqlite-wal"),
             floor: read("db.floor"),
+            sums: read("db.sums"),
         }
     }
 
@@ -112,7 +114,7 @@ impl DatabaseFiles {
 
     /// Opens the database, verifies its content and returns its applied index.
     fn open_and_verify(&self) -> Result<u64, Error> {
-        let dir = tempfile::tempdir().unwrap();
+        let dir = DatabaseDir::new();
         let path = dir.path().join("db.sqlite");
         let write_file = |name: &str, bytes: &Option<Vec<u8>>| {
             if let Some(bytes) = bytes {
@@ -122,6 +124,7 @@ impl DatabaseFiles {
         std::fs::write(&path, &self.database).unwrap();
         write_file("db.sqlite-wal", &self.wal);
         write_file("db.floor", &self.floor);
+        write_file("db.sums", &self.sums);
         let writer = DatabaseWriter::open(&path, &DatabaseOptions::default())?;
         let at = writer.committed().applied.map_or(0, |at| at.index);
         if at > 0 {
@@ -161,7 +164,7 @@ fn create_populated_database() -> Fixture {
 /// Returns the files left by a checkpoint that fails at `fail_point`, as after `kill -9`, or `None` if the checkpoint
 /// completed before reaching that point.
 fn capture_files_after_failed_checkpoint(fail_point: FailPoint) -> Option<DatabaseFiles> {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = DatabaseDir::new();
     let pages = AtomicU64::new(0);
     let mut fixture = Fixture {
         writer: DatabaseWriter::open(&dir.path().join("db.sqlite"), &DatabaseOptions::default()).unwrap(),
@@ -295,15 +298,14 @@ fn database_closed_by_another_program_opens() {
         .unwrap();
     assert!(!dir.path().join("db.sqlite-wal").exists());
     // On the second open, the WAL exists but has no frames yet.
-    for was_closed_by_another_program in [true, false] {
+    for _ in 0..2 {
         let writer = DatabaseWriter::open(&path, &options).unwrap();
-        assert_eq!(writer.was_closed_by_another_program(), was_closed_by_another_program);
         assert_eq!(writer.committed().applied.map(|at| at.index), Some(ENTRY_COUNT));
     }
 }
 
 /// Returns the directory of a closed database that has a WAL floor, and the path of that database.
-fn create_checkpointed_database() -> (tempfile::TempDir, PathBuf) {
+fn create_checkpointed_database() -> (DatabaseDir, PathBuf) {
     let fixture = create_populated_database();
     fixture.writer.checkpoint().unwrap();
     let path = fixture.path();
@@ -342,7 +344,6 @@ fn database_opens_after_another_program_has_recreated_the_wal() {
         let _reader = is_still_open.then_some(reader);
         assert_eq!(std::fs::metadata(dir.path().join("db.sqlite-wal")).unwrap().len(), 0);
         let writer = DatabaseWriter::open(&path, &DatabaseOptions::default()).unwrap();
-        assert!(writer.was_closed_by_another_program());
         assert_eq!(writer.committed().applied.map(|at| at.index), Some(ENTRY_COUNT));
     }
 }
@@ -372,7 +373,7 @@ const OUTSIDE_READS: [&[OpenFlags]; 4] = [
 
 /// Returns the directory and the path of a closed database whose last checkpoint was limited by a reader. The file
 /// contains the counter's page as of the last entry but one, and the applied index [`ENTRY_COUNT`].
-fn create_partially_checkpointed_database() -> (tempfile::TempDir, PathBuf) {
+fn create_partially_checkpointed_database() -> (DatabaseDir, PathBuf) {
     let mut fixture = create_populated_database();
     fixture.execute("CREATE TABLE counter AS SELECT 0 AS value");
     fixture.writer.checkpoint().unwrap();
@@ -387,6 +388,8 @@ fn create_partially_checkpointed_database() -> (tempfile::TempDir, PathBuf) {
     apply_entry(&mut fixture, ENTRY_COUNT + 2);
     let progress = fixture.writer.checkpoint().unwrap().unwrap();
     assert!(0 < progress.backfilled && progress.backfilled < progress.log_frames);
+    // As in the process of an offline check.
+    fixture.dir.checksums.stop();
     (fixture.dir, path)
 }
 

@@ -1,16 +1,17 @@
 //! Tests that rewinding the WAL drops exactly the commits on which nothing depends.
 
+use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
+use std::{fs, thread};
 
 use protocol::Position;
 use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 
-use super::Fixture;
-use crate::durability::flush_mark::{RewindLimits, RewindOutcome, rewind_wal};
+use super::{DatabaseDir, Fixture};
+use crate::durability::flush_mark::{RewindOutcome, rewind_wal};
 use crate::error::Error;
 use crate::storage::disk::{FaultAction, FileFaults};
 use crate::storage::{disk, wal};
@@ -38,13 +39,9 @@ impl Fixture {
     /// Closes the database, calls `while_closed`, and rewinds it. Returns the outcome and the new applied index.
     fn rewind<T>(self, purged_index: u64, while_closed: impl FnOnce(&Path) -> T) -> (RewindOutcome, u64) {
         let path = self.path();
-        let limits = RewindLimits {
-            purged_index,
-            applied_index: self.writer.published_index(),
-        };
         drop(self.writer);
         let _kept = while_closed(&path);
-        let outcome = rewind_wal(&path, limits).unwrap();
+        let outcome = rewind_wal(&path, purged_index).unwrap();
         let index = DatabaseWriter::open(&path, &self.options).unwrap().published_index();
         let check = "SELECT count(*), (SELECT * FROM pragma_integrity_check) FROM t";
         let found = open_outside(&path).query_row(check, [], |row| Ok((row.get(0)?, row.get(1)?)));
@@ -88,8 +85,8 @@ fn rewinding_stops_at_the_last_fsync() {
     let mut fixture = Fixture::with_flush_mark();
     fixture.insert_through(4);
     fixture.writer.make_durable().unwrap();
-    let mark = std::fs::read(fixture.path().with_extension("flushed")).unwrap();
-    let keep_mark = |path: &Path| std::fs::write(path.with_extension("flushed"), mark).unwrap();
+    let mark = fs::read(fixture.path().with_extension("flushed")).unwrap();
+    let keep_mark = |path: &Path| fs::write(path.with_extension("flushed"), mark).unwrap();
     assert_skipped(fixture.rewind(0, keep_mark), 4, "made durable");
 }
 
@@ -126,7 +123,7 @@ fn rewinding_empties_a_wal_that_has_restarted_since_the_last_fsync() {
 #[test]
 fn loaded_file_is_rewound_before_its_first_checkpoint() {
     let Fixture { writer, options, .. } = &Fixture::new();
-    let dir = tempfile::tempdir().unwrap();
+    let dir = DatabaseDir::new();
     let path = dir.path().join("db.sqlite");
     Connection::open(&path)
         .unwrap()
@@ -153,14 +150,73 @@ fn nothing_is_dropped_if_that_may_be_unsafe() {
     };
     assert_skipped(make_fixture().rewind(3, |_| ()), 5, "Raft log");
     assert_skipped(make_fixture().rewind(0, open_outside), 5, "another program");
-    assert_skipped(make_fixture().rewind(0, checkpoint_outside), 5, "checkpointed");
-    let corrupt_mark = |path: &Path| std::fs::write(path.with_extension("flushed"), [1; 48]).unwrap();
+    let mut fixture = make_fixture();
+    fixture.writer.checkpoint().unwrap();
+    fixture.insert_through(8);
+    assert_skipped(fixture.rewind(0, checkpoint_outside), 8, "checkpointed");
+    let corrupt_mark = |path: &Path| fs::write(path.with_extension("flushed"), [1; 48]).unwrap();
     assert_skipped(make_fixture().rewind(0, corrupt_mark), 5, "unknown");
 
     // The mark of an earlier process does not cover this fsync.
     let mut fixture = make_fixture().reopen();
     fixture.writer.make_durable().unwrap();
     assert_skipped(fixture.rewind(0, |_| ()), 5, "unknown");
+}
+
+#[test]
+fn outside_checkpoint_is_harmless_if_the_kept_frames_replace_its_pages() {
+    let mut fixture = Fixture::with_flush_mark();
+    fixture.insert_through(5);
+    assert_eq!(fixture.rewind(0, checkpoint_outside), (RewindOutcome::Rewound, 2));
+}
+
+/// Leaves the files as another program's checkpoint does if it is killed after it has copied only the `position`-th of
+/// the pages that it changes. Returns false if it changes fewer pages.
+fn copy_one_page_outside(path: &Path, position: usize) -> bool {
+    let before = fs::read(path).unwrap();
+    checkpoint_outside(path);
+    let after = fs::read(path).unwrap();
+    fs::write(path, &before).unwrap();
+    fs::remove_file(disk::sidecar_path(path, "-shm")).unwrap();
+    let pages = before.chunks(4096).zip(after.chunks(4096)).zip(0..);
+    let Some(((_, content), index)) = pages.filter(|((old, new), _)| old != new).nth(position) else {
+        return false;
+    };
+    let file = fs::File::options().write(true).open(path).unwrap();
+    file.write_all_at(content, index * 4096).unwrap();
+    true
+}
+
+#[test]
+fn nothing_is_dropped_after_an_interrupted_checkpoint_of_another_program() {
+    for position in 0.. {
+        let mut fixture = Fixture::with_flush_mark();
+        fixture.insert_through(5);
+        fixture.writer.checkpoint().unwrap();
+        fixture.insert_through(8);
+        let mut has_copied = false;
+        let rewound = fixture.rewind(0, |path| has_copied = copy_one_page_outside(path, position));
+        if !has_copied {
+            assert!(position >= 3);
+            return assert_eq!(rewound, (RewindOutcome::Rewound, 5));
+        }
+        assert_skipped(rewound, 8, "checkpointed");
+    }
+}
+
+#[test]
+fn nothing_is_dropped_after_the_checksums_have_been_rebuilt() {
+    let mut fixture = Fixture::with_flush_mark();
+    fixture.insert_through(5);
+    fixture.writer.checkpoint().unwrap();
+    fixture.insert_through(8);
+    let options = fixture.options.clone();
+    let rewound = fixture.rewind(0, |path| {
+        assert!(copy_one_page_outside(path, 1));
+        fs::remove_file(path.with_extension("sums")).unwrap();
+        drop(DatabaseWriter::open(path, &options).unwrap());
+    });
+    assert_skipped(rewound, 8, "unknown");
 }
 
 #[test]
@@ -232,7 +288,7 @@ fn checkpoint_copies_nothing_if_its_preparation_fails() {
             message: "injected".to_owned(),
         })
     });
-    let file_bytes = || std::fs::metadata(fixture.path()).unwrap().len();
+    let file_bytes = || fs::metadata(fixture.path()).unwrap().len();
     let bytes_before = file_bytes();
     let error = checkpointer.finish(2).unwrap_err();
     assert!(!error.is_retryable() && was_called.load(Ordering::Relaxed), "{error}");

@@ -3,7 +3,7 @@
 
 use protocol::rows::CellRef;
 
-use super::*;
+use super::{DatabaseDir, *};
 
 const COUNT_SQL: &str = "SELECT count(*) AS n FROM sqlite_schema";
 const SYSTEM_ROW_COUNT: i64 = 6;
@@ -26,7 +26,7 @@ fn clients_and_internal_code_do_not_share_cached_statements() {
 
 #[test]
 fn system_tables_survive_vacuum_and_the_moves_of_auto_vacuum() {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = DatabaseDir::new();
     let path = dir.path().join("db.sqlite");
     // The system tables come last, so DROP TABLE moves one of their root pages.
     let connection = rusqlite::Connection::open(&path).unwrap();

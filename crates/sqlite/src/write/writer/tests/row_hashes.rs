@@ -1,6 +1,6 @@
 //! Tests that the row hash covers exactly the changes that an entry leaves behind.
 
-use super::Fixture;
+use super::{DatabaseDir, Fixture};
 use crate::connection::open::DatabaseOptions;
 use crate::undo::recording::record_changes;
 use crate::write::entry_scope::{EntryOptions, EntryScope};
@@ -52,7 +52,7 @@ const DISTINCT_WRITES: &[&str] = &[
 
 impl Fixture {
     fn with_schema(encoding: &str) -> Self {
-        let dir = tempfile::tempdir().unwrap();
+        let dir = DatabaseDir::new();
         let path = dir.path().join("db.sqlite");
         let create = format!("PRAGMA encoding='{encoding}'; CREATE TABLE x(a); DROP TABLE x");
         rusqlite::Connection::open(&path)

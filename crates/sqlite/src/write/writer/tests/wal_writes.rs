@@ -6,7 +6,7 @@ use std::fs;
 
 use rusqlite::{Connection, OpenFlags};
 
-use super::{Fixture, query_with_plain_sqlite};
+use super::{DatabaseDir, Fixture, query_with_plain_sqlite};
 use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
 use crate::ffi::vfs::VfsClock;
@@ -17,7 +17,7 @@ use crate::write::writer::DatabaseWriter;
 
 /// Returns an empty database with pages of `page_bytes` bytes.
 fn create_database(page_bytes: usize) -> Fixture {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = DatabaseDir::new();
     let path = dir.path().join("db.sqlite");
     let settings = format!("PRAGMA page_size={page_bytes}; PRAGMA journal_mode=WAL");
     Connection::open(&path).unwrap().execute_batch(&settings).unwrap();

@@ -1,4 +1,5 @@
-//! Requests a verification when SQLite has reported corruption or an operator may have repaired it.
+//! Requests a verification when a page is damaged, SQLite has reported corruption, an operator may have repaired it, or
+//! the database is unconfirmed.
 //!
 //! ```text
 //!  a statement finds corruption ──► verification ─┬─ a voter is intact ──► quarantine and resync
@@ -10,13 +11,19 @@ use std::time::Duration;
 
 use apply::ApplyStatus;
 use apply::state_hash::HashKind;
-use sqlite::ReaderPool;
+use common::Backoff;
 use tokio::time::Instant;
 
+use crate::database::Databases;
 use crate::health::ReplicaHealth;
+use crate::health::report::PeerReports;
+use crate::member::NodeId;
 
 /// Minimum time between verifications that are triggered by suspected corruption.
 pub(super) const REQUESTED_VERIFICATION_INTERVAL_MIN: Duration = Duration::from_secs(60);
+
+/// Maximum time between the verifications of a database that stays damaged or unconfirmed.
+const REPEAT_DELAY_MAX: Duration = Duration::from_secs(24 * 3600);
 
 /// The state of corruption handling that is carried from one round of reports to the next.
 #[derive(Default)]
@@ -25,6 +32,8 @@ pub(super) struct CorruptionMonitor {
     reported_at: Option<Instant>,
     /// The database epoch and the schema change after which a verification was last requested.
     verified_change: Option<(u64, u64)>,
+    /// While the database is damaged or unconfirmed, the delays between verifications, and when the next one is due.
+    repeats: Option<(Backoff, Instant)>,
 }
 
 impl CorruptionMonitor {
@@ -34,9 +43,15 @@ impl CorruptionMonitor {
         &mut self,
         health: &ReplicaHealth,
         applier: &ApplyStatus,
-        readers: &ReaderPool,
+        databases: &Databases,
     ) -> bool {
-        let is_known = health.corruption.problem().is_some();
+        if health.corruption.store_damaged_pages(&databases.current()) {
+            health
+                .verifier
+                .request_pass("a page has failed its checksum, or has been repaired");
+            return true;
+        }
+        let is_known = health.describe_corruption().is_some();
         let changed_index = applier.schema_changed_index();
         let change = Some((health.state_hashes.epoch(), changed_index));
         // A pass that began before the change may have checked the affected table too early.
@@ -49,7 +64,7 @@ impl CorruptionMonitor {
                 .request_pass("the corrupt database may have been repaired");
             return true;
         }
-        let is_reported_by_reader = readers.take_corruption_flag();
+        let is_reported_by_reader = databases.readers().take_corruption_flag();
         if !applier.take_corruption_flag() && !is_reported_by_reader {
             return false;
         }
@@ -60,5 +75,30 @@ impl CorruptionMonitor {
         }
         self.reported_at = Some(Instant::now());
         true
+    }
+
+    /// Requests further verifications while the database is damaged or unconfirmed, because the last one may have
+    /// lacked a voter to compare with.
+    pub(super) fn repeat_verification(&mut self, health: &ReplicaHealth, round: &PeerReports, me: NodeId) {
+        let checksums = health.checksums.get();
+        if !checksums.has_damaged_page() && !checksums.is_unconfirmed() {
+            self.repeats = None;
+            return;
+        }
+        let (delays, due_at) = self.repeats.get_or_insert_with(|| {
+            let mut delays = Backoff::new(REQUESTED_VERIFICATION_INTERVAL_MIN, REPEAT_DELAY_MAX);
+            let due_at = Instant::now() + delays.next_delay();
+            (delays, due_at)
+        });
+        let others: Vec<_> = round.voters().filter(|id| *id != me).map(|id| round.get(id)).collect();
+        let can_compare = others.iter().flatten().any(|report| report.is_trusted())
+            || !others.is_empty() && others.iter().all(Option::is_some);
+        let is_running = round.reports.values().any(|report| report.pass.wants_range);
+        if can_compare && !is_running && Instant::now() >= *due_at {
+            *due_at = Instant::now() + delays.next_delay();
+            health
+                .verifier
+                .request_pass("this node's database is still damaged or unconfirmed");
+        }
     }
 }

@@ -28,6 +28,7 @@ pub(super) type HashPoint = (HashKind, u64);
 /// Invariants:
 ///
 /// * A decision requires a majority of all voters, not just of the voters that responded.
+/// * An unconfirmed voter normally [abstains](super::confirmation), like a voter that has not responded.
 /// * A read replica can be found to have diverged, but has no vote.
 /// * A node and the peer that it received its database from count as one independent vote until a verification confirms
 ///   the received database. A decision also requires a majority of independent votes. In a three-node cluster, a
@@ -206,7 +207,10 @@ type NodesByHash = BTreeMap<u64, BTreeSet<NodeId>>;
 
 /// The voters, grouped so that nodes whose databases are copies of each other count as one independent vote.
 pub(super) struct QuorumView {
+    /// The voters whose hashes count.
     voters: BTreeSet<NodeId>,
+    /// The number of other voters.
+    abstention_count: usize,
     /// Maps each node to a node that represents its group. Nodes are in the same group if their databases are
     /// unverified copies of each other.
     origins: BTreeMap<NodeId, NodeId>,
@@ -217,7 +221,12 @@ impl QuorumView {
     /// for as long as no verification has confirmed that database.
     pub(super) fn new(voters: BTreeSet<NodeId>, copies: &BTreeMap<NodeId, NodeId>) -> Self {
         let origins = voters.iter().map(|node| (*node, *node)).collect();
-        Self { voters, origins }.merge_groups(copies)
+        Self {
+            voters,
+            abstention_count: 0,
+            origins,
+        }
+        .merge_groups(copies)
     }
 
     /// Merges the group of each node in `copies` with the group of the node that it maps to.
@@ -228,6 +237,12 @@ impl QuorumView {
             let moved = self.origins.values_mut().filter(|origin| **origin == from);
             moved.for_each(|origin| *origin = into);
         }
+        self
+    }
+
+    /// Ignores the votes of the `abstaining` voters. A majority still needs as many votes as before.
+    pub(super) fn without_votes_of(mut self, abstaining: &BTreeSet<NodeId>) -> Self {
+        self.abstention_count += self.voters.extract_if(.., |voter| abstaining.contains(voter)).count();
         self
     }
 
@@ -247,14 +262,14 @@ impl QuorumView {
     /// votes. Each voter that is missing from `hashes` counts as one independent vote.
     fn is_majority(&self, hashes: &NodesByHash, nodes: &BTreeSet<NodeId>, more: usize) -> bool {
         let reported: usize = hashes.values().map(|nodes| self.count_votes(nodes)).sum();
-        let missing = self.voters.len() - reported;
+        let voter_count = self.voters.len() + self.abstention_count;
+        let missing = voter_count - reported;
         let origins = hashes
             .values()
             .map(|nodes| self.count_independent_votes(nodes))
             .sum::<usize>()
             + missing;
-        2 * (self.count_votes(nodes) + more) > self.voters.len()
-            && 2 * (self.count_independent_votes(nodes) + more) > origins
+        2 * (self.count_votes(nodes) + more) > voter_count && 2 * (self.count_independent_votes(nodes) + more) > origins
     }
 
     /// Returns the nodes that agree on the majority hash, if there is one.

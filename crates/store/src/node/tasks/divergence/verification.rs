@@ -1,6 +1,6 @@
 //! Decides on the leader when a [verification](crate::health::verification) pass begins, and proposes its ranges.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use apply::ApplyStatus;
@@ -36,6 +36,8 @@ pub(super) struct VerificationScheduler {
     granted_at: Option<Instant>,
     /// The index of each node's mismatch, as of the last time that this node chose a range.
     known_mismatches: BTreeMap<NodeId, u64>,
+    /// The nodes that were corrupt or unconfirmed at that time.
+    doubted_nodes: BTreeSet<NodeId>,
 }
 
 impl VerificationScheduler {
@@ -55,14 +57,17 @@ impl VerificationScheduler {
             corruption: CorruptionMonitor::default(),
             granted_at: None,
             known_mismatches: BTreeMap::new(),
+            doubted_nodes: BTreeSet::new(),
         }
     }
 
     /// Requests a verification if this node's database may have become corrupt, or may have been repaired.
-    pub(super) fn check_for_corruption(&mut self) {
+    pub(super) fn check_for_corruption(&mut self, round: &PeerReports) {
+        self.corruption
+            .repeat_verification(&self.health, round, self.raft_node.id());
         if self
             .corruption
-            .request_verification(&self.health, &self.applier, &self.databases.readers())
+            .request_verification(&self.health, &self.applier, &self.databases)
         {
             self.granted_at = None;
         }
@@ -94,6 +99,7 @@ impl VerificationScheduler {
         };
         let all = [(&id, &own_report)].into_iter().chain(&round.reports);
         let is_requested = all.clone().any(|(_, report)| report.is_suspect);
+        self.expedite_new_doubts(all.clone());
         let serving = all.filter(|(_, report)| report.quarantine.is_none());
         let mismatch_index = self.find_new_mismatch(serving.clone());
         let nodes: Vec<Participant<'_>> = serving
@@ -119,6 +125,18 @@ impl VerificationScheduler {
             PassAction::Propose(entry) => Some(entry),
             PassAction::Idle if (is_requested && self.grant_request()) || self.is_pass_due() => Some(first_range),
             PassAction::Idle | PassAction::Wait => None,
+        }
+    }
+
+    /// Grants the next request at once if a node has become corrupt or unconfirmed, because it serves until it is
+    /// verified.
+    fn expedite_new_doubts<'r>(&mut self, reports: impl Iterator<Item = (&'r NodeId, &'r HealthReport)>) {
+        for (id, report) in reports {
+            if !report.is_corrupt && !report.is_unconfirmed {
+                self.doubted_nodes.remove(id);
+            } else if self.doubted_nodes.insert(*id) {
+                self.granted_at = None;
+            }
         }
     }
 

@@ -2,6 +2,7 @@
 
 use super::FileImage;
 use crate::bit_rot::CorruptionKind;
+use crate::corruption::Trust;
 use crate::rng::SeededRng;
 
 /// Returns the contents of `image` after each of 400 independent power losses.
@@ -64,7 +65,7 @@ fn sync_after_a_failed_sync_does_not_make_data_durable() {
 #[test]
 fn corruption_reappears_if_power_loss_drops_the_overwrite() {
     let mut image = FileImage::synced((0..8192).map(|at| u8::from(at >= 4096)).collect());
-    assert!(!image.is_corrupt());
+    assert_eq!(image.trust(), Trust::Full);
     assert!(image.corrupt(CorruptionKind::MisdirectedWrite, &mut SeededRng::new(1, "scar")));
     let corrupted = image.synced.clone();
     let new = [7; 8192];
@@ -75,14 +76,14 @@ fn corruption_reappears_if_power_loss_drops_the_overwrite() {
         let mut survivor = image.clone();
         survivor.lose_power(&mut SeededRng::new(seed, "scar"));
         if survivor.synced == corrupted {
-            assert!(survivor.is_corrupt(), "seed {seed}");
+            assert_eq!(survivor.trust(), Trust::Successes, "seed {seed}");
             still_corrupt += 1;
         } else if survivor.synced == new {
-            assert!(!survivor.is_corrupt(), "seed {seed}");
+            assert_eq!(survivor.trust(), Trust::Full, "seed {seed}");
             overwritten += 1;
         }
     }
     assert!(still_corrupt > 0 && overwritten > 0, "{still_corrupt} {overwritten}");
     image.sync();
-    assert!(!image.is_corrupt());
+    assert_eq!(image.trust(), Trust::Full);
 }
