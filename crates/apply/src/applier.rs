@@ -2,9 +2,9 @@
 //! the database after a snapshot or a load.
 //!
 //! Entries run in transactions that borrow the applier. `batch` applies the entries that Raft has committed, and
-//! `pipeline` lets the leader execute entries before it proposes them. There are only two ways back:
-//! [`Applier::undo_transaction`], e.g. after a timeout, and [`Applier::discard_pending_commits`], e.g. after a leader
-//! change.
+//! `pipeline` lets the leader execute entries before it proposes them. Besides a transaction's own rollback, there are
+//! two ways back: [`Applier::undo_transaction`], e.g. after a timeout, and [`Applier::discard_pending_commits`], e.g.
+//! after a leader change.
 
 mod batch;
 pub(crate) mod pipeline;

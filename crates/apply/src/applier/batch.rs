@@ -17,8 +17,9 @@ use std::slice;
 use protocol::entry::{ClusterSettings, LoadEntry};
 use protocol::error::SqlError;
 use protocol::fault;
-use protocol::request::{WriteReply, WriteRequest};
+use protocol::request::WriteReply;
 use sqlite::write::vacuum;
+use sqlite::write::vacuum::VacuumRequest;
 use sqlite::{Error, RetryState, SavepointPolicy, reply_bytes};
 use tokio::time::Instant;
 
@@ -289,8 +290,8 @@ fn apply_outside_transaction(applier: &mut Applier, entry: &Entry) -> Result<Wri
     if let Some(load) = as_load(entry) {
         return apply_load(applier, entry, load);
     }
-    if let Some(request) = as_write(entry) {
-        return apply_vacuum(applier, entry, request);
+    if let Some(vacuum) = as_write(entry).and_then(VacuumRequest::recognize) {
+        return apply_vacuum(applier, entry, vacuum);
     }
     // Once capture is off, startup no longer notices that earlier changes are missing.
     applier.participants.changes.flush()?;
@@ -301,7 +302,8 @@ fn apply_outside_transaction(applier: &mut Applier, entry: &Entry) -> Result<Wri
 
 /// Applies a VACUUM. It commits before the new applied index is stored, so a crash in between makes it run twice, which
 /// is harmless.
-fn apply_vacuum(applier: &mut Applier, entry: &Entry, request: &WriteRequest) -> Result<WriteReply, Error> {
+fn apply_vacuum(applier: &mut Applier, entry: &Entry, vacuum: VacuumRequest<'_>) -> Result<WriteReply, Error> {
+    let request = vacuum.request();
     // The key lookup uses a transaction, which must end before the statement can run.
     let mut transaction = begin_transaction(applier)?;
     let lookup = transaction.lookup_key(entry, request.key.as_ref())?;
@@ -309,7 +311,7 @@ fn apply_vacuum(applier: &mut Applier, entry: &Entry, request: &WriteRequest) ->
     if let KeyLookup::Resolved(_) = lookup {
         return apply_in_own_transaction(applier, entry, SavepointPolicy::AsNeeded, RetryState::default());
     }
-    let executed = vacuum::run_vacuum(&mut applier.database.writer, request)?;
+    let executed = vacuum::run_vacuum(&mut applier.database.writer, vacuum)?;
     applier.status.report_vacuum(request);
     applier
         .checkpoints

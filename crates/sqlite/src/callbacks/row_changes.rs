@@ -58,7 +58,7 @@ pub type EncodedGroup<'g> = io::Take<&'g mut dyn Read>;
 pub(crate) struct RowChanges {
     is_enabled: AtomicBool,
     captured: Mutex<CapturedChanges>,
-    /// Whether the changes are recorded for an undo; see `write::recording`.
+    /// Whether the changes are recorded for an undo; see `undo::recording`.
     is_recording: AtomicBool,
     recording: Mutex<Recording>,
 }

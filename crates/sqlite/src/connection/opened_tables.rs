@@ -29,7 +29,7 @@ const SELECT_ROOT_PAGES: &str =
 /// * a view or trigger whose definition contains `USING` or `NATURAL`
 /// * a view, trigger or virtual table whose definition mentions the schema table
 ///
-/// `write::schema_update` looks for the same words in a new definition.
+/// `write::ddl::update` looks for the same words in a new definition.
 const SELECT_UNREPORTED_READ_SOURCE: &str = "SELECT 1 FROM (SELECT type, lower(sql) AS text FROM main.sqlite_schema \
      WHERE ifnull(rootpage, 0)=0) WHERE type<>'table' AND (instr(text, 'using') OR instr(text, 'natural')) \
      OR instr(text, 'sqlite_master') OR instr(text, 'sqlite_schema')";

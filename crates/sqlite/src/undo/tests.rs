@@ -94,8 +94,8 @@ impl Database {
                     seed,
                     ..WriteRequest::default()
                 };
-                if sql == "VACUUM" {
-                    assert!(!vacuum::run_vacuum(writer, &request).unwrap().executed.reply.has_error());
+                if let Some(request) = vacuum::VacuumRequest::recognize(&request) {
+                    assert!(!vacuum::run_vacuum(writer, request).unwrap().executed.reply.has_error());
                     return Ok(EntryEffect::Vacuum);
                 }
                 let mut transaction = WriteTransaction::begin(writer).unwrap();

@@ -87,7 +87,15 @@ impl<'w> WriteTransaction<'w> {
 
     /// Returns the system tables for modification.
     pub fn system_tables_mut(&mut self) -> SystemTablesMut<'_> {
-        SystemTablesMut::new(self.writer.engine())
+        SystemTablesMut::new(self.engine())
+    }
+
+    /// Returns the engine, for a change that belongs to this transaction.
+    fn engine(&self) -> Engine<'_> {
+        let engine = self.writer.engine();
+        // The compiler cannot know that a statement such as `INSERT OR ROLLBACK` has ended the transaction.
+        debug_assert!(!engine.is_autocommit(), "SQLite has rolled back this transaction (D2)");
+        engine
     }
 
     /// Returns the settings that each entry starts with.
@@ -191,7 +199,7 @@ impl<'w> WriteTransaction<'w> {
         settings: EnabledSettings,
         execute: impl FnOnce(Engine<'_>) -> Result<T, Error>,
     ) -> Result<T, Error> {
-        let engine = self.writer.engine();
+        let engine = self.engine();
         engine.apply_settings(settings)?;
         let bytes_max = engine.context.memory_bytes_max.load(Relaxed);
         let outcome = engine
@@ -259,7 +267,7 @@ impl<'w> WriteTransaction<'w> {
     /// This is the earliest time at which [`Self::take_changes`] is complete, because a virtual table can write during
     /// COMMIT, e.g. for an FTS4 `automerge`. `before_commit` must not run SQL.
     pub fn commit_with_hook(self, before_commit: impl FnOnce(&Self)) -> Result<Result<PendingCommit, SqlError>, Error> {
-        let engine = self.writer.engine();
+        let engine = self.engine();
         write_state_row(engine, &self.state.row)?;
         cache_shadow_table_columns(engine)?;
         let commit = || engine.try_commit();

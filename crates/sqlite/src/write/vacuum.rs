@@ -39,12 +39,29 @@ pub fn is_vacuum(request: &WriteRequest) -> bool {
     }
 }
 
-/// Runs a request for which [`is_vacuum`] is true. No commit may be pending.
+/// A request that is a single VACUUM. No other request can run without a transaction.
+#[derive(Clone, Copy, Debug)]
+pub struct VacuumRequest<'r>(&'r WriteRequest);
+
+impl<'r> VacuumRequest<'r> {
+    /// Returns `None` unless [`is_vacuum`] is true for `request`.
+    pub fn recognize(request: &'r WriteRequest) -> Option<Self> {
+        is_vacuum(request).then_some(Self(request))
+    }
+
+    /// Returns the whole request.
+    pub fn request(self) -> &'r WriteRequest {
+        self.0
+    }
+}
+
+/// Runs `vacuum`. No commit may be pending.
 ///
 /// # Errors
 ///
 /// Any error is a node failure, and the caller must stop applying entries.
-pub fn run_vacuum(writer: &mut DatabaseWriter, request: &WriteRequest) -> Result<ExecutedVacuum, Error> {
+pub fn run_vacuum(writer: &mut DatabaseWriter, vacuum: VacuumRequest<'_>) -> Result<ExecutedVacuum, Error> {
+    let request = vacuum.request();
     debug_assert!(
         writer.wal().pending_frames().is_none(),
         "VACUUM would publish a pending commit (D1)"

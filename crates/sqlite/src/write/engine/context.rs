@@ -42,7 +42,7 @@ pub(crate) struct WriterContext {
     /// The settings that are active on the connection.
     settings: AtomicU8,
     /// The memory that the running write may use, in bytes.
-    pub(crate) memory_bytes_max: AtomicI64,
+    pub(in crate::write) memory_bytes_max: AtomicI64,
     /// Set when SQLite has reported corruption on this connection.
     pub(crate) has_seen_corruption: AtomicBool,
     pub(crate) interrupt: Interrupt,

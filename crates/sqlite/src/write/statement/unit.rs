@@ -129,7 +129,8 @@ pub(crate) fn run_unit(
     // failed statement may also have left rows behind; see `should_keep_changes`.
     let should_keep_changes = executed.should_keep_changes(scope.flags);
     if let Some(savepoint) = scope.savepoint {
-        if !should_keep_changes || has_failed && scope.is_multi_statement || violation.is_some() {
+        let is_incomplete = has_failed && scope.is_multi_statement;
+        if !should_keep_changes || is_incomplete || violation.is_some() {
             savepoint.rollback(engine, runner.flags())?;
         } else if let Some(error) = savepoint.release_if_valid(engine, runner.flags())?
             && !has_failed

@@ -108,8 +108,8 @@ impl Fixture {
     }
 
     fn try_apply(&mut self, write: &WriteRequest) -> Result<WriteReply, Error> {
-        if vacuum::is_vacuum(write) {
-            return Ok(vacuum::run_vacuum(&mut self.writer, write)?.executed.reply);
+        if let Some(request) = vacuum::VacuumRequest::recognize(write) {
+            return Ok(vacuum::run_vacuum(&mut self.writer, request)?.executed.reply);
         }
         let mut savepoint_policy = SavepointPolicy::AsNeeded;
         let mut retry_state = RetryState::default();
