@@ -711,11 +711,14 @@ impl Backups {
         let progress = progress.clone();
         // The task completes the pause even if the client disconnects.
         let finishing = tokio::spawn(async move {
-            let index = finish_load(load, LoadFormat::Tables, &progress).await?;
-            let warning = service.repeat_pause(&caller).await.err().map(|cause| {
+            let finished = finish_load(load, LoadFormat::Tables, &progress).await;
+            // The script can be in the log even if it has failed.
+            let repeated = service.repeat_pause(&caller).await;
+            let index = finished?;
+            let warning = repeated.err().map(|cause| {
                 format!(
-                    "the change was applied, but could not be archived and purged from the voters' logs: {cause}; repeat \
-                     the pause with `quorlite settings set writes=paused` before you upgrade a node"
+                    "the change was applied, but could not be archived and purged from the voters' logs: {cause}; \
+                     repeat the pause with `quorlite settings set writes=paused` before you upgrade a node"
                 )
             });
             Ok::<_, Error>(AppliedScript { index, warning })
