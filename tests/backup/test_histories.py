@@ -39,8 +39,8 @@ TIMEOUT_S = 90.0
 S3_HEADERS = {"Authorization": "AWS4-HMAC-SHA256 Credential=key/20260101/us-east-1/s3/aws4_request"}
 NAME = "db.gz"
 LOG_PREFIX = f"{NAME}.archive/log/"
-# The number of objects that one step damages or removes, one at a time.
-DAMAGED_OBJECTS = 6
+# The number of objects that one step corrupts or removes, one at a time.
+CORRUPT_OBJECTS = 6
 
 
 @dataclasses.dataclass
@@ -439,8 +439,8 @@ class Sequence:
         drill = ["backup", "verify", *self.select_history(self.find_own_history(self.cluster))]
         wait_for(lambda: self.shell(self.cluster.leader(), *drill)[0] == 0, "a successful drill", TIMEOUT_S, poll_s=1.0)
 
-    def step_damage_copy(self):
-        """Removes or damages one object at a time in a copy of the location. No restore may give another state."""
+    def step_corrupt_copy(self):
+        """Removes or corrupts one object at a time in a copy of the location. No restore may give another state."""
         before = self.list_segments()
         self.write(self.cluster, self.volume)
         content = self.archive(self.cluster, self.volume)
@@ -449,16 +449,16 @@ class Sequence:
         config = self.write_config(type="file", sub={"dir": str(copy), "name": NAME})
         restored, error = self.try_restore(config, *selection)
         assert restored == content, f"the copy restores {restored} instead of {content}: {error}"
-        # The loss of the newest segment looks like an earlier end, so that segment is only damaged.
+        # The loss of the newest segment looks like an earlier end, so that segment is only corrupted.
         newest = {copy / name for name in self.list_segments() - before}
         paths = sorted(path for path in copy.rglob("*") if path.is_file())
         # The names differ between runs, so they must not influence the sequence's later steps.
         chooser = random.Random(self.random.random())
-        for path in chooser.sample(paths, min(len(paths), DAMAGED_OBJECTS)):
+        for path in chooser.sample(paths, min(len(paths), CORRUPT_OBJECTS)):
             intact = path.read_bytes()
             if path in newest or chooser.random() < 0.5:
                 middle = len(intact) // 2
-                path.write_bytes(intact[:middle] + chooser.choice([b"", b"damage" + intact[middle + 6 :]]))
+                path.write_bytes(intact[:middle] + chooser.choice([b"", b"corruption" + intact[middle + 6 :]]))
             else:
                 path.unlink()
             restored, _ = self.try_restore(config, *selection)

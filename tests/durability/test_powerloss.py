@@ -82,7 +82,7 @@ class PowerLossCluster:
             check("will have a gap" not in node.log.read_text(), f"{node.name} has lost row changes", Violation)
 
     def check_checksums(self):
-        """Checks that no node has found a damaged page, or has had to accept a file without its checksums."""
+        """Checks that no node has found a corrupt page, or has had to accept a file without its checksums."""
         self.cluster.check_no_alarm()
         for node in self.cluster.nodes:
             check("unconfirmed" not in node.log.read_text(), f"{node.name} has rebuilt its checksums", Violation)

@@ -43,7 +43,7 @@ USER = ("ada", "s3cret")
 TOKEN = "5f1c0de5"
 LIBC = ctypes.CDLL(None, use_errno=True)
 
-# What a node logs when it finds that its data is damaged or differs.
+# What a node logs when it finds that its data is corrupt or differs.
 ALARM_MESSAGES = (
     "a committed entry had another result than on the leader",
     "database page failed its checksum",
@@ -482,7 +482,7 @@ class Cluster:
             node.kill()
 
     def check_no_alarm(self):
-        """Fails if a node has found that its data is damaged or differs, even if it has been repaired."""
+        """Fails if a node has found that its data is corrupt or differs, even if it has been repaired."""
         for node in self.nodes:
             log = node.log.read_text(errors="replace") if node.log.exists() else ""
             for alarm in ALARM_MESSAGES:

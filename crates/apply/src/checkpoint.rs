@@ -104,7 +104,7 @@ struct WalCycle {
     forced_pauses: ForcedPauses,
     /// Whether a write would be rejected without the disk space of the WAL.
     is_space_needed: bool,
-    /// Whether the WAL should restart regardless of its size. It contains a damaged frame, or a VACUUM, after which the
+    /// Whether the WAL should restart regardless of its size. It contains a corrupt frame, or a VACUUM, after which the
     /// database file shrinks only in a checkpoint.
     is_urgent: bool,
 }
@@ -213,10 +213,10 @@ impl Checkpoints {
     /// Advances the checkpoint as far as possible without waiting for a background backfill. Must be called between two
     /// batches. Copying frames makes them durable, so the checkpoint fsyncs `changes` first.
     ///
-    /// If there is no disk space for the database to grow, or if a frame is damaged, the frames stay in the WAL until a
+    /// If there is no disk space for the database to grow, or if a frame is corrupt, the frames stay in the WAL until a
     /// later attempt.
     pub(crate) fn advance(&mut self, writer: &mut DatabaseWriter, changes: Option<&ChangeLog>) -> Result<(), Error> {
-        if writer.wal().has_replaced_damage() {
+        if writer.wal().has_replaced_corrupt_frame() {
             self.observe_wal(writer.wal().position());
             self.cycle.is_urgent = true;
         }
@@ -231,7 +231,7 @@ impl Checkpoints {
                 self.back_off();
                 Ok(())
             }
-            // The checksums have reported the damaged frame. A write may replace it, or else a resync or a restart
+            // The checksums have reported the corrupt frame. A write may replace it, or else a resync or a restart
             // does.
             Err(error @ Error::CorruptDatabase { .. }) => {
                 debug!(%error, "could not checkpoint the WAL");
@@ -508,7 +508,7 @@ impl Checkpoints {
     ///
     /// # Errors
     ///
-    /// Returns the backfill's error, unless it only ran out of resources or found a damaged frame.
+    /// Returns the backfill's error, unless it only ran out of resources or found a corrupt frame.
     pub(crate) fn close(&mut self) -> Result<(), Error> {
         let Worker::Backfilling { thread, .. } = mem::take(&mut self.worker) else {
             return Ok(());

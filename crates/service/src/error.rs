@@ -272,7 +272,7 @@ fn find_sqlite_code(error: &store::Error) -> i32 {
             TransactionLimit::SchemaChanges => SQLITE_AUTH,
         },
         E::Discarded(DiscardedWrite::ChangesSchema) => SQLITE_AUTH,
-        E::Discarded(DiscardedWrite::DamagedPage(_)) => SQLITE_CORRUPT,
+        E::Discarded(DiscardedWrite::CorruptPage(_)) => SQLITE_CORRUPT,
         _ => 0,
     }
 }

@@ -47,7 +47,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// Maximum delay before a discarded request is retried.
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(15);
 
-/// Number of retries after a request has run out of memory or disk space, or has read a damaged page, on the leader.
+/// Number of retries after a request has run out of memory or disk space, or has read a corrupt page, on the leader.
 /// The delay starts at [`RETRY_DELAY`] and doubles, so the request is dropped only if it keeps failing for 25 seconds.
 const RESOURCE_RETRIES_MAX: u32 = 8;
 
@@ -138,7 +138,7 @@ async fn retry_while_discarded(
             Ok(result) => return result,
             Err(discarded) => discarded,
         };
-        // A leader with a damaged page hands over to an intact voter.
+        // A leader with a corrupt page hands over to an intact voter.
         let is_temporary = error.kind() == FailureKind::WriteOutOfResources || error.sqlite_code == SQLITE_CORRUPT;
         let retries = match error.kind() {
             _ if is_temporary && resource_retries < RESOURCE_RETRIES_MAX => &mut resource_retries,

@@ -22,7 +22,7 @@ use crate::ffi::{connection, vfs};
 use crate::integrity::pages::{
     CheckDepth, FULL_TEXT_REPAIR_HINT, STEPS_PER_PROGRESS_CALLBACK, check_integrity, is_fts5_corruption,
 };
-use crate::storage::checksums::describe_damaged_page;
+use crate::storage::checksums::describe_corrupt_page;
 use crate::storage::checksums::file::{PageCheck, SumAccess, SumCache, SumFile};
 use crate::storage::generations::GenerationStore;
 use crate::storage::wal::WalFrameReader;
@@ -111,7 +111,7 @@ pub enum ChecksumReport {
         matching_count: u64,
         /// Number of pages whose checksum is missing or invalid.
         unverified_count: u64,
-        /// The damaged pages, up to `PROBLEMS_MAX`.
+        /// The corrupt pages, up to `PROBLEMS_MAX`.
         problems: Vec<IntegrityProblem>,
     },
 }
@@ -212,7 +212,7 @@ pub fn inspect_schema(path: &Path) -> Result<(), Error> {
 ///
 /// # Errors
 ///
-/// Fails only if the check cannot run. Damage is reported in the result.
+/// Fails only if the check cannot run. Corruption is reported in the result.
 pub fn inspect_checksums(path: &Path, mut on_progress: impl FnMut()) -> Result<ChecksumReport, Error> {
     let sums = SumFile::open(path, SumAccess::ReadOnly)?;
     let wal = WalContent::read(path)?;
@@ -248,7 +248,7 @@ pub fn inspect_checksums(path: &Path, mut on_progress: impl FnMut()) -> Result<C
             PageCheck::Matches => matching_count += 1,
             PageCheck::HasNoSum => unverified_count += 1,
             PageCheck::Differs if problems.len() < PROBLEMS_MAX => {
-                problems.push(parse_problem(&describe_damaged_page(page), page_bytes as u64));
+                problems.push(parse_problem(&describe_corrupt_page(page), page_bytes as u64));
             }
             PageCheck::Differs => {}
         }

@@ -55,15 +55,15 @@ impl Wal {
         self.head.position()
     }
 
-    /// Returns whether a frame is damaged, but later frames have replaced all damaged pages. The next startup would
+    /// Returns whether a frame is corrupt, but later frames have replaced all corrupt pages. The next startup would
     /// fail at that frame, unless a checkpoint and a restart of the WAL come first.
-    pub fn has_replaced_damage(&self) -> bool {
+    pub fn has_replaced_corrupt_frame(&self) -> bool {
         let checksums = self.head.checksums();
-        checksums.is_some_and(|checksums| checksums.has_damaged_frame() && !checksums.has_damaged_page())
+        checksums.is_some_and(|checksums| checksums.has_corrupt_frame() && !checksums.has_corrupt_page())
     }
 
     /// Returns whether the file has no bytes, although the database has page checksums. The next startup would take
-    /// that as a sign of another program, and would accept any damage.
+    /// that as a sign of another program, and would accept any corruption.
     pub fn looks_removed(&self) -> bool {
         self.head.checksums().is_some() && self.head.is_wal_file_empty()
     }

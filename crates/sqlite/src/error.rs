@@ -10,8 +10,8 @@ use std::time::Duration;
 use protocol::error::SqlError;
 use rusqlite::{ErrorCode, ffi};
 
-/// The end of every message that reports a damaged page.
-pub(crate) const DAMAGED_PAGE_SUFFIX: &str = "failed its checksum";
+/// The end of every message that reports a corrupt page.
+pub(crate) const CORRUPT_PAGE_SUFFIX: &str = "failed its checksum";
 
 /// Maximum number of table names in an error message.
 const TABLES_SHOWN_MAX: usize = 30;
@@ -173,8 +173,8 @@ impl Error {
 
     /// Returns whether a page has failed its checksum. Unlike the corruption that SQLite finds, that is never the
     /// result of a statement, so another node may well be able to run the statement.
-    pub fn is_damaged_page(&self) -> bool {
-        matches!(self, Self::CorruptDatabase { message, .. } if message.ends_with(DAMAGED_PAGE_SUFFIX))
+    pub fn is_corrupt_page(&self) -> bool {
+        matches!(self, Self::CorruptDatabase { message, .. } if message.ends_with(CORRUPT_PAGE_SUFFIX))
     }
 
     /// Returns whether the error indicates corrupt data on disk, in which case retrying does not help.

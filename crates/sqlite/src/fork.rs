@@ -684,7 +684,7 @@ impl Fork {
         };
         let started_at = Instant::now();
         let engine = connection.engine();
-        let outcome = disk::fail_on_damage("run a statement", || {
+        let outcome = disk::fail_on_corrupt_page("run a statement", || {
             let guard = SchemaGuard::begin_on_engine(engine, self.schema_policy)?;
             let result = self.run.execute_sql(engine, &self.limits, &timed)?;
             guard.check_on_engine(engine).map(|()| result)

@@ -202,7 +202,7 @@ pub enum DiscardedWrite {
     Failed(String),
     /// The write has read a page that failed its checksum on the leader. Another leader may be able to run it.
     #[error("{0}; the write had no effect")]
-    DamagedPage(String),
+    CorruptPage(String),
     /// The write changes the schema, and its user must not do that.
     #[error("{}; the write had no effect", sqlite::Error::SchemaChangeRejected)]
     ChangesSchema,

@@ -40,7 +40,7 @@ use tracing::warn;
 use crate::config::Config;
 use crate::database::{CurrentChecksums, Databases};
 use crate::error::{Error, error_chain};
-use crate::health::corruption::{DAMAGED_PAGE_HINT, KnownCorruption, describe_damage};
+use crate::health::corruption::{CORRUPT_PAGE_HINT, KnownCorruption, describe_checksum_failure};
 use crate::health::feed_reset::PendingFeedReset;
 use crate::health::former_database::FormerDatabase;
 use crate::health::origin::{DatabaseOrigin, OriginStatus};
@@ -69,7 +69,7 @@ pub struct DatabaseHealth {
     pub quarantines: u64,
     /// The reason for the most recent quarantine, or empty if there was none.
     pub last_quarantine: String,
-    /// Describes the damaged pages of this node's database, or else the corruption that the latest verification found.
+    /// Describes the corrupt pages of this node's database, or else the corruption that the latest verification found.
     /// Unless the node is in quarantine, no intact copy is known. This state survives a restart.
     pub corruption: Option<String>,
     /// The state of the page checksums.
@@ -98,8 +98,8 @@ pub struct DatabaseHealth {
 pub struct ChecksumStatus {
     /// Number of reads that have failed a checksum since the node was opened.
     pub mismatch_count: u64,
-    /// Whether a page of the current database or a frame of its WAL is damaged.
-    pub has_damaged_page: bool,
+    /// Whether a page of the current database or a frame of its WAL is corrupt.
+    pub has_corrupt_page: bool,
     /// Whether the checksums were rebuilt, and no other node has confirmed the content yet.
     pub is_unconfirmed: bool,
     /// Whether the database file is not verified, because the disk had no space for its checksums.
@@ -222,10 +222,10 @@ impl ReplicaHealth {
         if !matches!(error, sqlite::Error::CorruptDatabase { .. }) {
             return Err(reason);
         }
-        self.corruption.store_damaged_pages(&databases.current());
-        if !has_other_voters && self.checksums.get().has_damaged_page() {
+        self.corruption.store_corrupt_pages(&databases.current());
+        if !has_other_voters && self.checksums.get().has_corrupt_page() {
             return Err(format!(
-                "{reason}; there is no other voter to resync from, so {DAMAGED_PAGE_HINT}"
+                "{reason}; there is no other voter to resync from, so {CORRUPT_PAGE_HINT}"
             ));
         }
         if !has_other_voters {
@@ -268,7 +268,7 @@ impl ReplicaHealth {
 
     /// See [`DatabaseHealth::corruption`].
     pub(crate) fn describe_corruption(&self) -> Option<String> {
-        describe_damage(&self.checksums.get()).or_else(|| self.corruption.problem())
+        describe_checksum_failure(&self.checksums.get()).or_else(|| self.corruption.problem())
     }
 
     /// Returns where the scan of a range records its results.
@@ -309,7 +309,7 @@ impl ReplicaHealth {
             corruption: self.describe_corruption(),
             checksums: ChecksumStatus {
                 mismatch_count: checksums.mismatch_count(),
-                has_damaged_page: checksums.has_damaged_page() || checksums.has_damaged_frame(),
+                has_corrupt_page: checksums.has_corrupt_page() || checksums.has_corrupt_frame(),
                 is_unconfirmed: checksums.is_unconfirmed(),
                 is_unchecked: checksums.is_unchecked(),
             },
@@ -359,7 +359,7 @@ impl ReplicaHealth {
         if self.quarantine.is_active() {
             self.corruption.clear();
         }
-        self.corruption.store_damaged_pages(current);
+        self.corruption.store_corrupt_pages(current);
         // A snapshot that only skips entries is not a repair, and may lack the leader's result too.
         let is_repair = |reason: String| !reason.starts_with(BLOCKED_ENTRY_REASON);
         if self.quarantine.reason().is_some_and(is_repair) {

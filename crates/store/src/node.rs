@@ -207,7 +207,7 @@ impl Node {
             inner.closing.send_replace(true);
             inner.consensus.compaction.outgoing.discard_all();
             inner.consensus.node.store_evidence().await;
-            inner.integrity.store_damaged_pages();
+            inner.integrity.store_corrupt_pages();
             inner.storage.close().await;
         })
     }

@@ -25,7 +25,7 @@ use crate::database::Databases;
 use crate::error::{DataDirError, Error, error_chain};
 use crate::executor::Executor;
 use crate::health::ReplicaHealth;
-use crate::health::corruption::DAMAGED_PAGE_HINT;
+use crate::health::corruption::CORRUPT_PAGE_HINT;
 use crate::health::origin::DatabaseOrigin;
 use crate::member::NodeId;
 use crate::raft::ClusterMembership;
@@ -263,7 +263,7 @@ impl<'a> DatabaseRecovery<'a> {
     /// Returns [`DataDirError::Invalid`] with recovery instructions if the node cannot continue without its database.
     pub(crate) fn recover(&self, recovery_hints: &RecoveryHints, cause: &sqlite::Error) -> Result<(), Error> {
         let path = self.databases.path();
-        self.health.corruption.store_damaged_pages(&self.databases.current());
+        self.health.corruption.store_corrupt_pages(&self.databases.current());
         let reject = |what: &str| invalid_data_dir(&path, format!("cannot be used: {}; {what}", error_chain(cause)));
         if !recovery_hints
             .received_snapshot_position()
@@ -280,8 +280,8 @@ impl<'a> DatabaseRecovery<'a> {
         };
         let (membership, at) = recovery_hints.membership().ok_or_else(|| reject(REJOIN_HINT))?;
         let stored = ClusterMembership::decode(&membership).map_err(|_| reject(REJOIN_HINT))?;
-        if !stored.has_other_voters(self.id) && self.health.checksums.get().has_damaged_page() {
-            return Err(reject(&format!("this node is the only voter, so {DAMAGED_PAGE_HINT}")));
+        if !stored.has_other_voters(self.id) && self.health.checksums.get().has_corrupt_page() {
+            return Err(reject(&format!("this node is the only voter, so {CORRUPT_PAGE_HINT}")));
         }
         if !stored.has_other_voters(self.id) {
             return Err(reject(&only_voter_hint(&path)));

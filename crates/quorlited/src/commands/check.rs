@@ -39,7 +39,7 @@ pub struct CheckArguments {
     /// Print the results as one JSON document.
     #[arg(long)]
     json: bool,
-    /// Before checking, accept the database file as it is by rebuilding its page checksums; a damaged page is then
+    /// Before checking, accept the database file as it is by rebuilding its page checksums; a corrupt page is then
     /// served with whatever it contains; back up the directory first.
     #[arg(long)]
     accept: bool,

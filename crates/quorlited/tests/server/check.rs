@@ -188,7 +188,7 @@ async fn sole_voter_keeps_its_database_by_following_the_remedy_for_a_corrupt_log
 }
 
 #[tokio::test]
-async fn damaged_page_is_neither_served_nor_backed_up_until_it_is_accepted() {
+async fn corrupt_page_is_neither_served_nor_backed_up_until_it_is_accepted() {
     const QUERY: &str = r#"["SELECT text FROM t ORDER BY id DESC LIMIT 1"]"#;
     let (_temp_dir, dir, addresses) = create_killed_node_dir().await;
     let database = dir.join("db.sqlite");
@@ -204,10 +204,10 @@ async fn damaged_page_is_neither_served_nor_backed_up_until_it_is_accepted() {
     );
     assert_node_starts(&dir, &addresses).await;
     let page = flip_bit(&database, b"a row that can be found", 0) / 4096 + 1;
-    let damage = format!("page {page} failed its checksum");
+    let corruption = format!("page {page} failed its checksum");
     let (code, out, _) = run_check(&dir);
     assert!(
-        code == Some(1) && out.contains(&damage) && out.contains("--accept"),
+        code == Some(1) && out.contains(&corruption) && out.contains("--accept"),
         "{out}"
     );
 
@@ -215,7 +215,7 @@ async fn damaged_page_is_neither_served_nor_backed_up_until_it_is_accepted() {
     server.expect_alarms();
     server.wait_ready().await;
     let result = server.post_text("/db/query", QUERY).await;
-    assert!(result.contains(&damage), "{result}");
+    assert!(result.contains(&corruption), "{result}");
     for target in ["/db/backup", "/db/backup?vacuum", "/db/backup?fmt=sql"] {
         let response = server.try_send(Method::GET, target, &[], "").await;
         // A response that has already begun is aborted.

@@ -93,7 +93,7 @@ async fn corrupt_page_is_detected_and_the_node_resyncs() {
 }
 
 #[tokio::test]
-async fn queued_write_survives_a_damaged_page_on_the_leader() {
+async fn queued_write_survives_a_corrupt_page_on_the_leader() {
     let mut cluster = TestCluster::form().await;
     let source = tempfile::NamedTempFile::new().unwrap();
     let create = format!("CREATE TABLE t AS SELECT '{}' AS a", String::from_utf8_lossy(MARKER));

@@ -49,7 +49,7 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
     (ProblemKind::BackupOverdue, |it| fail_uploads(it, r#""interval": "1s","#, Fault::Status(403)).boxed_local()),
     (ProblemKind::BackupOverdue, |it| block_backup_directory(it).boxed_local()),
     (ProblemKind::BackupConflict, |it| share_backup_location(it).boxed_local()),
-    (ProblemKind::BackupUnrestorable, |it| damage_backup(it).boxed_local()),
+    (ProblemKind::BackupUnrestorable, |it| corrupt_backup(it).boxed_local()),
     (ProblemKind::BackupDestinationsDiffer, |it| omit_backup_flag(it).boxed_local()),
     (ProblemKind::BackupDestinationsDiffer, |it| use_local_backup_directories(it).boxed_local()),
     (ProblemKind::BackupDeletionFailing, |it| deny_deletions(it).boxed_local()),
@@ -322,7 +322,7 @@ async fn share_backup_location(expected: Expected) {
     expected.assert_disappears(&node).await;
 }
 
-async fn damage_backup(expected: Expected) {
+async fn corrupt_backup(expected: Expected) {
     let bucket = TestBucket::start().await;
     let (_temp_dir, node) = start_with_backup(&bucket, "").await;
     for name in bucket.object_names().iter().filter(|name| name.contains("/data/")) {

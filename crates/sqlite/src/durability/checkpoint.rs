@@ -49,7 +49,7 @@ impl Checkpointer {
     pub(crate) fn open(head: Arc<Head>, path: &Path, options: &DatabaseOptions) -> Result<Self, Error> {
         let what = "open a checkpoint connection";
         disk::clear_failure();
-        let opened = open::open_writer(path, options).map_err(|error| disk::damage_error_or(what, error));
+        let opened = open::open_writer(path, options).map_err(|error| disk::corrupt_page_error_or(what, error));
         let connection = opened.map_err(|error| disk::take_exhaustion_error_or(what, error))?;
         connection::allow_checkpoints(&connection, head);
         Ok(Self {
@@ -77,7 +77,7 @@ impl Checkpointer {
     ///
     /// [`Error::NodeFailure`] if the disk failed, in which case the checkpoint must not be retried (invariant D5).
     /// [`Error::ResourceExhausted`] if the database file cannot grow. No data is lost in that case, because the data is
-    /// still in the WAL. [`Error::CorruptDatabase`] if a frame is damaged, in which case nothing is copied.
+    /// still in the WAL. [`Error::CorruptDatabase`] if a frame is corrupt, in which case nothing is copied.
     pub fn backfill(&mut self, published_index: u64) -> Result<Option<CheckpointProgress>, Error> {
         let progress = self.finish(published_index)?;
         // SQLite fsyncs the database file only if the checkpoint has caught up with the writer. Otherwise all pages that

@@ -3,7 +3,7 @@
 //!
 //! Only this process keeps the sums up to date. Quorlite always leaves its WAL behind, so even a `SELECT` in the
 //! `sqlite3` shell changes a stopped node's file: the shell checkpoints the WAL when it closes. That must not look like
-//! damage.
+//! corruption.
 //!
 //! ```text
 //!  the WAL is gone, or its last commit is not ours ──► rebuild all sums
@@ -12,7 +12,7 @@
 //!  otherwise ────────────────────────────────────────► read only the WAL
 //! ```
 //!
-//! A rebuild accepts whatever the file contains, including damage that nobody has noticed yet. It therefore marks the
+//! A rebuild accepts whatever the file contains, including corruption that nobody has noticed yet. It therefore marks the
 //! database as *unconfirmed*, until the node has compared its content with the other nodes.
 //!
 //! Invariant: the flush mark is durably removed before any sum changes here. The rewind takes an unchanged sum as proof
@@ -45,7 +45,7 @@ const PROGRESS_LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// Why the sums of a database must be computed from its file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RebuildReason {
-    /// The file of sums is missing, its header is damaged, or an earlier rebuild was interrupted.
+    /// The file of sums is missing, its header is corrupt, or an earlier rebuild was interrupted.
     SumsUnusable,
     /// The WAL is missing or has no bytes, so another program may have checkpointed it.
     WalRemoved,
@@ -58,7 +58,7 @@ pub enum RebuildReason {
 impl fmt::Display for RebuildReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::SumsUnusable => "the file of checksums is missing or damaged",
+            Self::SumsUnusable => "the file of checksums is missing or corrupt",
             Self::WalRemoved => "the WAL is gone, so another program may have changed the database file",
             Self::OutsideWrite => "another program has written to the database",
             Self::SumsIncomplete => "some checksums are missing or invalid",
@@ -107,7 +107,7 @@ pub(crate) fn start_verifying(
             let wal = WalContent::read(path)?;
             let is_trusted = error.is_unreadable() && RebuildReason::find(file.as_ref(), &wal, None).is_none();
             let file = file.filter(|_| is_trusted).ok_or(error)?;
-            // Opening the database is going to fail again, with an error that names the damaged page.
+            // Opening the database is going to fail again, with an error that names the corrupt page.
             checksums.start(Sums {
                 page_bytes: file.header().page_bytes,
                 file: Some(file),
@@ -119,7 +119,7 @@ pub(crate) fn start_verifying(
     let wal = WalContent::read(path)?;
     let backfilled = index.count_backfilled()?;
     let reason = RebuildReason::find(file.as_ref(), &wal, state_page);
-    // Trust the sums rather than the database's header, which may be damaged.
+    // Trust the sums rather than the database's header, which may be corrupt.
     let page_bytes = match (&file, reason) {
         (Some(file), None | Some(RebuildReason::SumsIncomplete)) => file.header().page_bytes,
         (_, _) => page_bytes,
@@ -129,7 +129,7 @@ pub(crate) fn start_verifying(
         database: DatabaseFile::through_connection(index.anchor(), path, page_bytes)?,
         wal: &wal,
     };
-    let file = match update.run(file, reason, &checksums.damaged_pages(), backfilled) {
+    let file = match update.run(file, reason, &checksums.corrupt_pages(), backfilled) {
         Ok(file) => Some(file),
         Err(error) if error.is_disk_full() => {
             warn!(%error, "no disk space for page checksums; pages are not verified until the next startup");
@@ -222,24 +222,24 @@ impl SumUpdate<'_> {
         &self,
         file: Option<SumFile>,
         reason: Option<RebuildReason>,
-        damaged_pages: &BTreeSet<u32>,
+        corrupt_pages: &BTreeSet<u32>,
         backfilled: u32,
     ) -> Result<SumFile, Error> {
         let file = match (file, reason) {
             (Some(file), None) => file,
-            (file, reason) => self.rebuild(file, reason.unwrap_or(RebuildReason::SumsUnusable), damaged_pages)?,
+            (file, reason) => self.rebuild(file, reason.unwrap_or(RebuildReason::SumsUnusable), corrupt_pages)?,
         };
         self.record_copied_pages(&file, backfilled)?;
         self.remove_truncated_pages(&file)?;
         Ok(file)
     }
 
-    /// Computes the sums from the database file, except for those of the `damaged_pages`.
+    /// Computes the sums from the database file, except for those of the `corrupt_pages`.
     fn rebuild(
         &self,
         file: Option<SumFile>,
         reason: RebuildReason,
-        damaged_pages: &BTreeSet<u32>,
+        corrupt_pages: &BTreeSet<u32>,
     ) -> Result<SumFile, Error> {
         self.remove_flush_mark()?;
         let page_bytes = self.database.page_bytes();
@@ -276,7 +276,7 @@ impl SumUpdate<'_> {
             for ((page, content), sum) in (first_page..).zip(run.chunks(page_bytes)).zip(&mut sums) {
                 let is_kept = match sum.check(page, content) {
                     PageCheck::Matches => true,
-                    PageCheck::Differs => reason == RebuildReason::SumsIncomplete || damaged_pages.contains(&page),
+                    PageCheck::Differs => reason == RebuildReason::SumsIncomplete || corrupt_pages.contains(&page),
                     PageCheck::HasNoSum => false,
                 };
                 if !is_kept {

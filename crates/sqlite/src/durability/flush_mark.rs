@@ -156,7 +156,7 @@ pub fn rewind_wal(database: &Path, purged_index: u64) -> Result<RewindOutcome, E
 }
 
 /// Returns whether the checksums prove that the file of `database` is as the `kept` commits need it, i.e. that no
-/// checkpoint has copied a later commit of the `whole` WAL. A mismatch is not damage, because the WAL replaces that
+/// checkpoint has copied a later commit of the `whole` WAL. A mismatch is not corruption, because the WAL replaces that
 /// page.
 fn is_file_unchanged(
     database: &Path,

@@ -117,7 +117,7 @@ struct FileState {
     before_copy: OnceCell<BeforeCopy>,
     /// Set if the file belongs to a checkpointer, which must get the backfill lock from this head.
     checkpointed_head: OnceCell<Arc<Head>>,
-    /// Whether writes are blocked because a frame is damaged or the WAL floor could not be recorded.
+    /// Whether writes are blocked because a frame is corrupt or the WAL floor could not be recorded.
     is_write_blocked: Cell<bool>,
     /// Whether the directory has been fsynced since the file was opened.
     is_dir_synced: Cell<bool>,
@@ -406,7 +406,7 @@ impl FileState {
             Ok(())
         };
         verified.map_err(|failure| match failure {
-            VerifyFailure::Damaged => ffi::SQLITE_CORRUPT,
+            VerifyFailure::Corrupt => ffi::SQLITE_CORRUPT,
             VerifyFailure::SumsUnreadable => ffi::SQLITE_IOERR_READ,
         })
     }
@@ -489,7 +489,7 @@ unsafe extern "C" fn read(file: *mut sqlite3_file, buffer: *mut c_void, length: 
             FaultAction::Fail | FaultAction::Full => ffi::SQLITE_IOERR_READ,
         };
         match code {
-            // After a short read, the rest of the buffer is zero. That is damage if the file has lost those pages.
+            // After a short read, the rest of the buffer is zero. That is corruption if the file has lost those pages.
             ffi::SQLITE_OK | ffi::SQLITE_IOERR_SHORT_READ => {
                 let data = slice::from_raw_parts(buffer.cast::<u8>(), length as usize);
                 state.verify_read(offset as u64, data).err().unwrap_or(code)
@@ -711,7 +711,7 @@ unsafe fn raise_floor_before_checkpoint(file: *mut sqlite3_file) {
             return;
         };
         let raised = match read_checkpoint_floor(file) {
-            // A damaged frame below the floor would make the whole database unusable after a restart.
+            // A corrupt frame below the floor would make the whole database unusable after a restart.
             Some(floor) if !verify_frames_to_copy(state, floor.frames) => return state.is_write_blocked.set(true),
             Some(floor) => {
                 let prepared = state.before_copy.get().map_or(Ok(()), |before_copy| before_copy());

@@ -93,7 +93,7 @@ impl ForkSnapshot {
                 return Err(PageUnavailable);
             }
             if let Err(message) = read {
-                if disk::describe_damage().is_some() {
+                if disk::describe_checksum_failure().is_some() {
                     return Err(PageUnavailable);
                 }
                 disk::record_failure(LocalFailure {

@@ -288,9 +288,9 @@ unsafe extern "C" fn read_database(
         match &*state(file).snapshot.borrow() {
             Some(snapshot) => match snapshot.read(offset as u64, buffer) {
                 Ok(filled) => finish_read(buffer, filled),
-                // If the read failed because of a disk failure or a damaged page, `ForkSnapshot::read` has already
+                // If the read failed because of a disk failure or a corrupt page, `ForkSnapshot::read` has already
                 // recorded that failure on this thread.
-                Err(_) if disk::describe_damage().is_some() => ffi::SQLITE_CORRUPT,
+                Err(_) if disk::describe_checksum_failure().is_some() => ffi::SQLITE_CORRUPT,
                 Err(_) => ffi::SQLITE_IOERR_READ,
             },
             // SQLite reads the header while opening the connection, before a snapshot is attached.

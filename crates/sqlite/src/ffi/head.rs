@@ -188,9 +188,9 @@ impl PendingPages {
         }
         let mut content = vec![0; self.head.page_bytes as usize];
         let content_offset = self.head.read_frame(frame, &mut content)?;
-        // The frames of a discarded commit are overwritten, which is not damage.
+        // The frames of a discarded commit are overwritten, which is not corruption.
         if let Some(checksums) = &self.head.checksums
-            && checksums.find_damaged_frame(content_offset, &content).is_some()
+            && checksums.find_corrupt_frame(content_offset, &content).is_some()
             && (self.last_commit().is_discarded() || checksums.verify_wal_read(content_offset, &content).is_err())
         {
             return Err(io::ErrorKind::InvalidData.into());

@@ -236,7 +236,7 @@ impl ContentSnapshot {
     ) -> Result<T, Error> {
         let _scan_scope = ScanScope::begin(progress);
         accounting::run_scan("hashing the database", || {
-            disk::fail_on_damage("hash the database", || {
+            disk::fail_on_corrupt_page("hash the database", || {
                 virtual_tables::connect_in_name_order(self.snapshot_guard.connection(), "main");
                 scan().map_err(|error| self.snapshot_guard.convert_error(error))
             })
@@ -248,9 +248,9 @@ impl ContentSnapshot {
     ///
     /// # Errors
     ///
-    /// [`Error::CorruptDatabase`] if a page is still damaged, and the errors of [`Self::hash`].
-    pub fn recheck_damaged_pages(&self) -> Result<(), Error> {
-        self.snapshot_guard.recheck_damaged_pages()
+    /// [`Error::CorruptDatabase`] if a page is still corrupt, and the errors of [`Self::hash`].
+    pub fn recheck_corrupt_pages(&self) -> Result<(), Error> {
+        self.snapshot_guard.recheck_corrupt_pages()
     }
 
     fn add_schema_to_hasher(&self, row_hasher: &mut RowHasher) -> Result<(), SqlError> {

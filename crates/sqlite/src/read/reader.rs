@@ -399,7 +399,7 @@ impl Reader {
                 .run_sql(statement, options, sink)
                 .and_then(|()| stop_if_denied_memory()),
         };
-        let run = stop_if_damaged(run);
+        let run = stop_if_corrupt(run);
         if accounting::was_denied_memory() {
             // What the connection has cached may be incomplete, e.g. a statement's column names.
             self.schema_version.set(None);
@@ -723,9 +723,9 @@ fn stop_if_denied_memory() -> Result<(), StopReason> {
     }
 }
 
-/// Fails the query if it has read a damaged page, because a virtual table may have ignored or replaced that error.
-fn stop_if_damaged(run: Result<(), StopReason>) -> Result<(), StopReason> {
-    match (run, disk::describe_damage()) {
+/// Fails the query if it has read a corrupt page, because a virtual table may have ignored or replaced that error.
+fn stop_if_corrupt(run: Result<(), StopReason>) -> Result<(), StopReason> {
+    match (run, disk::describe_checksum_failure()) {
         (Ok(()) | Err(StopReason::Statement(_)), Some(message)) => {
             Err(SqlError::with_code(ffi::SQLITE_CORRUPT, message).into())
         }

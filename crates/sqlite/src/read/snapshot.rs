@@ -148,10 +148,10 @@ impl SnapshotGuard {
         !self.connection().is_autocommit() && connection::read_database_file(self.connection(), offset, buffer)
     }
 
-    /// See [`crate::ContentSnapshot::recheck_damaged_pages`].
-    pub(crate) fn recheck_damaged_pages(&self) -> Result<(), Error> {
-        self.generation.checksums().recheck_damaged_pages(|page| {
-            disk::fail_on_damage("verify the database", || {
+    /// See [`crate::ContentSnapshot::recheck_corrupt_pages`].
+    pub(crate) fn recheck_corrupt_pages(&self) -> Result<(), Error> {
+        self.generation.checksums().recheck_corrupt_pages(|page| {
+            disk::fail_on_corrupt_page("verify the database", || {
                 // There is no row if the database has shrunk, and no longer has the page.
                 let parameters = [CellRef::Integer(page.into())];
                 let read = self.cached_connection.for_each_row(SELECT_PAGE, &parameters, |_| {});

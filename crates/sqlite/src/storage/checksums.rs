@@ -13,7 +13,7 @@
 //! The sums are stored apart from the pages, and differ from node to node. A sum inside the page would accept an older
 //! version of that page after the disk has lost a write, and would change the format of databases and backups.
 //!
-//! A page that does not match is *damaged*. Reading it fails with `SQLITE_CORRUPT`, and [`PageChecksums`] remembers the
+//! A page that does not match is *corrupt*. Reading it fails with `SQLITE_CORRUPT`, and [`PageChecksums`] remembers the
 //! page, regardless of who has read it. `durability::checksums` prepares the sums when a database is opened.
 //!
 //! Invariants:
@@ -34,7 +34,7 @@ use parking_lot::{Mutex, RwLock};
 use protocol::fault;
 use tracing::{error, warn};
 
-use crate::error::{DAMAGED_PAGE_SUFFIX, Error};
+use crate::error::{CORRUPT_PAGE_SUFFIX, Error};
 use crate::storage::checksums::file::{Coverage, PageCheck, SumCache, SumFile};
 use crate::storage::checksums::frames::FrameSums;
 use crate::storage::disk;
@@ -45,8 +45,8 @@ use crate::storage::wal::write::{DATABASE_SIZE_OFFSET, WalWrite};
 pub(crate) mod file;
 pub(crate) mod frames;
 
-/// Maximum number of damaged pages that are remembered. Further pages still cannot be read.
-const DAMAGED_PAGES_MAX: usize = 1000;
+/// Maximum number of corrupt pages that are remembered. Further pages still cannot be read.
+const CORRUPT_PAGES_MAX: usize = 1000;
 
 /// The checksums of each database that has them, by path. The VFS looks up every database that SQLite opens.
 static REGISTRY: Mutex<BTreeMap<PathBuf, Weak<PageChecksums>>> = Mutex::new(BTreeMap::new());
@@ -60,8 +60,8 @@ pub struct PageChecksums {
     /// Whether this process has computed the sums of a new generation, whose writer has not been opened yet.
     is_newly_built: AtomicBool,
     is_unconfirmed: AtomicBool,
-    damaged_pages: Mutex<BTreeSet<u32>>,
-    has_damaged_frame: AtomicBool,
+    corrupt_pages: Mutex<BTreeSet<u32>>,
+    has_corrupt_frame: AtomicBool,
     /// Counts the mismatches of all generations of the node.
     mismatch_count: Arc<AtomicU64>,
 }
@@ -78,7 +78,7 @@ pub(crate) struct Sums {
 /// A read must fail. The reason has been recorded with [`disk::record_failure`].
 #[derive(Debug)]
 pub(crate) enum VerifyFailure {
-    Damaged,
+    Corrupt,
     SumsUnreadable,
 }
 
@@ -86,25 +86,25 @@ pub(crate) enum VerifyFailure {
 impl PageChecksums {
     /// Returns the numbers of the pages that have failed their checksums, and have been neither overwritten nor read
     /// successfully since.
-    pub fn damaged_pages(&self) -> BTreeSet<u32> {
-        self.damaged_pages.lock().clone()
+    pub fn corrupt_pages(&self) -> BTreeSet<u32> {
+        self.corrupt_pages.lock().clone()
     }
 
-    /// Returns whether [`Self::damaged_pages`] is not empty.
-    pub fn has_damaged_page(&self) -> bool {
-        !self.damaged_pages.lock().is_empty()
+    /// Returns whether [`Self::corrupt_pages`] is not empty.
+    pub fn has_corrupt_page(&self) -> bool {
+        !self.corrupt_pages.lock().is_empty()
     }
 
-    /// Adds the damaged pages that an earlier process has found. A rebuild keeps their sums, so this must be called
+    /// Adds the corrupt pages that an earlier process has found. A rebuild keeps their sums, so this must be called
     /// before the database is opened.
-    pub fn restore_damaged_pages(&self, pages: impl IntoIterator<Item = u32>) {
-        self.damaged_pages.lock().extend(pages);
+    pub fn restore_corrupt_pages(&self, pages: impl IntoIterator<Item = u32>) {
+        self.corrupt_pages.lock().extend(pages);
     }
 
-    /// Returns whether a frame of the current WAL is damaged. A restart would drop that frame and all later commits, so
+    /// Returns whether a frame of the current WAL is corrupt. A restart would drop that frame and all later commits, so
     /// their log entries are still needed.
-    pub fn has_damaged_frame(&self) -> bool {
-        self.has_damaged_frame.load(Ordering::Relaxed)
+    pub fn has_corrupt_frame(&self) -> bool {
+        self.has_corrupt_frame.load(Ordering::Relaxed)
     }
 
     /// Returns how many reads have failed a checksum, in this and in earlier generations of the open data directory.
@@ -185,12 +185,12 @@ impl PageChecksums {
         *self.sums.write() = None;
     }
 
-    /// Calls `read` for each damaged page, and forgets the pages that it reads successfully. Returns the first error.
-    pub(crate) fn recheck_damaged_pages(&self, mut read: impl FnMut(u32) -> Result<(), Error>) -> Result<(), Error> {
+    /// Calls `read` for each corrupt page, and forgets the pages that it reads successfully. Returns the first error.
+    pub(crate) fn recheck_corrupt_pages(&self, mut read: impl FnMut(u32) -> Result<(), Error>) -> Result<(), Error> {
         let mut result = Ok(());
-        for page in self.damaged_pages() {
+        for page in self.corrupt_pages() {
             match read(page) {
-                Ok(()) => drop(self.damaged_pages.lock().remove(&page)),
+                Ok(()) => drop(self.corrupt_pages.lock().remove(&page)),
                 Err(error) => result = result.and(Err(error)),
             }
         }
@@ -219,7 +219,7 @@ impl PageChecksums {
         }
         if !offset.is_multiple_of(*page_bytes as u64) || !data.len().is_multiple_of(*page_bytes) {
             // The page size in the header must have changed.
-            return Err(self.report_damage(1, &self.database));
+            return Err(self.report_corruption(1, &self.database));
         }
         let first_page = (offset / *page_bytes as u64) as u32 + 1;
         for (page, content) in (first_page..).zip(data.chunks(*page_bytes)) {
@@ -234,7 +234,7 @@ impl PageChecksums {
             })?;
             match sum.check(page, content) {
                 PageCheck::Matches => {}
-                PageCheck::Differs => return Err(self.report_damage(page, &self.database)),
+                PageCheck::Differs => return Err(self.report_corruption(page, &self.database)),
                 PageCheck::HasNoSum => report_gap(file, page),
             }
         }
@@ -280,7 +280,7 @@ impl PageChecksums {
         match WalWrite::recognize(offset, data, sums.page_bytes as u64) {
             Some(WalWrite::WalHeader) => {
                 sums.frames.restart();
-                self.has_damaged_frame.store(false, Ordering::Relaxed);
+                self.has_corrupt_frame.store(false, Ordering::Relaxed);
             }
             Some(WalWrite::FrameHeader { frame } | WalWrite::CommitHeader { frame, .. }) => {
                 let page = read_u32_be(data, 0);
@@ -293,18 +293,18 @@ impl PageChecksums {
         }
     }
 
-    /// Forgets the damage that a new frame of `page` repairs. `page_count` is the size of the database if that frame is
-    /// a commit, and otherwise 0. If the transaction is rolled back, the next read finds the damage again.
+    /// Forgets the corruption that a new frame of `page` repairs. `page_count` is the size of the database if that frame is
+    /// a commit, and otherwise 0. If the transaction is rolled back, the next read finds the corruption again.
     fn forget_replaced_pages(&self, page: u32, page_count: u32) {
-        let mut damaged_pages = self.damaged_pages.lock();
-        if !damaged_pages.is_empty() {
-            damaged_pages.retain(|damaged| *damaged != page && (page_count == 0 || *damaged <= page_count));
+        let mut corrupt_pages = self.corrupt_pages.lock();
+        if !corrupt_pages.is_empty() {
+            corrupt_pages.retain(|corrupt| *corrupt != page && (page_count == 0 || *corrupt <= page_count));
         }
     }
 
     /// Verifies `data`, which has been read at `offset` in the WAL, if it is the page of a frame. Returns the number of
-    /// that page if it is damaged, without reporting it.
-    pub(crate) fn find_damaged_frame(&self, offset: u64, data: &[u8]) -> Option<u32> {
+    /// that page if it is corrupt, without reporting it.
+    pub(crate) fn find_corrupt_frame(&self, offset: u64, data: &[u8]) -> Option<u32> {
         fault!(NoFrameChecksums, return None);
         let sums = self.sums.read();
         let sums = sums.as_ref()?;
@@ -315,13 +315,13 @@ impl PageChecksums {
         (!sum.matches(data)).then_some(sum.page)
     }
 
-    /// Like [`Self::find_damaged_frame`], but reports the damage.
+    /// Like [`Self::find_corrupt_frame`], but reports the corruption.
     pub(crate) fn verify_wal_read(&self, offset: u64, data: &[u8]) -> Result<(), VerifyFailure> {
-        let Some(page) = self.find_damaged_frame(offset, data) else {
+        let Some(page) = self.find_corrupt_frame(offset, data) else {
             return Ok(());
         };
-        self.has_damaged_frame.store(true, Ordering::Relaxed);
-        Err(self.report_damage(page, &disk::sidecar_path(&self.database, "-wal")))
+        self.has_corrupt_frame.store(true, Ordering::Relaxed);
+        Err(self.report_corruption(page, &disk::sidecar_path(&self.database, "-wal")))
     }
 
     /// Returns the last frame of each page among `frames`, in ascending order.
@@ -331,11 +331,11 @@ impl PageChecksums {
             .map_or_else(Vec::new, |sums| sums.frames.list_latest(frames))
     }
 
-    fn report_damage(&self, page: u32, path: &Path) -> VerifyFailure {
+    fn report_corruption(&self, page: u32, path: &Path) -> VerifyFailure {
         self.mismatch_count.fetch_add(1, Ordering::Relaxed);
         let is_new = {
-            let mut pages = self.damaged_pages.lock();
-            pages.len() < DAMAGED_PAGES_MAX && pages.insert(page)
+            let mut pages = self.corrupt_pages.lock();
+            pages.len() < CORRUPT_PAGES_MAX && pages.insert(page)
         };
         if is_new {
             error!(page, file = %path.display(), "database page failed its checksum");
@@ -343,16 +343,16 @@ impl PageChecksums {
         disk::record_failure(LocalFailure {
             operation: "verify",
             path: Some(path.to_owned()),
-            message: describe_damaged_page(page),
-            cause: FailureCause::DamagedPage,
+            message: describe_corrupt_page(page),
+            cause: FailureCause::CorruptPage,
         });
-        VerifyFailure::Damaged
+        VerifyFailure::Corrupt
     }
 }
 
-/// Describes a damaged page for an error message. It names no file, because clients receive it too.
-pub(crate) fn describe_damaged_page(page: u32) -> String {
-    format!("database disk image is malformed: page {page} {DAMAGED_PAGE_SUFFIX}")
+/// Describes a corrupt page for an error message. It names no file, because clients receive it too.
+pub(crate) fn describe_corrupt_page(page: u32) -> String {
+    format!("database disk image is malformed: page {page} {CORRUPT_PAGE_SUFFIX}")
 }
 
 /// Makes the next startup compute the sums that are missing from `file`, such as the sum of `page`.

@@ -11,8 +11,8 @@ mod temporary;
 
 pub use self::failure::{FailureCause, LocalFailure};
 pub(crate) use self::failure::{
-    MEMORY_LIMIT_OPERATION, STACK_LIMIT_OPERATION, check_failure, clear_failure, damage_error_or, describe_damage,
-    fail_on_damage, record_failure, take_exhaustion, take_exhaustion_error_or,
+    MEMORY_LIMIT_OPERATION, STACK_LIMIT_OPERATION, check_failure, clear_failure, corrupt_page_error_or,
+    describe_checksum_failure, fail_on_corrupt_page, record_failure, take_exhaustion, take_exhaustion_error_or,
 };
 pub use self::file::{
     FaultAction, FileFaults, create_file, install_faults, open_file, remove_faults, remove_file, rename_file,

@@ -316,7 +316,7 @@ impl Generation {
         self.inner.dir.join(DATABASE_FILE)
     }
 
-    /// Returns the checksums of the generation's pages. A temporary database has none, so nothing is ever damaged.
+    /// Returns the checksums of the generation's pages. A temporary database has none, so nothing is ever corrupt.
     pub fn checksums(&self) -> &Arc<PageChecksums> {
         &self.inner.checksums
     }

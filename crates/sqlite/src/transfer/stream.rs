@@ -403,7 +403,7 @@ impl PageReader {
             .as_ref()
             .and_then(|stripped| stripped.connection_for(number));
         let connection = connection.unwrap_or(self.snapshot_guard.cached_connection());
-        disk::fail_on_damage("read a page", || {
+        disk::fail_on_corrupt_page("read a page", || {
             read_page(connection, number, &mut self.page).map_err(|error| self.snapshot_guard.convert_error(error))
         })?;
         assert_eq!(

@@ -158,12 +158,12 @@ impl<'a> Engine<'a> {
         let Err(error) = self.without_authorizer(|connection| connection.run_statement("COMMIT", &[])) else {
             return Ok(Ok(()));
         };
-        let has_damage = disk::describe_damage().is_some();
+        let has_corrupt_page = disk::describe_checksum_failure().is_some();
         match self.check_node_failure(&error) {
             // A virtual table writes during COMMIT, which the leader cannot try in advance, and SQL can leave a stale
             // index on a shadow table: FTS3 adopts an existing `_stat` table with its indexes. Every replica then
             // reports the same error, so it must not quarantine a node.
-            Err(Error::CorruptDatabase { .. }) if error.code == ffi::SQLITE_CORRUPT_INDEX && !has_damage => {}
+            Err(Error::CorruptDatabase { .. }) if error.code == ffi::SQLITE_CORRUPT_INDEX && !has_corrupt_page => {}
             checked => checked?,
         }
         Ok(Err(error))

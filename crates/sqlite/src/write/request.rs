@@ -304,7 +304,7 @@ impl RequestRun<'_, '_> {
         mut retry_state: RetryState,
     ) -> Result<AttemptOutcome, Error> {
         // The leader discards the whole request instead, so that its successor can run it.
-        if error.is_damaged_page() {
+        if error.is_corrupt_page() {
             return Err(error);
         }
         let error = self.runner.engine().attribute_to_statement(error)?;

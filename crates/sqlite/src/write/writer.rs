@@ -131,7 +131,7 @@ impl DatabaseWriter {
     ///
     /// Returns [`Error::UnrecognizedFile`] if the database was not created by Quorlite or was written by a newer
     /// release, [`Error::CorruptFile`] if the WAL has lost frames that were already checkpointed,
-    /// [`Error::CorruptDatabase`] if a page that it needs is damaged, and [`Error::Sqlite`] if SQLite cannot open the
+    /// [`Error::CorruptDatabase`] if a page that it needs is corrupt, and [`Error::Sqlite`] if SQLite cannot open the
     /// database.
     pub fn open(path: &Path, options: &DatabaseOptions) -> Result<Self, Error> {
         disk::clear_failure();
@@ -145,7 +145,7 @@ impl DatabaseWriter {
             Some(stopped) => checksums::start_verifying(&stopped, path, options)?,
             None => None,
         };
-        Self::open_validated(path, options).map_err(|error| disk::damage_error_or("open the database", error))
+        Self::open_validated(path, options).map_err(|error| disk::corrupt_page_error_or("open the database", error))
     }
 
     /// Opens the connections to a database whose files have been validated.
@@ -592,7 +592,7 @@ pub(super) fn open_write_connection(
     wal_bytes_max: Option<u64>,
 ) -> Result<CachedConnection, Error> {
     let opened = open::open_head_writer(path, options, head);
-    let mut connection = opened.map_err(|error| disk::damage_error_or("open the write connection", error))?;
+    let mut connection = opened.map_err(|error| disk::corrupt_page_error_or("open the write connection", error))?;
     if let Some(bytes) = wal_bytes_max {
         open::set_pragma(&connection, "journal_size_limit", &bytes.to_string())?;
     }

@@ -1,11 +1,11 @@
-//! Remembers that this node's database has damaged pages, or has failed SQLite's integrity check.
+//! Remembers that this node's database has corrupt pages, or has failed SQLite's integrity check.
 //!
 //! A corrupt node normally enters quarantine and resyncs from an intact copy. There may be no such copy, e.g. in a
 //! single-node cluster, or after SQL has left a stale index on every replica. The node then keeps serving, so that an
 //! operator can repair the database, and its automatic backups must not replace the backups from before the corruption.
 //!
 //! Hashes are lost in a restart, so the finding is also stored in the `corruption` file in the data directory. That
-//! file also keeps a rebuild of the page checksums from accepting a page that is known to be damaged. See
+//! file also keeps a rebuild of the page checksums from accepting a page that is known to be corrupt. See
 //! docs/internals/formats.md for the file format.
 
 use std::path::{Path, PathBuf};
@@ -27,25 +27,25 @@ pub(crate) const CORRUPTION_FORMAT: StateFileFormat = StateFileFormat {
 /// Maximum number of pages that a description lists.
 const LISTED_PAGES_MAX: usize = 10;
 
-/// What to do about a damaged page if there is no intact copy.
-pub(crate) const DAMAGED_PAGE_HINT: &str = "check the disk and copy the data directory to a safe place; then restore \
-     a backup, or run `quorlited check --accept DATA_DIR` to accept the file with whatever the damaged pages contain \
+/// What to do about a corrupt page if there is no intact copy.
+pub(crate) const CORRUPT_PAGE_HINT: &str = "check the disk and copy the data directory to a safe place; then restore \
+     a backup, or run `quorlited check --accept DATA_DIR` to accept the file with whatever the corrupt pages contain \
      (see docs/operations/disaster-recovery.md)";
 
-const DAMAGED_WAL_WARNING: &str = "the WAL is damaged: without an intact peer, export the readable tables before you \
+const CORRUPT_WAL_WARNING: &str = "the WAL is corrupt: without an intact peer, export the readable tables before you \
      stop this node, because a restart repairs it only if the Raft log still has the affected writes";
 
 /// The contents of the `corruption` file.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct CorruptionRecord {
-    /// What the latest verification has found, other than damaged pages. Empty if it has found nothing.
+    /// What the latest verification has found, other than corrupt pages. Empty if it has found nothing.
     #[prost(string, tag = "1")]
     problem: String,
-    /// The generation to which `damaged_pages` belong, or 0 if there are none.
+    /// The generation to which `corrupt_pages` belong, or 0 if there are none.
     #[prost(uint64, tag = "2")]
     generation: u64,
     #[prost(uint32, repeated, tag = "3")]
-    damaged_pages: Vec<u32>,
+    corrupt_pages: Vec<u32>,
 }
 
 /// The corruption that is known in this node's database, if any.
@@ -57,7 +57,7 @@ pub(crate) struct KnownCorruption {
 }
 
 impl KnownCorruption {
-    /// Reads the file in the data directory `dir`, and passes the damaged pages of the `current` generation to its
+    /// Reads the file in the data directory `dir`, and passes the corrupt pages of the `current` generation to its
     /// checksums. That database must not have been opened yet.
     pub(crate) fn open(dir: &Path, current: &Generation) -> Result<Self, Error> {
         let path = dir.join(CORRUPTION_FILE);
@@ -71,7 +71,7 @@ impl KnownCorruption {
         if record.generation == current.number() {
             current
                 .checksums()
-                .restore_damaged_pages(record.damaged_pages.iter().copied());
+                .restore_corrupt_pages(record.corrupt_pages.iter().copied());
         }
         Ok(Self {
             path: Mutex::new(Some(path)),
@@ -79,8 +79,8 @@ impl KnownCorruption {
         })
     }
 
-    /// Durably forgets the damaged pages in the data directory `dir` of a stopped node.
-    pub(crate) fn forget_damaged_pages(dir: &Path) -> Result<(), Error> {
+    /// Durably forgets the corrupt pages in the data directory `dir` of a stopped node.
+    pub(crate) fn forget_corrupt_pages(dir: &Path) -> Result<(), Error> {
         let path = dir.join(CORRUPTION_FILE);
         let problem = match CORRUPTION_FORMAT.read::<CorruptionRecord>(&path) {
             Ok(None) | Err(state_file::Error::Corrupt { .. }) => return Ok(()),
@@ -108,16 +108,16 @@ impl KnownCorruption {
         self.update(|record| record.problem.clear());
     }
 
-    /// Durably records the damaged pages of the `current` generation, and returns whether they have changed. Blocks
+    /// Durably records the corrupt pages of the `current` generation, and returns whether they have changed. Blocks
     /// for two fsyncs if they have changed.
-    pub(crate) fn store_damaged_pages(&self, current: &Generation) -> bool {
-        let pages = Vec::from_iter(current.checksums().damaged_pages());
+    pub(crate) fn store_corrupt_pages(&self, current: &Generation) -> bool {
+        let pages = Vec::from_iter(current.checksums().corrupt_pages());
         let generation = if pages.is_empty() { 0 } else { current.number() };
         let mut has_changed = false;
         self.update(|record| {
-            has_changed = record.damaged_pages != pages;
+            has_changed = record.corrupt_pages != pages;
             record.generation = generation;
-            record.damaged_pages = pages;
+            record.corrupt_pages = pages;
         });
         has_changed
     }
@@ -149,18 +149,18 @@ fn save(path: &Path, record: &CorruptionRecord) -> Result<(), state_file::Error>
     }
 }
 
-/// Describes the damaged pages and frames that `checksums` have found, or returns `None` if there are none.
-pub(crate) fn describe_damage(checksums: &PageChecksums) -> Option<String> {
-    match (list_damaged_pages(checksums), checksums.has_damaged_frame()) {
-        (Some(pages), true) => Some(format!("{pages}; {DAMAGED_WAL_WARNING}")),
-        (None, true) => Some(DAMAGED_WAL_WARNING.to_owned()),
+/// Describes the corrupt pages and frames that `checksums` have found, or returns `None` if there are none.
+pub(crate) fn describe_checksum_failure(checksums: &PageChecksums) -> Option<String> {
+    match (list_corrupt_pages(checksums), checksums.has_corrupt_frame()) {
+        (Some(pages), true) => Some(format!("{pages}; {CORRUPT_WAL_WARNING}")),
+        (None, true) => Some(CORRUPT_WAL_WARNING.to_owned()),
         (pages, false) => pages,
     }
 }
 
-/// Names the damaged pages that `checksums` have found, or returns `None` if there are none.
-pub(crate) fn list_damaged_pages(checksums: &PageChecksums) -> Option<String> {
-    let pages = checksums.damaged_pages();
+/// Names the corrupt pages that `checksums` have found, or returns `None` if there are none.
+pub(crate) fn list_corrupt_pages(checksums: &PageChecksums) -> Option<String> {
+    let pages = checksums.corrupt_pages();
     let listed = Vec::from_iter(pages.iter().take(LISTED_PAGES_MAX).map(u32::to_string)).join(", ");
     match pages.len() {
         0 => None,

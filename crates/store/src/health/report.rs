@@ -37,7 +37,7 @@ pub(crate) struct HealthReport {
     /// True if the node requests that all nodes verify their databases, e.g. because it has read corrupt pages.
     #[prost(bool, tag = "3")]
     pub is_suspect: bool,
-    /// True if the node has a damaged page, or its latest verification has found corruption.
+    /// True if the node has a corrupt page, or its latest verification has found corruption.
     #[prost(bool, tag = "91")]
     pub is_corrupt: bool,
     /// See [`sqlite::PageChecksums::is_unconfirmed`].

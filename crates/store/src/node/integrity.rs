@@ -108,7 +108,7 @@ impl Integrity {
     }
 
     /// Durably records the pages that have failed their checksums since the last round of reports.
-    pub(super) fn store_damaged_pages(&self) {
-        self.health.corruption.store_damaged_pages(&self.databases.current());
+    pub(super) fn store_corrupt_pages(&self) {
+        self.health.corruption.store_corrupt_pages(&self.databases.current());
     }
 }

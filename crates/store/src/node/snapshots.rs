@@ -95,8 +95,8 @@ impl Snapshots {
         if trailing.is_some() {
             outgoing.stop_retaining_for_catch_up();
         }
-        // A restart drops a damaged WAL frame and all later commits, which only the log can then bring back.
-        if trailing.is_some() || !self.databases.checksums().get().has_damaged_frame() {
+        // A restart drops a corrupt WAL frame and all later commits, which only the log can then bring back.
+        if trailing.is_some() || !self.databases.checksums().get().has_corrupt_frame() {
             outgoing.request_purge(index.saturating_sub(retained_entries));
         }
         self.purge_log().await?;

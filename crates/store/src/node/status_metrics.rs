@@ -121,7 +121,7 @@ fn report_health(health: &DatabaseHealth, scrape: &mut Scrape<'_>) {
     let index = |hash: Option<StateHash>| hash.map_or(0, |hash| hash.index);
     scrape.flag(
         "quorlite_database_corrupt",
-        "1 if this node's database has a damaged page, or failed the integrity check of the latest verification.",
+        "1 if this node's database has a corrupt page, or failed the integrity check of the latest verification.",
         health.corruption.is_some(),
     );
     scrape.flag(

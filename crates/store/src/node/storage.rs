@@ -136,8 +136,8 @@ impl Storage {
 
     /// Makes the database durable, closes all files and unlocks the data directory. Raft must have stopped.
     pub(super) async fn close(&self) {
-        // A read may have kept the WAL from restarting, and the next startup would fail at its damaged frame.
-        if self.databases.checksums().get().has_damaged_frame() {
+        // A read may have kept the WAL from restarting, and the next startup would fail at its corrupt frame.
+        if self.databases.checksums().get().has_corrupt_frame() {
             self.checkpoints.finish().await;
         }
         if let Err(error) = self.executor.make_durable().await {

@@ -174,7 +174,7 @@ problem_kinds! {
     }
     BackupUnrestorable("backup_unrestorable", Critical, 0) {
         "backups cannot be restored",
-        "check `quorlite backup list` and `quorlite backup verify`; the leader replaces lost and damaged backups \
+        "check `quorlite backup list` and `quorlite backup verify`; the leader replaces lost and corrupt backups \
          automatically if its database is intact",
     }
     BackupDestinationsDiffer("backup_destinations_differ", Critical, 20) {
@@ -276,7 +276,7 @@ problem_kinds! {
     }
     PagesUnchecked("pages_unchecked", Warning, 0) {
         "database pages are not verified",
-        "free some disk space, and restart the node; until then, it would not notice a damaged page",
+        "free some disk space, and restart the node; until then, it would not notice a corrupt page",
     }
     CdcDeliveryFailing("cdc_delivery_failing", Warning, 15) {
         "CDC delivery is failing",

@@ -25,7 +25,7 @@ use sqlite::write::maintenance;
 use sqlite::{DatabaseOptions, DatabaseWriter, Generation, GenerationStore, StoredLoad, check};
 
 use crate::error::{DataDirError, Error};
-use crate::health::corruption::{KnownCorruption, describe_damage};
+use crate::health::corruption::{KnownCorruption, describe_checksum_failure};
 use crate::health::quarantine::Quarantine;
 use crate::last_copy::LastCopyFile;
 use crate::member::NodeId;
@@ -46,9 +46,9 @@ const REJOIN_HINT: &str = "check the disk, then move the data directory to a saf
 const REBUILD_INDEXES_HINT: &str = "no action is needed if other nodes are intact, because this node resyncs when a write encounters the \
      corruption; for a single-node cluster, run `quorlited check --reindex` to rebuild corrupt indexes (see \
      docs/operations/disaster-recovery.md); a full-text index needs INSERT INTO t(t) VALUES('rebuild') instead";
-const DAMAGED_PAGE_HINT: &str = "no action is needed if other nodes are intact, because this node resyncs when it \
+const CORRUPT_PAGE_HINT: &str = "no action is needed if other nodes are intact, because this node resyncs when it \
      reads the page; for a single-node cluster, restore a backup, or copy the data directory and run `quorlited check \
-     --accept` to accept the file with whatever the damaged pages contain (see docs/operations/disaster-recovery.md)";
+     --accept` to accept the file with whatever the corrupt pages contain (see docs/operations/disaster-recovery.md)";
 const RESTORE_LOG_HINT: &str =
     "restore this node's own log, or move the data directory to a safe place and rejoin the node with an empty one";
 const RESTORE_IDENTITY_HINT: &str =
@@ -233,7 +233,7 @@ pub fn rebuild_indexes(dir: &Path) -> Result<(), Error> {
     Ok(maintenance::rebuild_indexes(&mut writer)?)
 }
 
-/// Accepts the database file in `dir` as it is: computes all page checksums again, forgets the damaged pages, and marks
+/// Accepts the database file in `dir` as it is: computes all page checksums again, forgets the corrupt pages, and marks
 /// the database as unconfirmed. The node must be stopped.
 ///
 /// Blocks until the whole file has been read.
@@ -245,11 +245,11 @@ pub fn rebuild_indexes(dir: &Path) -> Result<(), Error> {
 pub fn accept_database(dir: &Path) -> Result<(), Error> {
     let (_lock, current) = open_for_repair(dir)?;
     let path = current.database();
-    // Keep the checksums of a file that is unusable anyway, because they show which pages are damaged.
+    // Keep the checksums of a file that is unusable anyway, because they show which pages are corrupt.
     check::inspect_wal(&path)?;
     check::inspect_schema(&path)?;
     sqlite::remove_checksums(&path)?;
-    KnownCorruption::forget_damaged_pages(dir)?;
+    KnownCorruption::forget_corrupt_pages(dir)?;
     DatabaseWriter::open(&path, &DatabaseOptions::default())?;
     if current.checksums().is_unchecked() {
         return Err(invalid_data_dir(dir, "has no disk space for the page checksums"));
@@ -579,8 +579,8 @@ fn check_checksums(dir: &Path, database: &Path, listener: &dyn CheckListener) ->
         Some(ChecksumReport::WillRebuild(reason)) => {
             let text = format!("not verified, because {reason}: the next startup rebuilds the checksums");
             listener.on_finding(note_finding(component, text));
-            if let Some(text) = describe_known_damage(dir)? {
-                listener.on_finding(corrupt_finding(component, text, DAMAGED_PAGE_HINT).with_file(database));
+            if let Some(text) = describe_known_corruption(dir)? {
+                listener.on_finding(corrupt_finding(component, text, CORRUPT_PAGE_HINT).with_file(database));
             }
         }
         Some(ChecksumReport::Compared {
@@ -601,7 +601,7 @@ fn check_checksums(dir: &Path, database: &Path, listener: &dyn CheckListener) ->
             for problem in problems {
                 listener.on_finding(CheckFinding {
                     offset: problem.offset,
-                    ..corrupt_finding(component, problem.message, DAMAGED_PAGE_HINT).with_file(database)
+                    ..corrupt_finding(component, problem.message, CORRUPT_PAGE_HINT).with_file(database)
                 });
             }
         }
@@ -610,12 +610,12 @@ fn check_checksums(dir: &Path, database: &Path, listener: &dyn CheckListener) ->
 }
 
 /// Describes the pages that had failed their checksums when the node in `dir` stopped.
-fn describe_known_damage(dir: &Path) -> Result<Option<String>, Error> {
+fn describe_known_corruption(dir: &Path) -> Result<Option<String>, Error> {
     let (Some(current), _) = GenerationStore::inspect(dir)? else {
         return Ok(None);
     };
     KnownCorruption::open(dir, &current)?;
-    Ok(describe_damage(current.checksums()))
+    Ok(describe_checksum_failure(current.checksums()))
 }
 
 /// Reports the contents of `sqlite_quorlite`, and returns them if they are readable.
@@ -800,7 +800,7 @@ pub fn choose_remedy(findings: &[CheckFinding]) -> Option<&str> {
     let remedies = findings.iter().filter_map(|finding| finding.remedy.as_deref());
     remedies.min_by_key(|remedy| match *remedy {
         REBUILD_INDEXES_HINT => 2,
-        DAMAGED_PAGE_HINT => 1,
+        CORRUPT_PAGE_HINT => 1,
         _ => 0,
     })
 }

@@ -280,7 +280,7 @@ pub fn preview_recovery(dir: &Path, discard_from: Option<u64>) -> Result<Recover
     let identity = identity::read(dir)?.ok_or_else(no_member)?;
     let config = Config::new(dir.to_owned(), String::new(), identity.address.clone());
     let databases = Databases::open(&config, Runner::Inline)?;
-    // Opening the database may rebuild its page checksums, which must not accept a page that is known to be damaged.
+    // Opening the database may rebuild its page checksums, which must not accept a page that is known to be corrupt.
     KnownCorruption::open(dir, &databases.current())?;
     let database = ReplicaDatabase::open(&databases.path(), databases.options())?;
     let options = raft_log::LogOptions {

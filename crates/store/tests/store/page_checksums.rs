@@ -1,4 +1,4 @@
-//! Tests what a cluster does when a node's disk damages a page, or when another program changes a stopped node's files.
+//! Tests what a cluster does when a node's disk corrupts a page, or when another program changes a stopped node's files.
 #![expect(clippy::unwrap_used, reason = "test helpers may panic")]
 
 use std::fs;
@@ -31,7 +31,7 @@ fn database_path(dir: &Path) -> PathBuf {
 /// Forms a cluster whose nodes have [`PRICE`] in their database files, but neither in their WALs nor in their logs.
 pub async fn form_cluster_with_price(names: &[&str]) -> Cluster {
     let cluster = Cluster::form_with_runner(Runner::Inline, names, |config| config.snapshot_wal_bytes = 40_000).await;
-    cluster.network.expects_damage.store(true, Ordering::Relaxed);
+    cluster.network.expects_corruption.store(true, Ordering::Relaxed);
     let leader = cluster.leader().await;
     let schema = [
         "CREATE TABLE price(value)",
@@ -155,7 +155,7 @@ async fn assert_price_is_copied(cluster: &Cluster) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn follower_with_a_damaged_page_resyncs() {
+async fn follower_with_a_corrupt_page_resyncs() {
     let mut cluster = form_cluster_with_price(&["a", "b", "c"]).await;
     let name = cluster.follower().await.peer().name.clone();
     let node = restart(&mut cluster, &name, flip_price).await;
@@ -166,7 +166,7 @@ async fn follower_with_a_damaged_page_resyncs() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn follower_that_needs_a_damaged_page_for_an_entry_resyncs() {
+async fn follower_that_needs_a_corrupt_page_for_an_entry_resyncs() {
     let mut cluster = form_cluster_with_price(&["a", "b", "c"]).await;
     let name = cluster.follower().await.peer().name.clone();
     let node = restart(&mut cluster, &name, flip_price).await;
@@ -175,7 +175,7 @@ async fn follower_that_needs_a_damaged_page_for_an_entry_resyncs() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn leader_logs_no_value_from_a_damaged_page() {
+async fn leader_logs_no_value_from_a_corrupt_page() {
     for names in [&["a", "b"][..], &["a", "b", "c"]] {
         let mut cluster = form_cluster_with_price(names).await;
         let node = restart(&mut cluster, "a", flip_price).await;
@@ -204,7 +204,7 @@ async fn sole_voter_serves_its_other_pages_until_the_file_is_accepted() {
         .await
         .unwrap_err();
     assert!(
-        matches!(error, Error::Discarded(DiscardedWrite::DamagedPage(_))),
+        matches!(error, Error::Discarded(DiscardedWrite::CorruptPage(_))),
         "{error}"
     );
     execute_ok(&node, &["INSERT INTO invoice VALUES('by hand')"]).await;
@@ -226,7 +226,7 @@ async fn sole_voter_serves_its_other_pages_until_the_file_is_accepted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn sole_voter_that_needs_a_damaged_page_to_start_names_the_page_and_the_remedies() {
+async fn sole_voter_that_needs_a_corrupt_page_to_start_names_the_page_and_the_remedies() {
     let mut cluster = form_cluster_with_price(&["a"]).await;
     let config = stop_named(&mut cluster, "a").await;
     // Move the schema from the WAL to the file.
@@ -248,7 +248,7 @@ async fn sole_voter_that_needs_a_damaged_page_to_start_names_the_page_and_the_re
 #[tokio::test(start_paused = true)]
 async fn reading_every_stopped_node_causes_no_resync() {
     let mut cluster = form_cluster_with_price(&["a", "b", "c"]).await;
-    cluster.network.expects_damage.store(false, Ordering::Relaxed);
+    cluster.network.expects_corruption.store(false, Ordering::Relaxed);
     let last = execute_ok(
         &cluster.leader().await,
         &["INSERT INTO filler VALUES('only in the WAL')"],
@@ -299,7 +299,7 @@ async fn edited_nodes_neither_lead_nor_outvote_a_confirmed_node() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn follower_with_a_damaged_system_table_starts_and_resyncs() {
+async fn follower_with_a_corrupt_system_table_starts_and_resyncs() {
     for table in ["sqlite_quorlite_loads", "sqlite_quorlite_keys"] {
         let mut cluster = form_cluster_with_price(&["a", "b", "c"]).await;
         let name = cluster.follower().await.peer().name.clone();
@@ -349,9 +349,9 @@ async fn each_unconfirmed_node_is_verified_without_delay() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn sole_voter_recovers_if_a_write_replaces_its_damaged_frame() {
+async fn sole_voter_recovers_if_a_write_replaces_its_corrupt_frame() {
     let mut cluster = Cluster::form_inline(&["a"]).await;
-    cluster.network.expects_damage.store(true, Ordering::Relaxed);
+    cluster.network.expects_corruption.store(true, Ordering::Relaxed);
     let node = cluster.leader().await;
     execute_ok(
         &node,

@@ -53,7 +53,7 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
     (ProblemKind::CommitNotReproduced, |it| commit_with_diverged_follower(it).boxed_local()),
     (ProblemKind::Quarantined, |it| block_resync(it).boxed_local()),
     (ProblemKind::DatabaseCorrupt, |it| make_index_stale(it).boxed_local()),
-    (ProblemKind::DatabaseCorrupt, |it| damage_page(it).boxed_local()),
+    (ProblemKind::DatabaseCorrupt, |it| corrupt_page(it).boxed_local()),
     (ProblemKind::PagesUnchecked, |it| leave_no_space_for_checksums(it).boxed_local()),
     (ProblemKind::NotReady, |it| add_stuck_replica(it).boxed_local()),
     (ProblemKind::ReplicationStalled, |it| lose_large_frames(it).boxed_local()),
@@ -367,7 +367,7 @@ async fn make_index_stale(expected: Expected) {
     expected.assert_disappears(&leader).await;
 }
 
-async fn damage_page(expected: Expected) {
+async fn corrupt_page(expected: Expected) {
     let mut cluster = page_checksums::form_cluster_with_price(&["a"]).await;
     let node = restart_last_node(&mut cluster, |config| page_checksums::flip_price(&config.dir)).await;
     node.wait_ready(TIMEOUT).await.unwrap();

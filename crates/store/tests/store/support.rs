@@ -66,8 +66,8 @@ pub struct TestNetwork {
     pub conditions: Arc<Mutex<Conditions>>,
     /// The names of the dialing node and its peer, for every connection attempt so far.
     pub dialed: Mutex<BTreeSet<[String; 2]>>,
-    /// Set by a test that damages a database. Any other test fails if a page does not match its checksum.
-    pub expects_damage: AtomicBool,
+    /// Set by a test that corrupts a database. Any other test fails if a page does not match its checksum.
+    pub expects_corruption: AtomicBool,
 }
 
 /// Removes all nodes from a network when it is dropped.
@@ -98,7 +98,7 @@ impl TestNetwork {
     }
 
     fn assert_no_false_alarm(&self, node: &Node) {
-        if !self.expects_damage.load(Ordering::Relaxed) && !std::thread::panicking() {
+        if !self.expects_corruption.load(Ordering::Relaxed) && !std::thread::panicking() {
             let health = node.status().health;
             assert_eq!(health.checksums.mismatch_count, 0, "{:?}", health.corruption);
         }

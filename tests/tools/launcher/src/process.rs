@@ -19,7 +19,7 @@ const LOG_TAIL_LINES: usize = 5;
 /// What a server logs when it has computed another result for a write than the leader.
 pub const MISMATCH_MESSAGE: &str = "a committed entry had another result than on the leader";
 
-/// What a server logs when it finds that its data is damaged or differs. Replicas repair each other, so a test might
+/// What a server logs when it finds that its data is corrupt or differs. Replicas repair each other, so a test might
 /// not notice that otherwise.
 const ALARM_MESSAGES: [&str; 3] = [
     MISMATCH_MESSAGE,

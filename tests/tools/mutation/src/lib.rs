@@ -65,7 +65,7 @@ pub enum Mutation {
     NoFrameChecksums,
     /// A checkpoint raises the WAL floor without verifying the frames that it is going to copy (invariant D7).
     NoCheckpointVerification,
-    /// The page checksums are not fsynced with the database file, so a power loss makes intact pages look damaged.
+    /// The page checksums are not fsynced with the database file, so a power loss makes intact pages look corrupt.
     NoChecksumSync,
     /// Consistency checks are disabled, so diverged nodes keep serving requests (invariants D3 and D7).
     NoComparison,

@@ -25,9 +25,9 @@ mod tests;
 /// How far the results of a database can be trusted, from least to most.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Trust {
-    /// Any result may be wrong, because the page checksums were rebuilt from a damaged file.
+    /// Any result may be wrong, because the page checksums were rebuilt from a corrupt file.
     Nothing,
-    /// A statement may fail because of a damaged page. If it succeeds, its result must be right.
+    /// A statement may fail because of a corrupt page. If it succeeds, its result must be right.
     Successes,
     /// Every result must be right.
     Full,

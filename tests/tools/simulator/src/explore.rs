@@ -38,7 +38,7 @@ const EXPECTED_EVENTS: &[&str] = &[
     "clock drift",
     "clock jump",
     "last-copy stops",
-    "damaged pages found",
+    "corrupt pages found",
     "disrupted election",
     "disk error",
     "divergence",

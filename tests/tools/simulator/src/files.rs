@@ -43,7 +43,7 @@ const WAL_HEADER_BYTES: usize = 32;
 const WAL_FRAME_BYTES: usize = 4096 + 24;
 
 mod image;
-pub mod open_damage;
+pub mod open_corruption;
 
 /// The in-memory models ([`FileImage`]) of one machine's SQLite files, keyed by path relative to the data directory.
 #[derive(Clone, Default)]
@@ -109,18 +109,18 @@ impl MachineFiles {
     pub fn trust(&self, dir: &Path) -> Trust {
         let images = self.0.lock();
         let trusts = images.iter().map(|(path, image)| (path, image.trust()));
-        let damaged = trusts.filter(|(path, trust)| *trust != Trust::Full && dir.join(path).exists());
-        damaged.map(|(_, trust)| trust).min().unwrap_or(Trust::Full)
+        let corrupt = trusts.filter(|(path, trust)| *trust != Trust::Full && dir.join(path).exists());
+        corrupt.map(|(_, trust)| trust).min().unwrap_or(Trust::Full)
     }
 
     /// Returns whether a WAL in `dir` contains injected corruption that has not been overwritten.
-    pub fn has_damaged_wal(&self, dir: &Path) -> bool {
+    pub fn has_corrupt_wal(&self, dir: &Path) -> bool {
         let images = self.0.lock();
         let mut wals = images.iter().filter(|(path, _)| path_ends_with(path, b"-wal"));
         wals.any(|(path, image)| image.trust() != Trust::Full && dir.join(path).exists())
     }
 
-    /// Records which damaged database files in `dir` the next process accepts, because it rebuilds their page
+    /// Records which corrupt database files in `dir` the next process accepts, because it rebuilds their page
     /// checksums. No process may have them open.
     pub fn record_rebuilds(&self, dir: &Path) {
         for (path, image) in self.0.lock().iter_mut() {
@@ -131,7 +131,7 @@ impl MachineFiles {
                     Ok(ChecksumReport::WillRebuild(_))
                 )
             {
-                image.accept_damages();
+                image.accept_corruptions();
             }
         }
     }

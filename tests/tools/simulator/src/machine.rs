@@ -338,8 +338,8 @@ impl Machine {
         self.state.lock().pending_page_corruption = Some(kind);
     }
 
-    /// Records that a page has been damaged while the node is running.
-    pub fn record_open_file_damage(&self) {
+    /// Records that a page has been corrupt while the node is running.
+    pub fn record_open_file_corruption(&self) {
         let state = &mut self.state.lock();
         state.corruption = Some(Corruption::of_pages(
             &self.dir.join(state.starts.to_string()),
@@ -380,7 +380,7 @@ impl Machine {
         state.log_corruption != LogCorruption::None
             || state.pending_page_corruption.is_some()
             || state.corruption.is_some()
-            || self.files.has_damaged_wal(&self.dir.join(state.starts.to_string()))
+            || self.files.has_corrupt_wal(&self.dir.join(state.starts.to_string()))
     }
 
     /// Returns whether the database is *suspect*, i.e. may be corrupt or diverged because of an injected fault.
@@ -405,7 +405,7 @@ impl Machine {
         self.state.lock().io_crashes
     }
 
-    /// Returns how far this machine's results can be trusted. Damage can stay on disk after a verification has passed,
+    /// Returns how far this machine's results can be trusted. Corruption can stay on disk after a verification has passed,
     /// e.g. in a free page.
     pub fn trust(&self) -> Trust {
         let state = self.state.lock();
@@ -694,7 +694,7 @@ impl Machine {
         if is_corrupted || is_uncovered || trust == Trust::Nothing {
             state.corruption = Some(Corruption::of_pages(dir, trust));
         }
-        if state.log_corruption == LogCorruption::None && self.files.has_damaged_wal(dir) {
+        if state.log_corruption == LogCorruption::None && self.files.has_corrupt_wal(dir) {
             state.log_corruption = LogCorruption::Wal;
         }
         let State {

@@ -39,7 +39,7 @@ mod nemesis;
 mod network;
 mod operations;
 mod oracle;
-mod page_damage;
+mod page_corruption;
 mod plan;
 mod poison;
 mod process;

@@ -18,7 +18,7 @@ use crate::process::CrashKind;
 use crate::release::Release;
 use crate::rng::SeededRng;
 use crate::world::World;
-use crate::{clones, page_damage, poison, recovery, rejoin, resume, takeover};
+use crate::{clones, page_corruption, poison, recovery, rejoin, resume, takeover};
 
 /// Timeout for an operation that the nemesis triggers or waits for, such as a snapshot, a leadership transfer or an
 /// election.
@@ -131,9 +131,9 @@ impl Nemesis {
             SimFault::InterruptedTransfer => self.interrupt_transfer(machine).await,
             SimFault::SlowApply => self.slow_down_apply(machine).await,
             SimFault::ClusterPause => self.pause_cluster().await,
-            SimFault::OpenFileDamage => {
+            SimFault::OpenFileCorruption => {
                 if self.can_lose_one_node().await {
-                    page_damage::damage_open_file(&self.world, machine, &mut self.rng);
+                    page_corruption::corrupt_open_file(&self.world, machine, &mut self.rng);
                 }
             }
         }

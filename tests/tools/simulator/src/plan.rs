@@ -101,7 +101,7 @@ pub enum SimFault {
     ClusterPause,
     /// A page of the database file or the WAL gets a flipped bit, old content or another page's content while the node
     /// runs.
-    OpenFileDamage,
+    OpenFileCorruption,
 }
 
 /// A way to start nodes from old copies of their data directories, such as volume snapshots.
@@ -188,8 +188,8 @@ const LONG_STALL_ONE_IN: u64 = 12;
 const SLOW_APPLY_ONE_IN: u64 = 6;
 /// In the seeds that enable it, about one fault in this many is a [`SimFault::ClusterPause`].
 const CLUSTER_PAUSE_ONE_IN: u64 = 12;
-/// In the seeds that enable it, about one fault in this many is a [`SimFault::OpenFileDamage`].
-const OPEN_FILE_DAMAGE_ONE_IN: u64 = 4;
+/// In the seeds that enable it, about one fault in this many is a [`SimFault::OpenFileCorruption`].
+const OPEN_FILE_CORRUPTION_ONE_IN: u64 = 4;
 
 /// The weight of [`AdminOperation::BackupAfterTransfer`] in the seeds that enable it.
 const BACKUP_AFTER_TRANSFER_WEIGHT: u64 = 4;
@@ -435,10 +435,10 @@ fn add_optional_faults(faults: &mut Vec<(u64, SimFault)>, seed: u64, workload: S
             SimFault::InterruptedTransfer,
         ),
         (
-            "damage",
+            "open file",
             is_mixed && has_all_voters,
-            OPEN_FILE_DAMAGE_ONE_IN,
-            SimFault::OpenFileDamage,
+            OPEN_FILE_CORRUPTION_ONE_IN,
+            SimFault::OpenFileCorruption,
         ),
         ("wipe", is_mixed && has_all_voters, DISK_LOSS_ONE_IN, SimFault::DiskLoss),
         (
@@ -546,7 +546,7 @@ fn pick_operation_weights(seed: u64, mutation: Option<Mutation>) -> Vec<(u64, Ad
 pub fn corrupts_database(fault: SimFault) -> bool {
     matches!(
         fault,
-        SimFault::PageBitRot | SimFault::MisdirectedPageWrite | SimFault::OpenFileDamage | SimFault::Divergence
+        SimFault::PageBitRot | SimFault::MisdirectedPageWrite | SimFault::OpenFileCorruption | SimFault::Divergence
     )
 }
 
@@ -572,7 +572,7 @@ fn fault_that_exposes(mutation: Mutation) -> Option<SimFault> {
         Mutation::NoWalFloor => Some(SimFault::WalLoss),
         Mutation::NoRewind | Mutation::NoChecksumSync => Some(SimFault::PowerLoss),
         Mutation::NoPageChecksums | Mutation::NoFrameChecksums | Mutation::NoCheckpointVerification => {
-            Some(SimFault::OpenFileDamage)
+            Some(SimFault::OpenFileCorruption)
         }
         Mutation::ReuseNodeId => Some(SimFault::DiskLoss),
         Mutation::KeepIdentity => Some(SimFault::ClonedDirectory),

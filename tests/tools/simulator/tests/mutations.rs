@@ -215,15 +215,15 @@ fn detects_change_events_that_a_power_loss_has_destroyed() {
 }
 
 #[test]
-fn detects_a_damaged_page_that_is_used() {
+fn detects_a_corrupt_page_that_is_used() {
     for mutation in ["no-page-checksums", "no-frame-checksums"] {
         assert_detected(mutation, 1..60, &[""]);
     }
 }
 
 #[test]
-fn detects_a_checkpoint_that_relies_on_a_damaged_frame() {
-    assert_detected("no-checkpoint-verification", 1..60, &["above a damaged frame"]);
+fn detects_a_checkpoint_that_relies_on_a_corrupt_frame() {
+    assert_detected("no-checkpoint-verification", 1..60, &["above a corrupt frame"]);
 }
 
 #[test]

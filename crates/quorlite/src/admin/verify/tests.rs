@@ -31,7 +31,7 @@ fn results_of_an_earlier_pass_are_ignored() {
 }
 
 #[test]
-fn damage_that_a_new_pass_finds_again_is_reported() {
+fn corruption_that_a_new_pass_finds_again_is_reported() {
     let mut before = make_health(5);
     before.corruption = "bad page".to_owned();
     before.verification.error = "bad page".to_owned();

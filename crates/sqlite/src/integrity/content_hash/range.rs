@@ -207,7 +207,7 @@ impl ContentSnapshot {
             }
         };
         accounting::run_scan("verifying the database", || {
-            disk::fail_on_damage("verify the database", check)
+            disk::fail_on_corrupt_page("verify the database", check)
         })
     }
 

@@ -5,7 +5,7 @@
 //!  each page, 8 bytes:  48 bits of the page's XXH3-64 | 16 bits that check those bits and the page number
 //! ```
 //!
-//! The check bits distinguish a damaged sum from a damaged page, so that this file cannot make an intact database look
+//! The check bits distinguish a corrupt sum from a corrupt page, so that this file cannot make an intact database look
 //! corrupt. The header and each sum lie within one sector, and are overwritten in place.
 
 use std::fs::File;
@@ -61,7 +61,7 @@ impl PageSum {
         Self(((hash << 16) | (check & 0xffff)).to_le_bytes())
     }
 
-    /// Returns whether this is an undamaged sum of some version of `page`.
+    /// Returns whether this is an intact sum of some version of `page`.
     pub(crate) fn is_valid(self, page: u32) -> bool {
         self != Self::default() && self == Self::from_hash(page, u64::from_le_bytes(self.0) >> 16)
     }
@@ -114,7 +114,7 @@ impl Header {
         bytes
     }
 
-    /// Returns `None` if the header is damaged.
+    /// Returns `None` if the header is corrupt.
     fn decode(words: [[u8; 8]; HEADER_WORDS], path: &Path) -> Result<Option<Self>, Error> {
         let [magic, version, page_bytes, coverage, is_unconfirmed, checksum] = words.map(u64::from_le_bytes);
         if magic != MAGIC || checksum != xxh3_64(words[..HEADER_WORDS - 1].as_flattened()) {
@@ -173,7 +173,7 @@ pub(crate) fn sums_path(database: &Path) -> PathBuf {
 }
 
 impl SumFile {
-    /// Opens the sums of `database`. Returns `None` if the file is missing, or if its header is damaged.
+    /// Opens the sums of `database`. Returns `None` if the file is missing, or if its header is corrupt.
     ///
     /// # Errors
     ///

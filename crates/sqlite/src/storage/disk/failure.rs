@@ -33,7 +33,7 @@ pub enum FailureCause {
     /// The node ran out of memory or file descriptors, or was not permitted to create a temporary file.
     ResourceExhausted,
     /// A page has failed its checksum. A virtual table may replace or ignore the `SQLITE_CORRUPT` of such a read.
-    DamagedPage,
+    CorruptPage,
     /// A retry would not help, e.g. because the disk is broken.
     Permanent,
 }
@@ -43,7 +43,7 @@ impl FailureCause {
     fn seriousness(self) -> u8 {
         match self {
             Self::DiskFull | Self::ResourceExhausted => 0,
-            Self::DamagedPage => 1,
+            Self::CorruptPage => 1,
             Self::Permanent => 2,
         }
     }
@@ -94,7 +94,7 @@ impl LocalFailure {
     fn into_error(self, what: &str) -> Error {
         let what = what.to_owned();
         let message = self.to_string();
-        if self.cause == FailureCause::DamagedPage {
+        if self.cause == FailureCause::CorruptPage {
             let message = self.message;
             Error::CorruptDatabase { what, message }
         } else if !self.is_resource_exhausted() {
@@ -143,31 +143,31 @@ pub(crate) fn take_exhaustion_error_or(what: &str, error: Error) -> Error {
     }
 }
 
-/// Returns the description of the damaged page that this thread has read since [`clear_failure`], if any.
-pub(crate) fn describe_damage() -> Option<String> {
+/// Returns the description of the corrupt page that this thread has read since [`clear_failure`], if any.
+pub(crate) fn describe_checksum_failure() -> Option<String> {
     RECORDED_FAILURE.with_borrow(|recorded| {
-        let damage = recorded
+        let corruption = recorded
             .as_ref()
-            .filter(|failure| failure.cause == FailureCause::DamagedPage)?;
-        Some(damage.message.clone())
+            .filter(|failure| failure.cause == FailureCause::CorruptPage)?;
+        Some(corruption.message.clone())
     })
 }
 
-/// Returns [`Error::CorruptDatabase`] for the operation `what` if this thread has read a damaged page, and otherwise
+/// Returns [`Error::CorruptDatabase`] for the operation `what` if this thread has read a corrupt page, and otherwise
 /// `error`.
-pub(crate) fn damage_error_or(what: &str, error: Error) -> Error {
-    describe_damage().map_or(error, |message| Error::CorruptDatabase {
+pub(crate) fn corrupt_page_error_or(what: &str, error: Error) -> Error {
+    describe_checksum_failure().map_or(error, |message| Error::CorruptDatabase {
         what: what.to_owned(),
         message,
     })
 }
 
-/// Runs `read`, and fails with [`Error::CorruptDatabase`] if it has read a damaged page, regardless of its result.
+/// Runs `read`, and fails with [`Error::CorruptDatabase`] if it has read a corrupt page, regardless of its result.
 /// `what` is the verb phrase that completes "could not ..." in the error message.
-pub(crate) fn fail_on_damage<T>(what: &str, read: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
+pub(crate) fn fail_on_corrupt_page<T>(what: &str, read: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
     clear_failure();
     let result = read();
-    match describe_damage() {
+    match describe_checksum_failure() {
         Some(message) => Err(Error::CorruptDatabase {
             what: what.to_owned(),
             message,
@@ -186,7 +186,7 @@ pub(crate) fn clear_failure() {
 ///
 /// # Errors
 ///
-/// [`Error::NodeFailure`] for a permanent failure, [`Error::CorruptDatabase`] for a damaged page, and
+/// [`Error::NodeFailure`] for a permanent failure, [`Error::CorruptDatabase`] for a corrupt page, and
 /// [`Error::ResourceExhausted`], [`Error::OutOfMemory`] or [`Error::StackExhausted`] for a retryable failure.
 pub(crate) fn check_failure(what: &str) -> Result<(), Error> {
     RECORDED_FAILURE

@@ -585,7 +585,7 @@ fn index_corruption_missed_by_quick_check_is_rejected() {
     let mut fixture = Fixture::new();
     let mut file = fixture.make_file(INDEXED_TABLE_SQL);
     corrupt_index(&mut file, "row 50");
-    let path = fixture.dir.path().join("damaged.sqlite");
+    let path = fixture.dir.path().join("corrupt.sqlite");
     fs::write(&path, &file).unwrap();
     let quick = query_text(&Connection::open(&path).unwrap(), "PRAGMA quick_check");
     assert_eq!(quick, "ok");
@@ -620,7 +620,7 @@ fn rebuild_indexes_repairs_the_active_database() {
     corrupt_index(&mut bytes, "row 50");
     fs::write(&path, &bytes).unwrap();
 
-    // The operator accepts the damaged page first.
+    // The operator accepts the corrupt page first.
     crate::remove_checksums(&path).unwrap();
     let mut writer = DatabaseWriter::open(&path, &fixture.options).unwrap();
     maintenance::rebuild_indexes(&mut writer).unwrap();

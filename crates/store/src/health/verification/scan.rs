@@ -112,7 +112,7 @@ pub(crate) async fn start_range(
 
 impl RangeJob {
     fn scan(&self, snapshot: &ContentSnapshot) -> Result<RangeResult, sqlite::Error> {
-        snapshot.recheck_damaged_pages()?;
+        snapshot.recheck_corrupt_pages()?;
         let range = snapshot.hash_range(self.entry.start.as_ref(), self.entry.bytes_max, &self.progress)?;
         let is_in_pass = self.previous.is_some();
         let is_last = is_in_pass && range.next.is_none();
@@ -198,8 +198,8 @@ impl RangeScan {
                 let error = error_chain(&error);
                 if is_corruption {
                     warn!(index, error, "verification found corrupt database pages");
-                    // A damaged page is recorded as such, so that it is forgotten once the page is intact or accepted.
-                    if !self.results.checksums.has_damaged_page() {
+                    // A corrupt page is recorded as such, so that it is forgotten once the page is intact or accepted.
+                    if !self.results.checksums.has_corrupt_page() {
                         self.results.corruption.record(error.clone());
                     }
                     verifier.mark_corrupt(&self.job);

@@ -607,8 +607,8 @@ fn abort_unless_fatal(error: Error) -> Result<BatchAbort, sqlite::Error> {
         }
     );
     let error = match error {
-        Error::Sqlite(damage) if damage.is_damaged_page() => {
-            Error::Discarded(DiscardedWrite::DamagedPage(damage.to_string()))
+        Error::Sqlite(corruption) if corruption.is_corrupt_page() => {
+            Error::Discarded(DiscardedWrite::CorruptPage(corruption.to_string()))
         }
         Error::Sqlite(failure @ (sqlite::Error::Unrepeatable(_) | sqlite::Error::CorruptDatabase { .. })) => {
             Error::Discarded(DiscardedWrite::Failed(failure.to_string()))

@@ -28,7 +28,7 @@ use protocol::fault;
 use tracing::{info, warn};
 
 use crate::database::Databases;
-use crate::health::corruption::list_damaged_pages;
+use crate::health::corruption::list_corrupt_pages;
 use crate::health::former_database::DisputedEntries;
 use crate::health::report::{HealthReport, PeerReports};
 use crate::health::{ReplicaHealth, describe_hash_kind};
@@ -148,7 +148,7 @@ impl DivergenceMonitor {
             },
             Verdict::Differs { point, voter } => {
                 let reason = format!(
-                    "the database file was changed or damaged before its page checksums were rebuilt: {} differs \
+                    "the database file was changed or corrupted before its page checksums were rebuilt: {} differs \
                      from node {}",
                     format_hash_point(point),
                     round.format_name(voter)
@@ -214,7 +214,7 @@ impl DivergenceMonitor {
                 format_hash_point(*point),
                 round.format_names(majority)
             );
-            if let Some(pages) = list_damaged_pages(&health.checksums.get()) {
+            if let Some(pages) = list_corrupt_pages(&health.checksums.get()) {
                 reason = format!("{pages}, and {reason}");
             }
             health.quarantine.enter(self.databases.current().number(), &reason);

@@ -224,7 +224,7 @@ impl LeadershipRule {
                 Problem::Quarantined
                 | Problem::Outvoted
                 | Problem::Blocked
-                | Problem::DamagedPage
+                | Problem::CorruptPage
                 | Problem::Unconfirmed,
                 _,
             )) => true,
@@ -267,7 +267,7 @@ impl LeadershipRule {
             (Problem::Quarantined, self.health.is_quarantined()),
             (Problem::Outvoted, self.health.is_outvoted()),
             (Problem::Blocked, self.state.apply_wait.blocked_index().is_some()),
-            (Problem::DamagedPage, checksums.has_damaged_page()),
+            (Problem::CorruptPage, checksums.has_corrupt_page()),
             (Problem::Unconfirmed, checksums.is_unconfirmed()),
             (Problem::DiskStalled, condition.is_disk_stalled),
             (Problem::ApplyPaused, self.state.apply_wait.reason().is_some()),

@@ -327,7 +327,7 @@ impl ProblemChecks {
         }
         let mut findings = Vec::new();
         if let Some(corruption) = &health.corruption {
-            let description = if health.checksums.has_damaged_page {
+            let description = if health.checksums.has_corrupt_page {
                 corruption.clone()
             } else {
                 format!("SQLite's integrity check failed: {corruption}")

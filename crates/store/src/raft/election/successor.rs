@@ -38,7 +38,7 @@ pub(crate) enum Problem {
     /// The node is blocked on an entry, e.g. because the entry crashed it.
     Blocked,
     /// A page of the node's database has failed its checksum.
-    DamagedPage,
+    CorruptPage,
     /// The node has rebuilt its page checksums, and no other node has confirmed its content yet.
     Unconfirmed,
     DiskStalled,
@@ -81,7 +81,7 @@ impl TransferReason {
             Self::Problem(Problem::Quarantined) => "this node is in quarantine",
             Self::Problem(Problem::Outvoted) => "a majority of the voters computed another result for a write",
             Self::Problem(Problem::Blocked) => "this node is blocked on a log entry",
-            Self::Problem(Problem::DamagedPage) => "this node's database has a damaged page",
+            Self::Problem(Problem::CorruptPage) => "this node's database has a corrupt page",
             Self::Problem(Problem::Unconfirmed) => "this node's database is unconfirmed",
             Self::Problem(Problem::DiskStalled) => "an fsync on this node does not return",
             Self::Problem(Problem::ApplyPaused) => "this node cannot apply log entries",
@@ -137,9 +137,9 @@ fn is_eligible(reason: TransferReason, candidate: &Candidate) -> bool {
         TransferReason::Problem(Problem::Blocked) => {
             candidate.is_reachable && !candidate.is_blocked && fitness != Fitness::default()
         }
-        // A healthy voter is confirmed and has no damaged page. Writes wait for this transfer, so it must be able to
+        // A healthy voter is confirmed and has no corrupt page. Writes wait for this transfer, so it must be able to
         // succeed.
-        TransferReason::Problem(Problem::DamagedPage | Problem::Unconfirmed) => {
+        TransferReason::Problem(Problem::CorruptPage | Problem::Unconfirmed) => {
             is_ready && fitness.reaches_quorum && !candidate.is_blocked
         }
         TransferReason::Problem(Problem::Unreachable) => is_ready && fitness.reaches_quorum,

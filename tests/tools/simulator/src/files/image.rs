@@ -23,14 +23,14 @@ pub struct FileImage {
     /// Set after a failed fsync. Linux marks the dirty pages as clean in that case, so later fsyncs do not write them.
     has_failed_sync: bool,
     /// The injected corruptions, which may have been overwritten since.
-    damages: Vec<Damage>,
+    corruptions: Vec<CorruptBytes>,
     /// What the latest write of a whole block has replaced, by offset.
     replaced_blocks: BTreeMap<usize, Vec<u8>>,
 }
 
 /// The bytes that an injected corruption has left in a file.
 #[derive(Debug, Clone)]
-struct Damage {
+struct CorruptBytes {
     offset: usize,
     bytes: Vec<u8>,
     trust: Trust,
@@ -125,7 +125,7 @@ impl FileImage {
                 hit * BLOCK_BYTES..(hit + 1) * BLOCK_BYTES
             }
         };
-        self.record_damage(hit.start, self.current[hit].to_vec());
+        self.record_corruption(hit.start, self.current[hit].to_vec());
         self.synced.clone_from(&self.current);
         self.changes.clear();
         true
@@ -133,18 +133,18 @@ impl FileImage {
 
     /// Permanently replaces existing bytes at `offset`, while the file is open. Unlike [`Self::corrupt`], this syncs
     /// nothing.
-    pub fn damage(&mut self, offset: usize, bytes: &[u8]) {
+    pub fn overwrite(&mut self, offset: usize, bytes: &[u8]) {
         for content in [&mut self.current, &mut self.synced] {
             if let Some(hit) = content.get_mut(offset..offset + bytes.len()) {
                 hit.copy_from_slice(bytes);
             }
         }
-        self.record_damage(offset, bytes.to_vec());
+        self.record_corruption(offset, bytes.to_vec());
     }
 
-    fn record_damage(&mut self, offset: usize, bytes: Vec<u8>) {
+    fn record_corruption(&mut self, offset: usize, bytes: Vec<u8>) {
         let trust = Trust::Successes;
-        self.damages.push(Damage { offset, bytes, trust });
+        self.corruptions.push(CorruptBytes { offset, bytes, trust });
     }
 
     /// Returns what the block at `offset` would contain if its latest write had been lost, unless it has never been
@@ -155,20 +155,20 @@ impl FileImage {
 
     /// Returns the trust that the injected corruptions allow, as far as they have not been durably overwritten.
     pub fn trust(&self) -> Trust {
-        let is_present = |damage: &&Damage| {
-            let range = damage.offset..damage.offset + damage.bytes.len();
+        let is_present = |corruption: &&CorruptBytes| {
+            let range = corruption.offset..corruption.offset + corruption.bytes.len();
             [&self.synced, &self.current]
                 .iter()
-                .any(|content| content.get(range.clone()) == Some(&damage.bytes))
+                .any(|content| content.get(range.clone()) == Some(&corruption.bytes))
         };
-        let present = self.damages.iter().filter(is_present);
-        present.map(|damage| damage.trust).min().unwrap_or(Trust::Full)
+        let present = self.corruptions.iter().filter(is_present);
+        present.map(|corruption| corruption.trust).min().unwrap_or(Trust::Full)
     }
 
     /// Records that the page checksums no longer reveal the injected corruptions.
-    pub fn accept_damages(&mut self) {
-        for damage in &mut self.damages {
-            damage.trust = Trust::Nothing;
+    pub fn accept_corruptions(&mut self) {
+        for corruption in &mut self.corruptions {
+            corruption.trust = Trust::Nothing;
         }
     }
 
@@ -201,7 +201,7 @@ impl FileImage {
             }
         };
         *self = FileImage {
-            damages: std::mem::take(&mut self.damages),
+            corruptions: std::mem::take(&mut self.corruptions),
             ..FileImage::synced(survivor)
         };
     }

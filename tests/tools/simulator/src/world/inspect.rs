@@ -85,7 +85,7 @@ impl World {
             self.track_inherited_corruption(machine, status, &sources);
         }
         for (machine, status, ..) in &statuses {
-            let has_alarm = status.health.quarantine.is_some() || status.health.checksums.has_damaged_page;
+            let has_alarm = status.health.quarantine.is_some() || status.health.checksums.has_corrupt_page;
             if has_alarm && !machine.is_suspect() && machine.recheck_page_corruption() {
                 self.counts.add("corruption rediscovered");
             }
@@ -305,7 +305,7 @@ fn check_checksums(world: &World, machine: &Machine, health: &DatabaseHealth, ob
     let checksums = &health.checksums;
     let process = &observed.process;
     if checksums.mismatch_count > std::mem::replace(&mut observed.mismatch_count, checksums.mismatch_count) {
-        world.counts.add("damaged pages found");
+        world.counts.add("corrupt pages found");
         if machine.trust() == Trust::Full && !world.is_data_problem_expected() {
             world.fail(format!(
                 "a page of {process} failed its checksum without an injected cause"

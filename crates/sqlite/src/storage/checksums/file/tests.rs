@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn damaged_sum_is_never_mistaken_for_a_damaged_page() {
+fn corrupt_sum_is_never_mistaken_for_a_corrupt_page() {
     let content = [7; 512];
     let sum = PageSum::compute(9, &content);
     assert_eq!(sum.check(9, &content), PageCheck::Matches);

@@ -1,4 +1,4 @@
-//! Tests that damaged pages are never read, and that nothing else raises an alarm.
+//! Tests that corrupt pages are never read, and that nothing else raises an alarm.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -54,7 +54,7 @@ impl Fixture {
         drop(writer);
         let _kept = while_closed(&path);
         let checksums = PageChecksums::register(&path, Arc::default());
-        checksums.restore_damaged_pages(dir.checksums.damaged_pages());
+        checksums.restore_corrupt_pages(dir.checksums.corrupt_pages());
         let dir = DatabaseDir { checksums, ..dir };
         let writer = DatabaseWriter::open(&path, &options).unwrap();
         Self { writer, dir, options }
@@ -75,12 +75,12 @@ impl Fixture {
         assert_eq!(self.dir.checksums.mismatch_count(), 0);
     }
 
-    fn assert_price_is_damaged(&self) {
+    fn assert_price_is_corrupt(&self) {
         let error = self.query("SELECT value FROM price").unwrap_err();
         assert_eq!(error.sqlite_error_code(), Some(rusqlite::ErrorCode::DatabaseCorrupt));
         let page = self.query("SELECT format('%d', rootpage) FROM sqlite_schema WHERE name='price'");
         assert_eq!(
-            self.dir.checksums.damaged_pages(),
+            self.dir.checksums.corrupt_pages(),
             BTreeSet::from([page.unwrap().parse().unwrap()])
         );
         assert_eq!(self.query("SELECT value FROM other").unwrap(), "intact");
@@ -134,7 +134,7 @@ fn select_outside(path: &Path) {
 fn flipped_bit_in_the_file_fails_only_the_queries_that_read_its_page() {
     let fixture = create_checkpointed_database();
     flip_text(&fixture.path(), "price-100");
-    fixture.assert_price_is_damaged();
+    fixture.assert_price_is_corrupt();
 }
 
 #[test]
@@ -144,7 +144,7 @@ fn stale_page_is_detected() {
     fixture.advance("UPDATE price SET value='price-200'");
     fixture.checkpoint_and_restart_wal();
     overwrite(&fixture.path(), offset, &stale);
-    fixture.assert_price_is_damaged();
+    fixture.assert_price_is_corrupt();
 }
 
 #[test]
@@ -156,7 +156,7 @@ fn misplaced_page_is_detected() {
         read_page_with(&fixture.path(), "price-100").0,
         &misplaced,
     );
-    fixture.assert_price_is_damaged();
+    fixture.assert_price_is_corrupt();
 }
 
 #[test]
@@ -166,11 +166,11 @@ fn flipped_bit_in_an_overflow_page_is_detected() {
     fixture.checkpoint_and_restart_wal();
     flip_text(&fixture.path(), "needle");
     fixture.query("SELECT value FROM large").unwrap_err();
-    assert!(fixture.dir.checksums.has_damaged_page());
+    assert!(fixture.dir.checksums.has_corrupt_page());
 }
 
 #[test]
-fn write_that_reads_a_damaged_page_has_no_result() {
+fn write_that_reads_a_corrupt_page_has_no_result() {
     let mut fixture = create_checkpointed_database();
     fixture.advance("CREATE VIRTUAL TABLE notes USING fts5(body); INSERT INTO notes VALUES('Wombat')");
     fixture.checkpoint_and_restart_wal();
@@ -190,7 +190,7 @@ fn write_that_reads_a_damaged_page_has_no_result() {
 }
 
 #[test]
-fn damaged_frame_is_neither_read_nor_checkpointed() {
+fn corrupt_frame_is_neither_read_nor_checkpointed() {
     let mut fixture = create_checkpointed_database();
     fixture.advance("UPDATE price SET value='price-200'");
     flip_text(&fixture.wal_path(), "price-200");
@@ -203,15 +203,15 @@ fn damaged_frame_is_neither_read_nor_checkpointed() {
     let files_before = read_files();
     let error = fixture.writer.checkpoint().unwrap_err();
     assert!(matches!(error, Error::CorruptDatabase { .. }), "{error}");
-    assert!(read_files() == files_before && fixture.dir.checksums.has_damaged_frame());
-    fixture.assert_price_is_damaged();
+    assert!(read_files() == files_before && fixture.dir.checksums.has_corrupt_frame());
+    fixture.assert_price_is_corrupt();
     // SQLite's recovery drops the commit, which the node then applies again.
     let fixture = fixture.restart(|_| ());
     assert_eq!(fixture.query("SELECT value FROM price").unwrap(), "price-100");
 }
 
 #[test]
-fn page_that_is_overwritten_or_removed_is_no_longer_damaged() {
+fn page_that_is_overwritten_or_removed_is_no_longer_corrupt() {
     for repair in ["INSERT INTO other VALUES(zeroblob(100000))", "VACUUM"] {
         let mut fixture = create_checkpointed_database();
         fixture.advance("CREATE TABLE large AS SELECT format('%.20000c%s%.20000c', 'x', 'need' || 'le', 'x')");
@@ -219,10 +219,10 @@ fn page_that_is_overwritten_or_removed_is_no_longer_damaged() {
         fixture.checkpoint_and_restart_wal();
         flip_text(&fixture.path(), "needle");
         fixture.query("SELECT hex(max(data)) FROM sqlite_dbpage").unwrap_err();
-        assert!(fixture.dir.checksums.has_damaged_page());
+        assert!(fixture.dir.checksums.has_corrupt_page());
         let mut fixture = fixture.restart(|_| ());
         fixture.advance(repair);
-        assert!(!fixture.dir.checksums.has_damaged_page());
+        assert!(!fixture.dir.checksums.has_corrupt_page());
         let fixture = fixture.restart(select_outside);
         fixture.query("SELECT hex(max(data)) FROM sqlite_dbpage").unwrap();
     }
@@ -234,11 +234,11 @@ fn frames_of_an_earlier_process_are_verified() {
     fixture.advance("UPDATE price SET value='price-200'");
     let fixture = fixture.restart(|_| ());
     flip_text(&fixture.wal_path(), "price-200");
-    fixture.assert_price_is_damaged();
+    fixture.assert_price_is_corrupt();
 }
 
 #[test]
-fn damaged_schema_page_is_named_when_opening() {
+fn corrupt_schema_page_is_named_when_opening() {
     let Fixture { writer, dir, options } = create_checkpointed_database();
     drop(writer);
     let path = dir.path().join("db.sqlite");
@@ -248,7 +248,7 @@ fn damaged_schema_page_is_named_when_opening() {
 }
 
 #[test]
-fn damaged_schema_page_is_named_by_connections_that_open_later() {
+fn corrupt_schema_page_is_named_by_connections_that_open_later() {
     let mut fixture = create_checkpointed_database();
     flip_text(&fixture.path(), "CREATE TABLE price");
     fixture.writer.needs_reopen = true;
@@ -256,7 +256,7 @@ fn damaged_schema_page_is_named_by_connections_that_open_later() {
         fixture.writer.checkpoint().unwrap_err(),
         fixture.writer.rollback().unwrap_err(),
     ] {
-        assert!(error.is_damaged_page(), "{error}");
+        assert!(error.is_corrupt_page(), "{error}");
     }
 }
 
@@ -307,7 +307,7 @@ fn outside_checkpoint_raises_no_alarm_and_leaves_the_database_unconfirmed() {
     let fixture = fixture.restart(|_| ());
     assert!(!fixture.dir.checksums.is_unconfirmed());
     flip_text(&fixture.path(), "price-200");
-    fixture.assert_price_is_damaged();
+    fixture.assert_price_is_corrupt();
 }
 
 #[test]
@@ -330,31 +330,31 @@ fn outside_write_in_the_wal_leaves_the_database_unconfirmed() {
 }
 
 #[test]
-fn damaged_file_of_sums_never_locks_up_the_database() {
-    let damages: [fn(&Path); 4] = [
+fn corrupt_file_of_sums_never_locks_up_the_database() {
+    let faults: [fn(&Path); 4] = [
         |sums| fs::remove_file(sums).unwrap(),
         |sums| fs::write(sums, "").unwrap(),
         |sums| overwrite(sums, 17, &[0xff]),
         |sums| overwrite(sums, 48, &vec![0x55; fs::read(sums).unwrap().len() - 48]),
     ];
-    for damage in damages {
-        let fixture = create_checkpointed_database().restart(|path| damage(&path.with_extension("sums")));
+    for corrupt in faults {
+        let fixture = create_checkpointed_database().restart(|path| corrupt(&path.with_extension("sums")));
         fixture.assert_no_alarm();
         // An invalid sum is found by a read, and rebuilt at the next startup.
         let fixture = fixture.restart(|_| ());
         assert!(fixture.dir.checksums.is_unconfirmed());
         flip_text(&fixture.path(), "price-100");
-        fixture.assert_price_is_damaged();
+        fixture.assert_price_is_corrupt();
     }
 }
 
 #[test]
-fn rebuild_accepts_a_known_damaged_page_only_after_its_sum_is_removed() {
+fn rebuild_accepts_a_known_corrupt_page_only_after_its_sum_is_removed() {
     let fixture = create_checkpointed_database();
     flip_text(&fixture.path(), "price-100");
-    fixture.assert_price_is_damaged();
+    fixture.assert_price_is_corrupt();
     let fixture = fixture.restart(select_outside);
-    fixture.assert_price_is_damaged();
+    fixture.assert_price_is_corrupt();
     let fixture = fixture.restart(|path| remove_checksums(path).unwrap());
     assert_eq!(fixture.query("SELECT value FROM price").unwrap(), "qrice-100");
 }
@@ -402,7 +402,7 @@ fn checkpoint_without_space_for_a_sum_can_be_retried() {
 }
 
 #[test]
-fn offline_check_names_the_damaged_page_unless_startup_would_rebuild() {
+fn offline_check_names_the_corrupt_page_unless_startup_would_rebuild() {
     let Fixture { writer, dir, .. } = create_checkpointed_database();
     drop(writer);
     let path = dir.path().join("db.sqlite");

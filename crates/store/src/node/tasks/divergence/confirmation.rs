@@ -1,7 +1,7 @@
 //! Decides what an *unconfirmed* database is worth, i.e. one whose page checksums were rebuilt from its file.
 //!
 //! Most such databases are intact: someone has only run a `SELECT` in `sqlite3` while the node was stopped. But the
-//! file may also have been edited, or damaged before the rebuild. Two unconfirmed nodes must therefore not outvote a
+//! file may also have been edited, or corrupt before the rebuild. Two unconfirmed nodes must therefore not outvote a
 //! node whose checksums have covered its database without interruption.
 
 use std::collections::{BTreeMap, BTreeSet};

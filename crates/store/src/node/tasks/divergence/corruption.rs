@@ -1,4 +1,4 @@
-//! Requests a verification when a page is damaged, SQLite has reported corruption, an operator may have repaired it, or
+//! Requests a verification when a page is corrupt, SQLite has reported corruption, an operator may have repaired it, or
 //! the database is unconfirmed.
 //!
 //! ```text
@@ -22,7 +22,7 @@ use crate::member::NodeId;
 /// Minimum time between verifications that are triggered by suspected corruption.
 pub(super) const REQUESTED_VERIFICATION_INTERVAL_MIN: Duration = Duration::from_secs(60);
 
-/// Maximum time between the verifications of a database that stays damaged or unconfirmed.
+/// Maximum time between the verifications of a database that stays corrupt or unconfirmed.
 const REPEAT_DELAY_MAX: Duration = Duration::from_secs(24 * 3600);
 
 /// The state of corruption handling that is carried from one round of reports to the next.
@@ -32,7 +32,7 @@ pub(super) struct CorruptionMonitor {
     reported_at: Option<Instant>,
     /// The database epoch and the schema change after which a verification was last requested.
     verified_change: Option<(u64, u64)>,
-    /// While the database is damaged or unconfirmed, the delays between verifications, and when the next one is due.
+    /// While the database is corrupt or unconfirmed, the delays between verifications, and when the next one is due.
     repeats: Option<(Backoff, Instant)>,
 }
 
@@ -45,7 +45,7 @@ impl CorruptionMonitor {
         applier: &ApplyStatus,
         databases: &Databases,
     ) -> bool {
-        if health.corruption.store_damaged_pages(&databases.current()) {
+        if health.corruption.store_corrupt_pages(&databases.current()) {
             health
                 .verifier
                 .request_pass("a page has failed its checksum, or has been repaired");
@@ -77,11 +77,11 @@ impl CorruptionMonitor {
         true
     }
 
-    /// Requests further verifications while the database is damaged or unconfirmed, because the last one may have
+    /// Requests further verifications while the database is corrupt or unconfirmed, because the last one may have
     /// lacked a voter to compare with.
     pub(super) fn repeat_verification(&mut self, health: &ReplicaHealth, round: &PeerReports, me: NodeId) {
         let checksums = health.checksums.get();
-        if !checksums.has_damaged_page() && !checksums.is_unconfirmed() {
+        if !checksums.has_corrupt_page() && !checksums.is_unconfirmed() {
             self.repeats = None;
             return;
         }
@@ -98,7 +98,7 @@ impl CorruptionMonitor {
             *due_at = Instant::now() + delays.next_delay();
             health
                 .verifier
-                .request_pass("this node's database is still damaged or unconfirmed");
+                .request_pass("this node's database is still corrupt or unconfirmed");
         }
     }
 }

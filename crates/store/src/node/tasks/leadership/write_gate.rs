@@ -43,7 +43,7 @@ impl WriteGate {
         let is_leader = self.raft_node.is_leader(Leadership::Active);
         self.leading_since = is_leader.then(|| self.leading_since.unwrap_or_else(Instant::now));
         let is_closed = match problem {
-            Some(problem @ (Problem::DamagedPage | Problem::Unconfirmed)) => {
+            Some(problem @ (Problem::CorruptPage | Problem::Unconfirmed)) => {
                 self.transfers.may_have_successor(TransferReason::Problem(problem))
                     || self.health.checksums.get().is_unconfirmed() && self.may_find_successor_soon()
             }

@@ -1,4 +1,4 @@
-//! Damages a database file or its WAL while the node has it open.
+//! Corrupts a database file or its WAL while the node has it open.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -15,7 +15,7 @@ const FRAME_HEADER_BYTES: usize = WAL_FRAME_BYTES - BLOCK_BYTES;
 
 /// What happens to a page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum PageDamage {
+pub enum PageCorruption {
     /// One bit flips.
     FlippedBit,
     /// The disk loses the latest write, so the previous content returns.
@@ -33,8 +33,8 @@ pub enum PageFile {
     Wal,
 }
 
-/// A page that has been damaged.
-pub struct DamagedPage {
+/// A page that has been corrupt.
+pub struct CorruptPage {
     offset: usize,
     content: Vec<u8>,
 }
@@ -61,34 +61,34 @@ impl PageFile {
     }
 }
 
-impl PageDamage {
-    /// Returns the damaged content of the page at `offset`, or `None` if this damage would not change it.
+impl PageCorruption {
+    /// Returns the corrupt content of the page at `offset`, or `None` if this corruption would not change it.
     fn apply(self, image: &FileImage, offset: usize, pages: &[usize], rng: &mut SeededRng) -> Option<Vec<u8>> {
         let read = |offset: usize| &image.current()[offset..offset + BLOCK_BYTES];
         let content = match self {
-            PageDamage::FlippedBit => {
+            PageCorruption::FlippedBit => {
                 let mut content = read(offset).to_vec();
                 // Choose a byte that is in use. Most pages are nearly empty.
                 let used = Vec::from_iter((0..BLOCK_BYTES).filter(|at| content[*at] != 0 || *at == 0));
                 content[*rng.pick(&used)] ^= 1 << rng.below(8);
                 content
             }
-            PageDamage::Stale => image.stale_block(offset)?.to_vec(),
-            PageDamage::Misplaced => read(*rng.pick(pages)).to_vec(),
+            PageCorruption::Stale => image.stale_block(offset)?.to_vec(),
+            PageCorruption::Misplaced => read(*rng.pick(pages)).to_vec(),
         };
         (content != read(offset)).then_some(content)
     }
 }
 
 impl ProcessFiles {
-    /// Damages a random page in `file` of the open `database`. Returns `None` if no page is suitable.
-    pub fn damage_page(
+    /// Corrupts a random page in `file` of the open `database`. Returns `None` if no page is suitable.
+    pub fn corrupt_page(
         &self,
         database: &Path,
         file: PageFile,
-        damage: PageDamage,
+        corruption: PageCorruption,
         rng: &mut SeededRng,
-    ) -> io::Result<Option<DamagedPage>> {
+    ) -> io::Result<Option<CorruptPage>> {
         let path = match file {
             PageFile::Database => database.to_owned(),
             PageFile::Wal => database.with_extension("sqlite-wal"),
@@ -109,25 +109,25 @@ impl ProcessFiles {
             PageFile::Wal => latest_frames.values().any(|latest| latest == offset),
         };
         let candidates = Vec::from_iter(pages.iter().copied().filter(is_current));
-        let damaged = candidates.iter().find_map(|_| {
+        let corrupt = candidates.iter().find_map(|_| {
             let offset = *rng.pick(&candidates);
-            let content = damage.apply(image, offset, &pages, rng)?;
-            Some(DamagedPage { offset, content })
+            let content = corruption.apply(image, offset, &pages, rng)?;
+            Some(CorruptPage { offset, content })
         });
-        if let Some(DamagedPage { offset, content }) = &damaged {
-            image.damage(*offset, content);
+        if let Some(CorruptPage { offset, content }) = &corrupt {
+            image.overwrite(*offset, content);
             // Closing the file releases SQLite's POSIX locks, which only matter to other processes.
             File::options()
                 .write(true)
                 .open(&path)?
                 .write_all_at(content, *offset as u64)?;
         }
-        Ok(damaged)
+        Ok(corrupt)
     }
 
-    /// Returns whether the WAL floor of `database` covers the damaged `frame`, but no later frame of the same page. The
+    /// Returns whether the WAL floor of `database` covers the corrupt `frame`, but no later frame of the same page. The
     /// database can then never be opened again.
-    pub fn is_needed_below_floor(&self, database: &Path, frame: &DamagedPage) -> bool {
+    pub fn is_needed_below_floor(&self, database: &Path, frame: &CorruptPage) -> bool {
         let images = self.files.0.lock();
         let read = |extension| {
             let path = database.with_extension(extension);
