@@ -38,7 +38,8 @@ use crate::raft::state_machine::StateMachine;
 use crate::raft::status::RaftStatus;
 use crate::raft::timeouts::Timeouts;
 use crate::raft::{membership, messages};
-use crate::state::{ApplyRetryMode, NodeState};
+use crate::state::NodeState;
+use crate::state::apply_wait::ApplyRetryMode;
 
 pub(super) type Raft = openraft::Raft<TypeConfig, StateMachine>;
 /// The results of a proposed batch, one per proposal and in order. Each result is either the entry's log position and

@@ -52,7 +52,8 @@ use crate::raft::proposal::{
 use crate::raft::snapshot::outgoing::OutgoingTransfers;
 use crate::raft::snapshot::{Snapshot, SnapshotData};
 use crate::raft::{codec, snapshot};
-use crate::state::{ApplyRetryMode, NodeState, RetryBackoff};
+use crate::state::NodeState;
+use crate::state::apply_wait::{ApplyRetryMode, RetryBackoff};
 
 /// Maximum number of entries per SQLite transaction. Larger batches were slower in benchmarks, because each entry needs
 /// a savepoint.
