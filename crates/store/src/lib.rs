@@ -24,6 +24,7 @@ pub mod health;
 pub mod history;
 pub mod jobs;
 mod last_copy;
+mod logged_sql;
 pub mod member;
 pub mod node;
 pub mod problems;
