@@ -284,8 +284,15 @@ async fn deleting_rows_turns_disk_full_into_disk_low() {
         try_write(&server, insert).await.unwrap();
     }
     assert!(server.post("/snapshot", "").await.status < 300);
-    // Even if the node releases its WAL, less than the watermark of 64 MiB remains.
     let volume = format!("/proc/{}/root{}", server.process_id(), temp_dir.path().display());
+    // The ballast does not fit until the node has checkpointed its WAL in the background, and has released it.
+    test_wait::wait_until("a checkpoint", || {
+        let disk = rustix::fs::statvfs(&volume).unwrap();
+        let database_bytes = std::fs::metadata(format!("{volume}/data/db.sqlite")).unwrap().len();
+        database_bytes >= 70_000_000 && disk.f_bavail * disk.f_frsize >= 80 << 20
+    })
+    .await;
+    // Even if the node releases the rest of its WAL, less than the watermark of 64 MiB remains.
     std::fs::write(format!("{volume}/ballast"), vec![0; 62 << 20]).unwrap();
     let wait_for_problem = async |present: &str, absent: &str| {
         let is_reported = |response: &TestResponse| response.body.contains(present) && !response.body.contains(absent);
