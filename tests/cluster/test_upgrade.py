@@ -36,7 +36,7 @@ from harness.load import RETRY_DELAY_S, TABLE, Load, WriteHistory
 from harness.operations import (
     TIMEOUT_S,
     Session,
-    check_not_quarantined,
+    check_not_repaired,
     make_leader,
     verify,
     wait_until_archived,
@@ -171,7 +171,7 @@ def check_content(nodes, writes, transactions):
 
 def restart(node, binary):
     """Restarts `node` gracefully with the server `binary`."""
-    check_not_quarantined(node)
+    check_not_repaired(node)
     code = node.terminate()
     assert code == 0, f"{node.name} exited with {code} on SIGTERM: {node.log_tail()}"
     node.binary = str(binary)
@@ -183,7 +183,7 @@ def transfer_database(cluster, sender, receiver):
     (third,) = [node for node in cluster.nodes if node not in (sender, receiver)]
     # The sender compacts its log as a follower, because a leader retains the entries that it is trying to replicate.
     make_leader(cluster, third)
-    check_not_quarantined(receiver)
+    check_not_repaired(receiver)
     receiver.kill()
     compact_log(sender, third.status("store.raft.last_log_index"))
     # The sender cannot archive what it has discarded, so it would start again from a new base backup.
@@ -338,7 +338,7 @@ def check_outdated_replica(cluster, replica, current, new_index):
     else:
         replica.start().wait_ready(TIMEOUT_S)
         wait_for(lambda: replica.applied() >= new_index, f"{replica.name} to catch up", TIMEOUT_S)
-        check_not_quarantined(replica)
+        check_not_repaired(replica)
     replica.kill()
     replica.binary = str(current)
     replica.start().wait_ready(TIMEOUT_S)
@@ -432,7 +432,7 @@ def test_rolling_upgrade(make_cluster, baseline, quorlited, shell, request):
     after = finish_workload(cluster, workload, during)
     check_content(cluster.nodes, after.writes, after.transactions)
     for node in cluster.nodes:
-        check_not_quarantined(node)
+        check_not_repaired(node)
 
     check_restore(quorlited, old_config, before)
     cluster.kill_all()

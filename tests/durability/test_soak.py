@@ -32,7 +32,7 @@ from harness.cluster import Cluster, output, wait_for
 from harness.operations import (
     TIMEOUT_S,
     Session,
-    check_not_quarantined,
+    check_not_repaired,
     make_leader,
     verify,
     wait_until_archived,
@@ -272,7 +272,7 @@ def restart(cluster, cycle):
     node = cluster.nodes[1 + cycle % 2]
     leader = node if cycle % 3 else cluster.nodes[0]
     make_leader(cluster, leader)
-    check_not_quarantined(node)
+    check_not_repaired(node)
     if cycle % 4 < 2:
         code = node.terminate()
         assert code == 0, f"{node.name} exited with {code} on SIGTERM: {node.log_tail()}"
@@ -375,7 +375,7 @@ def test_soak(make_cluster, quorlited, scale, request):
     print(cluster.check_equal())
     for node in cluster.nodes:
         check_counters(node, writers)
-        check_not_quarantined(node)
+        check_not_repaired(node)
     check_delivery(webhook, writers)
     check_restore(cluster, config, writers)
     check_resources(cluster.nodes[0], quarters)

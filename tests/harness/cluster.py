@@ -45,7 +45,8 @@ LIBC = ctypes.CDLL(None, use_errno=True)
 
 # What a node logs when it finds that its data is corrupt or differs.
 ALARM_MESSAGES = (
-    "a committed entry had another result than on the leader",
+    "has another result on this node than on the leader",
+    "had the leader's result only on a new connection",
     "database page failed its checksum",
     "page checksum is missing or invalid",
 )

@@ -32,10 +32,11 @@ class Session:
         self.token = "new"
 
 
-def check_not_quarantined(node):
-    """A quarantined node repairs itself, so equal hashes at the end would not reveal that it had diverged."""
+def check_not_repaired(node):
+    """A quarantined or blocked node repairs itself, so equal hashes at the end would hide a difference."""
     divergence = node.status("store.divergence")
-    check(divergence["quarantines"] == 0, f"{node.name} was quarantined: {divergence}", Violation)
+    is_repaired = divergence["quarantines"] > 0 or divergence["resyncs"] > 0
+    check(not is_repaired, f"{node.name} was quarantined or has resynced: {divergence}", Violation)
 
 
 def make_leader(cluster, node):

@@ -254,7 +254,8 @@ class Workload:
 def check_no_divergence(node):
     """Fails if the cluster's own checks have found a difference. A resync would otherwise hide it from this test."""
     health = wait_for(lambda: node.status("store.divergence"), f"the status of {node.name}", TIMEOUT_S)
-    has_diverged = health["quarantines"] > 0 or "replica_diverged" in node.log.read_text(errors="replace")
+    is_repaired = health["quarantines"] > 0 or health["resyncs"] > 0
+    has_diverged = is_repaired or "replica_diverged" in node.log.read_text(errors="replace")
     assert not has_diverged, f"{node.name} reports a divergence: {health}"
 
 

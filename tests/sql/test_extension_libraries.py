@@ -17,7 +17,7 @@ import tempfile
 import pytest
 
 from harness.cluster import Node, free_ports, output, wait_for
-from harness.operations import check_not_quarantined, verify, wait_until_archived, write_backup_config
+from harness.operations import check_not_repaired, verify, wait_until_archived, write_backup_config
 from harness.tools import TOOLS, install_debian_packages
 
 pytestmark = pytest.mark.api
@@ -272,7 +272,7 @@ def test_library(library, make_cluster, quorlited, shell, monkeypatch):
     cluster.check_equal()
     for node in cluster.nodes:
         library.check_rows(node, 5)
-        check_not_quarantined(node)
+        check_not_repaired(node)
 
     wait_until_archived(cluster)
     restored = make_cluster(1, flags=["-extensions-path", path])

@@ -19,14 +19,13 @@ use crate::changes::ChangeWriter;
 use crate::changes::capture::ChangeCapture;
 use crate::checkpoint::{CheckpointOptions, Checkpoints, WalBudget};
 use crate::entry::as_load;
-use crate::hooks::{BatchGuard, ClockObserver, MismatchRecorder};
+use crate::hooks::{BatchGuard, ClockObserver};
 use crate::participants::Participants;
 use crate::publisher::Publisher;
 use crate::recovery_hints::RecoveryHints;
 use crate::replica::{LastApplied, ReplicaDatabase};
-use crate::result_check::ResultChecker;
+use crate::result_check::DifferencePolicy;
 use crate::staging::{GenerationSwitch, Loads};
-use crate::state_hash::EffectHashes;
 use crate::status::ApplyStatus;
 
 #[cfg(test)]
@@ -40,6 +39,7 @@ pub struct Applier {
     publisher: Arc<Publisher>,
     status: Arc<ApplyStatus>,
     mispredicted_batches: Counter,
+    retried_entries: Counter,
     recovery_hints: Option<RecoveryHints>,
     crash_guard: Option<Arc<dyn BatchGuard>>,
 }
@@ -54,8 +54,6 @@ pub struct ApplierParts {
     pub changes: Option<ChangeWriter>,
     /// Stages the chunks of loads.
     pub loads: Loads,
-    /// Records the effect hashes that replicas compare.
-    pub hashes: EffectHashes,
     /// Updated after each commit.
     pub status: Arc<ApplyStatus>,
     /// Notified when write timestamps go backward.
@@ -64,10 +62,10 @@ pub struct ApplierParts {
     pub recovery_hints: Option<RecoveryHints>,
     /// Records which entries are being applied, and blocks entries that crash the process.
     pub crash_guard: Option<Arc<dyn BatchGuard>>,
-    /// Records the entries that had another result than on the leader.
-    pub mismatch_recorder: Option<Arc<dyn MismatchRecorder>>,
     /// Counts how often pending commits are discarded.
     pub mispredicted_batches: Counter,
+    /// Counts the entries that had the logged result only at the second try.
+    pub retried_entries: Counter,
 }
 
 impl Applier {
@@ -76,15 +74,11 @@ impl Applier {
         let mut applier = Self {
             checkpoints: Checkpoints::new(parts.checkpoints, &database.writer),
             database,
-            participants: Participants::new(
-                ChangeCapture::new(parts.changes),
-                parts.loads,
-                parts.hashes,
-                ResultChecker::new(parts.mismatch_recorder),
-            ),
+            participants: Participants::new(ChangeCapture::new(parts.changes), parts.loads),
             publisher: Arc::new(Publisher::new(parts.status.clone(), parts.clock_observer)),
             status: parts.status,
             mispredicted_batches: parts.mispredicted_batches,
+            retried_entries: parts.retried_entries,
             recovery_hints: parts.recovery_hints,
             crash_guard: parts.crash_guard,
         };
@@ -118,6 +112,17 @@ impl Applier {
     /// Returns the pending commits, which another thread can publish while the applier is busy.
     pub fn publisher(&self) -> &Arc<Publisher> {
         &self.publisher
+    }
+
+    /// Sets how the next entries are handled if their results differ from the logged ones. Installing a snapshot
+    /// restores the default.
+    pub fn set_difference_policy(&mut self, policy: DifferencePolicy) {
+        self.participants.results.policy = policy;
+    }
+
+    /// Returns the index of the last entry whose result this applier has compared and matched, or 0.
+    pub fn last_matched_index(&self) -> u64 {
+        self.participants.results.last_matched_index
     }
 
     /// Returns whether the applier cannot be used anymore, because replacing or reopening the database has failed.
@@ -190,8 +195,13 @@ impl Applier {
         self.remove_loads_obsolete_at(durable)
     }
 
-    /// Fsyncs the effects of the applied entries, and returns the position of the last durable entry.
-    fn sync_applied(&mut self) -> Result<Option<Position>, Error> {
+    /// Fsyncs the effects of the applied entries, and returns the position of the last durable entry. Unlike
+    /// [`Self::make_durable`], this writes no file, so it also works on a full disk.
+    ///
+    /// # Errors
+    ///
+    /// See [`Self::make_durable`].
+    pub fn sync_applied(&mut self) -> Result<Option<Position>, Error> {
         // Once the database is durable, its entries are never reapplied. The load staging files and change log segments
         // that those entries wrote must therefore be fsynced first.
         self.participants.loads.flush()?;
@@ -278,6 +288,7 @@ impl Applier {
         // After a crash, the new database's applied index would make unpublished row changes look committed.
         self.participants.changes.discard_pending();
         self.replace_database(switch)?;
+        self.set_difference_policy(DifferencePolicy::default());
         self.participants.changes.import_received(&self.database.writer);
         Ok(())
     }

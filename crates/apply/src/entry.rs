@@ -31,7 +31,7 @@ pub enum EntryBody {
 
 /// The hashes that summarize what an entry has done on one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct EntryResult {
+pub(crate) struct EntryResult {
     /// See [`Command::effect_hash`].
     pub effect_hash: u64,
     /// See [`Command::row_hash`]. `None` if the rows were not hashed.

@@ -13,6 +13,8 @@
 //!   (invariant D2).
 //! * Replies, the effect hash ([`LastApplied::effect`]) and the database content do not depend on batch boundaries
 //!   (invariant D3).
+//! * An entry whose result differs from the logged one is never published, unless the caller overrides that result
+//!   (invariant D16).
 //! * Statements follow the cluster settings stored in the database, never this node's command-line flags (invariant
 //!   D3).
 //! * A [`sqlite::Error`] is a failure of this node and stops apply. A failed statement is reported in its reply instead
@@ -48,10 +50,11 @@ pub use crate::applier::pipeline::Batching;
 pub use crate::applier::{Applier, ApplierParts};
 #[cfg(all(debug_assertions, feature = "mutations"))]
 pub use crate::batch_listener::set_batch_listener;
-pub use crate::entry::{Entry, EntryBody, EntryResult};
-pub use crate::hooks::{BatchGuard, ClockObserver, Mismatch, MismatchCause, MismatchList, MismatchRecorder};
+pub use crate::entry::{Entry, EntryBody};
+pub use crate::hooks::{BatchGuard, ClockObserver};
 pub use crate::idempotency::{DEFAULT_KEYS_BYTES_MAX, KnownKeys};
 pub use crate::replica::{LastApplied, ReplicaDatabase};
+pub use crate::result_check::DifferencePolicy;
 pub use crate::staging::{GenerationSwitch, Generations};
 pub use crate::status::ApplyStatus;
 pub use crate::transaction::leader::LeaderTransaction;

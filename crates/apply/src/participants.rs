@@ -18,14 +18,12 @@ use crate::changes::capture::ChangeCapture;
 use crate::idempotency::IdempotencyKeys;
 use crate::result_check::ResultChecker;
 use crate::staging::Loads;
-use crate::state_hash::EffectHashes;
 
 /// What a transaction changes besides the database and its idempotency keys.
 pub(crate) struct Participants {
     state: State,
     pub changes: ChangeCapture,
     pub loads: Loads,
-    pub hashes: EffectHashes,
     pub results: ResultChecker,
 }
 
@@ -45,13 +43,12 @@ enum State {
 }
 
 impl Participants {
-    pub(crate) fn new(changes: ChangeCapture, loads: Loads, hashes: EffectHashes, results: ResultChecker) -> Self {
+    pub(crate) fn new(changes: ChangeCapture, loads: Loads) -> Self {
         Self {
             state: State::Idle,
             changes,
             loads,
-            hashes,
-            results,
+            results: ResultChecker::default(),
         }
     }
 
@@ -70,7 +67,6 @@ impl Participants {
         assert!(!self.is_stopped(), "the applier has no database anymore");
         self.undo(writer, keys)?;
         self.state = State::Uncommitted;
-        self.results.begin_transaction();
         self.changes.begin(writer)
     }
 
@@ -91,7 +87,6 @@ impl Participants {
 
     /// Records that a database has been opened. Closing the previous one has ended its transaction.
     pub(crate) fn resume(&mut self) {
-        self.hashes.rollback();
         self.state = State::Idle;
     }
 
@@ -118,7 +113,6 @@ impl Participants {
                 self.truncate_wal(writer)?;
             }
         }
-        self.hashes.rollback();
         self.state = State::Idle;
         Ok(())
     }

@@ -26,7 +26,6 @@ use crate::changes::PendingChanges;
 use crate::entry::{Entry, EntryBody, EntryResult};
 use crate::hooks::ClockObserver;
 use crate::idempotency::KnownKeys;
-use crate::state_hash::PendingHashes;
 use crate::status::ApplyStatus;
 
 /// The pending commits of a node, shared by the apply thread and the state machine.
@@ -53,7 +52,6 @@ pub(crate) struct Publication {
     pub known_keys: KnownKeys,
     /// The timestamp of the previous commit, in microseconds since the Unix epoch.
     pub previous_clock_us: i64,
-    pub hashes: PendingHashes,
     pub changes: Option<PendingChanges>,
 }
 
@@ -175,7 +173,6 @@ impl Publisher {
         if publication.commit.has_changed_schema() {
             self.status.report_schema_change(index);
         }
-        publication.hashes.publish();
         if let Some(changes) = &publication.changes {
             changes.publish();
         }

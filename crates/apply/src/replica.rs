@@ -24,8 +24,8 @@ pub struct LastApplied {
     pub membership_at: Option<Position>,
     /// The cluster settings, or `None` until they are initialized.
     pub settings: Option<ClusterSettings>,
-    /// The effect hash: a rolling hash over the effects of all applied entries. Replicas compare this hash to detect
-    /// divergence.
+    /// The effect hash: a rolling hash over the effects of all applied entries. Each node compares it with the hash
+    /// that the leader has logged.
     pub effect: u64,
     /// The timestamp of the latest applied write, in microseconds since the Unix epoch, or 0 if nothing has been
     /// written.
@@ -64,6 +64,12 @@ impl ReplicaDatabase {
         apply_stored_settings(&mut self.writer)?;
         self.keys = IdempotencyKeys::load(&self.writer)?;
         Ok(())
+    }
+
+    /// See [`sqlite::replace_connection`].
+    pub(crate) fn replace_connection(&mut self) -> Result<(), Error> {
+        sqlite::replace_connection(&mut self.writer)?;
+        apply_stored_settings(&mut self.writer)
     }
 
     /// Returns the state as of the last published commit, which is not necessarily durable.

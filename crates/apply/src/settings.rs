@@ -30,9 +30,9 @@ pub(crate) fn change_settings(
     change: &SettingsChange,
 ) -> Result<WriteReply, Error> {
     let stored = ClusterSettings::decode_stored(&write.state().settings);
-    // A repair is the only change that is proposed before the settings have been initialized. It must not
-    // initialize them.
-    if stored.is_none() && change.repaired_node.is_some() {
+    // A reset of the change feed is the only change that is proposed before the settings have been initialized. It must
+    // not initialize them.
+    if stored.is_none() && (change.resets_change_feed || change.repaired_node.is_some()) {
         return Ok(WriteReply::default());
     }
     let mut settings = stored.unwrap_or_default();

@@ -1,21 +1,16 @@
 //! Keeps recent hashes of this node's database, which nodes compare to detect divergence (see the `health` module).
 //!
-//! All nodes hash at the same log indexes. For example, each node records its effect hash, a running hash of the
-//! results of all entries, after entries 256, 512 and so on. If two nodes report different hashes for index 512, at
-//! least one of them has diverged.
+//! All nodes hash at the same log indexes, which `Verify` entries determine. If two nodes report different hashes for
+//! the same index, at least one of them has diverged.
 //!
 //! The hashes are kept only in memory, because after a restart they could not be trusted to describe the database on
 //! disk. They are cleared when the database is replaced.
 //!
-//! Invariant: a hash describes the state right after the entry at its index, regardless of batch boundaries. It is
-//! visible to other nodes only after that entry has been published.
+//! Invariant: a hash describes the state right after the entry at its index, regardless of batch boundaries.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::mem;
-use std::sync::Arc;
 
 use parking_lot::Mutex;
-use sqlite::ReplicaState;
 
 #[cfg(test)]
 mod tests;
@@ -31,13 +26,10 @@ pub struct StateHash {
     pub hash: u64,
 }
 
-/// What a [`StateHash`] covers. All kinds except `Effect` are recorded during a *verification*, in which `Verify`
-/// entries make every node check one range of its database after another, each at the same index.
+/// What a [`StateHash`] covers. The hashes are recorded during a *verification*, in which `Verify` entries make every
+/// node check one range of its database after another, each at the same index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum HashKind {
-    /// The effects of all entries so far. Recorded at every multiple of the configured interval, and at every `Verify`
-    /// entry.
-    Effect,
     /// The rows in the range that a `Verify` entry names.
     Range,
     /// The hashes of all ranges of a pass, which cover the entire database. Recorded at the last range.
@@ -60,10 +52,6 @@ pub const INTACT: u64 = 1;
 pub const CORRUPT: u64 = 0;
 /// Value of [`HashKind::FullTextCheck`] if every FTS5 index so far is intact.
 pub const NO_CORRUPT_INDEX: u64 = 0;
-
-/// Number of effect hashes to keep. If a node lags so far behind that it shares no hashed index with the other nodes,
-/// the node cannot be compared with them until it catches up.
-const EFFECT_HASHES_MAX: usize = 64;
 
 /// Number of verifications whose hashes are kept.
 const VERIFICATIONS_MAX: usize = 8;
@@ -137,82 +125,11 @@ impl State {
         ring.retain(|(known, _)| *known != index);
         ring.push_back((index, hash));
         let capacity = match kind {
-            HashKind::Effect => EFFECT_HASHES_MAX,
             HashKind::Range | HashKind::IntegrityCheck | HashKind::FullTextCheck => RANGES_MAX,
             HashKind::Content | HashKind::InternalState => VERIFICATIONS_MAX,
         };
         if ring.len() > capacity {
             ring.pop_front();
         }
-    }
-}
-
-/// Default number of entries between two effect hashes.
-const DEFAULT_HASH_INTERVAL: u64 = 256;
-
-/// The part of the applier that records the effect hash at regular log indexes.
-pub struct EffectHashes {
-    interval: u64,
-    destination: Arc<StateHashes>,
-    /// The hashes of the open transaction.
-    uncommitted: Vec<StateHash>,
-}
-
-/// The effect hashes of one commit, which other nodes cannot see yet.
-pub(crate) struct PendingHashes {
-    hashes: Vec<StateHash>,
-    destination: Arc<StateHashes>,
-}
-
-impl Default for EffectHashes {
-    fn default() -> Self {
-        Self::new(DEFAULT_HASH_INTERVAL, Arc::default())
-    }
-}
-
-impl EffectHashes {
-    /// Records a hash in `destination` at every log index that is a multiple of `interval`.
-    pub fn new(interval: u64, destination: Arc<StateHashes>) -> Self {
-        Self {
-            interval: interval.max(1),
-            destination,
-            uncommitted: Vec::new(),
-        }
-    }
-
-    /// Records the effect hash of `state` if its applied index is a multiple of the interval.
-    pub(crate) fn record_if_due(&mut self, state: &ReplicaState) {
-        let index = state.applied.map_or(0, |at| at.index);
-        if index > 0 && index.is_multiple_of(self.interval) {
-            self.record(state);
-        }
-    }
-
-    /// Records the effect hash of `state`.
-    pub(crate) fn record(&mut self, state: &ReplicaState) {
-        self.uncommitted.push(StateHash {
-            kind: HashKind::Effect,
-            index: state.applied.map_or(0, |at| at.index),
-            hash: state.effect,
-        });
-    }
-
-    /// Returns the hashes of the transaction that has just committed.
-    pub(crate) fn commit(&mut self) -> PendingHashes {
-        PendingHashes {
-            hashes: mem::take(&mut self.uncommitted),
-            destination: Arc::clone(&self.destination),
-        }
-    }
-
-    pub(crate) fn rollback(&mut self) {
-        self.uncommitted.clear();
-    }
-}
-
-impl PendingHashes {
-    /// Makes the hashes visible to other nodes.
-    pub(crate) fn publish(&self) {
-        self.hashes.iter().for_each(|hash| self.destination.record(*hash));
     }
 }

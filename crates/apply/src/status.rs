@@ -18,6 +18,7 @@ use crate::replica::ReplicaDatabase;
 pub struct ApplyStatus {
     cluster_version: Mutex<Option<ClusterVersion>>,
     known_keys: Mutex<KnownKeys>,
+    effect_hash: AtomicU64,
     enforces_foreign_keys: AtomicBool,
     captures_changes: AtomicBool,
     pauses_writes: AtomicBool,
@@ -43,6 +44,11 @@ impl ApplyStatus {
     /// Returns the range of client idempotency keys that are still stored.
     pub fn known_keys(&self) -> KnownKeys {
         *self.known_keys.lock()
+    }
+
+    /// See [`LastApplied::effect`](crate::LastApplied::effect).
+    pub fn effect_hash(&self) -> u64 {
+        self.effect_hash.load(Ordering::Acquire)
     }
 
     /// Returns whether the cluster settings enforce foreign keys.
@@ -141,6 +147,8 @@ impl ApplyStatus {
     pub(crate) fn report_opened(&self, database: &ReplicaDatabase) {
         self.report_applied(database);
         *self.cluster_version.lock() = Some(database.writer.committed().version);
+        self.effect_hash
+            .store(database.writer.committed().effect, Ordering::Release);
         let pauses = ClusterSettings::decode_pauses_writes(&database.writer.committed().settings);
         self.pauses_writes.store(pauses, Ordering::Relaxed);
         *self.interrupt.lock() = database.writer.interrupt_handle();
@@ -172,6 +180,7 @@ impl ApplyStatus {
     /// Reports that `commit` has been published.
     pub(crate) fn report_published(&self, commit: &PendingCommit, known_keys: KnownKeys) {
         *self.cluster_version.lock() = Some(commit.state().version);
+        self.effect_hash.store(commit.state().effect, Ordering::Release);
         let pauses = ClusterSettings::decode_pauses_writes(&commit.state().settings);
         self.pauses_writes.store(pauses, Ordering::Relaxed);
         *self.known_keys.lock() = known_keys;

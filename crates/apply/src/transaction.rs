@@ -1,5 +1,5 @@
-//! An [`ApplyTransaction`] runs entries in one SQLite transaction, and commits their idempotency keys, row changes and
-//! hashes together with their data (invariant D2).
+//! An [`ApplyTransaction`] runs entries in one SQLite transaction, and commits their idempotency keys and row changes
+//! together with their data (invariant D2).
 //!
 //! | Module | Subject |
 //! | --- | --- |
@@ -13,7 +13,6 @@ use protocol::request::{IdempotencyKey, WriteReply};
 use sqlite::{DatabaseWriter, EntryOptions, EntryScope, Error, WriteTransaction};
 
 use crate::entry::{Entry, EntryBody};
-use crate::hooks::MismatchCause;
 use crate::idempotency::{IdempotencyKeys, KeyLookup};
 use crate::participants::Participants;
 use crate::publisher::Publication;
@@ -70,7 +69,6 @@ impl<'a> ApplyTransaction<'a> {
     /// The outer error is a node failure. The inner error means that SQLite has rejected the commit, e.g. because of a
     /// virtual table.
     pub(crate) fn commit(mut self) -> Result<Result<Publication, SqlError>, Error> {
-        self.record_state_hash_if_due();
         self.keys.write_windows(&mut self.write)?;
         let previous_clock_us = self.write.writer().committed().clock_us;
         let captures_changes = self.write.writer().captures_changes();
@@ -86,7 +84,6 @@ impl<'a> ApplyTransaction<'a> {
             commit,
             known_keys: self.keys.known_keys(),
             previous_clock_us,
-            hashes: self.participants.hashes.commit(),
             changes: captures_changes
                 .then(|| self.participants.changes.commit(index))
                 .flatten(),
@@ -96,11 +93,6 @@ impl<'a> ApplyTransaction<'a> {
     /// See [`WriteTransaction::must_commit`].
     pub(crate) fn must_commit(&self) -> bool {
         self.write.must_commit()
-    }
-
-    /// Records the state after the last entry, if replicas compare it.
-    pub(crate) fn record_state_hash_if_due(&mut self) {
-        self.participants.hashes.record_if_due(self.write.state());
     }
 
     /// Advances the applied position and the cluster version to `entry`. Panics unless `entry` directly
@@ -146,16 +138,15 @@ impl<'a> ApplyTransaction<'a> {
         })
     }
 
-    /// Ends `entry`, and compares its result with the leader's.
-    fn check_result(&mut self, entry: &Entry, scope: EntryScope) {
-        self.participants
-            .results
-            .check(entry, self.write.state(), scope.finish());
+    /// Ends `entry`, and fails with [`Error::DifferentResult`] if it must not commit with its result.
+    fn check_result(&mut self, entry: &Entry, scope: EntryScope) -> Result<(), Error> {
+        let results = &mut self.participants.results;
+        results.check(entry, self.write.state_mut(), scope.finish())
     }
 
-    /// Records that this node could not apply `entry`, an interactive transaction that the leader has committed.
-    fn report_dropped_transaction(&mut self, entry: &Entry) {
-        let results = &mut self.participants.results;
-        results.add_mismatch(entry, self.write.state(), MismatchCause::DroppedTransaction);
+    /// Fails with [`Error::DifferentResult`] unless this node may drop `entry`, an interactive transaction that the
+    /// leader has committed.
+    fn check_may_drop(&self, entry: &Entry) -> Result<(), Error> {
+        self.participants.results.check_overridden(entry)
     }
 }

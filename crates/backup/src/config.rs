@@ -77,6 +77,8 @@ pub(crate) struct SchedulerLimits {
     pub head_check_interval: Duration,
     /// Maximum time until the scheduler notices a change of its role, or that an extra backup is needed.
     pub tick_max: Duration,
+    /// Minimum time between two backups for entries that a node could not reproduce.
+    pub unreproduced_backup_interval: Duration,
 }
 
 impl Default for SchedulerLimits {
@@ -85,6 +87,7 @@ impl Default for SchedulerLimits {
             segment_target_bytes: 8 * 1024 * 1024,
             head_check_interval: Duration::from_secs(5),
             tick_max: Duration::from_secs(1),
+            unreproduced_backup_interval: Duration::from_secs(3600),
         }
     }
 }

@@ -45,6 +45,10 @@ const PREFETCHED_SEGMENTS_MAX: u64 = THREADS_MAX.segment_downloads as u64;
 /// The entries of prefetched segments may use one part in this many of the memory limit.
 const PREFETCH_MEMORY_DIVISOR: u64 = 32;
 
+/// What the user of a restore can do if the replay does not reproduce the cluster's result.
+const RESTORE_MISMATCH_ADVICE: &str = "restore a state at or after a later backup, which `quorlite backup now` takes \
+    on a running cluster, use the release that the cluster was running, or accept the difference with --force";
+
 /// One operation's request, and its view of a storage location.
 #[derive(Clone)]
 pub(crate) struct Reader<'r> {
@@ -60,6 +64,8 @@ pub(crate) struct Reader<'r> {
     pub confirmed_us: Option<i64>,
     pub catalog: Catalog,
     pub corrupt: CorruptObjects,
+    /// What the user can do if the replay does not reproduce the cluster's result.
+    pub mismatch_advice: &'static str,
 }
 
 /// The result of a plan.
@@ -108,6 +114,7 @@ impl<'r> Reader<'r> {
             confirmed_us: None,
             catalog: Catalog::default(),
             corrupt: CorruptObjects::new(),
+            mismatch_advice: RESTORE_MISMATCH_ADVICE,
         })
     }
 
@@ -305,7 +312,7 @@ impl<'r> Reader<'r> {
         let (usual_checks, suspect_checks) = if self.is_forced {
             (ReplayChecks::None, ReplayChecks::None)
         } else {
-            (ReplayChecks::All, ReplayChecks::DroppedTransactions)
+            (ReplayChecks::All, ReplayChecks::LoggedResults)
         };
         replay.checks = usual_checks;
         for run in runs {
@@ -327,7 +334,8 @@ impl<'r> Reader<'r> {
                 (stop, replay) = applied.await.map_err(Error::file("replay the log"))?;
                 replay.checks = usual_checks;
                 progress.set(Stage::Replaying { index: replay.index() });
-                if stop.map_err(|error| explain_replay_error(&error, &replay))? == ReplayStop::TargetReached {
+                let stop = stop.map_err(|error| explain_replay_error(&error, &replay, self.mismatch_advice))?;
+                if stop == ReplayStop::TargetReached {
                     return Ok(replay);
                 }
             }
@@ -437,7 +445,7 @@ impl RebuiltDatabase {
 }
 
 /// Adds to a failed replay what can still be restored.
-fn explain_replay_error(error: &store::Error, replay: &ArchiveReplay) -> Error {
+fn explain_replay_error(error: &store::Error, replay: &ArchiveReplay, mismatch_advice: &str) -> Error {
     if let store::Error::Sqlite(sqlite::Error::UndoRefused(reason)) = error {
         return Error::Invalid(reason.clone());
     }
@@ -447,7 +455,7 @@ fn explain_replay_error(error: &store::Error, replay: &ArchiveReplay) -> Error {
         common::error_chain(error)
     );
     if matches!(error, store::Error::ArchiveMismatch(_)) {
-        message.push_str("; use the release that the cluster was running, or accept the difference with --force");
+        message = format!("{message}; {mismatch_advice}");
     }
     Error::Invalid(message)
 }

@@ -311,7 +311,8 @@ impl<'c> Log<'c> {
         self.find_newest(start..=u64::MAX, access, |backup| backup.is_replayable)
     }
 
-    fn find_newest(
+    /// Returns the newest usable backup that `is_wanted` accepts, and whose index is in `indexes`.
+    pub fn find_newest(
         &self,
         indexes: RangeInclusive<u64>,
         access: &Access,

@@ -16,6 +16,7 @@ mod log;
 mod session;
 mod shared_directory;
 pub(crate) mod shutdown;
+mod unreproduced;
 mod upload;
 
 use std::sync::atomic::AtomicU64;

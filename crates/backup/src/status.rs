@@ -83,6 +83,9 @@ pub struct AutoBackupState {
     pub error: Option<String>,
     /// Why a restore drill failed, until a new backup has been stored. The next leader takes it over.
     pub failed_drill: Option<String>,
+    /// The latest entry that a node could not reproduce. The next leader takes it over, so that a deferred backup
+    /// survives a rolling restart.
+    pub unreproduced_index: Option<u64>,
     /// The log archive's status, if archiving is enabled.
     pub archive: Option<LogArchiveStatus>,
 }

@@ -886,6 +886,9 @@ paths:
     delete:
       tags: [cluster]
       summary: Remove a node from the cluster
+      description: >-
+        If only one voter has the result of an entry that blocks another voter, that voter cannot be removed while it is
+        reachable, even with `force`.
       operationId: remove
       parameters:
         - name: force
@@ -1333,7 +1336,9 @@ paths:
     post:
       tags: [cluster]
       summary: Replace this node's database with a copy from the leader
-      description: If this node is the leader, it first transfers leadership, and then receives its successor's data.
+      description: >-
+        If this node is the leader, it first transfers leadership, and then receives its successor's data. The request is
+        rejected unless another reachable voter has applied all entries that this voter has applied.
       operationId: resync
       responses:
         "200":
@@ -1876,6 +1881,7 @@ components:
         catching_up: { type: boolean, description: The node will become a voter after it has caught up. }
         applied_index: { type: integer, description: The index of the last log entry that the node has applied. }
         quarantine: { type: string, description: The reason that the node is quarantined. }
+        blocked_index: { type: integer, description: The log entry that the node cannot apply. Absent unless the node is blocked. }
         time: { type: number }
         time_s: { type: string }
         error: { type: string }

@@ -36,8 +36,9 @@ pub struct Command {
     /// has determined the outcome.
     #[prost(message, optional, boxed, tag = "14")]
     pub verdict: Option<Box<TransactionVerdict>>,
-    /// The leader's running effect hash after this command, which replicas and restores compare with their own. `None`
-    /// if the leader did not execute the command in advance. It has no effect on how the command is applied.
+    /// The leader's running effect hash after this command, which replicas and restores compare with their own. A node
+    /// whose hash differs does not apply the command. Only a command that the leader has executed in advance and a
+    /// reset of the change feed have this hash.
     #[prost(fixed64, optional, tag = "15")]
     pub effect_hash: Option<u64>,
     /// Like [`Self::effect_hash`], for the rows that this command has changed. See docs/internals/formats.md#row-hash.

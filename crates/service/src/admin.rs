@@ -59,8 +59,8 @@ impl Service {
     /// # Errors
     ///
     /// Returns [`FailureKind::Conflict`] if no other node can provide a database.
-    pub fn resync(&self, caller: &Caller) -> Result<(), Error> {
-        let result = match self.node().integrity().request_resync() {
+    pub async fn resync(&self, caller: &Caller) -> Result<(), Error> {
+        let result = match self.node().integrity().request_resync().await {
             Ok(()) => Ok(()),
             Err(store::Error::Membership(MembershipError::Rejected(reason))) => {
                 Err(Error::new(FailureKind::Conflict, reason))

@@ -52,6 +52,7 @@ impl NodeDirectory {
             leader: leader.map(Into::into),
             initialized: self.node.membership().is_initialized(),
             quarantine: status.health.quarantine.unwrap_or_default(),
+            blocked_index: status.blocked_entry.map_or(0, |entry| entry.index),
             applied_index: status.applied.index,
             members: status.members.iter().map(|member| member.peer.id.0).collect(),
             cluster: status.cluster_id,

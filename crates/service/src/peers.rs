@@ -178,6 +178,9 @@ pub struct NodeDescription {
     /// has a restore pending, and 0 if it never had one.
     #[prost(uint64, tag = "12")]
     pub restore_index: u64,
+    /// The entry that the node cannot apply, or 0 if the node is not blocked.
+    #[prost(uint64, tag = "13")]
+    pub blocked_index: u64,
     /// The node's place in its cluster. Only set in the response to a probe, which does not list the members.
     #[prost(enumeration = "Standing", tag = "21")]
     pub standing: i32,

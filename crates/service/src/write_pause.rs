@@ -10,6 +10,9 @@
 //! The first two steps find most failures before any client is affected. After a later failure, the leader resumes
 //! writes, unless they had already been paused.
 //!
+//! A voter that is blocked on an entry skips those two steps. It may have to copy the leader's database again and again
+//! until writes have stopped, so the pause waits for its last copy after the setting has been committed.
+//!
 //! An operator also pauses writes in order to undo an accident, so an undo or a table restore may run during a pause.
 //! It needs all voters to have the same SQLite, and [repeats the pause](Service::repeat_pause) afterward.
 
@@ -199,9 +202,11 @@ impl Pause<'_> {
     /// Returns the index of the pause, or the cause of a failure.
     async fn run(&mut self) -> Result<u64, String> {
         let applied = self.node.applied();
-        self.members.complete(PauseStep::CatchUp, applied).await?;
+        let responses = self.members.complete(PauseStep::CatchUp, applied).await?;
         let index = if self.setting == Setting::On {
-            self.flush_archive(applied).await?;
+            if responses.iter().all(|response| response.find_blocked_entry().is_none()) {
+                self.flush_archive(applied).await?;
+            }
             self.drain_and_commit().await?
         } else {
             // The earlier attempt may not have finished. A new entry shows that writes are still paused.

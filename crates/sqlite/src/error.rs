@@ -59,6 +59,12 @@ pub enum Error {
         /// Number of crashes that the entry has caused.
         crashes: u32,
     },
+    /// A committed entry has another result on this node than the leader has logged. The entry has had no effect.
+    #[error("entry {index} has another result on this node than on the leader that logged it")]
+    DifferentResult {
+        /// The log index of the entry.
+        index: u64,
+    },
     /// An earlier fsync of this file failed, and a failed fsync is never retried (invariant D5).
     #[error("could not sync {}: an earlier fsync of this file failed; restart the node", path.display())]
     Poisoned {
@@ -191,6 +197,7 @@ impl Error {
             | Self::StackExhausted
             | Self::MissingExtensions { .. }
             | Self::EntryBlocked { .. }
+            | Self::DifferentResult { .. }
             | Self::Poisoned { .. }
             | Self::Unrepeatable(_)
             | Self::SchemaChangeRejected
@@ -208,14 +215,15 @@ impl Error {
     }
 
     /// Returns whether a retry may succeed once an operator or the node has fixed the cause: a resource is exhausted,
-    /// an extension is missing, or the log entry is blocked after repeated crashes.
+    /// an extension is missing, or the log entry is blocked after repeated crashes or a different result.
     pub fn is_retryable(&self) -> bool {
         match self {
             Self::ResourceExhausted { .. }
             | Self::OutOfMemory(_)
             | Self::StackExhausted
             | Self::MissingExtensions { .. }
-            | Self::EntryBlocked { .. } => true,
+            | Self::EntryBlocked { .. }
+            | Self::DifferentResult { .. } => true,
             Self::Io { source, .. } => is_resource_exhausted(source),
             Self::NodeFailure { .. }
             | Self::Poisoned { .. }
@@ -270,6 +278,7 @@ impl Error {
             | Self::StackExhausted
             | Self::MissingExtensions { .. }
             | Self::EntryBlocked { .. }
+            | Self::DifferentResult { .. }
             | Self::Poisoned { .. }
             | Self::Unrepeatable(_)
             | Self::SchemaChangeRejected

@@ -77,9 +77,6 @@ pub struct Config {
     /// Maximum age of a read transaction. Older reads are canceled, so that they cannot prevent WAL checkpoints
     /// indefinitely (invariant D10).
     pub read_age_max: Duration,
-    /// Number of log entries between two recorded effect hashes. An effect hash is a running hash of the results of all
-    /// writes so far, such as their row counts and error codes. Nodes compare these hashes to detect divergence.
-    pub effect_hash_entries: u64,
     /// Interval at which nodes fetch each other's health reports, e.g. to detect divergence.
     pub compare_interval: Duration,
     /// Interval at which the leader makes every node hash its whole database and run SQLite's integrity check. Zero
@@ -152,7 +149,6 @@ impl Config {
             disk_watermark: 64 * 1024 * 1024,
             disk_budget: 0,
             read_age_max: Duration::from_secs(60),
-            effect_hash_entries: 256,
             compare_interval: Duration::from_secs(2),
             verify_interval: Duration::from_secs(24 * 3600),
             verify_range_bytes: 64 * 1024 * 1024,

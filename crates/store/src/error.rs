@@ -52,7 +52,20 @@ pub enum Error {
     /// Like [`Self::ApplyPaused`], if the cause is a full disk.
     #[error("{0}")]
     ApplyOutOfDiskSpace(String),
-    /// This node's database is corrupt or has diverged from the majority. The node serves no requests until it has
+    /// This node cannot apply a committed entry, so its database is out of date until it has resynced.
+    #[error("this node cannot apply entry {index}, and serves only reads at level none until it is past that entry")]
+    Blocked {
+        /// The log index of the entry.
+        index: u64,
+    },
+    /// The quorum includes a voter that cannot purge its log, and whose disk is filling up. The request was definitely
+    /// not appended.
+    #[error(
+        "writes are rejected, because a quorum needs a voter that is blocked on a log entry and low on disk space; \
+         run `quorlite doctor` for the next step"
+    )]
+    BlockedVoterDiskLow,
+    /// This node's database is corrupt, or an operator has requested a resync. The node serves no requests until it has
     /// resynced.
     #[error("this node is in quarantine and serves no requests until it has resynced: {0}")]
     Quarantined(String),
@@ -154,6 +167,8 @@ impl Error {
             | Self::DiskFull { .. }
             | Self::ApplyPaused(_)
             | Self::ApplyOutOfDiskSpace(_)
+            | Self::Blocked { .. }
+            | Self::BlockedVoterDiskLow
             | Self::Quarantined(_)
             | Self::LeaderUnverified(_)
             | Self::NotReady => WriteOutcome::NotAppended,

@@ -1,37 +1,32 @@
-//! Divergence detection state: health reports, quarantine and database verification.
+//! The health of this node's database: health reports, quarantine and verification.
 //!
-//! Replicas that have applied the same entries should be identical (invariant D3), but a bug or a bad disk can make
-//! them diverge. Nodes therefore compare hashes of their databases. For example, if two of three voters report the same
-//! content hash at index 1000 and the third reports a different hash, the third node enters quarantine (stops serving)
-//! and resyncs (downloads the leader's database).
+//! A database is replaced only on evidence about that database. Other nodes never outvote it, because the result that a
+//! client has received may exist on a single node.
 //!
 //! ```text
-//!  apply ──► effect hash every 256 entries ──────┐
-//!  Verify entries ──► range and content hashes,  ├─► state hashes ──► compared by all nodes ──► problem is reported
-//!                     SQLite's integrity check ──┘                            │ node in the minority
-//!                                                                             ▼
-//!                            resume ◄── switch databases ◄── resync ◄── quarantine
+//!  an entry has another result than the logged one ──► blocked ─────┐
+//!  a page or the integrity check fails, ──┐                         ├─► resync ──► switch databases ──► resume
+//!  and another voter is intact            ├──────────► quarantine ──┘
+//!  an operator requests a resync ─────────┘
+//!  a verification finds different content ──► a problem is reported
 //! ```
 //!
 //! Invariants:
 //!
-//! * Only hashes of the same kind at the same index of the same history are compared. A majority of all voters decides
-//!   which hash is correct. Without a majority, the nodes only report a problem.
-//! * A mismatch with the result that the leader has recorded in an entry quarantines no node. It starts a verification.
+//! * Only hashes of the same kind at the same index of the same history are compared.
+//! * A [`blocked`] node has published nothing wrong, so its resync affects neither the change feed nor backups.
 //! * A quarantined node still votes and acknowledges entries, because its log is unaffected. It does not serve reads,
 //!   send its database to other nodes or apply entries. If it is the leader, it transfers leadership.
 //! * Corruption quarantines a node only if another copy is intact. Otherwise the node reports it and keeps serving.
 //! * A quarantine ends atomically with the durable switch to another database, even if the node crashes. Otherwise
 //!   it ends only if the cluster is recovered from this node because it has the last copy of a write.
-//! * When hashes are compared, a node that received its database from a peer and that peer together count as one vote,
-//!   until a complete [`verification`] pass confirms the received database.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use apply::ApplyStatus;
 use apply::state_hash::{HashKind, StateHash, StateHashes};
-use apply::{ApplyStatus, Mismatch};
 use parking_lot::Mutex;
 use sqlite::Generation;
 use tokio::sync::watch;
@@ -40,25 +35,27 @@ use tracing::warn;
 use crate::config::Config;
 use crate::database::{CurrentChecksums, Databases};
 use crate::error::{Error, error_chain};
+use crate::health::blocked::BlockedEntry;
 use crate::health::corruption::{CORRUPT_PAGE_HINT, KnownCorruption, describe_checksum_failure};
-use crate::health::feed_reset::PendingFeedReset;
+use crate::health::feed_reset::{PendingFeedReset, ResetCause};
 use crate::health::former_database::FormerDatabase;
-use crate::health::origin::{DatabaseOrigin, OriginStatus};
+use crate::health::placeholder::{PLACEHOLDER_REASON, is_placeholder};
 use crate::health::quarantine::Quarantine;
 use crate::health::report::{BackupReport, Fitness, HealthReport, PeerReports};
-use crate::health::unreproduced::{OwnMembership, UnreproducedCommit};
+use crate::health::unreproduced::UnreproducedCommit;
 use crate::health::verification::scan::{HashRequests, ScanResults};
 use crate::health::verification::{ProgressEstimate, VerificationStatus, Verifier};
-use crate::member::NodeId;
 
+pub mod blocked;
 pub(crate) mod corruption;
 pub(crate) mod feed_reset;
 pub(crate) mod former_database;
-pub(crate) mod origin;
+pub(crate) mod placeholder;
 pub(crate) mod quarantine;
 pub(crate) mod report;
 pub(crate) mod unreproduced;
 pub mod verification;
+pub(crate) mod voters;
 
 /// The results of the consistency checks of a node's database so far.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -74,10 +71,8 @@ pub struct DatabaseHealth {
     pub corruption: Option<String>,
     /// The state of the page checksums.
     pub checksums: ChecksumStatus,
-    /// Number of resyncs that replaced this node's quarantined database.
+    /// Number of resyncs, each of which has ended a quarantine or got this node past a blocked entry.
     pub resyncs: u64,
-    /// The latest effect hash, which covers the effects of all writes so far.
-    pub effect: Option<StateHash>,
     /// The content hash of the last verification pass that this process has completed. It covers all user data.
     pub content: Option<StateHash>,
     /// The hash of Quorlite's system tables from the latest verification. It covers the replica state (e.g. membership
@@ -109,11 +104,6 @@ pub struct ChecksumStatus {
 /// The reason for a quarantine that an operator has requested.
 pub(crate) const REQUESTED_RESYNC_REASON: &str = "an operator requested a resync";
 
-/// The beginning of the reason for a quarantine that only skips a blocked entry.
-pub(crate) const BLOCKED_ENTRY_REASON: &str = "this node cannot apply entry";
-
-const UNREPRODUCED_REASON: &str = "a committed entry had another result than on the leader";
-
 /// The version of Quorlite that this node reports to its peers.
 pub(crate) const RELEASE: &str = env!("CARGO_PKG_VERSION");
 
@@ -121,6 +111,15 @@ pub(crate) const RELEASE: &str = env!("CARGO_PKG_VERSION");
 const ONLY_VOTER_CORRUPT_HINT: &str = "there is no other voter to resync from, so this may be the last copy of the data: back up the data directory, \
      run `quorlited check --reindex` on it to rebuild corrupt indexes, and restart the node; if that does not help, \
      see docs/operations/disaster-recovery.md";
+
+/// Why a resync has failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum ResyncFailure {
+    /// The leader's database does not fit next to this node's.
+    NoSpace { missing_bytes: u64 },
+    /// Any other failure, with its message.
+    Other(String),
+}
 
 /// The health of this node's database, and the latest reports from its peers. Shared by the tasks that compare replicas
 /// and report status.
@@ -132,21 +131,25 @@ pub(crate) struct ReplicaHealth {
     pub checksums: CurrentChecksums,
     /// Whether this node must not accept writes as the leader; see `node::tasks::leadership::write_gate`.
     pub awaits_successor: AtomicBool,
+    /// Whether this node must not accept client writes as the leader, because the disks of blocked voters are filling
+    /// up.
+    pub spares_blocked_voters: AtomicBool,
     pub pending_feed_reset: PendingFeedReset,
     pub unreproduced_commit: UnreproducedCommit,
     pub state_hashes: Arc<StateHashes>,
     pub verifier: Arc<Verifier>,
     pub hash_requests: HashRequests,
-    /// Number of resyncs that replaced this node's quarantined database.
+    /// See [`DatabaseHealth::resyncs`].
     pub resyncs: AtomicU64,
     /// Number of databases from other nodes that this node has installed, as a snapshot or in a resync.
     pub installs: AtomicU64,
     sqlite_version: String,
     /// See [`HealthReport::cluster_version_max`].
     cluster_version_max: u32,
-    origin: Mutex<Option<DatabaseOrigin>>,
-    /// The entry of this node's own term for which a majority has computed another result; see [`Self::is_outvoted`].
-    outvoted_index: Mutex<Option<u64>>,
+    /// Why the last attempt to resync has failed, while a resync is needed.
+    pub resync_failure: Mutex<Option<ResyncFailure>>,
+    /// The index of the last entry that has blocked this process, or 0.
+    pub last_blocked_index: AtomicU64,
     /// See [`HealthReport::users_digest`].
     pub users_digest: Mutex<Option<u64>>,
     /// The fitness that this node reports to its peers.
@@ -158,34 +161,22 @@ pub(crate) struct ReplicaHealth {
 }
 
 impl ReplicaHealth {
-    /// Loads the quarantine state and the origin of the current generation from the data directory.
+    /// Loads the state of the current generation from the data directory.
     pub(crate) fn open(config: &Config, databases: &Databases) -> Result<Self, Error> {
         let current = databases.current();
         let quarantine = Quarantine::open(&config.dir, current.number())?;
-        let origin = match DatabaseOrigin::read(current.dir())? {
-            OriginStatus::Local => None,
-            OriginStatus::Received(origin) => Some(origin),
-            OriginStatus::Unusable(reason) => {
-                quarantine.enter(current.number(), &reason);
-                None
-            }
-        };
-        let verifier = Arc::new(Verifier::open(&config.dir, current.number()));
-        let unreproduced_commit = UnreproducedCommit::open(&config.dir)?;
-        // The previous process may have stopped before a verification could determine which node has diverged.
-        if unreproduced_commit.description().is_some() {
-            verifier.request_pass(UNREPRODUCED_REASON);
+        if is_placeholder(&current)? {
+            quarantine.enter(current.number(), PLACEHOLDER_REASON);
         }
         Ok(Self {
             quarantine,
             corruption: Arc::new(KnownCorruption::open(&config.dir, &current)?),
             checksums: databases.checksums().clone(),
             pending_feed_reset: PendingFeedReset::open(&config.dir)?,
-            unreproduced_commit,
-            verifier,
+            unreproduced_commit: UnreproducedCommit::open(&config.dir)?,
+            verifier: Arc::new(Verifier::open(&config.dir, current.number())),
             sqlite_version: config.sqlite_version.clone(),
             cluster_version_max: config.cluster_version_max.number(),
-            origin: Mutex::new(origin),
             ..Self::default()
         })
     }
@@ -245,7 +236,7 @@ impl ReplicaHealth {
     /// quarantine and verification state are set. The caller fills in the other fields.
     pub(crate) fn report(&self) -> HealthReport {
         let fitness = *self.fitness.lock();
-        let origin = self.origin.lock().clone();
+        let resync_failure = self.resync_failure.lock().clone();
         HealthReport {
             fitness,
             users_digest: *self.users_digest.lock(),
@@ -254,10 +245,11 @@ impl ReplicaHealth {
             is_suspect: self.verifier.is_pass_requested(),
             is_corrupt: self.describe_corruption().is_some(),
             is_unconfirmed: self.checksums.get().is_unconfirmed(),
-            mismatch: self.unreproduced_commit.report(),
+            unreproduced_index: self.unreproduced_index(),
+            is_resync_failing: resync_failure.is_some(),
+            lacks_space_for_resync: matches!(resync_failure, Some(ResyncFailure::NoSpace { .. })),
+            last_pass: self.verifier.last_pass(),
             pass: self.verifier.report(),
-            source: origin.as_ref().map(|origin| origin.source.0),
-            root: origin.as_ref().map(|origin| origin.root.0),
             sqlite_version: self.sqlite_version.clone(),
             cluster_version_max: self.cluster_version_max,
             release: RELEASE.to_owned(),
@@ -281,9 +273,20 @@ impl ReplicaHealth {
         }
     }
 
-    /// Returns the [`DatabaseOrigin::root`] of this node's database, or `None` if it is not an unconfirmed copy.
-    pub(crate) fn origin_root(&self) -> Option<NodeId> {
-        self.origin.lock().as_ref().map(|origin| origin.root)
+    /// Returns the last entry through `applied` that has blocked this node or a voter, or that one of them has
+    /// overridden. A voter that is still joining counts too.
+    pub(crate) fn find_unreproduced_index(&self, applied: u64) -> Option<u64> {
+        let peers = self.peers();
+        let voters = peers.members.iter().filter(|member| member.voter);
+        let reported = voters.filter_map(|member| Some(peers.get(member.peer.id)?.unreproduced_index));
+        let indexes = reported.chain([self.unreproduced_index()]);
+        indexes.filter(|index| (1..=applied).contains(index)).max()
+    }
+
+    /// See [`HealthReport::unreproduced_index`].
+    fn unreproduced_index(&self) -> u64 {
+        let last_blocked_index = self.last_blocked_index.load(Ordering::Relaxed);
+        last_blocked_index.max(self.unreproduced_commit.last_index())
     }
 
     /// Returns the peers' latest reports.
@@ -314,7 +317,6 @@ impl ReplicaHealth {
                 is_unchecked: checksums.is_unchecked(),
             },
             resyncs: self.resyncs.load(Ordering::Relaxed),
-            effect: self.state_hashes.last(HashKind::Effect),
             content: self.state_hashes.last(HashKind::Content),
             internal_state: self.state_hashes.last(HashKind::InternalState),
             integrity_check: self.state_hashes.last(HashKind::IntegrityCheck),
@@ -324,52 +326,55 @@ impl ReplicaHealth {
         }
     }
 
-    /// Returns whether `current` is quarantined because of its content, and is not the placeholder of a lost database.
-    pub(crate) fn is_worth_keeping(&self, current: &Generation) -> bool {
-        let is_suspect = self
-            .quarantine
-            .reason()
-            .is_some_and(|reason| reason != REQUESTED_RESYNC_REASON && !reason.starts_with(BLOCKED_ENTRY_REASON));
-        is_suspect && !matches!(describe_missing_data(current), Ok(Some(_)))
+    /// Prepares to replace the current database, which has applied the entries through `last_index`. Keeps that
+    /// database if it is quarantined, or if it has computed another result for the `blocked` entry. Blocks on the disk.
+    ///
+    /// Returns the description of the repair, which must be passed to [`Self::reset_after_switch`].
+    ///
+    /// # Errors
+    ///
+    /// Fails on a disk error, in which case the database must not be replaced.
+    pub(crate) fn prepare_switch(
+        &self,
+        databases: &Databases,
+        last_index: u64,
+        blocked: Option<BlockedEntry>,
+    ) -> Result<Option<String>, sqlite::Error> {
+        let differing = blocked.filter(|blocked| blocked.has_different_result());
+        let reason = match (self.quarantine.reason(), differing) {
+            (Some(reason), _) => reason,
+            (None, Some(BlockedEntry { index, .. })) => sqlite::Error::DifferentResult { index }.to_string(),
+            (None, None) => return Ok(blocked.map(|entry| format!("this node could not apply entry {}", entry.index))),
+        };
+        if matches!(is_placeholder(&databases.current()), Ok(true)) {
+            return Ok(Some(reason));
+        }
+        let kept = FormerDatabase::keep(databases, last_index)?;
+        Ok((reason != REQUESTED_RESYNC_REASON).then(|| format!("{reason}; {kept}")))
     }
 
-    /// Resets the health state after `current` has durably replaced this node's database.
-    pub(crate) fn reset_after_switch(&self, current: &Generation) -> Result<(), Error> {
+    /// Resets the health state after `current` has durably replaced this node's database. `repair` is the result of
+    /// [`Self::prepare_switch`].
+    pub(crate) fn reset_after_switch(&self, current: &Generation, repair: Option<String>) {
         self.verifier.set_generation(current.number());
-        {
-            let mut origin = self.origin.lock();
-            self.state_hashes.clear();
-            *origin = match DatabaseOrigin::read(current.dir())? {
-                OriginStatus::Received(origin) => Some(origin),
-                // The origin file was written just before the switch, so these cases are unexpected. If the file is
-                // corrupt, the next startup detects that and enters quarantine.
-                OriginStatus::Local | OriginStatus::Unusable(_) => None,
-            };
-            // A received database shares one vote with its source until it is verified. A new or lagging node waits for
-            // the next scheduled pass, because every node has to read its whole database. After a quarantine, another
-            // fault is more likely, and could be repaired automatically only with an independent vote.
-            let awaits_confirmation = self.unreproduced_commit.find_index_before_join().is_some();
-            self.verifier
-                .is_suspect
-                .store(self.quarantine.is_active() || awaits_confirmation, Ordering::Relaxed);
-        }
-        self.unreproduced_commit.clear_report();
-        *self.outvoted_index.lock() = None;
+        self.state_hashes.clear();
+        // A verification shows whether a repair has worked. Any other node waits for the next scheduled pass, because
+        // every node has to read its whole database.
+        let is_quarantined = self.quarantine.is_active();
+        self.verifier.is_suspect.store(is_quarantined, Ordering::Relaxed);
         // A node that is not in quarantine had no intact copy to compare with, and may have received the same corruption.
-        if self.quarantine.is_active() {
+        if is_quarantined {
             self.corruption.clear();
         }
         self.corruption.store_corrupt_pages(current);
-        // A snapshot that only skips entries is not a repair, and may lack the leader's result too.
-        let is_repair = |reason: String| !reason.starts_with(BLOCKED_ENTRY_REASON);
-        if self.quarantine.reason().is_some_and(is_repair) {
-            self.unreproduced_commit.clear();
+        *self.resync_failure.lock() = None;
+        if let Some(description) = repair {
+            self.former_database.record_repair(description);
         }
         if let Err(error) = self.quarantine.leave() {
             // The leftover quarantine file is harmless, because it refers to the previous generation.
             warn!(%error, "could not remove obsolete quarantine file");
         }
-        Ok(())
     }
 
     /// Ends any quarantine of the `current` database, which has the last copy of a write and is now the cluster's only
@@ -378,7 +383,7 @@ impl ReplicaHealth {
         let Some(reason) = self.quarantine.reason() else {
             return Ok(());
         };
-        if describe_missing_data(current)?.is_some() {
+        if is_placeholder(current)? {
             return Ok(());
         }
         warn!(%reason, "ending the quarantine because the cluster was recovered from this node; check its data");
@@ -386,62 +391,21 @@ impl ReplicaHealth {
         self.quarantine.leave()
     }
 
-    /// Records that peers have confirmed this node's hashes in the pass that ended at `index`, so that a received database
-    /// counts as an independent vote in consistency checks from now on. `epoch` identifies the database from which the
-    /// hashes were computed. Does nothing if that database has since been replaced.
-    pub(crate) fn mark_confirmed(&self, epoch: u64, index: u64) {
-        let mut origin = self.origin.lock();
-        if self.state_hashes.epoch() != epoch {
-            return;
-        }
-        if let Some(origin) = origin.take() {
-            origin.remove();
-        }
-        drop(origin);
-        let pass = self.verifier.report();
-        if pass.finished_index == index {
-            self.unreproduced_commit.confirm(pass.pass_index);
-        }
+    /// Durably records that this node is about to apply the entries from `index` through `last_index` with its own
+    /// results. Blocks for four fsyncs.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a file cannot be written, in which case the override must not begin.
+    pub(crate) fn record_override(&self, index: u64, last_index: u64) -> Result<(), Error> {
+        self.unreproduced_commit.record(index, last_index)?;
+        self.pending_feed_reset.record(ResetCause::Override)
     }
-
-    /// Records that this node could not reproduce the leader's result, and requests a verification. The node does not
-    /// enter quarantine, because the leader may be the node that has diverged.
-    pub(crate) fn record_mismatch(&self, mismatch: &Mismatch, membership: OwnMembership) -> Result<(), sqlite::Error> {
-        if self.unreproduced_commit.record(mismatch, membership)? {
-            self.verifier.request_pass(UNREPRODUCED_REASON);
-        }
-        Ok(())
-    }
-
-    /// Records that a majority of the voters agree with each other against this leader's result of the entry at `index`.
-    pub(crate) fn mark_outvoted(&self, index: u64) {
-        *self.outvoted_index.lock() = Some(index);
-    }
-
-    /// Returns whether this node has been [outvoted](Self::mark_outvoted), and the verification that decides which nodes
-    /// have diverged has not ended yet. Writes that it acknowledged as the leader would probably be lost.
-    pub(crate) fn is_outvoted(&self) -> bool {
-        let mut outvoted_index = self.outvoted_index.lock();
-        outvoted_index.take_if(|index| {
-            let pass = self.verifier.report();
-            pass.pass_index > *index && !pass.wants_range && pass.reads.is_none()
-        });
-        outvoted_index.is_some()
-    }
-}
-
-/// Returns the reason if the `current` database may be an empty placeholder for a lost database.
-pub(crate) fn describe_missing_data(current: &Generation) -> Result<Option<String>, Error> {
-    Ok(match DatabaseOrigin::read(current.dir())? {
-        OriginStatus::Unusable(reason) => Some(reason),
-        OriginStatus::Local | OriginStatus::Received(_) => None,
-    })
 }
 
 /// Describes a kind of hash for use in messages.
 pub(crate) fn describe_hash_kind(kind: HashKind) -> &'static str {
     match kind {
-        HashKind::Effect => "the effect hash",
         HashKind::Range | HashKind::Content => "the content hash",
         HashKind::InternalState => "the metadata hash (idempotency keys and loads)",
         HashKind::IntegrityCheck | HashKind::FullTextCheck => "SQLite's integrity check",

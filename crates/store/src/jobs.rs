@@ -21,6 +21,10 @@ const LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// that keep failing therefore do not count.
 const PROGRESS_WINDOW: Duration = Duration::from_secs(5);
 
+/// A transfer has stalled if it takes no step for this long. This is generous, because an fsync and the installation
+/// report no progress.
+pub(crate) const STEP_TIME_MAX: Duration = Duration::from_secs(10 * 60);
+
 /// The purpose of a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JobKind {
@@ -174,6 +178,22 @@ impl Jobs {
             state.kind == JobKind::ReceiveDatabase
                 && state.progressed_at.elapsed() < PROGRESS_WINDOW
                 && state.progressed_at - state.started_at >= PROGRESS_WINDOW
+        })
+    }
+
+    /// Returns whether a transfer to this node is running, and has taken a step within [`STEP_TIME_MAX`].
+    pub(crate) fn has_incoming_transfer(&self) -> bool {
+        self.running().iter().any(|job| {
+            let state = job.0.lock();
+            state.kind == JobKind::ReceiveDatabase && state.progressed_at.elapsed() < STEP_TIME_MAX
+        })
+    }
+
+    /// Returns whether this node has received all pages of a database, and is checking or installing it.
+    pub(crate) fn is_installing_database(&self) -> bool {
+        self.running().iter().any(|job| {
+            let state = job.0.lock();
+            state.kind == JobKind::ReceiveDatabase && matches!(state.phase, JobPhase::Checking | JobPhase::Installing)
         })
     }
 

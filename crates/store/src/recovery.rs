@@ -26,7 +26,7 @@ use crate::error::{DataDirError, Error, error_chain};
 use crate::executor::Executor;
 use crate::health::ReplicaHealth;
 use crate::health::corruption::CORRUPT_PAGE_HINT;
-use crate::health::origin::DatabaseOrigin;
+use crate::health::placeholder::mark_placeholder;
 use crate::member::NodeId;
 use crate::raft::ClusterMembership;
 use crate::raft::log::storage;
@@ -313,7 +313,7 @@ impl<'a> DatabaseRecovery<'a> {
         let pending = self.databases.begin_generation()?;
         let placeholder = ReplicaDatabase::open(&pending.database(), self.databases.options())?;
         placeholder.make_placeholder(purged, membership, membership_at)?;
-        DatabaseOrigin::record_placeholder(pending.dir())?;
+        mark_placeholder(pending.dir())?;
         let (generation, kept_dir) = self.databases.switch_keeping_previous(pending)?;
         let reason = format!(
             "this node's database was unusable and has been kept in {}: {}",

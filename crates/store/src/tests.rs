@@ -4,8 +4,8 @@ use apply::recovery_hints::{HINTS_FORMAT, HintsRecord};
 
 use crate::environment::crash_guard::{CRASH_FORMAT, CrashHistory};
 use crate::health::corruption::{CORRUPTION_FORMAT, CorruptionRecord};
-use crate::health::feed_reset::FEED_RESET_FORMAT;
-use crate::health::origin::{ORIGIN_FORMAT, OriginRecord};
+use crate::health::feed_reset::{FEED_RESET_FORMAT, FeedResetRecord};
+use crate::health::placeholder::PLACEHOLDER_FORMAT;
 use crate::health::quarantine::{QUARANTINE_FORMAT, QuarantineRecord};
 use crate::health::unreproduced::{UNREPRODUCED_FORMAT, UnreproducedRecord};
 use crate::health::verification::{VERIFICATION_FORMAT, VerificationRecord};
@@ -20,9 +20,9 @@ fn frozen_format_of_state_files() {
     fixtures::check_message::<CorruptionRecord>("file-corruption");
     fixtures::check_message::<CrashHistory>("file-crash");
     fixtures::check_message::<EvidenceRecord>("file-evidence");
+    fixtures::check_message::<FeedResetRecord>("file-feed-reset");
     fixtures::check_message::<NodeIdentity>("file-identity");
     fixtures::check_message::<LastCopyRecord>("file-last-copy");
-    fixtures::check_message::<OriginRecord>("file-origin");
     fixtures::check_message::<QuarantineRecord>("file-quarantine");
     fixtures::check_message::<HintsRecord>("file-recall");
     fixtures::check_message::<UnreproducedRecord>("file-unreproduced");
@@ -37,7 +37,7 @@ fn frozen_format_of_state_files() {
         ("feed-reset", FEED_RESET_FORMAT),
         ("identity", IDENTITY_FORMAT),
         ("last-copy", LAST_COPY_FORMAT),
-        ("origin", ORIGIN_FORMAT),
+        ("placeholder", PLACEHOLDER_FORMAT),
         ("quarantine", QUARANTINE_FORMAT),
         ("recall", HINTS_FORMAT),
         ("unreproduced", UNREPRODUCED_FORMAT),

@@ -17,7 +17,6 @@ const METHODS_MAX: usize = 40;
 /// only fall,** and no type may be added.
 const LARGE_TYPES: &[(&str, &str, usize)] = &[
     ("tests/tools/simulator", "Grammar", 74),
-    ("tests/tools/simulator", "Machine", 41),
     ("tests/tools/simulator", "Nemesis", 43),
     ("tests/tools/simulator", "World", 53),
 ];

@@ -11,6 +11,8 @@
 //!                        ▼
 //!                     rollback ──► reapply each entry so far in its own transaction
 //! ```
+//!
+//! An entry whose result differs from the logged one also ends its transaction; see [`crate::result_check`].
 
 use std::slice;
 
@@ -22,6 +24,7 @@ use sqlite::write::vacuum;
 use sqlite::write::vacuum::VacuumRequest;
 use sqlite::{Error, RetryState, SavepointPolicy, reply_bytes};
 use tokio::time::Instant;
+use tracing::warn;
 
 use crate::applier::Applier;
 use crate::entry::{Entry, EntryOutcome, as_load, as_write, runs_outside_transaction, with_entry_index};
@@ -29,6 +32,7 @@ use crate::idempotency::KeyLookup;
 use crate::participants::Participants;
 use crate::publisher::Publication;
 use crate::replica::ReplicaDatabase;
+use crate::result_check::DifferencePolicy;
 use crate::transaction::entry::{apply_committed_entry, record_vacuum, skip_failed_entry};
 use crate::transaction::load::{LoadOutcome, LoadedDatabase, apply_committed_load, reject_load};
 use crate::transaction::{ApplyTransaction, REPLIES_BYTES_MAX};
@@ -83,9 +87,7 @@ impl Applier {
             Ok(()) => self.advance_checkpoint(),
             Err(error) => {
                 // Keep only the replies of entries that committed before the failure.
-                let through = self.applied().position;
-                let done = batch.iter().take_while(|entry| Some(entry.position) <= through);
-                replies.truncate(done.count());
+                replies.truncate(count_applied(self, batch));
                 recover_from(self, &error).and(Err(error))
             }
         };
@@ -117,53 +119,120 @@ fn recover_from(applier: &mut Applier, error: &Error) -> Result<(), Error> {
     }
 }
 
+/// Applies a prefix of `batch`. An entry whose result differs from the logged one gets a second try.
 fn apply_entries(applier: &mut Applier, batch: &[Entry], replies: &mut Vec<WriteReply>) -> Result<(), Error> {
-    let mut rest = batch;
+    // The offset in `batch` of the entry whose first try has failed.
+    let mut differing = None;
     let mut bytes = 0;
-    while let Some(first) = rest.first()
-        && bytes < REPLIES_BYTES_MAX
-    {
-        let missing_extension = applier.database.writer.options().extensions.check_none_missing().err();
-        // While this node is missing an extension that the cluster has enabled, entries that access user data have
-        // to wait, but other entries (such as a settings change that disables the extension) can proceed. Entries
-        // are therefore checked one at a time.
-        let count_max = if missing_extension.is_some() { 1 } else { rest.len() };
-        if let Some(missing_extension) = missing_extension
-            && first.runs_client_sql()
-        {
-            return Err(missing_extension);
+    while replies.len() < batch.len() && bytes < REPLIES_BYTES_MAX {
+        let start = replies.len();
+        if differing.take_if(|offset| *offset == start).is_some() {
+            retry_on_new_connection(applier, &batch[start], replies)?;
+        } else {
+            match apply_next_entries(applier, &batch[start..differing.unwrap_or(batch.len())], replies) {
+                Err(Error::DifferentResult { index })
+                    if applier.participants.results.policy != DifferencePolicy::Refuse =>
+                {
+                    applier.undo_transaction()?;
+                    replies.truncate(count_applied(applier, batch));
+                    differing = batch.iter().position(|entry| entry.position.index == index);
+                }
+                applied => applied?,
+            }
         }
-        // After a crash, the crash guard limits the batch size and blocks any entry that keeps crashing the
-        // process.
-        let admitted_count = match &applier.crash_guard {
-            Some(guard) => guard.allowed_batch_len(first.position.index, count_max)?,
-            None => count_max,
-        };
-        if runs_outside_transaction(first) {
-            replies.push(apply_outside_transaction(applier, first)?);
-            rest = &rest[1..];
-            continue;
-        }
-        let shared = rest[..admitted_count]
-            .iter()
-            .take_while(|entry| !runs_outside_transaction(entry));
-        let shared_count = shared.count();
-        let applied_count = apply_in_shared_transaction(applier, &rest[..shared_count], replies)?;
-        bytes += replies[replies.len() - applied_count..]
-            .iter()
-            .map(reply_bytes)
-            .sum::<usize>();
-        rest = &rest[applied_count..];
+        bytes += replies[start..].iter().map(reply_bytes).sum::<usize>();
     }
     Ok(())
 }
 
-/// Applies a prefix of `entries`, in one transaction if possible, and returns the length of that prefix.
+/// Returns how many entries at the start of `batch` have been published.
+fn count_applied(applier: &Applier, batch: &[Entry]) -> usize {
+    let through = applier.applied().position;
+    batch.iter().take_while(|entry| Some(entry.position) <= through).count()
+}
+
+/// Reopens the write connection, and applies `entry`, which has had another result than the logged one.
+fn retry_on_new_connection(applier: &mut Applier, entry: &Entry, replies: &mut Vec<WriteReply>) -> Result<(), Error> {
+    applier.database.replace_connection()?;
+    fault!(
+        PublishBeforeComparing,
+        return publish_despite_difference(applier, entry, replies)
+    );
+    apply_next_entries(applier, slice::from_ref(entry), replies)?;
+    applier.retried_entries.inc();
+    warn!(
+        index = entry.position.index,
+        "log entry had the leader's result only on a new connection; please report this as a bug"
+    );
+    Ok(())
+}
+
+/// Fault injection for the simulator: reports that `entry` has another result only after publishing that result.
+#[cfg(all(debug_assertions, feature = "mutations"))]
+fn publish_despite_difference(
+    applier: &mut Applier,
+    entry: &Entry,
+    replies: &mut Vec<WriteReply>,
+) -> Result<(), Error> {
+    let difference = match apply_next_entries(applier, slice::from_ref(entry), replies) {
+        Err(difference @ Error::DifferentResult { .. }) => difference,
+        result => return result,
+    };
+    applier.undo_transaction()?;
+    let keep_result = DifferencePolicy::OverrideThrough(entry.position);
+    let policy = std::mem::replace(&mut applier.participants.results.policy, keep_result);
+    let applied = apply_next_entries(applier, slice::from_ref(entry), replies);
+    applier.participants.results.policy = policy;
+    applied.and(Err(difference))
+}
+
+/// Applies at least the first of `entries`, and any further entries that can share its transaction.
+fn apply_next_entries(applier: &mut Applier, entries: &[Entry], replies: &mut Vec<WriteReply>) -> Result<(), Error> {
+    let first = &entries[0];
+    let missing_extension = applier.database.writer.options().extensions.check_none_missing().err();
+    // While this node is missing an extension that the cluster has enabled, entries that access user data have to
+    // wait, but other entries (such as a settings change that disables the extension) can proceed. Entries are
+    // therefore checked one at a time.
+    let count_max = if missing_extension.is_some() { 1 } else { entries.len() };
+    if let Some(missing_extension) = missing_extension
+        && first.runs_client_sql()
+    {
+        return Err(missing_extension);
+    }
+    // After a crash, the crash guard limits the batch size and blocks any entry that keeps crashing the process.
+    let admitted_count = match &applier.crash_guard {
+        Some(guard) => guard.allowed_batch_len(first.position.index, count_max)?,
+        None => count_max,
+    };
+    if runs_outside_transaction(first) {
+        replies.push(apply_outside_transaction(applier, first)?);
+        return Ok(());
+    }
+    let shared_count = count_shareable(&entries[..admitted_count]);
+    apply_in_shared_transaction(applier, &entries[..shared_count], replies)
+}
+
+/// Returns how many entries at the start of `entries` can share a transaction.
+fn count_shareable(entries: &[Entry]) -> usize {
+    // The leader logs no result if SQLite has rejected its commit. One of those entries will be skipped, so a later
+    // entry would have another result if it ran before that is decided.
+    let mut may_be_rejected = false;
+    for (count, entry) in entries.iter().enumerate() {
+        let is_compared = entry.leader_result().is_some();
+        if runs_outside_transaction(entry) || may_be_rejected && is_compared {
+            return count;
+        }
+        may_be_rejected |= entry.runs_client_sql() && !is_compared;
+    }
+    entries.len()
+}
+
+/// Applies a prefix of `entries`, in one transaction if possible.
 fn apply_in_shared_transaction(
     applier: &mut Applier,
     entries: &[Entry],
     replies: &mut Vec<WriteReply>,
-) -> Result<usize, Error> {
+) -> Result<(), Error> {
     debug_assert!(
         !entries.iter().any(runs_outside_transaction),
         "an entry needs its own transaction"
@@ -180,7 +249,6 @@ fn apply_in_shared_transaction(
             RetryState::default(),
         )? {
             EntryOutcome::Applied(reply) | EntryOutcome::Decided(reply, _) | EntryOutcome::Dropped(reply) => {
-                transaction.record_state_hash_if_due();
                 bytes += reply_bytes(&reply);
                 replies.push(reply);
             }
@@ -191,7 +259,7 @@ fn apply_in_shared_transaction(
                 replies.truncate(replies_start);
                 apply_separately(applier, &entries[..earlier_count], replies)?;
                 replies.push(apply_in_own_transaction(applier, entry, savepoint_policy, retry_state)?);
-                return Ok(earlier_count + 1);
+                return Ok(());
             }
         }
         if bytes >= REPLIES_BYTES_MAX || transaction.must_commit() {
@@ -201,8 +269,7 @@ fn apply_in_shared_transaction(
     let executed = &entries[..replies.len() - replies_start];
     let committed = transaction.commit()?;
     if let Ok(publication) = &committed {
-        publish(applier, publication)?;
-        return Ok(executed.len());
+        return publish(applier, publication);
     }
     // Something failed only at commit time, e.g. a virtual table. Commit the entries separately to find out which entry
     // is responsible.
@@ -214,8 +281,7 @@ fn apply_in_shared_transaction(
             return fail_whole_batch(applier, executed, error, replies);
         }
     );
-    apply_separately(applier, executed, replies)?;
-    Ok(executed.len())
+    apply_separately(applier, executed, replies)
 }
 
 /// Fault injection for the simulator: treats a failed commit as a failure of every entry in the batch instead of
@@ -226,11 +292,11 @@ fn fail_whole_batch(
     entries: &[Entry],
     error: &SqlError,
     replies: &mut Vec<WriteReply>,
-) -> Result<usize, Error> {
+) -> Result<(), Error> {
     for entry in entries {
         replies.push(apply_as_failed(applier, entry, error.clone())?);
     }
-    Ok(entries.len())
+    Ok(())
 }
 
 /// Applies each of `entries` in its own transaction, after their shared transaction has been rolled back.
@@ -360,16 +426,12 @@ fn install_loaded_database(
         .prepare_reset(&applier.database.writer, index, clock_us);
     applier.replace_database(|| generations.switch(pending))?;
     let writer = &applier.database.writer;
-    let Participants {
-        changes, hashes, loads, ..
-    } = &mut applier.participants;
+    let Participants { changes, loads, .. } = &mut applier.participants;
     if writer.captures_changes()
         && let Some(reset) = changes.commit(index)
     {
         reset.publish();
     }
-    hashes.record_if_due(writer.committed());
-    hashes.commit().publish();
     loads.remove_file(load.load_id).map_err(Error::into_fatal)
 }
 
@@ -425,7 +487,6 @@ fn publish_entry(
 }
 
 fn publish(applier: &mut Applier, publication: &Publication) -> Result<(), Error> {
-    applier.participants.results.report_mismatches()?;
     applier.publisher.publish(publication)?;
     applier.status.report_applied(&applier.database);
     Ok(())

@@ -12,7 +12,6 @@ use sqlite::{ContentSnapshot, DatabaseOptions, GenerationStore, QueryCancelToken
 use super::{Applier, ApplierParts, Position, ReplicaDatabase};
 use crate::checkpoint::CheckpointOptions;
 use crate::entry::{Entry, EntryBody};
-use crate::hooks::MismatchList;
 
 mod changes;
 mod checkpoints;
@@ -82,14 +81,9 @@ impl Fixture {
         });
     }
 
-    /// Restarts the applier, and returns the list to which it adds its mismatches.
-    fn record_mismatches(&mut self) -> Arc<MismatchList> {
-        let mismatches = Arc::new(MismatchList::default());
-        self.reopen_with(|_| ApplierParts {
-            mismatch_recorder: Some(mismatches.clone()),
-            ..ApplierParts::default()
-        });
-        mismatches
+    /// Returns how many entries have had the logged result only at the second try.
+    fn count_retries(&mut self) -> u64 {
+        self.applier().retried_entries.get()
     }
 
     fn wal_bytes(&mut self) -> u64 {

@@ -1,6 +1,6 @@
 //! Tests that only a limited number of hashes of each kind are kept, and at most one hash per kind and index.
 
-use super::{EFFECT_HASHES_MAX, HashKind, StateHash, StateHashes, VERIFICATIONS_MAX};
+use super::{HashKind, RANGES_MAX, StateHash, StateHashes, VERIFICATIONS_MAX};
 
 fn state_hash(kind: HashKind, index: u64, hash: u64) -> StateHash {
     StateHash { kind, index, hash }
@@ -9,19 +9,19 @@ fn state_hash(kind: HashKind, index: u64, hash: u64) -> StateHash {
 #[test]
 fn new_hash_replaces_hash_with_same_kind_and_index() {
     let state_hashes = StateHashes::default();
-    state_hashes.record(state_hash(HashKind::Effect, 256, 1));
+    state_hashes.record(state_hash(HashKind::Range, 256, 1));
     state_hashes.record(state_hash(HashKind::Content, 256, 2));
-    state_hashes.record(state_hash(HashKind::Effect, 256, 3));
+    state_hashes.record(state_hash(HashKind::Range, 256, 3));
     assert_eq!(
         state_hashes.all(),
         [
-            state_hash(HashKind::Effect, 256, 3),
+            state_hash(HashKind::Range, 256, 3),
             state_hash(HashKind::Content, 256, 2)
         ]
     );
     assert_eq!(
-        state_hashes.last(HashKind::Effect),
-        Some(state_hash(HashKind::Effect, 256, 3))
+        state_hashes.last(HashKind::Range),
+        Some(state_hash(HashKind::Range, 256, 3))
     );
     assert_eq!(state_hashes.last(HashKind::IntegrityCheck), None);
     state_hashes.clear();
@@ -31,8 +31,8 @@ fn new_hash_replaces_hash_with_same_kind_and_index() {
 #[test]
 fn oldest_hash_of_each_kind_is_evicted_first() {
     let state_hashes = StateHashes::default();
-    let capacity = EFFECT_HASHES_MAX as u64;
-    (0..capacity + 5).for_each(|index| state_hashes.record(state_hash(HashKind::Effect, index, index)));
+    let capacity = RANGES_MAX as u64;
+    (0..capacity + 5).for_each(|index| state_hashes.record(state_hash(HashKind::Range, index, index)));
     (0..20).for_each(|index| state_hashes.record(state_hash(HashKind::Content, index, index)));
     let kept = |kind| {
         state_hashes
@@ -41,7 +41,7 @@ fn oldest_hash_of_each_kind_is_evicted_first() {
             .filter(move |state_hash| state_hash.kind == kind)
     };
     assert_eq!(
-        kept(HashKind::Effect)
+        kept(HashKind::Range)
             .map(|state_hash| state_hash.index)
             .collect::<Vec<_>>(),
         (5..capacity + 5).collect::<Vec<_>>()

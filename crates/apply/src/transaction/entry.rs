@@ -24,10 +24,10 @@ pub(crate) fn apply_committed_entry(
     let scope = transaction.begin_committed_entry(entry);
     let outcome = apply_entry(transaction, entry, Finality::Committed, savepoint_policy, retry_state)?;
     if matches!(outcome, EntryOutcome::Dropped(_)) {
-        transaction.report_dropped_transaction(entry);
+        transaction.check_may_drop(entry)?;
     }
     if !matches!(outcome, EntryOutcome::Retry(..)) {
-        transaction.check_result(entry, scope);
+        transaction.check_result(entry, scope)?;
     }
     Ok(outcome)
 }
@@ -43,12 +43,12 @@ pub(crate) fn skip_failed_entry(
     let reply = match entry.action() {
         // The leader proposes a verdict only if its own commit has succeeded.
         Some(CommandAction::Transaction(commit)) if entry.verdict().is_some() => {
-            transaction.report_dropped_transaction(entry);
+            transaction.check_may_drop(entry)?;
             interactive::drop_transaction(transaction, entry, commit)?
         }
         _ => with_entry_index(WriteReply::from(error), entry),
     };
-    transaction.check_result(entry, scope);
+    transaction.check_result(entry, scope)?;
     Ok(reply)
 }
 
@@ -95,11 +95,7 @@ pub(super) fn apply_entry(
             WriteReply::default()
         }
         EntryBody::Command(command) => match &command.action {
-            None | Some(CommandAction::RaiseVersion(_)) => WriteReply::default(),
-            Some(CommandAction::Verify(_)) => {
-                participants.hashes.record(write.state());
-                WriteReply::default()
-            }
+            None | Some(CommandAction::RaiseVersion(_) | CommandAction::Verify(_)) => WriteReply::default(),
             Some(CommandAction::Write(request)) => {
                 return apply_write(transaction, entry, request, savepoint_policy, retry_state);
             }

@@ -101,7 +101,6 @@ impl<'a> LeaderTransaction<'a> {
             effect_hash: self.state().effect,
             row_hash: scope.finish(),
         };
-        self.transaction.record_state_hash_if_due();
         let executed = &mut self.executed;
         executed.reply_bytes += reply_bytes(&reply);
         if let EntryBody::Command(command) = &entry.body {

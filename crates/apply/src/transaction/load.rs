@@ -92,7 +92,7 @@ pub(crate) fn apply_committed_load<'a>(
         LoadPlan::RunScript => run_script(transaction, entry, load)?,
         LoadPlan::Replace(generations) => return prepare_database(transaction, entry, load, generations),
     };
-    transaction.check_result(entry, scope);
+    transaction.check_result(entry, scope)?;
     Ok(LoadOutcome::InTransaction(transaction, reply))
 }
 

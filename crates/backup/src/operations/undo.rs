@@ -32,6 +32,11 @@ use crate::timestamp::format_rfc3339;
 /// Number of bytes that are read from the Raft log at a time.
 const LOG_READ_BYTES: usize = 1 << 20;
 
+/// An undo replays every entry up to the present, so neither a later backup nor `--force` gets it past an entry whose
+/// result cannot be reproduced.
+const MISMATCH_ADVICE: &str = "an undo cannot skip that entry; to repair rows by hand, copy them with quorlite restore \
+    tables TABLE --before ENTRY --suffix _old";
+
 /// The entries to undo, and how.
 #[derive(Clone, Debug)]
 pub struct UndoRequest {
@@ -184,7 +189,7 @@ impl Backups {
         progress: &Progress,
     ) -> Result<PlannedUndo<'_>, Error> {
         let present = self.fetch_present_index(caller).await?;
-        let mut reader = self.open(caller, &RestoreRequest::default(), Selector::Own).await?;
+        let mut reader = self.open_for_undo(caller).await?;
         // A vacuumed backup has other hidden rowids, and no log position.
         let unusable = reader.catalog.backups.iter().filter(|backup| !backup.is_replayable);
         reader.catalog.lost.extend(unusable);
@@ -251,6 +256,12 @@ impl Backups {
         run_on_copy(replay, plan).await
     }
 
+    async fn open_for_undo(&self, caller: &Caller) -> Result<Reader<'_>, Error> {
+        let mut reader = self.open(caller, &RestoreRequest::default(), Selector::Own).await?;
+        reader.mismatch_advice = MISMATCH_ADVICE;
+        Ok(reader)
+    }
+
     /// Waits until this node has applied every acknowledged write, and returns its applied index.
     async fn fetch_present_index(&self, caller: &Caller) -> Result<u64, Error> {
         let node = self.service.node();
@@ -278,7 +289,7 @@ impl Backups {
                     .map_err(fail)?
                     .map_err(convert_error)?;
             } else {
-                let reader = self.open(caller, &RestoreRequest::default(), Selector::Own).await?;
+                let reader = self.open_for_undo(caller).await?;
                 replay = replay_archive(&reader, replay, last, progress).await?;
             }
             if replay.index() == index {
@@ -381,6 +392,7 @@ fn send_detail(details: &mpsc::Sender<UndoDetail>, detail: UndoDetail) -> Result
 fn convert_error(error: impl Into<store::Error>) -> Error {
     match error.into() {
         store::Error::Sqlite(sqlite::Error::UndoRefused(reason)) => reject(reason),
+        error @ store::Error::ArchiveMismatch(_) => reject(format!("{error}; {MISMATCH_ADVICE}")),
         error => fail(common::error_chain(&error)),
     }
 }

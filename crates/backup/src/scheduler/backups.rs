@@ -26,6 +26,7 @@ use crate::planner::Planner;
 use crate::retention::Retention;
 use crate::scheduler::head_watch::HeadWatch;
 use crate::scheduler::session::{DELETION_RETRY_DELAY, Notice, Session, View};
+use crate::scheduler::unreproduced::UnreproducedBackups;
 use crate::scheduler::upload::Uploader;
 use crate::status::CompletedBackup;
 use crate::target::Target;
@@ -65,6 +66,7 @@ pub(super) struct BackupTaker<'s> {
     schedule: Schedule,
     retry_at: Instant,
     head_watch: HeadWatch,
+    unreproduced: UnreproducedBackups<'s>,
     deletion_retry_at: Instant,
     /// The version of the catalog on which `latest`, `lacks_plan` and the notices are based.
     reviewed_version: u64,
@@ -92,6 +94,7 @@ impl<'s> BackupTaker<'s> {
             schedule: Schedule::Unknown,
             retry_at: Instant::now(),
             head_watch: HeadWatch::new(session.config.limits.head_check_interval),
+            unreproduced: UnreproducedBackups::new(session),
             deletion_retry_at: Instant::now(),
             reviewed_version: 0,
             latest: None,
@@ -177,11 +180,16 @@ impl<'s> BackupTaker<'s> {
     async fn do_due_work(&mut self) -> Result<(), Error> {
         let extra_reason = self.review().await?;
         let started = Instant::now();
+        let is_unreproduced_due = self.unreproduced.check_due();
+        let extra_reason = extra_reason.or(is_unreproduced_due.then_some("a node could not reproduce an entry"));
         let has_failed_drill = self.session.has_notice(Notice::FailedDrill);
         // An extra backup comes first, because it is taken even while scheduled backups are turned off.
         if let Some(reason) = extra_reason.or(has_failed_drill.then_some("a restore drill has failed")) {
             info!(reason, "taking an extra backup");
             self.uploader.upload(BackupKind::Extra).await?;
+            if is_unreproduced_due {
+                self.unreproduced.record_backup(started);
+            }
             self.session.set_notice(Notice::FailedDrill, None);
             self.remove_expired_objects().await;
         }
@@ -202,6 +210,9 @@ impl<'s> BackupTaker<'s> {
         let session = self.session;
         let revision = self.session.fetch_revision(self.watchdog).await?;
         let content = session.is_used(&revision).await?.then(|| identify_content(&revision));
+        if content.is_some() {
+            self.unreproduced.publish_index();
+        }
         // A backup must become overdue even if the storage cannot be read.
         if self.schedule != Schedule::Unknown {
             self.update_status(content);
@@ -300,7 +311,9 @@ impl<'s> BackupTaker<'s> {
             .unknown
             .as_ref()
             .map(|path| format!("{path} has an unknown format, so restores are rejected"));
-        if let Some(planner) = Planner::for_own_history(catalog, access.clone()) {
+        let planner = Planner::for_own_history(catalog, access.clone());
+        self.unreproduced.review(planner.as_ref().map(Planner::latest_log));
+        if let Some(planner) = planner {
             let log = planner.latest_log();
             let cluster = Some(ClusterId(revision.cluster_id));
             let mut regular = log.backups.iter().copied().filter(|backup| backup.kind.is_regular());

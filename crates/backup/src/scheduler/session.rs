@@ -94,6 +94,7 @@ pub(super) enum Notice {
     UnsortedListings,
     FailedDrill,
     Unrestorable,
+    DeferredBackup,
     Retention,
     Compaction,
 }
@@ -104,7 +105,9 @@ impl Notice {
             // The watchdog reports it.
             Self::Failure => None,
             Self::Conflict => Some(ProblemKind::BackupConflict),
-            Self::UnsortedListings | Self::FailedDrill | Self::Unrestorable => Some(ProblemKind::BackupUnrestorable),
+            Self::UnsortedListings | Self::FailedDrill | Self::Unrestorable | Self::DeferredBackup => {
+                Some(ProblemKind::BackupUnrestorable)
+            }
             Self::Retention | Self::Compaction => Some(ProblemKind::BackupDeletionFailing),
         }
     }

@@ -29,6 +29,7 @@ const LIMITS: SchedulerLimits = SchedulerLimits {
     segment_target_bytes: 256 * 1024,
     head_check_interval: Duration::from_millis(500),
     tick_max: Duration::from_millis(100),
+    unreproduced_backup_interval: Duration::from_secs(60),
 };
 
 const EXPORT: &str = "db/main.gz";

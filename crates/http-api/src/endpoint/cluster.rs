@@ -67,6 +67,7 @@ struct ReportedStatus {
     version: String,
     is_leader: bool,
     quarantine: String,
+    blocked_index: u64,
     applied_index: u64,
     elapsed: Duration,
 }
@@ -113,6 +114,7 @@ async fn describe_node(service: &Service, member: ClusterMember, timeout: Durati
             version: description.version,
             is_leader: description.is_leader,
             quarantine: description.quarantine,
+            blocked_index: description.blocked_index,
             applied_index: description.applied_index,
             elapsed: began.elapsed(),
         }),
@@ -151,6 +153,9 @@ impl NodeReport {
             .boolean(reported.is_some_and(|reported| reported.is_leader));
         if let Some(reported) = reported.filter(|reported| !reported.quarantine.is_empty()) {
             json.key("quarantine").string(&reported.quarantine);
+        }
+        if let Some(reported) = reported.filter(|reported| reported.blocked_index != 0) {
+            json.key("blocked_index").integer(reported.blocked_index);
         }
         if self.member.catching_up {
             json.key("catching_up").boolean(true);
@@ -449,7 +454,8 @@ fn readiness_response(status: StatusCode, lines: &[String]) -> ApiResponse {
 const NOTHING_REAPED_RESPONSE: &str = "{\"snapshots_reaped\":0,\"wals_checkpointed\":0}\n";
 
 const VERIFY_NOTICE: &str = "each node hashes and checks its database from this log index on while writes continue, and reports its \
-     progress and result under store.divergence in /status; a node that differs from the majority is quarantined and resynced";
+     progress and result under store.divergence in /status; voters with different content report the problem \
+     replica_diverged";
 const RESYNC_NOTICE: &str = "this node is quarantined and serves no requests until it has resynced from another node; see store.divergence \
      in /status";
 
@@ -521,7 +527,7 @@ fn json_response(value: &Value) -> ApiResponse {
 /// Replaces this node's database with a copy of the leader's. An operator uses this when the local data is known to be
 /// corrupt or to have diverged. The request is never forwarded to the leader.
 async fn handle_resync(request: &mut ApiRequest, service: &Service) -> HandlerResult {
-    match service.resync(&request.caller) {
+    match service.resync(&request.caller).await {
         Ok(()) => Ok(json_response(&json!({ "message": RESYNC_NOTICE }))),
         Err(error) => Err(failure::operation_error(request, "", &error).into()),
     }

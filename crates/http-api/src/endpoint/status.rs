@@ -650,7 +650,7 @@ fn raft_section(state: &ApiState, status: &NodeStatus) -> Value {
         "applying_index": status.applying.map_or(0, |(index, _)| index),
         "apply_duration": duration::format_duration(status.applying.map_or(Duration::ZERO, |(_, since)| since)),
         "apply_wait_reason": status.apply_wait_reason.as_deref().unwrap_or_default(),
-        "blocked_index": status.blocked_entry.unwrap_or(0),
+        "blocked_index": status.blocked_entry.as_ref().map_or(0, |entry| entry.index),
         "fsm_pending": status.committed.saturating_sub(status.applied.index),
         "last_snapshot_index": status.snapshot.index,
         "last_snapshot_term": status.snapshot.term,
@@ -693,7 +693,6 @@ fn divergence_section(health: &DatabaseHealth) -> Value {
         "last_quarantine": health.last_quarantine,
         "resyncs": health.resyncs,
         "sqlite_versions": health.sqlite_versions,
-        "effect": hash(health.effect),
         "content": hash(health.content),
         "intact": integrity_check.map(|check| check.hash == INTACT && health.corruption.is_none()),
         "verification": {

@@ -58,7 +58,7 @@ pub fn run(arguments: &CheckArguments) -> ExitCode {
             let _ = writeln!(io::stderr(), "could not accept the database: {}", error_chain(&error));
             return ExitCode::from(EXIT_NOT_CHECKED);
         }
-        let _ = writeln!(io::stderr(), "accepted the database");
+        let _ = writeln!(io::stderr(), "rebuilt the page checksums");
     }
     if arguments.reindex {
         let _ = match store::recovery::check::rebuild_indexes(&arguments.directory).map_err(|error| error_chain(&error))

@@ -151,6 +151,9 @@ Any writes that this node has not received will be lost, including acknowledged 
 slow or down while the others were running. If several nodes survive, choose the node whose last entry has the highest
 term, and then the highest index (see quorlited check).
 
+If this node is blocked (the problem result_differs), it applies the blocked entry and all later entries with its own
+results, which can also change or drop acknowledged writes.
+
 Make sure that the other nodes cannot restart. This node will reject them, but a majority of them could continue as the
 old cluster and accept writes. Keep their data until you have confirmed that nothing is missing from this node.
 Then join them to this node with empty data directories.

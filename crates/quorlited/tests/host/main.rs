@@ -11,5 +11,6 @@ mod pages;
 #[allow(dead_code, reason = "each test program uses only some of the helpers")]
 #[path = "../support"]
 mod support {
+    pub mod extension;
     pub mod server;
 }

@@ -1,14 +1,17 @@
 //! Tests nodes with a full disk or read-only temporary directories. A node must report the problem and recover.
 
+use std::cell::Cell;
 use std::io::Read;
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use fake_bucket::{Object, TestBucket};
 use launcher::{TestResponse, TestServer};
 use serde_json::json;
 use test_wait::Wait;
 
-use crate::support::server::temp_data_dir;
+use crate::support::extension::compile_pid_extension;
+use crate::support::server::{assert_same_content, temp_data_dir};
 
 /// A wrapper that runs a command in its own mount namespace, where it may mount file systems.
 const MOUNT_NAMESPACE_WRAPPER: &[&str] = &["unshare", "--user", "--map-root-user", "--mount"];
@@ -309,6 +312,83 @@ async fn deleting_rows_turns_disk_full_into_disk_low() {
     }
     wait_for_problem("disk_full", "disk_low").await;
     server.stop().await;
+}
+
+/// Each disk is 60% full, so a blocked voter has no room for a copy next to its database.
+#[tokio::test]
+async fn blocked_voters_without_room_for_a_copy_rejoin_one_at_a_time() {
+    let temp_dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let library = compile_pid_extension(temp_dir.path());
+    let volume = temp_dir.path().join("volume");
+    std::fs::create_dir(&volume).unwrap();
+    // Every process mounts its own empty volume.
+    let start = async |args: &[&str]| {
+        let mount = format!("mount -t tmpfs -o size=80m t {}", volume.display());
+        let flags = [
+            "-disk-watermark",
+            "4000000",
+            "-extensions-path",
+            library.to_str().unwrap(),
+        ];
+        let args = [&flags, args].concat();
+        TestServer::start_in_shell(&mount, MOUNT_NAMESPACE_WRAPPER, &volume.join("data"), &args).await
+    };
+    let leader = start(&["-node-id", "a"]).await;
+    let join = async |name: &str| {
+        let mut node = start(&["-node-id", name, "-join", &leader.raft]).await;
+        node.expect_alarms();
+        let is_voter = |nodes: &TestResponse| nodes.json()[name]["voter"] == true;
+        leader.wait_for("/nodes", is_voter).await;
+        node
+    };
+    let blocked = [("b", join("b").await), ("c", join("c").await)];
+    write_entry(&leader, "CREATE TABLE file(data); CREATE TABLE t(v)").await;
+    for _ in 0..48 {
+        write_entry(&leader, "INSERT INTO file VALUES(zeroblob(1000000))").await;
+    }
+    write_entry(&leader, "INSERT INTO t VALUES(pid())").await;
+
+    let is_done = Cell::new(false);
+    let load = async {
+        let mut row_count = 1;
+        let mut pace = tokio::time::interval(Duration::from_millis(100));
+        while !is_done.get() {
+            pace.tick().await;
+            write_entry(&leader, "INSERT INTO t VALUES(0)").await;
+            row_count += 1;
+        }
+        row_count
+    };
+    let remedy = async {
+        let mut nodes = Vec::new();
+        for (name, node) in blocked {
+            let needs_space = |problems: &TestResponse| {
+                let problems = problems.json();
+                let mut problems = problems["problems"].as_array().unwrap().iter();
+                problems.any(|problem| problem["name"] == "resync_needs_space" && problem["node"] == name)
+            };
+            let problems = node.wait_for("/quorlite/problems", needs_space).await;
+            assert!(problems.body.contains("more bytes"), "{problems:?}");
+            assert_eq!(node.get("/readyz").await.status, 503);
+            let forwarded = node.get("/db/query?level=linearizable&q=SELECT+max(v)+FROM+t").await;
+            assert_eq!(forwarded.json()["results"][0]["values"], json!([[leader.process_id()]]));
+
+            let body = json!({"id": name}).to_string();
+            let removed = leader.send("DELETE".parse().unwrap(), "/remove", &[], &body).await;
+            assert_eq!(removed.status, 200, "{removed:?}");
+            drop(node);
+            nodes.push(join(name).await);
+        }
+        is_done.set(true);
+        nodes
+    };
+    let (row_count, mut nodes) = tokio::join!(load, remedy);
+    let stored = leader.get("/db/query?q=SELECT+count(*)+FROM+t").await;
+    assert_eq!(stored.json()["results"][0]["values"], json!([[row_count]]));
+    let is_resolved = |problems: &TestResponse| !problems.body.contains("resync_needs_space");
+    leader.wait_for("/quorlite/problems", is_resolved).await;
+    nodes.push(leader);
+    assert_same_content(&nodes).await;
 }
 
 /// Runs a recovery task, and returns the last line of its response, which has the result or the error.

@@ -1,14 +1,14 @@
 //! Tests that a consistency check detects corruption, and that the node resyncs or, without an intact copy, keeps
-//! serving.
+//! serving. Also tests nodes that compute another result for a write than the leader.
 
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use launcher::{Addresses, MISMATCH_MESSAGE, TestServer};
+use launcher::{Addresses, MISMATCH_MESSAGE, TestResponse, TestServer};
 use serde_json::json;
 
 use crate::support::cluster::TestCluster;
-use crate::support::extension::compile_extension;
+use crate::support::extension::{compile_extension, compile_pid_extension};
 use crate::support::server::{assert_same_content, temp_data_dir};
 
 /// A byte string that occurs exactly once in the database, so that the test can find a page to corrupt.
@@ -161,6 +161,39 @@ async fn stale_index_fails_a_statement_and_can_be_repaired_online() {
     assert_eq!(deleted["results"][0]["rows_affected"], 1);
     node.wait_for(status, |response| response.json()["corruption"] == "")
         .await;
+}
+
+#[tokio::test]
+async fn nodes_with_another_result_log_the_normalized_sql_and_copy_the_leader() {
+    let libraries = tempfile::tempdir().unwrap();
+    let library = compile_pid_extension(libraries.path());
+    let mut cluster = TestCluster::form_with(&["-extensions-path", library.to_str().unwrap()]).await;
+    cluster.nodes[1..].iter_mut().for_each(TestServer::expect_alarms);
+    let leader = &cluster.nodes[0];
+    let write = json!([
+        "CREATE TABLE t(a, b, c)",
+        ["INSERT INTO t VALUES(pid(), 'secret literal', ?)", "secret parameter"]
+    ]);
+    let response = leader.post_text("/db/execute", &write.to_string()).await;
+    assert!(!response.contains("error"), "{response}");
+
+    for follower in &cluster.nodes[1..] {
+        let is_resynced = |response: &TestResponse| response.json()["resyncs"] == 1;
+        let status = follower.wait_for("/status?key=store.divergence", is_resynced).await;
+        assert_eq!(status.json()["quarantines"], 0);
+        let stored = follower.get("/db/query?level=linearizable&q=SELECT+a+FROM+t").await;
+        assert_eq!(stored.json()["results"][0]["values"], json!([[leader.process_id()]]));
+        let log = follower.log();
+        assert!(
+            log.contains(MISMATCH_MESSAGE) && log.contains("INSERT INTO t VALUES"),
+            "{log}"
+        );
+        assert!(
+            !log.contains("secret literal") && !log.contains("secret parameter"),
+            "{log}"
+        );
+    }
+    assert_same_content(&cluster.nodes).await;
 }
 
 /// The virtual table `late` counts the rows of table `t` during COMMIT. It rejects the commit after an insert of NULL.

@@ -53,4 +53,10 @@ pub struct PauseProgress {
     /// The version of SQLite that the member runs.
     #[prost(string, tag = "4")]
     pub sqlite_version: String,
+    /// The index of the entry that the member cannot apply, if there is one.
+    #[prost(uint64, optional, tag = "5")]
+    pub blocked_index: Option<u64>,
+    /// Whether the member is receiving a copy of the leader's database.
+    #[prost(bool, tag = "6")]
+    pub is_copying: bool,
 }

@@ -1,6 +1,6 @@
 //! A cluster of services on an in-process network. Its nodes do their work inline, so tests can use virtual time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,6 +31,11 @@ pub struct Faults {
     pub slow_appliers: BTreeMap<String, Instant>,
     /// The version of SQLite that a node reports if it starts now, instead of the real version.
     pub sqlite_version: Option<String>,
+    /// The nodes that cannot create a value of more than 100,000 bytes if they start now. They compute other results
+    /// for writes that need such a value.
+    pub limited_nodes: BTreeSet<String>,
+    /// The delay of each response frame in a new database transfer.
+    pub transfer_frame_time: Duration,
 }
 
 /// The voters `a`, `b` and `c`, of which `a` is the first leader.
@@ -75,6 +80,9 @@ impl InlineCluster {
         let mut config = Config::new(self.dir.path().join(name), name.to_owned(), name.to_owned());
         if let Some(version) = self.faults.lock().sqlite_version.clone() {
             config.sqlite_version = version;
+        }
+        if self.faults.lock().limited_nodes.contains(name) {
+            config.limits.length_max = 100_000;
         }
         std::fs::create_dir_all(&config.dir).expect("could not create the data directory");
         let host = Arc::new(Host {
@@ -128,14 +136,32 @@ struct Host {
 impl Transport for Host {
     fn connect(&self, peer: &Peer, channel: Channel) -> BoxFuture<'static, io::Result<Duplex>> {
         let service = self.running.borrow().get(&peer.address).cloned();
+        let frame_time = self.faults.lock().transfer_frame_time;
         Box::pin(async move {
             let node = service.ok_or(io::ErrorKind::ConnectionRefused)?.node().clone();
             let (near_tx, far_rx) = mpsc::channel(QUEUED_FRAMES_MAX);
             let (far_tx, near_rx) = mpsc::channel(QUEUED_FRAMES_MAX);
             tokio::spawn(async move { node.serve_peer_stream(channel, Duplex::new(far_tx, far_rx)).await });
+            if matches!(channel, Channel::Bulk) && !frame_time.is_zero() {
+                return Ok(Duplex::new(near_tx, delay_frames(near_rx, frame_time)));
+            }
             Ok(Duplex::new(near_tx, near_rx))
         })
     }
+}
+
+/// Returns a channel that passes on each of `frames` after `frame_time`.
+fn delay_frames<T: Send + 'static>(mut frames: mpsc::Receiver<T>, frame_time: Duration) -> mpsc::Receiver<T> {
+    let (sender, delayed) = mpsc::channel(1);
+    tokio::spawn(async move {
+        while let Some(frame) = frames.recv().await {
+            tokio::time::sleep(frame_time).await;
+            if sender.send(frame).await.is_err() {
+                return;
+            }
+        }
+    });
+    delayed
 }
 
 impl Clock for Host {

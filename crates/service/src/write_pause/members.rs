@@ -1,7 +1,7 @@
 //! Runs each step of a pause on all members.
 //!
-//! Every voter must complete each step. A read replica must only drain, and is skipped if it is unreachable. It cannot
-//! outvote the voters, so at worst it diverges and resyncs.
+//! Every voter must complete each step. A read replica must only drain, and is skipped if it is unreachable. At worst,
+//! it later computes another result for a write, and resyncs.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -58,6 +58,8 @@ impl Operation for PauseStepRequest {
             transaction_count,
             queued_count: service.queue().unfinished_count(),
             sqlite_version: node.writer().sqlite_version().to_owned(),
+            blocked_index: node.monitor().blocked_entry().map(|blocked| blocked.index),
+            is_copying: node.monitor().has_incoming_transfer(),
         })
     }
 
@@ -84,6 +86,8 @@ pub(super) struct MemberResponse {
 enum Obstacle {
     #[error("is unavailable ({0}), so check it with `quorlite doctor`")]
     Unavailable(Error),
+    #[error("cannot apply entry {0} and is not copying the leader's database, so check it with `quorlite doctor`")]
+    Blocked(u64),
     #[error("is {0} log entries behind, and makes no progress")]
     UnappliedEntries(u64),
     #[error("has {0} queued writes that are not being applied")]
@@ -104,8 +108,11 @@ impl MemberResponse {
             Err(error) => return self.member.voter.then(|| Obstacle::Unavailable(error.clone())),
         };
         match step {
+            // A voter that is blocked repeatedly catches up only after writes have stopped.
+            PauseStep::CatchUp if progress.blocked_index.is_some() => None,
             _ if self.member.voter && progress.applied_index < index => {
-                Some(Obstacle::UnappliedEntries(index - progress.applied_index))
+                let unapplied = Obstacle::UnappliedEntries(index - progress.applied_index);
+                Some(progress.blocked_index.map_or(unapplied, Obstacle::Blocked))
             }
             PauseStep::Drain if progress.queued_count > 0 => Some(Obstacle::QueuedWrites(progress.queued_count)),
             PauseStep::Apply if progress.queued_count > 0 => Some(Obstacle::StrandedWrites(progress.queued_count)),
@@ -114,6 +121,18 @@ impl MemberResponse {
             }
             _ => None,
         }
+    }
+
+    /// Returns the index of the entry on which the member is blocked, if it is a voter.
+    pub(super) fn find_blocked_entry(&self) -> Option<u64> {
+        let progress = self.result.as_ref().ok().filter(|_| self.member.voter)?;
+        progress.blocked_index
+    }
+
+    /// Returns whether the member is a voter that is receiving a database, because it has not applied `index`.
+    fn is_copying_to_reach(&self, index: u64) -> bool {
+        let is_copying = |progress: &PauseProgress| progress.is_copying && progress.applied_index < index;
+        self.member.voter && self.result.as_ref().is_ok_and(is_copying)
     }
 
     /// Returns a number that falls as the member makes progress toward completing `step`.
@@ -136,13 +155,17 @@ impl<'s> Members<'s> {
         }
     }
 
-    /// Waits until every voter has applied the entries that this node has applied. If a voter makes no progress or runs
-    /// another version of SQLite, returns the cause.
+    /// Waits until every voter has applied the entries that this node has applied. If a voter is blocked, makes no
+    /// progress or runs another version of SQLite, returns the cause.
     pub async fn check_voters(&mut self) -> Result<(), String> {
         let node = self.service.node();
         let own_version = node.writer().sqlite_version();
-        for MemberResponse { member, result } in self.complete(PauseStep::CatchUp, node.applied()).await? {
-            if let Ok(progress) = result
+        for response in self.complete(PauseStep::CatchUp, node.applied()).await? {
+            let member = &response.member;
+            if let Some(index) = response.find_blocked_entry() {
+                return Err(format!("node {} cannot apply entry {index}", member.peer.name));
+            }
+            if let Ok(progress) = &response.result
                 && member.voter
                 && progress.sqlite_version != own_version
             {
@@ -167,8 +190,8 @@ impl<'s> Members<'s> {
                 .iter()
                 .map(|response| response.count_remaining_work(step, index));
             let work = work.fold(0, u64::saturating_add);
-            if work < least_work {
-                least_work = work;
+            if work < least_work || responses.iter().any(|response| response.is_copying_to_reach(index)) {
+                least_work = least_work.min(work);
                 progress_at = Instant::now();
             }
             let mut is_complete = true;

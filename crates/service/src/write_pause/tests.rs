@@ -277,6 +277,77 @@ async fn former_leader_reports_that_writes_may_be_paused() {
     assert_eq!(execute(&leader, INSERT).await, Err(FailureKind::WritesPaused));
 }
 
+/// Fails on the [limited nodes](crate::testing::cluster::Faults::limited_nodes).
+const DIFFERING_INSERT: &str = "INSERT INTO t VALUES(length(hex(zeroblob(100000))))";
+
+/// Forms a cluster whose followers are blocked, and receive one frame of their copies per `frame_time`.
+async fn form_blocked_cluster(frame_time: Duration) -> InlineCluster {
+    let cluster = form_cluster().await;
+    let leader = cluster.service("a");
+    let fill = "CREATE TABLE filler AS WITH n(i) AS (SELECT 1 UNION ALL SELECT i FROM n LIMIT 10) \
+                SELECT randomblob(50000) FROM n";
+    execute(&leader, fill).await.unwrap();
+    for name in ["b", "c"] {
+        cluster.faults.lock().limited_nodes.insert(name.to_owned());
+        cluster.stop(name).await;
+        cluster.start(name).await.node().wait_ready(TEST_TIMEOUT).await.unwrap();
+    }
+    cluster.faults.lock().transfer_frame_time = frame_time;
+    execute(&leader, DIFFERING_INSERT).await.unwrap();
+    for service in ["b", "c"].map(|name| cluster.service(name)) {
+        test_wait::wait_for("a blocked entry", || service.node().status().blocked_entry).await;
+    }
+    cluster
+}
+
+#[tokio::test(start_paused = true)]
+async fn pause_lets_voters_catch_up_that_are_blocked_again_after_every_copy() {
+    let cluster = form_blocked_cluster(2 * SECOND).await;
+    let (leader, follower) = (cluster.service("a"), cluster.service("c"));
+    let write_until_paused = async {
+        loop {
+            if let Err(kind) = execute(&leader, DIFFERING_INSERT).await {
+                return assert_eq!(kind, FailureKind::WritesPaused);
+            }
+            sleep(SECOND).await;
+        }
+    };
+    let pause = async {
+        test_wait::wait_for("a copy", || follower.node().status().jobs.pop()).await;
+        sleep(2 * SECOND).await;
+        let started_at = Instant::now();
+        let index = set_writes(&cluster, WriteMode::Paused).await.unwrap();
+        assert!(started_at.elapsed() > leader.node().membership().progress_timeout());
+        index
+    };
+    // A blocked node has not applied the pause, so only its drain keeps it from acknowledging queued writes.
+    let check_drain = async {
+        let is_paused = |service: &Service| service.node().writer().write_pause().is_paused();
+        test_wait::wait_until("the pause", || is_paused(&leader)).await;
+        while !is_paused(&follower) {
+            assert!(follower.node().writer().write_pause().admit().is_err());
+            sleep(SECOND / 4).await;
+        }
+    };
+    let (index, (), ()) = tokio::join!(pause, write_until_paused, check_drain);
+    assert_eq!(follower.node().status().health.resyncs, 2);
+    let content = leader.node().integrity().content_hash().await.unwrap().hash;
+    for service in ["a", "b", "c"].map(|name| cluster.service(name)) {
+        let status = service.node().status();
+        assert!(status.blocked_entry.is_none() && status.purged >= index, "{status:?}");
+        assert_eq!(service.node().integrity().content_hash().await.unwrap().hash, content);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn pause_is_rolled_back_if_the_copy_of_a_blocked_voter_makes_no_progress() {
+    let cluster = form_blocked_cluster(3600 * SECOND).await;
+    assert_pause_fails(&cluster, "cannot apply entry", "still on").await;
+    for name in ["a", "b"] {
+        execute(&cluster.service(name), INSERT).await.unwrap();
+    }
+}
+
 /// Loads one INSERT through a follower. The chunk claims to be part of a table restore, whatever `format` is.
 async fn load_insert(cluster: &InlineCluster, format: LoadFormat) -> Result<WriteReply, Error> {
     let mut load = cluster.service("b").begin_load(&caller()).await?;

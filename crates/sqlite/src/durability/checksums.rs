@@ -12,8 +12,8 @@
 //!  otherwise ────────────────────────────────────────► read only the WAL
 //! ```
 //!
-//! A rebuild accepts whatever the file contains, including corruption that nobody has noticed yet. It therefore marks the
-//! database as *unconfirmed*, until the node has compared its content with the other nodes.
+//! A rebuild accepts whatever the file contains, including corruption that nobody has noticed yet. It therefore marks
+//! the database as *unconfirmed*, until the node has compared its content with the other nodes.
 //!
 //! Invariant: the flush mark is durably removed before any sum changes here. The rewind takes an unchanged sum as proof
 //! that no other program has copied a frame.

@@ -293,8 +293,8 @@ impl PageChecksums {
         }
     }
 
-    /// Forgets the corruption that a new frame of `page` repairs. `page_count` is the size of the database if that frame is
-    /// a commit, and otherwise 0. If the transaction is rolled back, the next read finds the corruption again.
+    /// Forgets the corruption that a new frame of `page` repairs. `page_count` is the size of the database if that
+    /// frame is a commit, and otherwise 0. If the transaction is rolled back, the next read finds the corruption again.
     fn forget_replaced_pages(&self, page: u32, page_count: u32) {
         let mut corrupt_pages = self.corrupt_pages.lock();
         if !corrupt_pages.is_empty() {

@@ -27,6 +27,6 @@ pub use self::incremental_sync::IncrementalSync;
 pub use self::read_budget::{OVER_BUDGET_MESSAGE, ReadDiskBudget, ReadDiskClaim, poll_revocation};
 pub(crate) use self::read_budget::{ReadDiskScope, remove_temporary_bytes, try_add_temporary_bytes};
 pub(crate) use self::space::{begin_transaction, end_transaction, fits_checkpoint, measure_wal_allowance};
-pub use self::space::{reserve_for_wal, reserve_free_space, try_claim_space};
+pub use self::space::{measure_missing_bytes, reserve_for_wal, reserve_free_space, try_claim_space};
 pub use self::temporary::{FileRemover, TemporaryFile, create_unlinked_file};
 pub(crate) use self::temporary::{SCRATCH_PREFIX, ScratchDir, remove_scratch_dirs};

@@ -131,7 +131,6 @@ impl<'w> WriteTransaction<'w> {
         let clock_us = self.state.row.clock_us;
         fault!(LocalClock, let clock_us = clock_us + i64::from(crate::write::statement::determinism::local_random() as u32));
         let _clock = ClockGuard::bind(clock_us);
-        fault!(is_diverging(self.writer.path()), let request = &WriteRequest { seed: crate::write::statement::determinism::local_random(), ..request.clone() });
         let mut settings = self.state.settings;
         if let Some(session) = &request.session {
             settings = settings.overridden_by(session);

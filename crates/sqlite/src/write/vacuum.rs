@@ -88,8 +88,8 @@ pub fn run_vacuum(writer: &mut DatabaseWriter, vacuum: VacuumRequest<'_>) -> Res
         head.publish(&head.record_commit(state.applied.map_or(0, |at| at.index), state.content_id())?)?;
         match &result {
             Err(error) if !error::is_corruption_code(error.code) => effect_hash.add_error(error.primary_code()),
-            // Corruption stays out of the hash. Otherwise a majority of corrupt replicas could outvote an intact
-            // replica before the verification has finished.
+            // Corruption stays out of the hash. Otherwise a corrupt leader would log hashes that no intact replica can
+            // reproduce.
             Ok(()) | Err(_) => effect_hash.add_changes(&changes),
         }
         let kind = result.map_or_else(OutcomeKind::Error, |()| OutcomeKind::Changes(changes));

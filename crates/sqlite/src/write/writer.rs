@@ -526,6 +526,13 @@ impl DatabaseWriter {
     }
 }
 
+/// Like [`DatabaseWriter::rollback`], but always continues on a new connection. Unlike [`DatabaseWriter::reopen`], this
+/// keeps the files open, so a full disk or a corrupt page does not leave the writer unusable.
+pub fn replace_connection(writer: &mut DatabaseWriter) -> Result<(), Error> {
+    writer.needs_reopen = true;
+    writer.rollback()
+}
+
 impl Drop for DatabaseWriter {
     fn drop(&mut self) {
         self.wal.close(|| self.published.lock().row.applied);
@@ -591,6 +598,8 @@ pub(super) fn open_write_connection(
     context: &Arc<WriterContext>,
     wal_bytes_max: Option<u64>,
 ) -> Result<CachedConnection, Error> {
+    #[cfg(all(debug_assertions, feature = "mutations"))]
+    mutation::differences::report_reopen(path);
     let opened = open::open_head_writer(path, options, head);
     let mut connection = opened.map_err(|error| disk::corrupt_page_error_or("open the write connection", error))?;
     if let Some(bytes) = wal_bytes_max {

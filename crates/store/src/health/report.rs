@@ -9,14 +9,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use apply::state_hash::{HashKind, INTACT, NO_CORRUPT_INDEX, StateHash};
 use prost::Message;
-use protocol::Position;
 use protocol::entry::ExtensionSet;
 use protocol::version::ClusterVersion;
 use tokio::time::Instant;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::environment::crash_guard::RequestCrash;
-use crate::health::verification::PassReport;
+use crate::health::blocked::{BlockedEntry, Standing};
+use crate::health::verification::{CompletedPass, PassReport};
 use crate::member::{ClusterMember, NodeId};
 
 /// A node's report on its own state.
@@ -43,24 +43,30 @@ pub(crate) struct HealthReport {
     /// See [`sqlite::PageChecksums::is_unconfirmed`].
     #[prost(bool, tag = "92")]
     pub is_unconfirmed: bool,
-    /// An entry for which the node has computed another result than the leader, unless a verification has settled it.
-    #[prost(message, optional, tag = "90")]
-    pub mismatch: Option<MismatchReport>,
+    /// The last entry that has blocked the node's process, or that the node has overridden, or 0. A replay of the log
+    /// may be unable to get past that entry.
+    #[prost(uint64, tag = "94")]
+    pub unreproduced_index: u64,
+    /// True if the node needs a resync, and its last attempt has failed.
+    #[prost(bool, tag = "95")]
+    pub is_resync_failing: bool,
+    /// True if that attempt has failed because the leader's database does not fit on the node's disk.
+    #[prost(bool, tag = "96")]
+    pub lacks_space_for_resync: bool,
+    /// See [`crate::jobs::Jobs::is_installing_database`].
+    #[prost(bool, tag = "98")]
+    pub is_installing_database: bool,
+    /// The last verification that the node has completed on its current database, even before a restart.
+    #[prost(message, optional, tag = "97")]
+    pub last_pass: Option<CompletedPass>,
     #[prost(message, required, tag = "13")]
     pub pass: PassReport,
-    /// The identity of the peer from which the node received its database. `None` if the database was built locally or
-    /// a verification has confirmed it.
-    #[prost(fixed64, optional, tag = "6")]
-    pub source: Option<u64>,
-    /// See [`super::origin::DatabaseOrigin::root`]. `None` whenever `source` is.
-    #[prost(fixed64, optional, tag = "14")]
-    pub root: Option<u64>,
     /// Index of the last entry that the node has applied.
     #[prost(uint64, tag = "7")]
     pub applied: u64,
-    /// Index of the entry that is blocked on the node, e.g. because it crashed the process.
-    #[prost(uint64, optional, tag = "10")]
-    pub blocked_index: Option<u64>,
+    /// The entry that the node cannot apply, if there is one.
+    #[prost(message, optional, tag = "93")]
+    pub blocked: Option<BlockedEntry>,
     /// The longest time that the node's process has spent on one batch of entries, in milliseconds.
     #[prost(uint64, tag = "23")]
     pub apply_time_max_ms: u64,
@@ -114,21 +120,6 @@ pub(crate) struct HealthReport {
     pub backup: BackupReport,
 }
 
-/// A node's own result of an entry, which differs from the leader's. Nodes with equal reports agree with each other.
-#[derive(Clone, Copy, PartialEq, Eq, Message)]
-pub(crate) struct MismatchReport {
-    #[prost(message, required, tag = "1")]
-    pub position: Position,
-    /// `None` if the node has dropped a transaction whose entry has no hashes.
-    #[prost(fixed64, optional, tag = "2")]
-    pub effect_hash: Option<u64>,
-    #[prost(fixed64, optional, tag = "3")]
-    pub row_hash: Option<u64>,
-    /// True if the entry was committed before the node became a member.
-    #[prost(bool, tag = "4")]
-    pub predates_join: bool,
-}
-
 /// What a node reports about its automatic backups.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct BackupReport {
@@ -163,8 +154,7 @@ impl HealthReport {
     /// Returns whether the node has applied exactly the entries through `index`, and is neither working on anything nor
     /// waiting for its peers.
     pub(crate) fn is_idle_at(&self, index: u64) -> bool {
-        let is_waiting =
-            self.quarantine.is_some() || self.blocked_index.is_some() || self.is_suspect || self.wants_changes;
+        let is_waiting = self.quarantine.is_some() || self.blocked.is_some() || self.is_suspect || self.wants_changes;
         self.applied == index && !is_waiting && self.pass.reads.is_none() && self.upload_attempt.is_none()
     }
 
@@ -181,7 +171,22 @@ impl HealthReport {
 
     /// Returns whether the node's database is confirmed, and the node is not corrupt, quarantined or blocked.
     pub(crate) fn is_trusted(&self) -> bool {
-        !self.is_unconfirmed && !self.is_corrupt && self.quarantine.is_none() && self.blocked_index.is_none()
+        !self.is_unconfirmed && !self.is_corrupt && self.quarantine.is_none() && self.blocked.is_none()
+    }
+
+    /// Returns the index of the [blocked](Self::blocked) entry.
+    pub(crate) fn blocked_index(&self) -> Option<u64> {
+        self.blocked.map(|blocked| blocked.index)
+    }
+
+    /// Returns how good a leader the node would be, compared with a leader that is blocked.
+    pub(crate) fn standing(&self) -> Standing {
+        Standing {
+            next_index: self.blocked_index().unwrap_or(self.applied + 1),
+            can_override: self.blocked.is_some_and(BlockedEntry::has_different_result),
+            is_intact: !self.is_corrupt,
+            is_confirmed: !self.is_unconfirmed,
+        }
     }
 
     /// Returns whether the node has applied the entry at `index` and is not in quarantine.
@@ -218,9 +223,9 @@ pub(crate) struct Fitness {
     /// votes, even if it replicates normally.
     #[prost(bool, tag = "8")]
     pub reaches_quorum: bool,
-    /// See [`super::ReplicaHealth::is_outvoted`].
-    #[prost(bool, tag = "9")]
-    pub is_outvoted: bool,
+    /// True if the node has less free disk space than the threshold of the problem `disk_low`.
+    #[prost(bool, tag = "10")]
+    pub is_disk_low: bool,
 }
 
 /// A hash of the database's state at one index, to be compared between nodes.
@@ -241,7 +246,6 @@ pub(crate) struct StateHashMessage {
 pub(crate) enum StateHashKind {
     /// A kind that was added in a newer version. It is ignored.
     Unknown = 0,
-    Effect = 1,
     Content = 2,
     InternalState = 3,
     Check = 4,
@@ -252,7 +256,6 @@ pub(crate) enum StateHashKind {
 impl From<StateHash> for StateHashMessage {
     fn from(StateHash { kind, index, hash }: StateHash) -> Self {
         let kind = match kind {
-            HashKind::Effect => StateHashKind::Effect,
             HashKind::Range => StateHashKind::Range,
             HashKind::Content => StateHashKind::Content,
             HashKind::InternalState => StateHashKind::InternalState,
@@ -268,7 +271,6 @@ impl StateHashMessage {
     fn to_state_hash(self) -> Option<StateHash> {
         let kind = match self.kind() {
             StateHashKind::Unknown => return None,
-            StateHashKind::Effect => HashKind::Effect,
             StateHashKind::Range => HashKind::Range,
             StateHashKind::Content => HashKind::Content,
             StateHashKind::InternalState => HashKind::InternalState,
@@ -307,7 +309,7 @@ impl PeerReports {
     /// [`HealthReport::log_leadership`].
     ///
     /// After a start from an old copy of a data directory, two nodes can have different entries at the same index. Their
-    /// hashes then differ although both databases are intact, and the minority may have the last copy of a write.
+    /// hashes then differ although both databases are intact, and either may have the last copy of a write.
     pub(crate) fn filter_by_history(&self, log_leadership: Option<u64>) -> BTreeMap<NodeId, &HealthReport> {
         let reports = self.reports.iter().map(|(id, report)| (*id, report));
         reports
@@ -327,13 +329,13 @@ impl PeerReports {
 
     /// Returns whether `peer` reported that it is blocked on a log entry.
     pub(crate) fn is_blocked(&self, peer: NodeId) -> bool {
-        self.get(peer).is_some_and(|report| report.blocked_index.is_some())
+        self.get(peer).is_some_and(|report| report.blocked.is_some())
     }
 
     /// Returns whether `peer` responded, and reported neither a blocked entry nor a quarantine.
     pub(crate) fn can_apply_entries(&self, peer: NodeId) -> bool {
         self.get(peer)
-            .is_some_and(|report| report.blocked_index.is_none() && report.quarantine.is_none())
+            .is_some_and(|report| report.blocked.is_none() && report.quarantine.is_none())
     }
 
     /// Returns the members other than the [offline replicas](Self::offline_replicas).

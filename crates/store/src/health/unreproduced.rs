@@ -1,23 +1,16 @@
-//! Remembers that this node could not reproduce the leader's result of a committed entry.
+//! Remembers that this node has overridden a logged result, because no voter had that result anymore.
 //!
-//! If this node has diverged, its repair brings back the leader's result. But if the leader has diverged, its followers
-//! outvote it. The replicas then agree again, although what the leader has acknowledged exists only in its
-//! [former database](super::former_database). No later check would find that loss, so it is reported for as long as the
-//! `unreproduced` file exists. The operator or this node's own repair deletes the file.
-//!
-//! A new node can replay such an entry long after the dispute has been settled. The members of that time have reported
-//! the loss, so the new node deletes its file once a verification has confirmed its data.
+//! The replicas agree again afterward, although a client may have received rows that no longer exist. No later check
+//! would find that loss, so it is reported for as long as the `unreproduced` file exists. Only an operator deletes the
+//! file.
 
 use std::path::{Path, PathBuf};
 
-use apply::{Mismatch, MismatchCause};
 use common::state_file::{self, StateFileFormat};
 use parking_lot::Mutex;
 use prost::Message;
-use tracing::{error, warn};
 
 use crate::error::Error;
-use crate::health::report::MismatchReport;
 
 const UNREPRODUCED_FILE: &str = "unreproduced";
 pub(crate) const UNREPRODUCED_FORMAT: StateFileFormat = StateFileFormat {
@@ -25,120 +18,81 @@ pub(crate) const UNREPRODUCED_FORMAT: StateFileFormat = StateFileFormat {
     version: 1,
 };
 
-/// The contents of the `unreproduced` file.
+/// The contents of the `unreproduced` file. Several overrides are merged into one range.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub(crate) struct UnreproducedRecord {
     /// The log index of the first entry that had another result.
     #[prost(uint64, tag = "1")]
     index: u64,
-    /// Whether all such entries were committed before this node became a member.
-    #[prost(bool, tag = "2")]
-    predates_join: bool,
+    /// The log index of the last entry that was applied with this node's own result.
+    #[prost(uint64, tag = "3")]
+    last_index: u64,
 }
 
 /// A copy of the file, so that problems can be listed while the disk hangs.
 #[derive(Clone, Debug)]
-enum StoredMismatch {
+enum StoredOverride {
     Valid(UnreproducedRecord),
     /// The file is corrupt in the described way.
     Unreadable(String),
 }
 
-/// The committed entries that this node could not reproduce.
+/// The committed entries whose results this node has overridden.
 #[derive(Debug, Default)]
 pub(crate) struct UnreproducedCommit {
     /// Locked during each access to the file.
     path: Mutex<PathBuf>,
-    stored: Mutex<Option<StoredMismatch>>,
-    /// See [`Self::report`].
-    report: Mutex<Option<MismatchReport>>,
+    stored: Mutex<Option<StoredOverride>>,
 }
 
 impl UnreproducedCommit {
     pub(super) fn open(dir: &Path) -> Result<Self, Error> {
         let path = dir.join(UNREPRODUCED_FILE);
         let stored = match UNREPRODUCED_FORMAT.read(&path) {
-            Err(state_file::Error::Corrupt { what, .. }) => Some(StoredMismatch::Unreadable(what.to_string())),
-            read => read?.map(StoredMismatch::Valid),
+            Err(state_file::Error::Corrupt { what, .. }) => Some(StoredOverride::Unreadable(what.to_string())),
+            read => read?.map(StoredOverride::Valid),
         };
         Ok(Self {
             path: Mutex::new(path),
             stored: Mutex::new(stored),
-            report: Mutex::default(),
         })
     }
 
     /// Returns the description of the problem, or `None` if the file does not exist.
     pub(crate) fn description(&self) -> Option<String> {
         Some(match self.stored.lock().as_ref()? {
-            StoredMismatch::Valid(UnreproducedRecord { index, .. }) => format!(
-                "entry {index} had another result on this node than on the leader; later writes may also be affected"
+            StoredOverride::Valid(UnreproducedRecord { index, last_index }) => format!(
+                "no voter had the logged result of entry {index}, so this node applied entries {index} to \
+                 {last_index} with its own results; their writes may have been changed or dropped"
             ),
-            StoredMismatch::Unreadable(what) => format!(
-                "an entry had another result on this node than on the leader; its index is unknown, because the file \
-                 \"{UNREPRODUCED_FILE}\" {what}"
+            StoredOverride::Unreadable(what) => format!(
+                "no voter had the logged result of an entry, so this node used its own; the entry is unknown, because \
+                 the file \"{UNREPRODUCED_FILE}\" {what}"
             ),
         })
     }
 
-    /// Returns the first mismatch of the latest term that has one, until a verification confirms this node's database or
-    /// the database is replaced. A restart also forgets it, and requests a verification instead.
-    pub(super) fn report(&self) -> Option<MismatchReport> {
-        *self.report.lock()
+    /// Returns the index of the last entry that an override has covered, or 0.
+    pub(super) fn last_index(&self) -> u64 {
+        self.stored_record().map_or(0, |record| record.last_index)
     }
 
-    /// Records `mismatch`, and returns whether it has changed the [report](Self::report). Blocks for two fsyncs unless an
-    /// earlier mismatch has been recorded.
-    pub(super) fn record(&self, mismatch: &Mismatch, membership: OwnMembership) -> Result<bool, state_file::Error> {
-        let index = mismatch.position.index;
-        let predates_join = membership == OwnMembership::NotYetJoined;
-        let path = self.path.lock();
-        let has_record = self.stored.lock().is_some();
-        if !has_record || self.find_index_before_join().is_some() && !predates_join {
-            let record = UnreproducedRecord { index, predates_join };
-            UNREPRODUCED_FORMAT.write(&path, &record)?;
-            *self.stored.lock() = Some(StoredMismatch::Valid(record));
-            error!(index, "a committed entry had another result than on the leader");
-        }
-        let result = match mismatch.cause {
-            MismatchCause::DifferentResult(result) => Some(result),
-            MismatchCause::DroppedTransaction => None,
-        };
-        let new = MismatchReport {
-            position: mismatch.position,
-            effect_hash: result.map(|result| result.effect_hash),
-            row_hash: result.and_then(|result| result.row_hash),
-            predates_join,
-        };
-        let mut report = self.report.lock();
-        // A dropped transaction is followed by a mismatch of the same entry's hashes.
-        let is_new = report.is_none_or(|known| {
-            known.position.term < new.position.term
-                || known.position == new.position
-                || known.predates_join && !new.predates_join
-        });
-        if is_new {
-            *report = Some(new);
-        }
-        Ok(is_new)
-    }
-
-    /// Returns the index in the file, if all mismatches predate this node's membership.
-    pub(super) fn find_index_before_join(&self) -> Option<u64> {
+    fn stored_record(&self) -> Option<UnreproducedRecord> {
         match self.stored.lock().as_ref()? {
-            StoredMismatch::Valid(record) => record.predates_join.then_some(record.index),
-            StoredMismatch::Unreadable(_) => None,
+            StoredOverride::Valid(record) => Some(*record),
+            StoredOverride::Unreadable(_) => None,
         }
     }
 
-    /// Records that a majority has confirmed this node's database, in a verification that began at `pass_index`.
-    pub(super) fn confirm(&self, pass_index: u64) {
-        let is_settled = |index| index < pass_index;
-        self.report.lock().take_if(|report| is_settled(report.position.index));
+    /// Durably records an override of the entries from `index` through `last_index`. Blocks for two fsyncs.
+    pub(super) fn record(&self, index: u64, last_index: u64) -> Result<(), Error> {
+        self.check_for_deletion();
         let path = self.path.lock();
-        if self.find_index_before_join().is_some_and(is_settled) {
-            self.remove_file(&path);
-        }
+        let index = self.stored_record().map_or(index, |earlier| earlier.index.min(index));
+        let record = UnreproducedRecord { index, last_index };
+        UNREPRODUCED_FORMAT.write(&path, &record)?;
+        *self.stored.lock() = Some(StoredOverride::Valid(record));
+        Ok(())
     }
 
     /// Ends the problem if the file has been deleted.
@@ -151,28 +105,4 @@ impl UnreproducedCommit {
             *self.stored.lock() = None;
         }
     }
-
-    /// Forgets the [report](Self::report) after this node's database has been replaced.
-    pub(super) fn clear_report(&self) {
-        *self.report.lock() = None;
-    }
-
-    /// Deletes the file after a repair has replaced this node's database.
-    pub(super) fn clear(&self) {
-        self.remove_file(&self.path.lock());
-    }
-
-    fn remove_file(&self, path: &Path) {
-        match state_file::remove(path) {
-            Ok(()) => *self.stored.lock() = None,
-            Err(error) => warn!(%error, "could not remove the obsolete file \"unreproduced\"; delete it"),
-        }
-    }
-}
-
-/// Whether this node was a member of the cluster when an entry was committed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum OwnMembership {
-    Member,
-    NotYetJoined,
 }

@@ -509,6 +509,11 @@ impl Verifier {
         self.state.lock().status(now_us)
     }
 
+    /// See [`VerificationStatus::last`].
+    pub(crate) fn last_pass(&self) -> Option<CompletedPass> {
+        self.state.lock().record.last
+    }
+
     pub(crate) fn report(&self) -> PassReport {
         let state = self.state.lock();
         let pass = state.record.pass.as_ref();

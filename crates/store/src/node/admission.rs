@@ -45,6 +45,14 @@ impl Admission {
         self.check_not_paused()
     }
 
+    /// Checks that a client's write would not use up the disk space that blocked voters need for a membership change.
+    pub(super) fn check_blocked_voters_have_space(&self) -> Result<(), Error> {
+        if self.health.spares_blocked_voters.load(Ordering::Relaxed) {
+            return Err(Error::BlockedVoterDiskLow);
+        }
+        Ok(())
+    }
+
     /// Checks that this node has not paused applying entries.
     ///
     /// # Errors
@@ -63,7 +71,7 @@ impl Admission {
     /// Returns whether this node should give up leadership. It should do so if it is blocked on an entry that it cannot
     /// apply, while another voter is applying entries normally.
     pub(super) fn should_step_down(&self) -> bool {
-        if self.state.apply_wait.blocked_index().is_none() {
+        if self.state.apply_wait.blocked_entry().is_none() {
             return false;
         }
         let peers = self.health.peers();

@@ -30,7 +30,7 @@ use std::time::Duration;
 
 use apply::staging::Loads;
 use apply::state_hash::HashKind;
-use apply::{Applier, ApplierParts, Entry, EntryBody, MismatchCause, MismatchList, ReplicaDatabase};
+use apply::{Applier, ApplierParts, DifferencePolicy, Entry, EntryBody, ReplicaDatabase};
 use bytes::Bytes;
 use net::BoxFuture;
 use prost::Message;
@@ -598,7 +598,6 @@ pub fn release_versions() -> String {
 pub struct ArchiveReplay {
     databases: Arc<Databases>,
     applier: Applier,
-    mismatches: Arc<MismatchList>,
     undo: Option<Box<UndoObserver>>,
     /// The ranges that the replay has hashed, by log index. Each is kept until a segment provides the cluster's hash for
     /// the same index or a later one.
@@ -620,9 +619,9 @@ pub struct ArchiveReplay {
 pub enum ReplayChecks {
     /// Every difference.
     All,
-    /// Only a committed transaction that the replay has to drop. This is for the entries of a leader that was repaired
-    /// later, whose hashes may be wrong.
-    DroppedTransactions,
+    /// Only a difference from the result that the leader has logged, which every node has reproduced or copied. This is
+    /// for the segments of a leader that was repaired later, whose other hashes may be wrong.
+    LoggedResults,
     /// None, because the operator has forced the restore.
     None,
 }
@@ -683,10 +682,8 @@ impl ArchiveReplay {
 
     fn open(config: &Config, runner: Runner) -> Result<Self, Error> {
         let databases = Arc::new(Databases::open_scratch(config, runner)?);
-        let mismatches = Arc::new(MismatchList::default());
         let parts = ApplierParts {
             loads: Loads::new(databases.clone()),
-            mismatch_recorder: Some(mismatches.clone()),
             ..ApplierParts::default()
         };
         let applier = Applier::new(ReplicaDatabase::open(&databases.path(), databases.options())?, parts);
@@ -694,7 +691,6 @@ impl ArchiveReplay {
         Ok(Self {
             databases,
             applier,
-            mismatches,
             undo: None,
             hashed_ranges: BTreeMap::new(),
             matched_ranges: BTreeSet::new(),
@@ -758,6 +754,25 @@ impl ArchiveReplay {
     }
 
     fn apply_batch(&mut self, batch: &mut Vec<Entry>) -> Result<(), Error> {
+        self.applier.set_difference_policy(match self.checks {
+            ReplayChecks::None => DifferencePolicy::OverrideThrough(Position {
+                term: u64::MAX,
+                index: u64::MAX,
+            }),
+            // A new connection would not record the changes that the undo needs.
+            ReplayChecks::All | ReplayChecks::LoggedResults if self.undo.is_some() => DifferencePolicy::Refuse,
+            ReplayChecks::All | ReplayChecks::LoggedResults => DifferencePolicy::Retry,
+        });
+        match self.apply_entries(batch) {
+            Err(sqlite::Error::DifferentResult { index }) => {
+                self.last_valid_index = self.last_valid_index.max(self.applier.last_matched_index());
+                Err(Error::ArchiveMismatch(index))
+            }
+            applied => Ok(applied?),
+        }
+    }
+
+    fn apply_entries(&mut self, batch: &mut Vec<Entry>) -> Result<(), sqlite::Error> {
         if let Some(undo) = &mut self.undo {
             for entry in batch.drain(..) {
                 if undo.selected.contains(&entry.position.index) {
@@ -775,16 +790,7 @@ impl ArchiveReplay {
             self.applier.apply_prefix(batch, &mut replies)?;
             batch.drain(..replies.len());
         }
-        let mismatch = self.mismatches.take().into_iter().find(|mismatch| match self.checks {
-            ReplayChecks::All => true,
-            ReplayChecks::DroppedTransactions => mismatch.cause == MismatchCause::DroppedTransaction,
-            ReplayChecks::None => false,
-        });
-        let Some(mismatch) = mismatch else { return Ok(()) };
-        if self.checks == ReplayChecks::All {
-            self.last_valid_index = self.last_valid_index.max(mismatch.last_matched_index);
-        }
-        Err(Error::ArchiveMismatch(mismatch.position.index))
+        Ok(())
     }
 
     /// Compares the cluster's hash of a range with the replay's.

@@ -33,6 +33,7 @@ use crate::jobs::{Job, JobKind, JobPhase};
 use crate::member::ClusterMember;
 use crate::node::components::Components;
 use crate::raft::ClusterMembership;
+use crate::state::NodeState;
 
 /// Maximum chunk size for a backup in SQLite file format. Chunks are large because each chunk costs a few thread
 /// switches regardless of its size. Memory use stays low because only a few chunks exist at a time.
@@ -54,6 +55,7 @@ pub struct BackupSource {
     executor: Executor,
     databases: Arc<Databases>,
     health: Arc<ReplicaHealth>,
+    state: Arc<NodeState>,
 }
 
 impl BackupSource {
@@ -62,6 +64,7 @@ impl BackupSource {
             executor: components.executor.clone(),
             databases: components.databases.clone(),
             health: components.health.clone(),
+            state: components.state.clone(),
         }
     }
 
@@ -110,6 +113,14 @@ impl BackupSource {
         let round = self.health.peers();
         let report_of = |member: &ClusterMember| Some((member.clone(), round.get(member.peer.id)?.backup.clone()));
         round.members.iter().filter_map(report_of).collect()
+    }
+
+    /// Returns the last entry that this node has applied, and that has blocked a voter or was covered by an override. A
+    /// replay of the log may be unable to get past that entry, so only a later backup makes the newest state
+    /// restorable.
+    pub fn unreproduced_index(&self) -> Option<u64> {
+        let applied = *self.state.applied.borrow();
+        self.health.find_unreproduced_index(applied)
     }
 
     /// Returns whether this node and all peers that responded were started with the extension `name`.

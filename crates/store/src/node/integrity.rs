@@ -13,7 +13,7 @@ use crate::error::{Error, MembershipError};
 use crate::health::{REQUESTED_RESYNC_REASON, ReplicaHealth};
 use crate::node::components::Components;
 use crate::node::writer::Writer;
-use crate::raft::RaftNode;
+use crate::raft::{RaftNode, control};
 
 /// Verifies, hashes and resyncs the database.
 #[derive(Clone)]
@@ -81,20 +81,30 @@ impl Integrity {
     ///
     /// # Errors
     ///
-    /// Returns [`MembershipError::Rejected`] if there is no other voter outside quarantine to resync from.
-    pub fn request_resync(&self) -> Result<(), Error> {
-        let health = &self.health;
-        let members = self.raft_node.membership().members();
-        let mut others = members
-            .iter()
-            .filter(|member| member.is_active_voter() && member.peer.id != self.raft_node.id());
-        if others.all(|member| health.peers().is_quarantined(member.peer.id)) {
-            let message = "could not resync this node: no other voter has a usable database";
-            return Err(Error::Membership(MembershipError::Rejected(message.to_owned())));
-        }
-        let generation = self.databases.current().number();
-        health.quarantine.enter(generation, REQUESTED_RESYNC_REASON);
-        Ok(())
+    /// Returns [`MembershipError::Rejected`] if there is no other voter outside quarantine to resync from, or if this
+    /// node may have the only copy of the result of an entry.
+    pub fn request_resync(&self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let health = &self.health;
+            let reject = |cause: &str| {
+                let message = format!("could not resync this node: {cause}");
+                Err(Error::Membership(MembershipError::Rejected(message)))
+            };
+            let others = self.raft_node.other_voters();
+            if others.iter().all(|voter| health.peers().is_quarantined(voter.id)) {
+                return reject("no other voter has a usable database");
+            }
+            // A leader must not execute another write between the check and the quarantine.
+            let _executing = self.raft_node.execution_lock.lock().await;
+            if let Some(index) = control::find_only_copy_on(&self.raft_node, self.raft_node.id()).await {
+                return reject(&format!(
+                    "no other reachable voter has the result of entry {index}; wait until one has caught up"
+                ));
+            }
+            let generation = self.databases.current().number();
+            health.quarantine.enter(generation, REQUESTED_RESYNC_REASON);
+            Ok(())
+        })
     }
 
     /// Fails with [`Error::Quarantined`] if this node must not serve reads or accept writes.

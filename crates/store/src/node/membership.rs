@@ -16,6 +16,7 @@ use crate::error::Error;
 use crate::member::{AddMemberOutcome, ClusterMember, CommittedPosition, Leadership, Peer, RemovalPolicy};
 use crate::node::components::Components;
 use crate::node::extensions;
+use crate::node::rejoin::RejoinPurge;
 use crate::node::write_lock::WriteLock;
 use crate::raft::election::Elections;
 use crate::raft::election::successor::TransferReason;
@@ -37,6 +38,7 @@ pub struct Membership {
     log: Log,
     databases: Arc<Databases>,
     write_lock: Arc<WriteLock>,
+    rejoin_purge: RejoinPurge,
     random: Arc<dyn Random>,
     progress_timeout: Duration,
     report_interval: Duration,
@@ -56,6 +58,7 @@ impl Membership {
             log: components.log.clone(),
             databases: components.databases.clone(),
             write_lock: components.write_lock.clone(),
+            rejoin_purge: RejoinPurge::new(components),
             random: components.environment.random.clone(),
             progress_timeout: components.config.progress_timeout(),
             report_interval: components.config.compare_interval,
@@ -118,9 +121,13 @@ impl Membership {
     ///
     /// Returns [`MembershipError::Rejected`](crate::error::MembershipError::Rejected) if the node is the last voter, or
     /// if `policy` is [`RemovalPolicy::PreserveQuorum`] and too few of the remaining voters are reachable, or none of
-    /// them is outside quarantine.
+    /// them is outside quarantine. With any policy, it is also returned for a reachable voter that has the only copy of
+    /// the result of an entry.
     pub fn remove_member<'a>(&'a self, name: &'a str, policy: RemovalPolicy) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(async move { self.changes.remove_member(name, policy).await })
+        Box::pin(async move {
+            self.rejoin_purge.purge_before_removal(name).await;
+            self.changes.remove_member(name, policy).await
+        })
     }
 
     /// Returns the cluster members according to this node's log.

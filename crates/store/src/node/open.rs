@@ -18,7 +18,6 @@ use apply::changes::{ChangeLimits, ChangeLog, ChangeWriter};
 use apply::checkpoint::{BackfillMode, CheckpointOptions, DEFAULT_THRESHOLD_FRAMES};
 use apply::recovery_hints::RecoveryHints;
 use apply::staging::Loads;
-use apply::state_hash::EffectHashes;
 use apply::{Applier, ApplierParts, LastApplied, ReplicaDatabase, changes};
 use protocol::entry::ClusterSettings;
 use protocol::fault;
@@ -32,13 +31,13 @@ use crate::environment::crash_guard::ProcessStart;
 use crate::environment::{Clock, Environment, Random, Runner};
 use crate::error::{Error, error_chain};
 use crate::executor::Executor;
-use crate::health::{ReplicaHealth, describe_missing_data};
+use crate::health::ReplicaHealth;
+use crate::health::placeholder::{PLACEHOLDER_REASON, is_placeholder};
 use crate::last_copy::LastCopyFile;
 use crate::member::Peer;
 use crate::node::admission::Admission;
 use crate::node::components::Components;
 use crate::node::disk_space::{DiskSpace, choose_log_segment_bytes};
-use crate::node::mismatches::NodeMismatchRecorder;
 use crate::node::proposal_queue::ProposalQueue;
 use crate::node::storage::Resources;
 use crate::node::write_lock::WriteLock;
@@ -91,7 +90,6 @@ pub(super) async fn open_node(mut config: Config, environment: Environment) -> R
     let identity = claim_identity_unless_recovering(identity, &log, &applied, &config, &environment).await?;
 
     let (changes, change_writer) = open_change_log(&applied, &config);
-    let mismatch_recorder = Arc::new(NodeMismatchRecorder::new(health.clone()));
     let parts = ApplierParts {
         checkpoints: checkpoint_options(&config, &databases, environment.runner),
         changes: Some(change_writer),
@@ -101,18 +99,19 @@ pub(super) async fn open_node(mut config: Config, environment: Environment) -> R
              did not commit exactly those entries.",
         ),
         loads,
-        hashes: EffectHashes::new(config.effect_hash_entries, health.state_hashes.clone()),
+        retried_entries: environment.metrics.counter(
+            "quorlite_apply_retries_total",
+            "Total number of log entries that had the leader's result only at the second try, on a new connection.",
+        ),
         status: state.applier.clone(),
         clock_observer: Some(state.clocks.clone()),
         recovery_hints: Some(recovery_hints),
         crash_guard: Some(environment.crash_guard.clone()),
-        mismatch_recorder: Some(mismatch_recorder.clone()),
     };
     let executor = start_executor(Applier::new(database, parts), &config, &environment, &state)?;
     recovery::reconcile(&config.dir, identity.id(), &log, &executor, &applied).await?;
     let identity = recover_cluster(identity, &database_recovery, &applied, &config, &environment).await?;
     check_last_copy(&identity, &database_recovery, &applied, &config)?;
-    mismatch_recorder.set_id(identity.id());
     let committed_at_start = log.status().committed.map_or(0, |at| at.index);
     let consensus = Consensus::start(RaftParts {
         config: &config,
@@ -428,7 +427,7 @@ async fn recover_cluster(
     let before = identity.id();
     let quarantine = match LastCopyFile::new(&config.dir).read_message()? {
         // No other node has the writes, so only a database that is gone prevents the recovery.
-        Some(_) => describe_missing_data(&databases.current())?,
+        Some(_) => is_placeholder(&databases.current())?.then(|| PLACEHOLDER_REASON.to_owned()),
         None => health.quarantine.reason(),
     };
     let recovered = new_membership::force_new_membership(identity, log, applied, config, quarantine).await?;

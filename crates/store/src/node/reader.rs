@@ -61,7 +61,8 @@ impl Reader {
     /// # Errors
     ///
     /// Returns [`Error::NotLeader`] if the read must be forwarded, [`Error::StaleRead`] if the freshness bound is
-    /// exceeded, and [`Error::ReadTimeout`] or [`Error::NotReady`] if this node does not catch up in time.
+    /// exceeded, and [`Error::ReadTimeout`] or [`Error::NotReady`] if this node does not catch up in time. Returns
+    /// [`Error::Blocked`] or [`Error::Quarantined`] if it cannot catch up.
     pub fn confirm_read(&self, read: ReadRequest) -> BoxFuture<'_, Result<ReadConfirmation, Error>> {
         Box::pin(async move {
             let started = Instant::now();
@@ -96,9 +97,15 @@ impl Reader {
                     self.metrics.record(attempt.level, started.elapsed());
                     return confirmed;
                 }
-                self.health.check_quarantine()?;
+                self.check_serves_current_data()?;
             }
         })
+    }
+
+    /// Fails if this node is quarantined or blocked, so that it cannot catch up by applying the log.
+    pub(super) fn check_serves_current_data(&self) -> Result<(), Error> {
+        self.health.check_quarantine()?;
+        self.raft_node.state.apply_wait.check_not_blocked()
     }
 
     /// Returns a level that is at least as strong as `level`, and that this node can serve without forwarding the read.
@@ -148,8 +155,13 @@ impl Reader {
     }
 
     async fn confirm_unless_quarantined(&self, read: &ReadRequest) -> Result<ReadConfirmation, Error> {
-        if self.health.is_quarantined() {
-            self.reject_quarantined_read(read.level)?;
+        if let Err(error) = self.health.check_quarantine() {
+            return Err(self.redirect_to_leader(read.level, error));
+        }
+        if let Err(error) = self.raft_node.state.apply_wait.check_not_blocked()
+            && !self.accepts_any_age(read)
+        {
+            return Err(self.redirect_to_leader(self.resolve_auto_level(read.level), error));
         }
         let confirmed = self.wait_for_read_level(read).await?;
         // The node may have entered quarantine while the read was waiting.
@@ -157,16 +169,39 @@ impl Reader {
         Ok(confirmed)
     }
 
-    /// Rejects a read on a quarantined node. For levels that the leader can serve, the error redirects the read to the
-    /// leader.
-    fn reject_quarantined_read(&self, level: ReadLevel) -> Result<(), Error> {
+    /// Returns whether `read` accepts this node's data no matter how old it is.
+    fn accepts_any_age(&self, read: &ReadRequest) -> bool {
+        self.resolve_auto_level(read.level) == ReadLevel::None && read.freshness.is_none() && read.min_index == 0
+    }
+
+    /// Returns the error for a read that this node cannot serve. If the leader can serve `level`, that error redirects
+    /// the read to the leader. Otherwise it is `error`.
+    fn redirect_to_leader(&self, level: ReadLevel, error: Error) -> Error {
         let me = self.raft_node.id();
         match (level, self.raft_node.leader().filter(|leader| leader.id != me)) {
             (ReadLevel::Weak | ReadLevel::Linearizable | ReadLevel::Strong, Some(leader)) => {
-                Err(Error::NotLeader { leader: Some(leader) })
+                Error::NotLeader { leader: Some(leader) }
             }
-            (ReadLevel::None | ReadLevel::Auto, _) | (_, None) => self.health.check_quarantine(),
+            (ReadLevel::None | ReadLevel::Auto, _) | (_, None) => error,
         }
+    }
+
+    /// Runs `catching_up` for a read at `level`, but does not wait for a resync if an entry blocks this node. The
+    /// future is boxed, so that it does not enlarge the future of every read.
+    fn wait_unless_blocked<'r>(
+        &'r self,
+        level: ReadLevel,
+        catching_up: impl Future<Output = Result<(), Error>> + Send + 'r,
+    ) -> BoxFuture<'r, Result<(), Error>> {
+        Box::pin(async move {
+            tokio::select! {
+                biased;
+                result = catching_up => result,
+                index = self.raft_node.state.apply_wait.wait_until_blocked() => {
+                    Err(self.redirect_to_leader(level, Error::Blocked { index }))
+                }
+            }
+        })
     }
 
     async fn wait_for_read_level(&self, read: &ReadRequest) -> Result<ReadConfirmation, Error> {
@@ -184,8 +219,8 @@ impl Reader {
                         .map(|_| ReadConfirmation { index })
                 );
                 if !raft_node.is_leader(Leadership::Current) {
-                    // The waits are boxed, so that they do not enlarge the future of every read.
-                    Box::pin(raft_node.wait_until_current(read.timeout)).await?;
+                    self.wait_unless_blocked(level, raft_node.wait_until_current(read.timeout))
+                        .await?;
                 }
             }
             ReadLevel::Linearizable => {
@@ -193,23 +228,33 @@ impl Reader {
                 let at =
                     read_index.map_err(|_| Error::LeaderUnverified("timed out waiting for a quorum".to_owned()))??;
                 if *raft_node.state.applied.borrow() < at {
-                    Box::pin(raft_node.wait_applied_while_connected(at, read.timeout)).await?;
+                    self.wait_unless_blocked(level, raft_node.wait_applied_while_connected(at, read.timeout))
+                        .await?;
                 }
             }
             ReadLevel::Strong => index = self.writer.propose(Command::new(None), read.timeout).await?.index,
         }
         if read.min_index > 0 && *raft_node.state.applied.borrow() < read.min_index {
-            let applied = raft_node.wait_applied(read.min_index, read.timeout);
-            match level {
-                ReadLevel::Weak => Box::pin(raft_node.require_leadership(Leadership::Active)?.run(applied)).await??,
-                // The client has not insisted on this node's copy, so let it try another node.
-                _ if read.level == ReadLevel::Auto => {
-                    Box::pin(raft_node.wait_applied_while_connected(read.min_index, read.timeout)).await?;
-                }
-                _ => Box::pin(applied).await?,
-            }
+            self.wait_unless_blocked(level, self.wait_for_min_index(read, level))
+                .await?;
         }
         Ok(ReadConfirmation { index })
+    }
+
+    /// Waits until this node has applied the `min_index` of `read`, whose level resolves to `level`.
+    async fn wait_for_min_index(&self, read: &ReadRequest, level: ReadLevel) -> Result<(), Error> {
+        let raft_node = &self.raft_node;
+        let applied = raft_node.wait_applied(read.min_index, read.timeout);
+        match level {
+            ReadLevel::Weak => raft_node.require_leadership(Leadership::Active)?.run(applied).await?,
+            // The client has not insisted on this node's copy, so let it try another node.
+            _ if read.level == ReadLevel::Auto => {
+                raft_node
+                    .wait_applied_while_connected(read.min_index, read.timeout)
+                    .await
+            }
+            _ => applied.await,
+        }
     }
 
     /// Checks the freshness bound of a read at level `none`. A current leader's data is fresh, unless its machine has
@@ -245,6 +290,9 @@ impl Reader {
     pub fn check_stream(&self, read: &ReadRequest) -> Result<(), OutdatedStream> {
         if read.level == ReadLevel::None && read.freshness.is_none() {
             return Ok(());
+        }
+        if self.raft_node.state.apply_wait.blocked_entry().is_some() {
+            return Err(OutdatedStream::Blocked);
         }
         if self.raft_node.is_removed() {
             return Err(OutdatedStream::Removed);
@@ -282,6 +330,9 @@ impl Reader {
 /// Why a node cannot keep a live query or a change feed current.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OutdatedStream {
+    /// The node has stopped before an entry that it cannot apply.
+    #[error("this node cannot apply a log entry")]
+    Blocked,
     /// The node is no longer a member.
     #[error("this node was removed from the cluster")]
     Removed,

@@ -17,6 +17,7 @@ use tokio::sync::watch;
 
 use crate::config::Config;
 use crate::database::Databases;
+use crate::health::blocked::BlockedEntry;
 use crate::health::{DatabaseHealth, ReplicaHealth};
 use crate::jobs::{Job, JobKind, JobStatus};
 use crate::member::{ClusterMember, Peer, Role};
@@ -76,8 +77,8 @@ pub struct NodeStatus {
     pub applying: Option<(u64, Duration)>,
     /// Why this node has paused applying entries (e.g. it is out of disk space), or `None` if it has not.
     pub apply_wait_reason: Option<String>,
-    /// The index of the entry that is blocked because applying it crashed the process.
-    pub blocked_entry: Option<u64>,
+    /// The entry that this node cannot apply, e.g. because it has another result than on the leader.
+    pub blocked_entry: Option<BlockedEntry>,
     /// On the leader, each follower's name and match index, i.e. the last log index known to be replicated to that
     /// follower. The index is `None` until the follower has acknowledged an entry to this leader.
     pub matched: Vec<(String, Option<u64>)>,
@@ -210,7 +211,7 @@ impl Monitor {
                 .applying()
                 .map(|(index, since)| (index, since.elapsed())),
             apply_wait_reason: self.state.apply_wait.reason(),
-            blocked_entry: self.state.apply_wait.blocked_index(),
+            blocked_entry: self.state.apply_wait.blocked_entry(),
             matched: raft.match_indexes.iter().filter_map(named_match_index).collect(),
             health: self.health.summary(self.state.clocks.now_us()),
             clock_skews_us: self.state.clocks.skews_us(),
@@ -259,5 +260,16 @@ impl Monitor {
     /// Returns whether this node is receiving another node's database, and the transfer makes progress.
     pub fn is_receiving_database(&self) -> bool {
         self.databases.jobs.is_receiving_database()
+    }
+
+    /// Like [`Self::is_receiving_database`], but includes a transfer that has just begun, or is in a step that reports
+    /// no progress, such as an fsync.
+    pub fn has_incoming_transfer(&self) -> bool {
+        self.databases.jobs.has_incoming_transfer()
+    }
+
+    /// See [`NodeStatus::blocked_entry`].
+    pub fn blocked_entry(&self) -> Option<BlockedEntry> {
+        self.state.apply_wait.blocked_entry()
     }
 }

@@ -92,8 +92,8 @@ fn report_log(status: &NodeStatus, scrape: &mut Scrape<'_>) {
     );
     scrape.gauge(
         "quorlite_blocked_entry_index",
-        "Index of the entry that is blocked because applying it crashed this node, or 0 if none.",
-        status.blocked_entry.unwrap_or(0),
+        "Index of the log entry that this node cannot apply, or 0 if there is none.",
+        status.blocked_entry.map_or(0, |blocked| blocked.index),
     );
     scrape.gauge(
         "quorlite_raft_snapshot_index",
@@ -136,13 +136,8 @@ fn report_health(health: &DatabaseHealth, scrape: &mut Scrape<'_>) {
     );
     scrape.counter(
         "quorlite_resyncs_total",
-        "Total number of resyncs that ended a quarantine.",
+        "Total number of resyncs that ended a quarantine or got this node past a blocked entry.",
         health.resyncs,
-    );
-    scrape.gauge(
-        "quorlite_effect_hash_index",
-        "Log index of the latest rolling hash of write effects, which is used to detect divergence.",
-        index(health.effect),
     );
     scrape.gauge(
         "quorlite_content_hash_index",

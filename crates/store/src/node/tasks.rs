@@ -5,6 +5,7 @@
 //!
 //! ```text
 //!                       ┌─► divergence        quarantine, resync and verification
+//!                       ├─► only_copy         flushes a result that another voter could not reproduce
 //!                       ├─► clocks            clock skew
 //!  peers ──► reports ───┼─► extensions        enables the set that all members have
 //!                       ├─► change_capture    enables capture on request, and shares the delivery index
@@ -34,6 +35,7 @@ use crate::node::tasks::divergence::DivergenceMonitor;
 use crate::node::tasks::evidence::EvidenceWriter;
 use crate::node::tasks::extensions::ExtensionMonitor;
 use crate::node::tasks::maintenance::Maintenance;
+use crate::node::tasks::only_copy::OnlyCopyGuard;
 use crate::node::tasks::reports::ReportCollector;
 use crate::node::tasks::scheduled_vacuum::ScheduledVacuum;
 use crate::node::tasks::spawner::Spawner;
@@ -56,6 +58,7 @@ mod leader_monitor;
 mod leadership;
 mod maintenance;
 mod observer;
+mod only_copy;
 mod problem_checks;
 mod progress;
 mod reports;
@@ -108,6 +111,7 @@ pub(super) async fn start(components: &Components, handles: TaskHandles) {
         "divergence",
         collector.subscribe(DivergenceMonitor::new(components, writer)),
     );
+    spawner.spawn("only-copy", collector.subscribe(OnlyCopyGuard::new(components)));
     spawner.spawn("clocks", collector.subscribe(SkewMonitor::new(components)));
     spawner.spawn("users", collector.subscribe(UsersMonitor::new(components)));
     spawner.spawn("change-capture", collector.subscribe(capture));

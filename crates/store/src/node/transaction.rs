@@ -308,7 +308,7 @@ impl Transactions {
         timeout: Duration,
     ) -> BoxFuture<'_, Result<InteractiveTransaction, Error>> {
         Box::pin(async move {
-            self.health.check_quarantine()?;
+            self.reader.check_serves_current_data()?;
             if matches!(mode, TransactionMode::Write | TransactionMode::Deferred) {
                 // Followers forward to a new leader before it is active, but only an active leader grants the write lock.
                 self.raft_node.require_leadership(Leadership::Active)?;

@@ -420,6 +420,9 @@ impl Writer {
     async fn admit(&self, command: &Command, bytes: usize, deadline: Instant) -> Result<Reservation, Error> {
         let memory = self.shared.proposal_queue.reserve(bytes)?;
         self.shared.admission.check_can_propose()?;
+        if command.is_write() {
+            self.shared.admission.check_blocked_voters_have_space()?;
+        }
         if bytes > SMALL_COMMAND_BYTES_MAX {
             // Box the future, so that it does not enlarge the future of every write.
             Box::pin(self.check_quorum_can_receive(bytes)).await?;

@@ -124,18 +124,31 @@ problem_kinds! {
         "file system does not respond",
         "check the volume of the data directory and the kernel log",
     }
+    ResyncNeedsSpace("resync_needs_space", Critical, 0) {
+        "disk is too small for a resync",
+        "enlarge the volume; or, one node at a time, run `quorlite node remove ID`, stop the node, empty its data \
+         directory, and start it with -join",
+    }
+    ResultDiffers("result_differs", Critical, 0) {
+        "node cannot reproduce the result of a write",
+        "follow the next step in the detail, if it names one; otherwise the node resyncs automatically; its log shows \
+         the statement, which you should report, and change if it differs again",
+    }
+    OnlyCopy("only_copy", Critical, 0) {
+        "only one voter has the result of a write",
+        "keep that node running until a blocked voter has copied its database; if it is corrupt, see \"The only copy is \
+         corrupt\" in docs/operations/troubleshooting.md",
+    }
     CommitNotReproduced("commit_not_reproduced", Critical, 0) {
-        "node computed another result for a write than the leader",
-        "if this node has diverged, its automatic resync ends the problem; if the former leader was repaired instead, \
-         the writes that it acknowledged from that entry on exist only in the copy that it kept in db/corrupt-N: move \
-         that copy to another disk, reapply the missing writes, and delete the file `unreproduced` in this node's data \
-         directory",
+        "acknowledged writes were replaced by other results",
+        "compare these writes with your application's records, or with the database of the node that had them, and \
+         correct the data; then delete the file `unreproduced` in this node's data directory",
     }
     ReplicaDiverged("replica_diverged", Critical, 0) {
         "replicas have diverged",
-        "a node that differs from the majority resyncs automatically; without a majority, run `quorlite verify`, \
-         compare the data with a trusted backup, transfer leadership to a node with correct data, then run \
-         `quorlite node resync ID` for each diverged node",
+        "a read replica that differs from all voters resyncs automatically; if voters differ, compare their data with \
+         each other and with a backup, transfer leadership to a node with correct data, then run `quorlite node resync \
+         ID` for each other node that differs",
     }
     Quarantined("quarantined", Critical, 0) {
         "node is quarantined",
@@ -144,10 +157,11 @@ problem_kinds! {
     }
     DatabaseCorrupt("database_corrupt", Critical, 0) {
         "database is corrupt",
-        "the node resyncs automatically if a voter has an intact copy; otherwise, if a page failed its checksum, \
-         restore a backup, or stop the node and accept the file with `quorlited check --accept DATA_DIR`; if the \
-         integrity check failed, download a backup, then run REINDEX or DROP INDEX if an index is affected, or INSERT \
-         INTO t(t) VALUES('rebuild') and `quorlite verify` for a full-text table t",
+        "the node resyncs automatically if a voter has an intact copy; if only_copy names this node, follow that remedy; \
+         otherwise, if a page failed its checksum, restore a backup, or stop the node and accept the file with \
+         `quorlited check --accept DATA_DIR`; if the integrity check failed, download a backup, then run REINDEX or \
+         DROP INDEX if an index is affected, or INSERT INTO t(t) VALUES('rebuild') and `quorlite verify` for a \
+         full-text table t",
     }
     BackupFailing("backup_failing", Critical, 20) {
         "automatic backups are failing",

@@ -28,7 +28,7 @@ use tracing::{info, warn};
 
 use crate::config::ReapTimeouts;
 use crate::error::{Error, MembershipError};
-use crate::member::{AddMemberOutcome, ClusterMember, Leadership, Peer, RemovalPolicy};
+use crate::member::{AddMemberOutcome, ClusterMember, Leadership, NodeId, Peer, RemovalPolicy};
 use crate::raft::control;
 use crate::raft::errors::{convert_initialize_error, convert_write_error};
 use crate::raft::membership::{cluster_id, is_openraft_leader, match_index, peer};
@@ -197,9 +197,25 @@ impl MembershipChanges {
             if policy == RemovalPolicy::PreserveQuorum {
                 self.check_removal(id, name).await?;
             }
+            self.check_not_only_copy(id, name).await?;
             self.remove_member_by_id(id).await?;
         }
         Ok(())
+    }
+
+    /// Checks that the member `id` does not have the only copy of a result, unless it is unreachable. Its removal would
+    /// let the leader override that result.
+    async fn check_not_only_copy(&self, id: u64, name: &str) -> Result<(), Error> {
+        if !self.node.membership().is_voter(id) {
+            return Ok(());
+        }
+        match control::find_only_copy_on(&self.node, NodeId(id)).await {
+            None => Ok(()),
+            Some(index) => Err(Error::Membership(MembershipError::Rejected(format!(
+                "cannot remove {name}, because no other reachable voter has the result of entry {index}; wait until \
+                 one has caught up, or stop {name} first, which can lose acknowledged writes"
+            )))),
+        }
     }
 
     /// Checks that the cluster can continue without the member `id`.
@@ -380,14 +396,19 @@ impl MembershipChanges {
     /// flags) and is safe to remove. `downtime` returns how long a member has been unreachable for this leader.
     ///
     /// A voter is removed only if at least [`VOTERS_AFTER_REAP_MIN`] voters remain and a quorum of them is reachable,
-    /// so a leader without a quorum removes no voters.
+    /// so a leader without a quorum removes no voters. Neither does a blocked leader, because the unreachable voter may
+    /// have the only copy of the entry's result.
     pub(crate) fn find_member_to_reap(
         &self,
-        timeouts: ReapTimeouts,
+        mut timeouts: ReapTimeouts,
         downtime: impl Fn(u64) -> Duration,
     ) -> Option<String> {
         if timeouts == ReapTimeouts::default() || !self.node.is_leader(Leadership::Elected) {
             return None;
+        }
+        // A leader that is still applying earlier terms may yet turn out to be blocked.
+        if self.node.state.apply_wait.blocked_entry().is_some() || !self.node.is_leader(Leadership::Current) {
+            timeouts.voter = Duration::ZERO;
         }
         let to_liveness = |member: ClusterMember| MemberLiveness {
             counts_for_quorum: member.is_active_voter(),

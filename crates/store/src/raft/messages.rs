@@ -207,9 +207,9 @@ pub(crate) enum ControlRequestKind {
 
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub(crate) struct ResetFeed {
-    /// The identity of the node whose database is being repaired.
-    #[prost(fixed64, tag = "1")]
-    pub node: u64,
+    /// The identity of the node whose database has been repaired, or `None` after an override.
+    #[prost(fixed64, optional, tag = "1")]
+    pub repaired_node: Option<u64>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
@@ -408,9 +408,6 @@ pub(crate) struct SnapshotHeader {
     /// A random number that identifies this copy of the database. Two transfers with the same ID send the same bytes.
     #[prost(fixed64, tag = "5")]
     pub copy_id: u64,
-    /// The `DatabaseOrigin::root` of the sender's database, or 0 if that database is not an unconfirmed copy.
-    #[prost(fixed64, tag = "6")]
-    pub root: u64,
     /// The sender's history, newest term first.
     #[prost(message, repeated, tag = "7")]
     pub history: Vec<TermStart>,

@@ -23,6 +23,7 @@ use tracing::warn;
 
 use crate::error::{Error, error_chain};
 use crate::health::ReplicaHealth;
+use crate::health::report::HealthReport;
 use crate::last_copy::LastCopyWriter;
 use crate::member::{ClusterMember, Leadership, NodeId, Peer, Role};
 use crate::raft::cluster_membership::ClusterMembership;
@@ -292,6 +293,18 @@ impl RaftNode {
             committed_membership: ClusterMembership(metrics.committed_membership_config.clone()),
             is_removed: membership::is_removed(&metrics),
             match_indexes: followers.map(|(id, at)| (*id, at.map(|at| at.index))).collect(),
+        }
+    }
+
+    /// Returns the parts of this node's health report that describe its database, and how far it has applied the log.
+    pub(crate) fn report_database(&self) -> HealthReport {
+        let applied = *self.state.applied.borrow();
+        HealthReport {
+            applied,
+            blocked: self.state.apply_wait.blocked_entry(),
+            log_leadership: self.evidence.identify_log_leadership(),
+            opened_at_index: self.state.applier.opened_at_index(),
+            ..self.health.report()
         }
     }
 

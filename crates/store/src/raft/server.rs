@@ -168,7 +168,7 @@ impl PeerServer {
                 ControlResponseKind::Health(report)
             }
             ControlRequestKind::ResetFeed(message) => {
-                control::propose_feed_reset(&self.node, message.node).await?;
+                control::propose_feed_reset(&self.node, message.repaired_node).await?;
                 ControlResponseKind::ResetFeed(message)
             }
         })
@@ -176,24 +176,22 @@ impl PeerServer {
 
     fn build_health_report(&self) -> HealthReport {
         let state = &self.node.state;
-        let applied = *state.applied.borrow();
         let extensions = self.databases.extensions().available();
+        // Read this first. A database whose installation ends in between is then reflected in the applied index.
+        let is_installing_database = self.databases.jobs.is_installing_database();
         HealthReport {
-            applied,
-            log_leadership: self.node.evidence.identify_log_leadership(),
             clock_us: state.clocks.now_us(),
             extensions: ExtensionSet { extensions },
-            blocked_index: state.apply_wait.blocked_index(),
             delivered: self.changes.delivered(),
             archived: state.archived_index.load(Ordering::Relaxed),
             upload_attempt: state.running_upload.attempt(),
             wants_changes: self.changes.is_capture_requested(),
             entry_memory_max: self.databases.options().limits.entry_memory_max,
             apply_time_max_ms: state.applier.apply_time_max_ms(),
-            opened_at_index: state.applier.opened_at_index(),
             unreachable_voters: self.node.health.peers().list_unreachable_voters(self.node.id),
             request_crashes: self.crash_guard.request_crashes(),
-            ..self.node.health.report()
+            is_installing_database,
+            ..self.node.report_database()
         }
     }
 

@@ -24,7 +24,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use apply::publisher::Remainder;
-use apply::{EntryBody, LastApplied};
+use apply::{DifferencePolicy, EntryBody, LastApplied};
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
 use metrics::{Counter, Registry};
@@ -35,14 +35,17 @@ use protocol::entry::{CommandAction, VerifyEntry};
 use protocol::request::{RESULTS_EXCEED_MEMORY, WriteReply};
 use sqlite::PendingGeneration;
 use tokio::time::Instant;
+use tracing::{error, warn};
 
 use crate::config::FlagSettings;
 use crate::database::Databases;
 use crate::environment::Runner;
-use crate::error::error_chain;
+use crate::error::{Error, error_chain};
 use crate::executor::Executor;
 use crate::health::ReplicaHealth;
+use crate::health::feed_reset::ResetCause;
 use crate::health::verification::scan;
+use crate::logged_sql;
 use crate::member::NodeId;
 use crate::raft::log::latency::WriteLatency;
 use crate::raft::log::storage::LogStorage;
@@ -87,6 +90,7 @@ struct StateMachineMetrics {
     applied_batches: Counter,
     snapshots_taken: Counter,
     snapshots_installed: Counter,
+    overrides: Counter,
 }
 
 impl StateMachineMetrics {
@@ -105,6 +109,10 @@ impl StateMachineMetrics {
             snapshots_installed: registry.counter(
                 "quorlite_snapshots_installed_total",
                 "Total number of snapshots installed.",
+            ),
+            overrides: registry.counter(
+                "quorlite_overrides_total",
+                "Total number of times that this node replaced a logged result that no voter had with its own result.",
             ),
         }
     }
@@ -231,7 +239,7 @@ impl StateMachine {
         let index = entry.log_id.index;
         let is_left_for_restart = self.state.apply_wait.is_paused_during_shutdown();
         let is_resynced = self.resynced.is_some_and(|resynced| index <= resynced.index);
-        if is_resynced || is_left_for_restart || self.health.is_quarantined() {
+        if is_resynced || is_left_for_restart || self.is_dropping_entries() {
             // Do not apply the entry. Either the resynced database already includes it, or it will be applied from the
             // log after a resync or a restart. The same is true of the entries that are waiting for it.
             *batch = Batch::default();
@@ -252,6 +260,11 @@ impl StateMachine {
             self.start_verification(verify, index).await?;
         }
         Ok(())
+    }
+
+    /// Returns whether entries are dropped, to be applied later by [`Self::apply_dropped_entries`].
+    fn is_dropping_entries(&self) -> bool {
+        self.health.is_quarantined() || self.state.apply_wait.is_abandoned()
     }
 
     /// Starts verifying the range that `entry` names. `index` is its index, and must be the last applied one.
@@ -284,6 +297,11 @@ impl StateMachine {
         let mut backoff = RetryBackoff::new();
         loop {
             self.check_not_stopped()?;
+            if let Some(index) = self.find_different_result(&batch)
+                && !self.wait_for_override(index, &mut backoff).await?
+            {
+                return Ok(());
+            }
             let failed_batch = match self.try_apply_batch(batch, committed).await? {
                 Ok(rest) => {
                     wait.record_resume();
@@ -300,18 +318,84 @@ impl StateMachine {
             }
             batch = failed_batch.rest;
             let next = batch.entries.first().map_or(0, |entry| entry.position.index);
-            // Attribute the failure to the entry that was running, which may not be the first one in the batch.
-            let index = self.state.applier.attribute_failure(next);
+            let index = match failed_batch.error {
+                sqlite::Error::DifferentResult { index } => index,
+                // Attribute the failure to the entry that was running, which may not be the first one in the batch.
+                _ => self.state.applier.attribute_failure(next),
+            };
+            self.record_pause(&failed_batch.error, index, &batch);
             if wait.retry_mode() == ApplyRetryMode::Starting {
-                wait.record_pause(&failed_batch.error, index);
                 return Err(io::Error::other(failed_batch.error));
             }
-            let should_retry = wait.wait_before_retry(&mut backoff, &failed_batch.error, index).await;
-            if !should_retry || self.health.is_quarantined() {
-                // The batch will be applied after a restart, or a resync will replace the database.
+            if self.find_different_result(&batch).is_none() && !self.wait_before_retry(&mut backoff).await {
                 return Ok(());
             }
         }
+    }
+
+    /// Returns false if the batch must be dropped, because it will be applied after a restart or a resync.
+    async fn wait_before_retry(&self, backoff: &mut RetryBackoff) -> bool {
+        !self.is_dropping_entries()
+            && self.state.apply_wait.wait_before_retry(backoff).await
+            && !self.is_dropping_entries()
+    }
+
+    /// Records that the entry at `index`, which is in `batch`, has failed with `error`.
+    fn record_pause(&self, error: &sqlite::Error, index: u64, batch: &Batch) {
+        let wait = &self.state.apply_wait;
+        let was_blocked = wait.blocked_entry().is_some_and(|blocked| blocked.index == index);
+        wait.record_pause(error, index);
+        if was_blocked || wait.blocked_entry().is_none() {
+            return;
+        }
+        self.health.last_blocked_index.store(index, Ordering::Relaxed);
+        let texts = batch.copy_sql(index);
+        let readers = self.databases.readers();
+        let cause = error.to_string();
+        self.entry_source.runner.start_low_priority(move || {
+            let sql = logged_sql::normalize_statements(&readers, &texts);
+            error!(index, sql, cause, "log entry is blocked");
+        });
+    }
+
+    /// Returns the index of the first entry in `batch` if it is blocked by a different result. It is not tried again.
+    fn find_different_result(&self, batch: &Batch) -> Option<u64> {
+        let blocked = self.state.apply_wait.blocked_entry()?;
+        let is_first = batch.entries.first()?.position.index == blocked.index;
+        (is_first && blocked.has_different_result()).then_some(blocked.index)
+    }
+
+    /// Waits until the entry at `index` may be applied with this node's own result. Returns false if its batch must be
+    /// dropped instead.
+    async fn wait_for_override(&self, index: u64, backoff: &mut RetryBackoff) -> io::Result<bool> {
+        // A permission from before this wait may rest on reports that are long out of date.
+        self.state.apply_wait.take_override(index);
+        while self.wait_before_retry(backoff).await {
+            self.check_not_stopped()?;
+            let Some(last) = self.state.apply_wait.take_override(index) else {
+                continue;
+            };
+            let health = self.health.clone();
+            let runner = self.entry_source.runner;
+            let recorded = runner.run_blocking(move || health.record_override(index, last.index));
+            if let Err(error) = recorded.await.flatten() {
+                warn!(error = error_chain(&error), "could not record the override; will retry");
+                continue;
+            }
+            error!(
+                index,
+                last_index = last.index,
+                "no voter has the logged result; applying the rest of the log with this node's own results"
+            );
+            self.metrics.overrides.inc();
+            let policy = DifferencePolicy::OverrideThrough(last);
+            self.executor
+                .run(move |applier| applier.set_difference_policy(policy))
+                .await?;
+            self.state.apply_wait.record_resume();
+            return Ok(true);
+        }
+        Ok(false)
     }
 
     /// Makes one attempt to apply a batch. On success, returns the entries that are not applied yet. Entries remain if
@@ -368,15 +452,16 @@ impl StateMachine {
         })
     }
 
-    /// Switches to a database from the leader that includes all entries through `at`. The caller must call
-    /// [`Self::catch_up_after_resync`] before Raft delivers another entry.
+    /// Switches to a database from the leader that includes all entries through `at`. Even after an error, the
+    /// caller must call [`Self::apply_dropped_entries`] before Raft delivers another entry.
     ///
     /// # Errors
     ///
     /// Fails if the new database cannot be used. A local failure also stops the node.
     pub(crate) async fn install_resync(&mut self, pending: PendingGeneration, at: Position) -> io::Result<()> {
         let applied = self.executor.run(|applier| applier.applied()).await?.position;
-        if !self.health.is_quarantined() || applied > Some(at) {
+        let is_needed = self.health.is_quarantined() || self.state.apply_wait.blocked_entry().is_some();
+        if !is_needed || applied > Some(at) {
             return Err(io::Error::other("ignoring stale snapshot"));
         }
         // After a crash, the stored vote must not be from an earlier term than the database. See `recovery::reconcile`.
@@ -387,7 +472,6 @@ impl StateMachine {
             )));
         }
         self.replace_database(pending).await?;
-        self.state.apply_wait.record_resume();
         self.resynced = Some(at);
         self.health.resyncs.fetch_add(1, Ordering::Relaxed);
         self.record_install();
@@ -395,42 +479,48 @@ impl StateMachine {
         Ok(())
     }
 
-    /// Applies the entries after `at` that Raft has delivered during a resync. Like any other batch, they can pause
-    /// apply for an unlimited time. A failure stops the node.
-    pub(crate) async fn catch_up_after_resync(&self, at: Position) {
+    /// Ends an [abandonment](crate::state::apply_wait::ApplyWait::abandon), and applies the entries that Raft has
+    /// delivered, but that the database does not include. Like any other batch, they can pause apply for an unlimited
+    /// time. A failure stops the node.
+    pub(crate) async fn apply_dropped_entries(&mut self) {
+        self.state.apply_wait.end_abandonment();
+        if self.health.is_quarantined() {
+            return;
+        }
+        let next = *self.state.applied.borrow() + 1;
         let last = self.last_delivered.unwrap_or(0);
-        if let Err(error) = self.apply_from_log(at.index + 1, last).await {
+        if let Err(error) = self.apply_from_log(next, last).await {
             self.state
-                .stop(format!("could not apply entries after resync: {}", error_chain(&error)));
+                .stop(format!("could not apply entries from the log: {}", error_chain(&error)));
         }
     }
 
-    /// Durably makes `pending` the current database, which also ends any quarantine.
+    /// Durably makes `pending` the current database, which also ends any quarantine or blocked entry.
     async fn replace_database(&mut self, pending: PendingGeneration) -> io::Result<()> {
         self.incomplete = Batch::default();
         let databases = self.databases.clone();
         let health = self.health.clone();
-        let install = move |applier: &mut apply::Applier| {
+        let blocked = self.state.apply_wait.blocked_entry();
+        let install = move |applier: &mut apply::Applier| -> Result<_, Error> {
+            if health.is_quarantined() {
+                // The switch cannot wait for the reset, because the leader may need this node for a quorum.
+                health.pending_feed_reset.record(ResetCause::Repair)?;
+            }
             let last_index = applier.applied().position.map_or(0, |at| at.index);
+            let mut repair = None;
             applier.install_snapshot(|| {
-                if health.is_worth_keeping(&databases.current()) {
-                    health.former_database.keep(&databases, last_index)?;
-                }
+                repair = health.prepare_switch(&databases, last_index, blocked)?;
                 databases.switch(pending)
-            })
+            })?;
+            Ok(repair)
         };
-        let replaced = self.executor.run(install).await?;
-        replaced.map_err(|error| {
+        let repair = self.executor.run(install).await?.map_err(|error| {
             self.state
                 .stop(format!("could not install database: {}", error_chain(&error)));
             io::Error::other(error)
         })?;
-        let replaced = self.health.reset_after_switch(&self.databases.current());
-        replaced.map_err(|error| {
-            self.state
-                .stop(format!("could not install database: {}", error_chain(&error)));
-            io::Error::other(error)
-        })?;
+        self.health.reset_after_switch(&self.databases.current(), repair);
+        self.state.apply_wait.record_resume();
         self.warn_ignored_flags().await
     }
 
@@ -471,7 +561,8 @@ impl StateMachine {
     }
 
     /// Applies the log entries from `next` through `last`.
-    async fn apply_from_log(&self, mut next: u64, last: u64) -> io::Result<()> {
+    async fn apply_from_log(&mut self, mut next: u64, last: u64) -> io::Result<()> {
+        let mut batch = Batch::default();
         while next <= last {
             let entries = self.entry_source.log.read_entries(next, last + 1, BATCH_BYTES_MAX)?;
             let Some(end) = entries.last() else {
@@ -480,12 +571,12 @@ impl StateMachine {
                 )));
             };
             next = end.log_id.index + 1;
-            let mut batch = Batch::default();
             for entry in &entries {
                 self.add_entry(&mut batch, entry, None).await?;
             }
             self.flush_batch(&mut batch).await?;
         }
+        self.incomplete = batch;
         Ok(())
     }
 }
@@ -544,16 +635,6 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             return self.record_snapshot_received(last).await;
         }
         let received = snapshot::into_generation(snapshot, &self.databases).map_err(io::Error::other)?;
-        let health = &self.health;
-        if health.is_quarantined() {
-            // The snapshot ends the quarantine. Unlike a resync, it cannot wait until the change feed has been reset,
-            // because the leader may need this node for a quorum. The divergence task requests the reset later.
-            health.pending_feed_reset.record().map_err(|error| {
-                self.state
-                    .stop(format!("could not install database: {}", error_chain(&error)));
-                io::Error::other(error)
-            })?;
-        }
         self.replace_database(received).await?;
         self.record_snapshot_received(last).await?;
         self.record_install();
@@ -675,6 +756,15 @@ impl Batch {
         if let EntryPayload::Normal(proposal) = &entry.payload {
             self.bytes += proposal.size();
         }
+    }
+
+    /// Returns the SQL texts of the entry at `index`.
+    fn copy_sql(&self, index: u64) -> Vec<String> {
+        let entry = self.entries.iter().find(|entry| entry.position.index == index);
+        let Some(EntryBody::Command(command)) = entry.map(|entry| &entry.body) else {
+            return Vec::new();
+        };
+        command.statements().map(|statement| statement.sql.clone()).collect()
     }
 
     fn is_full(&self) -> bool {

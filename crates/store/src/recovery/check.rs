@@ -43,12 +43,14 @@ const UNDECODABLE_ENTRIES_MAX: usize = 10;
 
 const REJOIN_HINT: &str = "check the disk, then move the data directory to a safe place and rejoin the node with an empty one; for a \
      single-node cluster, start with an empty data directory and load a backup";
-const REBUILD_INDEXES_HINT: &str = "no action is needed if other nodes are intact, because this node resyncs when a write encounters the \
-     corruption; for a single-node cluster, run `quorlited check --reindex` to rebuild corrupt indexes (see \
-     docs/operations/disaster-recovery.md); a full-text index needs INSERT INTO t(t) VALUES('rebuild') instead";
-const CORRUPT_PAGE_HINT: &str = "no action is needed if other nodes are intact, because this node resyncs when it \
-     reads the page; for a single-node cluster, restore a backup, or copy the data directory and run `quorlited check \
-     --accept` to accept the file with whatever the corrupt pages contain (see docs/operations/disaster-recovery.md)";
+const REBUILD_INDEXES_HINT: &str = "no action is needed if other nodes are intact and not blocked, because this node \
+     resyncs when a write encounters the corruption; for a single-node cluster, run `quorlited check --reindex` to \
+     rebuild corrupt indexes (see docs/operations/disaster-recovery.md); a full-text index needs INSERT INTO t(t) \
+     VALUES('rebuild') instead";
+const CORRUPT_PAGE_HINT: &str = "no action is needed if other nodes are intact and not blocked, because this node \
+     resyncs when it reads the page; for a single-node cluster, restore a backup, or copy the data directory and run \
+     `quorlited check --accept` to accept the file with whatever the corrupt pages contain (see \
+     docs/operations/disaster-recovery.md)";
 const RESTORE_LOG_HINT: &str =
     "restore this node's own log, or move the data directory to a safe place and rejoin the node with an empty one";
 const RESTORE_IDENTITY_HINT: &str =

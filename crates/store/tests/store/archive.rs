@@ -208,7 +208,7 @@ async fn replay_fails_at_a_commit_that_it_cannot_reproduce() {
     let segment = read_segments_after(&node, base_index).await.remove(0);
 
     let (_dir, mut replay) = begin_replay(&bytes);
-    replay.checks = ReplayChecks::DroppedTransactions;
+    replay.checks = ReplayChecks::LoggedResults;
     let failed = replay.apply(&segment, RecoveryTarget::End);
     assert!(
         matches!(failed, Err(Error::ArchiveMismatch(index)) if index == base_index + 1),
@@ -232,18 +232,19 @@ async fn replay_fails_at_the_first_entry_that_stores_other_values() {
     execute_ok(&node, &["INSERT INTO t VALUES('later')"]).await;
     let segment = read_segments_after(&node, base_index).await.remove(0);
 
-    let (_dir, mut replay) = begin_replay(&bytes);
-    let failed = replay.apply(&segment, RecoveryTarget::Index(copy_index));
-    assert!(
-        matches!(failed, Err(Error::ArchiveMismatch(index)) if index == copy_index),
-        "{failed:?}"
-    );
-    assert_eq!(replay.last_valid_index(), copy_index - 1);
-    for checks in [ReplayChecks::DroppedTransactions, ReplayChecks::None] {
+    for checks in [ReplayChecks::All, ReplayChecks::LoggedResults] {
         let (_dir, mut replay) = begin_replay(&bytes);
         replay.checks = checks;
-        replay.apply(&segment, RecoveryTarget::End).expect("not compared");
+        let failed = replay.apply(&segment, RecoveryTarget::Index(copy_index));
+        assert!(
+            matches!(failed, Err(Error::ArchiveMismatch(index)) if index == copy_index),
+            "{failed:?}"
+        );
+        assert_eq!(replay.last_valid_index(), copy_index - 1);
     }
+    let (_dir, mut replay) = begin_replay(&bytes);
+    replay.checks = ReplayChecks::None;
+    replay.apply(&segment, RecoveryTarget::End).expect("not compared");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -121,7 +121,7 @@ async fn single_node_with_corrupt_database_fails_with_hint() {
     let cluster = Cluster::form(&["a"]).await;
     let node = cluster.leader().await;
     assert!(
-        node.integrity().request_resync().is_err(),
+        node.integrity().request_resync().await.is_err(),
         "there is no peer to resync from"
     );
     execute_ok(&node, &["CREATE TABLE t(id)"]).await;

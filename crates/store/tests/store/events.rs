@@ -97,7 +97,7 @@ async fn restarted_node_reports_only_new_membership_changes() {
 #[tokio::test(start_paused = true)]
 async fn resync_is_recorded_as_a_quarantine_and_a_transfer() {
     let (_cluster, [a, b, _]) = form_cluster().await;
-    b.integrity().request_resync().unwrap();
+    b.integrity().request_resync().await.unwrap();
     wait_for_event(&b, "quarantine", "b left quarantine").await;
     let quarantine = list_events(&b, "quarantine");
     assert!(quarantine[0].starts_with("b entered quarantine / "), "{quarantine:?}");

@@ -22,6 +22,7 @@ mod leadership;
 mod linearizable_reads;
 mod load;
 mod log_space;
+mod logged_results;
 mod membership;
 mod mismatches;
 mod network;

@@ -67,9 +67,15 @@ async fn removal_that_would_lose_quorum_is_rejected() {
 }
 
 /// Quarantines `follower`, which cannot resync until the fault at the leader's address is cleared.
-fn quarantine_follower(cluster: &Cluster, leader: &Node, follower: &Node) {
-    cluster.network.set_fault(&leader.peer().address, Some(Fault::Hangs));
-    follower.integrity().request_resync().expect("a peer to resync from");
+async fn quarantine_follower(cluster: &Cluster, leader: &Node, follower: &Node) {
+    cluster
+        .network
+        .set_fault(&leader.peer().address, Some(Fault::RejectsTransfers));
+    follower
+        .integrity()
+        .request_resync()
+        .await
+        .expect("a peer to resync from");
 }
 
 #[tokio::test(start_paused = true)]
@@ -80,7 +86,7 @@ async fn last_voter_outside_quarantine_is_not_removed() {
     cluster.assert_converged(index).await;
 
     // No time passes, so the leader's periodic health reports do not show the quarantine yet.
-    quarantine_follower(&cluster, &leader, &follower);
+    quarantine_follower(&cluster, &leader, &follower).await;
     let removal = leader
         .membership()
         .remove_member(&leader.peer().name, RemovalPolicy::PreserveQuorum);
@@ -100,7 +106,7 @@ async fn last_voter_outside_quarantine_is_not_removed() {
 async fn voter_is_removed_if_another_voter_is_outside_quarantine() {
     let cluster = Cluster::form_inline(&["a", "b", "c"]).await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
-    quarantine_follower(&cluster, &leader, &follower);
+    quarantine_follower(&cluster, &leader, &follower).await;
     remove_member_ok(&leader, &leader.peer().name).await;
     assert_eq!(leader.membership().members().len(), 2);
 }

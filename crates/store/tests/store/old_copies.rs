@@ -38,14 +38,8 @@ struct Fixture {
 
 impl Fixture {
     async fn form(voters: &[&str]) -> Self {
-        // The nodes compare their hashes after every entry.
-        let configure = |config: &mut Config| config.effect_hash_entries = 1;
-        let cluster = Cluster::form_with_runner(Runner::Inline, voters, configure).await;
-        let to_config = |(name, dir): (&&str, &tempfile::TempDir)| {
-            let mut config = config(dir.path(), name, true);
-            configure(&mut config);
-            ((*name).to_owned(), config)
-        };
+        let cluster = Cluster::form_inline(voters).await;
+        let to_config = |(name, dir): (&&str, &tempfile::TempDir)| ((*name).to_owned(), config(dir.path(), name, true));
         let configs = voters.iter().zip(&cluster.dirs).map(to_config).collect();
         let created = execute_ok(&cluster.nodes[0], &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
         cluster.assert_converged(created.index).await;
@@ -215,16 +209,24 @@ async fn snapshot_does_not_replace_the_last_copy() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn hashes_of_another_history_do_not_quarantine_the_last_copy() {
+async fn hashes_of_another_history_are_not_compared_with_the_last_copy() {
     let mut fixture = write_without_witness().await;
     let holder = fixture.node("a");
+    let verified_at = holder.integrity().verify(TIMEOUT).await.expect("a leader").index;
+    wait_for("a verification", || holder.status().health.content).await;
     partition(&fixture.cluster, &[&holder]);
     fixture.cluster.nodes.retain(|node| node.peer() != holder.peer());
     fixture.stop(&["b"]).await;
     fixture.cluster.network.set_fault("a:4002", Some(Fault::Hangs));
     fixture.start("b").await;
     fixture.start("c").await;
-    fixture.insert(100..110).await;
+    // The other history has a verification at the same index.
+    let leader = fixture.cluster.leader().await;
+    while leader.applied() + 1 < verified_at {
+        fixture.insert([100 + leader.applied()]).await;
+    }
+    let verification = leader.integrity().verify(TIMEOUT).await.expect("a leader");
+    assert_eq!(verification.index, verified_at);
     // The holder can now fetch the hashes of the majority, but their leader cannot reach it.
     partition(&fixture.cluster, &[]);
     sleep(20 * SECOND).await;
@@ -247,7 +249,7 @@ async fn quarantine_neither_replaces_the_last_copy_nor_prevents_its_recovery() {
     fixture.cluster.network.set_fault("a:4002", Some(Fault::RejectsAppends));
     let holder = fixture.start("a").await;
     assert!(timeout(5 * SECOND, holder.wait_stopped()).await.is_err());
-    holder.integrity().request_resync().expect("another voter");
+    holder.integrity().request_resync().await.expect("another voter");
     let cause = timeout(TIMEOUT, holder.wait_stopped()).await;
     assert!(matches!(cause, Ok(StopCause::LastCopy(_))), "{cause:?}");
     drop(holder);

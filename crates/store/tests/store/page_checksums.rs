@@ -1,4 +1,5 @@
-//! Tests what a cluster does when a node's disk corrupts a page, or when another program changes a stopped node's files.
+//! Tests what a cluster does when a node's disk corrupts a page, or when another program changes a stopped node's
+//! files.
 #![expect(clippy::unwrap_used, reason = "test helpers may panic")]
 
 use std::fs;
@@ -278,7 +279,7 @@ async fn reading_every_stopped_node_causes_no_resync() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn edited_nodes_neither_lead_nor_outvote_a_confirmed_node() {
+async fn edited_nodes_do_not_lead_and_copy_a_confirmed_node() {
     let mut cluster = form_cluster_with_price(&["a", "b", "c"]).await;
     let mut configs = Vec::new();
     for name in ["a", "b", "c"] {
@@ -324,7 +325,7 @@ async fn received_database_is_protected_before_its_first_write() {
     let mut cluster = form_cluster_with_price(&["a", "b", "c"]).await;
     let follower = cluster.follower().await;
     let name = follower.peer().name.clone();
-    follower.integrity().request_resync().unwrap();
+    follower.integrity().request_resync().await.unwrap();
     wait_for_resync(&follower).await;
     drop(follower);
     let node = restart(&mut cluster, &name, flip_price).await;

@@ -15,18 +15,20 @@ use store::Node;
 use store::config::Config;
 use store::environment::Runner;
 use store::member::Leadership;
-use store::node::transaction::{BeginOptions, CommitOutcome, RequestOptions, TransactionMode};
+use store::node::transaction::{BeginOptions, RequestOptions, TransactionMode};
 use store::problems::ProblemKind;
 use store::recovery::check::accept_database;
 use tokio::time::{Instant, advance, sleep};
 
 use crate::availability::{partition, set_latencies};
 use crate::disk_full::{LARGE_INSERT, SmallDisk};
+use crate::logged_results::{DIFFERING_INSERT, lower_limit};
+use crate::mismatches::{confirm_database, modify_database};
 use crate::page_checksums;
 use crate::support::{
-    Cluster, Fault, TIMEOUT, config, execute, execute_ok, insert_until_stopped, open_with_runner, read_ids, wait_for,
+    Cluster, Fault, TIMEOUT, config, execute, execute_ok, insert_until_stopped, open_with_runner, remove_member_ok,
+    reopen_with_runner, wait_for,
 };
-use crate::transactions::make_commit_key;
 use crate::write_pause::set_writes;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -47,10 +49,11 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
     (ProblemKind::ApplyPaused, |it| fill_disk_during_apply(it).boxed_local()),
     (ProblemKind::DiskFull, |it| raise_watermark(it, 1_000).boxed_local()),
     (ProblemKind::DiskLow, |it| raise_watermark(it, 50).boxed_local()),
-    (ProblemKind::ReplicaDiverged, |it| diverge_without_majority(it).boxed_local()),
-    (ProblemKind::ReplicaRepaired, |it| diverge_from_majority(it).boxed_local()),
-    (ProblemKind::CommitNotReproduced, |it| commit_on_diverged_leader(it).boxed_local()),
-    (ProblemKind::CommitNotReproduced, |it| commit_with_diverged_follower(it).boxed_local()),
+    (ProblemKind::ReplicaDiverged, |it| change_content_of_one_node(it).boxed_local()),
+    (ProblemKind::ReplicaRepaired, |it| repair_blocked_node(it).boxed_local()),
+    (ProblemKind::ResultDiffers, |it| block_followers(it, 2).boxed_local()),
+    (ProblemKind::OnlyCopy, |it| block_followers(it, 0).boxed_local()),
+    (ProblemKind::CommitNotReproduced, |it| remove_only_holder(it).boxed_local()),
     (ProblemKind::Quarantined, |it| block_resync(it).boxed_local()),
     (ProblemKind::DatabaseCorrupt, |it| make_index_stale(it).boxed_local()),
     (ProblemKind::DatabaseCorrupt, |it| corrupt_page(it).boxed_local()),
@@ -71,7 +74,7 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
 ];
 
 /// The kinds that have no scenario here or in the server's table.
-const KINDS_WITHOUT_SCENARIO: [ProblemKind; 6] = [
+const KINDS_WITHOUT_SCENARIO: [ProblemKind; 7] = [
     // This problem takes a minute, so `service/src/read/tests.rs` causes it in virtual time.
     ProblemKind::ReadStuck,
     // `old_copies.rs` causes this problem.
@@ -80,6 +83,8 @@ const KINDS_WITHOUT_SCENARIO: [ProblemKind; 6] = [
     ProblemKind::UnarchivedLogDiscarded,
     // `transfers.rs` causes this problem.
     ProblemKind::DiskBudgetExceeded,
+    // This problem needs a small volume, so `quorlited/tests/host/mounts.rs` causes it.
+    ProblemKind::ResyncNeedsSpace,
     // These problems need a file system that hangs, and a bug.
     ProblemKind::DiskUnresponsive,
     ProblemKind::Panic,
@@ -249,111 +254,76 @@ async fn raise_watermark(expected: Expected, percent: u64) {
     expected.assert_disappears(&node).await;
 }
 
-/// Forms a cluster in which a write has failed only on node c.
-async fn form_diverged_cluster(names: &[&str]) -> Cluster {
-    let cluster = form_cluster(names, |config| {
-        config.effect_hash_entries = 4;
-        if config.name == "c" {
-            config.limits.length_max = 100_000;
-        }
+async fn change_content_of_one_node(expected: Expected) {
+    let mut cluster = form_three_voters().await;
+    let c = restart_last_node(&mut cluster, |config| {
+        modify_database(&config.dir, INSERT);
+        confirm_database(&config.dir);
     })
     .await;
-    execute_ok(
-        &cluster.nodes[0],
-        &["INSERT INTO t(v) VALUES(length(hex(zeroblob(100000))))"],
-    )
-    .await;
-    for _ in 0..8 {
-        execute_ok(&cluster.nodes[0], &[INSERT]).await;
-    }
-    cluster
+    let leader = &cluster.nodes[0];
+    leader.integrity().verify(TIMEOUT).await.unwrap();
+    expected.assert_appears(leader, "(a, b)").await;
+    c.integrity().request_resync().await.unwrap();
+    expected.assert_disappears(leader).await;
 }
 
-async fn diverge_without_majority(expected: Expected) {
-    let cluster = form_diverged_cluster(&["a", "c"]).await;
-    expected.assert_appears(&cluster.nodes[0], "there is no majority").await;
-    cluster.nodes[1].integrity().request_resync().unwrap();
-    expected.assert_disappears(&cluster.nodes[0]).await;
+/// Forms a cluster in which only node a can compute the result of [`DIFFERING_INSERT`].
+async fn form_differing_cluster() -> Cluster {
+    form_cluster(&["a", "b", "c"], |config| {
+        if config.name != "a" {
+            lower_limit(config);
+        }
+    })
+    .await
 }
 
-async fn diverge_from_majority(expected: Expected) {
-    let cluster = form_diverged_cluster(&["a", "b", "c"]).await;
+async fn repair_blocked_node(expected: Expected) {
+    let cluster = form_differing_cluster().await;
+    let index = execute_ok(&cluster.nodes[0], &[DIFFERING_INSERT]).await.index;
     expected
-        .assert_appears(&cluster.nodes[2], "differs from the majority (")
+        .assert_appears(&cluster.nodes[2], &format!("entry {index}"))
         .await;
     advance(HOUR).await;
     expected.assert_disappears(&cluster.nodes[2]).await;
 }
 
-/// Only the leader accepts the second statement of a transaction. The followers must keep their databases, and must not
-/// show the first statement.
-async fn commit_on_diverged_leader(expected: Expected) {
-    let (mut cluster, first_index) = drop_two_commits_on(&["b", "c"]).await;
-    let text = format!("entry {first_index} had another result");
-    let leader = cluster.nodes[0].clone();
-    // The record must not depend on a periodic task, so restart at once.
-    let restarted = restart_last_node(&mut cluster, |_| {}).await;
-    expected.assert_appears(&restarted, &text).await;
-    drop(restarted);
-    wait_for("a resync", || (leader.status().health.resyncs == 1).then_some(())).await;
-    advance(HOUR).await;
-    sleep(REPORT_TIME_MAX).await;
-    for follower in &cluster.nodes[1..] {
-        assert_eq!(follower.status().health.quarantines, 0);
-        assert!(read_ids(follower).await.is_empty());
-        expected.assert_appears(follower, &text).await;
-    }
+/// Blocks both followers, and expects the problem on the node at `position`.
+async fn block_followers(expected: Expected, position: usize) {
+    let cluster = form_differing_cluster().await;
+    cluster.network.set_fault("a:4002", Some(Fault::RejectsTransfers));
+    let index = execute_ok(&cluster.nodes[0], &[DIFFERING_INSERT]).await.index;
+    let node = &cluster.nodes[position];
+    expected.assert_appears(node, &format!("entry {index}")).await;
+    cluster.network.set_fault("a:4002", None);
+    expected.assert_disappears(node).await;
+}
 
-    let file = cluster.dirs[2].path().join("unreproduced");
+async fn remove_only_holder(expected: Expected) {
+    let mut cluster = form_differing_cluster().await;
+    let holder = cluster.nodes[0].clone();
+    let index = execute_ok(&holder, &[DIFFERING_INSERT]).await.index;
+    cluster.stop(&holder).await;
+    let find_leader = || cluster.nodes.iter().find(|node| node.is_leader(Leadership::Active));
+    let leader = wait_for("a leader", find_leader).await.clone();
+    remove_member_ok(&leader, "a").await;
+    expected.assert_appears(&leader, &format!("entry {index}")).await;
+
+    let config = cluster.stop(&leader).await;
+    drop(leader);
+    let file = config.dir.join("unreproduced");
     std::fs::write(&file, "corrupt").unwrap();
-    let restarted = restart_last_node(&mut cluster, |_| {}).await;
-    expected.assert_appears(&restarted, "its index is unknown").await;
+    let restarted = reopen_with_runner(Runner::Inline, config, &cluster.network).await;
+    expected.assert_appears(&restarted, "the entry is unknown").await;
     std::fs::remove_file(file).unwrap();
     expected.assert_disappears(&restarted).await;
-}
-
-async fn commit_with_diverged_follower(expected: Expected) {
-    let (cluster, _) = drop_two_commits_on(&["c"]).await;
-    let follower = &cluster.nodes[2];
-    expected.assert_appears(follower, "had another result").await;
-    expected.assert_disappears(follower).await;
-    assert!(!cluster.dirs[2].path().join("unreproduced").exists());
-    assert_eq!(read_ids(follower).await.len(), 4);
-}
-
-/// Commits two transactions that exceed a limit of the `followers`. Returns the cluster, and the index of the first.
-async fn drop_two_commits_on(followers: &[&str]) -> (Cluster, u64) {
-    let cluster = form_cluster(&["a", "b", "c"], |config| {
-        if followers.contains(&config.name.as_str()) {
-            config.limits.length_max = 100_000;
-        }
-    })
-    .await;
-    let mut indexes = Vec::new();
-    for key in ["first", "second"] {
-        let begun = cluster.nodes[0]
-            .transactions()
-            .begin(TransactionMode::Write, BeginOptions::default(), TIMEOUT);
-        let mut transaction = begun.await.unwrap();
-        let statements = [INSERT, "INSERT INTO t(v) VALUES(length(hex(zeroblob(100000))))"].map(Statement::new);
-        transaction
-            .run(statements.into(), RequestOptions::new(RequestKind::Execute, TIMEOUT))
-            .await
-            .unwrap();
-        match transaction.commit(make_commit_key(key), TIMEOUT).await.unwrap() {
-            CommitOutcome::Committed(index) => indexes.push(index),
-            outcome => panic!("the commit has failed: {outcome:?}"),
-        }
-    }
-    cluster.nodes[2].wait_applied(indexes[1], TIMEOUT).await.unwrap();
-    (cluster, indexes[0])
 }
 
 async fn block_resync(expected: Expected) {
     let cluster = form_three_voters().await;
     let c = &cluster.nodes[2];
     cluster.network.set_fault("a:4002", Some(Fault::RejectsTransfers));
-    c.integrity().request_resync().unwrap();
+    c.integrity().request_resync().await.unwrap();
     expected.assert_appears(c, "an operator requested a resync").await;
     cluster.network.set_fault("a:4002", None);
     expected.assert_disappears(c).await;

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use apply::changes::reader::{ChangeItem, WithoutValues};
 use futures_util::FutureExt;
 use protocol::request::{ForwardKey, IdempotencyKey, KeyOrigin, ReadLevel, RequestKind, Statement, WriteReply};
 use store::config::Config;
@@ -13,6 +12,7 @@ use store::node::proposal_queue::WriteOptions;
 use store::{Error, Node};
 use tokio::task::JoinHandle;
 
+use crate::logged_results::has_feed_reset;
 use crate::support::{Cluster, TIMEOUT, execute, execute_ok, installed_snapshots, query, remove_member_ok, wait_for};
 use crate::transactions::make_commit_key;
 
@@ -370,12 +370,14 @@ async fn follower_out_of_memory_resyncs_and_keeps_the_acknowledged_write() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn follower_that_is_blocked_again_while_it_catches_up_resyncs_again() {
+async fn follower_that_is_blocked_again_while_it_catches_up_resyncs_again_without_a_feed_reset() {
     let cluster = Cluster::form_with_runner(Runner::Inline, &["a", "b", "c"], limit_memory_of_node_c).await;
     let leader = cluster.leader().await;
     let follower = &cluster.nodes[2];
     assert_ne!(leader.peer(), follower.peer());
     let search = prepare_large_search(&leader).await;
+    let captured_at = leader.applied();
+    leader.change_capture().enable(TIMEOUT).await.expect("captured");
     cluster.network.conditions.lock().large_frame_time = Duration::from_millis(100);
 
     execute_ok(&leader, &[search]).await;
@@ -386,6 +388,10 @@ async fn follower_that_is_blocked_again_while_it_catches_up_resyncs_again() {
     cluster.assert_converged(last.index).await;
     assert_eq!(follower.status().health.resyncs, 2);
     assert_eq!(read_table(follower).await, ["1", "1"]);
+    // A reset would be requested in a later round of reports.
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    assert!(!has_feed_reset(&leader, captured_at));
+    assert_eq!(follower.status().health.quarantines, 0);
 }
 
 /// Forms a cluster of the nodes a, b and c that is led by node a. Node c has too little memory to receive a
@@ -441,20 +447,6 @@ async fn write_is_rejected_if_its_quorum_needs_a_voter_with_too_little_memory() 
     let result = execute(&leader, &[&make_large_insert(1)]).await;
     assert!(matches!(result, Err(Error::TooLarge { .. })), "{result:?}");
     execute_ok(&leader, &["INSERT INTO t VALUES(2)"]).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn resync_after_a_blocked_entry_resets_the_change_feed() {
-    let (_cluster, leader) = form_cluster_with_low_memory_node_c(false).await;
-    let search = prepare_large_search(&leader).await;
-    leader.change_capture().enable(TIMEOUT).await.expect("captured");
-    let blocked_at = execute_ok(&leader, &[search]).await.index;
-    let mut reader = leader.change_capture().log().read_after(blocked_at);
-    wait_for("a reset", || {
-        let item = reader.read_next(&WithoutValues);
-        matches!(item.expect("readable"), Some(ChangeItem::Group(group)) if group.is_reset).then_some(())
-    })
-    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

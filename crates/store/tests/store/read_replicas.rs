@@ -175,14 +175,8 @@ async fn log_is_not_retained_beyond_the_size_of_the_database() {
 
 /// Returns the megabytes per day that the idle replica of three voters sends and receives.
 async fn measure_idle_traffic(change: impl Fn(&mut Config)) -> usize {
-    let fixture = Fixture::form(&["a", "b", "c"], |config| {
-        config.effect_hash_entries = 1;
-        change(config);
-    })
-    .await;
-    for _ in 0..64 {
-        execute_ok(&fixture.leader, &[INSERT]).await;
-    }
+    let fixture = Fixture::form(&["a", "b", "c"], change).await;
+    execute_ok(&fixture.leader, &[INSERT]).await;
     sleep(5 * SECOND).await;
     let conditions = &fixture.cluster.network.conditions;
     conditions.lock().traffic_bytes.clear();

@@ -178,7 +178,7 @@ async fn failing_user_expressions_do_not_prevent_verifications_and_resyncs() {
     ];
     let last = execute_ok(&leader, &statements).await.index;
     let follower = cluster.follower().await;
-    follower.integrity().request_resync().unwrap();
+    follower.integrity().request_resync().await.unwrap();
     wait_for("a resync", || (follower.status().health.resyncs == 1).then_some(())).await;
     cluster.assert_converged(last).await;
     // The tables that cannot be checked do not hide corruption in other tables.

@@ -1,7 +1,6 @@
 //! Tests verification passes that consist of many ranges.
 #![expect(clippy::unwrap_used, reason = "test helpers may panic")]
 
-use std::path::Path;
 use std::time::Duration;
 
 use apply::state_hash::INTACT;
@@ -9,6 +8,7 @@ use store::Node;
 use store::config::Config;
 use store::environment::Runner;
 
+use crate::mismatches::modify_database;
 use crate::support::{
     Cluster, TIMEOUT, config, execute_ok, installed_snapshots, open_with_runner, transfer_leadership_ok, wait_for,
 };
@@ -132,11 +132,6 @@ async fn request_during_a_pass_starts_another_pass_afterward() {
     let entries = wait_for_pass(&cluster, first).await;
     let second = first + entries;
     assert_eq!(wait_for_pass(&cluster, second).await, RANGES);
-}
-
-fn modify_database(dir: &Path, sql: &str) {
-    let connection = rusqlite::Connection::open(dir.join("db/1/db.sqlite")).unwrap();
-    connection.execute_batch(sql).unwrap();
 }
 
 #[tokio::test(start_paused = true)]
@@ -268,12 +263,7 @@ async fn join_starts_no_verification() {
         assert_eq!(installed_snapshots(&joiner), u64::from(purges_log));
         assert_eq!(joiner.status().health.verification.pass_index, 0);
 
-        // The copy shares its vote with its source until a whole pass has confirmed it.
-        let has_origin = || joiner.status().database.with_file_name("origin").exists();
         let index = leader.integrity().verify(TIMEOUT).await.unwrap().index;
-        leader.wait_applied(index + RANGES - 2, TIMEOUT).await.unwrap();
-        assert_eq!(has_origin(), purges_log);
         wait_for_pass(&cluster, index).await;
-        wait_for("confirmation", || (!has_origin()).then_some(())).await;
     }
 }

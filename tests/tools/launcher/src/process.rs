@@ -17,12 +17,13 @@ use crate::watcher::Watcher;
 const LOG_TAIL_LINES: usize = 5;
 
 /// What a server logs when it has computed another result for a write than the leader.
-pub const MISMATCH_MESSAGE: &str = "a committed entry had another result than on the leader";
+pub const MISMATCH_MESSAGE: &str = "has another result on this node than on the leader";
 
 /// What a server logs when it finds that its data is corrupt or differs. Replicas repair each other, so a test might
 /// not notice that otherwise.
-const ALARM_MESSAGES: [&str; 3] = [
+const ALARM_MESSAGES: [&str; 4] = [
     MISMATCH_MESSAGE,
+    "had the leader's result only on a new connection",
     "database page failed its checksum",
     "page checksum is missing or invalid",
 ];

@@ -10,6 +10,8 @@
 //! Only debug builds that include the simulator contain this code; see `protocol::fault!`. In those builds, every
 //! safeguard is enabled until the simulator disables one.
 
+pub mod differences;
+
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
@@ -67,8 +69,21 @@ pub enum Mutation {
     NoCheckpointVerification,
     /// The page checksums are not fsynced with the database file, so a power loss makes intact pages look corrupt.
     NoChecksumSync,
-    /// Consistency checks are disabled, so diverged nodes keep serving requests (invariants D3 and D7).
+    /// A node does not compare its result with the logged result, so it keeps serving other rows (invariant D3).
     NoComparison,
+    /// A node publishes an entry before it compares its result with the logged result (invariant D3).
+    PublishBeforeComparing,
+    /// A blocked leader overrides the logged result without a report from every other voter (invariant D3).
+    OverrideWithoutAllVoters,
+    /// An override does not mix the differing row hashes into the running effect hash, so a copy that has the logged
+    /// rows is not blocked (invariant D3).
+    UnchangedRunningHash,
+    /// An override does not end with an entry that carries the leader's running effect hash, so a copy that has the
+    /// logged rows is not blocked (invariant D3).
+    NoFinalEntry,
+    /// A blocked leader transfers leadership without checking that the target is better than itself, so blocked voters
+    /// pass leadership around, and none of them overrides.
+    UncheckedTransfer,
     /// A node's identity is derived from its name, so a node that lost its disk rejoins with its old identity
     /// (invariant D1).
     ReuseNodeId,
@@ -173,6 +188,11 @@ pub const MUTATION_NAMES: &[(&str, Mutation)] = &[
     ("no-checkpoint-verification", Mutation::NoCheckpointVerification),
     ("no-checksum-sync", Mutation::NoChecksumSync),
     ("no-comparison", Mutation::NoComparison),
+    ("publish-before-comparing", Mutation::PublishBeforeComparing),
+    ("override-without-all-voters", Mutation::OverrideWithoutAllVoters),
+    ("unchanged-running-hash", Mutation::UnchangedRunningHash),
+    ("no-final-entry", Mutation::NoFinalEntry),
+    ("unchecked-transfer", Mutation::UncheckedTransfer),
     ("reuse-node-id", Mutation::ReuseNodeId),
     ("keep-identity", Mutation::KeepIdentity),
     ("ignore-forward-key", Mutation::IgnoreForwardKey),
@@ -231,31 +251,11 @@ pub fn is_active(mutation: Mutation) -> bool {
     ACTIVE_MUTATION.get() == Some(&mutation)
 }
 
-/// Data directories of the nodes that apply entries nondeterministically. Unlike a [`Mutation`], which affects all
-/// nodes in the process, this fault affects only the listed nodes.
-static DIVERGING_DIRS: DirSet = DirSet::new();
-
 /// Data directories of the nodes that behave as if they ran a newer Quorlite release. See [`start_simulating_upgrade`].
 static UPGRADED_DIRS: DirSet = DirSet::new();
 
 /// An encoded protobuf field that this release does not recognize: field number 1000, value 1.
 pub const UNKNOWN_FIELD: [u8; 3] = [0xc0, 0x3e, 0x01];
-
-/// Makes the databases under `dir` diverge by applying entries with node-local random numbers, which violates invariant
-/// D3.
-pub fn start_diverging(dir: PathBuf) {
-    DIVERGING_DIRS.add(dir);
-}
-
-/// Reverts [`start_diverging`].
-pub fn stop_diverging(dir: &Path) {
-    DIVERGING_DIRS.remove(dir);
-}
-
-/// Returns whether the database at `path` is set to diverge.
-pub fn is_diverging(path: &Path) -> bool {
-    DIVERGING_DIRS.contains_ancestor_of(path)
-}
 
 /// Makes the nodes whose data is stored under `dir` behave as if they ran a newer Quorlite release, by adding
 /// [`UNKNOWN_FIELD`] to their proposals and rewording their errors. This tests invariant D11.

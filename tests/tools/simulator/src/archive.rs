@@ -7,7 +7,7 @@
 //! ```
 //!
 //! The archive must stay valid across leader crashes and failovers. Object storage is tested separately, in the
-//! `backup` crate. Once corruption or divergence has been injected, the content at earlier indexes is ambiguous, but
+//! `backup` crate. After injected corruption or an override, the content at earlier indexes is ambiguous, but
 //! archiving continues. At the end of every run, the archive must restore the content of the healed cluster.
 
 use std::ops::ControlFlow;
@@ -24,6 +24,7 @@ use store::node::backup::BackupKind;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
+use crate::differences::monitor;
 use crate::machine::RunningNode;
 use crate::plan::SimWorkload;
 use crate::rng::SeededRng;
@@ -63,7 +64,7 @@ struct Upload<T> {
     content: T,
     /// The state after the object's last entry.
     point: Point,
-    /// If corruption or divergence had been injected by the time of the upload, the identity of the uploading node and
+    /// If corruption had been injected by the time of the upload, the identity of the uploading node and
     /// its number of resyncs.
     exposure: Option<(u64, u64)>,
 }
@@ -108,7 +109,8 @@ pub async fn run(world: Arc<World>) -> Option<Archive> {
         }
         let Some((_, leader)) = world.leader() else { continue };
         let sample = archive.catch_up(&world, &leader).await;
-        if world.was_corrupted() {
+        monitor::observe_cluster(&world);
+        if world.was_corrupted() || world.difference_monitor.override_count() > 0 {
             continue;
         }
         archive.samples.extend(sample);
@@ -139,6 +141,12 @@ pub async fn check_final_restore(world: &World, archiver: JoinHandle<Option<Arch
     }
     let expected = loop {
         if let Some((_, leader)) = world.leader() {
+            // Only the node that has overridden remembers after a restart that the older backups lead to other rows.
+            let members = leader.node.membership().members();
+            let overriding = world.difference_monitor.last_overriding_node();
+            if overriding.is_some_and(|id| members.iter().all(|member| member.peer.id != id)) {
+                archive.start_over();
+            }
             if let Some(sample) = archive.catch_up(world, &leader).await {
                 break sample;
             }
@@ -189,7 +197,8 @@ impl Archive {
             self.take_base_backup(world, leader)?;
         }
         self.archive_new_entries(world, leader).await?;
-        if self.base_backups.last()?.point.index < lineage.last_repair_index() {
+        let unreproduced_index = node.backups().unreproduced_index().unwrap_or(0);
+        if self.base_backups.last()?.point.index < lineage.last_repair_index().max(unreproduced_index) {
             self.take_base_backup(world, leader)?;
         }
         let content = node.integrity().content_hash().await.ok()?;
@@ -275,7 +284,7 @@ impl Archive {
     }
 
     /// Checks that replays from the first and from the last trusted base backup produce `expected`, which is a log index
-    /// and a content hash.
+    /// and a content hash. After an override, a replay may be refused unless it starts at the last backup.
     fn check_trusted_base_backups(
         &self,
         world: &World,
@@ -290,8 +299,14 @@ impl Archive {
         if distrust == Distrust::Marked && ends[0].is_none() {
             return Err("every base backup is suspect".to_owned());
         }
+        let last_index = ends.iter().flatten().map(|base| base.point.index).max();
         for base in ends.into_iter().flatten() {
             let restored = self.replay(world, base, RecoveryTarget::Index(expected.0), distrust);
+            let may_be_refused = world.difference_monitor.override_count() > 0 && Some(base.point.index) != last_index;
+            if may_be_refused && restored.is_err() {
+                world.counts.add("restores refused after an override");
+                continue;
+            }
             if restored.as_ref().ok() != Some(&expected) {
                 let index = base.point.index;
                 return Err(format!(
@@ -366,7 +381,7 @@ impl Archive {
             replay.checks = if self.is_trusted(world, upload, distrust) {
                 ReplayChecks::All
             } else {
-                ReplayChecks::DroppedTransactions
+                ReplayChecks::LoggedResults
             };
             if replay.apply(&upload.content, until)? == ReplayStop::TargetReached {
                 break;

@@ -40,9 +40,21 @@ pub struct SimArguments {
     /// Use the plan of the mutation, but keep its safeguard. A seed that detects the mutation must then pass.
     #[arg(long = "control", requires = "mutation", conflicts_with = "seeds")]
     pub is_control: bool,
+    /// Inject writes whose results differ between nodes. By default, a third of the seeds do.
+    #[arg(long, value_name = "on|off", conflicts_with_all = ["mutation", "is_oracle"])]
+    pub differences: Option<Switch>,
     /// Store the run's files in this existing, empty directory, and keep them afterward.
     #[arg(long, value_name = "DIR")]
     pub scratch: Option<PathBuf>,
+}
+
+/// The value of an option that enables or disables a feature.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum Switch {
+    /// Enabled in every seed.
+    On,
+    /// Disabled in every seed.
+    Off,
 }
 
 fn parse_range(text: &str) -> Result<Range<u64>> {

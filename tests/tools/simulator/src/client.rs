@@ -120,6 +120,7 @@ pub fn is_definite_rejection(error: &Error) -> bool {
             | Error::Overloaded(_)
             | Error::DiskFull { .. }
             | Error::ApplyPaused(_)
+            | Error::BlockedVoterDiskLow
             | Error::NotReady
             | Error::TooLarge { .. }
     )

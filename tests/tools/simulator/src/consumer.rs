@@ -24,12 +24,14 @@ use protocol::request::{Cell, RequestKind, Statement, Value};
 use store::Node;
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::differences::{monitor, probes};
 use crate::machine::RunningNode;
-use crate::plan::SimWorkload;
+use crate::plan::{SimPlan, SimWorkload};
 use crate::rng::SeededRng;
 use crate::sql;
 use crate::world::World;
 
+/// The tables that exist in every run. A run with differences also mirrors [`probes::TABLE`].
 const MIRRORED_TABLES: [&str; 8] = [
     "log", "counter", "account", "register", "list", "counted", "loaded", "bulk",
 ];
@@ -67,6 +69,8 @@ pub struct FeedConsumer {
     /// The ID of the cluster that the mirror follows. Disaster recovery creates a cluster with a new ID, which may be
     /// missing entries that the surviving nodes never received, so the mirror is then discarded.
     cluster_id: u64,
+    /// The number of overrides before the mirror was created.
+    override_count: usize,
     mirror: Option<Mirror>,
     /// The last saved copy of the mirror. The consumer resumes from it after a simulated crash.
     saved: Option<Mirror>,
@@ -90,6 +94,7 @@ impl FeedConsumer {
             world,
             rng,
             cluster_id: 0,
+            override_count: 0,
             mirror: None,
             saved: None,
         }
@@ -159,9 +164,12 @@ impl FeedConsumer {
     }
 
     fn update_and_check_mirror(&mut self, running: &RunningNode) {
-        let status = running.node.status();
-        // The expected content is undefined if a database is corrupt or diverged.
-        if self.world.was_corrupted()
+        let status = monitor::observe_process(&self.world, running);
+        // The expected content is undefined if a database is corrupt, and while an override is spreading.
+        let override_count = self.world.difference_monitor.override_count();
+        if std::mem::replace(&mut self.override_count, override_count) != override_count
+            || self.world.difference_monitor.is_ambiguous(status.applied.index)
+            || self.world.was_corrupted()
             || status.health.quarantine.is_some()
             || !running.node.change_capture().is_enabled()
         {
@@ -177,7 +185,7 @@ impl FeedConsumer {
         if self.rng.one_in(CRASH_ONE_IN) {
             self.mirror = self.saved.clone();
         }
-        let actual = read_mirror(&running.node);
+        let actual = read_mirror(&running.node, &self.world.plan);
         let Ok(actual) = actual.map_err(|error| self.world.trace.record_line("mirror", error)) else {
             return;
         };
@@ -260,9 +268,8 @@ impl Mirror {
 
     fn apply_change(&mut self, group: &ChangeGroup, change: &Change) -> Result<(), String> {
         let table = group.tables.get(change.table as usize);
-        let Some(table) =
-            table.filter(|table| change.kind().is_row() && MIRRORED_TABLES.contains(&table.name.as_str()))
-        else {
+        let is_mirrored = |name: &str| name == probes::TABLE || MIRRORED_TABLES.contains(&name);
+        let Some(table) = table.filter(|table| change.kind().is_row() && is_mirrored(&table.name)) else {
             return Ok(());
         };
         let row = |cells: &[Cell]| {
@@ -296,16 +303,22 @@ fn format_row<'v>(values: impl Iterator<Item = Option<&'v Value>>) -> String {
 }
 
 /// Reads the mirrored tables and the applied index from one snapshot of `node`.
-fn read_mirror(node: &Node) -> Result<Mirror, String> {
+fn read_mirror(node: &Node, plan: &SimPlan) -> Result<Mirror, String> {
+    let mut tables = MIRRORED_TABLES.to_vec();
+    tables.extend(plan.has_differences().then_some(probes::TABLE));
     let mut statements = vec![Statement::new("SELECT idx FROM sqlite_quorlite")];
-    statements.extend(MIRRORED_TABLES.map(|table| Statement::new(format!("SELECT * FROM {table}"))));
+    statements.extend(
+        tables
+            .iter()
+            .map(|table| Statement::new(format!("SELECT * FROM {table}"))),
+    );
     let mut results = sql::run_queries(node, &statements)?.into_iter();
     let index = match results.next().unwrap_or_default().first().and_then(|row| row.first()) {
         Some(Value::Integer(index)) => index.unsigned_abs(),
         other => return Err(format!("expected an applied index, got {other:?}")),
     };
     let mut rows = RowCounts::new();
-    for (table, found) in MIRRORED_TABLES.iter().zip(results) {
+    for (table, found) in tables.iter().zip(results) {
         for row in found {
             let text = format_row(row.iter().map(Some));
             *rows.entry(((*table).to_owned(), text)).or_default() += 1;

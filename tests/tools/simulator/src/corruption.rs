@@ -1,19 +1,18 @@
-//! Tracks how long a database is *suspect*, i.e. may still be affected by corruption or divergence that the simulator
-//! injected.
+//! Tracks how long a database is *suspect*, i.e. may still be affected by corruption that the simulator injected.
 //!
 //! The checkers must tolerate a corrupt node's errors, but only until the node is repaired. Tolerating them for longer
 //! would hide real bugs. Page checksums keep the node's other results correct.
 //!
 //! ```text
-//!  corruption or divergence ──► suspect ──┬─ new database generation (resync, snapshot) ──► healthy
-//!                                         ├─ disk wiped ──────────────────────────────────► healthy
-//!                                         └─ verified equal to a healthy node ────────────► healthy
+//!  corruption ──► suspect ──┬─ new database generation (resync, snapshot) ──► healthy
+//!                           ├─ disk wiped ──────────────────────────────────► healthy
+//!                           └─ verified equal to a healthy node ────────────► healthy
 //! ```
 
 use std::ffi::OsString;
 use std::path::Path;
 
-use apply::state_hash::{INTACT, StateHash};
+use apply::state_hash::INTACT;
 use sqlite::GenerationStore;
 use store::node::status::NodeStatus;
 
@@ -50,14 +49,11 @@ impl Trust {
     }
 }
 
-/// Injected corruption or divergence that may still affect a database.
+/// Injected corruption that may still affect a database.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Corruption {
-    /// Injected divergence has [`Trust::Full`], because it affects only data that no client reads and that is compared
-    /// only at the end of the run.
+    /// How far the results of the database can be trusted.
     pub trust: Trust,
-    /// Whether the machine is still applying entries differently from the other machines.
-    pub is_diverging: bool,
     /// The directory name of the affected database generation, or `None` if it is not yet known. A node starts a new
     /// generation whenever it replaces its database.
     pub generation: Option<OsString>,
@@ -82,7 +78,6 @@ impl Corruption {
     pub fn of_pages(dir: &Path, trust: Trust) -> Corruption {
         Corruption {
             trust,
-            is_diverging: false,
             generation: read_current_generation(dir),
             through_index: u64::MAX,
         }
@@ -90,9 +85,8 @@ impl Corruption {
 
     /// Returns whether the database has been repaired, given the status of its node and of a healthy node.
     pub fn is_repaired(&mut self, status: &NodeStatus, healthy: Option<&NodeStatus>) -> bool {
-        if self.is_diverging || status.health.quarantine.is_some() {
-            // While the machine is diverging, a replacement database would diverge too. A quarantined node is not
-            // repaired yet either, because it only has an empty placeholder database.
+        if status.health.quarantine.is_some() {
+            // A quarantined node has only an empty placeholder database.
             return false;
         }
         if self.generation.is_none() {
@@ -111,7 +105,6 @@ impl Corruption {
     fn matches_healthy_node(&self, status: &NodeStatus, healthy: &NodeStatus) -> bool {
         let mine = &status.health;
         let theirs = &healthy.health;
-        let is_recent = |mark: Option<StateHash>| mark.is_some_and(|mark| mark.index > self.through_index);
         let pass_index = mine.verification.pass_index;
         let verified = mine
             .content
@@ -120,11 +113,9 @@ impl Corruption {
             mine.integrity_check
                 .is_some_and(|check| (check.index, check.hash) == (verified.index, INTACT))
         });
-        mine.effect == theirs.effect
-            && mine.content == theirs.content
+        mine.content == theirs.content
             && mine.internal_state == theirs.internal_state
             && mine.integrity_check == theirs.integrity_check
-            && is_recent(mine.effect)
             && is_intact
     }
 }

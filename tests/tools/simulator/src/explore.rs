@@ -13,6 +13,7 @@ use anyhow::{Context as _, Result};
 use mutation::Mutation;
 use rustix::process::{Resource, Signal, getrlimit, setrlimit};
 
+use crate::arguments::Switch;
 use crate::oracle::grammar::STATEMENT_KINDS;
 use crate::plan::SimWorkload;
 use crate::run;
@@ -41,7 +42,6 @@ const EXPECTED_EVENTS: &[&str] = &[
     "corrupt pages found",
     "disrupted election",
     "disk error",
-    "divergence",
     "edge case requests",
     "isolation",
     "idempotency keys replayed",
@@ -99,6 +99,16 @@ const EXPECTED_RARE_EVENTS: &[&str] = &[
     "unreachable leader",
 ];
 
+/// Events that must also occur in the mixed workload, unless differences are disabled.
+const EXPECTED_DIFFERENCE_EVENTS: &[&str] = &[
+    "differences per connection",
+    "differences per node",
+    "differences per restart",
+    "entries blocked by their result",
+    "overrides",
+    "second tries",
+];
+
 /// Events that the oracle workload must produce, in addition to every statement kind.
 const EXPECTED_ORACLE_EVENTS: &[&str] = &[
     "acknowledged",
@@ -130,6 +140,8 @@ pub struct ExploreOptions {
     pub workload: SimWorkload,
     /// The safeguard to disable, if any.
     pub mutation: Option<Mutation>,
+    /// Whether to inject differences, or `None` to let each seed decide.
+    pub differences: Option<Switch>,
     /// Whether to stop at the first failing seed.
     pub stops_on_failure: bool,
     /// Whether to run each seed twice and compare the traces.
@@ -208,7 +220,7 @@ pub fn run_seeds(seeds: Range<u64>, options: ExploreOptions) -> Result<ExitCode>
     }
     tally.print_summary(&seeds, started.elapsed());
     let missing = if options.mutation.is_none() && !options.stops_on_failure {
-        tally.report_missing_events(options.workload)
+        tally.report_missing_events(options)
     } else {
         Vec::new()
     };
@@ -244,6 +256,11 @@ fn spawn_job(seed: u64, options: ExploreOptions, first_summary: Option<String>) 
     if let Some(mutation) = options.mutation {
         command.arg("--mutate").arg(mutation.name());
     }
+    match options.differences {
+        Some(Switch::On) => command.args(["--differences", "on"]),
+        Some(Switch::Off) => command.args(["--differences", "off"]),
+        None => &mut command,
+    };
     let stdout = output.reopen().context("could not open the seed's output file")?;
     let stderr = output.reopen().context("could not open the seed's output file")?;
     let child = command
@@ -299,18 +316,22 @@ impl SeedResults {
 
     /// Prints and returns the expected events that never occurred.
     #[expect(clippy::print_stdout, reason = "the summary is this program's output")]
-    fn report_missing_events(&self, workload: SimWorkload) -> Vec<&'static str> {
+    fn report_missing_events(&self, options: ExploreOptions) -> Vec<&'static str> {
         if usize::try_from(self.ok).is_ok_and(|ok| ok < COVERAGE_SEEDS_MIN) {
             return Vec::new();
         }
         let is_missing = |name: &&&str| self.counts.get(**name).is_none_or(|count| *count == 0);
-        let expected = match workload {
+        let mut expected = match options.workload {
             SimWorkload::Mixed if self.ok >= 2 * COVERAGE_SEEDS_MIN as u64 => {
                 [EXPECTED_EVENTS, EXPECTED_RARE_EVENTS].concat()
             }
             SimWorkload::Mixed => EXPECTED_EVENTS.to_vec(),
             SimWorkload::Oracle => [EXPECTED_ORACLE_EVENTS, STATEMENT_KINDS].concat(),
         };
+        if options.workload == SimWorkload::Mixed && options.differences != Some(Switch::Off) && cfg!(debug_assertions)
+        {
+            expected.extend(EXPECTED_DIFFERENCE_EVENTS);
+        }
         let missing: Vec<&str> = expected.iter().filter(is_missing).copied().collect();
         for name in &missing {
             println!(

@@ -31,6 +31,7 @@ use crate::bit_rot::CorruptionKind;
 use crate::clock::{MachineClock, ProcessRandom};
 use crate::clones::CloneRequest;
 use crate::corruption::{Corruption, Trust};
+use crate::differences::monitor;
 use crate::disk::{ProcessDisk, copy_disk};
 use crate::files::{MachineFiles, ProcessFiles};
 use crate::front::Frontend;
@@ -96,7 +97,7 @@ struct State {
     log_corruption: LogCorruption,
     /// Page corruption to inject the next time the machine is down.
     pending_page_corruption: Option<CorruptionKind>,
-    /// Set while the database may be corrupt or diverged.
+    /// Set while the database may be corrupt.
     corruption: Option<Corruption>,
     /// Whether a process ever crashed while a `/db/load` upload was staged on this machine.
     may_have_incomplete_load: bool,
@@ -347,34 +348,7 @@ impl Machine {
         ));
     }
 
-    /// Makes this machine apply entries differently from the others, until [`Self::stop_diverging`].
-    pub fn start_diverging(&self, running: &RunningNode) {
-        mutation::start_diverging(self.dir.clone());
-        self.state.lock().corruption = Some(Corruption {
-            trust: Trust::Full,
-            is_diverging: true,
-            generation: corruption::active_generation(&running.node.status()),
-            through_index: u64::MAX,
-        });
-    }
-
-    /// Stops the divergence that [`Self::start_diverging`] injected.
-    pub fn stop_diverging(&self) {
-        mutation::stop_diverging(&self.dir);
-        if let Some(corruption) = self
-            .state
-            .lock()
-            .corruption
-            .as_mut()
-            .filter(|corruption| corruption.is_diverging)
-        {
-            // The database may have been replaced in the meantime, and the replacement may have diverged too.
-            corruption.generation = None;
-            corruption.is_diverging = false;
-        }
-    }
-
-    /// Returns whether any corruption or divergence is pending or present.
+    /// Returns whether any corruption is pending or present.
     pub fn has_any_corruption(&self) -> bool {
         let state = self.state.lock();
         state.log_corruption != LogCorruption::None
@@ -383,12 +357,12 @@ impl Machine {
             || self.files.has_corrupt_wal(&self.dir.join(state.starts.to_string()))
     }
 
-    /// Returns whether the database is *suspect*, i.e. may be corrupt or diverged because of an injected fault.
+    /// Returns whether the database is *suspect*, i.e. may be corrupt because of an injected fault.
     pub fn is_suspect(&self) -> bool {
         self.state.lock().corruption.is_some()
     }
 
-    /// Returns whether the database may be corrupt or diverged, or will be corrupted the next time the machine is down.
+    /// Returns whether the database may be corrupt, or will be corrupted the next time the machine is down.
     pub fn may_become_suspect(&self) -> bool {
         let state = self.state.lock();
         state.pending_page_corruption.is_some() || state.corruption.is_some()
@@ -423,18 +397,8 @@ impl Machine {
         let Some(corruption) = theirs.filter(|corruption| corruption.trust != Trust::Successes) else {
             return false;
         };
-        let own = &mut self.state.lock().corruption;
-        // If this machine is still applying entries differently from the others, its new database will diverge too, so
-        // keep the flag.
-        let is_diverging = own.as_ref().is_some_and(|corruption| corruption.is_diverging);
-        *own = Some(Corruption {
-            is_diverging,
+        self.state.lock().corruption = Some(Corruption {
             generation: corruption::active_generation(status),
-            through_index: if is_diverging {
-                u64::MAX
-            } else {
-                corruption.through_index
-            },
             ..corruption
         });
         true
@@ -676,7 +640,6 @@ impl Machine {
                 state.is_retiring = false;
                 state.pending_page_corruption = None;
                 state.corruption = None;
-                mutation::stop_diverging(&self.dir);
             }
         }
         self.clone_request
@@ -737,7 +700,6 @@ impl Machine {
             config.catch_up_bytes_max = 0;
         }
         config.snapshot_wal_bytes = world.plan.wal_bytes;
-        config.effect_hash_entries = world.plan.effect_hash_entries;
         config.compare_interval = Duration::from_millis(world.plan.compare_interval_ms);
         config.verify_interval = Duration::from_millis(world.plan.verify_interval_ms);
         // The final checks have a deadline, so they verify the database in one range.
@@ -768,7 +730,8 @@ impl Machine {
         if !self.has_any_corruption() {
             retained_changes.check_after_restart(world, &process.name, &node);
         }
-        self.running.send_replace(Some(running));
+        monitor::observe_process(world, &running);
+        self.running.send_replace(Some(running.clone()));
         tokio::select! {
             biased;
             _ = process.crashed() => {}
@@ -790,6 +753,7 @@ impl Machine {
                 }
             },
         }
+        monitor::observe_process(world, &running);
         Some(node)
     }
 

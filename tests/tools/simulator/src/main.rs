@@ -28,6 +28,7 @@ mod clones;
 mod conditions;
 mod consumer;
 mod corruption;
+mod differences;
 mod disk;
 mod entropy;
 mod explore;
@@ -58,7 +59,7 @@ mod write_budget;
 use std::process::ExitCode;
 
 use anyhow::Result;
-use arguments::SimArguments;
+use arguments::{SimArguments, Switch};
 use checkers::{checker, counts, history, linearizability, lists, rng, workload};
 use clap::Parser as _;
 use explore::ExploreOptions;
@@ -85,9 +86,12 @@ fn run_command() -> Result<ExitCode> {
         stops_on_failure,
         runs_twice,
         is_oracle,
+        differences,
     } = SimArguments::parse();
-    if (is_oracle || mutation.is_some()) && !cfg!(debug_assertions) {
-        anyhow::bail!("--oracle and --mutate require a debug build; release builds omit the hooks that they use");
+    if (is_oracle || mutation.is_some() || differences == Some(Switch::On)) && !cfg!(debug_assertions) {
+        anyhow::bail!(
+            "--oracle, --mutate and --differences on require a debug build; release builds omit the hooks that they use"
+        );
     }
     let workload = if is_oracle {
         SimWorkload::Oracle
@@ -97,7 +101,7 @@ fn run_command() -> Result<ExitCode> {
     match (seed, seeds) {
         (Some(seed), None) => {
             explore::limit_cpu_time()?;
-            let plan = SimPlan::new(seed, workload, mutation);
+            let plan = SimPlan::new(seed, workload, mutation, differences);
             let active_mutation = if is_control { None } else { mutation };
             run::run(plan, active_mutation, OutputOptions { prints_trace, log }, scratch)
         }
@@ -107,6 +111,7 @@ fn run_command() -> Result<ExitCode> {
                 jobs,
                 workload,
                 mutation,
+                differences,
                 stops_on_failure,
                 runs_twice,
             },

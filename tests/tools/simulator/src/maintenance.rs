@@ -44,7 +44,7 @@ impl Maintenance {
     }
 
     /// Checks whether the quarantine `reason` has a legitimate cause on any of `machines`, other than injected page
-    /// corruption or divergence. Returns the name of the event to count for that cause, or `None` if there is no such
+    /// corruption. Returns the name of the event to count for that cause, or `None` if there is no such
     /// cause. The legitimate causes are:
     ///
     /// * The node reached the log entry of a `/boot` import, but does not have the imported file.
@@ -81,8 +81,8 @@ impl World {
     }
 
     /// Waits until all clients are idle, and blocks them until the permit is dropped. Returns `None` if the wait takes
-    /// longer than `quiesce_timeout` or the fault phase has ended. Also returns `None` if any database may be corrupt
-    /// or diverged, or is about to be corrupted, because loading a backup of that database would spread the problem to
+    /// longer than `quiesce_timeout` or the fault phase has ended. Also returns `None` if any database may be corrupt,
+    /// or is about to be corrupted, because loading a backup of that database would spread the problem to
     /// all nodes.
     pub async fn pause_clients(&self, quiesce_timeout: Duration) -> Option<ExclusivePermit> {
         let permit = timeout(quiesce_timeout, self.maintenance.lock.clone().write_owned()).await;
@@ -98,7 +98,7 @@ impl World {
         self.maintenance.replaced_before.fetch_max(index, Ordering::Relaxed);
     }
 
-    /// Returns whether corruption or divergence may be injected now. This requires that no database replacement is in
+    /// Returns whether corruption may be injected now. This requires that no database replacement is in
     /// progress and that every running node has applied all earlier replacements.
     pub fn can_corrupt_database(&self) -> bool {
         let replaced_before = self.maintenance.replaced_before.load(Ordering::Relaxed);

@@ -10,6 +10,7 @@ use std::time::Duration;
 use store::member::{Leadership, RemovalPolicy};
 
 use crate::bit_rot::CorruptionKind;
+use crate::differences::Redundancy;
 use crate::machine::RunningNode;
 use crate::network::MachineId;
 use crate::operations::load;
@@ -18,7 +19,7 @@ use crate::process::CrashKind;
 use crate::release::Release;
 use crate::rng::SeededRng;
 use crate::world::World;
-use crate::{clones, page_corruption, poison, recovery, rejoin, resume, takeover};
+use crate::{clones, differences, page_corruption, poison, recovery, rejoin, resume, takeover};
 
 /// Timeout for an operation that the nemesis triggers or waits for, such as a snapshot, a leadership transfer or an
 /// election.
@@ -114,7 +115,7 @@ impl Nemesis {
             SimFault::DiskLoss => self.wipe_disk(machine).await,
             SimFault::WalLoss => self.truncate_wal(machine).await,
             SimFault::PageBitRot => self.corrupt_pages(machine, CorruptionKind::BitFlips).await,
-            SimFault::Divergence => self.inject_divergence(machine).await,
+            SimFault::Difference => self.inject_difference().await,
             SimFault::ReleaseChange => self.change_release(machine),
             SimFault::MisdirectedWrite => self.corrupt_log(machine, CorruptionKind::MisdirectedWrite).await,
             SimFault::MisdirectedPageWrite => self.corrupt_pages(machine, CorruptionKind::MisdirectedWrite).await,
@@ -411,23 +412,14 @@ impl Nemesis {
             .crash_now(*self.rng.pick(&[CrashKind::Kill, CrashKind::PowerLoss]));
     }
 
-    /// Makes a node apply entries differently from the others for a while, even across restarts.
-    async fn inject_divergence(&mut self, machine: MachineId) {
-        if !self.can_lose_one_node().await || !self.world.can_corrupt_database() {
-            return;
-        }
-        let Some(running) = self.world.machines[machine].running() else {
-            return;
+    /// Sends a write that has another result on some nodes; see [`differences`].
+    async fn inject_difference(&mut self) {
+        let redundancy = if self.can_lose_one_node().await {
+            Redundancy::Full
+        } else {
+            Redundancy::Reduced
         };
-        self.record_fault("divergence", machine);
-        self.world.record_corruption();
-        self.world.machines[machine].start_diverging(&running);
-        let pause = self.rng.millis(200, 3000);
-        let world = self.world.clone();
-        tokio::spawn(async move {
-            tokio::time::sleep(pause).await;
-            world.machines[machine].stop_diverging();
-        });
+        differences::inject_random(&self.world, redundancy, &mut self.rng).await;
     }
 
     /// Makes an upcoming write, fsync or file creation fail. The node is then allowed to stop, and its machine loses
@@ -653,7 +645,7 @@ impl Nemesis {
     async fn force_disaster_recovery(&mut self, machine: MachineId) {
         if self.can_lose_one_node().await {
             self.record_fault("recovery", machine);
-            recovery::start_disaster_recovery(&self.world, machine, &mut self.rng);
+            recovery::start_disaster_recovery(&self.world, &[machine], &mut self.rng);
         }
     }
 

@@ -10,8 +10,10 @@ use std::time::Duration;
 use mutation::Mutation;
 use store::{BuiltIn, LocalExtension};
 
+use crate::arguments::Switch;
 use crate::bursts::BurstSchedule;
 use crate::conditions::Conditions;
+use crate::differences::Difference;
 use crate::network::MachineId;
 use crate::operations::{AdminOperation, OPERATION_WEIGHTS as WEIGHTS_OF_OPERATIONS};
 use crate::rng::SeededRng;
@@ -64,8 +66,8 @@ pub enum SimFault {
     WalLoss,
     /// Bits flip in a database's pages while its machine is down.
     PageBitRot,
-    /// A node applies entries differently from the others for a while.
-    Divergence,
+    /// A write has another result on some nodes than on the leader.
+    Difference,
     /// A machine is upgraded to the simulated next release, or downgraded back to the current release.
     ReleaseChange,
     /// A block of the log or of SQLite's WAL is overwritten by another block while the machine is down.
@@ -147,7 +149,7 @@ const FAULT_WEIGHTS: &[(u64, SimFault)] = &[
     (8, SimFault::ShrinkToLeader),
     (3, SimFault::DisruptedElection),
     (5, SimFault::PageBitRot),
-    (4, SimFault::Divergence),
+    (4, SimFault::Difference),
     (5, SimFault::DiskLoss),
     (8, SimFault::WalLoss),
     (12, SimFault::ReleaseChange),
@@ -254,9 +256,8 @@ pub struct SimPlan {
     pub startup_crash_one_in: u64,
     /// Whether foreign keys are enforced.
     pub foreign_keys: bool,
-    /// Number of log entries between two effect hashes. An effect hash summarizes what the applied entries did, and
-    /// nodes compare these hashes to detect divergence.
-    pub effect_hash_entries: u64,
+    /// The difference that is injected into the healed, idle cluster. `None` if the run injects no differences at all.
+    pub idle_difference: Option<Difference>,
     /// Whether interactive transactions use the write lock. Without the lock, their correctness depends only on the
     /// check at commit that their statements still return the same results.
     pub uses_write_lock: bool,
@@ -264,7 +265,7 @@ pub struct SimPlan {
     /// nodes must agree in the end. In a mutation run, the final check does not wait for such repairs, because a repair
     /// could hide the bug.
     pub has_all_safeguards: bool,
-    /// Interval at which nodes compare their hashes to detect divergence, in milliseconds.
+    /// Interval at which nodes exchange health reports, in milliseconds.
     pub compare_interval_ms: u64,
     /// Interval at which the leader starts a verification, in which every node hashes its full content, in
     /// milliseconds. Zero disables automatic verifications.
@@ -282,7 +283,7 @@ impl SimPlan {
     ///
     /// If `mutation` can only be detected when a specific fault occurs, that fault makes up at least half of all
     /// faults.
-    pub fn new(seed: u64, workload: SimWorkload, mutation: Option<Mutation>) -> SimPlan {
+    pub fn new(seed: u64, workload: SimWorkload, mutation: Option<Mutation>, differences: Option<Switch>) -> SimPlan {
         let mut rng = SeededRng::new(seed, "plan");
         // Features that were added to the simulator later have their own RNGs. Sharing an RNG would change the other
         // random choices for existing seeds.
@@ -291,18 +292,25 @@ impl SimPlan {
         // Oracle runs and mutation runs always use a LAN and no apply delay. They need many requests.
         let (voters, apply_time, conditions) = if mutation.is_none() && workload == SimWorkload::Mixed {
             (pick_voter_count(seed), pick_apply_time(seed), Conditions::new(seed))
-        } else if mutation == Some(Mutation::ElectBeforeIdentityCheck) {
+        } else if mutation.is_some_and(needs_read_replicas) {
             (1, Duration::ZERO, Conditions::LAN)
         } else {
             (VOTERS_MAX, Duration::ZERO, Conditions::LAN)
         };
         // Do not corrupt databases in oracle runs, which expect exact content. Do not corrupt them in mutation runs
         // either, where any violation must come from the mutation. The exceptions are the mutations that can only be
-        // detected if a database is corrupt or diverged.
+        // detected if a database is corrupt.
         let is_compared = mutation.is_none_or(|mutation| fault_that_exposes(mutation).is_some_and(corrupts_database));
-        let is_allowed = |fault: &(u64, SimFault)| {
+        let idle_difference = pick_idle_difference(seed, workload, mutation, differences);
+        // The checks of differences do not observe a clone, which could become the leader and override.
+        let excluded = match idle_difference {
+            Some(_) => SimFault::ClonedDirectory,
+            None => SimFault::Difference,
+        };
+        let is_allowed = |(_, fault): &(u64, SimFault)| {
             let may_corrupt = workload != SimWorkload::Oracle && is_compared;
-            (may_corrupt || !corrupts_database(fault.1)) && (voters == VOTERS_MAX || !destroys_data(fault.1))
+            let is_survivable = voters == VOTERS_MAX || !destroys_data(*fault);
+            (may_corrupt || !corrupts_database(*fault)) && is_survivable && *fault != excluded
         };
         faults.retain(is_allowed);
         if faults.iter().all(|(weight, _)| *weight == 0) {
@@ -310,6 +318,10 @@ impl SimPlan {
         }
         if mutation.is_none() {
             add_optional_faults(&mut faults, seed, workload, voters);
+            if idle_difference.is_some() {
+                // Most differences bring a crash of their own, so they can make up half of all faults.
+                faults.push((faults.iter().map(|(weight, _)| weight).sum(), SimFault::Difference));
+            }
         }
         if let Some(fault) = mutation.and_then(fault_that_exposes) {
             faults.push((faults.iter().map(|(weight, _)| weight).sum(), fault));
@@ -324,6 +336,9 @@ impl SimPlan {
             ),
             SimWorkload::Oracle => (burst_total, BurstSchedule::single(burst_total)),
         };
+        // Discarding this draw keeps the later choices of existing seeds.
+        later_rng.next_u64();
+        let needs_reports = idle_difference.is_some() || mutation == Some(Mutation::KeepUnreachableLeader);
         let old_copies = pick_old_copy_fault(seed, workload, mutation, voters);
         SimPlan {
             seed,
@@ -346,11 +361,10 @@ impl SimPlan {
             segment_bytes: *rng.pick(&[16 * 1024, 32 * 1024, 128 * 1024, 1024 * 1024]),
             startup_crash_one_in: *rng.pick(&[4, 12, 1_000_000]),
             foreign_keys: rng.one_in(2),
-            effect_hash_entries: *later_rng.pick(&[4, 16, 64, 256]),
+            idle_difference,
             uses_write_lock: !SeededRng::new(seed, "turns").one_in(3),
             has_all_safeguards: mutation.is_none(),
-            // The reports that contain the hashes also list the unreachable voters.
-            compare_interval_ms: if is_compared || mutation == Some(Mutation::KeepUnreachableLeader) {
+            compare_interval_ms: if is_compared || needs_reports {
                 *later_rng.pick(&[50, 200, 700])
             } else {
                 DISABLED_INTERVAL_MS
@@ -378,6 +392,11 @@ impl SimPlan {
             SimWorkload::Mixed => all.copied().map(LocalExtension::BuiltIn).collect(),
             SimWorkload::Oracle => Vec::new(),
         }
+    }
+
+    /// Returns whether the run injects writes whose results differ between nodes.
+    pub fn has_differences(&self) -> bool {
+        self.idle_difference.is_some()
     }
 
     /// Returns whether `machine` is a voter.
@@ -453,6 +472,38 @@ fn add_optional_faults(faults: &mut Vec<(u64, SimFault)>, seed: u64, workload: S
             faults.push((all / one_in + 1, fault));
         }
     }
+}
+
+/// Decides whether the run injects differences. If so, picks the difference that follows the fault phase.
+fn pick_idle_difference(
+    seed: u64,
+    workload: SimWorkload,
+    mutation: Option<Mutation>,
+    differences: Option<Switch>,
+) -> Option<Difference> {
+    let mut rng = SeededRng::new(seed, "differences");
+    // A release build lacks the hook that makes results differ.
+    let is_default = rng.one_in(3) && cfg!(debug_assertions);
+    let is_enabled = differences.map_or(is_default, |switch| switch == Switch::On);
+    match mutation {
+        _ if workload == SimWorkload::Oracle => None,
+        None => is_enabled.then(|| Difference::pick(&mut rng)),
+        Some(Mutation::NoComparison | Mutation::PublishBeforeComparing | Mutation::OverrideWithoutAllVoters) => {
+            Some(Difference::ABSENT_HOLDER)
+        }
+        Some(Mutation::UnchangedRunningHash | Mutation::NoFinalEntry | Mutation::UncheckedTransfer) => {
+            Some(Difference::FORGOTTEN_RESULT)
+        }
+        Some(_) => None,
+    }
+}
+
+/// Returns whether `mutation` can only be detected in a cluster with one voter and read replicas.
+fn needs_read_replicas(mutation: Mutation) -> bool {
+    matches!(
+        mutation,
+        Mutation::ElectBeforeIdentityCheck | Mutation::UnchangedRunningHash | Mutation::NoFinalEntry
+    )
 }
 
 /// Picks how the run restores old copies.
@@ -542,11 +593,11 @@ fn pick_operation_weights(seed: u64, mutation: Option<Mutation>) -> Vec<(u64, Ad
     weights.into_iter().filter(|(weight, _)| *weight > 0).collect()
 }
 
-/// Returns whether a fault makes a database temporarily corrupt or diverged.
+/// Returns whether a fault makes a database temporarily corrupt.
 pub fn corrupts_database(fault: SimFault) -> bool {
     matches!(
         fault,
-        SimFault::PageBitRot | SimFault::MisdirectedPageWrite | SimFault::OpenFileCorruption | SimFault::Divergence
+        SimFault::PageBitRot | SimFault::MisdirectedPageWrite | SimFault::OpenFileCorruption
     )
 }
 
@@ -557,6 +608,7 @@ fn uses_later_rng(fault: SimFault) -> bool {
         || matches!(
             fault,
             SimFault::DiskLoss
+                | SimFault::Difference
                 | SimFault::WalLoss
                 | SimFault::MisdirectedWrite
                 | SimFault::Restart
@@ -576,7 +628,12 @@ fn fault_that_exposes(mutation: Mutation) -> Option<SimFault> {
         }
         Mutation::ReuseNodeId => Some(SimFault::DiskLoss),
         Mutation::KeepIdentity => Some(SimFault::ClonedDirectory),
-        Mutation::NoComparison => Some(SimFault::Divergence),
+        Mutation::NoComparison
+        | Mutation::PublishBeforeComparing
+        | Mutation::OverrideWithoutAllVoters
+        | Mutation::UnchangedRunningHash
+        | Mutation::NoFinalEntry
+        | Mutation::UncheckedTransfer => Some(SimFault::Difference),
         Mutation::IgnoreFailedFlush => Some(SimFault::DiskError),
         Mutation::NoSqliteSync | Mutation::NoLoadFlush | Mutation::PurgeBeforeDurable => Some(SimFault::Snapshot),
         Mutation::IgnoreForwardKey => Some(SimFault::ConnectionReset),

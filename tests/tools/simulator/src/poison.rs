@@ -15,6 +15,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use protocol::request::{RequestKind, Statement};
 use store::environment::crash_guard::CrashGuard;
+use store::health::blocked::{BlockCause, BlockedEntry};
 use tokio::time::{sleep, timeout};
 
 use crate::client::api::{HttpOutcome, make_request, send_request};
@@ -161,7 +162,10 @@ pub fn restart_blocked_node(world: &World) {
     let running = world.machines.iter().filter_map(|machine| machine.running());
     let voters: Vec<_> = running.filter(|running| running.node.status().voter).collect();
     for RunningNode { node, process, .. } in &voters {
-        let Some(index) = node.status().blocked_entry else {
+        let blocked = node.status().blocked_entry;
+        // A restart is no remedy for a different result.
+        let Some(BlockedEntry { index, .. }) = blocked.filter(|entry| entry.cause() != BlockCause::DifferentResult)
+        else {
             continue;
         };
         if voters.iter().all(|other| other.node.applied() < index) {

@@ -13,10 +13,14 @@ use crate::process::CrashKind;
 use crate::rng::SeededRng;
 use crate::world::World;
 
-/// Crashes all processes. The machine `lost` restarts with an empty disk. The other machines restart with a new cluster
-/// membership that contains only those machines.
-pub fn start_disaster_recovery(world: &Arc<World>, lost: MachineId, rng: &mut SeededRng) {
-    let survivors: Vec<_> = world.machines.iter().filter(|machine| machine.id != lost).collect();
+/// Crashes all processes. The machines in `lost` restart with empty disks. The other machines restart with a new
+/// cluster membership that contains only those machines.
+pub fn start_disaster_recovery(world: &Arc<World>, lost: &[MachineId], rng: &mut SeededRng) {
+    let survivors: Vec<_> = world
+        .machines
+        .iter()
+        .filter(|machine| !lost.contains(&machine.id))
+        .collect();
     let member = |name: &str, address: &str| RecoveryMember {
         name: name.to_owned(),
         address: address.to_owned(),
@@ -40,7 +44,7 @@ pub fn start_disaster_recovery(world: &Arc<World>, lost: MachineId, rng: &mut Se
         if let Some(running) = running {
             running
                 .process
-                .crash_now(if id == lost { CrashKind::Wipe } else { crash });
+                .crash_now(if lost.contains(&id) { CrashKind::Wipe } else { crash });
         }
     }
     for machine in survivors {

@@ -32,7 +32,9 @@ impl RetainedChanges {
     /// Fails the run if `node`, which has just restarted as the process `name`, has lost any of these events.
     pub fn check_after_restart(&self, world: &World, name: &str, node: &Node) {
         // A corrupt or quarantined database is replaced, which resets the feed.
-        if self.0.is_empty() || world.was_corrupted() || node.status().health.quarantine.is_some() {
+        // So does an override, which can also drop transactions.
+        let may_be_reset = world.was_corrupted() || world.difference_monitor.override_count() > 0;
+        if self.0.is_empty() || may_be_reset || node.status().health.quarantine.is_some() {
             return;
         }
         let retained = match RetainedChanges::read(node) {

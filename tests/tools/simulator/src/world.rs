@@ -33,6 +33,8 @@ use crate::clock::MachineClock;
 use crate::conditions::{LAN_BYTES_PER_SECOND, pick_share};
 use crate::consumer::FeedConsumer;
 use crate::counts::EventCounts;
+use crate::differences::monitor::{self, DifferenceMonitor};
+use crate::differences::probes::{self, Probes};
 use crate::history::{FinalState, HashSample, HistoryRecorder};
 use crate::machine::{self, Machine, RunningNode};
 use crate::maintenance::Maintenance;
@@ -46,7 +48,7 @@ use crate::rng::SeededRng;
 use crate::trace::Trace;
 use crate::workload::{self, IdBase};
 use crate::write_budget::DiskWriteBudget;
-use crate::{archive, checker, clones, sql};
+use crate::{archive, checker, clones, differences, sql};
 
 mod availability;
 mod inspect;
@@ -99,6 +101,10 @@ pub struct World {
     pub scratch: PathBuf,
     /// The state of the poison faults, which are writes that crash the process that executes them.
     pub poison: Arc<Poison>,
+    /// The writes whose results differ between nodes.
+    pub probes: Arc<Probes>,
+    /// The checks of how the nodes handle those differences.
+    pub difference_monitor: DifferenceMonitor,
     /// The limit on total bytes written.
     pub write_budget: Arc<DiskWriteBudget>,
     is_fault_phase: AtomicBool,
@@ -107,7 +113,7 @@ pub struct World {
     /// The start of the fault phase, in virtual microseconds since the start of the run.
     fault_phase_start_us: AtomicU64,
     schema_index: AtomicU64,
-    /// The last time at which a database was corrupt or diverged, in virtual microseconds since the start of the run.
+    /// The last time at which a database was corrupt, in virtual microseconds since the start of the run.
     /// Zero if that never happened.
     last_corruption_us: AtomicU64,
     /// Whether a corrupt database spread to every node before it was detected, which leaves no correct copy.
@@ -161,6 +167,8 @@ impl World {
             active_clones: AtomicU64::new(0),
             scratch: dir.to_owned(),
             poison: Arc::default(),
+            probes: Arc::new(Probes::new(dir)),
+            difference_monitor: DifferenceMonitor::default(),
             write_budget: Arc::default(),
             is_fault_phase: AtomicBool::new(false),
             evicts_keys: AtomicBool::new(false),
@@ -204,6 +212,10 @@ impl World {
         }
         match timeout(CLUSTER_FORMATION_TIMEOUT, self.form_cluster()).await {
             Ok(()) => {
+                let observer = self.plan.has_differences().then(|| {
+                    mutation::differences::install(self.probes.clone());
+                    tokio::spawn(monitor::run(self.clone()))
+                });
                 let archiver = tokio::spawn(archive::run(self.clone()));
                 let (administrator, consumer) = self.run_fault_phase().await;
                 if self.heal_and_check(administrator).await {
@@ -213,6 +225,10 @@ impl World {
                         .is_err()
                     {
                         self.fail("the log archive did not catch up after all faults were healed".to_owned());
+                    }
+                    if let Some(observer) = observer {
+                        differences::end_injection(self).await;
+                        observer.abort();
                     }
                     self.check_old_copies().await;
                 }
@@ -233,13 +249,12 @@ impl World {
         self.failures.lock().push(what);
     }
 
-    /// Records that a database is, or is about to be, corrupt or diverged, so that replicas may differ.
+    /// Records that a database is, or is about to be, corrupt, so that replicas may differ.
     pub fn record_corruption(&self) {
         self.last_corruption_us.store(self.trace.now_us(), Ordering::Relaxed);
     }
 
-    /// Returns whether corruption or divergence has been injected into any database at any point in the run, or is
-    /// scheduled.
+    /// Returns whether corruption has been injected into any database at any point in the run, or is scheduled.
     pub fn was_corrupted(&self) -> bool {
         self.last_corruption_us.load(Ordering::Relaxed) != 0 || self.machines.iter().any(Machine::may_become_suspect)
     }
@@ -352,6 +367,9 @@ impl World {
         if self.plan.workload == SimWorkload::Oracle {
             schema.extend(oracle::grammar::Grammar::setup_statements());
         }
+        if self.plan.has_differences() {
+            schema.push(Statement::new(probes::SCHEMA_SQL));
+        }
         let index = self.write_until_success(schema).await;
         self.schema_index.store(index, Ordering::Relaxed);
     }
@@ -439,9 +457,6 @@ impl World {
         let evicts_keys = self.plan.has_all_safeguards && self.plan.workload == SimWorkload::Mixed;
         self.evicts_keys.store(evicts_keys, Ordering::Relaxed);
         self.restart_all().await;
-        for machine in &self.machines {
-            machine.stop_diverging();
-        }
         let operator = tokio::spawn(run_operator(self.clone()));
         let progress = timeout(RECOVERY_TIMEOUT, async {
             while !self.has_all_members() {
@@ -462,6 +477,10 @@ impl World {
             Ok(_) => timeout(RECOVERY_TIMEOUT, self.wait_for_convergence()).await.ok(),
             Err(_) => None,
         };
+        let repaired = match (converged, self.plan.idle_difference) {
+            (Some(_), Some(difference)) => Some(differences::check_idle_repair(self, difference).await),
+            _ => None,
+        };
         operator.abort();
         let Some(mut index) = converged else {
             let what = if progress.is_ok() {
@@ -475,6 +494,14 @@ impl World {
             ));
             return false;
         };
+        match repaired {
+            Some(Ok(later_index)) => index = later_index,
+            Some(Err(error)) => {
+                self.fail(format!("{error}: {}", self.describe_nodes()));
+                return false;
+            }
+            None => {}
+        }
         if self.plan.has_all_safeguards && self.plan.workload == SimWorkload::Mixed {
             index = self.check_availability().await.unwrap_or(index);
         }
@@ -484,6 +511,7 @@ impl World {
     /// Runs the checkers on the content of each node after it has applied `index`. Returns whether every node's content
     /// could be checked.
     async fn check_contents(&self, index: u64) -> bool {
+        monitor::observe_cluster(self);
         let mut contents = Vec::new();
         for machine in &self.machines {
             contents.extend(self.wait_for_final_content(machine, index).await);
@@ -494,7 +522,10 @@ impl World {
             } else {
                 checker::check_history
             };
-            for violation in check(&self.history.snapshot(), &contents) {
+            let mut history = self.history.snapshot();
+            let monitor = &self.difference_monitor;
+            history.samples.retain(|sample| !monitor.is_ambiguous(sample.index));
+            for violation in check(&history, &contents) {
                 self.fail(violation);
             }
             if self.plan.workload == SimWorkload::Oracle {
@@ -534,7 +565,7 @@ impl World {
                 if found.len() == MACHINE_COUNT && is_same {
                     return self.write_until_success(vec![make_filler_write()]).await;
                 }
-                self.resolve_hash_tie();
+                self.resolve_divergence().await;
             }
             sleep(Duration::from_millis(POLL_INTERVAL_MS)).await;
         }
@@ -601,7 +632,7 @@ impl World {
                 let status = running.node.status();
                 let members: Vec<String> = status.members.iter().map(|m| machine::peer_label(&m.peer)).collect();
                 format!(
-                    "{} {:?} term {} last {} committed {} applied {} purged {} members {members:?}",
+                    "{} {:?} term {} last {} committed {} applied {} purged {} blocked {:?} members {members:?}",
                     machine::peer_label(&status.peer),
                     status.role,
                     status.term,
@@ -609,6 +640,7 @@ impl World {
                     status.committed,
                     status.applied.index,
                     status.purged,
+                    status.blocked_entry,
                 )
             }
         };
@@ -635,12 +667,13 @@ pub fn make_filler_write() -> Statement {
     Statement::new("INSERT INTO bulk(data) VALUES(zeroblob(1))")
 }
 
-/// The simulated operator: adds every running node that is not a cluster member, and restarts a node that has stopped
-/// applying an entry after repeated crashes, so that it retries the entry.
+/// The simulated operator: adds every running node that is not a cluster member, replaces a corrupt node that has the
+/// only copy of a result, and restarts a node that has stopped applying an entry after repeated crashes.
 async fn run_operator(world: Arc<World>) {
     loop {
         sleep(Duration::from_millis(POLL_INTERVAL_MS)).await;
         poison::restart_blocked_node(&world);
+        differences::replace_corrupt_holder(&world);
         let Some((leader_id, leader)) = world.leader() else {
             continue;
         };

@@ -5,6 +5,9 @@
 use std::ops::Range;
 use std::process::{Command, Output};
 
+/// The failure of a run in which a replica has computed another result than the leader, even in a second try.
+const BLOCKED: &str = "could not reproduce entry";
+
 #[expect(clippy::unwrap_used, reason = "the test should fail if the simulator cannot start")]
 fn run_simulator(args: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_quorlite-sim"))
@@ -86,7 +89,7 @@ fn detects_a_leader_that_keeps_changes_of_uncommitted_entries() {
     assert_detected(
         "keep-pending-commits",
         1..30,
-        &["differ at index", "times", "saw write", "quarantine"],
+        &[BLOCKED, "differ at index", "times", "saw write", "quarantine"],
     );
 }
 
@@ -170,7 +173,7 @@ fn detects_a_purge_before_sqlite_is_durable() {
 
 #[test]
 fn detects_an_entry_applied_twice() {
-    assert_detected("apply-twice", 1..30, &["2 times", "differ"]);
+    assert_detected("apply-twice", 1..30, &[BLOCKED, "2 times", "differ"]);
 }
 
 #[test]
@@ -188,6 +191,7 @@ fn detects_stale_pages_from_a_truncated_wal() {
         "no-wal-floor",
         1..40,
         &[
+            BLOCKED,
             "differ",
             "missed",
             "lost",
@@ -237,6 +241,34 @@ fn detects_a_write_that_was_queued_behind_a_pause() {
 }
 
 #[test]
+fn detects_a_result_that_is_published_without_a_comparison() {
+    for mutation in ["no-comparison", "publish-before-comparing"] {
+        assert_detected(mutation, 1..10, &["published another result"]);
+    }
+}
+
+#[test]
+fn detects_an_override_while_the_holder_is_down() {
+    assert_detected("override-without-all-voters", 1..10, &["has had its result"]);
+}
+
+#[test]
+fn detects_a_copy_that_keeps_an_overridden_result() {
+    for mutation in ["unchanged-running-hash", "no-final-entry"] {
+        assert_detected(mutation, 1..10, &["did not converge"]);
+    }
+}
+
+#[test]
+fn detects_blocked_voters_that_pass_leadership_around() {
+    assert_detected(
+        "unchecked-transfer",
+        1..10,
+        &["did not converge", "still accepts no writes"],
+    );
+}
+
+#[test]
 fn detects_the_remaining_mutations() {
     let others = [
         "no-sqlite-sync",
@@ -247,7 +279,6 @@ fn detects_the_remaining_mutations() {
         "local-random",
         "local-clock",
         "forget-key",
-        "no-comparison",
         "reuse-node-id",
         "keep-identity",
         "age-by-clock",
@@ -266,18 +297,14 @@ fn oracle_detects_mutations() {
     for mutation in ["no-savepoint", "deferred-foreign-key"] {
         assert_detected_by_oracle(mutation, 1..20, &["differs from plain SQLite"]);
     }
-    // These make the replicas differ from each other, which other checks detect before the comparison with plain SQLite.
-    assert_detected_by_oracle("local-random", 1..20, &["differ at index"]);
-    assert_detected_by_oracle("local-clock", 1..20, &["but the leader's clock read"]);
+    // These block the followers, so the run fails before the comparison with plain SQLite.
+    assert_detected_by_oracle("local-random", 1..20, &[BLOCKED]);
+    assert_detected_by_oracle("local-clock", 1..20, &[BLOCKED]);
 }
 
 #[test]
 fn oracle_detects_rolled_back_changes_in_the_row_hash() {
-    assert_detected_by_oracle(
-        "keep-rolled-back-row-hash",
-        1..60,
-        &["another result than on the leader"],
-    );
+    assert_detected_by_oracle("keep-rolled-back-row-hash", 1..60, &[BLOCKED]);
 }
 
 #[test]

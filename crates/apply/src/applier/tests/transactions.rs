@@ -3,12 +3,14 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use protocol::entry::{AbortTransaction, Command, CommandAction, TransactionCommit, TransactionStatement};
+use protocol::entry::{
+    AbortTransaction, ClusterSettings, Command, CommandAction, TransactionCommit, TransactionStatement,
+};
 use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, ReplyOutcome, RequestKind, Statement, WriteReply};
-use sqlite::{Fork, ForkOptions, ForkPool, ReaderPool, ReaderPoolOptions};
+use sqlite::{Error, Fork, ForkOptions, ForkPool, ReaderPool, ReaderPoolOptions};
 
-use super::{Entry, EntryBody, Fixture, command_entry, make_execute_request, publish_or_apply};
-use crate::hooks::{MismatchCause, MismatchList};
+use super::{Entry, EntryBody, Fixture, Position, command_entry, make_execute_request, publish_or_apply};
+use crate::result_check::DifferencePolicy;
 
 const CLOCK_US: i64 = 1_700_000_000_000_000;
 
@@ -89,17 +91,13 @@ const BALANCES: &str = "SELECT group_concat(balance) FROM account";
 struct Replicas {
     leader: Fixture,
     follower: Fixture,
-    /// The mismatches of the follower.
-    mismatches: Arc<MismatchList>,
 }
 
 impl Replicas {
     fn new() -> Self {
-        let mut follower = Fixture::new();
         let mut replicas = Self {
             leader: Fixture::new(),
-            mismatches: follower.record_mismatches(),
-            follower,
+            follower: Fixture::new(),
         };
         replicas.execute(ACCOUNTS);
         replicas
@@ -128,12 +126,36 @@ impl Replicas {
     fn follow(&mut self, entries: &[Entry], replies: &[WriteReply]) {
         let follower = self.follower.applier();
         assert_eq!(error_codes(&follower.apply(entries).unwrap()), error_codes(replies));
-        assert_eq!(self.mismatches.take(), []);
+        assert_eq!(follower.retried_entries.get(), 0);
         assert_eq!(
             follower.database.writer.committed(),
             self.leader.applier().database.writer.committed()
         );
         assert_eq!(self.follower.content_hash(), self.leader.content_hash());
+    }
+
+    /// Asserts that the follower applies the `entries` before `index`, and nothing else.
+    fn assert_refuses(&mut self, entries: &[Entry], index: u64) {
+        let mut replies = Vec::new();
+        let error = self.follower.applier().apply_prefix(entries, &mut replies).unwrap_err();
+        assert!(
+            matches!(error, Error::DifferentResult { index: at } if at == index),
+            "{error}"
+        );
+        assert_eq!(replies.len() as u64, index - entries[0].position.index);
+        assert_eq!(self.follower.next_index(), index);
+    }
+
+    /// Lets the follower keep its own results for the entries through `last`.
+    fn override_through(&mut self, last: Position) {
+        let policy = DifferencePolicy::OverrideThrough(last);
+        self.follower.applier().set_difference_policy(policy);
+    }
+
+    /// Proposes a write that copies the balance of the account `id` to a new account.
+    fn propose_copy(&mut self, id: u32) -> Entry {
+        let sql = format!("INSERT INTO account(balance) SELECT balance FROM account WHERE id = {id}");
+        self.propose(CommandAction::Write(make_execute_request(&[&sql]))).0
     }
 
     fn execute(&mut self, sql: &str) {
@@ -312,7 +334,7 @@ fn follower_repeats_statements_that_reload_the_schema() {
 }
 
 #[test]
-fn follower_that_cannot_reproduce_a_commit_rolls_all_of_it_back() {
+fn commit_with_other_effects_is_refused_and_dropped_by_an_override() {
     for write in [
         "UPDATE account SET balance = 0 WHERE id = 3; UPDATE account SET balance = 0 WHERE id = 2",
         "INSERT INTO account VALUES(9, 0)",
@@ -334,33 +356,28 @@ fn follower_that_cannot_reproduce_a_commit_rolls_all_of_it_back() {
         assert_eq!(reply.error, None);
         let (retry, _) = replicas.propose(client.commit());
 
+        let entries = [commit, retry];
+        replicas.assert_refuses(&entries, 3);
+        replicas.override_through(entries[1].position);
         let follower = replicas.follower.applier();
-        for reply in follower.apply(&[commit, retry]).unwrap() {
+        for reply in follower.apply(&entries).unwrap() {
             assert_eq!(reply.outcome(), ReplyOutcome::Evicted, "{write}");
         }
-        let first = replicas.mismatches.take().remove(0);
-        assert_eq!(
-            (first.position.index, first.cause),
-            (3, MismatchCause::DroppedTransaction)
-        );
         assert_ne!(follower.applied().effect, replicas.leader.applier().applied().effect);
         assert_eq!(replicas.follower.query_value(BALANCES), "100,100,7");
     }
 }
 
 #[test]
-fn commit_that_assigns_another_rowid_is_applied_and_reported() {
+fn commit_that_assigns_another_rowid_is_refused() {
     let mut replicas = Replicas::new();
     replicas.leader.execute("INSERT INTO account VALUES(3, 7)");
     replicas.follower.execute("INSERT INTO account VALUES(9, 7)");
     let client = replicas.begin("a", &["INSERT INTO account(balance) VALUES(0)"]);
     let (commit, _) = replicas.propose(client.commit());
 
-    replicas.follower.applier().apply(&[commit]).unwrap();
-    let mismatch = replicas.mismatches.take().remove(0);
-    assert_eq!(mismatch.position.index, 3);
-    assert!(matches!(mismatch.cause, MismatchCause::DifferentResult(_)));
-    assert_eq!(replicas.follower.query_value(BALANCES), "100,100,7,0");
+    replicas.assert_refuses(&[commit], 3);
+    assert_eq!(replicas.follower.query_value(BALANCES), "100,100,7");
 }
 
 #[test]
@@ -372,21 +389,63 @@ fn rows_of_a_failed_statement_that_only_the_leader_runs_are_not_compared() {
     replicas.replicate([client.commit()]);
 }
 
-#[test]
-fn write_that_stores_other_values_is_applied_and_reported() {
+/// Returns replicas with different balances in account 2, and with the same effect hash.
+fn create_diverged_replicas() -> Replicas {
     let mut replicas = Replicas::new();
     replicas.leader.execute("UPDATE account SET balance = 7 WHERE id = 2");
     replicas.follower.execute("UPDATE account SET balance = 8 WHERE id = 2");
-    let entries = [1, 2, 1].map(|id| {
-        let sql = format!("INSERT INTO account(balance) SELECT balance FROM account WHERE id = {id}");
+    replicas
+}
+
+#[test]
+fn write_that_stores_other_values_is_refused_after_the_earlier_entries_commit() {
+    let mut replicas = create_diverged_replicas();
+    let entries = [1, 2, 1].map(|id| replicas.propose_copy(id));
+    replicas.assert_refuses(&entries, 4);
+    assert_eq!(replicas.follower.applier().last_matched_index(), 3);
+    assert_eq!(replicas.follower.count_retries(), 0);
+    assert_eq!(replicas.follower.query_value(BALANCES), "100,8,100");
+}
+
+#[test]
+fn difference_that_depends_on_the_connection_ends_with_the_second_try() {
+    let mut replicas = Replicas::new();
+    replicas.execute("CREATE TABLE payment(account REFERENCES account)");
+    for fixture in [&mut replicas.leader, &mut replicas.follower] {
+        let entry = command_entry(3, CommandAction::Settings(ClusterSettings::default()));
+        fixture.applier().apply(&[entry]).unwrap();
+    }
+    // A new connection takes this setting from the cluster settings again.
+    let writer = &mut replicas.follower.applier().database.writer;
+    writer.set_foreign_key_enforcement(true).unwrap();
+    let entries = [1, 9, 2].map(|account| {
+        let sql = format!("INSERT INTO payment VALUES({account})");
         replicas.propose(CommandAction::Write(make_execute_request(&[&sql]))).0
     });
 
     replicas.follower.applier().apply(&entries).unwrap();
-    let mismatches = replicas.mismatches.take();
-    let indexes = mismatches
-        .iter()
-        .map(|mismatch| (mismatch.position.index, mismatch.last_matched_index));
-    assert_eq!(Vec::from_iter(indexes), [(4, 3)]);
-    assert_eq!(replicas.follower.query_value(BALANCES), "100,8,100,8,100");
+    assert_eq!(replicas.follower.count_retries(), 1);
+    let accounts = replicas
+        .follower
+        .query_value("SELECT group_concat(account) FROM payment");
+    assert_eq!(accounts, "1,9,2");
+}
+
+#[test]
+fn override_of_other_rows_changes_the_running_hash_and_ends_at_its_last_entry() {
+    let mut replicas = create_diverged_replicas();
+    let entries = [2, 1, 1].map(|id| replicas.propose_copy(id));
+    replicas.override_through(entries[1].position);
+    // The last entry stores the same row on both replicas.
+    replicas.assert_refuses(&entries, 5);
+    assert_eq!(replicas.follower.query_value(BALANCES), "100,8,8,100");
+}
+
+#[test]
+fn override_does_not_cover_the_entry_of_a_later_leader() {
+    let mut replicas = create_diverged_replicas();
+    let mut entry = replicas.propose_copy(2);
+    replicas.override_through(entry.position);
+    entry.position.term += 1;
+    replicas.assert_refuses(&[entry], 3);
 }

@@ -81,7 +81,7 @@ export function checkConsistency(): void {
       title: "Check all replicas for consistency?",
       lines: [
         "Each node reads its entire database at low priority. Writes are not blocked.",
-        "A node that diverges from the majority is quarantined and resyncs automatically.",
+        "A corrupt node resyncs automatically. If intact voters differ, you choose which of them to resync.",
       ],
       request: { method: "POST", path: "/quorlite/verify" },
       confirmLabel: "Run check",

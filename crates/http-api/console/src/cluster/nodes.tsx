@@ -18,6 +18,7 @@ import {
   offlineSince,
   status,
   catchUpSeconds,
+  stoppedState,
 } from "./state";
 
 /** The number of orders of magnitude that the lag scale covers. */
@@ -37,7 +38,7 @@ const displayAddress = (member: Member): string => (member.api_addr ?? "").repla
 
 function statusClass(member: Member): string {
   if (!member.reachable) return "unreachable";
-  if (member.quarantine) return "quarantined";
+  if (stoppedState(member)) return "stopped";
   if (member.leader) return "leader";
   return member.voter || member.catching_up ? "" : "replica";
 }
@@ -56,7 +57,7 @@ function LagTrack({ member, lag }: { member: Member; lag: number | undefined }) 
 
 function Role({ member }: { member: Member }) {
   if (!member.reachable) return <span class="state">unreachable</span>;
-  if (member.quarantine) return <span class="state">quarantined</span>;
+  if (stoppedState(member)) return <span class="state">{stoppedState(member)}</span>;
   if (member.leader) return <>leader</>;
   if (member.id === localId.value && status.value?.store.raft?.state === "Candidate") return <>candidate</>;
   return <>{member.catching_up ? "joining as voter" : member.voter ? "voter" : "read replica"}</>;
@@ -68,7 +69,7 @@ function nodeActions(member: Member) {
   const canLead =
     member.voter &&
     member.reachable &&
-    !member.quarantine &&
+    !stoppedState(member) &&
     !member.leader &&
     leader.value &&
     hasPermission("leader-ops");
@@ -88,10 +89,10 @@ function nodeActions(member: Member) {
 function NodeRow({ member, gridRow }: { member: Member; gridRow: number }) {
   const lag = lagOf(member);
   const isLagging = (lag ?? 0) > LAG_THRESHOLD_ENTRIES;
-  // In an idle cluster, a node that has stopped or is quarantined also has a small lag.
-  const isUpToDate = lag !== undefined && member.reachable && !member.quarantine && !offlineSince.value;
+  // In an idle cluster, a node that is down, quarantined or blocked also has a small lag.
+  const isUpToDate = lag !== undefined && member.reachable && !stoppedState(member) && !offlineSince.value;
   const secondsLeft = isLagging ? catchUpSeconds(member.id) : undefined;
-  const level = !member.reachable ? "critical" : member.quarantine ? "warn" : "";
+  const level = !member.reachable ? "critical" : stoppedState(member) ? "warn" : "";
   const menuItems = offlineSince.value ? [] : nodeActions(member);
   return (
     <div class={`node ${level} ${(lag ?? 0) > IN_FLIGHT_ENTRIES ? "" : "caught-up"}`} role="row" style={{ gridRow }}>

@@ -19,6 +19,8 @@ export interface Member {
   catching_up?: boolean;
   applied_index?: number;
   quarantine?: string;
+  /** The log entry that the node cannot apply. */
+  blocked_index?: number;
   time?: number;
 }
 
@@ -149,12 +151,18 @@ export const latestIndex = computed(() =>
   ),
 );
 
+/** Returns why a node applies no entries although it still receives them, if that is so. */
+export function stoppedState(member: Member): "quarantined" | "blocked" | undefined {
+  if (member.quarantine) return "quarantined";
+  return member.blocked_index ? "blocked" : undefined;
+}
+
 /** Returns a node's replication lag in entries, or undefined if it is unknown. */
 export function lagOf(member: Member): number | undefined {
-  if (member.leader && member.reachable) return 0;
+  if (member.leader && member.reachable && !member.blocked_index) return 0;
   const lag = metrics.value?.get(`quorlite_raft_follower_lag_entries{follower="${member.id}"}`);
   const applyLag = member.applied_index && latestIndex.value - member.applied_index;
-  return member.quarantine || Number.isNaN(lag) ? applyLag : (lag ?? applyLag);
+  return stoppedState(member) || Number.isNaN(lag) ? applyLag : (lag ?? applyLag);
 }
 
 function updateMembers(nodes: Member[]): void {

@@ -213,7 +213,7 @@ fn unreproduced_commit_stops_restarts_unless_forced() {
         restart='ssh db1.lan sudo systemctl restart quorlited@shop'
         echo unreadable >"$PAGE/machines/db1.lan/var/lib/quorlite-clusters/shop/data/unreproduced"
         $restart
-        until quorlite doctor | grep 'another result'; do sleep 0.1; done
+        until quorlite doctor | grep 'no voter had the logged result'; do sleep 0.1; done
         printf '!<arch>\nVersion: 1000.0\n' >next.deb
         before=$(snapshot)
         fails_with 'commit_not_reproduced on db1.lan' cluster --package next.deb --yes

@@ -62,6 +62,12 @@ pub fn try_claim_space(dir: &Path, bytes: u64) -> bool {
     has_space
 }
 
+/// Returns how much more free space a new file of `bytes` bytes in `dir` needs, so that it leaves the reserve free.
+pub fn measure_missing_bytes(dir: &Path, bytes: u64) -> u64 {
+    let needed = RESERVED_BYTES.load(Ordering::Relaxed).saturating_add(bytes);
+    needed.saturating_sub(measure_free_bytes(dir))
+}
+
 /// Returns the part of the reserve that a WAL of `wal_bytes` bytes must leave free, even for small transactions. A short
 /// WAL can thus record a DELETE on a nearly full disk, but a pinned WAL cannot use up the reserve bit by bit.
 pub fn reserve_for_wal(wal_bytes: u64) -> u64 {

@@ -146,7 +146,7 @@ pub fn apply_verdict(
 }
 
 /// Returns the result of a transaction that this replica could not apply as the leader did. Its effect hash differs
-/// from the leader's, but is the same on all such replicas, so that they can form a majority.
+/// from the leader's. The result is stored only in an override or a forced restore.
 pub fn make_unreproduced_result(state: &ReplicaState) -> ExecutedEntry {
     make_failed_result(
         state,

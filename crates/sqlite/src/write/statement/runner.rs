@@ -173,6 +173,13 @@ impl<'a> StatementRunner<'a> {
         };
         // SQLite stops parsing at the first NUL.
         let sql = text.sql.split('\0').next().unwrap_or_default();
+        #[cfg(all(debug_assertions, feature = "mutations"))]
+        {
+            let path = self.engine.connection().path().unwrap_or_default();
+            if let Some(seed) = mutation::differences::seed_for(path.as_ref(), sql) {
+                self.engine.context.callbacks.seed_random(seed);
+            }
+        }
         let (mut last, tail) = self.run_first_statement(sql, &mut input, scope)?;
         // NUL-terminate the remaining SQL. Without a terminator, SQLite would copy all of the remaining SQL each time
         // it prepares a statement.

@@ -1,43 +1,36 @@
-//! Detects replicas that have diverged and resyncs them.
+//! Compares the results of verifications, and resyncs this node if its database is corrupt or cannot apply the log.
 //!
 //! Every few seconds, each node compares its recent state hashes with the hashes in the peers' reports, index by index.
-//! For example, if nodes a and b report one hash at index 512 and node c reports another, they report a problem. Node c
-//! also enters quarantine, [gives up leadership](super::leadership) if it is the leader, and downloads the leader's
-//! database.
+//! For example, if nodes a and b report one hash at index 512 and node c reports another, they all report a problem.
+//! The hashes do not show which content clients have seen, so an operator decides which node resyncs.
 //!
 //! ```text
 //!  health reports ──► compare_hashes ──► problems
-//!                            └─ this node diverged ──► quarantine ──► step down ──► resync
+//!                            └─ this node is corrupt, and a voter is intact ──► quarantine ──► step down ──► resync
 //! ```
 //!
-//! A read replica fetches only the voters' hashes, because only voters decide which hash is correct. A peer whose
-//! log may belong to [another history](PeerReports::filter_by_history) is treated as if it had not responded.
+//! A read replica fetches only the voters' hashes, and resyncs if it differs from all of them. A peer whose log may
+//! belong to [another history](PeerReports::filter_by_history) is treated as if it had not responded.
 //!
-//! A verification of a large database can take hours. A leader therefore gives way as soon as a majority of the voters
-//! report the same result for one of its entries, and that result is not its own.
-//!
-//! A node that is blocked on an entry steps down and resyncs in the same way, but keeps serving reads. A node that
-//! takes far longer than the other voters to apply an entry has probably diverged, and also enters quarantine.
+//! A node that is blocked on an entry resyncs without a quarantine. A node that takes far longer than the other voters
+//! to apply an entry has probably diverged, and enters quarantine.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use apply::state_hash::StateHash;
-use protocol::fault;
+use apply::state_hash::{HashKind, StateHash};
 use tracing::{info, warn};
 
 use crate::database::Databases;
 use crate::health::corruption::list_corrupt_pages;
-use crate::health::former_database::DisputedEntries;
 use crate::health::report::{HealthReport, PeerReports};
+use crate::health::voters::VoterReports;
 use crate::health::{ReplicaHealth, describe_hash_kind};
-use crate::member::{Leadership, NodeId};
+use crate::member::NodeId;
 use crate::node::components::Components;
-use crate::node::tasks::divergence::confirmation::{Verdict, VoterReports, judge_content, list_abstaining_voters};
-use crate::node::tasks::divergence::hashes::{
-    HashPoint, QuorumView, compare_hashes, find_agreed_mismatch, find_last_match,
-};
+use crate::node::tasks::divergence::confirmation::{Verdict, judge_content, list_abstaining_voters};
+use crate::node::tasks::divergence::hashes::{HashPoint, compare_hashes};
 use crate::node::tasks::divergence::repair::Repair;
 use crate::node::tasks::divergence::verification::VerificationScheduler;
 use crate::node::tasks::reports::Subscriber;
@@ -86,10 +79,10 @@ impl Subscriber for DivergenceMonitor {
         self.health.unreproduced_commit.check_for_deletion();
         self.reporter.report(self.compare_reports(round));
         self.confirm_database(round);
-        self.check_own_results(round);
         self.quarantine_if_too_slow(round);
         self.health.interrupt_if_quarantined(&self.state.applier);
         self.repair.resync_if_needed();
+        self.repair.serve_snapshots_if_blocked(round).await;
         self.repair.reset_feed_if_pending().await;
         self.verification.advance(round).await;
     }
@@ -116,14 +109,6 @@ impl DivergenceMonitor {
         round.filter_by_history(self.raft_node.evidence.identify_log_leadership())
     }
 
-    /// Returns the parts of this node's report that comparisons use.
-    fn build_own_report(&self) -> HealthReport {
-        HealthReport {
-            blocked_index: self.state.apply_wait.blocked_index(),
-            ..self.health.report()
-        }
-    }
-
     /// Returns the report of each voter, which may be this node.
     fn list_voter_reports<'r>(&self, round: &'r PeerReports, own_report: &'r HealthReport) -> VoterReports<'r> {
         let mut reports = self.select_comparable(round);
@@ -134,12 +119,12 @@ impl DivergenceMonitor {
     /// If this node's database is unconfirmed, confirms or quarantines it as soon as the hashes allow that.
     fn confirm_database(&mut self, round: &PeerReports) {
         let current = self.databases.current();
-        // Right after a switch, the hashes can still be those of the previous database.
+        // Right after a switch, the hashes can still belong to the previous database.
         let has_switched = std::mem::replace(&mut self.generation, current.number()) != current.number();
         if has_switched || !current.checksums().is_unconfirmed() || self.health.is_quarantined() {
             return;
         }
-        let own_report = self.build_own_report();
+        let own_report = self.raft_node.report_database();
         match judge_content(self.id, &own_report, &self.list_voter_reports(round, &own_report)) {
             Verdict::Undecided => {}
             Verdict::Confirmed => match current.checksums().set_unconfirmed(false) {
@@ -158,92 +143,46 @@ impl DivergenceMonitor {
         }
     }
 
-    /// Compares the reports of all nodes, and quarantines this node if it has diverged. Returns the
-    /// differences.
+    /// Compares the reports of all nodes, and quarantines this node if it must resync. Returns the differences.
     fn compare_reports(&self, round: &PeerReports) -> Vec<Finding> {
-        fault!(NoComparison, return Vec::new());
-        let reports = &round.reports;
-        let health = &self.health;
-        let mut state_hashes: BTreeMap<_, _> = self
-            .select_comparable(round)
-            .into_iter()
-            .filter(|(_, report)| report.quarantine.is_none())
-            .map(|(id, report)| (id, report.hashes()))
-            .collect();
-        let epoch = health.state_hashes.epoch();
-        let own_report = self.build_own_report();
-        let all = reports.iter().chain([(&self.id, &own_report)]);
-        let roots: BTreeMap<NodeId, NodeId> = all
-            .clone()
-            .filter_map(|(id, report)| Some((*id, NodeId(report.root?))))
-            .collect();
-        let copies = all
-            .filter_map(|(id, report)| Some((*id, NodeId(report.source?))))
-            .collect();
-        if own_report.quarantine.is_none() {
-            state_hashes.insert(self.id, own_report.hashes());
-        }
+        let generation = self.databases.current().number();
+        let own_report = self.raft_node.report_database();
+        let mut reports = self.select_comparable(round);
+        reports.insert(self.id, &own_report);
+        // These nodes are about to replace their databases, and a blocked voter cannot serve as an intact copy.
+        reports.retain(|_, report| report.quarantine.is_none() && report.blocked.is_none());
+        let state_hashes = reports.iter().map(|(id, report)| (*id, list_hashes(report))).collect();
         let abstaining = list_abstaining_voters(&self.list_voter_reports(round, &own_report));
-        let quorum_view = QuorumView::new(round.voters().collect(), &copies).merge_groups(&roots);
-        let result = compare_hashes(&quorum_view.without_votes_of(&abstaining), &state_hashes);
+        let voters: BTreeSet<NodeId> = round.voters().collect();
+        let result = compare_hashes(&voters, &abstaining, &state_hashes);
         let mut findings = Vec::new();
-        for (node, (point, majority)) in &result.minority {
-            let name = round.format_name(*node);
-            let description = format!(
-                "{} on node {name} differs from the majority ({})",
-                format_hash_point(*point),
-                round.format_names(majority)
-            );
-            findings.push(Finding::new(ProblemKind::ReplicaDiverged, description).with_node(&name));
+        if let Some(point) = result.difference {
+            let description = describe_difference(round, point, &state_hashes);
+            findings.push(Finding::new(ProblemKind::ReplicaDiverged, description).with_subject("content"));
         }
-        if let Some(point) = result.tie {
-            let description = describe_tie(round, point, &state_hashes, &copies);
-            findings.push(Finding::new(ProblemKind::ReplicaDiverged, description).with_subject("tie"));
-        }
-        if let Some(index) = result.confirmed.get(&self.id) {
-            health.mark_confirmed(epoch, *index);
-        }
-        if let Some((point, majority)) = result.minority.get(&self.id) {
-            let first_index = find_last_match(&state_hashes, self.id, majority, *point) + 1;
-            health.former_database.record_dispute(DisputedEntries {
-                first_index,
-                may_have_led: self.raft_node.evidence.may_have_led_since(self.id.0, first_index),
-            });
-            let mut reason = format!(
-                "{} differs from the majority ({})",
-                format_hash_point(*point),
-                round.format_names(majority)
-            );
-            if let Some(pages) = list_corrupt_pages(&health.checksums.get()) {
-                reason = format!("{pages}, and {reason}");
-            }
-            health.quarantine.enter(self.databases.current().number(), &reason);
+        let reason = if let Some((index, intact)) = result.corrupt.get(&self.id) {
+            let cause = list_corrupt_pages(&self.health.checksums.get())
+                .unwrap_or_else(|| "SQLite's integrity check failed".to_owned());
+            let intact = round.format_names(intact);
+            format!("{cause}, but the verification at index {index} found an intact database on {intact}")
+        } else if let Some(point) = result.diverged_replicas.get(&self.id) {
+            format!("{} differs from all voters", format_hash_point(*point))
+        } else {
+            return findings;
+        };
+        // Right after a switch, the hashes can still belong to the previous database.
+        if generation == self.generation {
+            self.health.quarantine.enter(generation, &reason);
         }
         findings
-    }
-
-    /// Makes this node give way if it is the leader, and a majority agrees against one of its results.
-    fn check_own_results(&self, round: &PeerReports) {
-        let Some(term) = self.raft_node.leader_term(Leadership::Elected) else {
-            return;
-        };
-        let comparable = self.select_comparable(round);
-        let find_mismatch = |id| {
-            let report = comparable.get(&id).filter(|report| report.quarantine.is_none());
-            report?.mismatch
-        };
-        let mismatches: Vec<_> = round.voters().map(find_mismatch).collect();
-        if let Some(index) = find_agreed_mismatch(&mismatches, term) {
-            self.health.mark_outvoted(index);
-        }
     }
 
     /// Quarantines this node if it is still applying an entry that other voters have finished in a fraction of the
     /// time.
     ///
     /// The leader's execution of a write proves only that the write terminates on the leader's database. For example, a
-    /// recursive query can loop forever on a replica with one corrupt row, and that replica would never reach the next
-    /// hash comparison.
+    /// recursive query can loop forever on a replica with one corrupt row, and that replica would never get to compare
+    /// its result.
     fn quarantine_if_too_slow(&self, round: &PeerReports) {
         let applying = self.state.applier.applying();
         // An entry that is paused, e.g. until disk space is available, is not treated as too slow. A resync would not
@@ -276,34 +215,40 @@ impl DivergenceMonitor {
     }
 }
 
-/// Describes a hash mismatch that no majority resolves, and lists the groups of nodes that agree.
-fn describe_tie(
+/// Returns the hashes in `report`. They include the last complete pass, so that a restart does not hide a difference.
+fn list_hashes(report: &HealthReport) -> Vec<StateHash> {
+    let mut hashes = report.hashes();
+    if let Some(pass) = report.last_pass
+        && !report.is_corrupt
+        && !hashes.iter().any(|hash| hash.kind == HashKind::Content)
+    {
+        hashes.push(StateHash {
+            kind: HashKind::Content,
+            index: pass.index,
+            hash: pass.hash,
+        });
+    }
+    hashes
+}
+
+/// Describes the different hashes at `point`, and lists the groups of nodes that agree.
+fn describe_difference(
     round: &PeerReports,
     point: HashPoint,
     state_hashes: &BTreeMap<NodeId, Vec<StateHash>>,
-    copies: &BTreeMap<NodeId, NodeId>,
 ) -> String {
     let mut groups: BTreeMap<u64, BTreeSet<NodeId>> = BTreeMap::new();
-    for (node, state_hashes) in state_hashes {
-        for state_hash in state_hashes
-            .iter()
-            .filter(|state_hash| (state_hash.kind, state_hash.index) == point)
-        {
-            groups.entry(state_hash.hash).or_default().insert(*node);
+    for (node, hashes) in state_hashes {
+        if let Some(found) = hashes.iter().find(|hash| (hash.kind, hash.index) == point) {
+            groups.entry(found.hash).or_default().insert(*node);
         }
     }
-    let groups: Vec<String> = groups.values().map(|nodes| round.format_names(nodes)).collect();
-    let name = |node: &NodeId| round.format_name(*node);
-    let copies = copies.iter().map(|(copy, source)| {
-        let copy = name(copy);
-        let source = name(source);
-        format!("; {copy} received its database from {source}, so they count as one vote")
-    });
+    let mut groups: Vec<String> = groups.values().map(|nodes| round.format_names(nodes)).collect();
+    groups.sort();
     format!(
-        "{} differs between nodes and there is no majority: ({}){}",
+        "{} differs between nodes: ({})",
         format_hash_point(point),
-        groups.join(") versus ("),
-        copies.collect::<String>()
+        groups.join(") versus (")
     )
 }
 

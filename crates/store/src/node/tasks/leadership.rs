@@ -13,6 +13,9 @@
 //! ([`Fitness`]), and an unhealthy node is not chosen. A node cannot know whether it could replicate until it is the
 //! leader, so a node that gave way for that reason stays unhealthy until the cluster has replicated well for a minute.
 //!
+//! A leader that is blocked on an entry gives way to a voter that has got further. If no voter has the logged result of
+//! that entry, the leader [overrides](OverrideRule) it instead.
+//!
 //! A transfer by priority is optional, but interrupts writes if the successor fails to take over. Any voter may be the
 //! leader afterward, so every voter that has seen such a failure backs off before the next attempt.
 
@@ -33,6 +36,7 @@ use crate::node::admission::Admission;
 use crate::node::components::Components;
 use crate::node::disk_space::DiskSpace;
 use crate::node::membership::Membership;
+use crate::node::tasks::leadership::override_rule::OverrideRule;
 use crate::node::tasks::leadership::write_gate::WriteGate;
 use crate::node::tasks::progress::LocalCondition;
 use crate::node::writer::Writer;
@@ -42,6 +46,7 @@ use crate::raft::election::{Elections, RELUCTANT_ELECTION_TIMEOUTS};
 use crate::raft::{RaftNode, RaftStatus, TransferKind};
 use crate::state::NodeState;
 
+mod override_rule;
 mod write_gate;
 
 /// How long a leader's disk must be full before it gives way. The other disks are likely to fill up at the same time,
@@ -99,6 +104,7 @@ pub(super) struct LeadershipRule {
     membership: Membership,
     priority: i64,
     write_gate: WriteGate,
+    override_rule: OverrideRule,
     /// Since when this node has been healthy and in contact with a leader and a quorum.
     healthy_since: Option<Instant>,
     /// Since when [`is_unreachable_for_quorum`] has been true for this node.
@@ -131,6 +137,7 @@ impl LeadershipRule {
             membership,
             priority: components.config.leader_priority,
             write_gate: WriteGate::new(components),
+            override_rule: OverrideRule::new(components),
             healthy_since: None,
             unreachable_since: None,
             problem: None,
@@ -180,12 +187,13 @@ impl LeadershipRule {
             has_disk_headroom: self.disk_space.headroom_bytes() >= SUCCESSOR_HEADROOM_BYTES,
             is_replication_stalled: condition.is_replication_stalled,
             reaches_quorum,
-            is_outvoted: problem == Some(Problem::Outvoted),
+            is_disk_low: self.disk_space.free_bytes() < self.disk_space.low_bytes(),
         };
         self.elections
             .set_election_delay(self.election_delay(status, is_healthy));
         self.observe_takeover(status);
-        self.write_gate.update(problem);
+        self.write_gate.update(problem, status);
+        self.override_rule.allow_if_needed(status);
     }
 
     /// Backs off if a transfer by priority has resulted in a leader other than its successor.
@@ -220,14 +228,7 @@ impl LeadershipRule {
         };
         let may_give_way = match self.problem {
             None => self.failed_takeovers.is_due() && !self.transfers.follows_manual_transfer(),
-            Some((
-                Problem::Quarantined
-                | Problem::Outvoted
-                | Problem::Blocked
-                | Problem::CorruptPage
-                | Problem::Unconfirmed,
-                _,
-            )) => true,
+            Some((Problem::Quarantined | Problem::Blocked | Problem::CorruptPage | Problem::Unconfirmed, _)) => true,
             Some((Problem::DiskFull | Problem::ApplyPaused, since)) => since.elapsed() >= FULL_DISK_DELAY,
             // Without a quorum that can fsync its votes, the cluster would be left without any leader.
             Some((Problem::DiskStalled | Problem::Unreachable, _)) => status.membership.is_quorum(can_vote),
@@ -265,8 +266,7 @@ impl LeadershipRule {
         let checksums = self.health.checksums.get();
         let problems = [
             (Problem::Quarantined, self.health.is_quarantined()),
-            (Problem::Outvoted, self.health.is_outvoted()),
-            (Problem::Blocked, self.state.apply_wait.blocked_index().is_some()),
+            (Problem::Blocked, self.state.apply_wait.blocked_entry().is_some()),
             (Problem::CorruptPage, checksums.has_corrupt_page()),
             (Problem::Unconfirmed, checksums.is_unconfirmed()),
             (Problem::DiskStalled, condition.is_disk_stalled),

@@ -18,12 +18,14 @@ use tokio::time::Instant;
 use crate::config::Config;
 use crate::database::Databases;
 use crate::environment::Clock;
-use crate::health::{DatabaseHealth, REQUESTED_RESYNC_REASON, ReplicaHealth};
+use crate::health::blocked::BlockedEntry;
+use crate::health::{DatabaseHealth, ReplicaHealth};
 use crate::member::Peer;
 use crate::node::components::Components;
 use crate::node::disk_space::DiskSpace;
 use crate::node::readiness::Readiness;
 use crate::node::tasks::downtime::Downtimes;
+use crate::node::tasks::problem_checks::blocked_entries::BlockedEntries;
 use crate::node::tasks::problem_checks::blocking_writes::BlockingWrites;
 use crate::node::tasks::problem_checks::disk_trend::DiskTrend;
 use crate::node::tasks::problem_checks::lock_saturation::LockSaturation;
@@ -34,6 +36,7 @@ use crate::raft::election::transfer::LeadershipTransfers;
 use crate::raft::{RaftNode, RaftStatus};
 use crate::state::NodeState;
 
+mod blocked_entries;
 mod blocking_writes;
 mod disk_trend;
 mod lock_saturation;
@@ -73,6 +76,7 @@ pub(super) struct ProblemChecks {
     problems: ProblemList,
     readiness: Readiness,
     reporter: Reporter,
+    blocked_entries: BlockedEntries,
     blocking_writes: BlockingWrites,
     lock_saturation: LockSaturation,
     disk_trend: DiskTrend,
@@ -83,8 +87,6 @@ pub(super) struct ProblemChecks {
     leader_term: Option<u64>,
     /// When the recent elections took place, except leadership transfers.
     elections: VecDeque<Instant>,
-    /// The number of quarantines that had ended at the previous run.
-    ended_quarantines: u64,
 }
 
 impl ProblemChecks {
@@ -104,6 +106,7 @@ impl ProblemChecks {
             problems: components.problems.clone(),
             readiness,
             reporter: components.problems.add_reporter(),
+            blocked_entries: BlockedEntries::new(components),
             blocking_writes: BlockingWrites::new(components),
             lock_saturation: LockSaturation::new(components.write_lock.clone()),
             disk_trend: DiskTrend::default(),
@@ -111,7 +114,6 @@ impl ProblemChecks {
             lag: None,
             leader_term: None,
             elections: VecDeque::new(),
-            ended_quarantines: 0,
         }
     }
 
@@ -127,9 +129,10 @@ impl ProblemChecks {
         findings.extend(self.blocking_writes.check());
         findings.extend(self.lock_saturation.check());
         findings.extend(self.check_database(&health));
+        findings.extend(self.blocked_entries.check());
         findings.extend(self.check_unreproduced_commit());
         findings.extend(self.check_write_pause());
-        self.report_repair(&health);
+        self.report_repair();
         if let Some(description) = self.changes.take_loss() {
             self.problems
                 .report_incident(Finding::new(ProblemKind::ChangesLost, description));
@@ -212,18 +215,9 @@ impl ProblemChecks {
         findings
     }
 
-    /// Reports the end of a quarantine, which can be too short to appear in the metrics.
-    fn report_repair(&mut self, health: &DatabaseHealth) {
-        let ended = health.quarantines.saturating_sub(health.quarantine.is_some().into());
-        if ended <= self.ended_quarantines {
-            return;
-        }
-        self.ended_quarantines = ended;
-        if health.last_quarantine != REQUESTED_RESYNC_REASON {
-            let description = match self.health.former_database.take_description() {
-                Some(former) => format!("{}; {former}", health.last_quarantine),
-                None => health.last_quarantine.clone(),
-            };
+    /// Reports the end of a repair, which can be too short to appear in the metrics.
+    fn report_repair(&self) {
+        if let Some(description) = self.health.former_database.take_description() {
             let finding = Finding::new(ProblemKind::ReplicaRepaired, description);
             self.problems.report_incident(finding);
         }
@@ -338,7 +332,10 @@ impl ProblemChecks {
             let description = "the disk had no space for the page checksums when this node started";
             findings.push(Finding::new(ProblemKind::PagesUnchecked, description));
         }
-        if let Some(reason) = self.state.apply_wait.reason() {
+        let wait = &self.state.apply_wait;
+        if let Some(reason) = wait.reason()
+            && !wait.blocked_entry().is_some_and(BlockedEntry::has_different_result)
+        {
             findings.push(Finding::new(ProblemKind::ApplyPaused, reason));
         }
         let verification = &health.verification;

@@ -3,7 +3,7 @@
 //! Every replica executes each write itself, and two SQLite versions can compute different results for the same
 //! statement. For example, a new version may round `printf('%.20f', x)` differently. Such differences are rare, so a
 //! rolling upgrade is allowed. Each node reports a problem while the versions differ, and requests a verification of
-//! all replicas once they match again. Any replica that diverged then resyncs.
+//! all replicas once they match again. That reveals the differences that a write's hashes do not cover.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -31,7 +31,7 @@ impl Transactions {
         timeout: Duration,
         execution_time_max: Duration,
     ) -> Result<WriteReply, Error> {
-        self.health.check_quarantine()?;
+        self.reader.check_serves_current_data()?;
         // A dry run never commits, so a pause of all writes neither rejects it nor waits for it.
         let options = BeginOptions::default();
         let mut transaction = InteractiveTransaction::new(self.clone(), TransactionMode::Concurrent, options, timeout);

@@ -11,7 +11,9 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use protocol::fault;
 
+use crate::health::blocked::Standing;
 use crate::health::report::{Fitness, HealthReport};
 use crate::member::Peer;
 use crate::raft::control;
@@ -33,9 +35,7 @@ const APPLY_LAG_MAX: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Problem {
     Quarantined,
-    /// A majority of the voters agree with each other against a result that the node has computed as the leader.
-    Outvoted,
-    /// The node is blocked on an entry, e.g. because the entry crashed it.
+    /// The node is blocked on an entry, e.g. because it has computed another result than the logged one.
     Blocked,
     /// A page of the node's database has failed its checksum.
     CorruptPage,
@@ -79,7 +79,6 @@ impl TransferReason {
             Self::Shutdown => "this node is shutting down",
             Self::Removed => "this node was removed from the cluster",
             Self::Problem(Problem::Quarantined) => "this node is in quarantine",
-            Self::Problem(Problem::Outvoted) => "a majority of the voters computed another result for a write",
             Self::Problem(Problem::Blocked) => "this node is blocked on a log entry",
             Self::Problem(Problem::CorruptPage) => "this node's database has a corrupt page",
             Self::Problem(Problem::Unconfirmed) => "this node's database is unconfirmed",
@@ -104,8 +103,8 @@ struct Candidate {
     is_blocked: bool,
     /// True if the voter's database passed its latest integrity check.
     is_known_intact: bool,
-    /// True if the voter has computed another result for an entry than its leader.
-    has_mismatch: bool,
+    /// `None` unless the voter has reported a better standing than the leader's.
+    better_standing: Option<Standing>,
     /// True if the committed entries are in the voter's log.
     has_committed_entries: bool,
     progress: ApplyProgress,
@@ -130,13 +129,8 @@ fn is_eligible(reason: TransferReason, candidate: &Candidate) -> bool {
         TransferReason::Manual | TransferReason::Shutdown | TransferReason::Removed => true,
         // Such a leader cannot serve any write, so even a voter with a lesser problem is an improvement.
         TransferReason::Problem(Problem::Quarantined) => candidate.is_reachable,
-        // Leadership must not bounce if every leader differs from its followers.
-        TransferReason::Problem(Problem::Outvoted) => {
-            candidate.is_reachable && !candidate.is_blocked && !fitness.is_outvoted
-        }
-        TransferReason::Problem(Problem::Blocked) => {
-            candidate.is_reachable && !candidate.is_blocked && fitness != Fitness::default()
-        }
+        // Even a voter that is blocked on a later entry has results that the leader lacks.
+        TransferReason::Problem(Problem::Blocked) => candidate.is_reachable && candidate.better_standing.is_some(),
         // A healthy voter is confirmed and has no corrupt page. Writes wait for this transfer, so it must be able to
         // succeed.
         TransferReason::Problem(Problem::CorruptPage | Problem::Unconfirmed) => {
@@ -161,12 +155,7 @@ fn choose_successor(reason: TransferReason, candidates: &[Candidate]) -> Option<
     let eligible = candidates.iter().filter(|candidate| is_eligible(reason, candidate));
     eligible.max_by_key(|candidate| {
         // A quarantined leader resyncs from its successor, whose copy may have the same corruption.
-        // An outvoted leader may share its result with some voters.
-        let has_better_data = match reason {
-            TransferReason::Problem(Problem::Quarantined) => candidate.is_known_intact,
-            TransferReason::Problem(Problem::Outvoted) => candidate.has_mismatch,
-            _ => false,
-        };
+        let has_better_data = reason == TransferReason::Problem(Problem::Quarantined) && candidate.is_known_intact;
         let progress = match candidate.progress {
             ApplyProgress::Unmeasured | ApplyProgress::UpToDate => (true, u64::MAX),
             ApplyProgress::Behind { applied } => (candidate.has_committed_entries, applied),
@@ -175,6 +164,7 @@ fn choose_successor(reason: TransferReason, candidates: &[Candidate]) -> Option<
             candidate.is_reachable,
             has_better_data,
             !candidate.is_blocked,
+            candidate.better_standing.filter(|_| candidate.is_blocked),
             candidate.fitness.is_healthy,
             candidate.fitness.reaches_quorum,
             progress,
@@ -214,18 +204,25 @@ pub(in crate::raft) async fn find_successor(
 fn list_candidates(node: &RaftNode) -> Vec<Candidate> {
     let status = node.status();
     let peers = node.health.peers();
+    let own = node.report_database().standing();
     let to_candidate = |peer: Peer| Candidate {
         fitness: peers.fitness(peer.id).unwrap_or_default(),
         is_reachable: node.links.is_reachable(peer.id.0),
         is_quarantined: peers.is_quarantined(peer.id),
         is_known_intact: peers.get(peer.id).is_some_and(HealthReport::is_known_intact),
-        has_mismatch: peers.get(peer.id).is_some_and(|report| report.mismatch.is_some()),
+        better_standing: peers.get(peer.id).and_then(|report| find_better_standing(report, own)),
         is_blocked: peers.is_blocked(peer.id),
         has_committed_entries: status.match_index(peer.id.0) >= status.committed,
         progress: ApplyProgress::Unmeasured,
         peer,
     };
     node.other_voters().into_iter().map(to_candidate).collect()
+}
+
+/// Returns the standing in `report` if it is better than `own`.
+fn find_better_standing(report: &HealthReport, own: Standing) -> Option<Standing> {
+    fault!(UncheckedTransfer, return Some(report.standing()));
+    Some(report.standing()).filter(|standing| *standing > own)
 }
 
 /// Updates `candidate` from its health reports, until it has fsynced and applied the entry `committed`, or has turned
@@ -239,7 +236,8 @@ async fn measure_candidate(node: &RaftNode, mut candidate: Candidate, committed:
             candidate.fitness = report.fitness;
             candidate.is_reachable = true;
             candidate.is_quarantined = report.quarantine.is_some();
-            candidate.is_blocked = report.blocked_index.is_some();
+            candidate.is_blocked = report.blocked.is_some();
+            candidate.better_standing = find_better_standing(&report, node.report_database().standing());
             candidate.has_committed_entries = node.status().match_index(id) >= Some(committed);
             if candidate.has_committed_entries && report.applied >= committed {
                 candidate.progress = ApplyProgress::UpToDate;

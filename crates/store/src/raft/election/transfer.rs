@@ -210,7 +210,7 @@ impl LeadershipTransfers {
         }
         let problem = if peers.is_quarantined(id) {
             "is in quarantine"
-        } else if peers.is_blocked(id) && self.node.state.apply_wait.blocked_index().is_none() {
+        } else if peers.is_blocked(id) && self.node.state.apply_wait.blocked_entry().is_none() {
             "is blocked by a log entry that it cannot apply"
         } else if !self.node.links.is_reachable(id.0) {
             // Stepping down for an unreachable node would leave the cluster unable to accept writes until the next

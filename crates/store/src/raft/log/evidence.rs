@@ -32,9 +32,9 @@ use crate::raft::cluster_membership::ClusterMembership;
 use crate::raft::floors::{Floor, Floors};
 use crate::raft::log::check::LogLoss;
 use crate::raft::log::storage;
-use crate::raft::proposal::{RaftMetrics, Vote, position};
+use crate::raft::proposal::{RaftMetrics, position};
 use crate::raft::terms::{KnownTerms, TERMS_MAX, TermStart};
-use crate::raft::{codec, membership, terms};
+use crate::raft::{membership, terms};
 
 const EVIDENCE_FILE: &str = "evidence";
 pub(crate) const EVIDENCE_FORMAT: StateFileFormat = StateFileFormat {
@@ -60,8 +60,6 @@ pub(crate) struct Evidence {
     runner: Runner,
     /// The last entry that was applied before this process started. The log's commit index can be older.
     applied_at_start: Option<Position>,
-    /// The last vote of the previous process.
-    vote_at_start: Option<Vote>,
     /// The ID of this process's leaderships. A process leads each term at most once.
     leadership_id: u64,
     state: Mutex<State>,
@@ -120,7 +118,6 @@ impl Evidence {
         Ok(Self {
             applied_at_start: log.position_at(applied),
             // Raft does not start with a vote that cannot be decoded.
-            vote_at_start: log.status().vote.and_then(|bytes| codec::decode_vote(&bytes).ok()),
             log,
             runner,
             leadership_id,
@@ -245,18 +242,6 @@ impl Evidence {
         let status = self.log.status();
         let start = state.terms.history(status.last.or(status.purged)?.term).next();
         start.as_ref().map(TermStart::key)
-    }
-
-    /// Returns whether `me`, which is this node, may have been the leader for the entry at `index` or a later one. An
-    /// earlier process may have led any term, except for a last term in which it accepted another node.
-    pub(crate) fn may_have_led_since(&self, me: u64, index: u64) -> bool {
-        let earlier_term = match self.vote_at_start.map(|vote| vote.leader_id) {
-            Some(leader) if leader.voted_for == me => leader.term,
-            Some(leader) => leader.term.saturating_sub(1),
-            None => 0,
-        };
-        let led_term = self.state.lock().led_term.max(earlier_term);
-        led_term > 0 && self.log.position_at(index).is_none_or(|entry| entry.term <= led_term)
     }
 
     /// Records the start of `term`, in which this node was elected, unless it has been recorded.

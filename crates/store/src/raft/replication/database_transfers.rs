@@ -9,11 +9,10 @@ use net::{Channel, Duplex};
 use protocol::Position;
 use sqlite::PendingGeneration;
 use tokio::sync::oneshot;
-use tracing::{info, warn};
+use tracing::info;
 
 use crate::database::Databases;
 use crate::error::error_chain;
-use crate::health::BLOCKED_ENTRY_REASON;
 use crate::jobs::{Job, JobKind, JobPhase};
 use crate::member::{Leadership, NodeId, Peer};
 use crate::raft::codec::VoteMessage;
@@ -25,7 +24,7 @@ use crate::raft::snapshot::incoming::{Download, IncomingTransfers, ReceiveError}
 use crate::raft::snapshot::outgoing::CopyRequirement;
 use crate::raft::snapshot::send::DatabaseSender;
 use crate::raft::snapshot::{Snapshot, SnapshotData, incoming};
-use crate::raft::{codec, control, data_loss, membership, messages};
+use crate::raft::{codec, data_loss, membership, messages};
 
 /// The database transfers of one node, except for the snapshots that openraft sends through the network.
 pub(crate) struct DatabaseTransfers {
@@ -85,9 +84,7 @@ impl DatabaseTransfers {
             }
             download = Download::receive(&self.incoming, duplex, &header, job) => download?,
         };
-        let received = download
-            .check(&self.incoming, NodeId(vote.leader_id.voted_for), last)
-            .await?;
+        let received = download.check(&self.incoming, last).await?;
         job.set_progress(JobPhase::Installing, 0, 0);
         self.truncate_conflicting_entry(vote, last).await?;
         let snapshot = Snapshot {
@@ -159,56 +156,42 @@ impl DatabaseTransfers {
     /// is replaced. The new database may be ahead of the entries that openraft has delivered to the state machine. That
     /// can also happen after any restart, and is safe because an entry that any node has applied is committed.
     ///
-    /// A node with a blocked entry serves reads until it has received the new database. It enters quarantine just for
-    /// the switch, so that a crash leaves the same state as in any other resync.
-    ///
     /// Invariants:
     /// * The new database is at least as recent as this node's applied index. Its term is no higher than the term of
     ///   this node's last durable entry, so the log contains a vote for that term after a crash.
     /// * The leader's history contains the entries that are committed on this node. Otherwise the node stops.
     /// * A quarantined node never sends its database to another node.
-    pub(crate) async fn resync(&self, leader: &Peer) -> io::Result<()> {
+    pub(crate) async fn resync(&self, leader: &Peer) -> Result<(), ReceiveError> {
+        let blocked = self.node.state.apply_wait.blocked_entry();
         // The leader may send a copy that it has pinned for an earlier transfer. The local log must reach back to that
         // copy.
         let index_min = (*self.node.state.applied.borrow())
-            .max(self.node.state.apply_wait.blocked_index().unwrap_or(0))
+            .max(blocked.map_or(0, |blocked| blocked.index))
             .max(self.node.storage.purged_index());
         let mut duplex = self.node.links.dialer.dial(leader, Channel::Bulk).await?;
         send_message(&duplex.tx, BulkFrameKind::Resync(ResyncRequest { index_min })).await?;
         let header = match recv_message(&mut duplex.rx).await? {
             BulkFrameKind::Header(header) => header,
-            BulkFrameKind::Rejected(reason) => return Err(io::Error::other(reason)),
-            _ => return Err(messages::invalid_data("snapshot transfer does not start with a header")),
+            BulkFrameKind::Rejected(reason) => return Err(io::Error::other(reason).into()),
+            _ => return Err(messages::invalid_data("snapshot transfer does not start with a header").into()),
         };
         let position = required_position(&header)?;
         data_loss::check_history(&self.node, &header.history).await?;
         // The history of an earlier term's leader is not checked, and openraft, which would reject it, is not involved.
         let highest_term = self.node.highest_term();
         if header.history.first().is_some_and(|start| start.term < highest_term) {
-            return Err(io::Error::other("the source node is the leader of an earlier term"));
+            return Err(io::Error::other("the source node is the leader of an earlier term").into());
         }
         let tx = duplex.tx.clone();
         let job = self.databases.jobs.begin(JobKind::ReceiveDatabase, Some(&leader.name));
         let receiving = async {
             let download = Download::receive(&self.incoming, &mut duplex, &header, &job).await?;
-            download.check(&self.incoming, leader.id, position).await
+            download.check(&self.incoming, position).await
         };
         let received = incoming::report_progress(&tx, &job, receiving).await;
         incoming::report_result(&tx, received.as_ref().map(|_| None)).await;
         let pending = received?;
         job.set_progress(JobPhase::Installing, 0, 0);
-        let health = &self.node.health;
-        if !health.is_quarantined() {
-            self.abandon_blocked_entry(leader)?;
-        }
-        // Reset the change feed even after a blocked entry, because the resync erases any undetected divergence. Do so
-        // before ending the quarantine. The quarantine survives a crash, so a crash cannot cause the reset to be
-        // skipped.
-        if let Err(error) = control::request_feed_reset(&self.node, leader).await {
-            // Do not wait for the leader, which may itself be blocked on an entry and need this node to take over.
-            warn!(%error, "could not reset the change feed during the resync; will retry");
-            health.pending_feed_reset.record().map_err(io::Error::other)?;
-        }
         self.install_resync(pending, position).await?;
         info!(index = position.index, "resync complete");
         Ok(())
@@ -218,38 +201,26 @@ impl DatabaseTransfers {
     /// wait for them, because one of them can be blocked too, and only another resync gets the node past it.
     async fn install_resync(&self, pending: PendingGeneration, at: Position) -> io::Result<()> {
         let (result_sender, result) = oneshot::channel();
+        // The state machine's task may be waiting at the blocked entry.
+        self.node.state.apply_wait.abandon();
         // Both steps are one request to the state machine's task, so that no other entry is applied in between.
         let requested = self.node.raft.external_state_machine_request(move |state_machine| {
             Box::pin(async move {
-                let installed = state_machine.install_resync(pending, at).await;
-                let is_installed = installed.is_ok();
-                result_sender.send(installed).ok();
-                if is_installed {
-                    state_machine.catch_up_after_resync(at).await;
-                }
+                result_sender.send(state_machine.install_resync(pending, at).await).ok();
+                state_machine.apply_dropped_entries().await;
             })
         });
         requested.await.map_err(io::Error::other)?;
         result.await.map_err(|_| io::Error::other("Raft has stopped"))?
     }
 
-    /// Stops waiting for the blocked entry, so that the database from `leader` can be installed instead. Enters
-    /// quarantine and wakes the paused state machine, which then drops its batch.
-    fn abandon_blocked_entry(&self, leader: &Peer) -> io::Result<()> {
-        let Some(index) = self.node.state.apply_wait.blocked_index() else {
-            return Err(io::Error::other(
-                "resync is no longer needed: the blocked entry was applied during the transfer",
-            ));
-        };
-        let reason = format!(
-            "{BLOCKED_ENTRY_REASON} {index} and is replacing its database with a copy from {}, which has \
-             applied it",
-            leader.name
-        );
-        let quarantine = &self.node.health.quarantine;
-        quarantine.enter(self.databases.current().number(), &reason);
-        self.node.state.apply_wait.retry();
-        Ok(())
+    /// Lets openraft send snapshots although this leader is blocked. openraft requests them from the state machine's
+    /// task, which is waiting at the blocked entry, and resumes waiting afterward.
+    pub(crate) async fn serve_snapshot_requests(&self) -> io::Result<()> {
+        self.node.state.apply_wait.abandon();
+        let raft = &self.node.raft;
+        let requested = raft.external_state_machine_request(|machine| Box::pin(machine.apply_dropped_entries()));
+        requested.await.map_err(io::Error::other)
     }
 
     /// Responds to a [`Self::resync`] request by sending this node's database, or the reason for rejecting the request.
@@ -273,6 +244,10 @@ impl DatabaseTransfers {
         }
         if !self.node.is_leader(Leadership::Active) {
             return Err(io::Error::other("the source node is not the leader"));
+        }
+        // A copy from the middle of an override would be blocked again at its next entry.
+        if !self.node.is_leader(Leadership::Current) && self.node.state.apply_wait.reason().is_none() {
+            return Err(io::Error::other("the source node is still applying its log"));
         }
         let applied = *self.node.state.applied.borrow();
         if applied < request.index_min {

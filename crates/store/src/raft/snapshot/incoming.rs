@@ -16,6 +16,7 @@ use bytes::Bytes;
 use metrics::{Counter, Registry};
 use net::Duplex;
 use protocol::Position;
+use sqlite::storage::disk::measure_missing_bytes;
 use sqlite::transfer::staging::LoadFiles;
 use sqlite::{DatabaseReceiver, PendingGeneration, QueryCancelToken, StreamDigest, StreamSummary};
 use tokio::sync::{Mutex, MutexGuard, OwnedMutexGuard, mpsc, watch};
@@ -26,9 +27,7 @@ use crate::database::{Databases, choose_remover};
 use crate::environment::{Runner, run_transfer_step};
 use crate::error::error_chain;
 use crate::health::ReplicaHealth;
-use crate::health::origin::DatabaseOrigin;
 use crate::jobs::{Job, JobPhase};
-use crate::member::NodeId;
 use crate::raft::codec::VoteMessage;
 use crate::raft::messages::{BulkFrameKind, InstallResponse, ReceiverProgress, SnapshotHeader, StartRequest};
 use crate::raft::snapshot::frames::{
@@ -139,6 +138,8 @@ pub(crate) enum ReceiveError {
     Interrupted(io::Error),
     /// The database failed its checksum or its integrity check.
     Invalid(sqlite::Error),
+    /// The database does not fit on this node's disk.
+    NoSpace { missing_bytes: u64 },
     /// This node could not store or install the database.
     Failed(io::Error),
 }
@@ -154,8 +155,13 @@ impl From<ReceiveError> for io::Error {
         match error {
             ReceiveError::Interrupted(error) | ReceiveError::Failed(error) => error,
             ReceiveError::Invalid(error) => Self::other(error),
+            ReceiveError::NoSpace { missing_bytes } => Self::other(describe_missing_space(missing_bytes)),
         }
     }
+}
+
+fn describe_missing_space(missing_bytes: u64) -> String {
+    format!("the disk of the receiving node has no room for the database, and needs {missing_bytes} more bytes")
 }
 
 /// Waits for `work`, and reports the progress of `job` to the sender in the meantime.
@@ -183,6 +189,7 @@ pub(crate) async fn report_result(tx: &mpsc::Sender<Bytes>, result: Result<Optio
         Ok(vote) => (String::new(), vote, false),
         Err(ReceiveError::Interrupted(_)) => return,
         Err(ReceiveError::Invalid(error)) => (error_chain(error), None, true),
+        Err(ReceiveError::NoSpace { missing_bytes }) => (describe_missing_space(*missing_bytes), None, false),
         Err(ReceiveError::Failed(error)) => (error_chain(error), None, false),
     };
     let response = InstallResponse {
@@ -231,7 +238,7 @@ struct ReceivedFiles {
 }
 
 impl ReceivedFiles {
-    async fn open(transfers: &IncomingTransfers, header: &SnapshotHeader, job: &Job) -> io::Result<Self> {
+    async fn open(transfers: &IncomingTransfers, header: &SnapshotHeader, job: &Job) -> Result<Self, ReceiveError> {
         let lock = PartialGuard(transfers.partial.clone().lock_owned().await);
         let copy_id = header.copy_id;
         let bytes = header.bytes;
@@ -242,14 +249,21 @@ impl ReceivedFiles {
             if !databases.budget.has_room_for(bytes) {
                 databases.discard_kept();
             }
-            Ok::<_, sqlite::Error>(Self {
-                loads,
-                changes: IncomingChanges::new(pending.dir()),
-                database: DatabaseReceiver::open(pending, copy_id, bytes, progress)?,
-                _lock: lock,
-            })
+            let changes = IncomingChanges::new(pending.dir());
+            match DatabaseReceiver::open(pending, copy_id, bytes, progress) {
+                Ok(database) => Ok(Self {
+                    loads,
+                    changes,
+                    database,
+                    _lock: lock,
+                }),
+                Err(error) if error.is_disk_full() => Err(ReceiveError::NoSpace {
+                    missing_bytes: measure_missing_bytes(&databases.generations_dir(), bytes).max(1),
+                }),
+                Err(error) => Err(io::Error::other(error).into()),
+            }
         });
-        opened.await?.map_err(io::Error::other)
+        opened.await?
     }
 
     /// Stores the data of a frame. This call blocks.
@@ -292,8 +306,6 @@ impl ReceivedFiles {
 pub(crate) struct Download {
     files: ReceivedFiles,
     digest: StreamDigest,
-    /// See [`SnapshotHeader::root`].
-    root: Option<NodeId>,
     is_unconfirmed: bool,
     job: Job,
 }
@@ -332,11 +344,9 @@ impl Download {
             if let BulkFrameKind::End(hash) = frame {
                 let digest = StreamDigest { bytes, hash };
                 let job = job.clone();
-                let root = Some(NodeId(header.root)).filter(|root| root.0 != 0);
                 return Ok(Self {
                     files,
                     digest,
-                    root,
                     is_unconfirmed: header.is_unconfirmed,
                     job,
                 });
@@ -346,17 +356,15 @@ impl Download {
         }
     }
 
-    /// Checks the database, which `source` has sent with all entries through `position`. Returns the new generation.
+    /// Checks the database, which must include all entries through `position`. Returns the new generation.
     pub(crate) async fn check(
         self,
         transfers: &IncomingTransfers,
-        source: NodeId,
         position: Position,
     ) -> Result<PendingGeneration, ReceiveError> {
         let Self {
             files,
             digest,
-            root,
             is_unconfirmed,
             job,
         } = self;
@@ -371,7 +379,6 @@ impl Download {
             if is_unconfirmed {
                 pending.checksums().set_unconfirmed(true).map_err(io::Error::other)?;
             }
-            DatabaseOrigin::record(pending.dir(), source, root, position.index).map_err(io::Error::other)?;
             Ok(pending)
         });
         checked.await?

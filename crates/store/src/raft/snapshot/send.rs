@@ -17,7 +17,7 @@ use crate::database::Databases;
 use crate::environment::{Random, Runner, run_transfer_step};
 use crate::events::{Event, EventKind};
 use crate::health::ReplicaHealth;
-use crate::jobs::{Job, JobKind, JobPhase};
+use crate::jobs::{Job, JobKind, JobPhase, STEP_TIME_MAX};
 use crate::member::Peer;
 use crate::raft::codec::VoteMessage;
 use crate::raft::log::evidence::Evidence;
@@ -35,9 +35,9 @@ use crate::state::NodeState;
 /// small lets the simulator, whose databases are tiny, interrupt a transfer between two chunks.
 const FIRST_CHUNK_BYTES: u64 = 16 * 1024;
 
-/// An attempt fails if the receiver's progress is unchanged for this long. This is generous, because an fsync and the
-/// installation report no progress. The copy is kept, and a receiver that has all pages finishes without the sender.
-const PROGRESS_TIMEOUT: Duration = Duration::from_secs(10 * 60);
+/// An attempt fails if the receiver's progress is unchanged for this long. The copy is kept, and a receiver that has
+/// all pages finishes without the sender.
+const PROGRESS_TIMEOUT: Duration = STEP_TIME_MAX;
 
 /// Sends this node's database to its peers.
 pub(crate) struct DatabaseSender {
@@ -140,7 +140,6 @@ impl DatabaseSender {
             membership: copy.header.membership.clone(),
             bytes,
             copy_id: copy.header.id,
-            root: self.health.origin_root().map_or(0, |root| root.0),
             history: self.evidence.describe_latest_history(),
             is_unconfirmed: copy.header.is_unconfirmed,
         };

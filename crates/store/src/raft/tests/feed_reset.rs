@@ -39,7 +39,7 @@ async fn leader_that_has_not_applied_the_start_of_change_capture_does_not_skip_t
     let initialized = node.writer().change_settings(SettingsChange::default(), TIMEOUT).await;
     initialized.expect("initial settings");
     add_read_replica(raft_node).await;
-    propose_feed_reset(raft_node, 1).await.expect("nothing to reset");
+    propose_feed_reset(raft_node, Some(1)).await.expect("nothing to reset");
 
     // Pause the applier, and then commit the entry that enables change capture.
     let (resume, resumed) = std::sync::mpsc::channel::<()>();
@@ -68,7 +68,7 @@ async fn leader_that_has_not_applied_the_start_of_change_capture_does_not_skip_t
     let enabled_at = committed.expect("committed in time").expect("a running node");
     assert!(!node.change_capture().is_enabled());
 
-    let mut reset = pin!(propose_feed_reset(raft_node, 1));
+    let mut reset = pin!(propose_feed_reset(raft_node, Some(1)));
     assert!(reset.as_mut().now_or_never().is_none(), "the reset was skipped");
     drop(resume);
     node.wait_applied(enabled_at, TIMEOUT).await.expect("applied");

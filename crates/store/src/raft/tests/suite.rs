@@ -160,9 +160,10 @@ impl Fixture {
         let entries: Vec<_> = (0..=last.index).map(blank).collect();
         leader.apply(&entries).expect("blank entries should apply");
         drop(leader);
+        self.state.apply_wait.abandon();
         let installed = self.state_machine.install_resync(pending, last).await;
         installed.expect("installed");
-        self.state_machine.catch_up_after_resync(last).await;
+        self.state_machine.apply_dropped_entries().await;
     }
 }
 
@@ -218,7 +219,7 @@ async fn no_entry_is_applied_after_a_resync_fails_to_catch_up() {
         .await
         .expect_err("the node has stopped");
     assert!(
-        error.to_string().contains("could not apply entries after resync"),
+        error.to_string().contains("could not apply entries from the log"),
         "{error}"
     );
     let (applied, _) = fixture

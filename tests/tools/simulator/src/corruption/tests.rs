@@ -15,7 +15,6 @@ use super::{Corruption, Trust, active_generation};
 fn make_status(generation: u64, hashes: Option<(u64, u64, u64)>) -> NodeStatus {
     let mark = |kind, hash, index| Some(StateHash { kind, index, hash });
     let health = hashes.map_or_else(DatabaseHealth::default, |(index, hash, check)| DatabaseHealth {
-        effect: mark(HashKind::Effect, 5, index),
         content: mark(HashKind::Content, hash, index),
         internal_state: mark(HashKind::InternalState, 6, index),
         integrity_check: mark(HashKind::IntegrityCheck, check, index),
@@ -63,10 +62,9 @@ fn make_status(generation: u64, hashes: Option<(u64, u64, u64)>) -> NodeStatus {
     }
 }
 
-fn make_corruption(is_diverging: bool) -> Corruption {
+fn make_corruption() -> Corruption {
     Corruption {
         trust: Trust::Successes,
-        is_diverging,
         generation: Some(OsString::from("3")),
         through_index: u64::MAX,
     }
@@ -75,25 +73,15 @@ fn make_corruption(is_diverging: bool) -> Corruption {
 #[test]
 fn new_generation_counts_as_repaired() {
     assert_eq!(active_generation(&make_status(3, None)), Some(OsString::from("3")));
-    assert!(!make_corruption(false).is_repaired(&make_status(3, None), None));
-    assert!(make_corruption(false).is_repaired(&make_status(4, None), None));
-}
-
-#[test]
-fn active_divergence_carries_over_to_a_new_generation() {
-    let mut diverging = make_corruption(true);
-    assert!(!diverging.is_repaired(&make_status(4, None), None));
-    diverging.is_diverging = false;
-    diverging.generation = None;
-    assert!(!diverging.is_repaired(&make_status(4, None), None));
-    assert!(diverging.is_repaired(&make_status(5, None), None));
+    assert!(!make_corruption().is_repaired(&make_status(3, None), None));
+    assert!(make_corruption().is_repaired(&make_status(4, None), None));
 }
 
 #[test]
 fn recent_hashes_matching_a_healthy_node_count_as_repaired() {
     let healthy = make_status(9, Some((101, 7, INTACT)));
     let is_repaired = |status: &NodeStatus, healthy: &NodeStatus| {
-        let mut corruption = make_corruption(false);
+        let mut corruption = make_corruption();
         assert!(!corruption.is_repaired(&make_status(3, None), Some(healthy)));
         corruption.is_repaired(status, Some(healthy))
     };

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
-use apply::{Applier, ApplierParts, Batching, Entry, EntryBody, MismatchList, ReplicaDatabase};
+use apply::{Applier, ApplierParts, Batching, DifferencePolicy, Entry, EntryBody, ReplicaDatabase};
 use protocol::Position;
 use protocol::entry::{Command, CommandAction, TransactionCommit, TransactionStatement};
 use protocol::request::WriteReply;
@@ -25,7 +25,6 @@ const RESTART_WAL_BYTES_MAX: u64 = 64 * 1024;
 /// A database in a scratch directory.
 pub struct StandaloneReplica {
     applier: Applier,
-    mismatches: Arc<MismatchList>,
     forks: ForkPool,
     generation: Generation,
     options: DatabaseOptions,
@@ -50,10 +49,8 @@ impl StandaloneReplica {
             ReaderPoolOptions::default(),
             clock.clone(),
         );
-        let mismatches = Arc::default();
         Ok(Self {
-            applier: open_applier(&generation, &options, &mismatches)?,
-            mismatches,
+            applier: open_applier(&generation, &options)?,
             forks: ForkPool::new(Arc::new(readers), options.clone(), 1, clock),
             generation,
             options,
@@ -71,7 +68,7 @@ impl StandaloneReplica {
         }
         drop(self.applier);
         Ok(Self {
-            applier: open_applier(&self.generation, &self.options, &self.mismatches)?,
+            applier: open_applier(&self.generation, &self.options)?,
             ..self
         })
     }
@@ -120,14 +117,7 @@ impl StandaloneReplica {
     /// Applies `entries` in one batch, as a follower does. Fails if one of them has another result than on its leader.
     pub fn apply(&mut self, entries: &[Entry]) -> Result<Vec<WriteReply>> {
         self.log.extend_from_slice(entries);
-        let replies = self.applier.apply(entries)?;
-        if let Some(mismatch) = self.mismatches.take().first() {
-            bail!(
-                "entry {} had another result than on the leader",
-                mismatch.position.index
-            );
-        }
-        Ok(replies)
+        Ok(self.applier.apply(entries)?)
     }
 
     /// Runs `operation` as a leader does, so that its entry records the result.
@@ -227,13 +217,12 @@ impl StandaloneReplica {
     }
 }
 
-fn open_applier(generation: &Generation, options: &DatabaseOptions, mismatches: &Arc<MismatchList>) -> Result<Applier> {
+fn open_applier(generation: &Generation, options: &DatabaseOptions) -> Result<Applier> {
     let database = ReplicaDatabase::open(&generation.database(), options)?;
-    let parts = ApplierParts {
-        mismatch_recorder: Some(mismatches.clone()),
-        ..ApplierParts::default()
-    };
-    Ok(Applier::new(database, parts))
+    let mut applier = Applier::new(database, ApplierParts::default());
+    // A second try would hide a result that depends on the state of the connection.
+    applier.set_difference_policy(DifferencePolicy::Refuse);
+    Ok(applier)
 }
 
 fn make_entry(index: usize, action: CommandAction) -> Entry {

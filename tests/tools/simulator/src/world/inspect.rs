@@ -19,6 +19,7 @@ use store::problems::{Problem, ProblemKind};
 use super::World;
 use crate::corruption;
 use crate::corruption::Trust;
+use crate::differences::monitor;
 use crate::machine::Machine;
 use crate::network::MachineId;
 use crate::plan::SimWorkload;
@@ -39,8 +40,6 @@ pub(super) struct ObservedState {
     generation: Option<(NodeId, OsString)>,
     /// The divergence and corruption that the node was reporting.
     data_problems: Vec<Problem>,
-    /// Whether the last divergence that the process has reported had no majority.
-    has_reported_tie: bool,
     quarantines: u64,
     resyncs: u64,
     /// The number of reads that have failed a page checksum.
@@ -56,6 +55,7 @@ pub(super) struct ObservedState {
 impl World {
     /// Polls the health of all nodes, updates the corruption tracking, and fails on unexplained problems and quarantines.
     pub(super) fn inspect_nodes(&self) {
+        monitor::observe_cluster(self);
         let running = self.machines.iter().filter_map(|it| Some((it, it.running()?)));
         let statuses: Vec<_> = running
             .map(|(machine, running)| {
@@ -117,7 +117,7 @@ impl World {
         observed.leader_polls_left > 0
     }
 
-    /// Marks a machine's database as suspect (possibly corrupt or diverged) if it was just replaced and may have come
+    /// Marks a machine's database as suspect (possibly corrupt) if it was just replaced and may have come
     /// from a leader with a suspect database. `sources` lists the current and recent leaders.
     fn track_inherited_corruption(&self, machine: &Machine, status: &NodeStatus, sources: &[MachineId]) {
         let generation = corruption::active_generation(status).map(|generation| (status.peer.id, generation));
@@ -145,18 +145,14 @@ impl World {
         }
     }
 
-    /// Resolves a consistency check in which no hash has a majority, by resyncing the nodes that may be affected by
-    /// injected corruption or divergence. A real operator would identify those nodes by comparing them with a backup.
-    pub(super) fn resolve_hash_tie(&self) {
+    /// Resolves `replica_diverged` by resyncing the nodes that may be affected by injected corruption. A real operator
+    /// would identify those nodes by comparing them with a backup.
+    pub(super) async fn resolve_divergence(&self) {
         let running = self.machines.iter().filter_map(|it| Some((it, it.running()?.node)));
         let running: Vec<_> = running.collect();
-        let has_tie = |(machine, _): &(&Machine, Node)| {
-            self.observed
-                .lock()
-                .get(&machine.id)
-                .is_some_and(|it| it.has_reported_tie)
-        };
-        if !running.iter().any(has_tie) {
+        let reports_divergence =
+            |(_, node): &(&Machine, Node)| node.monitor().list_problems().iter().any(is_divergence);
+        if !running.iter().any(reports_divergence) {
             return;
         }
         // If no node has correct data, keep the leader's data and resync all other nodes.
@@ -167,7 +163,9 @@ impl World {
             } else {
                 !node.is_leader(Leadership::Elected)
             };
-            if needs_resync && node.integrity().check_quarantine().is_ok() && node.integrity().request_resync().is_ok()
+            if needs_resync
+                && node.integrity().check_quarantine().is_ok()
+                && node.integrity().request_resync().await.is_ok()
             {
                 self.counts.add("resynced by an operator");
             }
@@ -195,7 +193,6 @@ impl World {
     fn check_data_problems(&self, node: &Node, health: &DatabaseHealth, observed: &mut ObservedState) {
         // A node also reports the corruption that an earlier process has found, until it has verified the repair.
         let has_failed_check = health.integrity_check.is_some_and(|check| check.hash != INTACT);
-        let is_divergence = |problem: &Problem| problem.name == ProblemKind::ReplicaDiverged.name();
         let mut problems = node.monitor().list_problems();
         problems.retain(|it| {
             is_divergence(it)
@@ -208,12 +205,12 @@ impl World {
             .filter(|new| !previous.iter().any(|old| old.is_same(new)))
         {
             let description = &problem.description;
-            if is_divergence(problem) {
-                observed.has_reported_tie = description.contains("there is no majority");
-            }
-            // A dropped transaction is reported again after every restart. The divergence that it causes is not.
-            let is_remembered = problem.name == ProblemKind::CommitNotReproduced.name()
-                && self.last_corruption_us.load(Ordering::Relaxed) > 0;
+            // These problems are reported again after every restart.
+            let is_remembered = if problem.name == ProblemKind::CommitNotReproduced.name() {
+                self.was_corrupted() || !self.probes.is_empty()
+            } else {
+                is_divergence(problem) && self.was_corrupted()
+            };
             let is_explained = self.is_data_problem_expected()
                 || is_remembered
                 || self.is_stale_index(problem)
@@ -236,13 +233,14 @@ impl World {
         let observed = all.entry(machine.id).or_default();
         if observed.process != process {
             observed.data_problems.clear();
-            observed.has_reported_tie = false;
             observed.quarantines = 0;
             observed.resyncs = 0;
             observed.mismatch_count = 0;
             process.clone_into(&mut observed.process);
         }
-        if status.blocked_entry.is_some() && !self.poison.explains_blocked_entry(machine.io_crashes()) {
+        // The difference monitor checks the entries that are blocked by their result.
+        let is_blocked = status.blocked_entry.is_some() && monitor::find_differing_index(status).is_none();
+        if is_blocked && !self.poison.explains_blocked_entry(machine.io_crashes()) {
             self.fail(format!(
                 "{process} is blocked on an entry without an injected cause: {:?}",
                 status.apply_wait_reason
@@ -259,6 +257,12 @@ impl World {
                 .record_line(&machine.name, format_args!("is in quarantine: {reason}"));
             if let Some(cause) = self.maintenance.explain_quarantine(slice::from_ref(machine), reason) {
                 self.counts.add(cause);
+            } else if !status.voter
+                && reason.contains("differs from all voters")
+                && self.difference_monitor.override_count() > 0
+            {
+                // The read replica was verified after an override, and before the entry that would have blocked it.
+                self.counts.add("overridden results found by a verification");
             } else if !machine.is_suspect() && !self.is_all_corrupt.load(Ordering::Relaxed) {
                 self.fail(format!(
                     "{process} is in quarantine without an injected cause: {reason}"
@@ -298,6 +302,10 @@ impl World {
             observed.unfinished_pass = Some((pass_index, process.to_owned()));
         }
     }
+}
+
+fn is_divergence(problem: &Problem) -> bool {
+    problem.name == ProblemKind::ReplicaDiverged.name()
 }
 
 /// Fails the run if a node doubts a page or its page checksums without an injected cause.

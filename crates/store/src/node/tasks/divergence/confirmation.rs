@@ -1,19 +1,17 @@
 //! Decides what an *unconfirmed* database is worth, i.e. one whose page checksums were rebuilt from its file.
 //!
 //! Most such databases are intact: someone has only run a `SELECT` in `sqlite3` while the node was stopped. But the
-//! file may also have been edited, or corrupt before the rebuild. Two unconfirmed nodes must therefore not outvote a
+//! file may also have been edited, or corrupt before the rebuild. It is therefore replaced if it differs from a
 //! node whose checksums have covered its database without interruption.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use apply::state_hash::{HashKind, INTACT, StateHash};
 
 use crate::health::report::HealthReport;
+use crate::health::voters::VoterReports;
 use crate::member::NodeId;
 use crate::node::tasks::divergence::hashes::HashPoint;
-
-/// The latest report of each voter, or `None` if it has not responded or may have another history.
-pub(super) type VoterReports<'r> = BTreeMap<NodeId, Option<&'r HealthReport>>;
 
 /// What the hashes say about an unconfirmed database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,7 +26,7 @@ pub(super) enum Verdict {
     },
 }
 
-/// Returns the voters that count neither as intact nor toward a majority: the unconfirmed ones, unless every confirmed
+/// Returns the voters that do not count as intact: the unconfirmed ones, unless every confirmed
 /// voter is corrupt, quarantined or blocked. A voter without a report may be confirmed.
 pub(super) fn list_abstaining_voters(voters: &VoterReports<'_>) -> BTreeSet<NodeId> {
     let has_trusted_voter = voters

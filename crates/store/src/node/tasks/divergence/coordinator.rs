@@ -7,7 +7,7 @@
 //!
 //! A pass always ends:
 //!
-//! * The leader does not wait for a node that is unreachable, is in quarantine or makes no progress.
+//! * The leader does not wait for a node that is unreachable, blocked or in quarantine, or that makes no progress.
 //! * A node stops requesting a range after a few failed attempts.
 //! * Once a node has completed the pass, only a voter can make the others repeat a range.
 
@@ -23,7 +23,7 @@ use crate::member::NodeId;
 /// The leader stops waiting for a node that has not reached the current range, or has read nothing, for this long.
 pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A reachable member that is not in quarantine.
+/// A reachable member that is neither blocked nor in quarantine.
 pub(super) struct Participant<'a> {
     pub id: NodeId,
     pub is_voter: bool,

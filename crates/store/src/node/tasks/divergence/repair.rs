@@ -1,18 +1,23 @@
-//! Replaces this node's database with the leader's, and then resets the change feed.
+//! Replaces this node's database with the leader's, lets a blocked leader send its own, and resets the change feed
+//! after a quarantine or an override.
 
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use common::Backoff;
+use protocol::fault;
 use tracing::warn;
 
 use crate::database::Databases;
 use crate::error::error_chain;
-use crate::health::ReplicaHealth;
-use crate::node::admission::Admission;
+use crate::health::report::{HealthReport, PeerReports};
+use crate::health::{ReplicaHealth, ResyncFailure};
+use crate::member::Leadership;
 use crate::node::components::Components;
 use crate::raft::dialer::AbortOnDrop;
 use crate::raft::replication::database_transfers::DatabaseTransfers;
+use crate::raft::snapshot::incoming::ReceiveError;
 use crate::raft::{RaftNode, control};
 
 /// Initial delay after a failed resync. It doubles with each further failure.
@@ -25,7 +30,6 @@ pub(super) struct Repair {
     database_transfers: Arc<DatabaseTransfers>,
     health: Arc<ReplicaHealth>,
     databases: Arc<Databases>,
-    admission: Admission,
     /// Ends together with this struct, because `Node::shutdown` waits for a partial database to be removed.
     resync_task: Option<AbortOnDrop<()>>,
 }
@@ -37,35 +41,57 @@ impl Repair {
             database_transfers: components.consensus.database_transfers.clone(),
             health: components.health.clone(),
             databases: components.databases.clone(),
-            admission: components.admission.clone(),
             resync_task: None,
         }
     }
 
     /// Starts a resync if this node is quarantined, or is blocked on an entry that the leader has applied.
     pub(super) fn resync_if_needed(&mut self) {
-        let quarantine = &self.health.quarantine;
-        if !quarantine.is_active() && !self.admission.should_step_down() {
-            return;
+        if self.health.is_quarantined() {
+            self.health.quarantine.persist(self.databases.current().number());
         }
-        quarantine.persist(self.databases.current().number());
         if needs_resync(&self.raft_node) && self.resync_task.as_ref().is_none_or(|task| task.0.is_finished()) {
             let task = resync(self.raft_node.clone(), self.database_transfers.clone());
             self.resync_task = Some(AbortOnDrop(tokio::spawn(task)));
         }
     }
 
-    /// Requests that the leader reset the change feed, if this node's quarantine has ended without a reset. After a
-    /// failure, the next call tries again.
+    /// Lets a blocked leader send its database to a voter that is behind the start of its log. The quorum may need that
+    /// voter, and it may be able to compute the logged result.
+    pub(super) async fn serve_snapshots_if_blocked(&self, round: &PeerReports) {
+        let raft_node = &self.raft_node;
+        if raft_node.state.apply_wait.blocked_entry().is_none() || !raft_node.is_leader(Leadership::Elected) {
+            return;
+        }
+        let purged_index = raft_node.storage.purged_index();
+        let mut voters = round.voters().filter_map(|id| round.get(id));
+        if voters.any(|voter| voter.applied <= purged_index)
+            && let Err(error) = self.database_transfers.serve_snapshot_requests().await
+        {
+            warn!(%error, "could not send a snapshot while blocked");
+        }
+    }
+
+    /// Requests that the leader reset the change feed, if that is pending. After a failure, the next call tries again.
     pub(super) async fn reset_feed_if_pending(&self) {
-        let count = self.health.pending_feed_reset.count();
-        if count == 0 || self.health.is_quarantined() {
+        let Some(request) = self.health.pending_feed_reset.get() else {
+            return;
+        };
+        fault!(
+            NoFinalEntry,
+            if !request.is_repair {
+                return;
+            }
+        );
+        // The reset must follow everything that this node has published with its former database or its own results.
+        if self.health.is_quarantined() || self.raft_node.state.apply_wait.blocked_entry().is_some() {
             return;
         }
         let Some(leader) = self.raft_node.leader() else { return };
-        match control::request_feed_reset(&self.raft_node, &leader).await {
-            Ok(()) => self.health.pending_feed_reset.clear(count),
-            Err(error) => warn!(%error, "could not reset the change feed after this node's quarantine; will retry"),
+        let repaired_node = request.is_repair.then_some(self.raft_node.id().0);
+        match control::request_feed_reset(&self.raft_node, &leader, repaired_node).await {
+            Ok(()) => self.health.pending_feed_reset.clear(request),
+            Err(error) => warn!(%error, "could not reset the change feed; will retry"),
         }
     }
 }
@@ -73,17 +99,26 @@ impl Repair {
 /// Returns whether this node should replace its database: either the node is quarantined, or it is blocked on an entry
 /// that the leader has applied.
 fn needs_resync(raft_node: &RaftNode) -> bool {
-    let peers = raft_node.health.peers();
-    let has_leader_applied = |index| {
-        let report = raft_node.leader().and_then(|leader| peers.get(leader.id));
-        report.is_some_and(|report| report.has_applied(index))
+    if raft_node.health.is_quarantined() {
+        return true;
+    }
+    let Some(blocked) = raft_node.state.apply_wait.blocked_entry() else {
+        return false;
     };
-    raft_node.health.is_quarantined()
-        || raft_node
-            .state
-            .apply_wait
-            .blocked_index()
-            .is_some_and(has_leader_applied)
+    let peers = raft_node.health.peers();
+    let Some(leader_id) = raft_node.leader().map(|leader| leader.id) else {
+        return false;
+    };
+    let Some(leader) = peers.get(leader_id) else {
+        return false;
+    };
+    // Only a voter's copy protects the result, so a read replica leaves the leader's bandwidth to the voters.
+    let can_copy = |voter: &HealthReport| {
+        let can_try = !voter.is_resync_failing && !voter.unreachable_voters.contains(&leader_id.0);
+        can_try && voter.blocked_index().is_some_and(|index| leader.has_applied(index))
+    };
+    let is_voter_copying = peers.voters().filter_map(|id| peers.get(id)).any(can_copy);
+    leader.has_applied(blocked.index) && !(raft_node.is_read_replica() && is_voter_copying)
 }
 
 /// Resyncs from the leader, retrying with exponential backoff until it succeeds or is no longer needed.
@@ -93,11 +128,20 @@ async fn resync(raft_node: Arc<RaftNode>, transfers: Arc<DatabaseTransfers>) {
         let delay = backoff.next_delay();
         if let Some(leader) = raft_node.leader().filter(|leader| leader.id != raft_node.id()) {
             let Err(error) = transfers.resync(&leader).await else {
-                return;
+                break;
             };
-            let error = error_chain(&error);
+            let missing_bytes = match error {
+                ReceiveError::NoSpace { missing_bytes } => Some(missing_bytes),
+                ReceiveError::Interrupted(_) | ReceiveError::Invalid(_) | ReceiveError::Failed(_) => None,
+            };
+            let error = error_chain(&io::Error::from(error));
             warn!(leader = %leader.name, error, again_in = ?delay, "could not resync from leader");
+            *raft_node.health.resync_failure.lock() = Some(match missing_bytes {
+                Some(missing_bytes) => ResyncFailure::NoSpace { missing_bytes },
+                None => ResyncFailure::Other(error),
+            });
         }
         tokio::time::sleep(delay).await;
     }
+    *raft_node.health.resync_failure.lock() = None;
 }

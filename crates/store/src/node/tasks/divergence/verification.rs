@@ -1,6 +1,6 @@
 //! Decides on the leader when a [verification](crate::health::verification) pass begins, and proposes its ranges.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use apply::ApplyStatus;
@@ -34,9 +34,7 @@ pub(super) struct VerificationScheduler {
     corruption: CorruptionMonitor,
     /// When this node last granted a node's request for a verification.
     granted_at: Option<Instant>,
-    /// The index of each node's mismatch, as of the last time that this node chose a range.
-    known_mismatches: BTreeMap<NodeId, u64>,
-    /// The nodes that were corrupt or unconfirmed at that time.
+    /// The nodes that were corrupt or unconfirmed when this node last chose a range.
     doubted_nodes: BTreeSet<NodeId>,
 }
 
@@ -56,7 +54,6 @@ impl VerificationScheduler {
             coordinator: PassCoordinator::default(),
             corruption: CorruptionMonitor::default(),
             granted_at: None,
-            known_mismatches: BTreeMap::new(),
             doubted_nodes: BTreeSet::new(),
         }
     }
@@ -80,7 +77,8 @@ impl VerificationScheduler {
         verifier.set_generation(self.databases.current().number());
         verifier.observe(now_us);
         self.schedule.record_run(verifier.pass_started_at(), now_us);
-        if self.health.is_quarantined() || !self.raft_node.is_leader(Leadership::Active) {
+        let is_paused = self.raft_node.state.apply_wait.reason().is_some();
+        if self.health.is_quarantined() || is_paused || !self.raft_node.is_leader(Leadership::Active) {
             return;
         }
         let Some(entry) = self.choose_range(round) else { return };
@@ -93,15 +91,11 @@ impl VerificationScheduler {
 
     fn choose_range(&mut self, round: &PeerReports) -> Option<VerifyEntry> {
         let id = self.raft_node.id();
-        let own_report = HealthReport {
-            opened_at_index: self.applier.opened_at_index(),
-            ..self.health.report()
-        };
+        let own_report = self.raft_node.report_database();
         let all = [(&id, &own_report)].into_iter().chain(&round.reports);
         let is_requested = all.clone().any(|(_, report)| report.is_suspect);
         self.expedite_new_doubts(all.clone());
-        let serving = all.filter(|(_, report)| report.quarantine.is_none());
-        let mismatch_index = self.find_new_mismatch(serving.clone());
+        let serving = all.filter(|(_, report)| report.quarantine.is_none() && report.blocked.is_none());
         let nodes: Vec<Participant<'_>> = serving
             .map(|(id, report)| Participant {
                 id: *id,
@@ -115,13 +109,7 @@ impl VerificationScheduler {
             bytes_max,
             ..VerifyEntry::default()
         };
-        let action = self.coordinator.decide(&nodes, bytes_max, Instant::now());
-        // A running pass that began before the entry may already have compared the affected rows, so it is replaced.
-        let is_covered = |index| action != PassAction::Idle && nodes.iter().any(|node| node.report.pass_index > index);
-        if mismatch_index.is_some_and(|index| !is_covered(index)) {
-            return Some(first_range);
-        }
-        match action {
+        match self.coordinator.decide(&nodes, bytes_max, Instant::now()) {
             PassAction::Propose(entry) => Some(entry),
             PassAction::Idle if (is_requested && self.grant_request()) || self.is_pass_due() => Some(first_range),
             PassAction::Idle | PassAction::Wait => None,
@@ -138,22 +126,6 @@ impl VerificationScheduler {
                 self.granted_at = None;
             }
         }
-    }
-
-    /// Returns the highest index among the mismatches in `reports` that no earlier call has seen.
-    fn find_new_mismatch<'r>(&mut self, reports: impl Iterator<Item = (&'r NodeId, &'r HealthReport)>) -> Option<u64> {
-        let mut new_index = None;
-        for (id, report) in reports {
-            let Some(mismatch) = report.mismatch else {
-                self.known_mismatches.remove(id);
-                continue;
-            };
-            let index = mismatch.position.index;
-            if self.known_mismatches.insert(*id, index) != Some(index) {
-                new_index = new_index.max(Some(index));
-            }
-        }
-        new_index
     }
 
     /// Returns whether a node's request for a verification is granted now, and if so, starts the delay for the next

@@ -24,7 +24,7 @@ fn healthy_voter(name: &str, priority: i64) -> Candidate {
         is_quarantined: false,
         is_blocked: false,
         is_known_intact: true,
-        has_mismatch: false,
+        better_standing: Some(Standing::default()),
         has_committed_entries: true,
         progress: ApplyProgress::UpToDate,
     }
@@ -112,4 +112,21 @@ fn only_a_leader_that_cannot_apply_gives_way_to_an_unhealthy_voter() {
             "{problem:?}"
         );
     }
+}
+
+#[test]
+fn blocked_leader_gives_way_only_to_the_voter_with_the_best_standing() {
+    let reason = TransferReason::Problem(Problem::Blocked);
+    let blocked_voter = |name, priority, next_index: Option<u64>| Candidate {
+        is_blocked: true,
+        better_standing: next_index.map(|next_index| Standing {
+            next_index,
+            ..Standing::default()
+        }),
+        ..healthy_voter(name, priority)
+    };
+    let choose = |voters: [Candidate; 2]| choose_successor(reason, &voters).map(|voter| voter.peer.name.clone());
+    let chosen = choose([blocked_voter("b", 0, Some(12)), blocked_voter("c", 5, Some(11))]);
+    assert_eq!(chosen.as_deref(), Some("b"));
+    assert_eq!(choose([blocked_voter("b", 0, None), blocked_voter("c", 5, None)]), None);
 }

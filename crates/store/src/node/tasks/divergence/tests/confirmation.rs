@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
 
 use crate::health::report::HealthReport;
+use crate::health::voters::VoterReports;
 use crate::member::NodeId;
-use crate::node::tasks::divergence::confirmation::{Verdict, VoterReports, judge_content, list_abstaining_voters};
+use crate::node::tasks::divergence::confirmation::{Verdict, judge_content, list_abstaining_voters};
 
 const ME: NodeId = NodeId(1);
 const INDEX: u64 = 100;
