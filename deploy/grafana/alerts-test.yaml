@@ -29,6 +29,36 @@ tests:
           - {labels: '{alertname="QuorliteNodeDown",severity="warning"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 6m, exp_samples: []}
 
+  - name: the alerts for a blocked node name the entry and the node that has its result
+    interval: 30s
+    input_series:
+      - {series: 'quorlite_blocked_entry_index{job="quorlite",instance="n1"}', values: "0x10"}
+      - {series: 'quorlite_blocked_entry_index{job="quorlite",instance="n2"}', values: "12345678x10"}
+      - {series: 'quorlite_problem{job="quorlite",instance="n2",name="only_copy",severity="critical",member="n1"}', values: "1x10"}
+      - {series: 'quorlite_problem{job="quorlite",instance="n2",name="result_differs",severity="critical",member="n2"}', values: "1x10"}
+      - {series: 'quorlite_problem{job="quorlite",instance="n2",name="disk_low",severity="warning",member="n2"}', values: "1x10"}
+    alert_rule_test:
+      - alertname: QuorliteProblem
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {job: quorlite, name: only_copy, severity: critical, member: n1}
+            exp_annotations:
+              summary: n1 has the problem only_copy
+              description: >-
+                A node is blocked at log entry 12345678. Only n1 has the entry's result, so keep that node running.
+                Run `quorlite doctor` for the details and a remedy.
+              runbook: docs/operations/troubleshooting.md#problems
+          - exp_labels: {job: quorlite, name: result_differs, severity: critical, member: n2}
+            exp_annotations:
+              summary: n2 has the problem result_differs
+              description: A node is blocked at log entry 12345678. Run `quorlite doctor` for the details and a remedy.
+              runbook: docs/operations/troubleshooting.md#problems
+          - exp_labels: {job: quorlite, name: disk_low, severity: warning, member: n2}
+            exp_annotations:
+              summary: n2 has the problem disk_low
+              description: Run `quorlite doctor` for the details and a remedy.
+              runbook: docs/operations/troubleshooting.md#problems
+
   - name: the loss of all nodes is critical
     interval: 30s
     input_series:

@@ -824,6 +824,8 @@ pub struct Member {
     /// Why the node is quarantined (it stopped serving because its data is corrupt or has diverged). Empty if the node
     /// is not quarantined.
     pub quarantine: String,
+    /// Index of the log entry that the node cannot apply, e.g. because its result differs from the logged result.
+    pub blocked_index: Option<u64>,
     /// Index of the last log entry that the node applied.
     pub applied_index: Option<u64>,
     /// Why the node is unreachable.

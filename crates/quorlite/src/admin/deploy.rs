@@ -41,7 +41,7 @@ use crate::admin::deploy::remote::{HostFacts, NodeState, RemoteHost};
 use crate::admin::deploy::sqlite_upgrade::{RunningNode, UpgradePlan, UpgradeRecord, UpgradeState, are_writes_paused};
 use crate::admin::deploy::target::Target;
 use crate::admin::node::wait_until_ready;
-use crate::admin::restart::{MismatchCheck, RollingRestart, next_to_restart, warn_about_downtime};
+use crate::admin::restart::{ResultCheck, RollingRestart, next_to_restart, warn_about_downtime};
 use crate::arguments::{UsageError, parse_duration};
 use crate::client::{ApiClient, Member, OutgoingRequest};
 use crate::doctor::{fetch_health_report, format_health_report};
@@ -92,7 +92,7 @@ pub struct DeployArguments {
     #[arg(long)]
     skip_backup_check: bool,
     #[command(flatten)]
-    mismatch_check: MismatchCheck,
+    result_check: ResultCheck,
     /// How long to wait for a node to start, and for all nodes to be ready before and after each restart.
     #[arg(short, long, value_name = "DURATION", default_value = "5m", value_parser = parse_duration)]
     timeout: Duration,
@@ -198,7 +198,7 @@ fn read_package(path: &Path) -> Result<LocalFile> {
 struct Deployment<'d> {
     directory: &'d SetupDirectory,
     timeout: Duration,
-    mismatch_check: MismatchCheck,
+    result_check: ResultCheck,
     upgrade: UpgradeState,
     /// The selected hosts that are reachable.
     targets: Vec<Target<'d>>,
@@ -273,7 +273,7 @@ impl<'d> Deployment<'d> {
         Ok(Self {
             directory,
             timeout: arguments.timeout,
-            mismatch_check: arguments.mismatch_check,
+            result_check: arguments.result_check,
             upgrade: UpgradeState::Unneeded,
             targets,
             unselected,
@@ -419,7 +419,7 @@ impl<'d> Deployment<'d> {
         RollingRestart {
             client,
             timeout: self.timeout,
-            mismatch_check: self.mismatch_check,
+            result_check: self.result_check,
         }
     }
 
@@ -483,7 +483,7 @@ impl<'d> Deployment<'d> {
             && let Ok(client) = self.connect()
             && let Ok(report) = fetch_health_report(&client)
         {
-            self.mismatch_check.check_report(&report)?;
+            self.result_check.check_report(&report)?;
         }
         if self.targets.iter().any(|target| target.package.is_some()) {
             self.fetch_cluster_version();

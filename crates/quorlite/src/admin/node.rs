@@ -35,6 +35,10 @@ pub struct NodeArguments {
 #[derive(clap::Subcommand)]
 enum NodeCommand {
     /// Remove a node from the cluster.
+    #[command(
+        after_help = "A voter that has the only copy of a write (the problem only_copy) cannot be removed while it is
+reachable, even with --force. Removing it after it has stopped can lose acknowledged writes."
+    )]
     Remove {
         /// The node's ID.
         id: String,
@@ -53,6 +57,10 @@ enum NodeCommand {
         common: CommonArguments,
     },
     /// Replace a node's database with a copy of the leader's, and wait until it is installed.
+    #[command(
+        after_help = "Use this command to choose between voters with different data (the problem replica_diverged).
+A voter that has the only copy of a write (the problem only_copy) cannot be resynced."
+    )]
     Resync {
         /// The ID of a follower or a read replica.
         id: String,
@@ -119,7 +127,7 @@ pub fn remove_node(client: &ApiClient, id: &str, policy: RemovalPolicy) -> Resul
     // A successful response has a body only if the node was not a member of the cluster.
     Ok(match client.fetch(&request)?.text()?.trim() {
         "" => RemovalOutcome::Removed(format!(
-            "{id} was removed from the cluster. Its process keeps running until you stop it."
+            "{id} was removed from the cluster. If its process is still running, stop it."
         )),
         notice => RemovalOutcome::NotMember(notice.to_owned()),
     })
@@ -151,6 +159,11 @@ fn resync_node(client: &ApiClient, id: &str) -> anyhow::Result<Report> {
     check_quorlite_leader(&members)?;
     // Confirm that the address belongs to this node, because the request discards the database of its recipient.
     let status = fetch_member_status(client, member)?;
+    // The advice for a leader below would be impossible to follow.
+    let others = Vec::from_iter(members.iter().filter(|other| other.voter && other.id != id));
+    if member.leader && !others.is_empty() && others.iter().all(|other| other.blocked_index.is_some()) {
+        bail!("{id} cannot be resynced, because all other voters are blocked; run `quorlite doctor`");
+    }
     // The only voter cannot transfer leadership, and rejects the request itself.
     let has_other_voter = members
         .iter()

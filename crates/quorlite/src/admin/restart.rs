@@ -16,6 +16,8 @@ use crate::doctor::fetch_health_report;
 #[cfg(test)]
 mod tests;
 
+const BLOCKED_ADVICE: &str = "run `quorlite doctor`, and add --force only if the remedy needs a restart";
+
 /// Restart all nodes, one at a time, without downtime.
 #[derive(clap::Args)]
 #[command(
@@ -30,34 +32,50 @@ pub struct RestartArguments {
     #[arg(short, long, value_name = "DURATION", default_value = "5m", value_parser = parse_duration)]
     timeout: Duration,
     #[command(flatten)]
-    mismatch_check: MismatchCheck,
+    result_check: ResultCheck,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
 
-/// Stops restarts while the nodes disagree about a write. A restarted node forgets its own result, and an upgraded node
-/// can change which result has the majority.
+/// Holds back restarts while some nodes lack the result of a write.
+///
+/// A blocked node has to copy the database of a node that has the result, and restarting either node interrupts that
+/// copy. The operator can skip the check, because a restart can also be the remedy, e.g. with a higher memory limit.
 #[derive(clap::Args, Clone, Copy)]
-pub(super) struct MismatchCheck {
-    /// Continue although a node reports the problem commit_not_reproduced; this can lose acknowledged writes.
+pub(super) struct ResultCheck {
+    /// Continue although a node is blocked, or reports the problem only_copy or commit_not_reproduced; this can stop
+    /// writes, and can lose acknowledged writes.
     #[arg(long)]
     force: bool,
 }
 
-impl MismatchCheck {
+impl ResultCheck {
+    /// Fails if a leader has replaced the logged result of a write. Waiting would not help, because only an operator
+    /// clears that problem.
     pub(super) fn check_report(self, report: &HealthReport) -> anyhow::Result<()> {
-        let mismatches = report
+        let overrides = report
             .problems
             .iter()
             .filter(|problem| problem.name == "commit_not_reproduced");
-        let nodes = Vec::from_iter(mismatches.map(|problem| problem.node.as_str()));
+        let nodes = Vec::from_iter(overrides.map(|problem| problem.node.as_str()));
         ensure!(
             self.force || nodes.is_empty(),
             "stopped because of the problem commit_not_reproduced on {}; follow the remedy that `quorlite doctor` \
-             prints, or add --force, which can lose acknowledged writes",
+             prints, or add --force",
             nodes.join(", ")
         );
         Ok(())
+    }
+
+    /// Returns the reason to wait if only one voter has the result of a write.
+    fn find_only_copy(self, report: &HealthReport) -> Option<String> {
+        let problem = report.problems.iter().find(|problem| problem.name == "only_copy")?;
+        (!self.force).then(|| format!("the problem only_copy: {}; {BLOCKED_ADVICE}", problem.description))
+    }
+
+    /// Returns whether the restarts continue without waiting for `member`.
+    fn ignores(self, member: &Member) -> bool {
+        self.force && member.blocked_index.is_some()
     }
 }
 
@@ -68,6 +86,7 @@ impl MismatchCheck {
 ///
 /// Invariant: a node is restarted only if all nodes are ready, no voter is still catching up, and every node has the
 /// leader's committed entries. Offline read replicas are skipped, unless the restart itself has taken them offline.
+/// `--force` exempts blocked nodes from this rule.
 ///
 /// # Errors
 ///
@@ -77,7 +96,7 @@ pub fn run_rolling_restart_command(arguments: &RestartArguments) -> anyhow::Resu
     let cluster = RollingRestart {
         client: &ApiClient::new(arguments.connection.resolve()?)?,
         timeout: arguments.timeout,
-        mismatch_check: arguments.mismatch_check,
+        result_check: arguments.result_check,
     };
     cluster.restart_all_nodes(&arguments.command)?;
     Ok(ExitCode::SUCCESS)
@@ -105,7 +124,7 @@ pub(super) struct RollingRestart<'c> {
     pub client: &'c ApiClient,
     /// How long to wait for all nodes to be ready before and after each restart.
     pub timeout: Duration,
-    pub mismatch_check: MismatchCheck,
+    pub result_check: ResultCheck,
 }
 
 impl RollingRestart<'_> {
@@ -118,7 +137,8 @@ impl RollingRestart<'_> {
         restart: impl FnOnce(&Member) -> anyhow::Result<()>,
     ) -> anyhow::Result<Vec<Member>> {
         let member = find_reachable_member(members, id)?;
-        if member.leader && members.iter().any(|other| other.voter && other.id != id) {
+        let can_take_over = |other: &Member| other.voter && other.id != id && other.blocked_index.is_none();
+        if member.leader && members.iter().any(can_take_over) {
             self.transfer_leadership(member)?;
         }
         self.restart_node(member, restart)?;
@@ -200,7 +220,7 @@ impl RollingRestart<'_> {
 
     /// Waits until the cluster is healthy enough for one node to be restarted, and returns the cluster's members.
     /// Prints the reason for waiting whenever that reason changes. `restarted` is the node that has just been restarted.
-    /// Fails at once if the cluster is otherwise healthy, but does not pass the [`MismatchCheck`].
+    /// Fails at once if the cluster is otherwise healthy, but does not pass [`ResultCheck::check_report`].
     pub(super) fn wait_until_healthy(&self, restarted: Option<&str>) -> anyhow::Result<Vec<Member>> {
         let deadline = Instant::now() + self.timeout;
         let mut last_problem = String::new();
@@ -208,7 +228,10 @@ impl RollingRestart<'_> {
             let problem = match self.client.fetch_members() {
                 Ok(members) => match self.find_restart_blocker(&members, restarted) {
                     None => match fetch_health_report(self.client) {
-                        Ok(report) => return self.mismatch_check.check_report(&report).map(|()| members),
+                        Ok(report) => match self.result_check.find_only_copy(&report) {
+                            None => return self.result_check.check_report(&report).map(|()| members),
+                            Some(problem) => problem,
+                        },
                         Err(error) => format!("could not fetch the cluster's problems: {error}"),
                     },
                     Some(problem) => problem,
@@ -229,7 +252,9 @@ impl RollingRestart<'_> {
 
     /// Returns the reason why it is unsafe to restart a node now, if any.
     fn find_restart_blocker(&self, members: &[Member], restarted: Option<&str>) -> Option<String> {
-        let is_required = |member: &&Member| !is_offline_replica(member) || restarted == Some(&member.id);
+        let is_required = |member: &&Member| {
+            !self.result_check.ignores(member) && (!is_offline_replica(member) || restarted == Some(&member.id))
+        };
         if let Some(problem) = members.iter().filter(is_required).find_map(member_restart_blocker) {
             return Some(problem);
         }
@@ -267,6 +292,8 @@ fn member_restart_blocker(member: &Member) -> Option<String> {
         ))
     } else if !member.quarantine.is_empty() {
         Some(format!("{id} is quarantined: {}", member.quarantine))
+    } else if let Some(index) = member.blocked_index {
+        Some(format!("{id} is blocked at entry {index}; {BLOCKED_ADVICE}"))
     } else if member.catching_up {
         Some(format!("{id} is still catching up and is not a voter yet"))
     } else {

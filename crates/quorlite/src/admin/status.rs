@@ -15,6 +15,10 @@ use crate::doctor::fetch_health_report;
 use crate::output::tree::format_key_value_lines;
 use crate::report::{CommonArguments, Report, format_time};
 
+/// The problems whose descriptions the overview includes, because they explain why a node is blocked, and which nodes
+/// have the result of its entry.
+const RESULT_PROBLEMS: [&str; 3] = ["result_differs", "only_copy", "resync_needs_space"];
+
 /// The start of the time that `/status` reports for an event that has not happened.
 const ZERO_DATE: &str = "0001-01-01";
 
@@ -65,7 +69,8 @@ fn summarize_cluster(client: &ApiClient, own_status: &Value) -> anyhow::Result<R
     } else {
         client.fetch_members()?
     };
-    let problem_count = fetch_health_report(client)?.problems.len();
+    let health = fetch_health_report(client)?;
+    let problem_count = health.problems.len();
     let leader = members.iter().find(|member| member.leader);
     // A read replica may have no backup configuration, and then knows nothing about the backups.
     let leader_status = match leader {
@@ -108,6 +113,14 @@ fn summarize_cluster(client: &ApiClient, own_status: &Value) -> anyhow::Result<R
     lines.push(format!("Database:    {size}"));
     lines.push(format!("Last backup: {}", last_backup.describe()));
     lines.push(format!("Problems:    {problem_count}{hint}"));
+    for problem in &health.problems {
+        if RESULT_PROBLEMS.contains(&problem.name.as_str()) {
+            lines.push(format!(
+                "  {} on {}: {}",
+                problem.name, problem.node, problem.description
+            ));
+        }
+    }
     let json = json!({
         "cluster_name": cluster_name,
         "leader": leader.map(|leader| &leader.id),
@@ -267,6 +280,8 @@ pub fn summarize_nodes(members: &[Member]) -> Vec<NodeSummary<'_>> {
             "unreachable"
         } else if !member.quarantine.is_empty() {
             "quarantined"
+        } else if member.blocked_index.is_some() {
+            "blocked"
         } else if member.catching_up {
             "catching up"
         } else {

@@ -1,9 +1,12 @@
 //! `quorlite verify`, which makes all nodes hash and check their databases, and reports the results.
 //!
-//! The servers run the verification pass, and repair a node that differs from the majority. This command starts the pass,
-//! and then polls each node's `/status`. Hashes are comparable only at the same log index, and the nodes repeat a part of
-//! the pass if one of them restarts. A node has therefore finished only if no other node has a newer hash.
+//! The servers run the verification pass. This command starts the pass, and then polls each node's `/status`. Hashes
+//! are comparable only at the same log index, and the nodes repeat a part of the pass if one restarts. A node has
+//! therefore finished only if no other node has a newer hash.
+//!
+//! If intact voters differ, nothing shows which of them is right, so the operator has to choose.
 
+use std::collections::BTreeSet;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -24,11 +27,16 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How long to wait for a node that has no result, once no node is working on the pass.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// The summary if the voters' hashes differ. A node whose file was changed by another program still repairs itself.
+const DIFFERENT_NODES_ADVICE: &str = "The nodes have different data; run `quorlite doctor`. If it reports \
+    replica_diverged, decide which voter has the correct data, make it the leader with `quorlite node \
+    transfer-leadership ID`, and run `quorlite node resync ID` for each node with another hash.";
+
 /// Check that all nodes have identical, intact data.
 #[derive(clap::Args)]
 #[command(
-    after_help = "Each node reads its whole database while writes continue. A node that differs from the majority
-resyncs automatically.
+    after_help = "Each node reads its whole database while writes continue. A corrupt node resyncs automatically.
+If intact voters have different data, you choose which of them to resync.
 Exit status: 0 on success, 1 on failure, 2 for invalid arguments, 3 if a node differs, is corrupt or
 quarantined, or could not be checked."
 )]
@@ -174,27 +182,34 @@ fn determine_outcome(before: &NodeHealth, current: &NodeHealth, index: u64) -> N
     }
 }
 
-/// Returns whether `hash` is the only hash that was reported, or the hash of a majority of the voters.
-fn is_agreed_hash(hash: &str, members: &[Member], outcomes: &[NodeOutcome]) -> bool {
-    let mut votes = 0;
-    let mut is_disputed = false;
+/// Returns the different hashes that the voters have reported, or those of the read replicas if no voter has a hash.
+fn collect_reference_hashes<'o>(members: &[Member], outcomes: &'o [NodeOutcome]) -> BTreeSet<&'o String> {
+    let mut voter_hashes = BTreeSet::new();
+    let mut all_hashes = BTreeSet::new();
     for (member, outcome) in members.iter().zip(outcomes) {
-        match outcome {
-            NodeOutcome::Hashed(other) if other != hash => is_disputed = true,
-            NodeOutcome::Hashed(_) if member.voter => votes += 1,
-            _ => {}
+        if let NodeOutcome::Hashed(hash) = outcome {
+            all_hashes.insert(hash);
+            if member.voter {
+                voter_hashes.insert(hash);
+            }
         }
     }
-    !is_disputed || votes > members.iter().filter(|member| member.voter).count() / 2
+    if voter_hashes.is_empty() {
+        all_hashes
+    } else {
+        voter_hashes
+    }
 }
 
 fn build_report(members: &[Member], outcomes: &[NodeOutcome]) -> Report {
     let mut nodes = Vec::new();
     let mut rows = Vec::new();
     let mut is_verified = true;
+    let references = collect_reference_hashes(members, outcomes);
+    let is_disputed = references.len() > 1;
     for (member, outcome) in members.iter().zip(outcomes) {
         let (result, hash, reason) = match outcome {
-            NodeOutcome::Hashed(hash) if is_agreed_hash(hash, members, outcomes) => ("ok", Some(hash), None),
+            NodeOutcome::Hashed(hash) if !is_disputed && references.contains(hash) => ("ok", Some(hash), None),
             NodeOutcome::Hashed(hash) => ("differs", Some(hash), None),
             NodeOutcome::Corrupt(reason) => ("corrupt", None, Some(reason)),
             NodeOutcome::Quarantined(reason) => ("quarantined", None, Some(reason)),
@@ -208,6 +223,8 @@ fn build_report(members: &[Member], outcomes: &[NodeOutcome]) -> Report {
     }
     let summary = if is_verified {
         "All nodes have identical data."
+    } else if is_disputed {
+        DIFFERENT_NODES_ADVICE
     } else {
         "Not all nodes passed the verification; run `quorlite doctor`."
     };

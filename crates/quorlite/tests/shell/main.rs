@@ -4,6 +4,7 @@
 
 mod activity;
 mod bench;
+mod blocked;
 mod command;
 mod dialogues;
 mod files;

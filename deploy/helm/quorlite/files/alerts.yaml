@@ -11,7 +11,13 @@ groups:
         for: 1m
         annotations:
           summary: "{{ $labels.member }} has the problem {{ $labels.name }}"
-          description: Run `quorlite doctor` for the details and a remedy.
+          description: >-
+            {{ if eq $labels.name "result_differs" "only_copy" "resync_needs_space" -}}
+            {{ range printf `max(quorlite_blocked_entry_index{job=%q}) > 0` $labels.job | query -}}
+            A node is blocked at log entry {{ printf "%.0f" .Value }}. {{ end }}{{ end -}}
+            {{ if eq $labels.name "only_copy" -}}
+            Only {{ $labels.member }} has the entry's result, so keep that node running. {{ end -}}
+            Run `quorlite doctor` for the details and a remedy.
           runbook: docs/operations/troubleshooting.md#problems
 
       - alert: QuorliteNodeDown

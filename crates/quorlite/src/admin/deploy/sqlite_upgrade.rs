@@ -1,7 +1,8 @@
 //! Pauses writes while the voters change their version of SQLite.
 //!
-//! Two versions can compute different results for one write. The upgraded voters could then outvote the leader, and
-//! discard writes that it has acknowledged. No write may therefore run while the versions differ:
+//! Two versions can compute different results for one write. Every node with another version than the leader's would
+//! then block at that write, and would have to copy the database. No write may therefore run while the versions
+//! differ:
 //!
 //! ```text
 //!  install packages ─► record `resume` ─► pause ─► restart ─► resume ─► record `backup` ─► back up ─► delete the record

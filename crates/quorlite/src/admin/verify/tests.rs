@@ -75,10 +75,11 @@ fn a_hash_without_an_integrity_check_is_incomplete() {
 }
 
 #[test]
-fn only_a_majority_of_the_voters_settles_a_difference() {
+fn a_majority_does_not_settle_a_difference_between_voters() {
     let outcomes = ["a", "a", "b"].map(|hash| NodeOutcome::Hashed(hash.to_owned()));
     for (voters, expected) in [
-        ([true, true, true], ["ok", "ok", "differs"]),
+        ([true, true, true], ["differs", "differs", "differs"]),
+        ([true, true, false], ["ok", "ok", "differs"]),
         ([false, true, true], ["differs", "differs", "differs"]),
         ([false, false, true], ["differs", "differs", "ok"]),
     ] {
@@ -88,6 +89,8 @@ fn only_a_majority_of_the_voters_settles_a_difference() {
         });
         let report = build_report(&members, &outcomes);
         assert!(report.needs_attention);
+        let summary = report.lines.last().unwrap();
+        assert_eq!(summary.contains("quorlite node resync"), !expected.contains(&"ok"));
         assert_eq!(
             [0, 1, 2].map(|node| report.json["nodes"][node]["result"].clone()),
             expected
