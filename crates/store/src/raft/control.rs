@@ -103,7 +103,6 @@ pub(crate) async fn find_only_copy_on(raft_node: &RaftNode, node: NodeId) -> Opt
         // A leader acknowledges its remaining entries as soon as they commit.
         last = raft_node.storage.last_position().map_or(last, |at| at.index);
     }
-    let timeout = raft_node.timeouts.durable_step(raft_node.voter_latency());
     let mut furthest = None;
     let mut progress_at = Instant::now();
     loop {
@@ -116,7 +115,8 @@ pub(crate) async fn find_only_copy_on(raft_node: &RaftNode, node: NodeId) -> Opt
             furthest = applied;
             progress_at = Instant::now();
         }
-        if reports.values().all(|report| report.blocked.is_some()) || progress_at.elapsed() >= timeout {
+        let are_all_blocked = reports.values().all(|report| report.blocked.is_some());
+        if are_all_blocked || progress_at.elapsed() >= raft_node.timeouts.stall {
             return Some(furthest.map_or(last, |index| index + 1));
         }
         tokio::time::sleep(APPLY_POLL_INTERVAL).await;

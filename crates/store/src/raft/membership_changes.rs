@@ -206,7 +206,8 @@ impl MembershipChanges {
     /// Checks that the member `id` does not have the only copy of a result, unless it is unreachable. Its removal would
     /// let the leader override that result.
     async fn check_not_only_copy(&self, id: u64, name: &str) -> Result<(), Error> {
-        if !self.node.membership().is_voter(id) {
+        // `remove_member_by_id` rejects the removal of the last voter.
+        if !self.node.membership().is_voter(id) || self.node.other_voters().is_empty() {
             return Ok(());
         }
         match control::find_only_copy_on(&self.node, NodeId(id)).await {

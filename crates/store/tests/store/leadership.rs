@@ -429,18 +429,12 @@ async fn voter_is_reaped_while_a_replica_waits_for_a_long_write() {
     assert_eq!(member_names(&cluster.nodes[0]), ["a", "b"]);
 }
 
-/// Forms a cluster in which both followers need a minute to apply the last entry.
-async fn form_cluster_with_lagging_followers(change: impl Fn(&mut Config)) -> Cluster {
-    let cluster = form_cluster(change).await;
+#[tokio::test(start_paused = true)]
+async fn short_shutdown_hands_over_even_if_no_voter_is_up_to_date() {
+    let cluster = form_cluster(|_| {}).await;
     sleep(SECOND).await;
     delay_apply(&cluster, &["b", "c"], 60 * SECOND);
     execute_ok(&cluster.nodes[0], &["INSERT INTO t VALUES(1, 0)"]).await;
-    cluster
-}
-
-#[tokio::test(start_paused = true)]
-async fn short_shutdown_hands_over_even_if_no_voter_is_up_to_date() {
-    let cluster = form_cluster_with_lagging_followers(|_| {}).await;
     cluster.nodes[0]
         .membership()
         .hand_over_leadership(SECOND)
@@ -451,7 +445,9 @@ async fn short_shutdown_hands_over_even_if_no_voter_is_up_to_date() {
 
 #[tokio::test(start_paused = true)]
 async fn removed_leader_hands_over_before_it_stops_raft() {
-    let cluster = form_cluster_with_lagging_followers(|config| config.stops_when_removed = true).await;
+    let cluster = form_cluster(|config| config.stops_when_removed = true).await;
+    sleep(SECOND).await;
+    delay_apply(&cluster, &["b", "c"], 60 * SECOND);
     let removed = &cluster.nodes[0];
     remove_member_ok(removed, "a").await;
     // Choosing among voters that lag takes a second.

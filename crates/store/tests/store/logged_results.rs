@@ -1005,7 +1005,7 @@ async fn writes_are_rejected_only_if_the_quorum_needs_a_blocked_voter_with_a_low
     let statements = vec![Statement::new("INSERT INTO t(v) VALUES('rejected')")];
     let write = leader.writer().stamp(statements, RequestKind::Execute, true);
     let result = leader.writer().write(write, TIMEOUT).await;
-    assert!(matches!(result, Err(Error::BlockedVoterDiskLow { .. })), "{result:?}");
+    assert!(matches!(result, Err(Error::BlockedVoterDiskLow)), "{result:?}");
 
     // Membership changes still commit, so that the voters can be replaced one at a time.
     remove_member_ok(&leader, "b").await;
