@@ -676,8 +676,12 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
 
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         let (durable, membership) = self.executor.make_durable().await.inspect_err(|error| {
-            self.state
-                .stop(format!("could not make the database durable: {}", error_chain(error)));
+            // A snapshot that has waited behind a blocked entry can begin after the shutdown has closed the database.
+            // The node is stopping anyway, and its log still has the entries.
+            if self.state.apply_wait.retry_mode() != ApplyRetryMode::Closing {
+                self.state
+                    .stop(format!("could not make the database durable: {}", error_chain(error)));
+            }
         })?;
         if durable.is_some_and(|at| at.index > self.state.received_index.load(Ordering::Acquire)) {
             // A resync installed a database that is ahead of openraft's applied index, so openraft cannot use it as a
